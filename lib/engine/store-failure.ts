@@ -6,8 +6,11 @@ export interface StoreFailureInit {
   readonly transient: boolean;
   /** `unknown`: the command may have been executed, or may still be. */
   readonly applied: 'no' | 'unknown';
-  /** A server of a quorum is new or has lost its data, so it does not know that it belongs to the quorum. */
-  readonly isStranger?: boolean;
+  /**
+   * Set if a server of a quorum is new or has lost its data, and so grants no locks. `unnamed`: it does not even know that
+   * it belongs to the quorum.
+   */
+  readonly closed?: 'named' | 'unnamed' | undefined;
   readonly cause?: unknown;
 }
 
@@ -15,14 +18,14 @@ export interface StoreFailureInit {
 export class StoreFailure extends Error {
   readonly transient: boolean;
   readonly applied: 'no' | 'unknown';
-  readonly isStranger: boolean;
+  readonly closed: StoreFailureInit['closed'];
 
-  constructor(message: string, { transient, applied, isStranger = false, cause }: StoreFailureInit) {
+  constructor(message: string, { transient, applied, closed, cause }: StoreFailureInit) {
     super(message, cause === undefined ? undefined : { cause });
     this.name = 'StoreFailure';
     this.transient = transient;
     this.applied = applied;
-    this.isStranger = isStranger;
+    this.closed = closed;
   }
 }
 

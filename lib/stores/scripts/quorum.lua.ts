@@ -1,8 +1,8 @@
 import { StoreFailure } from '../../engine/lock-store.interface.js';
 
 /**
- * The reply of a server that does not know that it belongs to a quorum. It is less than any other reply of a script
- * that takes a lock. `STRANGER - n`: the server grants nothing for another n ms.
+ * The reply of a server that does not know that it belongs to a quorum. It is less than any other reply of a
+ * script. `STRANGER - n`: the server is closed, and grants nothing for another n ms.
  */
 export const STRANGER = -4_000_000_000_000_000;
 
@@ -12,21 +12,21 @@ export const STRANGER = -4_000_000_000_000_000;
  *
  * `marker`: Lua for that key, which is `nil` on a server outside of a quorum.
  */
-export function refuseIfClosed(marker: string): string {
+export function refuseIfClosed(marker: string, condition = marker): string {
   return `
-  if ${marker} then
+  if ${condition} then
     local name, now = redis.call('GET', ${marker}), redis.call('TIME')
     local ms = name and string.match(name, ' opens (%d+)') - now[1] * 1000 - math.floor(now[2] / 1000)
     if not name or ms > 0 then return ${STRANGER} - (ms or 0) end
   end`;
 }
 
-/** @throws {StoreFailure} */
-export function assertOpen(reply: number): void {
-  if (reply > STRANGER) return;
+/** @throws {StoreFailure} if the reply is that of a closed server. */
+export function unlessClosed(reply: number): number {
+  if (reply > STRANGER) return reply;
   const isStranger = reply === STRANGER;
   const message = isStranger
     ? 'a server is new, or has lost its data'
     : `a server has lost its data, and may have forgotten locks for another ${STRANGER - reply} ms`;
-  throw new StoreFailure(message, { transient: true, applied: 'no', isStranger });
+  throw new StoreFailure(message, { transient: true, applied: 'no', closed: isStranger ? 'unnamed' : 'named' });
 }
