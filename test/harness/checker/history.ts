@@ -92,6 +92,8 @@ export class History {
   losses: Loss[] = [];
   /** When the server did not answer every worker. */
   outages: Span[] = [];
+  /** All faults of servers, also those that excuse nothing. They explain findings. */
+  strikes: (Span & { readonly name: string })[] = [];
   /** When each worker did not run. */
   pauses = new Map<string, Time[]>();
   /** Sections whose write was refused although they kept their lease all the time. */

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { now } from '../clock.mjs';
+import { deadlineOf, now } from '../clock.mjs';
 import { report, write } from './link.mjs';
 
 /**
@@ -41,12 +41,12 @@ export class Section {
     });
     this.#listen();
     if (!isQuick) await written;
-    if (extendTo > 0) await this.#try(() => this.#lock.extend(extendTo));
+    if (extendTo > 0) await this.#changeTtl(extendTo, (ttl) => this.#lock.extend(ttl));
     this.#look();
     // A leader stops when it is asked to. All other holders go on, so some of them write too late.
     await sleep(work, undefined, way === 'lead' ? { signal: this.#lock.signal } : {}).catch(() => undefined);
     if (!isQuick) await this.#write('end', { keys, token });
-    if (handOffFor > 0) await this.#try(() => this.#handOff(handOffFor));
+    if (handOffFor > 0) await this.#changeTtl(handOffFor, (ttl) => this.#handOff(ttl));
     this.#close();
   }
 
@@ -82,14 +82,14 @@ export class Section {
   }
 
   async #handOff(ttl) {
-    // Its lease may be that short from now on, whether or not Redis answers in time.
-    this.#validUntil = Math.min(this.#validUntil, now() + ttl);
     const ticket = await this.#lock.handOff(ttl);
     report({ type: 'handedOff', section: this.#id, key: this.#lock.key, ticket, until: now() + ttl });
   }
 
-  async #try(action) {
-    await action().catch((error) => {
+  async #changeTtl(ttl, change) {
+    // The lease may be that short from now on, whether or not Redis answers in time.
+    this.#validUntil = Math.min(this.#validUntil, deadlineOf(now(), ttl));
+    await change(ttl).catch((error) => {
       if (error.code !== 'LOCK_LOST' && error.code !== 'LOCK_BACKEND') throw error;
     });
   }

@@ -16,6 +16,8 @@ interface CrowdSettings {
   readonly ttl?: number;
   /** Default: no limit. */
   readonly wait?: number;
+  /** Replaces fields of the plan that `section.mjs` follows. */
+  readonly plan?: object;
 }
 
 /** The workers of a spec, and the history of their locks, which `check()` reads. */

@@ -1,11 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { now } from '../../harness/clock.mjs';
+import { deadlineOf, now } from '../../harness/clock.mjs';
 import { pickVictim, STORED_PREFIX } from '../keys.mjs';
 import { COMPARE_AND_DELETE } from './compare-and-delete.mjs';
-
-/** As the page of Redis on distributed locks recommends. */
-const DRIFT_FACTOR = 0.01;
-const DRIFT_MS = 2;
 
 let holders = 0;
 
@@ -20,9 +16,8 @@ async function holdFromOutside({ server, history, random, keyCount }) {
     const reply = await client.set(STORED_PREFIX + key, value, 'PX', ttl, 'NX');
     const begin = now();
     if (reply === null) return false;
-    const validUntil = sentAt + ttl * (1 - DRIFT_FACTOR) - DRIFT_MS;
     await sleep(stay);
-    const heldUntil = Math.min(validUntil, now());
+    const heldUntil = Math.min(deadlineOf(sentAt, ttl), now());
     if (heldUntil > begin) history.foreign({ id: value, keys: [key], ttl, begin, heldUntil });
     await client.eval(COMPARE_AND_DELETE, 1, STORED_PREFIX + key, value);
     return true;

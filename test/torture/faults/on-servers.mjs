@@ -48,5 +48,6 @@ async function strikeAndRecord(fault, picked, context) {
   } finally {
     if (losesData !== undefined) history.loss({ keys: undefined, from, to: now(), isSure: losesData === 'all' });
     endOutage(now() + RECONNECT_MS);
+    history.strikes.push({ name: fault.name, from, to: now() });
   }
 }

@@ -60,7 +60,7 @@ function ofFree({ ms, from, to, want }, history) {
 const NEAR_MS = 2_000;
 const NEXT_TO_MS = 100;
 
-function around({ id, keys, begin, heldUntil, worker }, { sections, losses, outages, pauses }) {
+function around({ id, keys, begin, heldUntil, worker }, { sections, losses, outages, strikes, pauses }) {
   const isWithin = (ms) => (other) => other.from < heldUntil + ms && other.to > begin - ms;
   const isNear = isWithin(NEAR_MS);
   const neighbours = [...sections.values()].filter(
@@ -73,6 +73,7 @@ function around({ id, keys, begin, heldUntil, worker }, { sections, losses, outa
       .map((other) => `neighbour ${ofSection(other)}`),
     ...losses.filter(isNear).map((loss) => `loss ${JSON.stringify(loss)}`),
     ...outages.filter(isNear).map((outage) => `outage ${JSON.stringify(outage)}`),
+    ...strikes.filter(isNear).map((strike) => `fault ${JSON.stringify(strike)}`),
     ...own.filter(isNear).map((pause) => `pause of ${worker} ${JSON.stringify(pause)}`),
   ];
 }
