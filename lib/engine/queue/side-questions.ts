@@ -2,7 +2,7 @@ import { allowsHandOvers, tokensFor } from '../lease/quantum.js';
 import { validity } from '../lease/renewal-plan.js';
 import type { AcquireOutcome } from '../lock-store.interface.js';
 import type { StoreFailure } from '../store-failure.js';
-import { settle, tooLate } from '../time/deadline.js';
+import { asStoreFailure, tooLate } from '../time/deadline.js';
 import { failing } from './obstacle.js';
 import type { Acquired, ContenderOwner, QueueContext } from './queue.interface.js';
 import type { Waiter } from './waiter.js';
@@ -89,11 +89,11 @@ export class SideQuestions {
     this.#asked.add(asked);
     this.waiters.questions += 1;
     head.handOver = 'asked';
-    const acquire = (): Promise<AcquireOutcome> => store.acquire({ key: this.key, value, ttl: terms.ttl, tokens });
-    settle(head.isRedeeming && request.redeem !== undefined ? request.redeem(value) : acquire(), {
-      onDone: (outcome) => this.#onAnswer(asked, outcome),
-      onFailed: (failure) => this.#onFailure(asked, failure),
-    });
+    const redeemed = head.isRedeeming ? request.redeem?.(value) : undefined;
+    (redeemed ?? store.acquire({ key: this.key, value, ttl: terms.ttl, tokens })).then(
+      (outcome) => this.#onAnswer(asked, outcome),
+      (error: unknown) => this.#onFailure(asked, asStoreFailure(error)),
+    );
   }
 
   #onAnswer(asked: Asked, outcome: AcquireOutcome): void {
