@@ -1,5 +1,6 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { MAX_TIMER_MS } from '../../lib/redis-lock.constants.js';
+import { blockEventLoop } from '../support/block-event-loop.js';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
 import { openRedisStore, type ClientSettings, type TestRedisStore } from '../support/redis-store.js';
@@ -38,6 +39,14 @@ describe('RedisStore.commandTimeout', () => {
     await proxy.passed('eval');
     proxy.set('forward');
     proxy.cut();
+    await asked;
+    expect(subject.store.commandTimeout).toBeLessThan(3_000);
+  });
+
+  it('does not count a pause of this process as a round trip', async () => {
+    await open();
+    const asked = Promise.all(Array.from({ length: 20 }, ask));
+    blockEventLoop(2_000);
     await asked;
     expect(subject.store.commandTimeout).toBeLessThan(3_000);
   });

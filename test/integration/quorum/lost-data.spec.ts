@@ -1,5 +1,5 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import type { Lock } from 'nestjs-redis-lock';
+import type { Lock, RedisLockService } from 'nestjs-redis-lock';
 import { startIndependentServers } from '../../harness/servers/independent-servers.js';
 import type { RedisNode } from '../../harness/servers/redis-node.js';
 import { eventually } from '../../support/eventually.js';
@@ -9,6 +9,7 @@ import { PATIENCE_MS } from '../../support/patience.mjs';
 /** A lock is on two of three servers if the third one was still taken when its holder asked. */
 describe('T4: a lock on a bare majority', () => {
   let servers: readonly RedisNode[];
+  let locks: RedisLockService;
   let lock: Lock;
 
   const flush = (...indexes: number[]) =>
@@ -18,7 +19,7 @@ describe('T4: a lock on a bare majority', () => {
   beforeEach(async () => {
     const { nodes, connection } = await startIndependentServers();
     servers = nodes;
-    const { locks } = await startContext({ lock: { connection, keyPrefix: 'lock:', shutdownGrace: 0 } });
+    ({ locks } = await startContext({ lock: { connection, keyPrefix: 'lock:', shutdownGrace: 0 } }));
     lock = await locks.acquire('k', { ttl: PATIENCE_MS });
     // The process renews its leases when its inbox opens. That must not put the lock back on the third server.
     for (const server of servers)
@@ -41,6 +42,18 @@ describe('T4: a lock on a bare majority', () => {
     await eventually(() => lock.extend().then(() => true));
     expect(lock.isHeld).toBe(true);
     expect(await exists()).toEqual([0, 1, 1]);
+  });
+
+  it('does not wait until the server that has lost its data has a name again', async () => {
+    await flush(0);
+    await servers[0]?.command('CONFIG', 'RESETSTAT');
+    // The process learns here that the server has no name. Naming it takes five seconds.
+    await eventually(async () => {
+      await locks.withLock('other', () => undefined);
+      return String(await servers[0]?.command('INFO', 'commandstats')).includes('cmdstat_get:');
+    });
+    await lock.release();
+    expect(await servers[0]?.command('KEYS', '*')).toEqual([]);
   });
 
   it.each([[[0, 1]], [[0, 1, 2]]])(
