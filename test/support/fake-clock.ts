@@ -15,7 +15,7 @@ interface Alarm {
  */
 export class FakeClock implements Clock {
   jumped = 0;
-  /** In the order in which they ring. Cleared alarms stay until they are the next. */
+  /** The last one rings first. Cleared alarms stay until they are the next. */
   readonly #alarms: Alarm[] = [];
   #pending = 0;
   #now = 5_000;
@@ -39,8 +39,13 @@ export class FakeClock implements Clock {
   setTimerAt(at: number, callback: () => void): Alarm {
     const alarm: Alarm = { at: Math.max(at, this.#now), callback };
     this.#pending += 1;
-    const last = this.#alarms.findLastIndex((other) => other.at <= alarm.at);
-    this.#alarms.splice(last + 1, 0, alarm);
+    let [low, high] = [0, this.#alarms.length];
+    while (low < high) {
+      const middle = (low + high) >> 1;
+      if ((this.#alarms[middle] as Alarm).at > alarm.at) low = middle + 1;
+      else high = middle;
+    }
+    this.#alarms.splice(low, 0, alarm);
     return alarm;
   }
 
@@ -73,8 +78,8 @@ export class FakeClock implements Clock {
    * causes.
    */
   ring(end: number): boolean {
-    while (this.#alarms[0] !== undefined && this.#alarms[0].callback === undefined) this.#alarms.shift();
-    const [alarm] = this.#alarms;
+    while (this.#alarms.length > 0 && this.#alarms.at(-1)?.callback === undefined) this.#alarms.pop();
+    const alarm = this.#alarms.at(-1);
     if (alarm === undefined || alarm.at > end) return false;
     this.#now = Math.max(this.#now, alarm.at);
     const { callback } = alarm;
