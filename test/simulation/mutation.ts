@@ -16,6 +16,8 @@ export interface Mutation {
   readonly worlds?: number;
   /** The search begins at this seed, which showed the mistake last. Default: 1. */
   readonly firstSeed?: number;
+  /** Finds the mistake in place of the simulation, because too few worlds show it. Relative to `test`. */
+  readonly spec?: string;
   /** The only weather that shows the mistake. */
   readonly weather?: string;
   /** More options for `run.ts`, if the mistake only shows when callers share locks, hand them off or lead. */

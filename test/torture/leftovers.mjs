@@ -65,10 +65,11 @@ async function locksOfEnded(server, pids, { handOffs }) {
 }
 
 /** Reports locks that a process has left although Redis was available during its shutdown. `since`: when it began. */
-export async function reportLocksOf(pid, since, server, history) {
+export async function reportLocksOf({ pid, name }, since, server, history) {
   const left = await locksOfEnded(server, new Set([pid]), history);
   const at = now();
-  for (const { key, text } of left) history.orphans.push({ since, at, what: `${key}, held by ${text}` });
+  for (const { key, text } of left)
+    history.orphans.push({ since, at, what: `${key}, held by ${text} of worker ${name}` });
 }
 
 /**
@@ -86,8 +87,12 @@ export async function findLeftovers(server, { endedPids, killedPids }, { shortTt
   );
   // Failovers that the Sentinels began themselves are noticed later.
   const wasAvailable = ({ since, at }) => !history.outages.some(({ from, to }) => from < at && to > since);
+  const describe = ({ what, since, at }) => {
+    const faults = history.strikes.filter(({ from, to }) => from < at && to > since).map(({ name }) => name);
+    return `${what}, which ended from ${since.toFixed()} to ${at.toFixed()}; faults: ${faults.join(', ') || 'none'}`;
+  };
   const orphans = [
-    ...history.orphans.filter(wasAvailable).map(({ what, since }) => `${what}, which ended at ${since.toFixed()}`),
+    ...history.orphans.filter(wasAvailable).map(describe),
     ...new Map([...ofEnded, ...atLast].map(({ key, text }) => [key, `${key}, held by ${text}`])).values(),
   ];
   const queuesAtFirst = (await queuesOf(server)).length;

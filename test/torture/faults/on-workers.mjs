@@ -30,7 +30,7 @@ const ON_WORKERS = {
       if (worker === undefined) return false;
       const since = now();
       const hasObeyed = await crew.replace(worker);
-      if (hasObeyed && !history.wasCutOff(worker.name, since)) await reportLocksOf(worker.pid, since, server, history);
+      if (hasObeyed && !history.wasCutOff(worker.name, since)) await reportLocksOf(worker, since, server, history);
       return true;
     },
   },

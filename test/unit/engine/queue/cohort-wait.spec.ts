@@ -62,6 +62,22 @@ describe('a caller that waits for a key', () => {
     expect(world.store.calls).toEqual([]);
   });
 
+  it('W3: leaves the queue when it gives up, although a caller with a ticket has got the key for its process', async () => {
+    const [holder, other] = twoProcesses();
+    const ticket = await (await holder.acquire('a')).handOff();
+    const waiter = watch(other.acquire('a', { wait: 150 }));
+    await other.clock.advance(100);
+    // The answer to its next question arrives after it has given up.
+    other.store.answer('acquireOrQueue', (_, run) =>
+      run().then((outcome) => new Promise((resolve) => other.clock.setTimer(100, () => resolve(outcome)))),
+    );
+    other.store.reconnects();
+    const lock = await other.acquire('a', { ticket });
+    await other.clock.advance(101);
+    expect([waiter.state, lock.isHeld]).toEqual(['rejected', true]);
+    expect(await other.store.inner.inspect('a')).toMatchObject({ processes: 0 });
+  });
+
   it('W3: leaves a queue in which it no longer waits when it is woken, because a late command may have put it there', async () => {
     await world.occupy();
     const waiter = watch(world.acquire('a', { wait: 100 }));
