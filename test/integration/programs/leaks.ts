@@ -78,8 +78,8 @@ const timers = process.getActiveResourcesInfo().filter((name) => name === 'Timeo
 /** On a busy machine, commands may still be under way, some over another connection. What is left for longer is a leak. */
 const settle = (isSettled: () => boolean | Promise<boolean>): Promise<unknown> =>
   eventually(isSettled).catch(() => undefined);
-await settle(async () => isDeepStrictEqual(await footprint(), before));
-const after = await footprint();
+let after: unknown;
+await settle(async () => isDeepStrictEqual((after = await footprint()), before));
 let heapGrowth = 0;
 await settle(() => (heapGrowth = heapUsed() - heapBefore) <= SETTLED_BYTES * KEYS);
 const channels = (await client.pubsub('CHANNELS')) as string[];
