@@ -85,8 +85,8 @@ await settle(() => (heapGrowth = heapUsed() - heapBefore) <= SETTLED_BYTES * KEY
 const channels = (await client.pubsub('CHANNELS')) as string[];
 const keysLeft = async (): Promise<string[]> => (await client.keys('*')).filter((key) => !key.endsWith('\x1ffence'));
 // A lock that was granted to a caller which has given up is being released.
-await settle(async () => (await keysLeft()).length === 0);
-const left = await keysLeft();
+let left: unknown;
+await settle(async () => isDeepStrictEqual((left = await keysLeft()), []));
 console.log(JSON.stringify({ before, after, timers, bytesPerKey: heapGrowth / KEYS, channels: channels.length, left }));
 await Promise.all(contexts.map((context) => context.close()));
 client.disconnect();
