@@ -34,10 +34,10 @@ export function prepare({ build, needsRivals }) {
 }
 
 /** Starts a Redis. `command()` sends it one command. */
-export async function startServer() {
+export async function startServer(options) {
   register('../support/ts-hooks.mjs', import.meta.url);
   const { startRedis } = await import('../support/redis-server.ts');
-  const server = await startRedis();
+  const server = await startRedis(options);
   const [, version] = /(?:redis|valkey)_version:(\S+)/u.exec(await server.command('INFO', 'server'));
   return { ...server, version };
 }

@@ -2,6 +2,7 @@ import { beforeEach, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
 import { ClusterNodes } from '../../lib/stores/cluster/cluster-nodes.js';
 import type { Clients } from '../../lib/stores/connection/clients.js';
+import { keyOf } from '../../lib/stores/redis/redis-keys.js';
 import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
 import { startBareCluster } from '../support/bare-cluster.js';
 import { eventually } from '../support/eventually.js';
@@ -15,6 +16,7 @@ import { rejection } from '../support/watch.js';
 const TTL = 60_000;
 /** In place of 25 s. */
 const RECHECK_AFTER = 100;
+const TURN = `${keyOf({ clientPrefix: '', prefix: 'lock:' }, '', 'offers')}-turn`;
 
 describe('while a RedisStore is connected, it finds out', () => {
   let server: RedisServer;
@@ -27,10 +29,10 @@ describe('while a RedisStore is connected, it finds out', () => {
 
   const note = (event: string) => (): void => void events.push(event);
   const acquire = async (key: string) => stores[0]?.acquire({ key, value: 'mine', ttl: TTL, tokens: 1 });
-  const open = async (clients: Clients | ClusterNodes): Promise<RedisStore> => {
+  const open = async (clients: Clients | ClusterNodes, recheckAfter = RECHECK_AFTER): Promise<RedisStore> => {
     events = [];
     const onEviction = (policy: string): void => void events.push(policy);
-    const store = makeRedisStore({ clients, recheckAfter: RECHECK_AFTER, onEviction });
+    const store = makeRedisStore({ clients, recheckAfter, onEviction });
     stores.push(store);
     store.onReconnect(note('reconnected'));
     store.listen({ onWake: (key) => void events.push(key), onOpen: note('open'), onClosed: note('closed') });
@@ -74,7 +76,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     expect(events).toEqual(woken);
   });
 
-  it('that, with one new connection in two seconds for all processes', async () => {
+  it('that, with one new connection in 2.5 s for all processes', async () => {
     for (let each = 0; each < 5; each += 1) await open(clientsLike(proxy.url));
     const [questions, looks] = [count('KEYS[2]'), count('\r\ndel\r\n')];
     await eventually(() => questions.times >= 100 && looks.times > 0);
@@ -94,6 +96,17 @@ describe('while a RedisStore is connected, it finds out', () => {
     // Most have heard it from the first.
     expect(notes.times).toBeGreaterThan(0);
     expect(notes.times).toBeLessThan(stores.length);
+  });
+
+  it('C1: what another process finds out that is looking just now, without waiting for its next check', async () => {
+    await server.command('SET', TURN, '');
+    await open(clientsLike(proxy.url), 2_000);
+    const questions = count('KEYS[2]');
+    // So many checks would take more than a minute.
+    await eventually(() => questions.times >= 40);
+    behind = await startRedis();
+    await server.command('SET', `${TURN}-note`, 'moved');
+    await eventually(() => events.includes('reconnected'));
   });
 
   it('C1: that its name leads to another server', async () => {
@@ -162,6 +175,8 @@ describe('while a RedisStore is connected, it finds out', () => {
     const logins = async (): Promise<number> =>
       Number(/cmdstat_auth:calls=(\d+)/u.exec(String(await server.command('INFO', 'commandstats')))?.[1]);
     await eventually(async () => (await logins()) > 3);
+    // Other processes do not wait for a look that has failed.
+    await eventually(async () => (await server.command('GET', `${TURN}-note`)) === 'same');
     expect(await acquire('a')).toMatchObject({ status: 'acquired' });
     expect(events).toEqual([]);
   });

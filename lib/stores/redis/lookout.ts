@@ -1,4 +1,5 @@
 import { randomBytes } from 'node:crypto';
+import { setTimeout as pause } from 'node:timers/promises';
 import type { Redis } from 'ioredis';
 import type { StoreFailure } from '../../engine/lock-store.interface.js';
 import { askAny } from '../connection/ask-any.js';
@@ -8,48 +9,68 @@ import type { Servers, ServersInit } from './servers.js';
 import type { UserRights } from './user-rights.js';
 
 /** For how long it counts where a name leads, and what the user may do. */
-export const RECHECK_MS = 25_000;
+const RECHECK_MS = 25_000;
 
-/** After one process has looked, the others need not for this long. */
-const TURN_MS = 2_000;
+/** That time has this many beats: the full seconds of the wall clock. */
+const BEATS = 25;
+
+/** After one process has begun to look, the others need not for this long. */
+const TURN_MS = 2_500;
+
+/** How long a note that the server is the same counts: until the next process has left its own. */
+const SAME_MS = TURN_MS + 1_000;
 
 /** How long a new connection may take. */
 const MARK_MS = 60_000;
 
-/** Replies `OK` if it is the turn of this process, or what the last one has found out. */
+/** Replies `OK` if it is the turn of this process, or else the last note: `same`, `moved`, or nothing yet. */
 const TAKE_TURN = `
 return redis.call('SET', KEYS[1], '', 'NX', 'PX', ${TURN_MS}) and redis.call('SET', KEYS[2], '', 'PX', ${MARK_MS})
-  or redis.call('GET', KEYS[1])`;
+  or redis.call('GET', KEYS[3])`;
 
 /**
  * Makes sure that the connections of this process lead to where new ones would. A name may lead to another server while
- * the old one stays up: then two processes could hold one lock. Returns the timer.
+ * the old one stays up: then two processes could hold one lock. Returns a function that stops the checks.
  *
  * Only a new connection shows that. With TLS, it costs the server as much as twenty commands. So the processes take turns,
- * and one that finds another server leaves a note for the others.
+ * and each leaves a note for the others. They ask on the same beats, because an idle server takes longer to wake up than
+ * to answer.
  */
-export function lookOut(servers: Servers, init: ServersInit, rights: UserRights, recheckAfter: number): NodeJS.Timeout {
+export function lookOut(servers: Servers, init: ServersInit, rights: UserRights, period = RECHECK_MS): () => void {
   const turn = `${keyOf(init.space, '', 'offers')}-turn`;
+  const note = `${turn}-note`;
+  const beat = period / BEATS;
   const look = async (): Promise<void> => {
     rights.forget();
     const mark = turn + randomBytes(9).toString('base64url');
     const [reply, present] = await servers.ask('', async (connection) => [
-      await runCommand(connection, (client) => client.eval(TAKE_TURN, 2, turn, mark)),
+      await runCommand(connection, (client) => client.eval(TAKE_TURN, 3, turn, mark, note)),
       connection.link,
     ]);
+    // Another process is looking just now.
+    if (reply === null) return pause(beat / 4, undefined, { ref: false }).then(look);
     if (reply === 'moved') servers.replace();
     if (reply !== 'OK' || present === undefined) return;
+    const tell = (found: 'same' | 'moved'): Promise<unknown> =>
+      runCommand(present, (old) => old.set(note, found, 'PX', found === 'same' ? SAME_MS : period)).catch(() => false);
     const compare = async (client: Redis): Promise<void> => {
       await init.reports.askForEviction(client);
-      if ((await client.del(mark)) === 0)
-        await runCommand(present, (old) => old.set(turn, 'moved', 'PX', recheckAfter)).catch(() => undefined);
-      else if (client.options.username === present.client.options.username) return;
-      servers.replace();
+      const hasMoved = (await client.del(mark)) === 0;
+      await tell(hasMoved ? 'moved' : 'same');
+      if (hasMoved || client.options.username !== present.client.options.username) servers.replace();
     };
-    await askAny([servers.route('', true)], compare);
+    // If no new connection can be made, no other server is known.
+    await askAny([servers.route('', true)], compare).catch(() => tell('same'));
   };
   // A server that refuses the user of this connection may know another one of the app.
   const onFailed = ({ transient }: Partial<StoreFailure>): void => void (transient === false && servers.replace());
-  // Processes that began at the same time do not go on together.
-  return setInterval(() => void look().catch(onFailed), recheckAfter * (1 - Math.random() / 5)).unref();
+  // One of the last five beats, so that processes that began together do not go on together.
+  const plan = (): NodeJS.Timeout =>
+    setTimeout(onDue, period - beat * Math.floor(Math.random() * 5) - (Date.now() % beat)).unref();
+  const onDue = (): void => {
+    timer = plan();
+    look().catch(onFailed);
+  };
+  let timer = plan();
+  return () => clearTimeout(timer);
 }
