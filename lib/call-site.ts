@@ -5,13 +5,14 @@ let recordedAt = -Infinity;
 
 /** Where the app called a method. */
 export class CallSite {
+  static readonly #unknown = new CallSite();
   readonly stack?: string;
 
   static of(method: object): CallSite {
-    const site = new CallSite();
     const now = performance.now();
-    if (now - recordedAt < EVERY_MS) return site;
+    if (now - recordedAt < EVERY_MS) return CallSite.#unknown;
     recordedAt = now;
+    const site = new CallSite();
     Error.captureStackTrace(site, method as () => unknown);
     return site;
   }

@@ -5,35 +5,25 @@ export interface AbortHandler {
   handleEvent(): void;
 }
 
-/** The handlers of one signal. They share one listener, because Node warns of a leak from the eleventh on. */
-class Audience {
-  readonly handlers = new Set<AbortHandler>();
-  /** A function, because signals based on Node's EventEmitter cannot call objects. */
-  readonly listener: () => void;
-
-  constructor(signal: StopSignal) {
-    this.listener = () => {
-      audiences.delete(signal);
-      // Some signals ignore `once`.
-      signal.removeEventListener('abort', this.listener);
-      for (const handler of this.handlers) handler.handleEvent();
-    };
-  }
-}
-
-const audiences = new WeakMap<StopSignal, Audience>();
+/** The handlers of each signal. They share one listener, because Node warns of a leak from the eleventh on. */
+const audiences = new WeakMap<StopSignal, { readonly handlers: Set<AbortHandler>; readonly listener: () => void }>();
 
 /** Calls `handler` when the signal aborts. Throws if the object is not a signal. */
 export function listenForAbort(signal: StopSignal, handler: AbortHandler): void {
   // Belongs to a single request, and does not warn.
   if (signal instanceof Cancellation) return signal.addEventListener('abort', handler);
-  let audience = audiences.get(signal);
-  if (audience === undefined) {
-    audience = new Audience(signal);
-    signal.addEventListener('abort', audience.listener, { once: true });
-    audiences.set(signal, audience);
-  }
-  audience.handlers.add(handler);
+  const audience = audiences.get(signal);
+  if (audience !== undefined) return void audience.handlers.add(handler);
+  const handlers = new Set([handler]);
+  // A function, because signals based on Node's EventEmitter cannot call objects.
+  const listener = (): void => {
+    audiences.delete(signal);
+    // Some signals ignore `once`.
+    signal.removeEventListener('abort', listener);
+    for (const each of handlers) each.handleEvent();
+  };
+  signal.addEventListener('abort', listener, { once: true });
+  audiences.set(signal, { handlers, listener });
 }
 
 /** Removes the handler, and with the last one the listener. */

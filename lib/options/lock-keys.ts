@@ -31,7 +31,7 @@ export function trustKey(key: string): string {
  * @throws {LockKeyError}
  */
 export function refuseNoValue(key: string, subject = 'The key'): string {
-  const [text] = NO_VALUE.exec(key) ?? [];
+  const text = NO_VALUE.exec(key)?.[0];
   if (text === undefined || trusted.has(key)) return key;
   const message = `${subject} is ${printValue(key)}, in which "${text}" comes from a missing value or an object. Check what the key is made of, or make it with the tag lockKey, which checks each part.`;
   throw refusal(message);
