@@ -31,16 +31,11 @@ const app = await NestFactory.create(AppModule, { logger: ['error', 'warn'] });
 const locks = app.get(RedisLockService);
 await app.listen(0, '127.0.0.1');
 
-let begun;
 answer({
   url: () => app.getUrl(),
-  begin() {
-    globalThis.gc();
-    begun = process.cpuUsage();
-  },
-  /** The CPU time of this process since `begin()`, in µs. */
-  end() {
-    const { user, system } = process.cpuUsage(begun);
+  /** The CPU time of this process, in µs. */
+  cpu() {
+    const { user, system } = process.cpuUsage();
     return user + system;
   },
 });

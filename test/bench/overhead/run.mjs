@@ -1,4 +1,7 @@
 // Measures what @WithLock() on a route costs beyond its lock. `npm run bench:overhead -- --help` lists the options.
+import { once } from 'node:events';
+import { get } from 'node:http';
+import { text } from 'node:stream/consumers';
 import { digits, table } from '../../support/markdown.mjs';
 import { readOptions } from '../../support/options.mjs';
 import { prepare, startServer } from '../prepare.mjs';
@@ -6,14 +9,16 @@ import { playInTurns, spreadOf } from '../statistics.mjs';
 import { Worker } from '../worker-process.mjs';
 
 const { rounds, ...options } = readOptions({
-  rounds: { takes: 'NUMBER', default: 20, help: 'the table shows the median of the differences of all rounds' },
+  rounds: { takes: 'NUMBER', default: 100, help: 'the table shows the median of the differences of all rounds' },
   'no-build': { help: 'uses the package as it was built last' },
 });
 prepare({ build: !options['no-build'], needsRivals: false });
 
 /** Callers at once, each with its own key. */
 const CALLERS = 64;
-const CALLS = 100;
+/** Rounds are short, because the speed of a machine changes within seconds. */
+const CALLS = 5;
+const CALLS_TO_WARM_UP = 150;
 const WAYS = { withLock: '`withLock()` in the handler', 'withLock-and-interceptor': 'the same, beside an interceptor' };
 
 const redis = await startServer();
@@ -23,25 +28,28 @@ try {
   const url = await app.ask('url');
 
   /** Resolves with the CPU time of the app for one request, in µs. */
-  const measure = async (way) => {
-    await app.ask('begin');
+  const measure = async (way, calls = CALLS) => {
+    const before = await app.ask('cpu');
     const caller = async (_, id) => {
-      for (let call = 0; call < CALLS; call += 1) {
-        const response = await fetch(`${url}/${way}/${id}`);
-        if ((await response.text()) !== String(id)) throw new Error(`${way} answers ${response.status}`);
+      for (let call = 0; call < calls; call += 1) {
+        // `fetch()` would take more time than the app.
+        const [response] = await once(get(`${url}/${way}/${id}`), 'response');
+        if ((await text(response)) !== String(id)) throw new Error(`${way} answers ${response.statusCode}`);
       }
     };
     await Promise.all(Array.from({ length: CALLERS }, caller));
-    return (await app.ask('end')) / (CALLERS * CALLS);
+    return ((await app.ask('cpu')) - before) / (CALLERS * calls);
   };
 
-  const { decorator, ...others } = await playInTurns([...Object.keys(WAYS), 'decorator'], rounds, measure);
+  const ways = [...Object.keys(WAYS), 'decorator'];
+  for (const way of ways) await measure(way, CALLS_TO_WARM_UP);
+  const { decorator, ...others } = await playInTurns(ways, rounds, measure);
   const rows = Object.entries(others).map(([way, figures]) => {
     // Compares only figures of the same round, because the speed of the machine changes.
     const { median, low, high } = spreadOf(decorator.map((us, round) => us - figures[round]));
-    return [WAYS[way], ...[median, low, high].map(digits)];
+    return [WAYS[way], ...[spreadOf(figures).median, median, low, high].map(digits)];
   });
-  console.log(table('lrrr', ['µs of CPU that `@WithLock()` adds to', 'median', 'middle half from', 'to'], rows));
+  console.log(table('lrrrr', ['µs of CPU', 'for a request', '`@WithLock()` adds', 'middle half from', 'to'], rows));
 } finally {
   app.kill();
   await redis.stop();
