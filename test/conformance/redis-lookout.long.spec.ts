@@ -168,6 +168,18 @@ describe('while a RedisStore is connected, it finds out', () => {
     await isHeard(server);
   });
 
+  it('nothing about a Cluster after it was closed, although a check may be due', async () => {
+    behind = await startBareCluster();
+    const startNodes = [{ host: '127.0.0.1', port: Number(new URL(proxy.url).port) }];
+    const store = makeRedisStore({
+      clients: new ClusterNodes({ kind: 'cluster', isLent: false, read: () => ({}), startNodes }),
+    });
+    const commands = count('\r\n');
+    await store.close();
+    expect((await rejection(store.inspect('a'))).message).toBe('the lock service is closed');
+    expect(commands.times).toBe(0);
+  });
+
   it('nothing from a connection that is refused', async () => {
     await grant(server, LEAST_ACL.server, 'app');
     await open(clientsLike(urlFor(server, 'app')));

@@ -30,25 +30,25 @@ return redis.call('SET', KEYS[1], '', 'NX', 'PX', ${TURN_MS}) and redis.call('SE
 
 /**
  * Makes sure that the connections of this process lead to where new ones would. A name may lead to another server while
- * the old one stays up: then two processes could hold one lock. Returns a function that stops the checks.
+ * the old one stays up: then two processes could hold one lock. Returns the timer.
  *
  * Only a new connection shows that. With TLS, it costs the server as much as twenty commands. So the processes take turns,
  * and each leaves a note for the others. They ask on the same beats, because an idle server takes longer to wake up than
  * to answer.
  */
-export function lookOut(servers: Servers, init: ServersInit, rights: UserRights, period = RECHECK_MS): () => void {
+export function lookOut(servers: Servers, init: ServersInit, rights: UserRights, period = RECHECK_MS): NodeJS.Timeout {
   const turn = `${keyOf(init.space, '', 'offers')}-turn`;
   const note = `${turn}-note`;
   const beat = period / BEATS;
-  const look = async (): Promise<void> => {
-    rights.forget();
+  const lookAfter = async (ms: number): Promise<void> => {
+    await pause(ms, undefined, { ref: false });
     const mark = turn + randomBytes(9).toString('base64url');
     const [reply, present] = await servers.ask('', async (connection) => [
       await runCommand(connection, (client) => client.eval(TAKE_TURN, 3, turn, mark, note)),
       connection.link,
     ]);
     // Another process is looking just now.
-    if (reply === null) return pause(beat / 4, undefined, { ref: false }).then(look);
+    if (reply === null) return lookAfter(beat / 4);
     if (reply === 'moved') servers.replace();
     if (reply !== 'OK' || present === undefined) return;
     const tell = (found: 'same' | 'moved'): Promise<unknown> =>
@@ -64,13 +64,10 @@ export function lookOut(servers: Servers, init: ServersInit, rights: UserRights,
   };
   // A server that refuses the user of this connection may know another one of the app.
   const onFailed = ({ transient }: Partial<StoreFailure>): void => void (transient === false && servers.replace());
-  // One of the last five beats, so that processes that began together do not go on together.
-  const plan = (): NodeJS.Timeout =>
-    setTimeout(onDue, period - beat * Math.floor(Math.random() * 5) - (Date.now() % beat)).unref();
   const onDue = (): void => {
-    timer = plan();
-    look().catch(onFailed);
+    rights.forget();
+    lookAfter(beat - (Date.now() % beat)).catch(onFailed);
   };
-  let timer = plan();
-  return () => clearTimeout(timer);
+  // Processes that began at the same time do not go on together.
+  return setInterval(onDue, period - beat * (1 + 4 * Math.random())).unref();
 }
