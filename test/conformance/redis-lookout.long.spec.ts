@@ -98,11 +98,11 @@ describe('while a RedisStore is connected, it finds out', () => {
     expect(notes.times).toBeLessThan(stores.length);
   });
 
-  it('C1: what another process finds out that is looking just now, without waiting for its next check', async () => {
+  it('C1: the result of a check that another process has under way, before its own next check', async () => {
     await server.command('SET', TURN, '');
     await open(clientsLike(proxy.url), 2_000);
     const questions = count('KEYS[2]');
-    // So many checks would take more than a minute.
+    // Without retries, 40 questions would take more than a minute.
     await eventually(() => questions.times >= 40);
     behind = await startRedis();
     await server.command('SET', `${TURN}-note`, 'moved');

@@ -11,13 +11,13 @@ import type { UserRights } from './user-rights.js';
 /** For how long it counts where a name leads, and what the user may do. */
 const RECHECK_MS = 25_000;
 
-/** That time has this many beats: the full seconds of the wall clock. */
+/** The period is divided into this many beats, which fall on the full seconds of the wall clock. */
 const BEATS = 25;
 
 /** After one process has begun to look, the others need not for this long. */
 const TURN_MS = 2_500;
 
-/** How long a note that the server is the same counts: until the next process has left its own. */
+/** The note `same` stays for this long, so that the next process can leave its own in time. */
 const SAME_MS = TURN_MS + 1_000;
 
 /** How long a new connection may take. */
@@ -33,8 +33,8 @@ return redis.call('SET', KEYS[1], '', 'NX', 'PX', ${TURN_MS}) and redis.call('SE
  * the old one stays up: then two processes could hold one lock. Returns the timer.
  *
  * Only a new connection shows that. With TLS, it costs the server as much as twenty commands. So the processes take turns,
- * and each leaves a note for the others. They ask on the same beats, because an idle server takes longer to wake up than
- * to answer.
+ * and each leaves a note for the others. They ask at the same moments, because waking up costs an idle server more than
+ * answering.
  */
 export function lookOut(servers: Servers, init: ServersInit, rights: UserRights, period = RECHECK_MS): NodeJS.Timeout {
   const turn = `${keyOf(init.space, '', 'offers')}-turn`;
