@@ -1,4 +1,4 @@
-import { beforeAll, describe, expect, it } from '@jest/globals';
+import { beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { faultNamed } from '../../harness/faults/faults.js';
 import { startCluster, type TestCluster } from '../../harness/servers/redis-cluster.js';
 import type { RedisNode } from '../../harness/servers/redis-node.js';
@@ -13,6 +13,8 @@ const TERMS = { ttl: 30_000, wait: PATIENCE_MS, backendWait: PATIENCE_MS };
 const FREE_MS = 2_000 + 100;
 /** Less than the shortest time after which a process looks by itself, which is a second. */
 const WOKEN_MS = 900 + 100;
+/** Twice the time in which a waiting process asks its inbox, asks the master, and tries a new connection. */
+const LOGGED_MS = 12_000;
 
 describe('W3b T2: if the Cluster node that would wake a process', () => {
   let cluster: TestCluster;
@@ -22,7 +24,11 @@ describe('W3b T2: if the Cluster node that would wake a process', () => {
 
   beforeAll(async () => {
     cluster = await startCluster();
-    const lock = { connection: cluster.connection, keyPrefix: 'lock:', shutdownGrace: 0 };
+  });
+
+  // A process that has logged an outage of a node in one test must not pass the next one with that line.
+  beforeEach(async () => {
+    const lock = { connection: cluster.connection, keyPrefix: 'lock:', shutdownGrace: 0, commandTimeout: undefined };
     [holder, waiter] = await Promise.all([startContext({ lock }), startContext({ lock })]);
   });
 
@@ -34,10 +40,10 @@ describe('W3b T2: if the Cluster node that would wake a process', () => {
     }
   };
   /** Waits until the process listens on another node than `struck`, and returns that node. */
-  const inboxBeside = async (struck?: RedisNode): Promise<RedisNode> => {
+  const inboxBeside = async (struck?: RedisNode, channels = '*inbox*'): Promise<RedisNode> => {
     const nodes = cluster.nodes.filter((node) => node !== struck && node.state === 'running');
     const found = await eventually(async () => {
-      const inboxes = await Promise.all(nodes.map((node) => node.command('PUBSUB', 'CHANNELS', '*inbox*')));
+      const inboxes = await Promise.all(nodes.map((node) => node.command('PUBSUB', 'CHANNELS', channels)));
       return nodes.find((_, index) => (inboxes[index] as string[]).length > 0);
     }, PATIENCE_MS);
     return found as RedisNode;
@@ -55,9 +61,22 @@ describe('W3b T2: if the Cluster node that would wake a process', () => {
     expect(performance.now() - free).toBeLessThan(delay.limit(limit, free));
     delay.stop();
   };
+  /** Keeps a caller waiting until its process logs this text. */
+  const waitUntilLogged = async (key: string, text: string): Promise<void> => {
+    const lock = await holder.locks.acquire(key, TERMS);
+    const delay = watchDelay();
+    const begin = performance.now();
+    const isLogged = (): boolean => waiter.log.at('warn').some((line) => line.includes(text));
+    while (!isLogged() && performance.now() < delay.limit(begin + LOGGED_MS, begin))
+      await waiter.locks.acquire(key, { ...TERMS, wait: 200 }).catch(() => undefined);
+    await lock.release();
+    expect(waiter.log.at('warn')).toContainEqual(expect.stringContaining(text));
+  };
   const openInbox = async (): Promise<RedisNode> => {
     let node: RedisNode | undefined;
-    await handOver(await keyOf(() => true), PATIENCE_MS, async () => (node = await inboxBeside()));
+    // Connections that only receive grants do not subscribe to the news.
+    const find = async (): Promise<unknown> => (node = await inboxBeside(undefined, '*inbox*news'));
+    await handOver(await keyOf(() => true), PATIENCE_MS, find);
     return node as RedisNode;
   };
 
@@ -74,7 +93,7 @@ describe('W3b T2: if the Cluster node that would wake a process', () => {
       });
       await handOver(key, WOKEN_MS, () => inboxBeside(struck));
       const outage = `connection to Redis failed: node ${struck.host}:${struck.port}: `;
-      await eventually(() => waiter.log.at('warn').some((line) => line.includes(outage)), PATIENCE_MS);
+      await waitUntilLogged(key, outage);
       await (end as () => Promise<void>)();
       await cluster.untilSettled();
     },
