@@ -2,11 +2,16 @@ import { LockBackendError } from '../../lib/errors/lock-backend.error.js';
 import { RedisLockError } from '../../lib/errors/redis-lock.error.js';
 import { hasRoom, permitsOf } from '../../lib/engine/permits.js';
 import { DEFAULT_BACKEND_WAIT_MS } from '../../lib/redis-lock.constants.js';
+import { CLUSTER_INBOX } from '../../lib/stores/scripts/queue.lua.js';
+import type { SimulatedProcess } from './simulated-process.js';
 import { TOLERANCE_MS, type Waiting, type WatchInit } from './watched.js';
 import { isCalm, longestWay } from './weather.js';
 
 /** The errors of callers that found no room. */
 const NO_ROOM = new Set(['LOCK_NOT_ACQUIRED', 'LOCK_QUEUE_FULL']);
+
+/** For how long a dead process in the queue may keep others from a free place, as the guarantees say. */
+const DEAD_MS = 2_000;
 
 /** Checks that a caller is refused only if there was no room for it at some moment of its call. */
 export class RefusalWatch {
@@ -14,6 +19,9 @@ export class RefusalWatch {
   readonly #blocked = new WeakSet<Waiting>();
   /** Callers that no longer wait. Until the given time, their processes may still be in the queue on the server. */
   #left: { readonly waiting: Waiting; readonly until: number }[] = [];
+  readonly #processes = new Set<SimulatedProcess>();
+  /** When a dead process first had a caller refused, by the names of process and key. */
+  readonly #firstRefusals = new Map<string, number>();
 
   constructor(private readonly init: WatchInit) {}
 
@@ -38,10 +46,23 @@ export class RefusalWatch {
     const { ledger } = this.init.server;
     // Its process may wrongly believe that it still has the key.
     if (waiting.keys?.some((key) => ledger.isUnawareOfLoss(key, process, begin)) === true) return;
+    if (waiting.keys?.some((key) => this.#isBehindDead(key, permits)) === true) return;
     this.init.report(
       'no false refusal',
       `${process.name} ${what} with ${permits} permits gets ${error.code}, although there was always room for it`,
     );
+  }
+
+  /** A node of a Cluster cannot tell a dead process from one that listens on another node, until it fails to answer. */
+  #isBehindDead(key: string, permits: number): boolean {
+    const { server, now } = this.init;
+    return server.queue(key).some((place) => {
+      const dead = [...this.#processes].find(({ isDead, name }) => isDead && place.entry === CLUSTER_INBOX + name);
+      if (dead === undefined || hasRoom([...server.holders(key).map(permitsOf), place.permits], permits)) return false;
+      const first = this.#firstRefusals.get(`${dead.name} ${key}`) ?? now();
+      this.#firstRefusals.set(`${dead.name} ${key}`, first);
+      return now() - first <= DEAD_MS;
+    });
   }
 
   /** A waiting caller gives up a failing store only after `backendWait`, unless the failure is permanent. */
@@ -66,7 +87,8 @@ export class RefusalWatch {
   }
 
   #look(waiting: Waiting): void {
-    const { keys, permits = 1 } = waiting;
+    const { process, keys, permits = 1 } = waiting;
+    this.#processes.add(process);
     if (keys === undefined || this.#blocked.has(waiting)) return;
     if (!keys.every((key) => hasRoom(this.#before(waiting, key), permits))) this.#blocked.add(waiting);
   }
