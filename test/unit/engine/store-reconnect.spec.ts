@@ -90,12 +90,29 @@ describe('after the store has reconnected', () => {
     expect((await world.store.inner.inspect('b'))?.value).toBe(value);
   });
 
-  it('W3a: locks that were released long ago or are kept by minHold are not released again', async () => {
+  it.each([
+    ['is over', 1_000, undefined],
+    ['ends before the old lease', 5_000, 3_000],
+    ['ends after the old lease', 60_000, 58_000],
+  ])(
+    'W3a: a released lock is only kept for its minHold, which %s, if Redis has restored it',
+    async (_, minHold, ttl) => {
+      const lock = await world.acquire('a', { minHold });
+      const value = (await world.store.inner.inspect('a'))?.value ?? '';
+      await lock.release();
+      await world.clock.advance(2_000);
+      await vacate();
+      await world.store.inner.acquire({ key: 'a', value, ttl: 30_000, tokens: 1 });
+      world.store.reconnects();
+      await settle();
+      expect((await world.store.inner.inspect('a'))?.ttl).toBe(ttl);
+    },
+  );
+
+  it('W3a: a lock that was released long ago is not released again', async () => {
     const lock = await world.acquire('a');
     await lock.release();
     await world.clock.advance(10_000);
-    const kept = await world.acquire('b', { minHold: 60_000 });
-    await kept.release();
     const before = world.store.of('release').length;
     world.store.reconnects();
     await settle();
