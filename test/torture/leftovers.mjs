@@ -29,7 +29,8 @@ async function locksWithOwners(server) {
     server.everywhere(async (client) => {
       const keys = await keysLike(client, `${escaped}*`);
       const ownersOf = async (key) => {
-        return holdersIn(await client.get(key)).map(({ text }) => ({ key, text, pid: ownerPid(text) }));
+        const [value, ttl] = await Promise.all([client.get(key), client.pttl(key)]);
+        return holdersIn(value).map(({ text }) => ({ key, text, ttl, pid: ownerPid(text) }));
       };
       return flat(Promise.all(keys.map(ownersOf)));
     }),
@@ -68,8 +69,11 @@ async function locksOfEnded(server, pids, { handOffs }) {
 export async function reportLocksOf({ pid, name }, since, server, history) {
   const left = await locksOfEnded(server, new Set([pid]), history);
   const at = now();
-  for (const { key, text } of left)
-    history.orphans.push({ since, at, what: `${key}, held by ${text} of worker ${name}` });
+  for (const { key, text, ttl } of left) {
+    const [, handOff] = [...history.handOffs].find(([ticket]) => valueIn(ticket) === text) ?? [];
+    const ticket = handOff === undefined ? 'without a ticket' : `with a ticket until ${handOff.until.toFixed()}`;
+    history.orphans.push({ since, at, what: `${key}, held for ${ttl} ms more, ${ticket}, by ${text} of ${name}` });
+  }
 }
 
 /**

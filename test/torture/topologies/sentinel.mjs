@@ -8,7 +8,7 @@ const BY_ITSELF = { name: 'by itself', takeover: 'abrupt', begin: () => undefine
 /** A master, two replicas and three Sentinels. */
 export async function openSentinel({ servers, topology, clients, history, keys }) {
   let master = await topology.master();
-  /** When it was last known to be the master. */
+  /** When it was last known to be the only master. */
   let seenAt = now();
 
   /** Resolves with `undefined` while a failover is under way. */
@@ -21,7 +21,8 @@ export async function openSentinel({ servers, topology, clients, history, keys }
       await noticeFailOver();
       return undefined;
     }
-    seenAt = askedAt;
+    // Sentinels promote a replica long before they demote its master. `ROLE` lists the replicas that still follow.
+    if (role[2].length === topology.nodes.length - 1) seenAt = askedAt;
     return servers.isFailingOver ? undefined : values;
   }
 
