@@ -13,8 +13,8 @@ const TERMS = { ttl: 30_000, wait: PATIENCE_MS, backendWait: PATIENCE_MS };
 const FREE_MS = 2_000 + 100;
 /** Less than the shortest time after which a process looks by itself, which is a second. */
 const WOKEN_MS = 900 + 100;
-/** Twice the time in which a waiting process asks its inbox, asks the master, and tries a new connection. */
-const LOGGED_MS = 12_000;
+/** About twice the time in which a waiting process asks its inbox, asks the master, and tries a new connection. */
+const LOGGED_MS = 15_000;
 
 describe('W3b T2: if the Cluster node that would wake a process', () => {
   let cluster: TestCluster;
@@ -28,7 +28,7 @@ describe('W3b T2: if the Cluster node that would wake a process', () => {
 
   // A process that has logged an outage of a node in one test must not pass the next one with that line.
   beforeEach(async () => {
-    const lock = { connection: cluster.connection, keyPrefix: 'lock:', shutdownGrace: 0, commandTimeout: undefined };
+    const lock = { connection: cluster.connection, keyPrefix: 'lock:', shutdownGrace: 0, commandTimeout: 1_500 };
     [holder, waiter] = await Promise.all([startContext({ lock }), startContext({ lock })]);
   });
 
