@@ -20,7 +20,7 @@ export class RefusalWatch {
   /** Callers that no longer wait. Until the given time, their processes may still be in the queue on the server. */
   #left: { readonly waiting: Waiting; readonly until: number }[] = [];
   readonly #processes = new Set<SimulatedProcess>();
-  /** When a dead process first had a caller refused, by the names of process and key. */
+  /** When a caller was first refused because of a dead process, by process and key. */
   readonly #firstRefusals = new Map<string, number>();
 
   constructor(private readonly init: WatchInit) {}
