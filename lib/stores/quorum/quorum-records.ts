@@ -1,0 +1,58 @@
+import type { LockStore } from '../../engine/lock-store.interface.js';
+import type { RecordReply, RecordStore, RecordWrite, WriteOutcome } from '../../engine/record-store.interface.js';
+import { ballot, majorityOf, type Ballot } from './ballot.js';
+import type { Quorum } from './quorum-node.js';
+
+/**
+ * Records on a quorum. A write counts when a majority has it, and a read takes the greatest version that a majority
+ * knows. Any two majorities have a server in common, so a read finds the last write.
+ */
+export class QuorumRecords implements RecordStore {
+  constructor(private readonly quorum: Quorum) {}
+
+  read(key: string): Promise<RecordReply> {
+    return ballot({ ...this.quorum, ask: ({ store }) => store.records.read(key), decide: decideRead });
+  }
+
+  write(write: RecordWrite): Promise<WriteOutcome> {
+    return ballot({ ...this.quorum, ask: ({ store }) => store.records.write(write), decide: decideWrite });
+  }
+
+  scan(): ReturnType<RecordStore['scan']> {
+    return scanMajority(this.quorum, (store) => store.records.scan());
+  }
+}
+
+/** Any majority of the servers finds each key that a majority stores, so the others may fail. */
+export async function* scanMajority(
+  { nodes }: Quorum,
+  scan: (store: LockStore) => AsyncIterable<readonly string[]>,
+): AsyncGenerator<readonly string[], void, undefined> {
+  let spare = nodes.length - majorityOf(nodes);
+  for (const { store } of nodes) {
+    try {
+      yield* scan(store);
+    } catch (failure) {
+      if (spare === 0) throw failure;
+      spare -= 1;
+    }
+  }
+}
+
+function decideRead(votes: Ballot<RecordReply>): RecordReply | undefined {
+  const replies = [...votes.answers.values()];
+  if (replies.length < votes.majority) return undefined;
+
+  const versionOf = ({ record }: RecordReply): number => record?.version ?? -1;
+  return replies.reduce((newest, reply) => (versionOf(reply) > versionOf(newest) ? reply : newest));
+}
+
+/** `undefined` while the servers that have not replied can still change the outcome. */
+function decideWrite(votes: Ballot<WriteOutcome>): WriteOutcome | undefined {
+  const count = (wanted: WriteOutcome): number => votes.count((outcome) => outcome === wanted);
+  if (count('written') >= votes.majority) return 'written';
+  if (count('early') >= votes.majority) return 'early';
+
+  const mayBeWritten = count('written') + votes.pending >= votes.majority;
+  return !mayBeWritten && count('outdated') > 0 ? 'outdated' : undefined;
+}

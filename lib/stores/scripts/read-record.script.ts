@@ -1,0 +1,31 @@
+import type { RecordReply, StoredRecord } from '../../engine/record-store.interface.js';
+import { defineScript, toInteger, type LockScript } from './define-script.js';
+import { READ_RECORD_TEXT } from './job-record.lua.js';
+
+const VERSION_AND_TEXT = /^(\d{1,16}) (.*)$/su;
+
+/**
+ * Reads the record of a job. Needs Redis 2.6. O(1).
+ *
+ * Replies `{ now, stored }`: the server's time in milliseconds, and the value of the key or an empty text.
+ */
+export const READ_RECORD: LockScript<RecordReply> = {
+  ...defineScript(
+    'read-record',
+    /* lua */ `
+local key = KEYS[1]
+${READ_RECORD_TEXT}
+return { now, stored }
+`,
+  ),
+  keys: ['job'],
+  decode(reply) {
+    const [now, stored] = Array.isArray(reply) ? (reply as unknown[]) : [];
+    return { now: toInteger(now), record: decodeRecord(String(stored)) };
+  },
+};
+
+function decodeRecord(stored: string): StoredRecord | null {
+  const [, version, text] = VERSION_AND_TEXT.exec(stored) ?? [];
+  return text === undefined ? null : { version: Number(version), text };
+}
