@@ -2,6 +2,8 @@ import type { ModulesContainer } from '@nestjs/core';
 import type { Leaders } from './engine/leaders.js';
 import type { AcquireTerms, LockEngine } from './engine/lock-engine.js';
 import type { LockStore } from './engine/lock-store.interface.js';
+import type { EventPublisher } from './events/event-publisher.js';
+import type { JobRunner } from './jobs/job-runner.js';
 
 /** What the module passes to the lock service. The internal types do not appear in the published declarations. */
 export interface RedisLockServiceInit {
@@ -9,6 +11,10 @@ export interface RedisLockServiceInit {
   readonly engine: LockEngine;
   /** @internal */
   readonly leaders: Leaders;
+  /** @internal */
+  readonly jobs: JobRunner;
+  /** @internal */
+  readonly events: EventPublisher;
   /** @internal */
   readonly store: LockStore;
   /** @internal */
@@ -48,11 +54,12 @@ export class ServiceEnd {
   }
 
   /**
-   * The app begins to shut down: asks the functions of `lead()` to finish. Others still get locks, but requests no longer
+   * The app begins to shut down: asks the functions of `lead()` to finish, and leaves further ticks of jobs to other replicas. Others still get locks, but requests no longer
    * wait for one.
    */
   begin(): void {
     this.#init.leaders.close();
+    this.#init.jobs.close();
     this.#init.engine.shutdown.begin(this.#init.shutdownGrace);
   }
 
@@ -78,8 +85,10 @@ export class ServiceEnd {
 
   async #close(): Promise<void> {
     this.#init.leaders.close();
+    this.#init.jobs.close();
     await this.#init.engine.shutdown.close(this.#init.shutdownGrace);
     await this.#init.store.close();
+    this.#init.events.complete();
     open.delete(this.#engine);
     if (open.size === 0) process.off('exit', onExit);
   }

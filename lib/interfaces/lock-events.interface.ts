@@ -1,6 +1,7 @@
 import type { LockBackendError } from '../errors/lock-backend.error.js';
 import type { LockLostError, LockLostReason } from '../errors/lock-lost.error.js';
 import type { LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
+import type { JobSkipReason } from './job.interface.js';
 import type { Lock } from './lock.interface.js';
 
 /**
@@ -179,6 +180,35 @@ export interface LockWakeUpsMessage extends LockServiceMessage {
 }
 
 /**
+ * What became of a tick of a job, or of a call by hand.
+ *
+ * @publicApi
+ */
+export interface LockJobMessage extends LockServiceMessage {
+  /** The name of the job. */
+  readonly job: string;
+  /** The name of the job in metrics: the option `label`, or else its name. */
+  readonly label: string;
+  /**
+   * - `succeeded`, `failed`: this replica has run the job. A run that reaches its `maxHold` has failed.
+   * - `interrupted`: a run has lost its lock. If its process died, the replica that finds this out sends the message.
+   * - `skipped`: this replica leaves the tick to the others, or a call by hand has not run.
+   * - `missed`: the tick has not run, as far as this replica can tell.
+   */
+  readonly outcome: 'succeeded' | 'failed' | 'interrupted' | 'skipped' | 'missed';
+  /** The tick, or the time of a call by hand, in milliseconds since 1970. */
+  readonly due: number;
+  /** For `skipped` and `missed`: why. `down`: the job's record shows that no replica ran the ticks from `due` on. */
+  readonly reason?: JobSkipReason | 'down' | undefined;
+  /** For a run: 1, or 2 if it repeats an interrupted one. */
+  readonly attempt?: number | undefined;
+  /** For a run whose end is known: how long it took, in milliseconds. */
+  readonly durationMs?: number | undefined;
+  /** What the job threw, or the error of its lock. */
+  readonly error?: unknown;
+}
+
+/**
  * The channels of Node's `diagnostics_channel`, with the type of their messages. `nestjs-redis-lock:acquire` is a
  * tracing channel.
  *
@@ -201,6 +231,8 @@ export interface LockChannels {
   readonly 'nestjs-redis-lock:skipped': LockSkippedMessage;
   /** A method runs without its lock. */
   readonly 'nestjs-redis-lock:unprotected': LockUnprotectedMessage;
+  /** A job has run, or has not. */
+  readonly 'nestjs-redis-lock:job': LockJobMessage;
   /** This process passed a lock on to another process, although its own callers wait too. */
   readonly 'nestjs-redis-lock:relayed': LockMessage;
   /** The connection to Redis failed. */
@@ -210,3 +242,26 @@ export interface LockChannels {
   /** The server refuses `SUBSCRIBE` or `PUBLISH`. */
   readonly 'nestjs-redis-lock:wake-ups-refused': LockWakeUpsMessage;
 }
+
+/**
+ * The `type` of an event: the name of its channel, without `nestjs-redis-lock:`. There may be more in the future.
+ *
+ * @publicApi
+ */
+export type LockEventType = Exclude<
+  keyof LockChannels extends `nestjs-redis-lock:${infer Type}` ? Type : never,
+  'acquire'
+>;
+
+/**
+ * What `RedisLockService.events$` emits: the message of a channel, with its `type`.
+ *
+ * @typeParam Type - narrows the union, as in `LockEvent<'lost'>`.
+ * @publicApi
+ */
+export type LockEvent<Type extends LockEventType = LockEventType> = Type extends unknown
+  ? LockChannels[`nestjs-redis-lock:${Type}`] & {
+      /** Which kind of event this is. */
+      readonly type: Type;
+    }
+  : never;

@@ -1,0 +1,82 @@
+import type { LockOptions } from './lock-options.interface.js';
+import type { WithLockOptions } from './with-lock-options.interface.js';
+
+/**
+ * The options that `@OnOneReplica()` and `runOnce()` have in common.
+ *
+ * @publicApi
+ */
+export interface JobOptions {
+  /**
+   * How late a tick may still run, after all replicas were down, Redis was unreachable, or the previous run was still
+   * going. Only the latest missed tick runs.
+   *
+   * Milliseconds, at most a week
+   * @default 0
+   */
+  catchUp?: number;
+
+  /**
+   * What to do with a run whose process died or was shut down. With `'repeat'`, another replica runs it once more,
+   * within `catchUp`, which is required then. A run that throws is never repeated.
+   *
+   * A frozen run and its repetition can both finish. So the job has to be idempotent, or use its fencing token.
+   *
+   * @default 'skip'
+   */
+  onInterrupted?: 'skip' | 'repeat';
+
+  /**
+   * How long a tick stays claimed. That is how far the clocks of the replicas may differ, and how late the scheduler may
+   * call the job. For a tick with a due time, less than a second counts as a second.
+   *
+   * Milliseconds
+   * @default 60_000; under `@Interval()`, 90 % of the period
+   */
+  minHold?: number;
+
+  /**
+   * The lease of the job's lock, which is renewed while the job runs. After a crash, the job cannot run for this long.
+   *
+   * Milliseconds, minimum: 100
+   * @default the `ttl` in the module's `defaults` if the app has set one; otherwise 5_000, or 30_000 with `'repeat'`
+   */
+  ttl?: number;
+}
+
+/**
+ * Options of `@OnOneReplica()`: those of a job, and those of `@WithLock()` without the ones that would let a second
+ * replica run it. `onBusy` is `'skip'` by default, and so is `onBackendError` for a tick.
+ *
+ * @publicApi
+ */
+export type OnOneReplicaOptions = Omit<WithLockOptions, 'wait' | 'permits' | 'shared' | 'ticket'> & JobOptions;
+
+/**
+ * The members of a `CronJob` that `runOnce()` reads. Versions 3 and 4 of the package `cron` have them.
+ *
+ * @publicApi
+ */
+export interface CronJobLike {
+  /** When the job has last fired. */
+  lastDate(): Date | null | undefined;
+  /** Its schedule. */
+  readonly cronTime: {
+    /** The first tick after `start`. */
+    getNextDateFrom(start: Date, timeZone?: string): object;
+  };
+}
+
+/**
+ * Options of `runOnce()`.
+ *
+ * @publicApi
+ */
+export interface RunOnceOptions
+  extends JobOptions, Pick<LockOptions, 'maxHold' | 'backendWait' | 'signal' | 'label' | 'metadata'> {
+  /**
+   * The tick: a time that is the same on all replicas, or the `CronJob` that makes the call. If that job has not fired
+   * since the last call with this name, the call is not a tick, and runs like a call by hand.
+   */
+  due: Date | CronJobLike;
+}

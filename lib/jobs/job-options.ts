@@ -1,0 +1,96 @@
+import { types } from 'node:util';
+import type { AcquireTerms } from '../engine/lock-engine.js';
+import { printValue } from '../errors/print-value.js';
+import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
+import type { JobOptions, RunOnceOptions } from '../interfaces/job-options.interface.js';
+import type { LockOptions } from '../interfaces/lock-options.interface.js';
+import * as rules from '../options/lock-options.js';
+import { DEFAULT_TTL_MS } from '../redis-lock.constants.js';
+import { RECORD_RETENTION_MS } from './job-records.js';
+import type { Job } from './job.js';
+import { isCronJob } from './schedules/cron-schedule.js';
+
+/** How far the clocks of the replicas may differ by default. */
+const DEFAULT_MIN_HOLD_MS = 60_000;
+
+/** After a crash, the next ticks are dropped for this long. So it is shorter than the lease of other locks. */
+const JOB_TTL_MS = 5_000;
+
+/** How long a call waits for the previous run. Replicas whose clocks differ may begin two ticks at the same moment. */
+export const PREVIOUS_RUN_WAIT_MS = 500;
+
+export const JOB_RULES = {
+  catchUp: catchUpRule,
+  onInterrupted: rules.oneOf('skip', 'repeat'),
+} satisfies rules.OptionRules;
+
+const RUN_ONCE_RULES = {
+  due: () => undefined,
+  ...JOB_RULES,
+  minHold: rules.CALL_OPTION_RULES.minHold,
+  ttl: rules.CALL_OPTION_RULES.ttl,
+  maxHold: rules.CALL_OPTION_RULES.maxHold,
+  backendWait: rules.CALL_OPTION_RULES.backendWait,
+  signal: rules.CALL_OPTION_RULES.signal,
+  label: rules.CALL_OPTION_RULES.label,
+  metadata: rules.CALL_OPTION_RULES.metadata,
+} satisfies rules.OptionRules;
+
+/** What the module's options mean for jobs. */
+export interface JobDefaults {
+  readonly lock: AcquireTerms;
+  /** Whether the app has set the `ttl` in `lock`. */
+  readonly hasOwnTtl: boolean;
+}
+
+/** @throws {RedisLockOptionsError} when an option is missing, unknown or out of range. */
+export function checkRunOnceOptions(options: RunOnceOptions): void {
+  rules.checkOptions(options, RUN_ONCE_RULES);
+  checkRepeat(options);
+
+  const { due } = options;
+  const isDate = types.isDate(due);
+  if (isDate ? !Number.isNaN(due.getTime()) : isCronJob(due)) return;
+
+  const remedy = 'pass the time of the tick as a Date that is the same on all replicas, or the CronJob that fires';
+  throw new RedisLockOptionsError({ option: 'due', value: isDate ? 'an invalid Date' : printValue(due), remedy });
+}
+
+/** @throws {RedisLockOptionsError} when an interrupted run could never be repeated. */
+export function checkRepeat({ onInterrupted, catchUp = 0 }: JobOptions): void {
+  if (onInterrupted !== 'repeat' || catchUp > 0) return;
+
+  const remedy = "also pass catchUp, which says how late the repetition may begin, such as catchUp: '1h'";
+  throw new RedisLockOptionsError({ option: 'onInterrupted', value: printValue(onInterrupted), remedy });
+}
+
+/** Merges checked options with the defaults. Those of the module that would let a tick run twice do not apply. */
+export function resolveJob(name: string, options: JobOptions & LockOptions, defaults: JobDefaults): Job {
+  const repeatsInterrupted = options.onInterrupted === 'repeat';
+  // With a short lease, a pause of the process would count as an interruption, and the job would run twice.
+  const ownTtl = repeatsInterrupted ? DEFAULT_TTL_MS : JOB_TTL_MS;
+
+  const { minHold, ...lock } = rules.mergeTerms(
+    {
+      ...defaults.lock,
+      ttl: defaults.hasOwnTtl ? defaults.lock.ttl : ownTtl,
+      minHold: DEFAULT_MIN_HOLD_MS,
+      renew: true,
+      reentry: 'share',
+    },
+    options,
+  );
+  return {
+    name,
+    lock: { ...lock, minHold: 0, wait: PREVIOUS_RUN_WAIT_MS },
+    catchUp: options.catchUp ?? 0,
+    repeatsInterrupted,
+    minHold,
+  };
+}
+
+function catchUpRule(value: unknown): string | undefined {
+  const isTooLong = Number(value) > RECORD_RETENTION_MS;
+  if (isTooLong) return 'pass at most a week, because Redis forgets a job a week after its next tick';
+  return rules.milliseconds(0)(value);
+}

@@ -1,0 +1,115 @@
+import { types } from 'node:util';
+import { cancelWith } from '../engine/abort-listeners.js';
+import type { LockEngine } from '../engine/lock-engine.js';
+import type { RecordStore } from '../engine/record-store.interface.js';
+import type { Clock } from '../engine/time/clock.js';
+import { checkFor } from '../errors/redis-lock-options.error.js';
+import type { EventPublisher } from '../events/event-publisher.js';
+import type { CronJobLike, JobOptions, RunOnceOptions } from '../interfaces/job-options.interface.js';
+import type { RunOnceResult } from '../interfaces/job.interface.js';
+import type { LockOptions } from '../interfaces/lock-options.interface.js';
+import { lockLog } from '../redis-lock.logger.js';
+import { JobCall, type JobOutcome } from './job-call.js';
+import type { JobContext } from './job-context.js';
+import { checkRunOnceOptions, resolveJob, type JobDefaults } from './job-options.js';
+import { JobRecords } from './job-records.js';
+import { JobReporter } from './job-reporter.js';
+import type { JobBody } from './job-run.js';
+import { NO_FURTHER_TICKS, type Job, type Tick } from './job.js';
+import { PendingTicks } from './pending-ticks.js';
+import { findOwedTick, type KnownSchedule } from './record-upkeep.js';
+import { CronFirings } from './schedules/cron-firings.js';
+
+export interface JobRunnerInit {
+  readonly engine: LockEngine;
+  readonly store: RecordStore;
+  readonly clock: Clock;
+  readonly events: EventPublisher;
+  readonly defaults: JobDefaults;
+}
+
+/** The jobs of one lock service. Each tick runs once across all replicas. If it does not, the app says why. */
+export class JobRunner {
+  readonly records: JobRecords;
+  readonly #context: JobContext;
+  readonly #defaults: JobDefaults;
+  readonly #firings = new CronFirings();
+
+  constructor({ engine, store, clock, events, defaults }: JobRunnerInit) {
+    this.records = new JobRecords(store, engine, clock);
+    this.#defaults = defaults;
+    this.#context = {
+      engine,
+      clock,
+      records: this.records,
+      reporter: new JobReporter(events),
+      pending: new PendingTicks(),
+      running: new Map(),
+    };
+  }
+
+  /** Adds the defaults to checked options. */
+  define(name: string, options: JobOptions & LockOptions): Job {
+    return resolveJob(name, options, this.#defaults);
+  }
+
+  /** As `RedisLockService.runOnce()`, for a checked name. */
+  async runOnce<T>(name: string, options: RunOnceOptions, body: JobBody<T>): Promise<RunOnceResult<T>> {
+    checkFor('runOnce()', checkRunOnceOptions, options);
+    const job = this.define(name, options);
+    const { due } = options;
+
+    const outcome = await this.run(job, this.#tickOf(name, due), body);
+    if (outcome.ran) return outcome;
+    return { ran: false, reason: outcome.reason };
+  }
+
+  /** @param tick - `undefined` for a call by hand. */
+  async run<T>(job: Job, tick: Tick | undefined, body: JobBody<T>): Promise<JobOutcome<T>> {
+    const { signal } = job.lock;
+
+    try {
+      return await this.#context.pending.track(job.name, tick?.due, (stop) => {
+        const run = (): Promise<JobOutcome<T>> => new JobCall(this.#context, { job, tick, stop, body }).run();
+        return signal === undefined ? run() : cancelWith(signal, stop, run);
+      });
+    } finally {
+      const withheld = tick?.takeWithheld?.();
+      if (withheld !== undefined) this.#onWithheld(job, withheld, body);
+    }
+  }
+
+  /** Whether the running code holds the lock of the job. */
+  isHeldByCaller(name: string): boolean {
+    return this.#context.engine.current(name) !== undefined;
+  }
+
+  /** The tick that a replica which has just started has to make up for. Never rejects. */
+  findOwedTick(job: Job, schedule: KnownSchedule): Promise<Tick | undefined> {
+    return findOwedTick(this.#context, job, schedule);
+  }
+
+  /** The app begins to shut down. Runs go on, but no further tick begins in this process. */
+  close(): void {
+    this.#context.pending.close();
+  }
+
+  /** With `waitForCompletion`, `cron` drops ticks without a word. */
+  #onWithheld(job: Job, tick: Tick, body: JobBody<unknown>): void {
+    if (job.catchUp === 0) {
+      this.#context.reporter.missed(job, tick.due, { ran: false, reason: 'overlap' });
+      return;
+    }
+
+    // No scheduler waits for this run, so it withholds no further ticks, and nobody gets its error.
+    this.run(job, { ...tick, takeWithheld: undefined }, body).catch((error: unknown) =>
+      lockLog.jobFailed(job.name, error),
+    );
+  }
+
+  #tickOf(name: string, due: Date | CronJobLike): Tick | undefined {
+    if (!types.isDate(due)) return this.#firings.takeTick(due, name);
+
+    return { kind: 'calendar', due: due.getTime(), calledAt: this.#context.clock.epoch(), schedule: NO_FURTHER_TICKS };
+  }
+}

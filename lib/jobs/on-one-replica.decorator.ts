@@ -1,0 +1,76 @@
+import { printValue } from '../errors/print-value.js';
+import { checkFor, RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
+import type { OnOneReplicaOptions } from '../interfaces/job-options.interface.js';
+import { checkOptions, type OptionRule } from '../options/lock-options.js';
+import { MAX_LABEL_LENGTH } from '../redis-lock.constants.js';
+import { fitKey, keyPattern } from '../with-lock/key/key-parts.js';
+import type { WithLockDecoratorFor } from '../with-lock/with-lock-decorator.type.js';
+import { lockDecorator, methodOf, nameOf, WITH_LOCK_RULES } from '../with-lock/with-lock.decorator.js';
+import { JobMethod } from './job-method.js';
+import { checkRepeat, JOB_RULES, PREVIOUS_RUN_WAIT_MS } from './job-options.js';
+
+const refuse: OptionRule = () => 'leave it out of @OnOneReplica(), because a second replica could run the job';
+const RULES = { ...WITH_LOCK_RULES, ...JOB_RULES, wait: refuse, permits: refuse, shared: refuse, ticket: refuse };
+
+/**
+ * Runs a method under `@Cron()`, `@Interval()` or `@Timeout()` on one replica, while the others skip it. Each tick runs
+ * once, however short the job is, and runs never overlap. If a tick does not run, the log says why. With `catchUp` and
+ * `onInterrupted`, a missed tick or an interrupted run is made up for.
+ *
+ * ```ts
+ * @Cron('0 3 * * *', { timeZone: 'UTC' })
+ * @OnOneReplica('export', { catchUp: '6h', onInterrupted: 'repeat' })
+ * async export() {}
+ * ```
+ *
+ * A call by your own code runs too, unless the job is running at that moment. Under `@Interval()`, such a call counts as
+ * a tick, unless the caller holds the lock `name`.
+ *
+ * @param name - the name of the job, and the key of its lock. It is plain text, not a template. Each job needs its own.
+ * @param options - see there for defaults.
+ * @throws {RedisLockOptionsError} at decoration, when the name or an option is wrong; when the app starts, if the method
+ *   has no schedule.
+ *
+ * @publicApi
+ */
+export function OnOneReplica(name: string, options: OnOneReplicaOptions = {}): WithLockDecoratorFor<[]> {
+  return (target, propertyKey, descriptor) => {
+    const methodName = nameOf(target, propertyKey);
+    methodOf(target, descriptor, methodName, '@OnOneReplica()');
+    checkFor(`@OnOneReplica() on ${methodName}`, () => {
+      checkName(name);
+      checkJobOptions(options);
+    });
+
+    const { catchUp: _catchUp, onInterrupted: _onInterrupted, ...others } = options;
+    const { onBusy = 'skip', label = name.slice(0, MAX_LABEL_LENGTH), reentry = 'share', renew = true } = options;
+    const lockOptions = { ...others, onBusy, label, reentry, renew, wait: PREVIOUS_RUN_WAIT_MS, minHold: 0 };
+
+    const job = new JobMethod(fitKey(name), options, () => Reflect.get(target, propertyKey) as object);
+    lockDecorator(name, lockOptions, job)(target, propertyKey, descriptor);
+    return descriptor;
+  };
+}
+
+function checkName(name: unknown): void {
+  const nameError = (remedy: string): Error =>
+    new RedisLockOptionsError({ option: 'name of the job', value: printValue(name), remedy });
+
+  if (typeof name !== 'string' || name === '') {
+    throw nameError("pass a text as the first argument, as in @OnOneReplica('export')");
+  }
+  if (/[{}]/u.test(name)) {
+    throw nameError('it is not a template, so remove the braces; for one job per tenant, call locks.runOnce()');
+  }
+  keyPattern([name], [], nameError);
+}
+
+function checkJobOptions(options: OnOneReplicaOptions): void {
+  checkOptions(options, RULES);
+  checkRepeat(options);
+
+  if (options.onBackendError === 'run' && (options.catchUp ?? 0) > 0) {
+    const remedy = 'leave it out with catchUp, which would run the tick once more when Redis is back';
+    throw new RedisLockOptionsError({ option: 'onBackendError', value: printValue('run'), remedy });
+  }
+}

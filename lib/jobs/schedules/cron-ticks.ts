@@ -1,0 +1,79 @@
+import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import type { CronJobLike } from '../../interfaces/job-options.interface.js';
+import type { CronOptions } from '../../with-lock/schedule-metadata.js';
+import type { Tick } from '../job.js';
+import { CronFirings } from './cron-firings.js';
+import { CronSchedule, isCronJob } from './cron-schedule.js';
+import type { Caller, SchedulerRegistry, TickSource } from './tick-source.js';
+
+/** A decorator that passes a tick on does so within this time. It may wait for a lock first. */
+const STALE_TICK_MS = 60_000;
+
+/** The public members of `CronJob` that identify it. Version 4 of `cron` has renamed `running` to `isActive`. */
+interface CronJob extends CronJobLike {
+  readonly context?: unknown;
+  readonly isActive?: boolean;
+  readonly running?: boolean;
+  readonly cronTime: CronJobLike['cronTime'] & { readonly source?: unknown };
+}
+
+/** The ticks of a method under `@Cron()`. */
+export class CronTicks implements TickSource {
+  readonly #firings = new CronFirings();
+  #attached: readonly CronJob[] | undefined;
+
+  /** To be made before the scheduler starts. `target` is the method, for errors. */
+  constructor(
+    private readonly registries: readonly SchedulerRegistry[],
+    private readonly options: CronOptions,
+    private readonly target: string,
+  ) {
+    // The scheduler gives a job without a name a random one. So the job is recognised by its `context`, an option of
+    // `cron` that the scheduler passes on and does not use itself.
+    options.context ??= {};
+  }
+
+  takeTick(caller: Caller): Tick | undefined {
+    for (const cronJob of this.#cronJobs) {
+      const tick = this.#firings.takeTick(cronJob, this.target);
+      if (tick === undefined) continue;
+
+      // A decorator above may have held a tick back. A route that calls the method much later must not inherit it.
+      const isStale = tick.calledAt - tick.due > STALE_TICK_MS;
+      if (!isStale || caller === 'holds nothing') return tick;
+    }
+    return undefined;
+  }
+
+  /** @throws {RedisLockOptionsError} when the version of `cron` is too old. */
+  tryAttach(): boolean {
+    this.#attached = this.#search();
+
+    if (!this.#attached.every(isCronJob)) {
+      const message = `@OnOneReplica() on ${this.target} cannot read the schedule of its job. Update @nestjs/schedule to version 4 or later.`;
+      throw new RedisLockOptionsError({ option: '@OnOneReplica()', message });
+    }
+    return this.#cronJobs.length > 0;
+  }
+
+  activeSchedule(): CronSchedule | undefined {
+    const active = this.#cronJobs.find(({ isActive, running }) => (isActive ?? running) === true);
+    return active === undefined ? undefined : new CronSchedule(active);
+  }
+
+  /** To change its pattern, an app may replace a job by a new one with the same name. */
+  get #cronJobs(): readonly CronJob[] {
+    const { name = '' } = this.options;
+    const named = this.registries.flatMap((registry) => registry.getCronJobs().get(name) ?? []) as CronJob[];
+    return [...named, ...(this.#attached ?? this.#search())];
+  }
+
+  #search(): readonly CronJob[] {
+    const { context, cronTime } = this.options;
+    const all = this.registries.flatMap((registry) => [...registry.getCronJobs().values()]) as CronJob[];
+
+    const marked = all.filter((job) => job.context === context);
+    // Version 3 of the scheduler does not pass `context` on.
+    return marked.length > 0 ? marked : all.filter((job) => job.cronTime.source === cronTime);
+  }
+}

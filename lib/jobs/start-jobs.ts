@@ -1,0 +1,179 @@
+import type { ModulesContainer } from '@nestjs/core';
+import { printValue } from '../errors/print-value.js';
+import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
+import { lockLog } from '../redis-lock.logger.js';
+import { RedisLockService } from '../redis-lock.service.js';
+import { lockedMethodsOfClass, type LockedMethod } from '../with-lock/locked-method.js';
+import type { LockingApp } from '../with-lock/locking-app.js';
+import { scheduleOf, type MethodSchedule } from '../with-lock/schedule-metadata.js';
+import { decoratedMethods } from '../with-lock/startup/decorated-methods.js';
+import { JobMethod, noSchedule } from './job-method.js';
+import { CronTicks } from './schedules/cron-ticks.js';
+import type { SchedulerRegistry, TickSource } from './schedules/tick-source.js';
+import { IntervalTicks, TimeoutTicks } from './schedules/timer-ticks.js';
+
+/** A method under `@OnOneReplica()` on an instance that the scheduler calls. */
+interface ScheduledJob {
+  readonly instance: object;
+  readonly method: LockedMethod;
+  readonly job: JobMethod;
+  readonly service: RedisLockService;
+  readonly schedule: MethodSchedule;
+  /** The scheduler calls a method of a subclass, which may or may not call this one. */
+  readonly isOverridden: boolean;
+}
+
+/**
+ * Connects each `@OnOneReplica()` of the app with its schedule. To be called before the scheduler starts. When the app
+ * has started, each job looks for ticks that it has missed.
+ *
+ * @throws {RedisLockOptionsError} when a job has no schedule.
+ */
+export function startJobs(app: LockingApp): void {
+  for (const { method, called } of decoratedMethods(app.modules)) {
+    if (method.job instanceof JobMethod) checkSchedule(scheduleOf(called), method.target, method.job.name);
+  }
+
+  const jobs = [...scheduledJobsOf(app)];
+  warnOfSharedNames(jobs.filter(({ isOverridden }) => !isOverridden));
+
+  const registries = registriesOf(app.modules);
+  for (const scheduled of jobs) {
+    const { sources } = scheduled.job.schedulesIn(scheduled.service);
+    // Subclasses that inherit a method share its schedule.
+    if (sources.has(scheduled.schedule.options)) continue;
+
+    const source = tickSourceOf(scheduled, registries);
+    sources.set(scheduled.schedule.options, source);
+    app.start.whenStarted(() => app.orFail(() => attach(scheduled, source)));
+  }
+}
+
+function checkSchedule(schedule: MethodSchedule | undefined, target: string, name: string): void {
+  if (schedule === undefined) throw noSchedule(target, name);
+
+  const isCron = schedule.decorator === '@Cron()';
+  const value = isCron ? schedule.options.cronTime : schedule.options.timeout;
+  const isMissing = value === undefined || value === null || value === '';
+  if (!isMissing && (isCron || Number(value) >= 0)) return;
+
+  const message =
+    `The ${isCron ? 'pattern' : 'number of milliseconds'} of ${schedule.decorator} on ${target} is ${printValue(value)}. ` +
+    'If it comes from an environment variable, set that before the class is imported: ' +
+    'decorators run before ConfigModule reads a .env file.';
+  throw new RedisLockOptionsError({ option: schedule.decorator, message });
+}
+
+/** As the scheduler finds its methods: on the instances of all controllers and providers that are singletons. */
+function* scheduledJobsOf(app: LockingApp): Iterable<ScheduledJob> {
+  const wrappers = [...app.modules.values()].flatMap((module) => [
+    ...module.controllers.values(),
+    ...module.providers.values(),
+  ]);
+  const instances = new Set(
+    wrappers.filter((wrapper) => wrapper.isDependencyTreeStatic()).map(({ instance }): unknown => instance),
+  );
+
+  for (const instance of instances) {
+    if (typeof instance === 'object' && instance !== null) yield* jobsOfInstance(app, instance);
+  }
+}
+
+function* jobsOfInstance(app: LockingApp, instance: object): Iterable<ScheduledJob> {
+  const overridden = new Set<string | symbol>();
+
+  for (let owner = Reflect.getPrototypeOf(instance); owner !== null; owner = Reflect.getPrototypeOf(owner)) {
+    for (const method of lockedMethodsOfClass(owner)) {
+      const { job, propertyKey, policy } = method;
+      if (!(job instanceof JobMethod)) continue;
+
+      const called: unknown = Reflect.get(instance, propertyKey);
+      const schedule = typeof called === 'function' ? scheduleOf(called) : undefined;
+      const service = app.serviceNamed(policy.name);
+      if (schedule === undefined || !(service instanceof RedisLockService) || service.isPassThrough) continue;
+
+      yield { instance, method, job, service, schedule, isOverridden: overridden.has(propertyKey) };
+    }
+    for (const key of Reflect.ownKeys(owner)) overridden.add(key);
+  }
+}
+
+/** To a job, another job with its name looks like another replica. */
+function warnOfSharedNames(jobs: readonly ScheduledJob[]): void {
+  const groups = new Map<string, ScheduledJob[]>();
+  for (const scheduled of jobs) {
+    const id = JSON.stringify([scheduled.method.policy.name, scheduled.job.name]);
+    groups.set(id, [...(groups.get(id) ?? []), scheduled]);
+  }
+
+  for (const [first, ...others] of groups.values()) {
+    if (first === undefined || others.length === 0) continue;
+
+    const methods = [first, ...others].map(
+      ({ instance, method }) => `${instance.constructor.name}.${String(method.propertyKey)}`,
+    );
+    lockLog.jobNameShared(first.job.name, methods);
+  }
+}
+
+/** Finds them by their methods, because bundlers rename classes. */
+function registriesOf(modules: ModulesContainer): readonly SchedulerRegistry[] {
+  const isRegistry = (prototype: Partial<SchedulerRegistry> | undefined): boolean =>
+    [prototype?.getCronJobs, prototype?.getIntervals, prototype?.getTimeouts].every(
+      (member) => typeof member === 'function',
+    );
+
+  return [...modules.values()]
+    .flatMap(({ providers }) => [...providers.values()])
+    .filter(({ metatype }) => isRegistry(metatype?.prototype as Partial<SchedulerRegistry> | undefined))
+    .map(({ instance }) => instance as SchedulerRegistry);
+}
+
+function tickSourceOf({ schedule, method }: ScheduledJob, registries: readonly SchedulerRegistry[]): TickSource {
+  switch (schedule.decorator) {
+    case '@Cron()':
+      return new CronTicks(registries, schedule.options, method.target);
+    case '@Interval()':
+      return new IntervalTicks(registries, Math.max(1, Math.floor(Number(schedule.options.timeout))));
+    case '@Timeout()':
+      return new TimeoutTicks(registries, Number(schedule.options.timeout));
+  }
+}
+
+function attach(scheduled: ScheduledJob, source: TickSource): void {
+  const { job, service, method, schedule, isOverridden } = scheduled;
+
+  if (!source.tryAttach()) {
+    lockLog.jobNotScheduled(method.target, schedule.decorator);
+    // An app may still add a cron job with the name of this one. Without a timer, each call is a call by hand.
+    if (schedule.decorator !== '@Cron()') job.schedulesIn(service).sources.delete(schedule.options);
+    return;
+  }
+  if (isOverridden) return;
+
+  const begin = (): void => {
+    catchUp(scheduled, source).catch((error: unknown) => lockLog.jobFailed(job.name, error));
+  };
+  const initialDelay = schedule.decorator === '@Cron()' ? (schedule.options.initialDelay ?? 0) : 0;
+  if (initialDelay > 0) setTimeout(begin, initialDelay).unref();
+  else begin();
+}
+
+/** Calls the method as the scheduler would, so that the decorators above `@OnOneReplica()` apply too. */
+async function catchUp({ instance, method, job, service }: ScheduledJob, source: TickSource): Promise<void> {
+  const schedule = source.activeSchedule();
+  if (schedule === undefined) return;
+
+  // A function for `metadata` needs a call of the method.
+  const { metadata: _metadata, ...lockOptions } = method.lockOptions;
+  const tick = await service.jobs.findOwedTick(job.jobIn(service, lockOptions), schedule);
+  if (tick === undefined) return;
+
+  const schedules = job.schedulesIn(service);
+  schedules.owed = tick;
+  try {
+    await Reflect.apply(Reflect.get(instance, method.propertyKey) as () => unknown, instance, []);
+  } finally {
+    schedules.owed = undefined;
+  }
+}

@@ -1,0 +1,32 @@
+/*
+ * What the decorators of `@nestjs/schedule` write on methods. The names are not part of its API. They were checked
+ * against versions 4, 6 and 12, with which `test/package` runs a job.
+ */
+
+/** The options of `@Cron()`. The scheduler passes this object on to the `CronJob` that it makes. */
+export interface CronOptions {
+  readonly cronTime: unknown;
+  readonly name?: string | undefined;
+  /** Milliseconds after the start of the app for which the job stays stopped. */
+  readonly initialDelay?: number | undefined;
+  context?: unknown;
+}
+
+export type MethodSchedule =
+  | { readonly decorator: '@Cron()'; readonly options: CronOptions }
+  | { readonly decorator: '@Interval()' | '@Timeout()'; readonly options: { readonly timeout: unknown } };
+
+/** By the value of `SCHEDULER_TYPE`. */
+const DECORATORS = new Map<unknown, readonly [MethodSchedule['decorator'], metadataKey: string]>([
+  [1, ['@Cron()', 'SCHEDULE_CRON_OPTIONS']],
+  [2, ['@Timeout()', 'SCHEDULE_TIMEOUT_OPTIONS']],
+  [3, ['@Interval()', 'SCHEDULE_INTERVAL_OPTIONS']],
+]);
+
+/** When the scheduler calls this method, or `undefined` if it does not. */
+export function scheduleOf(method: object): MethodSchedule | undefined {
+  const [decorator, metadataKey] = DECORATORS.get(Reflect.getMetadata('SCHEDULER_TYPE', method)) ?? [];
+  if (decorator === undefined) return undefined;
+
+  return { decorator, options: Reflect.getMetadata(metadataKey, method) as unknown } as MethodSchedule;
+}
