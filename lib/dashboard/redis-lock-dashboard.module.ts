@@ -8,8 +8,10 @@ import {
   type ModuleMetadata,
   type Type,
 } from '@nestjs/common';
+import { unwrap } from '../engine/unwrap.js';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
-import { checkOptions, flag, only, type OptionRules } from '../options/lock-options.js';
+import type { InputOf } from '../interfaces/duration.interface.js';
+import { flag, only, readOptions, withText, type OptionRules } from '../options/lock-options.js';
 import { nameRule } from '../options/module-options.js';
 import type { RedisLockService } from '../redis-lock.service.js';
 import { getRedisLockToken } from '../redis-lock.tokens.js';
@@ -71,9 +73,12 @@ const RULES: OptionRules = {
     (value) => Array.isArray(value) && value.every((each) => typeof each === 'function'),
     "pass an array of decorators, such as [Roles('admin')]",
   ),
-  path: only(
-    (value) => typeof value === 'string' && SEGMENTS.test(value),
-    "pass a path such as 'admin/locks', with letters, digits and -._~, and without parameters",
+  path: withText(
+    only(
+      (value) => typeof value === 'string' && SEGMENTS.test(value),
+      "pass a path such as 'admin/locks', with letters, digits and -._~, and without parameters",
+    ),
+    unwrap,
   ),
   allowForceRelease: flag,
   name: nameRule,
@@ -92,15 +97,15 @@ export class RedisLockDashboardModule {
   /**
    * Adds the page to the app, behind guards.
    *
-   * @param options - `guards` are required.
+   * @param options - `guards` are required. `allowForceRelease` may be text, such as `'false'`.
    * @returns the module, for `imports`.
    * @throws {RedisLockOptionsError} when there is no guard, or an option is wrong.
    */
-  static forRoot(options: RedisLockDashboardOptions): DynamicModule {
-    checkOptions(options, RULES);
-    if ((options as Partial<RedisLockDashboardOptions>).guards === undefined)
+  static forRoot(options: InputOf<RedisLockDashboardOptions>): DynamicModule {
+    const read = readOptions<RedisLockDashboardOptions>(options, RULES);
+    if ((read as Partial<RedisLockDashboardOptions>).guards === undefined)
       throw new RedisLockOptionsError({ option: 'guards', value: 'missing', remedy: GUARDS });
-    const { guards, imports = [], decorators = [], path = 'locks', allowForceRelease = false, name } = options;
+    const { guards, imports = [], decorators = [], path = 'locks', allowForceRelease = false, name } = read;
 
     /** Each page has its own class, because it has its own decorators. */
     @Controller({ path, version: VERSION_NEUTRAL })

@@ -1,3 +1,5 @@
+import type { DurationArgument } from './duration.interface.js';
+
 /**
  * What a release found in Redis: the holder's lock, which is free now (`released`), no lock (`expired`), or the lock of
  * another owner (`stolen`).
@@ -55,27 +57,27 @@ export interface Lock extends AsyncDisposable {
   /**
    * Starts a new lease now, as a renewal does.
    *
-   * @param ttl - the length of the lease in milliseconds, an integer from 100 to 2_147_483_647. Default: the option
+   * @param ttl - the length of the lease as a `Duration`, from 100 to 2_147_483_647 milliseconds. Default: the option
    *   `ttl` of the lock.
    * @returns when Redis has confirmed it.
    * @throws {LockLostError} when the lock is no longer held.
    * @throws {LockBackendError} when Redis did not answer. The lock is still held until `expiresAt`.
    * @throws {RedisLockOptionsError} when `ttl` is out of range.
    */
-  extend(ttl?: number): Promise<void>;
+  extend<Text extends string = never>(ttl?: number | DurationArgument<Text>): Promise<void>;
 
   /**
    * Gives the lock away, to a caller in any process that passes the ticket as the option `ticket`. The lock is not held
    * here any more, and its key stays taken until that caller has come, or for `ttl`.
    *
-   * @param ttl - how long the key stays taken at most, in milliseconds. Default: the option `ttl` of the lock.
+   * @param ttl - how long the key stays taken at most, as a `Duration`. Default: the option `ttl` of the lock.
    * @returns the ticket, a string without spaces. Whoever has it can continue the lock, so treat it like a password.
    * @throws {LockLostError} when the lock is no longer held.
    * @throws {LockBackendError} when Redis did not answer. The lock is still held.
    * @throws {RedisLockOptionsError} when `ttl` is out of range, or for a lock that has several keys or holders, or is on
    *   a quorum.
    */
-  handOff(ttl?: number): Promise<string>;
+  handOff<Text extends string = never>(ttl?: number | DurationArgument<Text>): Promise<string>;
 
   /**
    * Releases the lock. Further calls return the same outcome and send nothing.

@@ -1,5 +1,6 @@
 import type { ExecutionContext } from '@nestjs/common';
 import type { LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
+import type { InputOf } from './duration.interface.js';
 import type { LockOptions } from './lock-options.interface.js';
 
 /**
@@ -143,3 +144,11 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
    */
   until?: 'complete' | 'return';
 }
+
+/**
+ * `WithLockOptions` as `@WithLock()` takes them: times may be durations such as `'30s'`, and counts and booleans may be
+ * text.
+ *
+ * @publicApi
+ */
+export type WithLockOptionsInput<Args extends readonly unknown[] = readonly any[]> = InputOf<WithLockOptions<Args>>;

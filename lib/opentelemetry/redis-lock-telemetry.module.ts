@@ -1,6 +1,6 @@
 import { Inject, Module, type DynamicModule, type OnApplicationShutdown } from '@nestjs/common';
 import { metrics, trace, type MeterProvider, type TracerProvider } from '@opentelemetry/api';
-import { checkOptions, only, type OptionRule } from '../options/lock-options.js';
+import { flag, only, readOptions, withText, type OptionRule } from '../options/lock-options.js';
 import { NAMESPACE } from './attributes.js';
 import { startMetrics } from './lock-metrics.js';
 import { startSpans } from './lock-spans.js';
@@ -26,13 +26,19 @@ export interface RedisLockTelemetryOptions {
   tracerProvider?: Pick<TracerProvider, 'getTracer'> | false;
 }
 
+/** The options with `true` for the global providers. */
+type Switches<Text = never> = {
+  [Name in keyof RedisLockTelemetryOptions]: RedisLockTelemetryOptions[Name] | true | Text | undefined;
+};
+
 const OPTIONS = Symbol.for('nestjs-redis-lock:telemetry-options');
 
-const providerWith = (method: string): OptionRule =>
-  only(
-    (value) => value === false || typeof (value as Record<string, unknown> | null)?.[method] === 'function',
-    `pass a provider with ${method}(), or false`,
-  );
+/** A provider, or a boolean that may be text. */
+const providerWith = (method: string): OptionRule => {
+  const isRight = (value: unknown): boolean =>
+    typeof value === 'boolean' || typeof (value as Record<string, unknown> | null)?.[method] === 'function';
+  return withText(only(isRight, `pass a provider with ${method}(), or false, or true for the global one`), flag.parse);
+};
 const RULES = { meterProvider: providerWith('getMeter'), tracerProvider: providerWith('getTracer') };
 
 /**
@@ -55,13 +61,14 @@ export class RedisLockTelemetryModule implements OnApplicationShutdown {
   /**
    * Records metrics and spans until the app shuts down.
    *
-   * @param options - the providers. Default: the global ones.
+   * @param options - the providers. `true` means the global one, which is the default. Booleans may be text.
    * @returns the module, for `imports`.
    * @throws {RedisLockOptionsError} when an option is wrong.
    */
-  static forRoot(options: RedisLockTelemetryOptions = {}): DynamicModule {
-    checkOptions(options, RULES);
-    return { module: RedisLockTelemetryModule, providers: [{ provide: OPTIONS, useValue: options }] };
+  static forRoot(options: Switches<string> = {}): DynamicModule {
+    const read = Object.entries(readOptions<Switches>(options, RULES));
+    const useValue = Object.fromEntries(read.filter(([, provider]) => provider !== true));
+    return { module: RedisLockTelemetryModule, providers: [{ provide: OPTIONS, useValue }] };
   }
 
   /** Called by Nest, when the last lock is released. */

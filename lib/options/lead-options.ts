@@ -1,7 +1,7 @@
 import type { AcquireTerms } from '../engine/lock-engine.js';
 import { checkFor } from '../errors/redis-lock-options.error.js';
-import type { LeadOptions } from '../interfaces/lock-options.interface.js';
-import { CALL_OPTION_RULES, checkOptions, DEFAULT_TERMS, mergeTerms, type OptionRules } from './lock-options.js';
+import type { LeadOptions, LeadOptionsInput } from '../interfaces/lock-options.interface.js';
+import { CALL_OPTION_RULES, DEFAULT_TERMS, mergeTerms, readOptions, type OptionRules } from './lock-options.js';
 
 const NAMES: readonly string[] = ['ttl', 'label', 'metadata', 'signal'] satisfies (keyof LeadOptions)[];
 
@@ -14,8 +14,8 @@ const LEAD_OPTION_RULES: OptionRules = Object.fromEntries(
  *
  * @throws {RedisLockOptionsError} when an option is unknown or out of range.
  */
-export function toLeadTerms(options: LeadOptions = {}, defaults: AcquireTerms): AcquireTerms {
-  checkFor('lead()', () => checkOptions(options, LEAD_OPTION_RULES));
+export function toLeadTerms(given: LeadOptionsInput = {}, defaults: AcquireTerms): AcquireTerms {
+  const options = checkFor('lead()', () => readOptions<LeadOptions>(given, LEAD_OPTION_RULES));
   const { ttl, label, metadata } = mergeTerms(defaults, options);
   const { signal } = options;
   return { ...DEFAULT_TERMS, ttl, label, metadata, signal, wait: Infinity, backendWait: Infinity, reentry: 'wait' };

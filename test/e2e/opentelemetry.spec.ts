@@ -215,6 +215,18 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     expect([(await pointsOf('calls')).length, spans('').length]).toEqual(missing === 'meterProvider' ? [0, 2] : [1, 0]);
   });
 
+  it('O3c: reads booleans from text', async () => {
+    await nest.app.close();
+    trace.setGlobalTracerProvider(tracerProvider);
+    for (const text of ['false', '"TRUE"']) {
+      nest = await start({ meterProvider: 'false', tracerProvider: text } as object);
+      await nest.locks.withLock(key, async () => undefined);
+      await nest.app.close();
+    }
+    trace.disable();
+    expect(spans('').map(({ name }) => name)).toEqual(['acquire lock', 'hold lock']);
+  });
+
   it('O3c: uses the global providers by default', async () => {
     await nest.app.close();
     trace.setGlobalTracerProvider(tracerProvider);

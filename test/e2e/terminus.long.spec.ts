@@ -1,11 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Controller, Get } from '@nestjs/common';
 import { HealthCheck, HealthCheckService, TerminusModule, type HealthCheckResult } from '@nestjs/terminus';
-import {
-  RedisLockHealthIndicator,
-  type RedisLockHealth,
-  type RedisLockHealthOptions,
-} from 'nestjs-redis-lock/terminus';
+import { RedisLockHealthIndicator, type RedisLockHealth } from 'nestjs-redis-lock/terminus';
 import { LockTestControl, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { atAnySpeed } from '../support/at-any-speed.js';
 import { eventually } from '../support/eventually.js';
@@ -17,7 +13,7 @@ import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { uniqueKey } from '../support/unique-key.js';
 import { rejection } from '../support/watch.js';
 
-const options: { given: RedisLockHealthOptions } = { given: {} };
+const options: { given: Parameters<RedisLockHealthIndicator['check']>[1] } = { given: {} };
 
 @Controller('health')
 class HealthController {
@@ -112,7 +108,7 @@ describe('nestjs-redis-lock/terminus', () => {
     proxy.delay(30);
     const slow = { status: 'degraded', reasons: ['roundTrip'] };
     expect(await report()).toMatchObject({ http: 200, status: 'degraded', locks: slow });
-    options.given = { slow: 20, degradedAs: 'up' };
+    options.given = { slow: '20ms', degradedAs: 'up' };
     expect(await report()).toMatchObject({ http: 200, status: 'ok', locks: { ...slow, status: 'up' } });
     options.given = { slow: 20, degradedAs: 'down' };
     expect(await report()).toMatchObject({ http: 503, status: 'error', locks: { ...slow, status: 'down' } });

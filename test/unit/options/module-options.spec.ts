@@ -23,9 +23,9 @@ describe('the options of the module', () => {
   it.each([
     { option: 'keyPrefix', accepted: ['', 'app:', '{tag}:'], refused: [1, null, true, {}], remedy: /pass a string/ },
     { option: 'keyPrefix', accepted: [], refused: ['a\u001fb:', '\n'], remedy: /control characters/ },
-    { option: 'minReplicas', accepted: [0, 5], refused: [-1, 0.5, Infinity, '1', null], remedy: /integer from 0/ },
-    { option: 'commandTimeout', accepted: [50], refused: [49, Infinity, '100', null], remedy: /milliseconds from 50/ },
-    { option: 'shutdownGrace', accepted: [0, 60_000], refused: [-1, Infinity, '1', null], remedy: /milliseconds/ },
+    { option: 'minReplicas', accepted: [0, 5], refused: [-1, 0.5, Infinity, '1.5', null], remedy: /integer from 0/ },
+    { option: 'commandTimeout', accepted: [50], refused: [49, Infinity, '49ms', null], remedy: /milliseconds from 50/ },
+    { option: 'shutdownGrace', accepted: [0, 60_000], refused: [-1, Infinity, '5x', null], remedy: /milliseconds/ },
     { option: 'maxWaiters', accepted: [0, Infinity], refused: [-1, NaN, null], remedy: /integer from 0, or Infinity/ },
     { option: 'name', accepted: [], refused: ['', 1, null], remedy: /pass a string/ },
     { option: 'ttl', accepted: [], refused: [1_000], remedy: /^Unknown option/ },

@@ -145,7 +145,7 @@ describe('the address of Redis', () => {
     [{ host: 'host:6379' }, /"connection.host".*port/],
     [{ host: 'host', port: NaN }, /"connection.port" is NaN/],
     [{ host: 'host', port: '' }, /"connection.port" is ""/],
-    [{ host: 'host', port: 'tcp://10.0.0.1:6379' }, /"connection.port" is not a number/],
+    [{ host: 'host', port: 'tcp://10.0.0.1:6379' }, /"connection.port" is "tcp:..10.0.0.1:6379": pass a port/],
     [{ host: 'host', db: NaN }, /"connection.db" is NaN: pass the number/],
     [{ host: 'host', db: '' }, /"connection.db" is ""/],
     [{ host: 'host', password: 'undefined' }, /"connection.password" is "undefined"/],

@@ -1,0 +1,52 @@
+/**
+ * A length of time: milliseconds, or text such as `'500ms'`, `'30s'`, `'1.5m'`, `'6h'`, `'2d'` and `'1w'`. Digits
+ * without a unit are milliseconds. The result has to be a whole number of milliseconds.
+ *
+ * @publicApi
+ */
+export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd' | 'w'}` | `${bigint}` | 'Infinity';
+
+/**
+ * A duration in the options of a module: a `Duration`, or a `string` whose content the compiler does not know, such as
+ * an environment variable.
+ *
+ * `Text` is inferred through the template as the union of all literals in the call. A plain `string` adds nothing to
+ * it. If one of the literals is wrong, only a `Duration` is accepted. The two conditions cannot be merged, because
+ * `string` would absorb the template.
+ */
+export type DurationSetting<Text extends string> =
+  | Duration
+  | ([Text] extends [Duration] ? `${Text}` : never)
+  | ([Text] extends [Duration] ? string : string extends Text ? string : never);
+
+/**
+ * The text of a `Duration` as the argument of a method of `Lock`. It is a number where `Text` is not known. So callers
+ * may pass text, and the parameter of a mock or of another implementation of `Lock` is still a number.
+ */
+export type DurationArgument<Text extends string> = Text extends unknown
+  ? string extends Text
+    ? number
+    : Text extends Duration
+      ? Text
+      : Duration
+  : never;
+
+type DurationName =
+  | 'ttl'
+  | 'wait'
+  | 'backendWait'
+  | 'maxHold'
+  | 'minHold'
+  | 'catchUp'
+  | 'shutdownGrace'
+  | 'commandTimeout'
+  | 'ms'
+  | 'slow';
+
+/** Options as they may be passed: times as `Time`, and counts and booleans also as text. */
+export type InputOf<Options, Time = Duration> = {
+  [Name in keyof Options]: Name extends DurationName ? Options[Name] | Time | undefined : OrText<Options[Name]>;
+};
+
+/** Adds text to a count or a boolean, and `undefined` for a variable that is not set. */
+export type OrText<Value> = Value extends number | boolean ? Value | string | undefined : Value;

@@ -1,0 +1,25 @@
+import { unwrap } from '../engine/unwrap.js';
+
+/*
+ * Reads values from text, as environment variables have them. Quotes, spaces, line ends and letter case do not matter.
+ * Each function returns `undefined` for text that it cannot read.
+ */
+
+export const IS_IT_SET = 'check that the environment variable behind it is set';
+
+/** The text without quotes and spaces, in lower case. */
+export function parseWord(text: string): string {
+  return unwrap(text).toLowerCase();
+}
+
+export function parseFlag(text: string): boolean | undefined {
+  const word = parseWord(text);
+  if (['true', 'yes', 'on', '1'].includes(word)) return true;
+  return ['false', 'no', 'off', '0'].includes(word) ? false : undefined;
+}
+
+/** Reads digits only. `Number()` would make 0 of empty text, and 1 of `'1.000'`. */
+export function parseCount(text: string): number | undefined {
+  const digits = unwrap(text);
+  return /^\d+$/u.test(digits) ? Number(digits) : undefined;
+}
