@@ -68,9 +68,7 @@ export abstract class BaseWatcher {
   }
 
   /** The caller does not get the lock. */
-  refuses(_waiting: Waiting, _error: unknown): void {
-    // Subclasses may check the reason.
-  }
+  abstract refuses(waiting: Waiting, error: unknown): void;
 
   /** The caller got an error that says that Redis failed. A lease that ended before its reply was read also counts as a failure. */
   isAlarmed({ process, what, begin }: Waiting): void {

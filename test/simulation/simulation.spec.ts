@@ -30,7 +30,8 @@ const WORLDS = process.env.TEST_ALL === undefined ? 100 : 450;
  *   and 0.3 s more for each process that hangs in the queue. A caller whose ticket is still valid continues the lock.
  * - no false alarm: callers get an error about Redis only if Redis failed.
  * - no false refusal: a caller is refused only if there was no room for it at some moment of its call, or Redis failed.
- *   On a Cluster, a dead process in the queue counts as waiting for two seconds after the first such refusal.
+ *   On a Cluster, a dead process in the queue counts as waiting for two seconds after the first such refusal. On a quorum, a
+ *   tie leaves room. While servers fail, a value that stays on one of them for 100 ms counts as a holder.
  * - no false loss: a lock is lost only if it could not be renewed in time, was deleted, or was taken by force.
  * - no crash: nothing throws or rejects except the documented errors.
  */

@@ -1,12 +1,12 @@
 import { RESERVATION_MS, RESERVED } from './lock-format.js';
 import { ACQUIRE } from './acquire.script.js';
-import { defineLockScript } from './define-script.js';
+import { defineLockScript, toInteger } from './define-script.js';
 import { CLOCK, RETURN_TOKEN } from './fencing.lua.js';
 import { OTHER_DATA, READ_HOLDER } from './holder.lua.js';
 import { GIVE_OUT, JOIN_QUEUE, LEAVE_QUEUE, REMIND } from './queue.lua.js';
 import { refuseIfClosed } from './quorum.lua.js';
 import { RECORD } from './record.lua.js';
-import { TAKEN } from './taken.lua.js';
+import { TAKEN, takenReply } from './taken.lua.js';
 
 /**
  * Acquires a lock for a process that waits, or a place beside other holders. If there is no room, a process that waits
@@ -22,10 +22,11 @@ import { TAKEN } from './taken.lua.js';
  *
  * Needs Redis 6.2. O(h) in the holders, and O(log p) in the waiting processes. Replies as the acquire script.
  */
-export const JOIN = defineLockScript('join', {
-  keys: ['key', 'fence', 'queue', 'offers'],
-  args: ['inbox', 'value', 'ttl', 'tokens', 'comes', 'offer', 'floor'],
-  lua: /* lua */ `${refuseIfClosed('KEYS[5]')}
+export const JOIN: typeof ACQUIRE = {
+  ...defineLockScript('join', {
+    keys: ['key', 'fence', 'queue', 'offers'],
+    args: ['inbox', 'value', 'ttl', 'tokens', 'comes', 'offer', 'floor'],
+    lua: /* lua */ `${refuseIfClosed('KEYS[5]')}
   local waits = comes ~= '-'
 ${CLOCK + READ_HOLDER}
   -- The common cases: nobody holds the lock or waits for it, or one caller of another process holds it alone.
@@ -37,7 +38,7 @@ ${JOIN_QUEUE + TAKEN}
   local isAlone = holder and holder ~= value and not string.find(holder, '^%.%d+%.')
   if isAlone and not (waits and string.find(holder, '^${RESERVED}') and string.find(holder, inbox, 1, true)) then
     if waits and holder ~= '${OTHER_DATA}' then joinQueue() end
-    return taken(key, holder)
+    return ${takenReply('KEYS[5]')}
   end
 ${RECORD + GIVE_OUT + REMIND}
   local holders, permits = holdersOf(holder), permitsOf(value)
@@ -67,5 +68,7 @@ ${LEAVE_QUEUE}
   end
   write(holders, holder)
   return token`,
+    decode: toInteger,
+  }),
   decode: ACQUIRE.decode,
-});
+};

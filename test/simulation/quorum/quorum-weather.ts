@@ -36,6 +36,18 @@ const CALM: Omit<QuorumWeather, 'name'> = {
 
 const LONG_LEASES = [30_000];
 
+/** Like replicas with a scheduled job: all processes try once, at the same moment. */
+const AT_ONCE = {
+  ...CALM,
+  latency: 15,
+  processes: 6,
+  callers: 1,
+  triesOnce: 1,
+  beat: 600,
+  holds: 60,
+  ttls: LONG_LEASES,
+};
+
 export const QUORUM_WEATHERS: readonly QuorumWeather[] = named({
   'quorum: a calm day': CALM,
   'quorum: slow and frozen servers': {
@@ -94,6 +106,8 @@ export const QUORUM_WEATHERS: readonly QuorumWeather[] = named({
     crowds: (nth) => (nth === 1 ? BUSY : SELDOM),
   },
   'quorum: locks are taken away': { ...CALM, spikes: 0.1, everyForce: 500, everyCut: 400, ttls: LONG_LEASES },
+  'quorum: all try at the same moment': AT_ONCE,
+  'quorum: all try at the same moment, and one is frozen': { ...AT_ONCE, everyNodeFreeze: 200, freezes: 'one' },
   'quorum: everything at once': {
     ...CALM,
     latency: 40,
