@@ -1,3 +1,4 @@
+import type { InputOf } from './duration.interface.js';
 import type { LockOptions } from './lock-options.interface.js';
 import type { WithLockOptions } from './with-lock-options.interface.js';
 
@@ -80,3 +81,17 @@ export interface RunOnceOptions
    */
   due: Date | CronJobLike;
 }
+
+/**
+ * `OnOneReplicaOptions` as `@OnOneReplica()` takes them: times may be durations such as `'6h'`.
+ *
+ * @publicApi
+ */
+export type OnOneReplicaOptionsInput = InputOf<OnOneReplicaOptions>;
+
+/**
+ * `RunOnceOptions` as `runOnce()` takes them: times may be durations such as `'6h'`.
+ *
+ * @publicApi
+ */
+export type RunOnceOptionsInput = InputOf<RunOnceOptions>;

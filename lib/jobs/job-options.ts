@@ -1,8 +1,9 @@
 import { types } from 'node:util';
 import type { AcquireTerms } from '../engine/lock-engine.js';
+import { durationHint, parseDuration } from '../engine/time/duration.js';
 import { printValue } from '../errors/print-value.js';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
-import type { JobOptions, RunOnceOptions } from '../interfaces/job-options.interface.js';
+import type { JobOptions, RunOnceOptions, RunOnceOptionsInput } from '../interfaces/job-options.interface.js';
 import type { LockOptions } from '../interfaces/lock-options.interface.js';
 import * as rules from '../options/lock-options.js';
 import { DEFAULT_TTL_MS } from '../redis-lock.constants.js';
@@ -20,7 +21,7 @@ const JOB_TTL_MS = 5_000;
 export const PREVIOUS_RUN_WAIT_MS = 500;
 
 export const JOB_RULES = {
-  catchUp: catchUpRule,
+  catchUp: rules.withText(catchUpRule, parseDuration, durationHint),
   onInterrupted: rules.oneOf('skip', 'repeat'),
 } satisfies rules.OptionRules;
 
@@ -43,14 +44,18 @@ export interface JobDefaults {
   readonly hasOwnTtl: boolean;
 }
 
-/** @throws {RedisLockOptionsError} when an option is missing, unknown or out of range. */
-export function checkRunOnceOptions(options: RunOnceOptions): void {
-  rules.checkOptions(options, RUN_ONCE_RULES);
+/**
+ * Returns the options with their text converted.
+ *
+ * @throws {RedisLockOptionsError} when an option is missing, unknown or out of range.
+ */
+export function checkRunOnceOptions(given: RunOnceOptionsInput): RunOnceOptions {
+  const options = rules.readOptions<RunOnceOptions>(given, RUN_ONCE_RULES);
   checkRepeat(options);
 
   const { due } = options;
   const isDate = types.isDate(due);
-  if (isDate ? !Number.isNaN(due.getTime()) : isCronJob(due)) return;
+  if (isDate ? !Number.isNaN(due.getTime()) : isCronJob(due)) return options;
 
   const remedy = 'pass the time of the tick as a Date that is the same on all replicas, or the CronJob that fires';
   throw new RedisLockOptionsError({ option: 'due', value: isDate ? 'an invalid Date' : printValue(due), remedy });

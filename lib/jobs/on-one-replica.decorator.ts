@@ -1,7 +1,7 @@
 import { printValue } from '../errors/print-value.js';
 import { checkFor, RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
-import type { OnOneReplicaOptions } from '../interfaces/job-options.interface.js';
-import { checkOptions, type OptionRule } from '../options/lock-options.js';
+import type { OnOneReplicaOptions, OnOneReplicaOptionsInput } from '../interfaces/job-options.interface.js';
+import { readOptions, type OptionRule } from '../options/lock-options.js';
 import { MAX_LABEL_LENGTH } from '../redis-lock.constants.js';
 import { fitKey, keyPattern } from '../with-lock/key/key-parts.js';
 import type { WithLockDecoratorFor } from '../with-lock/with-lock-decorator.type.js';
@@ -33,20 +33,20 @@ const RULES = { ...WITH_LOCK_RULES, ...JOB_RULES, wait: refuse, permits: refuse,
  *
  * @publicApi
  */
-export function OnOneReplica(name: string, options: OnOneReplicaOptions = {}): WithLockDecoratorFor<[]> {
+export function OnOneReplica(name: string, options: OnOneReplicaOptionsInput = {}): WithLockDecoratorFor<[]> {
   return (target, propertyKey, descriptor) => {
     const methodName = nameOf(target, propertyKey);
     methodOf(target, descriptor, methodName, '@OnOneReplica()');
-    checkFor(`@OnOneReplica() on ${methodName}`, () => {
+    const read = checkFor(`@OnOneReplica() on ${methodName}`, () => {
       checkName(name);
-      checkJobOptions(options);
+      return readJobOptions(options);
     });
 
-    const { catchUp: _catchUp, onInterrupted: _onInterrupted, ...others } = options;
-    const { onBusy = 'skip', label = name.slice(0, MAX_LABEL_LENGTH), reentry = 'share', renew = true } = options;
+    const { catchUp: _catchUp, onInterrupted: _onInterrupted, ...others } = read;
+    const { onBusy = 'skip', label = name.slice(0, MAX_LABEL_LENGTH), reentry = 'share', renew = true } = read;
     const lockOptions = { ...others, onBusy, label, reentry, renew, wait: PREVIOUS_RUN_WAIT_MS, minHold: 0 };
 
-    const job = new JobMethod(fitKey(name), options, () => Reflect.get(target, propertyKey) as object);
+    const job = new JobMethod(fitKey(name), read, () => Reflect.get(target, propertyKey) as object);
     lockDecorator(name, lockOptions, job)(target, propertyKey, descriptor);
     return descriptor;
   };
@@ -65,12 +65,13 @@ function checkName(name: unknown): void {
   keyPattern([name], [], nameError);
 }
 
-function checkJobOptions(options: OnOneReplicaOptions): void {
-  checkOptions(options, RULES);
+function readJobOptions(given: OnOneReplicaOptionsInput): OnOneReplicaOptions {
+  const options = readOptions<OnOneReplicaOptions>(given, RULES);
   checkRepeat(options);
 
   if (options.onBackendError === 'run' && (options.catchUp ?? 0) > 0) {
     const remedy = 'leave it out with catchUp, which would run the tick once more when Redis is back';
     throw new RedisLockOptionsError({ option: 'onBackendError', value: printValue('run'), remedy });
   }
+  return options;
 }

@@ -42,7 +42,7 @@ describe('the connection of RedisLockModule', () => {
   });
 
   it('D1: forRoot() refuses a wrong option at once', () => {
-    expect(() => RedisLockModule.forRoot({ isGlobal: 'yes' } as object)).toThrow('Option "isGlobal"');
+    expect(() => RedisLockModule.forRoot({ isGlobal: 'maybe' })).toThrow('Option "isGlobal"');
   });
 });
 

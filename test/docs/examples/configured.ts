@@ -9,7 +9,7 @@ import { RedisLockModule } from 'nestjs-redis-lock';
       inject: [ConfigService],
       useFactory: (config: ConfigService) => ({
         connection: config.getOrThrow<string>('REDIS_URL'),
-        defaults: { ttl: 10_000 },
+        defaults: { ttl: config.get<string>('LOCK_TTL') ?? '10s', wait: '5s' },
       }),
     }),
   ],
