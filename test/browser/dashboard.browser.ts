@@ -2,10 +2,11 @@ import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from
 import type { CanActivate, ExecutionContext } from '@nestjs/common';
 import type { Lock } from 'nestjs-redis-lock';
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
-import type { Browser, BrowserContext, Page } from 'playwright-core';
+import type { Browser, BrowserContext, Locator, Page } from 'playwright-core';
 import { violations, violationsInBothColours } from '../support/accessibility.js';
 import { eventually } from '../support/eventually.js';
 import { startHttpApp, type HttpApp } from '../support/http-app.js';
+import { leaveJobRecord } from '../support/job-records.js';
 import { openBrowser } from '../support/open-browser.js';
 import { PATIENCE_MS } from '../support/patience.mjs';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
@@ -211,5 +212,102 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     expect(requests).toBe(0);
     await setHidden(false);
     await eventually(() => requests === 1);
+  });
+
+  describe('with jobs', () => {
+    const HOUR_MS = 3_600_000;
+    const jobs = (): Locator => page.getByRole('region', { name: 'Jobs', exact: true });
+    const cellsOf = async (name: string): Promise<string[]> => {
+      const row = jobs().getByRole('row').filter({ hasText: name });
+      await row.waitFor();
+      return row.getByRole('cell').allInnerTexts();
+    };
+
+    afterEach(() => redis.command('FLUSHALL'));
+
+    it('O8: shows the last run and next tick of each job, and says in words that a tick is overdue', async () => {
+      await open();
+      expect(await jobs().count()).toBe(0);
+
+      const now = Date.now();
+      await leaveJobRecord(app.locks, 'export', { next: now - 2 * HOUR_MS });
+      await leaveJobRecord(app.locks, 'mail', {
+        next: now + HOUR_MS,
+        state: 'running',
+        endedAt: undefined,
+        attempt: 2,
+      });
+      await app.locks.runOnce('report', { due: new Date(now - HOUR_MS) }, () => undefined);
+
+      const [lastRun, inAnHour] = [expect.stringMatching(/^1 h.* ago\n/u), expect.stringMatching(/^in (59 min|1 h)/u)];
+      const overdue = expect.stringMatching(/^Overdue by 2 h/u);
+      expect(await cellsOf('mail')).toEqual([
+        lastRun,
+        'Interrupted\nattempt 2',
+        'unknown',
+        'worker-1, pid 7',
+        inAnHour,
+      ]);
+      expect(await cellsOf('export')).toEqual([lastRun, 'Succeeded', '1.5 s', 'worker-1, pid 7', overdue]);
+      await jobs().getByText('2 jobs, 1 overdue').waitFor();
+      await page.getByText('Missed tick: the scheduler called the job too late').waitFor();
+      expect(await violationsInBothColours(page)).toEqual([]);
+
+      await page.setViewportSize({ width: 390, height: 800 });
+      const { x = Infinity, width = 0 } = (await jobs().getByText('Overdue by').boundingBox()) ?? {};
+      expect(x + width).toBeLessThanOrEqual(390);
+      expect(await violationsInBothColours(page)).toEqual([]);
+
+      await page.getByRole('searchbox').fill('nothing');
+      await jobs().getByText('No job matches the filter.').waitFor();
+      expect(complaints).toEqual([]);
+    });
+
+    it('O8: shows names as plain text, and no owner that another program wrote', async () => {
+      for (const name of HOSTILE) await leaveJobRecord(app.locks, name, { next: Date.now(), owner: name });
+      await open();
+      await jobs().getByText('4 jobs').waitFor();
+
+      const shown = await jobs().getByRole('rowheader').allTextContents();
+      expect(shown.sort()).toEqual([...HOSTILE.slice(0, 2), 'user:‹U+202E›gnp.exe', HOSTILE[3]].sort());
+      expect((await cellsOf('<img'))[3]).toBe('unknown');
+      expect([await page.title(), await page.locator('img').count()]).toEqual(['Locks', 0]);
+      for (const width of [390, 1280]) {
+        await page.setViewportSize({ width, height: 800 });
+        expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
+      }
+      expect(complaints).toEqual([]);
+    });
+
+    it('O8: keeps the jobs while Redis is down, and while an older version responds', async () => {
+      await leaveJobRecord(app.locks, 'backup', { next: Date.now() + HOUR_MS });
+      await open();
+      await cellsOf('backup');
+
+      redis.pause();
+      await jobs().getByText('Could not list jobs').waitFor();
+      expect(await jobs().getByRole('rowheader').allTextContents()).toEqual(['backup']);
+      redis.resume();
+      await jobs().getByText('Could not list jobs').waitFor({ state: 'detached' });
+
+      await page.route('**/data', async (route) => {
+        const answer = await (await route.fetch()).json();
+        await route.fulfill({ json: { ...answer, jobs: undefined, process: { ...answer.process, host: 'old' } } });
+      });
+      await page.getByRole('combobox', { name: 'Process' }).waitFor();
+      expect(await jobs().getByRole('rowheader').allTextContents()).toEqual(['backup']);
+      await page.unrouteAll({ behavior: 'ignoreErrors' });
+      expect(complaints).toEqual([]);
+    });
+
+    it('O8: says that it does not show all jobs', async () => {
+      const next = Date.now() + HOUR_MS;
+      await Promise.all(Array.from({ length: 5_001 }, (_, index) => leaveJobRecord(app.locks, `${index}`, { next })));
+      await open();
+
+      await jobs()
+        .getByText(/5,000 jobs\. The table shows 500, .* Redis has more jobs/u)
+        .waitFor();
+    });
   });
 });

@@ -58,6 +58,14 @@ const MEANINGS = {
   'refused queueFull': 'Refused: too many callers waited',
   unprotected: 'A method ran WITHOUT its lock',
   outage: 'The connection to Redis failed',
+  'job failed': 'A job failed',
+  'job interrupted': 'A run of a job was interrupted',
+  'job missed down': 'Missed ticks: no replica ran them',
+  'job missed overlap': 'Missed tick: an earlier run or other code held the lock',
+  'job missed backend': 'Missed tick: Redis did not work',
+  'job missed late': 'Missed tick: the scheduler called the job too late',
+  'job missed clock': 'Missed tick: the clock is ahead of that of Redis',
+  'job missed closed': 'Missed tick: the app was shutting down',
 };
 
 function makeTroubles({ troubles, since }) {

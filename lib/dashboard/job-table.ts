@@ -1,0 +1,82 @@
+import type { JobRun } from '../interfaces/job.interface.js';
+import type { RedisLockService } from '../redis-lock.service.js';
+import { holderOf, type ProcessId } from './lock-table.js';
+import { PacedWalk } from './paced-walk.js';
+
+/** The most jobs that are looked at. Each costs one command, or more while it runs. */
+export const MAX_JOBS = 5_000;
+
+/** A replica needs time to record that it has begun a tick, and its clock may differ a little from this one. */
+const OVERDUE_AFTER_MS = 5_000;
+
+/** The jobs of all processes, from Redis. */
+export interface FoundJobs {
+  /** Those that need attention first. */
+  readonly jobs: readonly JobRow[];
+  /** Whether Redis has more jobs than were looked at. */
+  readonly isCut: boolean;
+}
+
+/** One row of the table. Times are milliseconds since 1970, and `null` is unknown. */
+export interface JobRow {
+  readonly name: string;
+  readonly nextTick: number | null;
+  /** How long ago the next tick should have begun; 0 if it is not overdue. */
+  readonly overdueMs: number;
+  readonly lastRun: RunCells | null;
+}
+
+interface RunCells extends Pick<JobRun, 'due' | 'startedAt' | 'state' | 'attempt'> {
+  /** While the job runs, the time so far. `null` if its process died. */
+  readonly durationMs: number | null;
+  /** The owner token stays on the server. `null` if the record has none that this package made. */
+  readonly replica: ProcessId | null;
+}
+
+/** Lists the records of jobs in Redis, so it also finds the jobs that only other processes have. */
+export class JobWalk extends PacedWalk<FoundJobs> {
+  constructor(private readonly locks: RedisLockService) {
+    super({ jobs: [], isCut: false });
+  }
+
+  protected async find(): Promise<FoundJobs> {
+    // A job goes on ticking after its record was read. By the time at the end of a long walk, it would look overdue.
+    const now = Date.now();
+    const found = await this.locks.jobs.records.list(MAX_JOBS + 1);
+
+    const rows = found.slice(0, MAX_JOBS).map(({ name, nextTick, lastRun }) => ({
+      name,
+      nextTick: nextTick ?? null,
+      overdueMs: nextTick !== undefined && now - nextTick > OVERDUE_AFTER_MS ? now - nextTick : 0,
+      lastRun: lastRun === null ? null : cellsOf(lastRun, now),
+    }));
+    return { jobs: rows.sort(byUrgency), isCut: found.length > MAX_JOBS };
+  }
+}
+
+/** Finds jobs with this text in the name, or in the state, host or pid of the last run, in upper or lower case. */
+export function findJobs(rows: readonly JobRow[], text: string): readonly JobRow[] {
+  const wanted = text.trim().toLowerCase();
+
+  return rows.filter(({ name, lastRun }) => {
+    const parts = [name, lastRun?.state, lastRun?.replica?.host, lastRun?.replica?.pid];
+    return parts.join('\n').toLowerCase().includes(wanted);
+  });
+}
+
+function cellsOf({ due, startedAt, endedAt, state, attempt, owner }: JobRun, now: number): RunCells {
+  const until = state === 'running' ? now : endedAt;
+  const durationMs = until === undefined ? null : Math.max(0, until - startedAt);
+
+  return { due, startedAt, state, attempt, durationMs, replica: holderOf(owner) ?? null };
+}
+
+/** Jobs of the same urgency are sorted by name, so that they keep their places. */
+function byUrgency(one: JobRow, other: JobRow): number {
+  return urgencyOf(other) - urgencyOf(one) || (one.name < other.name ? -1 : 1);
+}
+
+function urgencyOf({ overdueMs, lastRun }: JobRow): number {
+  if (overdueMs > 0) return 2;
+  return lastRun?.state === 'failed' || lastRun?.state === 'interrupted' ? 1 : 0;
+}

@@ -1,0 +1,13 @@
+import type { JobRun, RedisLockService } from 'nestjs-redis-lock';
+
+/** Writes the record that a replica has left behind. Its run succeeded an hour ago, unless `run` says otherwise. */
+export async function leaveJobRecord(
+  locks: RedisLockService,
+  name: string,
+  { next, ...run }: Partial<JobRun> & { readonly next: number },
+): Promise<void> {
+  const due = Date.now() - 3_600_000;
+  const usual = { due, startedAt: due, endedAt: due + 1_500, attempt: 1, owner: 'worker-1:7:abc#1' };
+
+  await locks.jobs.records.write(name, { version: 1, tick: due, next, run: { ...usual, state: 'succeeded', ...run } });
+}
