@@ -126,6 +126,40 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     expect([spans('acquire order'), spans('hold order')]).toMatchObject([{ length: count + 1 }, { length: count + 1 }]);
   });
 
+  it('O3c: counts the outcomes of jobs by label, and has their duration and last success in seconds', async () => {
+    const begin = Date.now();
+    const options = { due: new Date(begin), label: 'order' };
+    await rejection(nest.locks.runOnce(`${key}:1`, options, () => Promise.reject(new Error('refused'))));
+    await nest.locks.runOnce(`${key}:1`, options, () => undefined);
+    await nest.locks.runOnce(`${key}:2`, { ...options, due: new Date(0) }, () => undefined);
+    expect(await pointsOf('job.last_success')).toEqual([]);
+
+    await nest.locks.runOnce(`${key}:3`, options, async () => {
+      const startedAt = Date.now();
+      await eventually(() => Date.now() - startedAt > 20);
+    });
+    // An exporter that pushes sends its last metrics after the app has closed.
+    await nest.app.close();
+
+    expect(await pointsOf('job.runs')).toEqual([
+      [outcome('failed'), 1],
+      [outcome('skipped', { 'nestjs_redis_lock.reason': 'elsewhere' }), 1],
+      [outcome('missed', { 'nestjs_redis_lock.reason': 'late' }), 1],
+      [outcome('succeeded'), 1],
+    ]);
+    expect(await pointsOf('job.duration')).toEqual([
+      [outcome('failed'), 1],
+      [outcome('succeeded'), 1],
+    ]);
+    const { sum } = (await metrics())['nestjs_redis_lock.job.duration']!.dataPoints[1]!.value as { sum: number };
+    expect(sum).toBeGreaterThanOrEqual(0.02);
+    expect(sum).toBeLessThanOrEqual((Date.now() - begin) / 1_000);
+    const [attributes, seconds] = (await pointsOf('job.last_success'))[0]!;
+    expect(attributes).toEqual(label);
+    expect(seconds).toBeGreaterThan(begin / 1_000);
+    expect(seconds).toBeLessThanOrEqual(Date.now() / 1_000);
+  });
+
   it('O3c: counts a lock once whose release finds another owner', async () => {
     const lock = await nest.locks.acquire(key, { label: 'order', ttl: 60_000 });
     await sendCommand(url, 'SET', `lock:${key}`, 'a stranger', 'PX', 1_000);
@@ -204,7 +238,9 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     await nest.app.close();
     const other = await startContext({});
     await other.locks.withLock(key, async () => undefined);
+    await other.locks.runOnce(key, { due: new Date() }, () => undefined);
     expect(await pointsOf('calls')).toEqual([]);
+    expect(await pointsOf('job.runs')).toEqual([]);
     expect(spans('')).toEqual([]);
   });
 

@@ -2,7 +2,13 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { Injectable } from '@nestjs/common';
-import { WithLock, type RedisLockModuleOptions } from 'nestjs-redis-lock';
+import {
+  getRedisLockToken,
+  RedisLockModule,
+  WithLock,
+  type RedisLockModuleOptions,
+  type RedisLockService,
+} from 'nestjs-redis-lock';
 import { register } from 'prom-client';
 import { show } from '../../sample/recipes/prometheus/main.js';
 import { MetricsModule } from '../../sample/recipes/prometheus/metrics.module.js';
@@ -47,7 +53,9 @@ describe('prometheus', () => {
 
   it('the alerts are valid, and each has a test', () => {
     expect(promtool('check', 'rules', '--lint-fatal', join(FOLDER, 'alerts.yaml'))).toContain('SUCCESS');
-    expect(promtool('test', 'rules', join(FOLDER, 'alerts.test.yaml'))).toContain('SUCCESS');
+    for (const file of ['alerts.test.yaml', 'alerts-over-days.test.yaml']) {
+      expect(promtool('test', 'rules', join(FOLDER, file))).toContain('SUCCESS');
+    }
     const alerts = [...read('alerts.yaml').matchAll(/- alert: (\w+)/gu)].map(([, name]) => name);
     const fired = read('alerts.test.yaml').matchAll(/- alertname: (\w+)\n.*\n\s+exp_alerts:\n/gu);
     expect([...new Set([...fired].map(([, name]) => name))].sort()).toEqual(alerts.sort());
@@ -66,7 +74,7 @@ describe('prometheus', () => {
       const lock: RedisLockModuleOptions = { connection: redis.url, keyPrefix: 'lock:', quantum: { handOvers: 0 } };
       [one, two] = await Promise.all([
         startContext({ lock, imports: [MetricsModule.forRoot(port)], providers: [Jobs] }),
-        startContext({ lock }),
+        startContext({ lock, imports: [RedisLockModule.forRoot({ name: 'stock', connection: 'memory:' })] }),
       ]);
       query = await startPrometheus(`127.0.0.1:${port}`);
       await passOn(one, two);
@@ -74,6 +82,8 @@ describe('prometheus', () => {
         await one.app.get(Jobs).run();
         await one.locks.forceRelease('job');
       });
+      await one.locks.runOnce('export', { due: new Date() }, () => undefined);
+      await two.app.get<RedisLockService>(getRedisLockToken('stock')).withLock('item', () => undefined);
       await redis.stop('SIGKILL');
       page = await eventually(async () => {
         const text = await (await fetch(`http://127.0.0.1:${port}/metrics`)).text();
@@ -88,7 +98,7 @@ describe('prometheus', () => {
       expect(inReadme.length).toBeGreaterThan(5);
       const typed = [...page.matchAll(/^# TYPE (nestjs_\w+)/gmu)].map(([, name = '']) => name);
       expect(typed.map((name) => name.replace(/_total$/, '')).sort()).toEqual(inReadme.sort());
-      const onDashboard = namesIn(read('grafana-dashboard.json')).map((name) => name.replace(/_bucket$/, ''));
+      const onDashboard = namesIn(read('grafana-dashboard.json')).map((name) => name.replace(/_(bucket|sum)$/, ''));
       expect(onDashboard).toEqual(expect.arrayContaining(typed));
     });
 
@@ -99,9 +109,18 @@ describe('prometheus', () => {
     });
 
     it('prom-client has all metrics of the alerts', async () => {
-      const metrics = namesIn(read('alerts.yaml')).filter((name) => /_(total|bucket)$/.test(name));
+      const metrics = namesIn(read('alerts.yaml')).filter((name) => /_(total|bucket|last_success)$/.test(name));
       const inPage = [...(await register.metrics()).matchAll(/^# TYPE (\w+)/gmu)].map(([, name]) => name);
       expect(inPage.sort()).toEqual(metrics.map((name) => name.replace(/_bucket$/, '')).sort());
+    });
+
+    it('both exporters give the time of the last success in the unit of time()', async () => {
+      for (const text of [page, await register.metrics()]) {
+        const [, seconds] =
+          /^nestjs_redis_lock_job_last_success\{nestjs_redis_lock_label="export"\} (\S+)/mu.exec(text) ?? [];
+        expect(Number(seconds)).toBeGreaterThan(performance.timeOrigin / 1_000);
+        expect(Number(seconds)).toBeLessThanOrEqual(Date.now() / 1_000);
+      }
     });
 
     it.each(panels)('the panel "$title" has data', async ({ queries }) => {

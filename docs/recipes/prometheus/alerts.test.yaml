@@ -108,3 +108,97 @@ tests:
           - exp_labels: { severity: warning, job: shop, nestjs_redis_lock_label: order }
             exp_annotations:
               { summary: One caller in 20 waits 7.5s or longer for the lock order, runbook: Waiting is slow }
+
+  - name: a job succeeds on one replica and then on another, whose success counts for both
+    interval: 1m
+    input_series:
+      - series: 'nestjs_redis_lock:job_own_limit:seconds{job="shop", nestjs_redis_lock_label="export"}'
+        values: 3600x200
+      - series: 'nestjs_redis_lock_job_runs_total{job="shop", instance="a", nestjs_redis_lock_label="export", nestjs_redis_lock_outcome="succeeded"}'
+        values: _x10 1x190
+      - series: 'nestjs_redis_lock_job_last_success{job="shop", instance="a", nestjs_redis_lock_label="export"}'
+        values: _x10 600x190
+      - series: 'nestjs_redis_lock_job_runs_total{job="shop", instance="b", nestjs_redis_lock_label="export", nestjs_redis_lock_outcome="skipped"}'
+        values: _x10 1x190
+      - series: 'nestjs_redis_lock_job_runs_total{job="shop", instance="b", nestjs_redis_lock_label="export", nestjs_redis_lock_outcome="succeeded"}'
+        values: _x60 1x140
+      - series: 'nestjs_redis_lock_job_last_success{job="shop", instance="b", nestjs_redis_lock_label="export"}'
+        values: _x60 3600x140
+    alert_rule_test:
+      - { alertname: JobNotSucceeding, eval_time: 100m, exp_alerts: [] }
+      - { alertname: JobNotSucceeding, eval_time: 120m, exp_alerts: [] }
+      - alertname: JobNotSucceeding
+        eval_time: 121m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: shop, nestjs_redis_lock_label: export }
+            exp_annotations: { summary: The job export has not succeeded for 1h 1m 0s, runbook: A job does not succeed }
+
+  - name: a deploy replaces all replicas, and the job fails on the new one until it succeeds again
+    interval: 1m
+    input_series:
+      - series: 'nestjs_redis_lock:job_own_limit:seconds{job="shop", nestjs_redis_lock_label="export"}'
+        values: 3600x200
+      - series: 'nestjs_redis_lock_job_runs_total{job="shop", instance="old", nestjs_redis_lock_label="export", nestjs_redis_lock_outcome="succeeded"}'
+        values: _x10 1x10 stale
+      - series: 'nestjs_redis_lock_job_last_success{job="shop", instance="old", nestjs_redis_lock_label="export"}'
+        values: _x10 600x10 stale
+      - series: 'nestjs_redis_lock_job_runs_total{job="shop", instance="new", nestjs_redis_lock_label="export", nestjs_redis_lock_outcome="failed"}'
+        values: _x40 1x160
+      - series: 'nestjs_redis_lock_job_last_success{job="shop", instance="new", nestjs_redis_lock_label="export"}'
+        values: _x100 6000x100
+    alert_rule_test:
+      - { alertname: JobNotSucceeding, eval_time: 30m, exp_alerts: [] }
+      - { alertname: JobNotSucceeding, eval_time: 70m, exp_alerts: [] }
+      - alertname: JobNotSucceeding
+        eval_time: 71m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: shop, nestjs_redis_lock_label: export }
+            exp_annotations: { summary: The job export has not succeeded for 1h 1m 0s, runbook: A job does not succeed }
+      - alertname: JobNotSucceeding
+        eval_time: 99m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: shop, nestjs_redis_lock_label: export }
+            exp_annotations:
+              { summary: The job export has not succeeded for 1h 29m 0s, runbook: A job does not succeed }
+      - { alertname: JobNotSucceeding, eval_time: 100m, exp_alerts: [] }
+
+  - name: the replica with the latest success is gone, and one with an earlier success remains
+    interval: 1m
+    input_series:
+      - series: 'nestjs_redis_lock:job_own_limit:seconds{job="shop", nestjs_redis_lock_label="export"}'
+        values: 3600x200
+      - series: 'nestjs_redis_lock_job_last_success{job="shop", instance="a", nestjs_redis_lock_label="export"}'
+        values: _x10 600x190
+      - series: 'nestjs_redis_lock_job_last_success{job="shop", instance="b", nestjs_redis_lock_label="export"}'
+        values: _x60 3600x2 stale
+    alert_rule_test:
+      - { alertname: JobNotSucceeding, eval_time: 120m, exp_alerts: [] }
+      - alertname: JobNotSucceeding
+        eval_time: 121m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: shop, nestjs_redis_lock_label: export }
+            exp_annotations: { summary: The job export has not succeeded for 1h 1m 0s, runbook: A job does not succeed }
+
+  - name: a job with its own limit has never had a tick
+    interval: 1m
+    input_series:
+      - series: 'nestjs_redis_lock:job_own_limit:seconds{job="shop", nestjs_redis_lock_label="export"}'
+        values: 3600x200
+    alert_rule_test:
+      - { alertname: JobNotSucceeding, eval_time: 60m, exp_alerts: [] }
+      - alertname: JobNotSucceeding
+        eval_time: 61m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: shop, nestjs_redis_lock_label: export }
+            exp_annotations: { summary: The job export has not succeeded for 1h 1m 0s, runbook: A job does not succeed }
+
+  - name: replicas that leave the ticks of runOnce() to others find a lock taken by design
+    interval: 1m
+    input_series:
+      - series: 'nestjs_redis_lock_calls_total{job="shop", instance="a", nestjs_redis_lock_label="export", nestjs_redis_lock_outcome="busy"}'
+        values: 0+2x60
+      - series: 'nestjs_redis_lock_job_runs_total{job="shop", instance="a", nestjs_redis_lock_label="export", nestjs_redis_lock_outcome="skipped"}'
+        values: 0+2x60
+    alert_rule_test:
+      - { alertname: LockStuck, eval_time: 30m, exp_alerts: [] }
+      - { alertname: LockBusy, eval_time: 30m, exp_alerts: [] }

@@ -28,12 +28,13 @@ groups:
           summary: '{{ $labels.job }} cannot ask Redis for locks'
           runbook: Redis is down
 
-      # Jobs that skip find their lock busy by design: the last line of this rule and the next leaves them out.
+      # Jobs that skip find their lock busy by design: the last two lines of this rule and the next leave them out.
       - alert: LockStuck
         expr: >
           sum by (job, nestjs_redis_lock_label) (increase(nestjs_redis_lock_calls_total{nestjs_redis_lock_outcome="busy"}[10m])) > 0
           unless sum by (job, nestjs_redis_lock_label) (increase(nestjs_redis_lock_calls_total{nestjs_redis_lock_outcome="held"}[10m])) > 0
           unless on (job, nestjs_redis_lock_label) nestjs_redis_lock_skips_total{nestjs_redis_lock_reason="busy"}
+          unless on (job, nestjs_redis_lock_label) nestjs_redis_lock_job_runs_total
         for: 5m
         labels: { severity: critical }
         annotations:
@@ -45,6 +46,7 @@ groups:
           sum by (job, nestjs_redis_lock_label) (rate(nestjs_redis_lock_calls_total{nestjs_redis_lock_outcome="busy"}[10m]))
           / sum by (job, nestjs_redis_lock_label) (rate(nestjs_redis_lock_calls_total[10m])) > 0.05
           unless on (job, nestjs_redis_lock_label) nestjs_redis_lock_skips_total{nestjs_redis_lock_reason="busy"}
+          unless on (job, nestjs_redis_lock_label) nestjs_redis_lock_job_runs_total
         for: 10m
         labels: { severity: warning }
         annotations:
@@ -60,3 +62,42 @@ groups:
         annotations:
           summary: 'One caller in 20 waits {{ $value | humanizeDuration }} or longer for the lock {{ $labels.nestjs_redis_lock_label }}'
           runbook: Waiting is slow
+
+  # Only one replica runs each tick, and a deploy resets its metrics. So these rules combine all replicas, and keep their
+  # own results. They depend on each other, in this order. The label `job` is Prometheus's name for your app.
+  - name: nestjs-redis-lock-jobs
+    interval: 1m
+    rules:
+      # How long a job may go without a success. Add one such rule for each job that needs another limit than 26 hours.
+      # - record: nestjs_redis_lock:job_own_limit:seconds
+      #   expr: vector(15 * 60)
+      #   labels: { job: shop, nestjs_redis_lock_label: poll }
+
+      # When a replica last had metrics of the job. A job is forgotten a week later.
+      - record: nestjs_redis_lock:job_last_seen:timestamp
+        expr: >
+          max by (job, nestjs_redis_lock_service, nestjs_redis_lock_label) (timestamp(nestjs_redis_lock_job_runs_total))
+          or last_over_time(nestjs_redis_lock:job_last_seen:timestamp[1d]) > time() - 7 * 86400
+
+      # The default fits a daily job, also on the day with 25 hours.
+      - record: nestjs_redis_lock:job_limit:seconds
+        expr: >
+          max by (job, nestjs_redis_lock_service, nestjs_redis_lock_label) (nestjs_redis_lock:job_own_limit:seconds)
+          or nestjs_redis_lock:job_last_seen:timestamp * 0 + 26 * 3600
+
+      # The last success on any replica. For a job that has never succeeded, the time at which it got its limit.
+      - record: nestjs_redis_lock:job_no_success_since:timestamp
+        expr: >
+          (
+            max by (job, nestjs_redis_lock_service, nestjs_redis_lock_label)
+            (nestjs_redis_lock_job_last_success or last_over_time(nestjs_redis_lock:job_no_success_since:timestamp[1d]))
+            and nestjs_redis_lock:job_limit:seconds
+          )
+          or nestjs_redis_lock:job_limit:seconds * 0 + time()
+
+      - alert: JobNotSucceeding
+        expr: time() - nestjs_redis_lock:job_no_success_since:timestamp > nestjs_redis_lock:job_limit:seconds
+        labels: { severity: critical }
+        annotations:
+          summary: 'The job {{ $labels.nestjs_redis_lock_label }} has not succeeded for {{ $value | humanizeDuration }}'
+          runbook: A job does not succeed

@@ -1,7 +1,7 @@
 import { subscribe } from 'node:diagnostics_channel';
 import { Controller, Get, Header } from '@nestjs/common';
 import type { LockChannels } from 'nestjs-redis-lock';
-import { Counter, Histogram, register } from 'prom-client';
+import { Counter, Gauge, Histogram, register } from 'prom-client';
 
 // Named as OpenTelemetry's exporter names them, so that the same alerts hold.
 const LABEL = 'nestjs_redis_lock_label';
@@ -17,6 +17,12 @@ const waits = new Histogram({
   help: 'How long callers waited for a lock, in seconds.',
   labelNames,
   buckets: [0.001, 0.01, 0.1, 0.5, 1, 2.5, 5, 10, 30, 60],
+});
+const jobRuns = new Counter({ name: 'nestjs_redis_lock_job_runs_total', help: 'Outcomes of jobs.', labelNames });
+const lastSuccess = new Gauge({
+  name: 'nestjs_redis_lock_job_last_success',
+  help: 'When a job last succeeded in this process, in seconds since 1970.',
+  labelNames: [LABEL],
 });
 
 on('nestjs-redis-lock:held', ({ label = '', waitedMs }) => {
@@ -34,6 +40,10 @@ on('nestjs-redis-lock:skipped', ({ label = '', reason }) =>
 on('nestjs-redis-lock:unprotected', ({ label = '' }) =>
   skips.inc({ [LABEL]: label, [OUTCOME]: 'unprotected', [REASON]: 'backend' }),
 );
+on('nestjs-redis-lock:job', ({ label, outcome, reason = '' }) => {
+  jobRuns.inc({ [LABEL]: label, [OUTCOME]: outcome, [REASON]: reason });
+  if (outcome === 'succeeded') lastSuccess.setToCurrentTime({ [LABEL]: label });
+});
 
 function on<Name extends keyof LockChannels>(name: Name, listener: (message: LockChannels[Name]) => void) {
   subscribe(name, (message) => listener(message as LockChannels[Name]));
