@@ -17,6 +17,7 @@ const PLAIN_CHANNELS = Object.keys({
   'nestjs-redis-lock:refused': true,
   'nestjs-redis-lock:skipped': true,
   'nestjs-redis-lock:unprotected': true,
+  'nestjs-redis-lock:job': true,
   'nestjs-redis-lock:relayed': true,
   'nestjs-redis-lock:backend-down': true,
   'nestjs-redis-lock:backend-up': true,
