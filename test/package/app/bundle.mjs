@@ -1,9 +1,10 @@
-// Bundles the app into one file, and runs it: node bundle.mjs BUNDLER [CommonJS]
+// Bundles the app into one file, and runs it: node bundle.mjs BUNDLER [CommonJS | minified]
 // Bundlers use the ES modules of the package. With CommonJS, esbuild uses dist/cjs instead.
+// With minified, it renames all classes, also those of the scheduler.
 import { resolve } from 'node:path';
 import { createRequire } from 'node:module';
 
-const [bundler, format] = process.argv.slice(2);
+const [bundler, variant] = process.argv.slice(2);
 const entry = resolve('bundled.mjs');
 const outfile = resolve('bundles', `${bundler}.mjs`);
 /** The bundlers are installed in the repository. */
@@ -29,7 +30,8 @@ const BUNDLERS = {
       format: 'esm',
       banner: { js: banner },
       external: EXTERNAL,
-      alias: format ? { 'nestjs-redis-lock': resolve('node_modules/nestjs-redis-lock/dist/cjs') } : {},
+      minify: variant === 'minified',
+      alias: variant === 'CommonJS' ? { 'nestjs-redis-lock': resolve('node_modules/nestjs-redis-lock/dist/cjs') } : {},
       logLevel: 'error',
     }),
 
