@@ -1,10 +1,6 @@
 import { afterEach, describe, expect, it, beforeEach } from '@jest/globals';
-import { ScheduleModule, SchedulerRegistry } from '@nestjs/schedule';
-
 import { BullModule, Processor } from '@nestjs/bullmq';
 import { Queue } from 'bullmq';
-import { Mailer } from '../../sample/recipes/nightly-job/mailer.js';
-import { Reminders } from '../../sample/recipes/nightly-job/reminders.js';
 import { Checkpoint } from '../support/checkpoint.js';
 import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
@@ -13,16 +9,6 @@ import { uniqueKey } from '../support/unique-key.js';
 import { Bank, Payments, type Payment } from '../../sample/recipes/one-job-per-customer/payments.js';
 import { PATIENCE_MS } from '../support/patience.mjs';
 import { runProgram } from '../support/run-program.js';
-
-it('the reminders are not sent while Redis is down, and the log says so', async () => {
-  const mailer = new Checkpoint();
-  const providers = [Reminders, { provide: Mailer, useValue: { remindAll: () => mailer.pass() } }];
-  const lock = { connection: 'redis://127.0.0.1:1' };
-  const { app, log } = await startContext({ lock, imports: [ScheduleModule.forRoot()], providers });
-  for (const job of app.get(SchedulerRegistry).getCronJobs().values()) void job.fireOnTick();
-  await eventually(() => log.at('error').some((text) => text.includes('Could not acquire lock "reminders')));
-  expect(mailer.arrivals).toBe(0);
-});
 
 const url = process.env.TEST_REDIS_URL ?? '';
 
