@@ -1,4 +1,5 @@
 import { Module, type DynamicModule } from '@nestjs/common';
+import { ScheduleModule } from '@nestjs/schedule';
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import { LocalGuard } from './local.guard.js';
 import { lockModule } from './lock-module.js';
@@ -7,7 +8,7 @@ import { ShopModule } from './shop/shop.module.js';
 import { SurroundingsModule } from './surroundings/surroundings.module.js';
 
 /** One process of the shop. */
-@Module({ imports: [ShopModule] })
+@Module({ imports: [ScheduleModule.forRoot(), ShopModule] })
 export class AppModule {
   static for(setting: ShopSetting): DynamicModule {
     const locks = lockModule(setting.redisUrl, {

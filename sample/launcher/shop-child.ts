@@ -12,6 +12,7 @@ export class ShopChild {
   readonly name: string;
   private running: RunningShop;
   private revived: Promise<void> = Promise.resolve();
+  private restartAfter: Promise<unknown> | undefined;
   private isClosing = false;
 
   constructor(
@@ -42,8 +43,9 @@ export class ShopChild {
     });
   }
 
-  /** Kills the process like `kill -9`. Resolves when the new one listens. */
-  async kill(): Promise<void> {
+  /** Kills the process like `kill -9`. The new one starts after `restartAfter`. Resolves when it listens. */
+  async kill(restartAfter?: Promise<unknown>): Promise<void> {
+    this.restartAfter = restartAfter;
     this.running.child.kill('SIGKILL');
     await this.running.exited;
     await this.revived;
@@ -73,6 +75,7 @@ export class ShopChild {
   }
 
   private async revive(): Promise<void> {
+    await this.restartAfter;
     while (!this.isClosing) {
       this.running = startShop(this.setting);
       try {

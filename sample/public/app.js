@@ -1,5 +1,6 @@
 import { advance, newAct } from './act.js';
 import { highlight } from './highlight.js';
+import { drawJob } from './job.js';
 import { drawParts, drawStory } from './surroundings.js';
 import { ActView } from './view.js';
 
@@ -7,16 +8,20 @@ const ACTS = {
   without: { view: new ActView(document.querySelector('#without')) },
   with: { view: new ActView(document.querySelector('#with')) },
 };
-const buttons = [...document.querySelectorAll('[data-sale]')];
+const saleButtons = [...document.querySelectorAll('[data-sale]')];
+const killButton = document.querySelector('#job button');
+const NO_RUNS = { runs: [], kill: 'idle' };
 const message = document.querySelector('#message');
 const parts = new Map(); // The states of the processes, by name.
 let scene; // From the first connection.
 let current; // The sale that is on, between `opened` and `closed`.
+let job = NO_RUNS;
 let isLive = false;
 let isDrawing = false;
 
 highlight(document.querySelectorAll('pre code'));
-for (const button of buttons) button.addEventListener('click', () => open(button));
+for (const button of saleButtons) button.addEventListener('click', () => open(button));
+killButton.addEventListener('click', killRunningShop);
 listen();
 
 function listen() {
@@ -34,6 +39,7 @@ function listen() {
 
 function take(event) {
   if (event.type === 'scene') return setScene(event);
+  if (event.type === 'job') return setJob(event);
   if (event.type === 'part' && !isNews(event)) return;
   if (event.type === 'opened') current = event.withLock ? ACTS.with : ACTS.without;
   if (current !== undefined) current.state = advance(current.state, event);
@@ -48,10 +54,16 @@ function setScene(event) {
   if (scene === undefined) build(event);
   scene = event;
   current = undefined;
+  job = NO_RUNS;
   isLive = true;
   parts.clear();
   for (const act of Object.values(ACTS)) act.state = newAct();
   say('');
+  drawSoon();
+}
+
+function setJob(event) {
+  job = event;
   drawSoon();
 }
 
@@ -62,9 +74,10 @@ function build({ shops, pieces, buyers, inMemory, obstacles }) {
   for (const element of document.querySelectorAll('[data-scene]')) element.textContent = texts[element.dataset.scene];
   document.querySelector('#notice').hidden = !inMemory;
   for (const [fault, why] of Object.entries(obstacles)) {
-    const hint = document.getElementById(fault);
-    hint.textContent = `Not available. ${why}`;
-    hint.previousElementSibling.dataset.never = '';
+    for (const hint of document.querySelectorAll(`#${fault}, [data-needs='${fault}']`)) {
+      hint.textContent = `Not available. ${why}`;
+      hint.previousElementSibling.dataset.never = '';
+    }
   }
 }
 
@@ -77,10 +90,18 @@ function isNews({ name, state }) {
 
 async function open(button) {
   if (button.ariaDisabled === 'true') return;
-  say('');
   showResult(button);
+  await post(button.dataset.sale);
+}
+
+async function killRunningShop() {
+  if (killButton.ariaDisabled !== 'true') await post('job/kill');
+}
+
+async function post(path) {
+  say('');
   try {
-    const answer = await fetch(button.dataset.sale, { method: 'POST' });
+    const answer = await fetch(path, { method: 'POST' });
     if (!answer.ok) say((await answer.json()).message);
   } catch {
     // `events.onerror` reports it.
@@ -103,9 +124,13 @@ function drawSoon() {
     for (const { view, state } of Object.values(ACTS)) if (state !== undefined) view.draw(state, parts);
     drawParts(parts);
     drawStory(ACTS.with.state?.story ?? []);
+    drawJob(job);
+
     // `disabled` would remove the focus.
-    for (const button of buttons)
-      button.ariaDisabled = String(!isLive || current !== undefined || button.dataset.never !== undefined);
+    const isReady = isLive && current === undefined && job.kill === 'idle';
+    for (const button of [...saleButtons, killButton]) {
+      button.ariaDisabled = String(!isReady || button.dataset.never !== undefined);
+    }
   });
 }
 

@@ -2,12 +2,13 @@ import { Module } from '@nestjs/common';
 import { CardTerminal } from './card-terminal.js';
 import { DeliveryController } from './delivery.controller.js';
 import { DeliveryService } from './delivery.service.js';
+import { SalesReportJob } from './sales-report.job.js';
 import { ShopController } from './shop.controller.js';
 import { ShopService } from './shop.service.js';
 
 @Module({
   controllers: [ShopController, DeliveryController],
-  providers: [ShopService, DeliveryService, CardTerminal],
+  providers: [ShopService, DeliveryService, CardTerminal, SalesReportJob],
   exports: [ShopService],
 })
 export class ShopModule {}

@@ -5,6 +5,8 @@ import { LocalGuard } from '../local.guard.js';
 import { BooksController } from './books.controller.js';
 import { CrowdService } from './crowd.service.js';
 import { FaultService } from './fault.service.js';
+import { JobController } from './job.controller.js';
+import { JobService } from './job.service.js';
 import { NewsController } from './news.controller.js';
 import { News } from './news.js';
 import { Parts } from './parts.js';
@@ -13,8 +15,15 @@ import { StageController } from './stage.controller.js';
 
 /** The page and its buttons, the buyers, the stock and the events. A shop runs without any of it. */
 @Module({
-  controllers: [StageController, BooksController, NewsController],
-  providers: [SaleService, CrowdService, FaultService, MemoryStockStore, { provide: APP_GUARD, useClass: LocalGuard }],
+  controllers: [StageController, BooksController, NewsController, JobController],
+  providers: [
+    SaleService,
+    CrowdService,
+    FaultService,
+    JobService,
+    MemoryStockStore,
+    { provide: APP_GUARD, useClass: LocalGuard },
+  ],
 })
 export class StageModule {
   static for(parts: Parts, news: News): DynamicModule {

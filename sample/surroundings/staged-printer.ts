@@ -1,0 +1,31 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Injectable } from '@nestjs/common';
+import { RedisLockService } from 'nestjs-redis-lock';
+import { ShopSetting } from '../shop-setting.js';
+import { ReportPrinter } from '../shop/report-printer.js';
+import { StageLink } from './stage-link.js';
+
+/** A run, the lease of a killed shop (3 s) and the repetition all fit between two ticks. */
+const PRINT_MS = 2_000;
+
+/** Prints nothing. It takes its time, and shows the run on the page. */
+@Injectable()
+export class StagedPrinter extends ReportPrinter {
+  constructor(
+    private readonly locks: RedisLockService,
+    private readonly stage: StageLink,
+    private readonly setting: ShopSetting,
+  ) {
+    super();
+  }
+
+  override async print(): Promise<void> {
+    const current = await this.locks.lastRun('sales-report');
+    if (current === null) throw new Error('Redis was restarted, and has lost the record of this run.');
+
+    const run = { shop: this.setting.name, due: current.due, attempt: current.attempt };
+    await this.stage.post('job/started', run);
+    await sleep(PRINT_MS);
+    await this.stage.post('job/finished', run);
+  }
+}
