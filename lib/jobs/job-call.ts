@@ -50,6 +50,7 @@ export class JobCall<T> {
   /** A standby of a timer takes over the claimant's tick. */
   #tick: Tick | undefined;
   #isStandby = false;
+  #tickLock: LockHandle | undefined;
   /** A write that Redis may have executed without a reply, and the record that it would have replaced. */
   #inDoubt: { readonly version: number; readonly replaced: JobRecord } | undefined;
   /** Until when the tick may be made up for, by this replica's clock. */
@@ -92,6 +93,7 @@ export class JobCall<T> {
 
     switch (claim.holder) {
       case 'this replica':
+        this.#tickLock = claim.lock;
         if (tick.kind === 'calendar') return engine.hold(claim.lock, () => this.#compete());
         // The next ticks of a timer need the same key. They have to find out that this run is still going.
         await claim.lock[Symbol.asyncDispose]();
@@ -170,6 +172,12 @@ export class JobCall<T> {
     // A call from within a run is part of that run.
     if (context.running.get(job.name) === lock.fencingToken) return { ran: true, result: await this.#body(lock) };
 
+    // A job that hangs after the loss of its lock must not keep the key of its tick for ever.
+    const releaseTick = (): void => {
+      void this.#tickLock?.[Symbol.asyncDispose]();
+    };
+
+    lock.signal.addEventListener('abort', releaseTick);
     context.running.set(job.name, lock.fencingToken);
     try {
       const started = await this.#tryStart(lock, round).catch((error: unknown) => this.#setbackFor(error));
@@ -177,6 +185,7 @@ export class JobCall<T> {
 
       return { ran: true, result: await runAndRecord(context, job, { lock, record: started }, this.#body) };
     } finally {
+      lock.signal.removeEventListener('abort', releaseTick);
       if (context.running.get(job.name) === lock.fencingToken) context.running.delete(job.name);
     }
   }
@@ -330,6 +339,11 @@ export class JobCall<T> {
   #report(skip: Skip): Skip {
     const { reporter } = this.#context;
     const job = this.#job;
+
+    if (skip.reason === 'backend' && job.runsWithoutRedis) {
+      reporter.markAccountedFor(job, this.#tick?.due ?? -Infinity);
+      return skip;
+    }
 
     if (this.#tick === undefined) {
       reporter.callSkipped(job, this.#calledAt, skip);

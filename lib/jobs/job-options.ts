@@ -5,6 +5,7 @@ import { printValue } from '../errors/print-value.js';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import type { JobOptions, RunOnceOptions, RunOnceOptionsInput } from '../interfaces/job-options.interface.js';
 import type { LockOptions } from '../interfaces/lock-options.interface.js';
+import type { WithLockOptions } from '../interfaces/with-lock-options.interface.js';
 import * as rules from '../options/lock-options.js';
 import { DEFAULT_TTL_MS } from '../redis-lock.constants.js';
 import { RECORD_RETENTION_MS } from './job-records.js';
@@ -36,6 +37,8 @@ const RUN_ONCE_RULES = {
   label: rules.CALL_OPTION_RULES.label,
   metadata: rules.CALL_OPTION_RULES.metadata,
 } satisfies rules.OptionRules;
+
+export type CheckedJobOptions = JobOptions & LockOptions & Pick<WithLockOptions, 'onBackendError'>;
 
 /** What the module's options mean for jobs. */
 export interface JobDefaults {
@@ -70,7 +73,7 @@ export function checkRepeat({ onInterrupted, catchUp = 0 }: JobOptions): void {
 }
 
 /** Merges checked options with the defaults. Those of the module that would let a tick run twice do not apply. */
-export function resolveJob(name: string, options: JobOptions & LockOptions, defaults: JobDefaults): Job {
+export function resolveJob(name: string, options: CheckedJobOptions, defaults: JobDefaults): Job {
   const repeatsInterrupted = options.onInterrupted === 'repeat';
   // With a short lease, a pause of the process would count as an interruption, and the job would run twice.
   const ownTtl = repeatsInterrupted ? DEFAULT_TTL_MS : JOB_TTL_MS;
@@ -90,6 +93,7 @@ export function resolveJob(name: string, options: JobOptions & LockOptions, defa
     lock: { ...lock, minHold: 0, wait: PREVIOUS_RUN_WAIT_MS },
     catchUp: options.catchUp ?? 0,
     repeatsInterrupted,
+    runsWithoutRedis: options.onBackendError === 'run',
     minHold,
   };
 }

@@ -82,7 +82,7 @@ export class JobRecords {
       const batch = names.splice(0, LIST_BATCH);
       jobs.push(...(await Promise.all(batch.map((name) => this.describe(name)))));
     }
-    return jobs.filter(({ nextTick, lastRun }) => nextTick !== undefined || lastRun !== null);
+    return jobs;
   }
 
   async #findNames(limit: number): Promise<Set<string>> {

@@ -44,6 +44,11 @@ export async function runAndRecord<T>(
     if (loss !== undefined) void end(loss.reason === 'maxHold' ? 'failed' : 'interrupted', loss);
   };
 
+  // The lock may be the caller's, and have no `maxHold` of its own.
+  const { maxHold } = job.lock;
+  const limit =
+    maxHold === undefined ? undefined : context.clock.setTimer(maxHold, () => lock.onMaxHold(), 'background', 'steady');
+
   lock.signal.addEventListener('abort', endIfLost);
   try {
     const result = await body(lock);
@@ -55,6 +60,7 @@ export async function runAndRecord<T>(
     await end('failed', error);
     throw error;
   } finally {
+    context.clock.clearTimer(limit);
     lock.signal.removeEventListener('abort', endIfLost);
   }
 }

@@ -5,13 +5,13 @@ import type { RecordStore } from '../engine/record-store.interface.js';
 import type { Clock } from '../engine/time/clock.js';
 import { checkFor } from '../errors/redis-lock-options.error.js';
 import type { EventPublisher } from '../events/event-publisher.js';
-import type { CronJobLike, JobOptions, RunOnceOptions } from '../interfaces/job-options.interface.js';
+import type { CronJobLike, RunOnceOptionsInput } from '../interfaces/job-options.interface.js';
 import type { RunOnceResult } from '../interfaces/job.interface.js';
-import type { LockOptions } from '../interfaces/lock-options.interface.js';
+import { MAX_LABEL_LENGTH } from '../redis-lock.constants.js';
 import { lockLog } from '../redis-lock.logger.js';
 import { JobCall, type JobOutcome } from './job-call.js';
 import type { JobContext } from './job-context.js';
-import { checkRunOnceOptions, resolveJob, type JobDefaults } from './job-options.js';
+import { checkRunOnceOptions, resolveJob, type CheckedJobOptions, type JobDefaults } from './job-options.js';
 import { JobRecords } from './job-records.js';
 import { JobReporter } from './job-reporter.js';
 import type { JobBody } from './job-run.js';
@@ -49,15 +49,14 @@ export class JobRunner {
   }
 
   /** Adds the defaults to checked options. */
-  define(name: string, options: JobOptions & LockOptions): Job {
+  define(name: string, options: CheckedJobOptions): Job {
     return resolveJob(name, options, this.#defaults);
   }
 
   /** As `RedisLockService.runOnce()`, for a checked name. */
-  async runOnce<T>(name: string, options: RunOnceOptions, body: JobBody<T>): Promise<RunOnceResult<T>> {
-    checkFor('runOnce()', checkRunOnceOptions, options);
-    const job = this.define(name, options);
-    const { due } = options;
+  async runOnce<T>(name: string, given: RunOnceOptionsInput, body: JobBody<T>): Promise<RunOnceResult<T>> {
+    const { due, ...options } = checkFor('runOnce()', checkRunOnceOptions, given);
+    const job = this.define(name, { ...options, label: options.label ?? name.slice(0, MAX_LABEL_LENGTH) });
 
     const outcome = await this.run(job, this.#tickOf(name, due), body);
     if (outcome.ran) return outcome;

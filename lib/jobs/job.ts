@@ -8,6 +8,8 @@ export interface Job {
   readonly lock: AcquireTerms;
   readonly catchUp: number;
   readonly repeatsInterrupted: boolean;
+  /** Whether the decorator runs the job without its lock if Redis does not work. */
+  readonly runsWithoutRedis: boolean;
   /** How long the key of a tick stays taken. */
   readonly minHold: number;
 }

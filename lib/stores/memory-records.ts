@@ -22,12 +22,13 @@ export class MemoryRecords {
     return 'written';
   }
 
-  /** All keys that begin with `prefix`. Some of their records may have expired. */
-  keys(prefix: string): string[] {
+  /** All keys that begin with `prefix`, and have a record. */
+  keys(prefix: string, now: number): string[] {
+    this.#sweep(now);
     return [...this.#records.keys()].filter((key) => key.startsWith(prefix));
   }
 
-  /** Runs whenever the number of records has doubled, so it costs a constant time for each write. */
+  /** A write only sweeps when the number of records has doubled, so it takes a constant time on average. */
   #sweep(now: number): void {
     for (const [key, { expiresAt }] of this.#records) {
       if (expiresAt <= now) this.#records.delete(key);

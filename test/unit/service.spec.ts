@@ -1,6 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { Leaders } from '../../lib/engine/leaders.js';
 import { RedisLockService } from '../../lib/redis-lock.service.js';
+import { EventPublisher } from '../../lib/events/event-publisher.js';
+import { JobRunner } from '../../lib/jobs/job-runner.js';
 import { DEFAULT_TERMS } from '../../lib/options/lock-options.js';
 import { testEngine, type TestEngine } from '../support/test-engine.js';
 import { rejection } from '../support/watch.js';
@@ -18,7 +20,11 @@ describe('RedisLockService', () => {
       leaderReturned: jest.fn(),
       leadRefused: jest.fn(),
     };
+    const events = new EventPublisher(undefined);
+    const defaults = { lock: DEFAULT_TERMS, hasOwnTtl: false };
     locks = new RedisLockService({
+      events,
+      jobs: new JobRunner({ engine: world.engine, store: world.store.records, clock: world.clock, events, defaults }),
       engine: world.engine,
       leaders: new Leaders({ engine: world.engine, clock: world.clock, log }),
       store: world.store,
