@@ -75,6 +75,8 @@ jobs:
           # A deployment: processes with each format of data share one Redis.
           - test:torture -- --seconds 120 --other c4dce59
           - test:torture -- --seconds 120 --other c38847e --permits 5
+          # A deployment: replicas with and without records of jobs run each tick once between them.
+          - test:all -- --testMatch '**/test/jobs/*.weekly.ts'
     steps:
       - uses: actions/checkout@v4
         with: { fetch-depth: 0 }

@@ -1,0 +1,86 @@
+// A replica that runs the jobs of the variable PLAN, and prints what happens as lines of JSON. See replica-fleet.ts.
+import 'reflect-metadata';
+import { subscribe } from 'node:diagnostics_channel';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Inject, Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { Cron, ScheduleModule } from '@nestjs/schedule';
+import type * as Library from 'nestjs-redis-lock';
+import type { JobPlan, Line, ReplicaPlan } from './replica-fleet.js';
+
+const plan = JSON.parse(process.env.PLAN ?? '') as ReplicaPlan;
+
+function print(line: Line): void {
+  console.log(JSON.stringify(line));
+}
+
+function shiftClock(ms: number): void {
+  const { Date: RealDate } = globalThis;
+  const now = (): number => RealDate.now() + ms;
+  globalThis.Date = new Proxy(RealDate, {
+    construct: (_, args) => Reflect.construct(RealDate, args.length === 0 ? [now()] : args) as Date,
+    get: (_, name) => (name === 'now' ? now : (Reflect.get(RealDate, name) as unknown)),
+  });
+}
+
+if (plan.clockAhead !== undefined) shiftClock(plan.clockAhead);
+
+const { OnOneReplica, RedisLockModule, RedisLockService } =
+  plan.library === undefined ? await import('nestjs-redis-lock') : ((await import(plan.library)) as typeof Library);
+
+/** A version without records has no `lastRun()`. Its run holds the key of the tick. */
+async function presentRun(locks: Library.RedisLockService, name: string): Promise<{ due: number; attempt: number }> {
+  if (plan.isOld !== true) return (await locks.lastRun(name)) ?? { due: NaN, attempt: NaN };
+
+  const second = Math.floor(Date.now() / 1_000);
+  const ticks = Array.from({ length: 60 }, (_, ago) => (second - ago) * 1_000);
+  const due = ticks.find((tick) => locks.current(`${name}@${new Date(tick).toISOString()}`) !== undefined);
+  return { due: due ?? NaN, attempt: 1 };
+}
+
+function providerOf({ name, pattern, options, work = 0 }: JobPlan): new (locks: Library.RedisLockService) => object {
+  class Job {
+    constructor(@Inject(RedisLockService) private readonly locks: Library.RedisLockService) {}
+
+    @Cron(pattern, { timeZone: 'UTC' })
+    @OnOneReplica(name, options)
+    async run(): Promise<void> {
+      const { due, attempt } = await presentRun(this.locks, name);
+      print({ kind: 'began', job: name, due, attempt });
+
+      if (work === 'kills its process') process.kill(process.pid, 'SIGKILL');
+      if (work === 'hangs in its first attempt' && attempt === 1) await new Promise(() => undefined);
+      if (typeof work === 'number' && work > 0) await sleep(work);
+      print({ kind: 'finished', job: name, due, attempt });
+    }
+  }
+  return Job;
+}
+
+subscribe('nestjs-redis-lock:job', (message) => {
+  const { job, outcome, due, reason } = message as Library.LockJobMessage;
+  print({ kind: outcome, job, due, reason });
+});
+
+@Module({
+  imports: [ScheduleModule.forRoot(), RedisLockModule.forRoot(plan.module)],
+  providers: plan.jobs.map(providerOf),
+})
+class Replica {}
+
+const logger = {
+  log: () => undefined,
+  warn: (text: unknown) => print({ kind: 'warning', text: String(text) }),
+  error: (text: unknown) => print({ kind: 'error', text: String(text) }),
+};
+const app = await NestFactory.createApplicationContext(Replica, { logger, abortOnError: false });
+app.enableShutdownHooks(['SIGTERM']);
+
+async function printLocks(): Promise<void> {
+  const keys: string[] = [];
+  for await (const { key } of app.get(RedisLockService).list()) keys.push(key);
+  print({ kind: 'list', keys });
+}
+
+process.on('SIGUSR2', () => void printLocks());
+print({ kind: 'started' });
