@@ -152,7 +152,8 @@ describe('a job of every second', () => {
       // One tick has given way to the next, for which the first replica waits now.
       await eventually(() => first.lines('missed', 'long').length > 0 && second.lines('skipped', 'long').length > 0);
       await first.stop();
-      await eventually(() => second.lines('began', 'long').length > 0);
+      const runs = fleet.ticksOf('long').length;
+      await eventually(() => fleet.ticksOf('long').length > runs);
 
       expect(fleet.gapsOf('long')).not.toEqual([]);
       expect(fleet.silentGapsOf('long')).toEqual([]);
