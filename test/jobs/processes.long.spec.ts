@@ -145,7 +145,7 @@ describe('a job of every second', () => {
 
   it('reports a tick that is dropped because its replica shuts down while it waits for a long run', () =>
     atAnySpeed(HEAD_START_MS / 2, [], async () => {
-      const fleet = await Fleet.of([{ name: 'long', pattern: EVERY_SECOND, work: 3_500, options: { catchUp: HOUR } }]);
+      const fleet = await Fleet.of([{ name: 'long', pattern: EVERY_SECOND, work: 6_500, options: { catchUp: HOUR } }]);
       const first = await fleet.add({ clockAhead: HEAD_START_MS });
       const second = await fleet.add();
 
