@@ -50,6 +50,8 @@ export class JobCall<T> {
   /** A standby of a timer takes over the claimant's tick. */
   #tick: Tick | undefined;
   #isStandby = false;
+  /** Whether the record has shown that another call has begun this tick. */
+  #hasSeenRun = false;
   #tickLock: LockHandle | undefined;
   /** A write that Redis may have executed without a reply, and the record that it would have replaced. */
   #inDoubt: { readonly version: number; readonly replaced: JobRecord } | undefined;
@@ -70,7 +72,11 @@ export class JobCall<T> {
   async run(): Promise<JobOutcome<T>> {
     const tick = this.#tick;
     const outcome = tick === undefined ? await this.#compete() : await this.#runTick(tick);
-    return outcome.ran ? outcome : this.#report(outcome);
+    if (outcome.ran) return outcome;
+
+    // A standby may have begun the tick since this call last read the record.
+    if (outcome.reason === 'overlap' && tick !== undefined) await this.#readIfPossible();
+    return this.#report(this.#hasSeenRun ? ELSEWHERE : outcome);
   }
 
   // Step 1: the key of the tick
@@ -213,12 +219,16 @@ export class JobCall<T> {
     let record = reportInterruptedRun(context, job, stored);
     if (attempt === undefined) {
       if (record !== stored) await records.write(job.name, { ...record, version });
-      return ELSEWHERE;
+      // After a wait, a later tick may have overtaken this one.
+      return round === 0 ? ELSEWHERE : { ran: false, reason: 'overlap', lastRun: stored.run };
     }
 
     if (tick?.kind === 'calendar') {
       // This replica's clock may be ahead, and the others may be about to run the ticks in between.
-      record = reportMissedTicks(context, job, record, { schedule: tick.schedule, until: Math.min(tick.due, now) });
+      record = await reportMissedTicks(context, job, record, {
+        schedule: tick.schedule,
+        until: Math.min(tick.due, now),
+      });
     }
 
     const startedAt = clock.epoch();
@@ -281,8 +291,10 @@ export class JobCall<T> {
 
     // If the write in doubt took effect, the record shows a run of this call that never began.
     const inDoubt = this.#inDoubt;
-    if (inDoubt?.version !== record.version) return { record, now };
-    return { record: { ...inDoubt.replaced, version: record.version }, now };
+    if (inDoubt?.version === record.version) return { record: { ...inDoubt.replaced, version: record.version }, now };
+
+    if (record.tick !== undefined && record.tick === this.#tick?.due) this.#hasSeenRun = true;
+    return { record, now };
   }
 
   /** For decisions that do not start a run, and can do without the record. */
@@ -335,7 +347,7 @@ export class JobCall<T> {
     return due + Math.max(clockToleranceOf(this.#job), this.#job.catchUp);
   }
 
-  /** Only the claimant reports a tick as missed. Otherwise each replica would count it. */
+  /** Only the claimant sends the event that a tick was missed. Otherwise each replica would count it. */
   #report(skip: Skip): Skip {
     const { reporter } = this.#context;
     const job = this.#job;
@@ -350,11 +362,13 @@ export class JobCall<T> {
       return skip;
     }
 
-    const standbysRemain = skip.reason === 'closed' && job.catchUp > 0;
-    if (skip.reason !== 'elsewhere' && !this.#isStandby && !standbysRemain) {
+    if (skip.reason !== 'elsewhere' && !this.#isStandby) {
       reporter.missed(job, this.#tick.due, skip);
       return skip;
     }
+
+    // The claimant may have died while it waited, and then it warns nobody.
+    if (skip.reason === 'overlap') reporter.warnOfMiss(job, this.#tick.due, skip);
 
     const left = skip.reason === 'closed' ? skip : ELSEWHERE;
     reporter.leftToOthers(job, this.#tick.due, left.reason);
@@ -379,5 +393,7 @@ function advance(record: JobRecord, tick: Tick | undefined): JobRecord {
   if (tick === undefined) return record;
   if (tick.kind === 'calendar' && hasBegun(record, tick)) return record;
 
-  return { ...record, tick: tick.due, next: tick.schedule.nextAfter(tick.due) };
+  const next = tick.schedule.nextAfter(tick.due);
+  // A replica whose clock is behind must not make ticks look owed that are from before the first deploy.
+  return { ...record, tick: tick.due, next: tick.kind === 'timer' ? next : Math.max(next, record.next ?? next) };
 }

@@ -65,12 +65,15 @@ export class JobReporter {
 
   /** This replica was responsible for a tick, and could not run it. */
   missed(job: Job, due: number, skip: Skip): void {
-    const { reason, error, lastRun } = skip;
+    this.warnOfMiss(job, due, skip);
+    this.#publish(job, { outcome: 'missed', due, reason: skip.reason, error: skip.error });
+  }
+
+  warnOfMiss(job: Job, due: number, skip: Skip): void {
     this.markAccountedFor(job, due);
 
-    if (this.#tryNoteCause(job, reason, lastRun?.startedAt ?? 0)) lockLog.jobMissed(job.name, due, skip);
+    if (this.#tryNoteCause(job, skip.reason, skip.lastRun?.startedAt ?? 0)) lockLog.jobMissed(job.name, due, skip);
     else lockLog.jobMissedAgain(job.name, due);
-    this.#publish(job, { outcome: 'missed', due, reason, error });
   }
 
   /** The record shows that no replica has run the ticks from `due` on. */

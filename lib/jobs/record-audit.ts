@@ -1,6 +1,7 @@
 import type { JobContext } from './job-context.js';
 import type { JobRecord } from './job-records.js';
 import type { Job, Schedule } from './job.js';
+import { isClaimedByOldReplica } from './tick-key.js';
 
 /*
  * What no process could report when it happened: a run whose process died, and ticks for which no replica was up. The
@@ -18,12 +19,12 @@ export function reportInterruptedRun({ reporter }: JobContext, job: Job, record:
 }
 
 /** Reports the ticks before `until` that have not run, and that no replica has reported yet. */
-export function reportMissedTicks(
-  { reporter }: JobContext,
+export async function reportMissedTicks(
+  { engine, reporter }: JobContext,
   job: Job,
   record: JobRecord,
   { schedule, until }: { readonly schedule: Schedule; readonly until: number },
-): JobRecord {
+): Promise<JobRecord> {
   const { next = Infinity, run } = record;
   if (next >= until) return record;
 
@@ -33,6 +34,8 @@ export function reportMissedTicks(
 
   // The schedule may have changed since `next` was recorded, so only its present ticks count.
   const firstMissed = schedule.nextAfter(from - 1);
-  if (firstMissed < until) reporter.foundMissed(job, firstMissed);
+  const isMissed = firstMissed < until && !(await isClaimedByOldReplica(engine, job, firstMissed));
+  if (isMissed) reporter.foundMissed(job, firstMissed);
+
   return { ...record, next: schedule.nextAfter(until - 1) };
 }

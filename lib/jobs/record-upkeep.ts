@@ -36,7 +36,7 @@ export function findOwedTick(context: JobContext, job: Job, schedule: KnownSched
         return { kind: schedule.kind, due, calledAt: clock.epoch(), schedule };
       }
 
-      if (missed === undefined) await planNextTick(context, job, record, nextTickOf(schedule, record, now));
+      if (missed === undefined) await planNextTick(context, job, record, nextTickOf(schedule, record, redisNow));
       else await sleep(clock, Math.max(0, missed + CLAIM_TIME_MS - now), stop, 'background');
 
       if (missed !== undefined || record.run?.state === 'running') {
@@ -69,9 +69,12 @@ function unfinishedTickOf({ run, tick }: JobRecord): number | undefined {
   return isUnfinished && run.due === tick && run.attempt === 1 ? tick : undefined;
 }
 
-/** A timer of a replica that has just started says nothing about the timers of the others. */
-function nextTickOf(schedule: KnownSchedule, record: JobRecord, now: number): number {
-  return schedule.kind === 'timer' && record.next !== undefined ? record.next : schedule.nextAfter(now);
+/** `now` is the time of Redis, so that a replica with a wrong clock does not move the next tick. */
+function nextTickOf(schedule: KnownSchedule, { next }: JobRecord, now: number): number {
+  if (next === undefined) return schedule.nextAfter(now);
+
+  // The timer of a replica that has just started says nothing about the timers of the others.
+  return schedule.kind === 'timer' ? next : schedule.nextAfter(Math.min(now, next - 1));
 }
 
 /**
@@ -87,7 +90,7 @@ function updateUnderLock(
   { engine, records }: JobContext,
   job: Job,
   stop: Cancellation,
-  update: (record: JobRecord) => JobRecord,
+  update: (record: JobRecord) => JobRecord | Promise<JobRecord>,
 ): Promise<void> {
   const options = { ...job.lock, wait: Infinity, reentry: 'wait', maxHold: undefined, signal: stop } as const;
 
@@ -95,7 +98,7 @@ function updateUnderLock(
     const { record } = await records.read(job.name);
     if (!lock.isHeld) return;
 
-    const updated = update(record);
+    const updated = await update(record);
     if (updated !== record) await records.write(job.name, { ...updated, version: versionFor(lock, record) });
   });
 }

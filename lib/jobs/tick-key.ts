@@ -34,7 +34,7 @@ export function clockToleranceOf({ minHold }: Job): number {
  */
 export async function claimTick(engine: LockEngine, job: Job, tick: Tick): Promise<TickClaim> {
   const isTimer = tick.kind === 'timer';
-  const key = fitKey(`${job.name}@${isTimer ? 'timer' : new Date(tick.due).toISOString()}`);
+  const key = isTimer ? fitKey(`${job.name}@timer`) : keyOfTick(job, tick.due);
   const minHold = isTimer ? job.minHold : clockToleranceOf(job);
   const { ttl, label, target, release, signal } = job.lock;
 
@@ -64,4 +64,14 @@ export async function claimTick(engine: LockEngine, job: Job, tick: Tick): Promi
 
   const due = TICK_METADATA.exec(holder.metadata ?? '')?.[1];
   return due === undefined ? { holder: 'an old replica' } : { holder: 'another replica', due: Number(due) };
+}
+
+/** Whether a replica that keeps no record has claimed the tick. That can only be seen until its key expires. */
+export async function isClaimedByOldReplica(engine: LockEngine, job: Job, due: number): Promise<boolean> {
+  const holder = await engine.inspect(keyOfTick(job, due)).catch(() => null);
+  return holder !== null && !TICK_METADATA.test(holder.metadata ?? '');
+}
+
+function keyOfTick({ name }: Job, due: number): string {
+  return fitKey(`${name}@${new Date(due).toISOString()}`);
 }

@@ -131,7 +131,7 @@ it('N11: a standby runs a tick whose claimant has died before it began', async (
   expect(fleet.outcomes).toEqual(['skipped: elsewhere', 'succeeded']);
 });
 
-it('N1: a thousand jobs need as many commands for each tick as one', async () => {
+it('N1: a thousand jobs need about as many commands for each tick as one', async () => {
   const server = await startRedis();
   const { locks } = await new Fleet(modulesOn(server.url)).add();
   const commandsPerJob = async (count: number): Promise<number> => {
@@ -145,6 +145,6 @@ it('N1: a thousand jobs need as many commands for each tick as one', async () =>
   await commandsPerJob(2);
 
   const one = await commandsPerJob(1);
-  // On a slow machine, locks are held for long enough to be renewed.
-  expect(await commandsPerJob(1_000)).toBeLessThanOrEqual(one + 2);
+  // A process renews its leases when it first holds a lock for long, which adds a command for each of the two locks.
+  expect(await commandsPerJob(1_000)).toBeLessThan(one + 3);
 });

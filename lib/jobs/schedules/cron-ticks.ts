@@ -45,11 +45,12 @@ export class CronTicks implements TickSource {
     return undefined;
   }
 
-  /** @throws {RedisLockOptionsError} when the version of `cron` is too old. */
+  /** @throws {RedisLockOptionsError} when the scheduler is too old. */
   tryAttach(): boolean {
     this.#attached = this.#search();
 
-    if (!this.#attached.every(isCronJob)) {
+    const isAmbiguous = this.#attached.filter(({ context }) => context !== this.options.context).length > 1;
+    if (isAmbiguous || !this.#cronJobs.every(isCronJob)) {
       const message = `@OnOneReplica() on ${this.target} cannot read the schedule of its job. Update @nestjs/schedule to version 4 or later.`;
       throw new RedisLockOptionsError({ option: '@OnOneReplica()', message });
     }
@@ -69,11 +70,13 @@ export class CronTicks implements TickSource {
   }
 
   #search(): readonly CronJob[] {
-    const { context, cronTime } = this.options;
+    const { context, cronTime, name } = this.options;
     const all = this.registries.flatMap((registry) => [...registry.getCronJobs().values()]) as CronJob[];
 
     const marked = all.filter((job) => job.context === context);
+    if (marked.length > 0 || name !== undefined) return marked;
+
     // Version 3 of the scheduler does not pass `context` on.
-    return marked.length > 0 ? marked : all.filter((job) => job.cronTime.source === cronTime);
+    return all.filter((job) => job.cronTime.source === cronTime);
   }
 }

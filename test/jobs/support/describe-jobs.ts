@@ -96,6 +96,20 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       expect(fleet.events.filter(({ outcome }) => outcome === 'missed')).toMatchObject([{ due: due + 1_000 }]);
     });
 
+    it('N11: makes a standby warn of a tick whose claimant is gone', async () => {
+      const { fleet, due, other } = await startLongRun(CATCH_UP);
+      await eventually(() => fleet.outcomes.includes('skipped: elsewhere'));
+      await other.locks.acquire(`${NAME}@${new Date(due + 1_000).toISOString()}`, { metadata: `tick ${due + 1_000}` });
+      const refusals: unknown[] = [];
+      other.locks.events$.subscribe((event) => event.type === 'busy' && event.keys[0] === NAME && refusals.push(event));
+      const standby = other.fire(due + 1_000);
+      await eventually(() => refusals.length > 0);
+      void other.fire(due + 2_000);
+      await standby;
+
+      expect(fleet.warnings).toEqual([expect.stringMatching(/"export" has missed.*has not released/u)]);
+    });
+
     it('N1: keeps a call by hand out, with a warning', async () => {
       const { fleet, other } = await startLongRun();
 
