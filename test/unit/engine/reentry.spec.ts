@@ -44,6 +44,23 @@ describe('a nested acquire', () => {
       expect(key).toBe('a');
     });
 
+    it('C9: names the held key, if it is one of several', async () => {
+      await holding('b', async () => {
+        expect(await rejection(world.acquire(['a', 'b']))).toMatchObject({ code: 'LOCK_REENTRY', key: 'b' });
+      });
+      expect(await isFree('a')).toBe(true);
+    });
+
+    it('C9: is recognised across other locks and awaits', async () => {
+      await holding('a', () =>
+        holding('b', async () => {
+          await Promise.resolve();
+          await new Promise((resolve) => setImmediate(resolve));
+          expect(await rejection(world.acquire('a'))).toMatchObject({ code: 'LOCK_REENTRY' });
+        }),
+      );
+    });
+
     it('C8: is allowed for another key, and for the same key of another service', async () => {
       const other = testEngine({ clock: world.clock });
       await holding('a', async () => {

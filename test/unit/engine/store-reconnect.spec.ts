@@ -65,6 +65,22 @@ describe('after the store has reconnected', () => {
     expect(waiter.state).toBe('fulfilled');
   });
 
+  it('C2: each holder renews its lease', async () => {
+    const lock = await world.acquire('a', { ttl: 30_000 });
+    await world.clock.advance(100);
+    world.store.reconnects();
+    await settle();
+    expect([world.store.of('renew').length, lock.isHeld]).toEqual([1, true]);
+    expect(lock.expiresAt).toBeGreaterThan(world.clock.epoch() + 29_000);
+  });
+
+  it('C1: a lease with renew: false is not renewed', async () => {
+    const lock = await world.acquire('a', { ttl: 30_000, renew: false });
+    world.store.reconnects();
+    await settle();
+    expect([world.store.of('renew'), lock.isHeld]).toEqual([[], true]);
+  });
+
   it.each([
     ['one key', 'a'],
     ['several keys', ['a', 'b']],

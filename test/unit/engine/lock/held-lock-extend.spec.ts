@@ -44,6 +44,13 @@ describe('extend()', () => {
     expect(world.store.of('renew')).toEqual([]);
   });
 
+  it('rejects if it finds the lock gone', async () => {
+    const lock = await world.acquire('a', { ttl: TTL });
+    await world.store.inner.forceRelease('a');
+    await world.store.inner.acquire({ key: 'a', value: 'thief', ttl: 60_000, tokens: 1 });
+    expect(await rejection(lock.extend())).toMatchObject({ code: 'LOCK_LOST', reason: 'stolen' });
+  });
+
   describe('that fails', () => {
     /** Loses the replies to renewals: of all keys, or of `only` one. */
     const loseReplies = (only?: string): void =>

@@ -2,7 +2,7 @@ import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { TestEngine } from '../../../support/test-engine.js';
 import { testEngine } from '../../../support/test-engine.js';
 import { broken, silence } from '../../../support/tapped-store.js';
-import { watch } from '../../../support/watch.js';
+import { rejection, watch } from '../../../support/watch.js';
 
 describe('callers of one process that want the same key', () => {
   let world: TestEngine;
@@ -54,5 +54,19 @@ describe('callers of one process that want the same key', () => {
       expect(calls.filter(({ state }) => state === 'pending')).toHaveLength(maxWaiters);
       expect(calls.at(-1)?.error).toMatchObject({ code: 'LOCK_QUEUE_FULL' });
     }
+  });
+
+  it('maxWaiters of 0 lets a caller in if the key is free', async () => {
+    world = testEngine({ maxWaiters: 0 });
+    const lock = await world.acquire('a');
+    expect(await rejection(world.acquire('a'))).toMatchObject({ code: 'LOCK_QUEUE_FULL' });
+    await lock.release();
+    await (await world.acquire('a')).release();
+  });
+
+  it('maxWaiters does not apply to callers that try once', async () => {
+    world = testEngine({ maxWaiters: 0 });
+    await world.acquire('a');
+    expect(await rejection(world.acquire('a', { wait: 0 }))).toMatchObject({ code: 'LOCK_NOT_ACQUIRED' });
   });
 });

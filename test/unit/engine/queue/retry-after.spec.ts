@@ -26,6 +26,12 @@ describe('the estimate when to try again', () => {
     permits = 1;
   });
 
+  it('D4: is undefined while the first caller holds the key', async () => {
+    await world.acquire('a');
+    await world.clock.advance(5_000);
+    expect(await estimate()).toBeUndefined();
+  });
+
   it('D4: is how long callers have held the key, not the rest of the lease', async () => {
     const last = await holds(300, 300, 300);
     expect(await estimate()).toBe(300);
