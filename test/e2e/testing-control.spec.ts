@@ -86,6 +86,15 @@ describe('LockTestControl', () => {
     },
   );
 
+  it.each(KINDS)('X1: free() leaves a lock with its real holders: %s', async (_, options, count) => {
+    const held = await hold(count, options);
+    control.free('a');
+    await jest.advanceTimersByTimeAsync(1_100);
+
+    expect(held.map(({ isHeld }) => isHeld)).toEqual(times(count, () => true));
+    expect(await locks.tryAcquire('a')).toBeNull();
+  });
+
   it('X1 W4: after fail(), callers are refused after two seconds, unless recover() comes in time', async () => {
     const [held] = await hold(1, { ttl: 1_500 });
     control.fail();

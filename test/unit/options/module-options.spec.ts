@@ -45,7 +45,9 @@ describe('the options of the module', () => {
     for (const connection of [cluster, { cluster: [{ port: 1 }] }]) {
       expect(refusal({ connection, minReplicas: 1 })).toMatchObject({
         option: 'minReplicas',
-        message: expect.stringMatching(/"minReplicas" is 1.*one master.*min-replicas-to-write/),
+        message:
+          'Option "minReplicas" is 1: it only works with one master, because WAIT names no key, ' +
+          'and a Cluster could send it to any node; leave it out, and set min-replicas-to-write on the servers.',
       });
       expect(resolve({ connection, minReplicas: 0 }).minReplicas).toBe(0);
     }

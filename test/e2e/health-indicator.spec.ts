@@ -1,0 +1,58 @@
+import { describe, expect, it } from '@jest/globals';
+import type { Provider } from '@nestjs/common';
+import { RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
+import { RedisLockHealthIndicator } from 'nestjs-redis-lock/terminus';
+import { eventually } from '../support/eventually.js';
+import { startFaultProxy } from '../support/fault-proxy.js';
+import { PATIENCE_MS, PATIENT } from '../support/patience.mjs';
+import { startRedis } from '../support/redis-server.js';
+import { startModule } from '../support/start-module.js';
+import { rejection, watch } from '../support/watch.js';
+
+/** Terminus 10 provides this class, and no `HealthIndicatorService`. */
+class HealthCheckService {}
+
+async function startBehindProxy(providers: Provider[] = []) {
+  const redis = await startRedis();
+  const proxy = await startFaultProxy(redis.port);
+  const module = await startModule({
+    imports: [RedisLockModule.forRoot({ ...PATIENT, connection: proxy.url, keyPrefix: 'lock:' })],
+    providers: [RedisLockHealthIndicator, ...providers],
+  });
+  const health = module.get(RedisLockHealthIndicator);
+  await eventually(async () => (await health.check('locks', { slow: PATIENCE_MS })).locks.status === 'up');
+
+  return { redis, proxy, health, locks: module.get(RedisLockService) };
+}
+
+describe('the health indicator', () => {
+  it('O7: is degraded while the connection for wake-ups does not open, and up once it does', async () => {
+    const { redis, proxy, health, locks } = await startBehindProxy();
+    const check = async () => (await health.check('locks', { slow: PATIENCE_MS })).locks;
+    await redis.command('SET', 'lock:a', 'a stranger', 'PX', PATIENCE_MS);
+
+    const blackHole = await startFaultProxy(redis.port);
+    blackHole.set('black-hole');
+    proxy.leadTo(Number(new URL(blackHole.url).port));
+    watch(locks.acquire('a', { wait: Infinity, backendWait: Infinity }));
+    await eventually(async () => (await check()).wakeUps !== 'unopened');
+    expect(await check()).toMatchObject({ status: 'degraded', reasons: ['wakeUps'], wakeUps: 'opening' });
+
+    proxy.leadTo(undefined);
+    blackHole.cut();
+    await eventually(async () => (await check()).wakeUps === 'open');
+    expect(await check()).toMatchObject({ status: 'up', reasons: [] });
+  });
+
+  it("O7: on Terminus 10, throws for a slow Redis only with degradedAs: 'down'", async () => {
+    const { proxy, health } = await startBehindProxy([HealthCheckService]);
+    const slow = (status: string) => ({ locks: { status, reasons: ['roundTrip'] } });
+    proxy.delay(30);
+
+    expect(await health.check('locks', { slow: 20 })).toMatchObject(slow('degraded'));
+    expect(await health.check('locks', { slow: 20, degradedAs: 'up' })).toMatchObject(slow('up'));
+
+    const error = await rejection(health.check('locks', { slow: 20, degradedAs: 'down' }));
+    expect(error).toMatchObject({ isHealthCheckError: true, causes: slow('down') });
+  });
+});
