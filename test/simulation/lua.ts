@@ -4,6 +4,8 @@ import { compileFunction } from 'node:vm';
  * Translates the Lua scripts of the package into JavaScript, and runs them. Only knows the part of Lua that they use. An
  * interpreter such as fengari needs a hundred times as long for a script. Lua functions return several values, so here they
  * return arrays.
+ *
+ * Versions of Lua differ in how they convert between text and numbers, so an implicit conversion is an error here.
  */
 
 /** Runs a command of Redis. Throws if Redis refuses it. */
@@ -134,7 +136,7 @@ class Translator {
 
   #unary(): Code {
     if (this.#accept('not')) return { text: `!is(${oneOf(this.#unary())})` };
-    if (this.#accept('-')) return { text: `-${oneOf(this.#unary())}` };
+    if (this.#accept('-')) return { text: `-number(${oneOf(this.#unary())})` };
     if (this.#accept('#')) return { text: `${oneOf(this.#unary())}.length` };
     return this.#operand();
   }
@@ -164,10 +166,9 @@ const assign = (names: string, values: string): string => `[${names}] = [${value
 function combine(operator: string, left: string, right: string): string {
   if (operator === 'and') return `(is(it = ${left}) ? ${right} : it)`;
   if (operator === 'or') return `(is(it = ${left}) ? it : ${right})`;
-  if (operator === '..') return `(String(${left}) + String(${right}))`;
+  if (operator === '..') return `(onlyText(${left}) + onlyText(${right}))`;
   if (operator === '%') return `modulo(${left}, ${right})`;
   if (operator === '==' || operator === '~=') return `(${left} ${operator === '==' ? '===' : '!=='} ${right})`;
-  // Lua converts text to numbers.
   return `(number(${left}) ${operator} number(${right}))`;
 }
 
@@ -175,6 +176,7 @@ function combine(operator: string, left: string, right: string): string {
 const LIBRARY = {
   is: (value: unknown): boolean => value !== undefined && value !== null && value !== false,
   number,
+  onlyText,
   modulo: (value: unknown, by: unknown): number => number(value) - Math.floor(number(value) / number(by)) * number(by),
   tonumber: (text: unknown) => [text === undefined || Number.isNaN(Number(text)) ? undefined : Number(text)],
   type: (value: unknown) => [typeof value === 'object' ? 'table' : typeof value],
@@ -188,12 +190,12 @@ const LIBRARY = {
   },
   math: {
     huge: Infinity,
-    floor: (value: number) => [Math.floor(value)],
-    max: (...values: readonly number[]) => [Math.max(...values)],
-    min: (...values: readonly number[]) => [Math.min(...values)],
+    floor: (value: number) => [Math.floor(number(value))],
+    max: (...values: readonly number[]) => [Math.max(...values.map(number))],
+    min: (...values: readonly number[]) => [Math.min(...values.map(number))],
   },
   table: {
-    concat: (list: readonly unknown[], separator: string) => [list.join(separator)],
+    concat: (list: readonly unknown[], separator: string) => [list.map(onlyText).join(separator)],
     remove: (list: unknown[], index: number) => list.splice(index - 1, 1),
   },
   string: {
@@ -201,7 +203,7 @@ const LIBRARY = {
       const index = isPlain ? text.indexOf(what, from - 1) : text.search(patternOf(what));
       return index === -1 ? [] : [index + 1];
     },
-    format: (_: '%.0f', value: number) => [value.toFixed(0)],
+    format: (_: '%.0f', value: number) => [number(value).toFixed(0)],
     gsub: (text: string, what: string, by: string) => [text.split(patternOf(what)).join(by)],
     match: (text: unknown, what: string) => {
       const [all, ...groups] = patternOf(what).exec(String(text)) ?? [];
@@ -212,8 +214,13 @@ const LIBRARY = {
 };
 
 function number(value: unknown): number {
-  if (value === undefined || Number.isNaN(Number(value))) throw new Error(`Lua calculates with ${String(value)}.`);
-  return Number(value);
+  if (typeof value !== 'number') throw new Error(`Lua calculates with the ${typeof value} ${String(value)}.`);
+  return value;
+}
+
+function onlyText(value: unknown): string {
+  if (typeof value !== 'string') throw new Error(`Lua uses the ${typeof value} ${String(value)} as text.`);
+  return value;
 }
 
 const patterns = new Map<string, RegExp>();

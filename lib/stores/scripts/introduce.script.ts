@@ -1,5 +1,6 @@
 import type { QuorumMember } from '../../engine/lock-store.interface.js';
 import { defineScript } from './define-script.js';
+import { CLOCK_MS } from './fencing.lua.js';
 
 /**
  * Asks a server of a quorum for its name, or gives it one. The server stores its marker as `<name> opens <ms> ttl
@@ -19,9 +20,9 @@ local name, opens, longest
 if marker then
   name, opens, longest = string.match(marker, '^(%S+) opens (%d+) ttl (%d+)')
 elseif ARGV[1] ~= '' then
-  local time = redis.call('TIME')
+  local clock = redis.call('TIME')
   name, longest = ARGV[1], '0'
-  opens = string.format('%.0f', time[1] * 1000 + math.floor(time[2] / 1000) + ARGV[2])
+  opens = string.format('%.0f', ${CLOCK_MS} + tonumber(ARGV[2]))
 else
   return false
 end

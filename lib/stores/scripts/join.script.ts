@@ -60,7 +60,7 @@ ${RECORD + GIVE_OUT + REMIND}
   if isNext then
 ${LEAVE_QUEUE}
   end
-  holders[#holders + 1] = { value, math.max(now + ttl, before or 0) }
+  holders[#holders + 1] = { value, math.max(now + tonumber(ttl), before or 0) }
   local token = mint(fence, tokens, ttl, floor)
   if waits then
 ${LEAVE_QUEUE}

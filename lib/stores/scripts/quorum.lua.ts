@@ -1,4 +1,5 @@
 import { StoreFailure } from '../../engine/lock-store.interface.js';
+import { CLOCK_MS } from './fencing.lua.js';
 
 /**
  * The reply of a server that does not know that it belongs to a quorum. It is less than any other reply of a
@@ -15,8 +16,8 @@ export const STRANGER = -4_000_000_000_000_000;
 export function refuseIfClosed(marker: string, condition = marker): string {
   return `
   if ${condition} then
-    local name, now = redis.call('GET', ${marker}), redis.call('TIME')
-    local ms = name and string.match(name, ' opens (%d+)') - now[1] * 1000 - math.floor(now[2] / 1000)
+    local name, clock = redis.call('GET', ${marker}), redis.call('TIME')
+    local ms = name and tonumber(string.match(name, ' opens (%d+)')) - (${CLOCK_MS})
     if not name or ms > 0 then return ${STRANGER} - (ms or 0) end
   end`;
 }

@@ -1,4 +1,4 @@
-import { FENCING, fenceLife, FREE } from './fencing.lua.js';
+import { CLOCK_MS, FENCING, fenceLife, FREE } from './fencing.lua.js';
 import { POLLER, RESERVED } from './lock-format.js';
 
 /**
@@ -18,7 +18,7 @@ import { POLLER, RESERVED } from './lock-format.js';
  */
 export const RECORD = /* lua */ `
 ${FENCING}
-local now = clock[1] * 1000 + math.floor(clock[2] / 1000)
+local now = ${CLOCK_MS}
 
 local function holdersOf(text)
   local holders = {}
