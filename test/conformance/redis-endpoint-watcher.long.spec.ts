@@ -1,10 +1,11 @@
-import { beforeEach, describe, expect, it } from '@jest/globals';
+import { beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { Redis } from 'ioredis';
 import { ClusterNodes } from '../../lib/stores/cluster/cluster-nodes.js';
 import type { Clients } from '../../lib/stores/connection/clients.js';
 import { keyOf } from '../../lib/stores/redis/redis-keys.js';
-import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
+import { RedisStore } from '../../lib/stores/redis/redis-store.js';
 import { startBareCluster } from '../support/bare-cluster.js';
+import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
 import { grant, LEAST_ACL, urlFor } from '../support/least-acl.js';
@@ -16,6 +17,7 @@ import { rejection } from '../support/watch.js';
 const TTL = 60_000;
 /** In place of 25 s. */
 const RECHECK_AFTER = 100;
+/** Processes of older versions take turns with this key, and believe the note beside it. */
 const TURN = `${keyOf({ clientPrefix: '', prefix: 'lock:' }, '', 'offers')}-turn`;
 
 describe('while a RedisStore is connected, it finds out', () => {
@@ -76,11 +78,13 @@ describe('while a RedisStore is connected, it finds out', () => {
     expect(events).toEqual(woken);
   });
 
-  it('that, with one new connection in 2.5 s for all processes', async () => {
-    for (let each = 0; each < 5; each += 1) await open(clientsLike(proxy.url));
-    const [questions, looks] = [count('KEYS[2]'), count('\r\ndel\r\n')];
-    await eventually(() => questions.times >= 100 && looks.times > 0);
-    expect(looks.times).toBeLessThan(questions.times / 10);
+  it('that, with three commands for each check, and leaves no key behind', async () => {
+    await open(clientsLike(proxy.url));
+    const [commands, checks] = [count('\r\n'), count('\r\ndel\r\n')];
+    await eventually(() => checks.times >= 10);
+    expect(commands.times).toBeLessThanOrEqual(3 * (checks.times + 1));
+    await stores[0]?.close();
+    await eventually(async () => (await server.command('DBSIZE')) === 0);
   });
 
   it('C1: that the name of all processes leads to another server', async () => {
@@ -89,24 +93,69 @@ describe('while a RedisStore is connected, it finds out', () => {
     await Promise.all(
       stores.map((store, index) => store.acquire({ key: `${index}`, value: 'a', ttl: TTL, tokens: 1 })),
     );
-    const notes = count('moved');
     behind = next;
     for (const [index, store] of stores.entries())
       await eventually(async () => (await store.renew(`${index}`, 'a', TTL).catch(() => '')) === 'expired');
-    // Most have heard it from the first.
-    expect(notes.times).toBeGreaterThan(0);
-    expect(notes.times).toBeLessThan(stores.length);
   });
 
-  it('C1: the result of a check that another process has under way, before its own next check', async () => {
-    await server.command('SET', TURN, '');
-    await open(clientsLike(proxy.url), 2_000);
-    const questions = count('KEYS[2]');
-    // Without retries, 40 questions would take more than a minute.
-    await eventually(() => questions.times >= 40);
+  it.each([
+    ['nothing has moved', 'same'],
+    ['their server has moved', 'moved'],
+  ])('C1: that for itself, although processes of an older version note that %s', async (_, found) => {
+    await server.command('MSET', TURN, '', `${TURN}-note`, found);
+    const checks = count('\r\ndel\r\n');
+    await open(clientsLike(proxy.url));
+    await eventually(() => checks.times >= 3);
+    expect(events).toEqual([]);
+
     behind = await startRedis();
-    await server.command('SET', `${TURN}-note`, 'moved');
     await eventually(() => events.includes('reconnected'));
+    expect(await server.command('MGET', TURN, `${TURN}-note`)).toEqual(['', found]);
+  });
+
+  it('C1: that for itself, while the processes of another app stay, and leaves them no note', async () => {
+    const next = await startRedis();
+    const staying = await open(clientsLike(server.url), RECHECK_AFTER / 5);
+    const onReconnect = jest.fn();
+    staying.onReconnect(onReconnect);
+    const moving = await open(clientsLike(proxy.url));
+    await acquire('a');
+
+    behind = next;
+    await eventually(async () => (await moving.inspect('a')) === null);
+    expect(await staying.renew('a', 'mine', TTL)).toBe('renewed');
+    expect(onReconnect).not.toHaveBeenCalled();
+    expect(await server.command('EXISTS', TURN, `${TURN}-note`)).toBe(0);
+  });
+
+  it.each([
+    ['', ''],
+    ['', '{}'],
+    ['', '}'],
+    ['app{', ''],
+    ['app{', '}'],
+    ['{app}', ''],
+  ])('T1: on a Cluster that nothing has moved, with the prefixes %j and %j', async (clientPrefix, keyPrefix) => {
+    behind = await startBareCluster();
+    const place = { host: '127.0.0.1', port: Number(new URL(proxy.url).port) };
+    const read = () => ({ keyPrefix: clientPrefix });
+    const clients = new ClusterNodes({
+      kind: 'cluster',
+      isLent: false,
+      read,
+      startNodes: [place],
+      addressMap: () => place,
+    });
+    const store = new RedisStore({ clients, keyPrefix, recheckAfter: RECHECK_AFTER });
+    cleanUp(() => store.close());
+    await store.acquire({ key: 'a', value: 'mine', ttl: TTL, tokens: 1 });
+    const onReconnect = jest.fn();
+    store.onReconnect(onReconnect);
+
+    const checks = count('\r\ndel\r\n');
+    await eventually(() => checks.times >= 3);
+    expect(onReconnect).not.toHaveBeenCalled();
+    expect(await behind.command('INFO', 'errorstats')).not.toContain('CROSSSLOT');
   });
 
   it('C1: that its name leads to another server', async () => {
@@ -140,11 +189,14 @@ describe('while a RedisStore is connected, it finds out', () => {
 
   it('T5: that the app has changed the login', async () => {
     for (const user of ['app', 'next']) await grant(server, LEAST_ACL.server, user);
+    // This process keeps its login, and checks more often.
+    await open(clientsLike(urlFor(server, 'app')), RECHECK_AFTER / 5);
     const client = new Redis(urlFor(server, 'app'), { lazyConnect: true });
-    await open(clientsLike(client));
+    const store = await open(clientsLike(client));
     client.options.username = 'next';
-    await eventually(async () => String(await server.command('CLIENT', 'LIST')).includes('user=next'));
-    expect(await acquire('a')).toMatchObject({ status: 'acquired' });
+    await eventually(() => events.includes('reconnected'));
+    await server.command('ACL', 'DELUSER', 'app');
+    expect(await store.acquire({ key: 'a', value: 'mine', ttl: TTL, tokens: 1 })).toMatchObject({ status: 'acquired' });
   });
 
   it('T5c C14: what the user may do, and whether the server may evict locks', async () => {
@@ -187,8 +239,6 @@ describe('while a RedisStore is connected, it finds out', () => {
     const logins = async (): Promise<number> =>
       Number(/cmdstat_auth:calls=(\d+)/u.exec(String(await server.command('INFO', 'commandstats')))?.[1]);
     await eventually(async () => (await logins()) > 3);
-    // Other processes do not wait for a look that has failed.
-    await eventually(async () => (await server.command('GET', `${TURN}-note`)) === 'same');
     expect(await acquire('a')).toMatchObject({ status: 'acquired' });
     expect(events).toEqual([]);
   });

@@ -1,0 +1,87 @@
+import type { Redis } from 'ioredis';
+import type { LockStore } from '../../engine/lock-store.interface.js';
+import { Connection } from '../connection/connection.js';
+import { closedFailure } from '../connection/failures.js';
+import { greet } from '../connection/greet.js';
+import { runCommand } from '../connection/script-command.js';
+import type { Route } from '../connection/session.js';
+import { keyOf, NO_LOCK, type KeySearch, type KeySpace } from './redis-keys.js';
+import type { Servers } from './servers.js';
+
+/** How many keys the server checks in one step. That takes a fraction of a millisecond. */
+const KEYS_PER_STEP = '1000';
+
+/** The cursor with which a scan begins and ends. */
+const START = '0';
+
+/** A consumer that asks for no more keys within this time may have abandoned its loop. */
+const IDLE_MS = 5_000;
+
+/**
+ * Finds keys with `SCAN`. Some proxies close a connection that sends this command, so a loop does not use the
+ * connections of holders and waiters. It opens one of its own to each server in turn.
+ *
+ * That connection closes when the loop ends, when the store closes, or when the consumer has been idle for `IDLE_MS`.
+ * An idle connection keeps no process alive. If the consumer returns later, the loop goes on over a new connection.
+ */
+export class KeyScanner {
+  readonly #connections = new Set<Connection>();
+  #isClosed = false;
+
+  constructor(
+    private readonly servers: Servers,
+    private readonly space: KeySpace,
+  ) {}
+
+  /** As `LockStore.scan()`. */
+  async *scan(search: KeySearch): ReturnType<LockStore['scan']> {
+    for (const { route } of await this.servers.all()) yield* this.#scanServer(route, search);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    for (const connection of this.#connections) this.#disconnect(connection);
+  }
+
+  async *#scanServer(route: Route, { pattern, userKeyOf }: KeySearch): ReturnType<LockStore['scan']> {
+    let connection = this.#connect(route);
+    let idleTimer: NodeJS.Timeout | undefined;
+    let cursor = START;
+    const step = (client: Redis): Promise<unknown> => client.scan(cursor, 'MATCH', pattern, 'COUNT', KEYS_PER_STEP);
+    const disconnect = (): void => this.#disconnect(connection);
+
+    try {
+      do {
+        if (!this.#connections.has(connection)) connection = this.#connect(route);
+        const [next, names] = (await runCommand(connection, step)) as [string, string[]];
+        cursor = next;
+        if (names.length === 0) continue;
+
+        idleTimer = setTimeout(disconnect, IDLE_MS).unref();
+        yield names.flatMap((name) => userKeyOf(name) ?? []);
+        clearTimeout(idleTimer);
+      } while (cursor !== START);
+    } finally {
+      clearTimeout(idleTimer);
+      disconnect();
+    }
+  }
+
+  #connect(route: Route): Connection {
+    if (this.#isClosed) throw closedFailure();
+
+    const connection = new Connection({
+      route,
+      handshake: (client) => greet(client, keyOf(this.space, NO_LOCK, 'offers')),
+      commandTimeout: this.servers.effectiveTimeout,
+      isBackground: true,
+    });
+    this.#connections.add(connection);
+    return connection;
+  }
+
+  #disconnect(connection: Connection): void {
+    this.#connections.delete(connection);
+    void connection.close();
+  }
+}
