@@ -10,7 +10,10 @@ jobs:
     runs-on: ubuntu-latest
     # As root on Debian, the tests install the servers that they need.
     container: node:24-bookworm
-    timeout-minutes: 30
+    # .ci/run ends itself after 45 minutes (DEADLINE), and still prints its results.
+    timeout-minutes: 50
     steps:
       - uses: actions/checkout@v4
+      # In a container, the checkout belongs to another user, and git refuses to read or clone it.
+      - run: git config --global --add safe.directory '*'
       - run: .ci/run

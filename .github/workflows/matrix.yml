@@ -16,6 +16,8 @@ jobs:
       matrix: { node: [20, 22, 24, 26] }
     steps:
       - uses: actions/checkout@v4
+      # In a container, the checkout belongs to another user, and git refuses to read or clone it.
+      - run: git config --global --add safe.directory '*'
       - run: apt-get -qq update && apt-get -qq -y --no-install-recommends install redis-server
       - run: npm install
       # Its last lines are the table of what works with what.
@@ -66,12 +68,9 @@ jobs:
         run:
           - test:all -- test/faults many-locks
           - test:browser
+          # The simulation, the torture on each topology and some mutations. It ends in time on a machine of any speed.
+          - test:long -- --minutes 45
           - test:mutations
-          - test:simulate -- --seeds 100000
-          - test:torture -- --seconds 300
-          - test:torture -- --seconds 120 --topology sentinel
-          - test:torture -- --seconds 120 --topology cluster
-          - test:torture -- --seconds 120 --topology quorum
           # A deployment: processes with each format of data share one Redis.
           - test:torture -- --seconds 120 --other c4dce59
           - test:torture -- --seconds 120 --other c38847e --permits 5
@@ -80,6 +79,8 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with: { fetch-depth: 0 }
+      # In a container, the checkout belongs to another user, and git refuses to read or clone it.
+      - run: git config --global --add safe.directory '*'
       - run: apt-get -qq update && apt-get -qq -y --no-install-recommends install redis-server chromium
       - run: npm install
       - run: npm run ${{ matrix.run }}
