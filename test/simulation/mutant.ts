@@ -1,90 +1,119 @@
-import { execFile } from 'node:child_process';
 import { cpSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { QUORUM, type Mutation } from './mutation.js';
+import { fileURLToPath } from 'node:url';
+import { runBounded, type BoundedRun } from '../support/run-bounded.js';
+import { QUORUM, type Mutation, type SimulatedMutation } from './mutation.js';
+import { simulate } from './simulate.js';
 
-const ROOT = new URL('../../', import.meta.url).pathname;
+export const ROOT = fileURLToPath(new URL('../../', import.meta.url));
 const PARTS = ['lib', 'test/simulation', 'test/support', 'jest.config.js', 'package.json'];
 /** What jest also needs, to start its servers. */
 const FOR_SPECS = ['test/harness', 'test/servers', 'test/unit', 'sample'];
 
-/** How long the search for one mistake may take on a busy machine. */
-const SEARCH_MS = 1_800_000;
+const DEFAULT_SEEDS = 900;
 
-/** The first violation, and how many worlds it took to find it. */
+export interface Search {
+  readonly timeoutMs: number;
+  /** How many seeds to try. Default: 900, or the `worlds` of the mutation. */
+  readonly seeds?: number | undefined;
+  /** Default: the `firstSeed` of the mutation. */
+  readonly from?: number | undefined;
+}
+
 export interface Verdict {
-  readonly worlds: number;
-  readonly invariant: string | undefined;
-  readonly what: string | undefined;
-  /** The output of a simulation that failed. */
-  readonly trouble: string | undefined;
+  readonly isFound: boolean;
+  /** Where the mistake was found, or why it does not count as found. */
+  readonly detail: string;
 }
 
 /** Returns the text of the file with the mistake. Throws if the code to replace is not there exactly once. */
 export function mutate({ name, file, find, replace }: Mutation): string {
   const text = readFileSync(join(ROOT, 'lib/engine', file), 'utf8');
   const count = text.split(find).length - 1;
-  if (count !== 1)
+  if (count !== 1) {
     throw new Error(`The mutation "${name}" has to match once in lib/engine/${file}, not ${count} times.`);
+  }
   return text.replace(find, () => replace);
 }
 
-/** Runs the simulation, or the spec of the mistake, on a copy of the engine, with or without a mistake. */
-export async function simulate(mutation: Mutation | undefined, seeds: number, from: number): Promise<Verdict> {
+/**
+ * Makes the mistake in a copy of `lib`. It counts as found if the invariant or the spec that the mutation names fails with
+ * the mistake, and passes without it.
+ */
+export async function searchFor(mutation: Mutation, search: Search): Promise<Verdict> {
   const folder = mkdtempSync(join(tmpdir(), 'mutant-'));
+  const remove = (): void => rmSync(folder, { recursive: true, force: true });
+  process.once('exit', remove);
+
+  const endsAt = performance.now() + search.timeoutMs;
+  const runIn = (cwd: string): BoundedRun => ({ cwd, timeoutMs: Math.max(0, endsAt - performance.now()) });
   try {
-    for (const part of [...PARTS, ...(mutation?.spec === undefined ? [] : FOR_SPECS)])
+    for (const part of 'spec' in mutation ? [...PARTS, ...FOR_SPECS] : PARTS) {
       cpSync(join(ROOT, part), join(folder, part), { recursive: true });
+    }
     symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
-    if (mutation !== undefined) writeFileSync(join(folder, 'lib/engine', mutation.file), mutate(mutation));
-    if (mutation?.spec !== undefined) return await runSpec(folder, mutation.spec);
-    const weather = mutation?.weather === undefined ? [] : ['--weather', mutation.weather];
-    return readVerdict(
-      await run(folder, ['--kind', kindFor(mutation), ...weather, ...(mutation?.options ?? [])], seeds, from),
-    );
+    writeFileSync(join(folder, 'lib/engine', mutation.file), mutate(mutation));
+
+    const runs = { mutant: () => runIn(folder), original: () => runIn(ROOT) };
+    return await ('spec' in mutation ? searchBySpec(mutation.spec, runs) : searchWorlds(mutation, search, runs));
+  } catch (error) {
+    return { isFound: false, detail: error instanceof Error ? error.message : String(error) };
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    process.off('exit', remove);
+    remove();
   }
 }
 
-/** Mistakes in the engine are searched in worlds with one server, because these cost less. Mistakes in the quorum only show in its own worlds. */
-function kindFor(mutation: Mutation | undefined): string {
-  if (mutation === undefined) return 'all';
-  return mutation.file.startsWith(QUORUM) || mutation.weather?.startsWith('quorum') ? 'quorum' : 'single';
+/** Where to run the code with and without the mistake, and how much time is left. */
+type Runs = Readonly<Record<'mutant' | 'original', () => BoundedRun>>;
+
+async function searchWorlds(mutation: SimulatedMutation, search: Search, runs: Runs): Promise<Verdict> {
+  const { invariant, weather, options = [] } = mutation;
+  const { seeds = mutation.worlds ?? DEFAULT_SEEDS, from = mutation.firstSeed ?? 1 } = search;
+  const worldOptions = [
+    '--kind',
+    kindFor(mutation),
+    ...(weather === undefined ? [] : ['--weather', weather]),
+    ...options,
+  ];
+
+  const { finding, worlds, passedOver } = await simulate(
+    [...worldOptions, '--invariant', invariant, '--from', String(from), '--seeds', String(seeds)],
+    runs.mutant(),
+  );
+  if (finding === undefined) {
+    const others = passedOver.length === 0 ? '' : ` Other invariants were violated: ${passedOver.join(', ')}.`;
+    return { isFound: false, detail: `"${invariant}" held in ${worlds} worlds.${others}` };
+  }
+
+  const control = await simulate([...worldOptions, '--from', String(finding.seed), '--seeds', '1'], runs.original());
+  if (control.finding !== undefined) {
+    return { isFound: false, detail: `The world also fails without the mistake: ${control.finding.replay}` };
+  }
+  return { isFound: true, detail: `${invariant}, at seed ${finding.seed} after ${worlds} worlds` };
 }
 
-function run(folder: string, which: readonly string[], seeds: number, from: number): Promise<string> {
-  const program = ['--no-warnings', '--import', './test/support/register-ts.mjs', 'test/simulation/run.ts', '--json'];
-  return runNode(folder, [...program, '--seeds', String(seeds), '--from', String(from), ...which]);
+/** Worlds with one server cost less, but mistakes in the quorum only show in its own worlds. */
+function kindFor({ file, weather = '' }: SimulatedMutation): string {
+  return file.startsWith(QUORUM) || weather.startsWith('quorum') ? 'quorum' : 'single';
 }
 
-/** A spec finds the mistake if one of its tests fails. It does not if it cannot run. */
-async function runSpec(folder: string, spec: string): Promise<Verdict> {
-  const output = await runNode(folder, ['--experimental-vm-modules', 'node_modules/jest/bin/jest.js', `test/${spec}`]);
+async function searchBySpec(spec: string, runs: Runs): Promise<Verdict> {
+  if ((await runSpec(spec, runs.mutant())) === 'passed') return { isFound: false, detail: `${spec} passes.` };
+  if ((await runSpec(spec, runs.original())) === 'failed') {
+    return { isFound: false, detail: `${spec} also fails without the mistake.` };
+  }
+  return { isFound: true, detail: spec };
+}
+
+/** Rejects if the tests of the spec do not run, or do not end in time. */
+async function runSpec(spec: string, run: BoundedRun): Promise<'passed' | 'failed'> {
+  const jest = ['--experimental-vm-modules', 'node_modules/jest/bin/jest.js', '--no-colors', '--runTestsByPath'];
+  const { output, isTimedOut } = await runBounded([...jest, `test/${spec}`], run);
+  if (isTimedOut) throw new Error(`${spec} did not end within ${Math.round(run.timeoutMs / 1_000)} s.`);
+
   const summary = /^Tests: .*\d+ passed/mu.exec(output)?.[0];
-  const trouble = summary === undefined ? output.slice(-2_000) : undefined;
-  return {
-    worlds: 0,
-    invariant: summary?.includes('failed') === true ? 'a spec' : undefined,
-    what: undefined,
-    trouble,
-  };
-}
-
-function runNode(folder: string, args: readonly string[]): Promise<string> {
-  return new Promise((resolve) => {
-    execFile(process.execPath, args, { cwd: folder, timeout: SEARCH_MS }, (_, stdout, stderr) =>
-      resolve(stdout + stderr),
-    );
-  });
-}
-
-function readVerdict(output: string): Verdict {
-  try {
-    const { worlds, invariant, what } = JSON.parse(output.trim().split('\n').at(-1) ?? '') as Verdict;
-    return { worlds, invariant, what, trouble: undefined };
-  } catch {
-    return { worlds: 0, invariant: undefined, what: undefined, trouble: output.slice(-2_000) };
-  }
+  if (summary === undefined) throw new Error(`No test of ${spec} passed:\n${output.slice(-2_000)}`);
+  return summary.includes('failed') ? 'failed' : 'passed';
 }

@@ -1,0 +1,78 @@
+import { spawn } from 'node:child_process';
+
+/** How long a program may clean up after SIGTERM before it is killed. */
+export const GRACE_MS = 3_000;
+
+/** The arguments with which Node runs a TypeScript file, from the root of the repository. */
+export const WITH_TYPESCRIPT = ['--no-warnings', '--import', './test/support/register-ts.mjs'];
+
+export interface BoundedRun {
+  readonly cwd: string;
+  readonly timeoutMs: number;
+}
+
+export interface Ending {
+  /** `null` if a signal ended the program. */
+  readonly code: number | null;
+  readonly isTimedOut: boolean;
+  /** Both stdout and stderr. */
+  readonly output: string;
+}
+
+/** The process groups of the programs that are running. */
+const groups = new Set<number>();
+
+/**
+ * Runs Node in a process group of its own. Resolves within the timeout and `GRACE_MS`. The whole group is killed when the
+ * program ends, and when this process exits.
+ */
+export function runBounded(args: readonly string[], { cwd, timeoutMs }: BoundedRun): Promise<Ending> {
+  const child = spawn(process.execPath, args, { cwd, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) {
+    stream.setEncoding('utf8').on('data', (chunk: string) => (output += chunk));
+  }
+
+  return new Promise((resolve, reject) => {
+    child.once('error', reject);
+    const group = child.pid;
+    if (group === undefined) return;
+    groups.add(group);
+
+    let isTimedOut = false;
+    const finish = (): void => {
+      clearTimeout(termination);
+      clearTimeout(lastResort);
+      if (groups.delete(group)) killGroup(group);
+      resolve({ code: child.exitCode, isTimedOut, output });
+    };
+    const termination = setTimeout(() => {
+      isTimedOut = true;
+      child.kill('SIGTERM');
+    }, timeoutMs);
+    const lastResort = setTimeout(finish, timeoutMs + GRACE_MS);
+
+    // The children of the program may keep its pipes open, so 'close' only comes after they are killed.
+    child.once('exit', () => {
+      if (groups.delete(group)) killGroup(group);
+    });
+    child.once('close', finish);
+  });
+}
+
+/** A signal ends this process without running the listeners of 'exit', which kill the programs. Call this to run them. */
+export function exitOnSignals(): void {
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(1));
+}
+
+function killGroup(group: number): void {
+  try {
+    process.kill(-group, 'SIGKILL');
+  } catch {
+    // The group is empty.
+  }
+}
+
+process.once('exit', () => {
+  for (const group of groups) killGroup(group);
+});
