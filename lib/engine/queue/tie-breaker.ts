@@ -6,7 +6,7 @@ const MIN_ROUND_MS = 5;
 /** The favourite needs a round to sleep and a round for its attempt. The third one allows for slower connections. */
 const HEAD_START_ROUNDS = 3;
 
-/** Keeps the promise that a free lock is found within two seconds. */
+/** Keeps the promise that a free lock is found within two seconds, which holds for a `wait` of up to a minute. */
 const MAX_DELAY_MS = 1_000;
 
 /** A failed attempt is rolled back within two rounds, plus this much if its process is busy. */
