@@ -14,7 +14,10 @@ import { PATIENCE_MS } from '../../support/patience.mjs';
 import { redirectInbox } from '../../support/redirect-inbox.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
 
-/** The lease outlasts every limit, so the test fails if a caller has to wait for its end. */
+/**
+ * The lease outlasts every limit, so the test fails if a caller has to wait for its end. The `wait` is the longest for which
+ * two seconds are promised. `long-waits.spec.ts` tests longer ones.
+ */
 const TERMS = { ttl: 60_000, wait: 60_000 };
 /** What a lost wake-up, or a dead or frozen process, may cost the next caller, plus a wake-up and a try. */
 const FREE_MS = 2_000 + 100;
@@ -67,9 +70,13 @@ describe('a free lock that callers wait for', () => {
     const free = performance.now();
     const taken = await next;
     judge(free);
-    const last = waiter.locks.acquire('a', TERMS);
-    await eventually(() => haveChannels(2), PATIENCE_MS);
     await taken.release();
+    // Only an attempt tests the inbox, and the last one may have come too early. A caller behind a holder of its own
+    // process makes no attempts, so the other process has to hold the lock.
+    const again = await holder.locks.acquire('a', TERMS);
+    const last = waiter.locks.acquire('a', TERMS);
+    await eventually(() => haveChannels(2));
+    await again.release();
     await (await last).release();
   });
 

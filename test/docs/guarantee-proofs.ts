@@ -1,0 +1,147 @@
+/** A test that fails if a line of the page is false: its file below `test`, and a part of its title. */
+type Proof = readonly [file: string, title: string];
+
+/** `line`: the beginning of a paragraph, list item or table row of docs/guarantees.md, without Markdown's marks. */
+interface Guarantee {
+  readonly line: string;
+  readonly proofs: readonly [Proof, ...Proof[]];
+}
+
+const GUARANTEES_SPEC = 'integration/guarantees.long.spec.ts';
+const LONG_WAITS = 'integration/liveness/long-waits.spec.ts';
+const FREE_LOCKS = 'integration/liveness/free-locks.spec.ts';
+const LOSS = 'faults/loss-notification.spec.ts';
+const SEVERAL_KEYS = 'unit/engine/several-keys.spec.ts';
+const BACKOFF = 'unit/engine/queue/backoff.spec.ts';
+const SIMULATION: Proof = ['simulation/simulation.spec.ts', 'every invariant holds in'];
+const TOKENS: Proof = ['conformance/lock-store.ts', 'returns greater fencing tokens each time'];
+const KILLED_HOLDER: Proof = [LONG_WAITS, 'gets the lock when the lease of a killed holder ends'];
+const LONG_SLEEP: Proof = [LONG_WAITS, 'within 25 s after DEL or a lost wake-up with a wait of 60,001 ms'];
+const PERMITS: Proof = [GUARANTEES_SPEC, 'has no more holders than permits'];
+const WRITER_FIRST: Proof = [GUARANTEES_SPEC, 'goes to a waiting writer before later readers, and the tokens grow'];
+
+/** Which tests prove which line of docs/guarantees.md. `guarantees-page.spec.ts` keeps this map complete. */
+export const GUARANTEES: readonly Guarantee[] = [
+  { line: 'A lock is a lease', proofs: [[GUARANTEES_SPEC, 'is a key that expires after 30 s by default']] },
+  {
+    line: 'The holder is the caller that has it',
+    proofs: [['unit/engine/lease/lease.spec.ts', 'is renewed at each third of its ttl'], KILLED_HOLDER],
+  },
+  {
+    line: 'There is one holder at a time',
+    proofs: [
+      ['integration/exclusion.spec.ts', 'callers in two processes never overlap'],
+      ['unit/engine/queue/grants.spec.ts', 'is held without another acquire, under the token of the message'],
+      SIMULATION,
+    ],
+  },
+  {
+    line: 'Each holder gets a fencing token',
+    proofs: [['integration/exclusion.spec.ts', 'under tokens that increase'], TOKENS],
+  },
+  { line: 'The work takes long', proofs: [['faults/lost-replies.spec.ts', 'a holder keeps its key for six ttls']] },
+  {
+    line: 'Redis loses the key',
+    proofs: [
+      [GUARANTEES_SPEC, 'is reported as lost when its process is connected again'],
+      [LOSS, 'notifies its holder of a loss once, within a third of the ttl'],
+    ],
+  },
+  {
+    line: 'A process is paused for longer than its lease',
+    proofs: [[LOSS, 'notifies its holder before any other code runs']],
+  },
+  {
+    line: 'The clock of the Redis server jumps forward',
+    proofs: [[GUARANTEES_SPEC, 'has a second holder if its lease ends early on the server'], SIMULATION],
+  },
+  {
+    line: 'A wake-up is lost',
+    proofs: [
+      [LONG_WAITS, 'within 2 s after DEL or a lost wake-up with a wait of 60,000 ms'],
+      LONG_SLEEP,
+      [FREE_LOCKS, 'goes to the next process within two seconds if the first one is frozen, or killed'],
+      [FREE_LOCKS, 'is taken within two seconds by a process whose inbox connection is half-open'],
+      SIMULATION,
+    ],
+  },
+  {
+    line: 'A caller waits for a long time',
+    proofs: [
+      [FREE_LOCKS, 'costs a waiting process one command per second, or ten if the lease is short'],
+      [BACKOFF, 'a polling process pauses for 20 ms, then twice as long each time'],
+    ],
+  },
+  {
+    line: 'Many processes want one lock',
+    proofs: [
+      [GUARANTEES_SPEC, 'goes to the processes in the order in which they came'],
+      [GUARANTEES_SPEC, 'goes to the callers of a process in the order in which they came'],
+      ['unit/engine/queue/turns.spec.ts', 'queue behind another process that waits'],
+    ],
+  },
+  {
+    line: 'Several callers try a free lock once',
+    proofs: [
+      [GUARANTEES_SPEC, 'goes to exactly one of the callers that try once at the same moment'],
+      ['integration/quorum/ties.spec.ts', 'have exactly one winner among twenty'],
+    ],
+  },
+  {
+    line: 'A caller wants several keys',
+    proofs: [
+      [SEVERAL_KEYS, 'holds none of them if one stays taken'],
+      [SEVERAL_KEYS, 'holds no key while it waits for another one'],
+      [SEVERAL_KEYS, 'an attempt in vain keeps nobody from a free key'],
+      ['integration/sets-of-keys.long.spec.ts', 'does not starve beside crowds of other processes'],
+      ['integration/sets-of-keys.long.spec.ts', 'in a different slot of a Cluster'],
+    ],
+  },
+  { line: 'If all callers of a process that wait for a key', proofs: [LONG_SLEEP] },
+  {
+    line: 'A release or forceRelease() still wakes the process',
+    proofs: [[LONG_WAITS, 'is woken at once by a release and by forceRelease()'], KILLED_HOLDER],
+  },
+  { line: 'Without a wake-up, the process finds the free lock', proofs: [LONG_SLEEP, SIMULATION] },
+  {
+    line: 'One caller with a wait of 60 s or less',
+    proofs: [[LONG_WAITS, 'as soon as one of its callers has a wait of 60,000 ms']],
+  },
+  { line: 'With the options permits and shared', proofs: [PERMITS, SIMULATION] },
+  {
+    line: 'Never more than permits callers hold the lock',
+    proofs: [PERMITS, [GUARANTEES_SPEC, 'has the smallest number of permits among its current holders']],
+  },
+  { line: 'A writer holds the lock alone', proofs: [[GUARANTEES_SPEC, 'has one writer or any number of readers']] },
+  { line: 'The first process in the queue goes next', proofs: [WRITER_FIRST] },
+  {
+    line: 'No place stays free for longer than 2 s',
+    proofs: [
+      [GUARANTEES_SPEC, 'gives a free place to the next process within 2 s if the first one is frozen'],
+      ['simulation/queue-in-redis.spec.ts', 'keeps readers out for a second on a Cluster'],
+      SIMULATION,
+    ],
+  },
+  {
+    line: 'If Redis loses its data',
+    proofs: [[GUARANTEES_SPEC, 'has up to permits new holders after a loss of data']],
+  },
+  { line: 'The fencing token only grows between holders that exclude each other', proofs: [WRITER_FIRST] },
+  {
+    line: 'The limits: one key per lock',
+    proofs: [
+      ['e2e/sharing-options.spec.ts', 'a shared lock is refused with'],
+      [GUARANTEES_SPEC, 'keeps other programs out until its last reader has left'],
+      ['integration/inspect-shared-locks.spec.ts', 'show one holder for all readers of a process'],
+      ['integration/inspect-shared-locks.spec.ts', 'show all holders with their metadata'],
+    ],
+  },
+  {
+    line: 'When a paused process resumes',
+    proofs: [['recipes/recipes-with-postgresql.spec.ts', 'refuses the late write, as the recipe says']],
+  },
+  {
+    line: 'The token also grows after an expiry',
+    proofs: [TOKENS, [GUARANTEES_SPEC, 'has a greater fencing token after a loss of all data'], SIMULATION],
+  },
+];
