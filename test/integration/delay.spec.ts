@@ -1,6 +1,6 @@
-import { beforeAll, describe, expect, it } from '@jest/globals';
+import { beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { blockEventLoop } from '../support/block-event-loop.js';
-import { atAnySpeed } from '../support/at-any-speed.js';
+import { always, atAnySpeed } from '../support/at-any-speed.js';
 import { watchDelay, type Delay } from '../support/delay.js';
 import { eventually } from '../support/eventually.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
@@ -57,7 +57,25 @@ describe('watchDelay()', () => {
       blockEventLoop(blockedMs);
       throw failure;
     };
-    expect(await rejection(atAnySpeed(bearable, [], attempt))).toBe(failure);
+    const write = jest.spyOn(process.stderr, 'write').mockReturnValue(true);
+    const error = await rejection(atAnySpeed(bearable, [], attempt));
+    const printed = write.mock.calls.map(([text]) => text);
+    write.mockRestore();
+
+    expect(error).toBe(failure);
     expect(scales).toEqual(tried);
+    expect(printed).toEqual(tried.slice(1).map(() => expect.stringMatching(/^RETRY of .*atAnySpeed.*\n {2}Error/u)));
+  });
+
+  it('atAnySpeed() does not retry a failure of always(), however slow the machine was', async () => {
+    delay = watchDelay();
+    let attempts = 0;
+    const attempt = async (): Promise<void> => {
+      attempts += 1;
+      blockEventLoop(LOST_MS);
+      always(() => expect(['one holder', 'another holder']).toHaveLength(1));
+    };
+    await expect(atAnySpeed(0, [], attempt)).rejects.toThrow('another holder');
+    expect(attempts).toBe(1);
   });
 });

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { TEST_LIMIT_MS } from '../support/patience.mjs';
+import { HEAVY_WORK_LIMIT_MS } from '../support/patience.mjs';
 
 /** Runs a program to its end, and kills it if it hangs. Does not throw if the program fails. */
 export function run(command, args, { cwd, env = {} } = {}) {
@@ -11,7 +11,7 @@ export function run(command, args, { cwd, env = {} } = {}) {
     const timer = setTimeout(() => {
       out.timedOut = true;
       child.kill('SIGKILL');
-    }, TEST_LIMIT_MS);
+    }, HEAVY_WORK_LIMIT_MS);
     child.once('error', reject);
     child.once('close', (code) => {
       clearTimeout(timer);

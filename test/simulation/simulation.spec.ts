@@ -1,4 +1,5 @@
 import { expect, it } from '@jest/globals';
+import { HEAVY_WORK_LIMIT_MS } from '../support/patience.mjs';
 import { runProgram } from '../support/run-program.js';
 import { SEED } from '../support/seed.js';
 
@@ -26,7 +27,7 @@ const WORLDS = process.env.TEST_ALL === undefined ? 100 : 450;
  * - kept: no key becomes free before its `minHold` or the time of its ticket is over, unless it is taken away by force.
  *   No lease lasts much longer than its holder wants, even if the server's clock was set.
  * - liveness: while callers wait, a free key or a free place is taken within two seconds, whatever was lost, or within 25 s
- *   if none of them has a time limit. If a process is ready to lead, there is a new leader after one lease and that time,
+ *   if all their waits are above 60 s. If a process is ready to lead, there is a new leader after one lease and that time,
  *   and 0.3 s more for each process that hangs in the queue. A caller whose ticket is still valid continues the lock.
  * - no false alarm: callers get an error about Redis only if Redis failed.
  * - no false refusal: a caller is refused only if there was no room for it at some moment of its call, or Redis failed.
@@ -35,13 +36,17 @@ const WORLDS = process.env.TEST_ALL === undefined ? 100 : 450;
  * - no false loss: a lock is lost only if it could not be renewed in time, was deleted, or was taken by force.
  * - no crash: nothing throws or rejects except the documented errors.
  */
-it(`C1 C2 C7: every invariant holds in ${WORLDS} simulated worlds (SEED=${SEED})`, async () => {
-  // In a process of its own, because global objects are several times slower inside a test.
-  const program = runProgram('simulation/run.ts', {}, '--seeds', String(WORLDS), '--from', String(SEED));
-  const { code } = await program.exited;
-  const output = program.output();
-  // A failure prints the command that replays its world.
-  expect({ code, output }).toEqual({ code: 0, output: expect.stringMatching(/ nothing went wrong\n$/u) });
-  // With fewer locks, the checks would prove little.
-  expect(Number(/(\d+) locks/u.exec(output)?.[1])).toBeGreaterThan(WORLDS * 5);
-});
+it(
+  `C1 C2 C7: every invariant holds in ${WORLDS} simulated worlds (SEED=${SEED})`,
+  async () => {
+    // In a process of its own, because global objects are several times slower inside a test.
+    const program = runProgram('simulation/run.ts', {}, '--seeds', String(WORLDS), '--from', String(SEED));
+    const { code } = await program.exited;
+    const output = program.output();
+    // A failure prints the command that replays its world.
+    expect({ code, output }).toEqual({ code: 0, output: expect.stringMatching(/ nothing went wrong\n$/u) });
+    // With fewer locks, the checks would prove little.
+    expect(Number(/(\d+) locks/u.exec(output)?.[1])).toBeGreaterThan(WORLDS * 5);
+  },
+  HEAVY_WORK_LIMIT_MS,
+);

@@ -1,11 +1,14 @@
-// Time limits that only show that something hangs, also on a machine that is fifty times slower than usual. Limits that
-// prove something are in their tests, and grow with the delay that delay.ts measures.
+// Time limits that only show that something hangs. They leave room for a busy machine, and still let a regression fail
+// within minutes. Limits that prove something are in their tests, and grow with the delay that delay.ts measures.
 
 /** For another process to start, to end or to print something. */
-export const PATIENCE_MS = 300_000;
+export const PATIENCE_MS = 120_000;
 
-/** For a whole test or hook, or a program that does much work. */
-export const TEST_LIMIT_MS = 1_800_000;
+/** For a whole test or hook. Longer than `PATIENCE_MS`, whose error says what the test was waiting for. */
+export const TEST_LIMIT_MS = 300_000;
+
+/** For a test or program that computes for more than a minute on an idle machine. */
+export const HEAVY_WORK_LIMIT_MS = 900_000;
 
 /**
  * The `backendWait` of locks in tests. On a busy machine, connecting to Redis may take longer than the default.

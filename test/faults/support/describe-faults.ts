@@ -2,6 +2,7 @@ import { beforeAll, describe, expect, it } from '@jest/globals';
 import { faultsOn } from '../../harness/faults/faults.js';
 import type { Fault } from '../../harness/faults/fault.js';
 import type { TopologyName } from '../../harness/servers/start-topology.js';
+import { reportRetry } from '../../support/report-retry.js';
 import { STAGES } from './stages.js';
 import { strikeApps } from './strike-apps.js';
 import { startOpener, type Opener } from './world.js';
@@ -26,7 +27,7 @@ export function describeFaults(requirements: string, topology: TopologyName): vo
       let verdicts: Verdicts;
 
       beforeAll(async () => {
-        verdicts = await judge(fault, open);
+        verdicts = await judge(`${topology}: ${fault.name}`, fault, open);
       });
 
       it.each(Object.keys(STAGES))('while %s', (stage) => {
@@ -44,9 +45,10 @@ const SLOWER = 2;
 
 /**
  * Lets a fault strike all stages and clients at once. If a stage fails because the machine or the server was too slow, it
- * runs again with times twice as long. A stage without a verdict has failed.
+ * is printed, and runs again with times twice as long. Violations that no delay explains, such as two holders, count in
+ * every attempt. A stage without a verdict has failed.
  */
-async function judge(fault: Fault, open: Opener): Promise<Verdicts> {
+async function judge(title: string, fault: Fault, open: Opener): Promise<Verdicts> {
   const verdicts: Verdicts = new Map();
   for (
     let turn = 1, scale = 1;
@@ -55,9 +57,12 @@ async function judge(fault: Fault, open: Opener): Promise<Verdicts> {
   ) {
     const { findings, isSlow } = await strikeApps(fault, scale, open);
     for (const [stage, { wrong, late }] of findings) {
-      const isExcused = isSlow && late.length > 0 && turn < ATTEMPTS;
-      // Violations that no delay explains always count.
-      if (wrong.length > 0 || !isExcused) verdicts.set(stage, [...(verdicts.get(stage) ?? []), ...wrong, ...late]);
+      const isExcused = isSlow && wrong.length === 0 && late.length > 0;
+      if (isExcused && turn < ATTEMPTS) {
+        reportRetry(`${title} while ${stage}`, `attempt ${turn} of ${ATTEMPTS} was slow`, late);
+      } else {
+        verdicts.set(stage, [...(verdicts.get(stage) ?? []), ...wrong, ...late]);
+      }
     }
   }
   return verdicts;
