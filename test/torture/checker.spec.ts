@@ -174,15 +174,19 @@ describe('the checker of the torture: how long a lock was free while somebody wa
     ...more,
   });
   /** For five seconds, the key has the same holders. */
-  const longest = (holders: readonly number[], wants: readonly Want[], more: Partial<History> = {}): number => {
+  const longest = (
+    holders: readonly number[],
+    wants: readonly Want[],
+    more: Partial<History> = {},
+    waits: 'short waits' | 'long waits' = 'short waits',
+  ): number => {
     const looks = Array.from({ length: 50 }, (_, index) => ({ at: index * 100, permits: holders }));
     const calls = new Map(wants.map((one, index) => [String(index), one]));
-    return findLongestFree(historyOf([], { wants: calls, looks: new Map([['k', looks]]), ...more }), 1_500).ms;
+    return findLongestFree(historyOf([], { wants: calls, looks: new Map([['k', looks]]), ...more }), waits).ms;
   };
 
   it.each<[string, number, readonly number[], readonly Want[], Partial<History>?]>([
     ['nobody held it', 3_900, [], [want(1)]],
-    ['its caller, such as that of lead(), may sleep until the lease ends', 2_400, [], [want(1, { until: Infinity })]],
     ['there was room beside the holders', 3_900, [3, 3], [want(3)]],
     ['another process stood still', 3_900, [], [want(1)], { pauses: new Map([['b', [[0, 4_000]]]]) }],
     [
@@ -204,6 +208,15 @@ describe('the checker of the torture: how long a lock was free while somebody wa
     ['nobody waited', NaN, [], []],
   ])('%s: %d ms', (_what, ms, ...record) => {
     expect(longest(...record)).toBe(ms);
+  });
+
+  it.each([
+    [60_000, 3_900, NaN],
+    [60_001, NaN, 3_900],
+    [Infinity, NaN, 3_900],
+  ])('with a wait of %d ms: %d ms for short waits, and %d ms for long waits', (wait, short, long) => {
+    const wants = [want(1, { until: 100 + wait })];
+    expect([longest([], wants), longest([], wants, {}, 'long waits')]).toEqual([short, long]);
   });
 
   it('measures how long calls took beyond their time limit, without the pauses of their process', () => {
@@ -228,10 +241,16 @@ describe('the verdict of the torture', () => {
     notifiedLate: 0,
   };
   const nothingLeft = { orphans: 0, queues: 0, endless: 0, troubles: 0 };
-  const times = { longestBeyond: 1_000, longestTry: 4_500, longestFree: 2_000, longestWithout: 2_000 };
+  const times = {
+    longestBeyond: 1_000,
+    longestTry: 4_500,
+    longestFree: 2_000,
+    longestFreeForLongWaits: 3_500,
+    longestWithout: 2_000,
+  };
   const needed = { locks: 1, staleRefused: 1, leaders: 1, continued: 1, lastPlaces: 1 };
   const fine: Figures = { ...none, ...nothingLeft, ...times, ...needed };
-  const run = { seconds: 60, permits: 5 };
+  const run = { seconds: 60, permits: 5, shortTtl: 1_500 };
 
   it('accepts a run without violations', () => {
     expect(judge(fine, run)).toEqual([]);

@@ -61,7 +61,7 @@ async function play() {
   return { left: await findLeftovers(server, crew, options, history), commandsPerLock };
 }
 
-function summarize(found, { longestFree, waits, failOvers, left, commandsPerLock }) {
+function summarize(found, { longestFree, longestFreeForLongWaits, waits, failOvers, left, commandsPerLock }) {
   const countOf = (isCounted) => [...history.sections.values()].filter(isCounted).length;
   const foreign = countOf(({ worker }) => worker === 'outside');
   return {
@@ -88,6 +88,8 @@ function summarize(found, { longestFree, waits, failOvers, left, commandsPerLock
     longestBeyond: Math.round(waits.beyond.ms),
     longestTry: Math.round(waits.tries.ms),
     longestFree: Math.round(longestFree.ms),
+    // A short run may never see the key of a leader free.
+    longestFreeForLongWaits: Math.round(longestFreeForLongWaits.ms) || 0,
     failOvers: failOvers.length,
     longestWithout: Math.round(Math.max(0, ...failOvers.map(({ every }) => every))),
     troubles: history.troubles.length,
@@ -97,10 +99,11 @@ function summarize(found, { longestFree, waits, failOvers, left, commandsPerLock
 
 const { left, commandsPerLock } = await play();
 const found = check(history);
-const longestFree = findLongestFree(history, options.shortTtl);
+const longestFree = findLongestFree(history, 'short waits');
+const longestFreeForLongWaits = findLongestFree(history, 'long waits');
 const waits = { beyond: findLongestWait(history, false), tries: findLongestWait(history, true) };
 const failOvers = measureFailOvers(history);
-const figures = summarize(found, { longestFree, waits, failOvers, left, commandsPerLock });
+const figures = summarize(found, { longestFree, longestFreeForLongWaits, waits, failOvers, left, commandsPerLock });
 const { topology, permits, seed, seconds, processes } = options;
 const outcomes = Object.fromEntries(Object.entries(history.counts).sort(([, one], [, other]) => other - one));
 const results = {
@@ -123,7 +126,7 @@ console.log(toMarkdown(results));
 if (options.json) writeFileSync(options.json, `${JSON.stringify(results, undefined, 2)}\n`);
 // `notifiedLate` is not judged if no callers share their locks.
 const judged = isShared ? found : { ...found, notifiedLate: [] };
-for (const text of explain(judged, { longestFree, waits, left }, history)) console.error(text);
+for (const text of explain(judged, { longestFree, longestFreeForLongWaits, waits, left }, history)) console.error(text);
 if (results.wrong.length > 0) {
   console.error(`\nWRONG, with seed ${seed}:\n${results.wrong.map((text) => `  ${text}`).join('\n')}`);
   process.exitCode = 1;

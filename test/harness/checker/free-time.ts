@@ -9,6 +9,9 @@ const RECOVERY_MS = 500;
  * timers of the process go on.
  */
 const DUE_MS = 1_500;
+/** A process whose callers all have a longer `wait` may sleep for up to 25 s. */
+const LONG_WAIT_MS = 60_000;
+
 /** The longest time that a lock was free while a call waited that could have taken it. */
 interface LongestFree {
   /** `NaN` if no call ever met a free lock. Then nothing was checked. */
@@ -19,25 +22,26 @@ interface LongestFree {
 }
 
 /**
+ * Measures the calls with a `wait` of up to a minute, or those with a longer one, such as `lead()`.
+ *
  * The time starts again after each outage of Redis. It leaves out times in which the process had to ask for the lock, but
  * the process or the whole machine stood still.
- *
- * `patience`: how much longer a process may sleep if none of its callers has a time limit, as in `lead()`. Then it asks
- * when the lease ends that it knows of.
  */
 export function findLongestFree(
   history: Pick<History, 'wants' | 'looks' | 'outages' | 'pauses' | 'stalls'>,
-  patience: number,
+  waits: 'short waits' | 'long waits',
 ): LongestFree {
   const { outages, pauses, stalls } = history;
   const silences = outages.map(({ from, to }): Time => [from, to + RECOVERY_MS]);
   let longest: LongestFree = { ms: NaN };
   for (const [want, times] of findFreePlaces(history)) {
+    const isLongWait = want.until > want.from + LONG_WAIT_MS;
+    if (isLongWait !== (waits === 'long waits')) continue;
+
     const standstills = [...stalls, ...(pauses.get(want.worker) ?? [])];
     for (const [from, to] of times) {
       for (const [begin, end] of to === from ? [[from, to] as const] : subtract(from, to, silences)) {
-        const awake = end - begin - lengthWithin(begin + DUE_MS, end, standstills);
-        const ms = want.until === Infinity ? Math.max(0, awake - patience) : awake;
+        const ms = end - begin - lengthWithin(begin + DUE_MS, end, standstills);
         if (!(ms <= longest.ms)) longest = { ms, from: begin, to: end, want };
       }
     }

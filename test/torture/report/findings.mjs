@@ -6,7 +6,7 @@ const ofSection = ({ id, token, renew, ttl, begin, heldUntil, isHeldAtBegin, cal
 /** Describes the first findings of each kind, with the faults at that time. */
 export function explain(
   { overlaps, tokenDisorder, goneEarly, refusedWhileHeld, notifiedLate, wronglyContinued },
-  { longestFree, waits, left },
+  { longestFree, longestFreeForLongWaits, waits, left },
   history,
 ) {
   const kinds = { overlaps, tokenDisorder, goneEarly, refusedWhileHeld, notifiedLate, wronglyContinued };
@@ -25,6 +25,7 @@ export function explain(
     ...history.troubles.slice(0, MOST),
     ...ofWait(waits),
     ...ofFree(longestFree, history),
+    ...ofFree(longestFreeForLongWaits, history),
     ...ofLeft(left),
   ];
 }
@@ -50,7 +51,7 @@ const ofLeft = ({ orphans, queues, endless }) =>
 
 /** Describes the call that waited, and who held the lock before and after. */
 function ofFree({ ms, from, to, want }, history) {
-  if (ms < NOTEWORTHY_MS) return [];
+  if (want === undefined || ms < NOTEWORTHY_MS) return [];
   return [
     `longest free, ${ms.toFixed(0)} ms: ${JSON.stringify({ from, to, want })}`,
     ...around({ keys: want.keys, begin: from, heldUntil: to, worker: want.worker }, history).map((text) => `  ${text}`),

@@ -6,7 +6,13 @@ interface Run {
   readonly topology?: string;
   /** Only if callers share their locks. */
   readonly permits?: number | undefined;
+  /** The longest lease of a leader, in ms. */
+  readonly shortTtl?: number;
 }
+
+/** How long a lock may be free while a caller waits for it: with a `wait` of up to a minute, and with a longer one. */
+const FREE_MS = 2_000;
+const FREE_FOR_LONG_WAITS_MS = 25_000;
 
 /** The greatest allowed value of each figure. If a figure is `NaN`, it was not measured, and the run fails. */
 const MOST: Readonly<Record<string, readonly [most: number, title: string]>> = {
@@ -23,20 +29,27 @@ const MOST: Readonly<Record<string, readonly [most: number, title: string]>> = {
   // Each command may take a second. A single try has up to three keys, with a command for each, and one for the fencing token.
   longestTry: [4_500, 'ms that a single try took'],
   // The promise of W3b: running processes take a free lock within two seconds, whatever was lost.
-  longestFree: [2_000, 'ms that a lock was free while somebody waited'],
+  longestFree: [FREE_MS, 'ms that a lock was free while a caller with a wait of up to 60 s waited'],
   longestWithout: [2_000, 'ms that a process got no lock after a plain client could write again'],
 };
 
 /** The limits of a run. Only runs in which callers share their locks check when holders were notified. */
-export const limitsOf = (permits?: number): typeof MOST =>
-  permits === undefined ? MOST : { ...MOST, notifiedLate: [0, 'holders that were notified too late'] };
+export function limitsOf(permits?: number, leaderTtl = Infinity): typeof MOST {
+  // A process in a long sleep also tries again when the holder's lease would end, so short leases allow a tighter limit.
+  const freeMs = Math.min(FREE_FOR_LONG_WAITS_MS, leaderTtl + FREE_MS);
+  return {
+    ...MOST,
+    longestFreeForLongWaits: [freeMs, 'ms that a lock was free while lead() waited'],
+    ...(permits !== undefined && { notifiedLate: [0, 'holders that were notified too late'] }),
+  };
+}
 
 /** Only runs of this length have to contain every kind of event. */
 const LONG_RUN_S = 60;
 const LONG_RUN_WITH_MASTERS_S = 40;
 
 /** Returns what is wrong with a run. */
-export function judge(figures: Figures, { seconds, topology = 'single', permits }: Run): string[] {
+export function judge(figures: Figures, { seconds, topology = 'single', permits, shortTtl }: Run): string[] {
   const isLong = seconds >= LONG_RUN_S;
   const hasMasters = topology === 'sentinel' || topology === 'cluster';
   /** Without these events, a run proves nothing. */
@@ -49,7 +62,7 @@ export function judge(figures: Figures, { seconds, topology = 'single', permits 
     [isLong && permits !== undefined, 'lastPlaces', 'nobody took the last place of a key'],
   ];
   return [
-    ...Object.entries(limitsOf(permits))
+    ...Object.entries(limitsOf(permits, shortTtl))
       .filter(([name, [most]]) => !((figures[name] ?? NaN) <= most))
       .map(([name, [, title]]) => `${title}: ${figures[name]}`),
     ...needed.filter(([isNeeded, name]) => isNeeded && !((figures[name] ?? 0) > 0)).map(([, , title]) => title),
