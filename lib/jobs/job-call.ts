@@ -225,10 +225,7 @@ export class JobCall<T> {
 
     if (tick?.kind === 'calendar') {
       // This replica's clock may be ahead, and the others may be about to run the ticks in between.
-      record = await reportMissedTicks(context, job, record, {
-        schedule: tick.schedule,
-        until: Math.min(tick.due, now),
-      });
+      record = await reportMissedTicks(context, job, record, { ...tick, until: Math.min(tick.due, now) });
     }
 
     const startedAt = clock.epoch();

@@ -1,6 +1,6 @@
 import type { JobContext } from './job-context.js';
 import type { JobRecord } from './job-records.js';
-import type { Job, Schedule } from './job.js';
+import type { Job, Tick } from './job.js';
 import { isClaimedByOldReplica } from './tick-key.js';
 
 /*
@@ -23,14 +23,15 @@ export async function reportMissedTicks(
   { engine, reporter }: JobContext,
   job: Job,
   record: JobRecord,
-  { schedule, until }: { readonly schedule: Schedule; readonly until: number },
+  { schedule, until, previous = Infinity }: Pick<Tick, 'schedule' | 'previous'> & { readonly until: number },
 ): Promise<JobRecord> {
   const { next = Infinity, run } = record;
   if (next >= until) return record;
 
-  // Ticks that fell into a run were reported by the replica that dropped them.
+  // Ticks that fell into a run were reported by the replica that dropped them. But a run that blocks its process
+  // also keeps the scheduler from firing, and there may be no other replica.
   const endOfRun = run !== undefined && run.startedAt <= next ? (run.endedAt ?? next) : next;
-  const from = Math.max(next, endOfRun, reporter.lastAccountedFor(job) + 1);
+  const from = Math.max(next, Math.min(endOfRun, previous + 1), reporter.lastAccountedFor(job) + 1);
 
   // The schedule may have changed since `next` was recorded, so only its present ticks count.
   const firstMissed = schedule.nextAfter(from - 1);

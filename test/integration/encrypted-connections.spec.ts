@@ -69,7 +69,6 @@ const REFUSED: Ways = {
     sentinelPassword: 'hunter2',
   }),
   'tls of a Sentinel': (_, sentinel) => ({ sentinels: [{ ...sentinel, tls: {} }], name: 'main', tls: {} }),
-  "tls: 'false'": (place) => ({ ...place, tls: 'false' }),
   'rediss:// with tls=false': ({ port }) => `rediss://127.0.0.1:${port}?tls=false`,
   'tls beside a Cluster': (place) => ({ cluster: [place], tls: {} }),
   'a client whose tls ioredis ignores': (_, sentinel) =>

@@ -3,6 +3,7 @@ import { Controller, Injectable, Post } from '@nestjs/common';
 import { Cron, Interval, ScheduleModule } from '@nestjs/schedule';
 import { LockBackendError, LockLostError, LockNotAcquiredError, OnOneReplica, WithLock } from 'nestjs-redis-lock';
 import { LockTestControl } from 'nestjs-redis-lock/testing';
+import { blockEventLoop } from '../support/block-event-loop.js';
 import { deferred } from '../support/deferred.js';
 import { eventually } from '../support/eventually.js';
 import { startHttpApp } from '../support/http-app.js';
@@ -208,6 +209,16 @@ it('N11: a replica that starts repeats an interrupted run, through the decorator
   await eventually(() => fleet.log.at('error').length > 0);
   expect(wrapped).toBe(1);
   expect(fleet.log.at('error')).toEqual(['Job "export" threw an error while it made up for a tick: The disk is full.']);
+});
+
+it('N1: a run that blocks the only replica has the ticks reported for which the scheduler could not fire', async () => {
+  const fleet = await start(1, { schedule: Cron('* * * * * *') });
+  fleet.work = () => {
+    if (fleet.runs.length === 1) blockEventLoop(2_200);
+  };
+
+  await eventually(() => fleet.runs.length >= 2);
+  expect(fleet.warnings).toContainEqual(expect.stringMatching(/"export" has missed its tick/u));
 });
 
 it('N1: a replica that shuts down leaves its ticks to the others', async () => {

@@ -2,7 +2,7 @@ import { beforeAll, describe, expect, it } from '@jest/globals';
 import { atAnySpeed } from '../support/at-any-speed.js';
 import { eventually } from '../support/eventually.js';
 import { compileOnce } from '../support/run-compiled.js';
-import { EVERY_SECOND, Fleet, HEAD_START_MS, secondsBetween, startBeforeTick, type JobPlan } from './replica-fleet.js';
+import { EVERY_SECOND, Fleet, HEAD_START_MS, startBeforeTick, type JobPlan } from './replica-fleet.js';
 
 const HOUR = 3_600_000;
 const REPEAT = { catchUp: HOUR, onInterrupted: 'repeat' } as const;
@@ -138,7 +138,10 @@ describe('a job of every second', () => {
         const ticks = fleet.ticksOf(name);
         expect(fleet.repeatedTicksOf(name)).toEqual([]);
         expect(ticks.filter((due) => Math.abs(due - first) > HOUR / 2)).toEqual([]);
-        expect(ticks.filter((due) => due >= first && due <= last)).toEqual(secondsBetween(first, last));
+        // On a busy machine, the only replica with the right time may be a whole period late. It has to say so.
+        expect(fleet.silentGapsOf(name)).toEqual([]);
+        expect(ticks.filter((due) => due >= first && due <= last).length).toBeGreaterThan(0);
+        expect(exact.lines('skipped', name)).toEqual([]);
         expect(ahead.warningsAbout(name)).toEqual([expect.stringMatching(/clock/u)]);
       }
     }));

@@ -11,6 +11,8 @@ interface Firing {
   readonly date: Date;
   readonly schedule: CronSchedule;
   readonly due: number | undefined;
+  /** The `due` of the firing before. */
+  readonly previous: number | undefined;
   /** The names of the jobs that were called for it. */
   readonly takenBy: Set<string>;
 }
@@ -31,7 +33,8 @@ export class CronFirings {
 
     const withholdsTicks = (cronJob as { readonly waitForCompletion?: boolean }).waitForCompletion === true;
     const takeWithheld = withholdsTicks ? () => this.takeTick(cronJob, name) : undefined;
-    return { kind: 'calendar', due: firing.due, calledAt: Date.now(), schedule: firing.schedule, takeWithheld };
+    const { due, previous, schedule } = firing;
+    return { kind: 'calendar', due, calledAt: Date.now(), schedule, previous, takeWithheld };
   }
 
   #lastFiringOf(cronJob: CronJobLike): Firing | undefined {
@@ -43,7 +46,7 @@ export class CronFirings {
     const schedule = new CronSchedule(cronJob);
     const due = schedule.lastBetween(date.getTime() - LONGEST_DELAY_MS, date.getTime());
 
-    const firing = { date, schedule, due, takenBy: new Set<string>() };
+    const firing = { date, schedule, due, previous: known?.due, takenBy: new Set<string>() };
     this.#last.set(cronJob, firing);
     return firing;
   }
