@@ -46,8 +46,8 @@ describe('the options of the module', () => {
       expect(refusal({ connection, minReplicas: 1 })).toMatchObject({
         option: 'minReplicas',
         message:
-          'Option "minReplicas" is 1: it only works with one master, because WAIT names no key, ' +
-          'and a Cluster could send it to any node; leave it out, and set min-replicas-to-write on the servers.',
+          'Option "minReplicas" is 1: it only works with one master, not with a Cluster; ' +
+          'leave it out, and set min-replicas-to-write on the servers.',
       });
       expect(resolve({ connection, minReplicas: 0 }).minReplicas).toBe(0);
     }
@@ -55,6 +55,17 @@ describe('the options of the module', () => {
     const client = createClient();
     const sentinel = createSentinel({ name: 'mymaster', sentinelRootNodes: [{ host: 'localhost', port: 1 }] });
     for (const connection of [client, sentinel]) expect(resolve({ connection, minReplicas: 1 }).minReplicas).toBe(1);
+  });
+
+  it.each([
+    [
+      ['redis://a', 'redis://b', 'redis://c'],
+      'it only works with one master, not with a quorum; leave it out, ' +
+        'because a quorum already keeps each lock on a majority of its servers',
+    ],
+    ['memory:', "locks in memory have no replicas; leave it out, or pass 0, if the connection is 'memory:'"],
+  ])('minReplicas is refused with advice that fits %j', (connection, remedy) => {
+    expect(refusal({ connection, minReplicas: 1 }).message).toBe(`Option "minReplicas" is 1: ${remedy}.`);
   });
 
   it('defaults are checked like the options of a call', () => {
