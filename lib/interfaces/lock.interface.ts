@@ -55,13 +55,15 @@ export interface Lock extends AsyncDisposable {
   readonly isContinued: boolean;
 
   /**
-   * Starts a new lease now, as a renewal does.
+   * Starts a new lease now, as a renewal does. A shorter `ttl` takes two commands, and applies as soon as Redis has
+   * confirmed the first. If Redis then hangs for that long, the lock is lost, possibly before the call returns.
    *
    * @param ttl - the length of the lease as a `Duration`, from 100 to 2_147_483_647 milliseconds. Default: the option
    *   `ttl` of the lock.
    * @returns when Redis has confirmed it.
    * @throws {LockLostError} when the lock is no longer held.
-   * @throws {LockBackendError} when Redis did not answer. The lock is still held until `expiresAt`.
+   * @throws {LockBackendError} when Redis did not answer. The lock is still held until `expiresAt`, and keeps its
+   *   previous `ttl`.
    * @throws {RedisLockOptionsError} when `ttl` is out of range.
    */
   extend<Text extends string = never>(ttl?: number | DurationArgument<Text>): Promise<void>;
@@ -73,7 +75,9 @@ export interface Lock extends AsyncDisposable {
    * @param ttl - how long the key stays taken at most, as a `Duration`. Default: the option `ttl` of the lock.
    * @returns the ticket, a string without spaces. Whoever has it can continue the lock, so treat it like a password.
    * @throws {LockLostError} when the lock is no longer held.
-   * @throws {LockBackendError} when Redis did not answer. The lock is still held.
+   * @throws {LockBackendError} when Redis did not answer. Redis may still execute the command, so the lock is only held
+   *   until `expiresAt`, which is at most `ttl` after the call. It is lost then, unless Redis has confirmed a renewal.
+   *   With a short `ttl`, that may happen before the call rejects, so check `isHeld`.
    * @throws {RedisLockOptionsError} when `ttl` is out of range, or for a lock that has several keys or holders, or is on
    *   a quorum.
    */
