@@ -11,8 +11,15 @@ import { summarize, type Part, type Plan } from './part.js';
 import { runSimulation } from './simulation-part.js';
 import { runTorture } from './torture-part.js';
 
-/** In this order. The simulation is last, because it can use whatever time is left. */
-const STAGES = { torture: runTorture, mutations: runMutations, simulation: runSimulation };
+/**
+ * In this order. The simulation is last, because it can use whatever time is left. `endsBy` is a share of the whole run:
+ * a stage that is slow or hangs leaves time for the later ones.
+ */
+const STAGES = {
+  torture: { run: runTorture, endsBy: 0.7 },
+  mutations: { run: runMutations, endsBy: 0.85 },
+  simulation: { run: runSimulation, endsBy: 1 },
+};
 const HEARTBEAT_MS = 60_000;
 /** The time to end programs that hang, and to print the summary. */
 const CLOSING_MS = GRACE_MS + 2_000;
@@ -72,8 +79,10 @@ exitOnSignals();
 
 plan.log(`commit ${commit}, ${setting}, ${options.minutes} minutes`);
 setInterval(() => plan.log('still running'), HEARTBEAT_MS).unref();
-for (const [name, runStage] of Object.entries(STAGES)) {
-  if (options.only.includes(name)) await runStage(plan);
+const stages = Object.entries(STAGES).filter(([name]) => options.only.includes(name));
+for (const [index, [, { run, endsBy }]] of stages.entries()) {
+  const isLast = index === stages.length - 1;
+  await run({ ...plan, deadline: isLast ? plan.deadline : endsBy * plan.deadline });
 }
 isComplete = true;
 // A process that has left its group may still hold a pipe.
