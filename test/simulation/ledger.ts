@@ -30,6 +30,7 @@ export class Ledger {
   readonly #lives = new Map<string, Life>();
   readonly #blocks = new Map<string, Block[]>();
   readonly #disturbedAt = new Map<string, number>();
+  readonly #prolongations: { readonly ms: number; readonly at: number }[] = [];
   readonly #messageLostAt = new Map<string, number>();
   /** The values of callers that continue a lock, by the key and the value of that lock. */
   readonly #successors = new Map<string, string>();
@@ -74,6 +75,12 @@ export class Ledger {
   /** All leases end later, because the server's clock was set back. */
   prolong(ms: number, at: number): void {
     for (const life of this.#lives.values()) if (life.until > at) life.until += ms;
+    this.#prolongations.push({ ms, at });
+  }
+
+  /** By how many ms the server's clock has prolonged the leases since this time. */
+  prolongedSince(since: number): number {
+    return this.#prolongations.reduce((sum, { ms, at }) => (at >= since ? sum + ms : sum), 0);
   }
 
   messageLost(key: string, at: number): void {

@@ -99,16 +99,36 @@ async function noticeLoss({ fault }: Scene, lock: Lock): Promise<void> {
   if (fault.losesData !== undefined) await lock.extend().catch(() => undefined);
 }
 
+/**
+ * Returns a function that takes note of a new holder of the scene's key. It checks at that moment that no earlier holder
+ * still believes in its lock, so the check does not depend on how the rest of the stage goes.
+ */
+function watchHolders({ fault, key, reportWrong }: Scene, first: Lock): (lock: Lock) => Lock {
+  const holders = [first];
+  return (lock) => {
+    const hasRival = holders.some(({ isHeld }) => isHeld);
+    if (hasRival && lock.isHeld && fault.losesData === undefined) reportWrong(`${key}: two holders`);
+    holders.push(lock);
+    return lock;
+  };
+}
+
+/** Whether the fault explains that a caller was rejected although it would wait for Redis without a limit. */
+function isRefusedByRedis({ fault }: Scene, code: string | undefined): boolean {
+  return fault.refuses !== undefined && code === 'LOCK_BACKEND';
+}
+
 const waiting: Stage = async (scene) => {
   const { world, app, fault, key, reportWrong, reportLate } = scene;
   const [wait, lasts] = [world.scaled(WAIT), world.scaled(fault.lasts)];
   const holder = await app.outside.acquire(key, { ttl: world.scaled(1_500) });
+  const addHolder = watchHolders(scene, holder);
   let isAlone = true;
   const acquired = app.locks
     .acquire(key, { ttl: LONG_TTL, wait: world.scaled(15_000), backendWait: Infinity })
     .then((lock) => {
       isAlone = !holder.isHeld;
-      return lock;
+      return addHolder(lock);
     });
   const patient = watchCall(scene, key, acquired);
   let impatient: Call<Lock> | undefined;
@@ -116,18 +136,31 @@ const waiting: Stage = async (scene) => {
   await eventually(async () => (await app.outside.inspect(key))?.waitingProcesses === 1);
   return {
     during: () => {
-      impatient = watchCall(scene, `${key}, impatient`, app.locks.acquire(key, { ttl: LONG_TTL, wait }));
+      impatient = watchCall(
+        scene,
+        `${key}, impatient`,
+        app.locks.acquire(key, { ttl: LONG_TTL, wait }).then(addHolder),
+      );
     },
     check: async () => {
       await holder.release().catch(() => undefined);
       const warnings = holder.signal.aborted ? 1 : 0;
       const { value: lock, code } = await untilSettled(scene, patient, lasts + RECOVERY);
-      if (lock === undefined) return fault.refuses !== undefined ? undefined : reportLate(`${key}: ${code}`);
-      if (!isAlone && fault.losesData === undefined) reportWrong(`${key}: two holders`);
+      if (lock === undefined && !isRefusedByRedis(scene, code)) {
+        // Only the end of its `wait` may be due to a slow machine.
+        const report = code === 'LOCK_NOT_ACQUIRED' ? reportLate : reportWrong;
+        report(`${key}: ${code}`);
+      }
+
       const refused = impatient === undefined ? undefined : await untilSettled(scene, impatient, wait);
       if (refused?.value !== undefined) await refused.value.release().catch(() => undefined);
       else if (refused?.code !== 'LOCK_NOT_ACQUIRED' && refused?.code !== 'LOCK_BACKEND')
         reportWrong(`${key}, impatient: ${refused?.code}`);
+
+      if (lock === undefined) {
+        await checkFree(scene, key);
+        return;
+      }
       const hold = watchHold(key, lock, fault.isSilent === true && !isAlone);
       await noticeLoss(scene, lock);
       await checkHold(scene, hold, warnings);
@@ -210,6 +243,7 @@ const shuttingDown: Stage = async (scene) => {
   const { app: leaving, locks } = app.leaving;
   const lock = await locks.acquire(key, { ttl: world.scaled(LEAVING_TTL) });
   const { signal } = lock;
+  const addHolder = watchHolders(scene, lock);
   let closing: Call<void> | undefined;
   /**
    * Whether the waiting caller may get the lock. That happens if the lease ends during the fault, or if the lock is lost
@@ -218,7 +252,7 @@ const shuttingDown: Stage = async (scene) => {
   let isSuccessor = false;
   const acquired = locks.acquire(key, { wait: Infinity, backendWait: Infinity }).then((next) => {
     isSuccessor = fault.losesData !== undefined || (closing === undefined && !lock.isHeld);
-    return next;
+    return addHolder(next);
   });
   // This caller may be refused before `during()` watches it.
   acquired.catch(() => undefined);
@@ -237,7 +271,7 @@ const shuttingDown: Stage = async (scene) => {
       const commands = fault.worksAfter === undefined ? 1 + Number(isCluster) : 3;
       await untilSettled(scene, closing, LEAVE_GRACE + world.scaled(commands * COMMAND_TIMEOUT));
       const { value: next, code } = await untilSettled(scene, waiter, LEAVE_GRACE);
-      if (code !== 'LOCK_CLOSED' && !isSuccessor && fault.refuses === undefined)
+      if (code !== 'LOCK_CLOSED' && !isSuccessor && !isRefusedByRedis(scene, code))
         reportWrong(`${key}: the waiter gets ${code ?? 'the lock'}`);
       if (next?.isHeld === true) reportWrong(`${key}: the waiter holds it after the shutdown`);
       if (lock.isHeld || !['shutdown', 'unreachable', 'expired'].includes(signal.reason?.reason))
