@@ -11,7 +11,7 @@ const SEARCH_TIMEOUT_MS = 240_000;
 
 /** Searches for as many mutations as fit into their share of the time. The seed decides which one is first. */
 export async function runMutations(plan: Plan): Promise<void> {
-  const noun = `of ${MUTATIONS.length} found`;
+  const noun = `found (${MUTATIONS.length} mutations take turns)`;
   const part = plan.addPart('mutations', [noun]);
   const first = plan.seed % MUTATIONS.length;
   const queue = [...MUTATIONS.slice(first), ...MUTATIONS.slice(0, first)];

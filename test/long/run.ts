@@ -26,7 +26,7 @@ const CLOSING_MS = GRACE_MS + 2_000;
 
 /** The long proof, in a bounded time. Exits with code 1 after a finding, or if a part did nothing. */
 const options = readOptions({
-  minutes: { takes: 'NUMBER', default: 30, help: 'the time for everything; all parts need about 10' },
+  minutes: { takes: 'NUMBER', default: 30, help: 'the time for everything; all stages need at least 15' },
   only: { takes: 'NAMES', names: Object.keys(STAGES), default: Object.keys(STAGES).join() },
   seed: { takes: 'NUMBER', help: 'chooses the worlds, the faults and the first mutation' },
 }) as { minutes: number; only: string[]; seed: number | undefined };
