@@ -61,6 +61,11 @@ async function play() {
   return { left: await findLeftovers(server, crew, options, history), commandsPerLock };
 }
 
+/** Includes the times in which the waiting process was stopped, so it has no limit. */
+function measureFree(waits) {
+  return Math.round(findLongestFree({ ...history, pauses: new Map(), stalls: [] }, waits).ms) || 0;
+}
+
 function summarize(found, { longestFree, longestFreeForLongWaits, waits, failOvers, left, commandsPerLock }) {
   const countOf = (isCounted) => [...history.sections.values()].filter(isCounted).length;
   const foreign = countOf(({ worker }) => worker === 'outside');
@@ -90,6 +95,8 @@ function summarize(found, { longestFree, longestFreeForLongWaits, waits, failOve
     longestFree: Math.round(longestFree.ms),
     // A short run may never see the key of a leader free.
     longestFreeForLongWaits: Math.round(longestFreeForLongWaits.ms) || 0,
+    freeAsMeasured: measureFree('short waits'),
+    freeAsMeasuredForLongWaits: measureFree('long waits'),
     failOvers: failOvers.length,
     longestWithout: Math.round(Math.max(0, ...failOvers.map(({ every }) => every))),
     troubles: history.troubles.length,

@@ -13,6 +13,8 @@ const ROWS = [
   ['overlaps that a fail-over explains', 'overlapsOfFailOvers'],
   ['stale writes refused', 'staleRefused'],
   ['queues of killed processes, one ttl after the end', 'queuesAtFirst'],
+  ['ms that a lock was free for a wait of up to 60 s, as measured, with stopped processes', 'freeAsMeasured'],
+  ['ms that a lock was free for lead(), as measured, with stopped processes', 'freeAsMeasuredForLongWaits'],
 ];
 
 const line = (title, value) => `| ${title} | ${value} |`;
