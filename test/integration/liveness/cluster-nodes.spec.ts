@@ -1,4 +1,4 @@
-import { beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { faultNamed } from '../../harness/faults/faults.js';
 import { startCluster, type TestCluster } from '../../harness/servers/redis-cluster.js';
 import type { RedisNode } from '../../harness/servers/redis-node.js';
@@ -28,9 +28,25 @@ describe('W3b T2: if the Cluster node that would wake a process', () => {
 
   // A process that has logged an outage of a node in one test must not pass the next one with that line.
   beforeEach(async () => {
-    const lock = { connection: cluster.connection, keyPrefix: 'lock:', shutdownGrace: 0, commandTimeout: 1_500 };
-    [holder, waiter] = await Promise.all([startContext({ lock }), startContext({ lock })]);
+    [holder, waiter] = await Promise.all([open(), open()]);
   });
+
+  const open = (): Promise<NestContext> =>
+    startContext({
+      lock: { connection: cluster.connection, keyPrefix: 'lock:', shutdownGrace: 0, commandTimeout: 1_500 },
+    });
+  /** An idle process asks a node for the slots every 10 s, and may find a frozen one by chance. This app never asks. */
+  const openWithoutPeriodicChecks = async (): Promise<NestContext> => {
+    const { setInterval } = globalThis;
+    const spy = jest.spyOn(globalThis, 'setInterval').mockImplementation((_, ms) => setInterval(() => undefined, ms));
+    try {
+      const context = await open();
+      expect(spy).toHaveBeenCalled();
+      return context;
+    } finally {
+      spy.mockRestore();
+    }
+  };
 
   /** Returns a new key on a master that `isRight` accepts. */
   const keyOf = async (isRight: (master: RedisNode) => boolean): Promise<string> => {
@@ -61,15 +77,13 @@ describe('W3b T2: if the Cluster node that would wake a process', () => {
     expect(performance.now() - free).toBeLessThan(delay.limit(limit, free));
     delay.stop();
   };
-  /** Keeps a caller waiting until its process logs this text. */
+  /** Keeps a caller waiting for a taken key until its process logs this text. */
   const waitUntilLogged = async (key: string, text: string): Promise<void> => {
-    const lock = await holder.locks.acquire(key, TERMS);
     const delay = watchDelay();
     const begin = performance.now();
     const isLogged = (): boolean => waiter.log.at('warn').some((line) => line.includes(text));
     while (!isLogged() && performance.now() < delay.limit(begin + LOGGED_MS, begin))
       await waiter.locks.acquire(key, { ...TERMS, wait: 200 }).catch(() => undefined);
-    await lock.release();
     expect(waiter.log.at('warn')).toContainEqual(expect.stringContaining(text));
   };
   const openInbox = async (): Promise<RedisNode> => {
@@ -93,11 +107,40 @@ describe('W3b T2: if the Cluster node that would wake a process', () => {
       });
       await handOver(key, WOKEN_MS, () => inboxBeside(struck));
       const outage = `connection to Redis failed: node ${struck.host}:${struck.port}: `;
+      const lock = await holder.locks.acquire(key, TERMS);
       await waitUntilLogged(key, outage);
+      await lock.release();
       await (end as () => Promise<void>)();
       await cluster.untilSettled();
     },
   );
+
+  it('is frozen and gets no commands, a waiting process notices that through its inbox', async () => {
+    // All apps of a process share the logger of Nest, so no other app may find the node either.
+    await Promise.all([holder.app.close(), waiter.app.close()]);
+    waiter = await openWithoutPeriodicChecks();
+    // A new connection also tests the inbox, so the process connects to all masters before the fault.
+    const takenKeys = new Map<RedisNode, string>();
+    for (const tag of ['{a}', '{b}', '{c}']) {
+      const master = await cluster.ownerOf(`lock:${tag}`);
+      await master.command('SET', `lock:${tag}`, 'a program', 'PX', PATIENCE_MS);
+      await expect(waiter.locks.acquire(tag, { ...TERMS, wait: 200 })).rejects.toThrow();
+      takenKeys.set(master, tag);
+    }
+    const struck = await inboxBeside(undefined, '*inbox*news');
+    const [, key = ''] = [...takenKeys].find(([master]) => master !== struck) ?? [];
+    // By then, the process has finished the handshake of its inbox.
+    await expect(waiter.locks.acquire(key, { ...TERMS, wait: 2_000 })).rejects.toThrow();
+    for (const node of cluster.nodes) await node.command('CONFIG', 'SET', 'cluster-require-full-coverage', 'no');
+
+    const end = await faultNamed('frozen').begin({ topology: cluster, server: struck, scaled: (ms) => ms });
+    try {
+      await waitUntilLogged(key, `connection to Redis failed: node ${struck.host}:${struck.port}: `);
+    } finally {
+      await (end as () => Promise<void>)();
+      await cluster.untilSettled();
+    }
+  });
 
   it('becomes a replica that still answers, the new master sends the wake-ups', async () => {
     const struck = await openInbox();
