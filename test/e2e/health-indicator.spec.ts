@@ -1,7 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Provider } from '@nestjs/common';
-import { RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
+import { RedisLockModule, RedisLockOptionsError, RedisLockService } from 'nestjs-redis-lock';
 import { RedisLockHealthIndicator } from 'nestjs-redis-lock/terminus';
+import { LockTestControl, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy } from '../support/fault-proxy.js';
 import { PATIENCE_MS, PATIENT } from '../support/patience.mjs';
@@ -42,6 +43,24 @@ describe('the health indicator', () => {
     blackHole.cut();
     await eventually(async () => (await check()).wakeUps === 'open');
     expect(await check()).toMatchObject({ status: 'up', reasons: [] });
+  });
+
+  it('O7: names the round trip as the reason when Redis fails at once', async () => {
+    const module = await startModule({
+      imports: [RedisLockTestingModule.forRoot()],
+      providers: [RedisLockHealthIndicator],
+    });
+    module.get(LockTestControl).fail();
+
+    const { locks } = await module.get(RedisLockHealthIndicator).check('locks', { slow: PATIENCE_MS });
+    expect(locks).toMatchObject({ status: 'down', reasons: ['roundTrip'], code: 'LOCK_BACKEND' });
+  });
+
+  it('O7: refuses a call without its object or its service', async () => {
+    const health = new RedisLockHealthIndicator(undefined as never);
+
+    await expect(health.check.call(undefined)).rejects.toThrow(RedisLockOptionsError);
+    await expect(health.check()).rejects.toThrow(RedisLockOptionsError);
   });
 
   it("O7: on Terminus 10, throws for a slow Redis only with degradedAs: 'down'", async () => {

@@ -144,6 +144,12 @@ describe('RedisLockModule', () => {
     expect(error).toBeInstanceOf(RedisLockOptionsError);
     expect(error.message).toContain(`Option "name" is ${name}`);
   });
+
+  it('N9: is refused if its name comes from the factory', async () => {
+    const imports = [RedisLockModule.forRootAsync({ useFactory: () => ({ connection, name: 'orders' }) })];
+    const error = await rejection(Test.createTestingModule({ imports }).compile());
+    expect(error.message).toMatch(/"name" is "orders".*pass it to forRootAsync\(\) itself/u);
+  });
 });
 
 describe('a lazy-loaded lock module', () => {

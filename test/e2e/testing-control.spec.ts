@@ -3,6 +3,7 @@ import { Controller, Get, Injectable } from '@nestjs/common';
 import type { TestingModule } from '@nestjs/testing';
 import {
   CurrentLock,
+  getRedisLockToken,
   LockBackendError,
   LockKeyError,
   LockReentryError,
@@ -13,6 +14,7 @@ import {
 } from 'nestjs-redis-lock';
 import { LockTestControl, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { RecordingLogger } from '../support/recording-logger.js';
+import { refusalOf } from '../support/refusal.js';
 import { startModule } from '../support/start-module.js';
 import { watch } from '../support/watch.js';
 
@@ -124,6 +126,22 @@ describe('LockTestControl', () => {
     control.busy('a');
     const other = await startModule({ imports: [RedisLockTestingModule.forRoot()] });
     expect(await other.get(RedisLockService).tryAcquire('a')).not.toBeNull();
+  });
+
+  it('X1: can be injected, and controls only the service with its name', async () => {
+    const both = await startModule({
+      imports: [RedisLockTestingModule.forRoot(), RedisLockTestingModule.forRoot({ name: 'stock' })],
+      providers: [{ provide: 'control', inject: [LockTestControl.token('stock')], useFactory: (found) => found }],
+    });
+    both.get<LockTestControl>('control').busy('a');
+
+    expect(await both.get<RedisLockService>(getRedisLockToken('stock')).tryAcquire('a')).toBeNull();
+    expect(await both.get(RedisLockService).tryAcquire('a')).not.toBeNull();
+  });
+
+  it('X1: is not made for a server that is not a LockTestServer', () => {
+    const { message } = refusalOf(() => RedisLockTestingModule.forRoot({ server: {} as never }));
+    expect(message).toMatch(/"server".*pass a new LockTestServer\(\)/u);
   });
 
   it('X1: a forgotten lock does not delay the end of a test', async () => {

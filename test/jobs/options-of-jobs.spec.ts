@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { Controller, Injectable, Post } from '@nestjs/common';
 import { Cron, Interval, ScheduleModule } from '@nestjs/schedule';
 import { LockBackendError, LockLostError, LockNotAcquiredError, OnOneReplica, WithLock } from 'nestjs-redis-lock';
-import { LockTestControl } from 'nestjs-redis-lock/testing';
+import { LockTestControl, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { blockEventLoop } from '../support/block-event-loop.js';
 import { deferred } from '../support/deferred.js';
 import { eventually } from '../support/eventually.js';
@@ -60,6 +60,18 @@ describe('N1: the options of @WithLock() apply to a job', () => {
     await expect(strict.call()).rejects.toThrow(LockNotAcquiredError);
   });
 
+  it.each([
+    ['missed: late', -HOUR],
+    ['missed: clock', HOUR],
+  ])("onBusy, but not to a tick that is '%s'", async (outcome, offset) => {
+    const errors: unknown[] = [];
+    const fleet = await start(1, { options: { onBusy: ({ error }) => errors.push(error) } });
+    await fleet.fire(lastTick() + offset);
+
+    expect(fleet.outcomes).toEqual([outcome]);
+    expect(errors).toEqual([]);
+  });
+
   it('onLost', async () => {
     const fleet = await start(1, { options: { onLost: 'reject' } });
     fleet.work = (_, { locks }) => locks.forceRelease(NAME);
@@ -92,6 +104,21 @@ describe('N1: the options of @WithLock() apply to a job', () => {
     abort.abort(new Error('No longer wanted.'));
     await expect(waiting).rejects.toThrow('No longer wanted.');
   });
+});
+
+it('N11: the log says that a late run makes up for its tick', async () => {
+  const fleet = await start(1, { options: { catchUp: HOUR } });
+  const due = lastTick() - 60_000;
+  await fleet.fire(due);
+
+  expect(fleet.log.at('log')).toContain(`Job "${NAME}" makes up for its tick of ${new Date(due).toISOString()}.`);
+});
+
+it('X1: with passThrough, a job runs although its lock is taken', async () => {
+  const fleet = await new Fleet(() => RedisLockTestingModule.forRoot({ passThrough: true })).start(1);
+  fleet.replicas[0]!.app.get(LockTestControl).busy(NAME);
+
+  expect(await fleet.replicas[0]!.call()).toBe('done');
 });
 
 describe('N11: while Redis is down', () => {

@@ -95,8 +95,11 @@ it('N11: a job with catchUp runs once if the replies to the first write of its r
   expect(fleet.warnings).toEqual([]);
 });
 
-it("N11: a run that ends during a short outage is not repeated with 'repeat'", async () => {
-  const { proxy, fleet } = await start(2, { options: { catchUp: HOUR, onInterrupted: 'repeat' } });
+it.each<[string, FleetInit['options']]>([
+  ["is not repeated with 'repeat'", { catchUp: HOUR, onInterrupted: 'repeat' }],
+  ['is recorded by default', {}],
+])('N11: a run that ends during a short outage %s', async (_, options) => {
+  const { proxy, fleet } = await start(2, { options });
   let refused = 0;
   fleet.work = () => proxy.refuse('ERR unavailable', WRITE_RECORD.sha);
   proxy.onCommand('"state":"succeeded"', () => {

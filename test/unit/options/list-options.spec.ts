@@ -1,0 +1,21 @@
+import { describe, expect, it } from '@jest/globals';
+import { toListTerms } from '../../../lib/options/list-options.js';
+import { refusalOf } from '../../support/refusal.js';
+
+describe('the options of list()', () => {
+  it('select a thousand locks with any key by default', () => {
+    expect(toListTerms({})).toEqual({ prefix: '', limit: 1_000 });
+  });
+
+  it.each([
+    {
+      option: 'prefix',
+      accepted: ['', 'a'.repeat(512), 'ä'.repeat(256)],
+      refused: [1, 'a'.repeat(513), 'ä'.repeat(257), 'a\n', '\ud800'],
+    },
+    { option: 'limit', accepted: [1, 100_000], refused: [0, 1.5, 100_001, Infinity] },
+  ])('have a range for $option', ({ option, accepted, refused }) => {
+    for (const value of accepted) expect(toListTerms({ [option]: value })).toMatchObject({ [option]: value });
+    for (const value of refused) expect(refusalOf(() => toListTerms({ [option]: value })).option).toBe(option);
+  });
+});
