@@ -55,6 +55,7 @@ export const GUARANTEES: readonly Guarantee[] = [
     line: 'The clock of the Redis server jumps forward',
     proofs: [[GUARANTEES_SPEC, 'has a second holder if its lease ends early on the server'], SIMULATION],
   },
+  { line: 'The clock of the Redis server is set back', proofs: [SIMULATION] },
   {
     line: 'A wake-up is lost',
     proofs: [

@@ -35,6 +35,13 @@ describe('W3b T2: if the Cluster node that would wake a process', () => {
     startContext({
       lock: { connection: cluster.connection, keyPrefix: 'lock:', shutdownGrace: 0, commandTimeout: 1_500 },
     });
+  it('is still unknown when the app closes, no outage is logged', async () => {
+    const { app, log } = await open();
+    await app.close();
+
+    expect(log.at('warn', 'error')).toEqual([]);
+  });
+
   /** An idle process asks a node for the slots every 10 s, and may find a frozen one by chance. This app never asks. */
   const openWithoutPeriodicChecks = async (): Promise<NestContext> => {
     const { setInterval } = globalThis;
