@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { NestFactory } from '@nestjs/core';
 import { Redis } from 'ioredis';
-import { freePort } from '../../sample/redis/free-port.ts';
+import { freePort } from '../../sample/demo/redis/free-port.ts';
 import { digits, table } from '../support/markdown.mjs';
 import { readOptions } from '../support/options.mjs';
 import { prepare, startServer } from './prepare.mjs';

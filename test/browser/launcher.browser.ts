@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { freePort } from '../../sample/redis/free-port.js';
+import { freePort } from '../../sample/demo/redis/free-port.js';
 import { ALL_COMBINATIONS } from '../support/combinations.js';
 import { eventually } from '../support/eventually.js';
 import { isAlive } from '../support/is-alive.js';

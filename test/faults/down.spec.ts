@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Lock } from 'nestjs-redis-lock';
-import { freePort } from '../../sample/redis/free-port.js';
+import { freePort } from '../../sample/demo/redis/free-port.js';
 import { atAnySpeed } from '../support/at-any-speed.js';
 import { watchDelay } from '../support/delay.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { dirname, join } from 'node:path';
-import { freePort } from '../../sample/redis/free-port.js';
+import { freePort } from '../../sample/demo/redis/free-port.js';
 import { eventually } from '../support/eventually.js';
 import { findExecutable } from '../support/find-executable.js';
 import { PATIENCE_MS } from '../support/patience.mjs';

@@ -1,5 +1,5 @@
-import { findRedisServer } from '../../sample/redis/find-redis-server.js';
-import { INSTALL_REDIS } from '../../sample/redis/install-redis.js';
+import { findRedisServer } from '../../sample/demo/redis/find-redis-server.js';
+import { INSTALL_REDIS } from '../../sample/demo/redis/install-redis.js';
 import type { Program } from './require-program.js';
 
 export const REDIS_PROGRAM: Program = {

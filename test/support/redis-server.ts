@@ -1,5 +1,9 @@
-import { findRedisServer } from '../../sample/redis/find-redis-server.js';
-import { startRedisProcess, type RedisProcess, type RedisProcessOptions } from '../../sample/redis/redis-process.js';
+import { findRedisServer } from '../../sample/demo/redis/find-redis-server.js';
+import {
+  startRedisProcess,
+  type RedisProcess,
+  type RedisProcessOptions,
+} from '../../sample/demo/redis/redis-process.js';
 import { cleanUp } from './clean-up.js';
 import { noteStart } from './note-start.js';
 import { sendCommand } from './send-command.js';

@@ -18,7 +18,7 @@ export interface SampleProcess {
 
 /** `dist/sample` must have been built. `npm start` builds it first. */
 const COMMANDS = {
-  'dist/sample': [process.execPath, 'dist/sample/start.js'],
+  'dist/sample': [process.execPath, 'dist/sample/demo/start.js'],
   'npm start': ['npm', 'start'],
 } as const;
 

@@ -1,6 +1,6 @@
 import { NestFactory } from '@nestjs/core';
 import { RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
-import { freePort } from '../../redis/free-port.js';
+import { freePort } from '../../demo/redis/free-port.js';
 import { MetricsController } from './metrics.controller.js';
 import { MetricsModule } from './metrics.module.js';
 

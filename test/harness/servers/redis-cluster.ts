@@ -1,5 +1,5 @@
-import { canListen } from '../../../sample/launcher/choose-port.js';
-import { freePort } from '../../../sample/redis/free-port.js';
+import { canListen } from '../../../sample/demo/launcher/choose-port.js';
+import { freePort } from '../../../sample/demo/redis/free-port.js';
 import { startNode, untilServers, type RedisNode } from './redis-node.js';
 import { SlotMove } from './slot-move.js';
 import type { NatMap, Topology } from './topology.js';
