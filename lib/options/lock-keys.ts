@@ -15,6 +15,11 @@ const NO_VALUE = /\[object |(?<![\p{L}\p{N}_\s])(?:undefined|null|NaN)(?![\p{L}\
 const trusted = new Set<string>();
 const MAX_TRUSTED = 1_000;
 
+/** Whether a missing value or an object seems to have become part of the text. */
+export function hasMissingValue(text: string): boolean {
+  return NO_VALUE.test(text);
+}
+
 /** Notes that the parts of a key were checked one by one. */
 export function trustKey(key: string): string {
   if (!NO_VALUE.test(key)) return key;

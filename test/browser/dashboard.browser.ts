@@ -92,6 +92,17 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     expect(complaints).toEqual([]);
   });
 
+  it('O8: shows all of a lock and its button on a phone, and says that its lease is renewed', async () => {
+    await page.setViewportSize({ width: 390, height: 800 });
+    await openWith('phone:1');
+
+    const button = page.getByRole('button', { name: 'Force release of phone:1' });
+    for (const part of [button, page.getByText('only if not renewed').first()]) {
+      const { x, width } = (await part.boundingBox())!;
+      expect(x + width).toBeLessThanOrEqual(390);
+    }
+  });
+
   it('O8: tells a screen reader what the charts show of each minute', async () => {
     await app.locks.withLock('report:2', async () => undefined);
     await open();

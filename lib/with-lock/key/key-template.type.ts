@@ -36,10 +36,9 @@ type ItemOf<Value> = Value extends readonly (infer Item)[] ? Item : Value;
 type Fitting<Value, Path extends string> =
   unknown extends At<Value, Path> ? unknown : [Extract<At<Value, Path>, KeyPart>] extends [never] ? never : unknown;
 
-/** The compiler's error. */
-interface Missing<Part> {
-  readonly 'the key uses an argument or a property that this method does not have': Part;
-}
+/** The compiler's error. It is a text, because the compiler would only print the name of an interface. */
+type Missing<Part extends string> =
+  `{${Part}} in the key is not a string, a number or an ID among the arguments. Check its spelling, or name a property, as in {0.id}`;
 
 /**
  * Distributes over `Value`, because only then the compiler replaces a type parameter of the class by its bound. Of

@@ -36,8 +36,12 @@ describe('W3b T2: if the Cluster node that would wake a process', () => {
       lock: { connection: cluster.connection, keyPrefix: 'lock:', shutdownGrace: 0, commandTimeout: 1_500 },
     });
   it('is still unknown when the app closes, no outage is logged', async () => {
-    const { app, log } = await open();
-    await app.close();
+    for (const node of cluster.nodes) node.freeze();
+    const { app, log, locks } = await open();
+    const inspecting = locks.inspect('key').catch(() => undefined);
+    const closing = app.close();
+    for (const node of cluster.nodes) node.resume();
+    await Promise.all([inspecting, closing]);
 
     expect(log.at('warn', 'error')).toEqual([]);
   });
