@@ -1,14 +1,27 @@
+// One process of the shop. It runs the app of sample/src unchanged, and replaces the three providers that stand for the
+// outside world with ones that report to the page.
 import type { AddressInfo } from 'node:net';
-import { NestFactory } from '@nestjs/core';
 import type { NestExpressApplication } from '@nestjs/platform-express';
-import { AppModule } from './app.module.js';
-import { ShopSetting } from './shop-setting.js';
+import { Test } from '@nestjs/testing';
+import { AppModule } from '../src/app.module.js';
+import { CardTerminal } from '../src/shop/card-terminal.js';
+import { ReportPrinter } from '../src/shop/report-printer.js';
+import { StockStore } from '../src/shop/stock-store.js';
+import { RemoteStockStore } from './surroundings/remote-stock-store.js';
+import { StagedPrinter } from './surroundings/staged-printer.js';
+import { StagedTerminal } from './surroundings/staged-terminal.js';
+import { SurroundingsModule } from './surroundings/surroundings.module.js';
 
-const { name, stageUrl, redisUrl } = JSON.parse(process.env.SHOP_SETTING ?? '') as ShopSetting;
-
-const app = await NestFactory.create<NestExpressApplication>(AppModule.for(new ShopSetting(name, stageUrl, redisUrl)), {
+const shop = await Test.createTestingModule({ imports: [AppModule, SurroundingsModule] })
+  .overrideProvider(StockStore)
+  .useClass(RemoteStockStore)
+  .overrideProvider(CardTerminal)
+  .useClass(StagedTerminal)
+  .overrideProvider(ReportPrinter)
+  .useClass(StagedPrinter)
+  .compile();
+const app = shop.createNestApplication<NestExpressApplication>({
   logger: ['error'], // The launcher reports an outage of Redis, once for all shops.
-  abortOnError: false,
 });
 
 let closing: Promise<void> | undefined;

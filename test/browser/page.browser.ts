@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import type { Browser, BrowserContext, Locator, Page } from 'playwright-core';
 import { violations, violationsInBothColours } from '../support/accessibility.js';
@@ -99,6 +100,35 @@ describe('the page', () => {
     expect(tokens).toEqual([...tokens].sort((one, other) => other - one));
   });
 
+  it('gives each state of a buyer a shape of its own, and fills only the two first buttons', async () => {
+    const shapes: string[] = await page.evaluate(`[...document.querySelectorAll('.legend .buyer')].map((dot) => {
+      const { clipPath, borderWidth } = getComputedStyle(dot);
+      return clipPath + borderWidth;
+    })`);
+    expect(new Set(shapes).size).toBe(6);
+
+    const filled = await page.evaluate(`[...document.querySelectorAll('button')]
+      .filter((button) => getComputedStyle(button).backgroundColor !== 'rgba(0, 0, 0, 0)')
+      .map((button) => button.textContent)`);
+    expect(filled).toEqual(['Sell without a lock', 'Sell with a lock']);
+  });
+
+  it('links to the manual, whose pages link to each other', async () => {
+    const reader = await open();
+    await reader.getByRole('link', { name: 'Manual', exact: true }).click();
+    await reader.locator('main a[href="jobs.md"]').first().click();
+    await reader.waitForURL('**/manual/jobs.md');
+
+    const source = readFileSync(new URL('../../docs/jobs.md', import.meta.url), 'utf8');
+    const [code = 'a block of code'] = /```ts.*?```/s.exec(source) ?? [];
+    expect(await reader.locator('main').innerText()).toContain(code);
+    await reader.close();
+
+    for (const path of ['missing.md', '..%2FREADME.md']) {
+      expect((await fetch(`${sample.url}/manual/${path}`)).status).toBe(404);
+    }
+  });
+
   it('fits all screen sizes, with both buttons and their results in view', async () => {
     for (const width of [320, 390, 768, 1280]) {
       await page.setViewportSize({ width, height: 800 });
@@ -157,13 +187,16 @@ describe('the page', () => {
       /The lease of shop-\d has expired. shop-\d gets the lock, and the sale continues./,
       'lock.signal aborts',
       'Late write refused:',
-      'The sale is over: exactly 10 of 10 sold.',
+      "The sale is over: exactly 10 of 10 sold. The store's fencing check kept the count right, not the lock alone.",
     ])
       await story.getByText(sentence).waitFor();
-    // The whole story is in view, also on a phone.
-    const { y = Infinity, height = 0 } = (await story.boundingBox()) ?? {};
-    expect(y).toBeGreaterThan(0);
-    expect(y + height).toBeLessThanOrEqual(800);
+    // The shop and the whole story are in view, also on a phone.
+    for (const part of ['#with .score', '#with .shops', '#story']) {
+      const { y = Infinity, height = 0 } = (await page.locator(part).boundingBox()) ?? {};
+      expect(y).toBeGreaterThan(0);
+      expect(y + height).toBeLessThanOrEqual(800);
+    }
+    expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390);
     await page.getByText('Sold out: exactly 10 of 10.').waitFor();
   });
 

@@ -15,13 +15,14 @@ export interface RunningShop {
 
 /** Starts a process of the shop. It ends with this one. */
 export function startShop(setting: ShopSetting): RunningShop {
-  const env = { ...process.env, SHOP_SETTING: JSON.stringify(setting) };
+  const { name, stageUrl, redisUrl = 'memory:' } = setting;
+  const env = { ...process.env, REDIS_URL: redisUrl, SHOP_NAME: name, STAGE_URL: stageUrl };
   // It has its own session: on a ctrl-c in the terminal, the launcher ends the shops in order.
   const child = fork(ENTRY, { env, detached: true });
   const exited = once(child, 'exit');
   const url = Promise.race([
     once(child, 'message').then(([port]) => `http://127.0.0.1:${port as number}`),
-    exited.then(() => Promise.reject(new Error(`${setting.name} did not start.`))),
+    exited.then(() => Promise.reject(new Error(`${name} did not start.`))),
   ]);
   url.catch(() => undefined); // Not every caller uses it.
   return { child, url, exited };

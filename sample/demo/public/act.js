@@ -10,6 +10,7 @@ export function newAct() {
     deliveries: new Map(),
     holder: undefined,
     broken: undefined,
+    hasLateWrite: false,
     sold: 0,
     peak: 0,
     story: [],
@@ -55,6 +56,8 @@ const HANDLERS = {
   },
 
   broken: (act, broken) => ({ ...act, broken }),
+
+  refused: (act) => ({ ...act, hasLateWrite: true }),
 
   // Events of two shops can arrive in the wrong order. The greater token belongs to the later lock.
   held(act, { shop, fencingToken }) {

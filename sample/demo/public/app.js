@@ -11,6 +11,7 @@ const ACTS = {
 const saleButtons = [...document.querySelectorAll('[data-sale]')];
 const killButton = document.querySelector('#job button');
 const NO_RUNS = { runs: [], kill: 'idle' };
+const NARROW = '(max-width: 859px)'; // As in style.css.
 const message = document.querySelector('#message');
 const parts = new Map(); // The states of the processes, by name.
 let scene; // From the first connection.
@@ -108,12 +109,20 @@ async function post(path) {
   }
 }
 
-/** On a phone, the result of a button may be below the screen. */
+/** Scrolls to the sale. A narrow screen cannot show it together with the fault buttons, so the story moves up to it. */
 function showResult(button) {
+  const isFault = button.closest('#faults') !== null;
+  const act = button.closest('.act') ?? document.querySelector('#with');
   const story = document.querySelector('.story');
-  const act = button.closest('.act');
-  if (act === null) story.classList.add('open');
-  (act ?? story).scrollIntoView({ block: 'nearest' });
+  const storyFollowsSale = isFault && matchMedia(NARROW).matches;
+
+  const home = storyFollowsSale ? act : document.querySelector('#faults');
+  if (story.parentElement !== home) home.append(story);
+  document.querySelector('.acts').classList.toggle('with-story', storyFollowsSale);
+
+  if (storyFollowsSale) act.scrollIntoView({ block: 'start' });
+  else if (isFault) act.querySelector('.score').scrollIntoView({ block: 'start' });
+  else act.scrollIntoView({ block: 'nearest' });
 }
 
 function drawSoon() {

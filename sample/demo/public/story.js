@@ -50,15 +50,18 @@ const SENTENCES = {
   lost: ({ shop }) => `${shop} is notified that it lost the lock: lock.signal aborts.`,
 
   refused: ({ order: { buyer, shop } }) =>
-    `Late write refused: buyer ${buyer} at ${shop} has an older fencing token than the latest holder, and gets a refund.`,
+    `Late write refused: buyer ${buyer} at ${shop} has an outdated fencing token. The buyer has paid, and needs a refund.`,
 
   part: ({ name, state }, { broken }) => PARTS[state]?.(name, broken),
 
-  closed(_, { story, ledger, buyers }) {
+  closed(_, { story, ledger, buyers, hasLateWrite }) {
     if (story.length === 0) return undefined;
     const { sold, delivered } = ledger ?? { sold: 0, delivered: 0 };
     const cutOff = [...buyers.values()].filter(({ state }) => state === 'failed').length;
     const end = sold === delivered ? `exactly ${sold} of ${delivered} sold` : `${sold} of ${delivered} sold`;
-    return `The sale is over: ${end}.${cutOff > 1 ? ` ${cutOff} buyers were in the shop that died.` : ''}`;
+    const sentences = [`The sale is over: ${end}.`];
+    if (hasLateWrite) sentences.push("The store's fencing check kept the count right, not the lock alone.");
+    if (cutOff > 1) sentences.push(`${cutOff} buyers were in the shop that died.`);
+    return sentences.join(' ');
   },
 };

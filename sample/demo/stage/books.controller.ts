@@ -1,14 +1,14 @@
 import { Body, Controller, Get, HttpCode, Param, Post } from '@nestjs/common';
-import type { Ledger, Order } from '../books/item.interface.js';
-import { MemoryStockStore } from '../books/memory-stock-store.js';
-import { StaleWriterError } from '../books/stock-store.js';
+import type { Ledger, Order } from '../../src/shop/item.interface.js';
+import { StockStore } from '../../src/shop/stock-store.js';
+import { StaleWriterError } from '../../src/shop/stale-writer.error.js';
 import { News } from './news.js';
 
 /** The stock, for the processes of the shop. */
 @Controller('books/:itemId')
 export class BooksController {
   constructor(
-    private readonly books: MemoryStockStore,
+    private readonly books: StockStore,
     private readonly news: News,
   ) {}
 

@@ -1,12 +1,13 @@
 import { Module, type DynamicModule } from '@nestjs/common';
 import { APP_GUARD } from '@nestjs/core';
-import { MemoryStockStore } from '../books/memory-stock-store.js';
+import { StockStore } from '../../src/shop/stock-store.js';
 import { LocalGuard } from '../local.guard.js';
 import { BooksController } from './books.controller.js';
 import { CrowdService } from './crowd.service.js';
 import { FaultService } from './fault.service.js';
 import { JobController } from './job.controller.js';
 import { JobService } from './job.service.js';
+import { ManualController } from './manual.controller.js';
 import { NewsController } from './news.controller.js';
 import { News } from './news.js';
 import { Parts } from './parts.js';
@@ -15,13 +16,13 @@ import { StageController } from './stage.controller.js';
 
 /** The page and its buttons, the buyers, the stock and the events. A shop runs without any of it. */
 @Module({
-  controllers: [StageController, BooksController, NewsController, JobController],
+  controllers: [StageController, BooksController, NewsController, JobController, ManualController],
   providers: [
     SaleService,
     CrowdService,
     FaultService,
     JobService,
-    MemoryStockStore,
+    StockStore,
     { provide: APP_GUARD, useClass: LocalGuard },
   ],
 })

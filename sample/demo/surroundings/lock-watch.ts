@@ -1,7 +1,7 @@
 import { subscribe, unsubscribe, type ChannelListener } from 'node:diagnostics_channel';
 import { Injectable, type BeforeApplicationShutdown, type OnModuleInit } from '@nestjs/common';
 import type { LockChannels, LockHeldMessage, LockLostMessage } from 'nestjs-redis-lock';
-import { ShopSetting } from '../shop-setting.js';
+import { SHOP_NAME } from '../../src/shop/shop-name.js';
 import { StageLink } from './stage-link.js';
 
 const CHANNELS = ['held', 'released', 'lost'] as const;
@@ -17,10 +17,7 @@ export class LockWatch implements OnModuleInit, BeforeApplicationShutdown {
     return [name, listener] as const;
   });
 
-  constructor(
-    private readonly stage: StageLink,
-    private readonly setting: ShopSetting,
-  ) {}
+  constructor(private readonly stage: StageLink) {}
 
   onModuleInit(): void {
     for (const [name, listener] of this.listeners) subscribe(name, listener);
@@ -32,7 +29,7 @@ export class LockWatch implements OnModuleInit, BeforeApplicationShutdown {
 
   private report(type: (typeof CHANNELS)[number], message: LockHeldMessage): void {
     if (message.label !== LABEL) return;
-    const hold = { shop: this.setting.name, fencingToken: message.fencingToken };
+    const hold = { shop: SHOP_NAME, fencingToken: message.fencingToken };
     const event = type === 'lost' ? { type, ...hold, reason: (message as LockLostMessage).reason } : { type, ...hold };
     this.stage.report(event).catch(() => undefined); // The launcher has died, and this process is about to end.
   }

@@ -1,24 +1,23 @@
 import { HttpException, Injectable } from '@nestjs/common';
-import type { Order } from '../books/item.interface.js';
-import { StaleWriterError, StockStore } from '../books/stock-store.js';
+import type { Order } from '../../src/shop/item.interface.js';
+import { StaleWriterError } from '../../src/shop/stale-writer.error.js';
+import type { StockStore } from '../../src/shop/stock-store.js';
 import { StageLink } from './stage-link.js';
 
 /** The stock is in the process of the page. Like a database, it survives the death of a shop or of Redis. */
 @Injectable()
-export class RemoteStockStore extends StockStore {
-  constructor(private readonly stage: StageLink) {
-    super();
-  }
+export class RemoteStockStore implements Pick<StockStore, 'read' | 'write' | 'restock'> {
+  constructor(private readonly stage: StageLink) {}
 
-  override async read(itemId: string, fencingToken?: number): Promise<number> {
+  async read(itemId: string, fencingToken?: number): Promise<number> {
     return Number(await this.ask(itemId, 'read', { fencingToken }));
   }
 
-  override async write(itemId: string, stock: number, order: Order): Promise<void> {
+  async write(itemId: string, stock: number, order: Order): Promise<void> {
     await this.ask(itemId, 'write', { stock, order });
   }
 
-  override async restock(itemId: string, amount: number): Promise<void> {
+  async restock(itemId: string, amount: number): Promise<void> {
     await this.ask(itemId, 'restock', { amount });
   }
 

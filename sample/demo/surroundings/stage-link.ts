@@ -1,12 +1,9 @@
 import { HttpException, Injectable } from '@nestjs/common';
-import { ShopSetting } from '../shop-setting.js';
 import type { ShopEvent } from '../stage/shop-event.js';
 
 /** Sends requests from a shop to the process of the page. */
 @Injectable()
 export class StageLink {
-  constructor(private readonly setting: ShopSetting) {}
-
   /** Shows an event on the page. Resolves when it was delivered, so that events keep their order. */
   async report(event: ShopEvent): Promise<void> {
     await this.post('news', event);
@@ -15,7 +12,7 @@ export class StageLink {
   /** @throws {HttpException} when the request is refused. */
   async post(path: string, body: object): Promise<unknown> {
     const headers = { 'content-type': 'application/json' };
-    const answer = await fetch(`${this.setting.stageUrl}/${path}`, {
+    const answer = await fetch(`${process.env.STAGE_URL}/${path}`, {
       method: 'POST',
       headers,
       body: JSON.stringify(body),

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Injectable } from '@nestjs/common';
 import { RedisLockService } from 'nestjs-redis-lock';
-import { ShopSetting } from '../shop-setting.js';
-import { ReportPrinter } from '../shop/report-printer.js';
+import { SHOP_NAME } from '../../src/shop/shop-name.js';
+import { ReportPrinter } from '../../src/shop/report-printer.js';
 import { StageLink } from './stage-link.js';
 
 /** A run, the lease of a killed shop (3 s) and the repetition all fit between two ticks. */
@@ -14,7 +14,6 @@ export class StagedPrinter extends ReportPrinter {
   constructor(
     private readonly locks: RedisLockService,
     private readonly stage: StageLink,
-    private readonly setting: ShopSetting,
   ) {
     super();
   }
@@ -23,7 +22,7 @@ export class StagedPrinter extends ReportPrinter {
     const current = await this.locks.lastRun('sales-report');
     if (current === null) throw new Error('Redis was restarted, and has lost the record of this run.');
 
-    const run = { shop: this.setting.name, due: current.due, attempt: current.attempt };
+    const run = { shop: SHOP_NAME, due: current.due, attempt: current.attempt };
     await this.stage.post('job/started', run);
     await sleep(PRINT_MS);
     await this.stage.post('job/finished', run);

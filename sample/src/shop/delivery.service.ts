@@ -1,7 +1,7 @@
 import { Injectable } from '@nestjs/common';
 import { WithLock } from 'nestjs-redis-lock';
-import type { Delivery } from '../books/item.interface.js';
-import { StockStore } from '../books/stock-store.js';
+import type { Delivery } from './item.interface.js';
+import { StockStore } from './stock-store.js';
 
 @Injectable()
 export class DeliveryService {

@@ -1,6 +1,6 @@
 import { Injectable } from '@nestjs/common';
 import type { Ledger, Order } from './item.interface.js';
-import { StaleWriterError, StockStore } from './stock-store.js';
+import { StaleWriterError } from './stale-writer.error.js';
 
 /** Number of orders in a ledger. */
 const LAST_ORDERS = 6;
@@ -13,25 +13,32 @@ interface Item {
   fence: number;
 }
 
-/** The stock, in memory. */
+/**
+ * Stands for your database. It keeps the stock in memory, so processes do not share it.
+ *
+ * Its fencing check rejects a caller with `StaleWriterError` if a caller with a greater fencing token has already read
+ * or written the item.
+ */
 @Injectable()
-export class MemoryStockStore extends StockStore {
+export class StockStore {
   private readonly items = new Map<string, Item>();
 
-  override async read(itemId: string, fencingToken?: number): Promise<number> {
+  async read(itemId: string, fencingToken?: number): Promise<number> {
     const item = this.item(itemId);
-    pass(item, fencingToken);
+    checkFence(item, fencingToken);
     return item.stock;
   }
 
-  override async write(itemId: string, stock: number, order: Order): Promise<void> {
+  /** Writes the new stock, and the order that changed it. */
+  async write(itemId: string, stock: number, order: Order): Promise<void> {
     const item = this.item(itemId);
-    pass(item, order.fencingToken);
+    checkFence(item, order.fencingToken);
     item.stock = stock;
     item.orders.unshift(order);
   }
 
-  override async restock(itemId: string, amount: number): Promise<void> {
+  /** Starts from scratch with `amount` items and no orders. */
+  async restock(itemId: string, amount: number): Promise<void> {
     this.items.set(itemId, { delivered: amount, stock: amount, orders: [], fence: this.fence(itemId) });
   }
 
@@ -53,7 +60,7 @@ export class MemoryStockStore extends StockStore {
 }
 
 /** Reading counts too, because the data that a later holder has read must not change any more. */
-function pass(item: Item, fencingToken = item.fence): void {
+function checkFence(item: Item, fencingToken = item.fence): void {
   if (fencingToken < item.fence) throw new StaleWriterError();
   item.fence = fencingToken;
 }
