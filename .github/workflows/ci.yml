@@ -8,7 +8,7 @@ concurrency: { group: 'ci-${{ github.ref }}', cancel-in-progress: true }
 jobs:
   ci:
     runs-on: ubuntu-latest
-    # As root on Debian, the tests install the servers that they need.
+    # As root on Debian, .ci/run installs the programs that the long tests need.
     container: node:24-bookworm
     # .ci/run ends itself after 45 minutes (DEADLINE), and still prints its results.
     timeout-minutes: 50

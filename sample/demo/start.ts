@@ -3,10 +3,11 @@ import { interrupted } from './launcher/interrupted.js';
 import { launch } from './launcher/launch.js';
 import { openBackend } from './redis/open-backend.js';
 
-const interruption = interrupted();
 try {
   const port = await choosePort(process.env.PORT);
   const backend = await openBackend();
+  // Not earlier, so that ctrl-c ends the download of a server at once.
+  const interruption = interrupted();
   console.log(backend.description);
   await launch(backend, port, interruption).finally(() => backend.close());
   console.log('Closed.');

@@ -10,12 +10,10 @@ import { startInFolder } from '../support/start-in-folder.js';
 const PROGRAM: Program = {
   what: 'Prometheus (prometheus, with promtool beside it)',
   find: () => findExecutable('PROMETHEUS_BIN', 'prometheus'),
-  debianPackage: 'prometheus',
   variable: 'PROMETHEUS_BIN',
   install: { 'Debian, Ubuntu': 'sudo apt-get install prometheus', macOS: 'brew install prometheus' },
 };
 
-/** Not installed in the global setup, because only one spec needs it. */
 export const requirePrometheus = (): string => requireProgram(PROGRAM);
 
 /** Returns the output of promtool. If it finds a mistake, the error contains the output. */

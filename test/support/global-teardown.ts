@@ -4,6 +4,19 @@ import { dirname } from 'node:path';
 export default async function globalTeardown(): Promise<void> {
   await Promise.all((globalThis.sharedRedis ?? []).map((server) => server.stop('SIGKILL')));
   reportLeakSearch(process.env.TEST_LEAK_COUNTS ?? '');
+  failIfSpecsWereLeftOut();
+}
+
+/** A run that had to leave out specs must not pass. An exception would bury the remedy under a stack trace. */
+function failIfSpecsWereLeftOut(): void {
+  const { problem, specsLeftOut = 0 } = globalThis.missingRedis ?? {};
+  if (specsLeftOut === 0) return;
+
+  const specs = specsLeftOut === 1 ? '1 spec needs' : `${specsLeftOut} specs need`;
+  process.stderr.write(`\nFAILED: ${specs} a Redis server and did not run.\n${problem}\n\n`);
+  process.once('exit', () => {
+    process.exitCode = 1;
+  });
 }
 
 /** Prints how much watch-leaks.ts has searched. Each leak has already failed its test. */

@@ -7,7 +7,6 @@ const NAMES = ['chromium', 'chromium-browser', 'google-chrome', 'google-chrome-s
 const BROWSER_PROGRAM: Program = {
   what: 'a Chromium browser',
   find: findChromium,
-  debianPackage: 'chromium',
   variable: 'CHROMIUM_BIN',
   install: {
     Debian: 'sudo apt-get install chromium',

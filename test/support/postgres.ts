@@ -8,10 +8,9 @@ import { startInFolder } from './start-in-folder.js';
 /** Debian has a folder for each version, and none of them is on the PATH. */
 const DEBIAN = '/usr/lib/postgresql';
 
-export const POSTGRES_PROGRAM: Program = {
+const POSTGRES_PROGRAM: Program = {
   what: 'a PostgreSQL server (postgres)',
   find: () => findExecutable('POSTGRES_BIN', 'postgres', inDebian()),
-  debianPackage: 'postgresql',
   variable: 'POSTGRES_BIN',
   install: { 'Debian, Ubuntu': 'sudo apt-get install postgresql', macOS: 'brew install postgresql' },
 };

@@ -7,10 +7,9 @@ import { startInFolder } from './start-in-folder.js';
 /** The program that Debian puts on the PATH uses the settings and the user of the system service. */
 const DEBIAN_RABBITMQ = '/usr/lib/rabbitmq/bin/rabbitmq-server';
 
-export const RABBITMQ_PROGRAM: Program = {
+const RABBITMQ_PROGRAM: Program = {
   what: 'a RabbitMQ server (rabbitmq-server)',
   find: () => findExecutable('RABBITMQ_SERVER_BIN', 'rabbitmq-server', [DEBIAN_RABBITMQ]),
-  debianPackage: 'rabbitmq-server',
   variable: 'RABBITMQ_SERVER_BIN',
   install: { 'Debian, Ubuntu': 'sudo apt-get install rabbitmq-server', macOS: 'brew install rabbitmq' },
 };

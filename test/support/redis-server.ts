@@ -1,4 +1,4 @@
-import { findRedisServer } from '../../sample/demo/redis/find-redis-server.js';
+import { requireRedisServer } from '../../sample/demo/redis/provide-redis-server.js';
 import {
   startRedisProcess,
   type RedisProcess,
@@ -19,9 +19,10 @@ export interface RedisServer extends RedisProcess {
 
 /** Starts a server on a free port of loopback and waits until it answers. */
 export async function startRedis(options: RedisProcessOptions = {}): Promise<RedisServer> {
-  const server = await startRedisProcess(options);
+  const binary = options.binary ?? requireRedisServer();
+  const server = await startRedisProcess({ ...options, binary });
   cleanUp(() => server.stop('SIGKILL'));
-  noteStart(options.binary ?? findRedisServer() ?? '');
+  noteStart(binary);
   return {
     ...server,
     pause: () => void process.kill(server.pid, 'SIGSTOP'),

@@ -1,7 +1,6 @@
-import { findRedisServer } from './find-redis-server.js';
-import { INSTALL_REDIS } from './install-redis.js';
 import { OwnRedis } from './own-redis.js';
 import { ping } from './ping.js';
+import { provideRedisServer } from './provide-redis-server.js';
 
 /** Where the sample keeps its locks. */
 export interface Backend {
@@ -14,11 +13,11 @@ export interface Backend {
   close(): Promise<void>;
 }
 
-/** Uses `REDIS_URL` if it is set, else a private server if one is installed, else memory. */
+/** Uses `REDIS_URL` if it is set, else a private server if one is installed or can be downloaded, else memory. */
 export async function openBackend(env: NodeJS.ProcessEnv = process.env): Promise<Backend> {
   if (env.REDIS_URL) return useGiven(env.REDIS_URL);
-  const binary = findRedisServer(env);
-  return binary === undefined ? useMemory() : startOwn(binary);
+  const server = provideRedisServer({ env });
+  return server.binary === undefined ? useMemory(server.problem) : startOwn(server.binary);
 }
 
 async function useGiven(redisUrl: string): Promise<Backend> {
@@ -33,12 +32,12 @@ async function startOwn(binary: string): Promise<Backend> {
   return { redisUrl: own.url, own, description, close: () => own.close() };
 }
 
-function useMemory(): Backend {
-  const lines = Object.entries(INSTALL_REDIS).map(([system, command]) => `    ${`${system}:`.padEnd(16)} ${command}`);
+function useMemory(problem: string): Backend {
   const description = [
-    'NOTICE: no redis-server or valkey-server was found, so the locks are in memory and the shop runs as ONE process.',
-    'The lock still works, but only Redis can share it between processes. Install one and restart, or set REDIS_URL:',
-    ...lines,
+    'NOTICE: there is no Redis server, so the locks are in memory and the shop runs as ONE process.',
+    'The lock still works, but only Redis can share it between processes. To use a running server, set REDIS_URL.',
+    problem,
+    '',
   ].join('\n');
   return { redisUrl: undefined, own: undefined, description, close: () => Promise.resolve() };
 }

@@ -1,9 +1,9 @@
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { findRedisServer } from './find-redis-server.js';
 import { freePort } from './free-port.js';
 import { guard } from './guardian.js';
+import { requireRedisServer } from './provide-redis-server.js';
 import { spawnServer } from './spawn-server.js';
 import { untilAnsweredBy } from './until-answered-by.js';
 
@@ -11,7 +11,7 @@ const STOP_MS = 3_000;
 const ATTEMPTS = 5;
 
 export interface RedisProcessOptions {
-  /** Default: `redis-server` or `valkey-server`, from `PATH`. */
+  /** Default: the one that `provideRedisServer()` finds. */
   readonly binary?: string | undefined;
   /** More command-line arguments for the server. */
   readonly args?: readonly string[];
@@ -34,12 +34,10 @@ export interface RedisProcess {
 
 /** Starts a server and waits until it responds. */
 export async function startRedisProcess({
-  binary = findRedisServer(),
+  binary = requireRedisServer(),
   args = [],
   port,
 }: RedisProcessOptions = {}): Promise<RedisProcess> {
-  if (binary === undefined)
-    throw new Error('No redis-server or valkey-server was found on PATH or at REDIS_SERVER_BIN.');
   for (let attempt = 1; ; attempt++) {
     try {
       return await launch(binary, port ?? (await freePort()), args);

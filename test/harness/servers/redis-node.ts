@@ -4,13 +4,12 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { freePort } from '../../../sample/demo/redis/free-port.js';
 import { guard } from '../../../sample/demo/redis/guardian.js';
+import { requireRedisServer } from '../../../sample/demo/redis/provide-redis-server.js';
 import { spawnServer } from '../../../sample/demo/redis/spawn-server.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { eventually } from '../../support/eventually.js';
 import { noteStart } from '../../support/note-start.js';
 import { PATIENCE_MS } from '../../support/patience.mjs';
-import { REDIS_PROGRAM } from '../../support/redis-program.js';
-import { requireProgram } from '../../support/require-program.js';
 import { sendCommand } from '../../support/send-command.js';
 
 const ATTEMPTS = 5;
@@ -45,7 +44,7 @@ interface Running {
 /** Starts a server and waits until it answers. The server ends with this process at the latest. */
 export async function startNode(options: RedisNodeOptions = {}): Promise<RedisNode> {
   const { settings = [], password, isSentinel = false, pickPort = freePort } = options;
-  const binary = requireProgram(REDIS_PROGRAM);
+  const binary = requireRedisServer();
   for (let attempt = 1; ; attempt += 1) {
     const port = await pickPort();
     const folder = await mkdtemp(join(tmpdir(), 'redis-node-'));
