@@ -14,6 +14,7 @@ import { TenantReports } from '../../sample/recipes/nightly-job/tenant-reports.j
 import { Warehouse } from '../../sample/recipes/nightly-job/warehouse.js';
 import { cleanUp } from '../support/clean-up.js';
 import { RecordingLogger } from '../support/recording-logger.js';
+import { Reminders } from './examples/reminders.js';
 import { readExample, rowsOf } from './readme-code.js';
 
 const MINUTE = 60_000;
@@ -30,6 +31,15 @@ beforeEach(() => {
 afterEach(async () => {
   await stop(...running);
   jest.useRealTimers();
+});
+
+it('getting started: one of three replicas sends the reminders, every ten seconds', async () => {
+  const print = jest.spyOn(console, 'log').mockImplementation(() => {});
+  cleanUp(() => print.mockRestore());
+  await startThree(Reminders, {});
+
+  await jest.advanceTimersByTimeAsync(35_000);
+  expect(print).toHaveBeenCalledTimes(3);
 });
 
 describe('the nightly export', () => {
