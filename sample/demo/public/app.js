@@ -121,7 +121,7 @@ function showResult(button) {
   document.querySelector('.acts').classList.toggle('with-story', storyFollowsSale);
 
   if (storyFollowsSale) act.scrollIntoView({ block: 'start' });
-  else if (isFault) act.querySelector('.score').scrollIntoView({ block: 'start' });
+  else if (isFault) act.querySelector('.verdict').scrollIntoView({ block: 'start' });
   else act.scrollIntoView({ block: 'nearest' });
 }
 
