@@ -1,0 +1,109 @@
+/** A section of docs/api.md. */
+export interface ApiSection {
+  readonly title: string;
+  /** The part of the entry point after the name of the package. */
+  readonly path: '' | `/${string}`;
+  /** Where the manual explains these exports, as Markdown. */
+  readonly guide: string;
+  /** The exports in the order of the page, separated by white space. */
+  readonly names: string;
+}
+
+export const API_INTRODUCTION = `# API reference
+
+This page lists every export of the package with its types, defaults and errors. It is generated from the source, so your editor shows the same text.
+
+* **Times** are milliseconds. Options also accept [durations](configuration.md#durations) such as \`'30s'\`.
+* **A type whose name ends in \`Input\`** is the type without that suffix, widened to accept durations and the text of environment variables. \`InputOf<T>\` does the same for any type. \`DurationSetting\` and \`DurationArgument\` stand for a \`Duration\` that the compiler checks.
+* **\`LockBody<T>\`** is the function that runs under a lock: \`(lock: Lock) => T | PromiseLike<T>\`.
+* **Other types without an entry** come from Nest, ioredis or OpenTelemetry, or only help the compiler. For example, \`ArgsOf<Method>\` is the list of arguments of the decorated method.
+* **A member with \`?\`** is optional.`;
+
+/** Each export belongs to one section. The page cannot be generated while one is missing. */
+export const API_SECTIONS: readonly ApiSection[] = [
+  {
+    title: 'Module',
+    path: '',
+    guide: '[configuration](configuration.md)',
+    names: `RedisLockModule RedisLockModuleOptions RedisLockModuleExtras LockQuantum RedisLockModuleAsyncOptions
+      RedisLockOptionsFactory InjectRedisLock getRedisLockToken`,
+  },
+  {
+    title: 'Decorator',
+    path: '',
+    guide: '[the decorator](decorator.md) and [keys](keys.md)',
+    names: 'WithLock WithLockOptions CurrentLock LockKey LockKeyContext LockBusyContext lockKey',
+  },
+  {
+    title: 'Service',
+    path: '',
+    guide: '[the service](service.md)',
+    names: 'RedisLockService LockOptions Lock ReleaseOutcome LeadOptions ListOptions LockInfo LockHolder',
+  },
+  {
+    title: 'Scheduled jobs',
+    path: '',
+    guide:
+      '[scheduled jobs](jobs.md), whose [table of options](jobs.md#options) has the defaults that differ from those of a lock',
+    names: 'OnOneReplica JobOptions OnOneReplicaOptions RunOnceOptions RunOnceResult JobSkipReason JobRun CronJobLike',
+  },
+  {
+    title: 'Errors',
+    path: '',
+    guide: '[errors](errors.md) for the response on each transport',
+    names: `RedisLockError LockNotAcquiredError LockBackendError LockQueueFullError LockClosedError LockLostError
+      LockLostReason LockKeyError LockReentryError LockNotHeldError RedisLockOptionsError RedisLockErrorCode`,
+  },
+  {
+    title: 'Testing',
+    path: '/testing',
+    guide: '[testing](testing.md)',
+    names: `RedisLockTestingModule RedisLockTestingModuleOptions LockTestControl LockTestServer useLocksInMemory
+      LocksInMemoryOptions ProviderOverrides`,
+  },
+  {
+    title: 'Dashboard',
+    path: '/dashboard',
+    guide: '[monitoring](monitoring.md#dashboard)',
+    names: 'RedisLockDashboardModule RedisLockDashboardOptions',
+  },
+  {
+    title: 'OpenTelemetry',
+    path: '/opentelemetry',
+    guide: '[monitoring](monitoring.md#opentelemetry)',
+    names: 'RedisLockTelemetryModule RedisLockTelemetryOptions',
+  },
+  {
+    title: 'Health check',
+    path: '/terminus',
+    guide: '[monitoring](monitoring.md#health)',
+    names: 'RedisLockHealthIndicator RedisLockHealthOptions RedisLockHealth RedisLockHealthReason',
+  },
+  {
+    title: 'Events',
+    path: '',
+    guide: '[monitoring](monitoring.md#events)',
+    names: `LockEvent LockEventType LockChannels LockServiceMessage LockMessage LockAcquireMessage LockHeldMessage
+      LockHandOver LockReleasedMessage LockLostMessage LockBusyMessage LockRefusedMessage LockRefusedReason
+      LockSkippedMessage LockUnprotectedMessage LockJobMessage LockBackendMessage LockWakeUpsMessage`,
+  },
+  {
+    title: 'Connections',
+    path: '',
+    guide: '[connecting to Redis](redis.md)',
+    names: 'Connection RedisConnectionOptions ClusterConnection RedisClusterOptions RedisClient NodeRedisClient',
+  },
+  {
+    title: 'Durations and text',
+    path: '',
+    guide: '[configuration](configuration.md#durations)',
+    names: `Duration LockOptionsInput LeadOptionsInput ListOptionsInput WithLockOptionsInput OnOneReplicaOptionsInput
+      RunOnceOptionsInput RedisLockModuleOptionsInput RedisLockModuleAsyncOptionsInput ConnectionInput`,
+  },
+  {
+    title: 'Rarely needed',
+    path: '',
+    guide: '[the decorator](decorator.md) and [errors](errors.md#custom-responses)',
+    names: 'RedisLockExceptionFilter WithLockInterceptor WithLockDecorator WithLockDecoratorFor',
+  },
+];
