@@ -19,8 +19,8 @@ export function toMarkdown({ about: { redis, node, cores, rounds }, scenes }) {
     commands.map(digits).join(' / '),
     SCENES[name].because,
   ]);
-  const headings = ['', 'compared with', 'nestjs-redis-lock', 'commands per lock, ours / theirs', 'because'];
+  const headings = ['Scenario', 'Compared with', 'nestjs-redis-lock', 'Commands per lock, ours / theirs', 'Why'];
   return `${table('lllrl', headings, rows)}
 
-Redis ${redis}, Node ${node}, ${cores} cores, ${rounds} rounds in turns, medians.`;
+Redis ${redis}, Node ${node}, ${cores} cores, medians of ${rounds} rounds in which the libraries take turns.`;
 }

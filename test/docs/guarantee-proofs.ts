@@ -24,7 +24,7 @@ const WRITER_FIRST: Proof = [GUARANTEES_SPEC, 'goes to a waiting writer before l
 export const GUARANTEES: readonly Guarantee[] = [
   { line: 'A lock is a lease', proofs: [[GUARANTEES_SPEC, 'is a key that expires after 30 s by default']] },
   {
-    line: 'The holder is the caller that has it',
+    line: 'The holder is the caller that has the lock',
     proofs: [['unit/engine/lease/lease.spec.ts', 'is renewed at each third of its ttl'], KILLED_HOLDER],
   },
   {
@@ -116,7 +116,7 @@ export const GUARANTEES: readonly Guarantee[] = [
   { line: 'A writer holds the lock alone', proofs: [[GUARANTEES_SPEC, 'has one writer or any number of readers']] },
   { line: 'The first process in the queue goes next', proofs: [WRITER_FIRST] },
   {
-    line: 'No place stays free for longer than 2 s',
+    line: 'A free permit goes to a waiting caller within 2 s',
     proofs: [
       [GUARANTEES_SPEC, 'gives a free place to the next process within 2 s if the first one is frozen'],
       ['simulation/queue-in-redis.spec.ts', 'keeps readers out for a second on a Cluster'],
@@ -129,7 +129,7 @@ export const GUARANTEES: readonly Guarantee[] = [
   },
   { line: 'The fencing token only grows between holders that exclude each other', proofs: [WRITER_FIRST] },
   {
-    line: 'The limits: one key per lock',
+    line: 'A lock with several holders has exactly one key',
     proofs: [
       ['e2e/sharing-options.spec.ts', 'a shared lock is refused with'],
       [GUARANTEES_SPEC, 'keeps other programs out until its last reader has left'],
@@ -138,7 +138,7 @@ export const GUARANTEES: readonly Guarantee[] = [
     ],
   },
   {
-    line: 'When a paused process resumes',
+    line: 'A process can be paused for longer than its lease',
     proofs: [['recipes/recipes-with-postgresql.spec.ts', 'refuses the late write, as the recipe says']],
   },
   {

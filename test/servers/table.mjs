@@ -6,7 +6,7 @@ const number = (value) => value.toLocaleString('en-US');
 export const table = ({ servers }) =>
   markdown(
     'lrrr',
-    ['Server', 'tests passed', 'at the second try', 'failed'],
+    ['Server', 'Tests passed', 'At the second try', 'Failed'],
     servers.map(({ name, version, passed, again, failed }) => [
       `${name} ${version}`,
       ...[passed, again, failed.length].map(number),

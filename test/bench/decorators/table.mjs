@@ -7,7 +7,7 @@ export function toMarkdown({ versions, redis, node, cells }) {
   const rows = CHECKS.map(({ name, title }) => [title, ...libraries.map((library) => cells[library][name])]);
   const { 'nestjs-redis-lock': _ours, '@nestjs/core': nest, ...others } = versions;
   const used = Object.entries({ ...others, NestJS: nest, Redis: redis, Node: node });
-  return `${table('l'.repeat(libraries.length + 1), ['', ...libraries], rows)}
+  return `${table('l'.repeat(libraries.length + 1), ['Check', ...libraries], rows)}
 
 ${used.map((each) => each.join(' ')).join(', ')}.`;
 }

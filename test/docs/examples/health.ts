@@ -12,8 +12,8 @@ export class HealthController {
 
   @Get()
   @HealthCheck()
-  async look() {
-    return this.health.check([() => this.locks.check('locks', { slow: 100, degradedAs: 'up' })]);
+  async check() {
+    return this.health.check([() => this.locks.check('locks', { slow: 100 })]);
   }
 }
 

@@ -15,7 +15,7 @@ export function excerpt({ seed, seconds, processes, keys, figures, faults }) {
     ['unhandled rejections', figures.troubles],
   ];
   return [
-    `| ${processes} processes, ${keys} keys, ${seconds} s, seed ${seed} | |`,
+    `| ${processes} processes, ${keys} keys, ${seconds} s, seed ${seed} | Result |`,
     '|---|---:|',
     ...rows.map(([what, value]) => `| ${what} | ${number(value)} |`),
   ].join('\n');
