@@ -220,7 +220,7 @@ describe('timers', () => {
 
 describe('the reports of tenants', () => {
   const sendReport = jest.fn(async (_tenantId: string) => {});
-  beforeEach(() => sendReport.mockClear());
+  beforeEach(() => void sendReport.mockClear());
 
   async function deploy(): Promise<TestingModule[]> {
     const replicas = await startThree(TenantReports, { sendReport });
