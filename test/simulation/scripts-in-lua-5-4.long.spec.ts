@@ -127,7 +127,7 @@ it.each([
       replies.push(run(...command));
       return replies.at(-1);
     });
-    expected.push(`${script.name} returns ${[result ?? false].join()}`);
+    expected.push(`${script.name} returns ${([result ?? false] as unknown[]).join()}`);
     program.push(`run(${[script.name, keys, args.map(String), replies].map(toLua).join()})`);
   }
 

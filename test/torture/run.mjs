@@ -63,7 +63,7 @@ async function play() {
 
 /** Includes the times in which the waiting process was stopped, so it has no limit. */
 function measureFree(waits) {
-  return Math.round(findLongestFree({ ...history, pauses: new Map(), stalls: [] }, waits).ms) || 0;
+  return Math.round(findLongestFree(Object.assign({}, history, { pauses: new Map(), stalls: [] }), waits).ms) || 0;
 }
 
 function summarize(found, { longestFree, longestFreeForLongWaits, waits, failOvers, left, commandsPerLock }) {

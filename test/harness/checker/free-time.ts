@@ -85,6 +85,9 @@ function firstOfEach(waiting: readonly Want[]): Want[] {
   return [...first.values(), ...waiting.filter(({ keys }) => keys.length > 1)];
 }
 
+/** The default `commandTimeout`. */
+const COMMAND_TIMEOUT_MS = 1_000;
+
 /**
  * The call that took longest beyond its own time limit. Leaves out the times in which its process did not run. `areTries`:
  * only calls that tried once, or only the others.
@@ -94,7 +97,10 @@ export function findLongestWait({ wants, pauses }: Pick<History, 'wants' | 'paus
   for (const want of wants.values()) {
     const { worker, from, until, to } = want;
     if ((from === until) !== areTries || to <= until) continue;
-    const ms = to - until - lengthWithin(until, to, pauses.get(worker) ?? []);
+
+    // A caller whose `wait` is shorter than a command may take still gets the reply to its first try.
+    const limit = areTries ? until : Math.max(until, from + COMMAND_TIMEOUT_MS);
+    const ms = to - limit - lengthWithin(limit, to, pauses.get(worker) ?? []);
     if (ms > longest.ms) longest = { ms, want };
   }
   return longest;
