@@ -54,7 +54,8 @@ it.each<[string, (proxy: FaultProxy) => unknown]>([
     };
     const calls = await Promise.all([
       judge(WAIT, context.locks.acquire('a', { wait: WAIT })),
-      judge(WAIT, context.locks.acquire(['b', 'c'], { wait: WAIT })),
+      // The first try for several keys takes two commands.
+      judge(2 * TRY, context.locks.acquire(['b', 'c'], { wait: WAIT })),
       judge(TRY, context.locks.acquire('d', { wait: 0 })),
       judge(TRY, context.locks.acquire('e', { wait: 400 })),
     ]);
