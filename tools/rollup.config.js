@@ -9,7 +9,7 @@ const MODULES = 'dist/modules';
 const CJS = 'dist/cjs';
 const ESM = 'dist/esm';
 
-const { exports } = JSON.parse(readFileSync('package.json', 'utf8'));
+const { exports, bin } = JSON.parse(readFileSync('package.json', 'utf8'));
 /** Such as `dashboard/index`. */
 const entries = Object.values(exports).flatMap((entry) =>
   entry.require ? relative(CJS, entry.require.default).replace('.js', '') : [],
@@ -73,9 +73,11 @@ function refuse(warning) {
   if (warning.code !== 'THIS_IS_UNDEFINED') throw new Error(warning.message);
 }
 
-export default {
+const external = (name) => !/^[./]/u.test(name);
+
+const library = {
   input: Object.fromEntries(entries.map((entry) => [entry, join(MODULES, `${entry}.js`)])),
-  external: (name) => !/^[./]/u.test(name),
+  external,
   plugins: [required, sources, declarations],
   onwarn: refuse,
   output: [
@@ -92,3 +94,13 @@ export default {
     manualChunks: (id, { getModuleInfo }) => (entriesAbove(id, getModuleInfo).length > 1 ? 'shared' : undefined),
   })),
 };
+
+/** The command has its own copy of the code that it needs, because the file that the entries share loads Nest. */
+const command = {
+  input: join(MODULES, 'cli/main.js'),
+  external,
+  onwarn: refuse,
+  output: { file: bin['nestjs-redis-lock'], format: 'es' },
+};
+
+export default [library, command];

@@ -1,0 +1,134 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { EXIT, type Line, type Report } from '../report.js';
+import { withoutPasswords, type Target } from '../target.js';
+import { findServers } from './checked-servers.js';
+import { explainFailure } from './explain-failure.js';
+import { ok, problem, type Finding } from './finding.js';
+import { checkLocking, checkScripts, checkWakeUps } from './lock-checks.js';
+import { Probe, type CheckedServer } from './probe.js';
+import * as server from './server-checks.js';
+
+/** All checks end after this long, however slowly a server replies. */
+const TIME_LIMIT_MS = 9_000;
+
+/** The checks of one server. They run one after the other, and stop at a problem that would make the rest fail too. */
+class ServerCheck {
+  readonly findings: Finding[] = [];
+  /** Only read for a quorum. */
+  identities: readonly string[] = [];
+  #step: Finding['check'] = 'connection';
+
+  constructor(
+    readonly checked: CheckedServer,
+    private readonly target: Target,
+  ) {}
+
+  /** Never rejects. */
+  async run(timeUp: Promise<never>): Promise<Finding[]> {
+    try {
+      await Promise.race([this.#runSteps(new Probe(this.checked)), timeUp]);
+      return [...this.findings];
+    } catch (error) {
+      return [...this.findings, explainFailure(this.#step, error)];
+    }
+  }
+
+  async #runSteps(probe: Probe): Promise<void> {
+    const { findings } = this;
+
+    // 1. Find out what is behind the address.
+    await server.ping(probe);
+    findings.push(ok('connection', 'The server replies, and accepts the login.'));
+    const facts = await server.readFacts(probe);
+    const role = server.checkRole(facts, probe);
+    findings.push(role);
+    if (role.level === 'problem') return;
+
+    this.#step = 'round trip';
+    const roundTrip = await server.checkRoundTrip(probe);
+    findings.push(server.checkVersion(facts), roundTrip);
+
+    // 2. Try what locks need. The trial lock needs all permissions, or its keys could not be deleted.
+    this.#step = 'scripts';
+    const scripts = await checkScripts(probe);
+    findings.push(...scripts);
+    if (scripts.every(({ level }) => level === 'ok')) {
+      this.#step = 'locking';
+      findings.push(await checkLocking(probe).catch((failure: unknown) => explainFailure('locking', failure)));
+      this.#step = 'wake-ups';
+      findings.push(await checkWakeUps(probe));
+    }
+
+    // 3. Send the commands at which some proxies close the connection.
+    this.#step = 'eviction';
+    findings.push(await server.checkEviction(probe));
+    this.#step = 'listing';
+    findings.push(await server.checkListing(probe));
+    if (this.target.endpoint.kind === 'quorum') this.identities = await server.readIdentities(probe);
+
+    // A server that has stopped replying must not pass as one that only refuses the optional commands.
+    this.#step = 'connection';
+    await server.ping(probe);
+  }
+}
+
+interface ServerFindings {
+  readonly name: string;
+  readonly findings: readonly Finding[];
+}
+
+/** The command `check`. */
+export async function check(target: Target): Promise<Report> {
+  const results = (await checkServers(target)).map(({ name, findings }) => ({
+    name,
+    findings: findings.map((finding) => ({ ...finding, message: withoutPasswords(finding.message, target) })),
+  }));
+
+  const findings = results.flatMap(({ name, findings }) => findings.map((finding) => ({ server: name, ...finding })));
+  const count = (wanted: Finding['level']): number => findings.filter(({ level }) => level === wanted).length;
+  const isOk = count('problem') === 0;
+  const verdict = isOk ? 'Locks work here.' : 'Solve the problems, and then check again.';
+
+  return {
+    exitCode: isOk ? EXIT.ok : EXIT.problem,
+    json: { ok: isOk, findings },
+    lines: [...results.flatMap(linesOf), `Problems: ${count('problem')}. Warnings: ${count('warning')}. ${verdict}`],
+  };
+}
+
+async function checkServers(target: Target): Promise<ServerFindings[]> {
+  const timeUp = sleep(TIME_LIMIT_MS).then(() => {
+    throw new Error(`the server replies too slowly to be checked within ${TIME_LIMIT_MS / 1_000} s`);
+  });
+
+  let servers: CheckedServer[];
+  try {
+    servers = await Promise.race([findServers(target), timeUp]);
+  } catch (error) {
+    return [{ name: target.endpoint.kind, findings: [explainFailure('connection', error)] }];
+  }
+
+  const checks = servers.map((each) => new ServerCheck(each, target));
+  const findings = await Promise.all(checks.map((each) => each.run(timeUp)));
+  return checks.map((each, index) => ({
+    name: each.checked.name,
+    findings: [...(findings[index] ?? []), ...findTwin(each, checks.slice(0, index))],
+  }));
+}
+
+/** Two addresses of a quorum may lead to one server, which would count twice towards the majority. */
+function findTwin({ identities }: ServerCheck, others: readonly ServerCheck[]): Finding[] {
+  const twin = others.find((other) => other.identities.some((id) => identities.includes(id)));
+  if (twin === undefined) return [];
+
+  const message = `This is the same server as ${twin.checked.name}, or it has a copy of that server's data.`;
+  return [problem('role', message, 'Use independent servers for a quorum.')];
+}
+
+function linesOf({ name, findings }: ServerFindings): Line[] {
+  const rows = findings.flatMap(({ level, check, message, remedy }): Line[] => [
+    [`  ${level}`, check, message],
+    ...(remedy === null ? [] : [['', '', `What to do: ${remedy}`]]),
+  ]);
+  return [name, ...rows, ''];
+}

@@ -1,0 +1,154 @@
+// Checks that run the module's scripts on a random key.
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { OwnerTokens } from '../../engine/lease/owner-token.js';
+import { Connection } from '../../stores/connection/connection.js';
+import { isRefusedRight } from '../../stores/connection/refused-right.js';
+import { runCommand } from '../../stores/connection/script-command.js';
+import { ACQUIRE } from '../../stores/scripts/acquire.script.js';
+import { defineScript } from '../../stores/scripts/define-script.js';
+import { CLUSTER_INBOX } from '../../stores/scripts/queue.lua.js';
+import { RELEASE } from '../../stores/scripts/release.script.js';
+import { RENEW } from '../../stores/scripts/renew.script.js';
+import { TRY_RIGHTS } from '../../stores/scripts/try-rights.script.js';
+import { TRY_TO_WAKE } from '../../stores/scripts/try-to-wake.script.js';
+import { OPERATOR_TIMEOUT_MS } from '../operator-store.js';
+import { explainFailure, reasonOf } from './explain-failure.js';
+import { ok, problem, warning, type Finding } from './finding.js';
+import { isRejection, type Probe } from './probe.js';
+
+const TRIAL_TTL_MS = '10000';
+
+/**
+ * `TRY_RIGHTS`, but it goes on after an error, so that one run finds all missing permissions. It creates no key unless
+ * it can delete it. Replies `{ command, error }` for each command that failed.
+ */
+const TRY_ALL_RIGHTS = defineScript(
+  'try-all-rights',
+  /* lua */ `
+local errors, failed = {}, {}
+local function try(name, ...)
+  local creates = name == 'SET' or name == 'ZADD' or name == 'HSET'
+  if failed[name] or creates and failed.DEL then return end
+  local reply = redis.pcall(name, ...)
+  if type(reply) == 'table' and reply.err then
+    failed[name] = true
+    errors[#errors + 1] = { name, reply.err }
+  end
+end
+${TRY_RIGHTS.lua.replaceAll('redis.call(', 'try(')}
+return errors`,
+);
+
+type FailedCommand = readonly [name: string, error: string];
+
+/** Whether scripts run, and whether the user may run each command in them. */
+export async function checkScripts(probe: Probe): Promise<Finding[]> {
+  // Redis checks the user's key patterns against all keys that are passed, and the two keys need different patterns.
+  const keys = probe.keys('offers', 'key');
+  let failed: readonly FailedCommand[];
+  try {
+    // The first run uses EVAL, and the second EVALSHA.
+    await probe.run(TRY_ALL_RIGHTS, keys);
+    failed = (await probe.run(TRY_ALL_RIGHTS, keys)) as FailedCommand[];
+  } catch (failure) {
+    return [explainRefusedScript(probe, failure)];
+  }
+
+  const isForbidden = ([, error]: FailedCommand): boolean => isRefusedRight(error.split(' ')[0] ?? '', error);
+  return [explainCommands(failed.filter((each) => !isForbidden(each))), explainPermissions(failed.filter(isForbidden))];
+}
+
+function explainRefusedScript({ server }: Probe, failure: unknown): Finding {
+  const reason = reasonOf(failure);
+  if (reason.includes('NOPERM')) {
+    const { clientPrefix, prefix } = server.space;
+    const rules = `+eval +evalsha ~${clientPrefix}${prefix}* ~${clientPrefix}{*}${prefix}*`;
+    const remedy = `Check --prefix, and allow ${rules} to the user.`;
+    return problem('permissions', `The user may not run the scripts: ${reason.split(';')[0] ?? ''}.`, remedy);
+  }
+
+  const isUnsupported = isRejection(failure) && /unknown|unsupported|not allowed|disabled/iu.test(reason);
+  if (!isUnsupported) return explainFailure('scripts', failure);
+  const remedy = 'Enable EVAL and EVALSHA, with TIME in scripts, or use another server.';
+  return problem('scripts', `The server does not run the Lua scripts that locks need: ${reason}.`, remedy);
+}
+
+/** `failed`: the commands that failed although the user may run them. */
+function explainCommands(failed: readonly FailedCommand[]): Finding {
+  const [first] = failed;
+  if (first === undefined) return ok('scripts', 'The server runs Lua scripts.');
+
+  const error = new Error(first[1]);
+  const isOfState = /\b(?:READONLY|OOM|NOREPLICAS|MISCONF|CLUSTERDOWN)\b/u.test(error.message);
+  if (isOfState) return explainFailure('scripts', error);
+
+  const names = failed.map(([name]) => name).join(', ');
+  const remedy = `Let scripts call ${names}, or use another server. Locks do not work without that.`;
+  return problem('scripts', `Scripts may not call ${names}: ${reasonOf(error)}.`, remedy);
+}
+
+function explainPermissions(forbidden: readonly FailedCommand[]): Finding {
+  if (forbidden.length === 0) return ok('permissions', 'The user has the ACL permissions that locks need.');
+
+  const names = forbidden.map(([name]) => name);
+  const remedy = `Allow ${names.map((name) => `+${name.toLowerCase()}`).join(' ')} to the user.`;
+  return problem('permissions', `The user may not run ${names.join(', ')}, so each lock is refused.`, remedy);
+}
+
+/**
+ * Acquires, renews and releases a lock, and deletes its fencing token. All four commands are sent at once, so the
+ * server also cleans up if it replies too late, or if this process is killed while it waits.
+ */
+export async function checkLocking(probe: Probe): Promise<Finding> {
+  const value = new OwnerTokens().next();
+  const steps = [
+    probe.runOnLock(ACQUIRE, [value, TRIAL_TTL_MS, '1']),
+    probe.runOnLock(RENEW, [value, TRIAL_TTL_MS, '0', '0', '0', '']),
+    probe.runOnLock(RELEASE, [value, '0', '0', '']),
+    probe.send((client) => client.del(...probe.keys('key', 'fence'))),
+  ] as const;
+  await Promise.allSettled(steps);
+
+  const [{ status }, , release] = await Promise.all(steps);
+  if (status === 'acquired' && release === 'released') {
+    return ok('locking', 'A trial lock was acquired, renewed and released.');
+  }
+  const remedy = 'Make sure that the address leads to one server, and that nothing else deletes its keys.';
+  return problem('locking', 'The server did not keep a trial lock.', remedy);
+}
+
+/** Subscribes to a channel like that of a process, and sends it a wake-up from a script. */
+export async function checkWakeUps(probe: Probe): Promise<Finding> {
+  const { clients, space, isOfCluster } = probe.server;
+  const prefix = space.clientPrefix + space.prefix;
+  const channel = prefix + (isOfCluster ? CLUSTER_INBOX : `inbox:${clients.options.db}:`) + randomUUID();
+
+  let onMessage = (): void => undefined;
+  const arrival = new Promise<'arrived'>((resolve) => {
+    onMessage = () => resolve('arrived');
+  });
+  const subscriber = new Connection({
+    route: clients.route,
+    isBackground: false,
+    commandTimeout: OPERATOR_TIMEOUT_MS,
+    handshake: (client) => client.subscribe(channel),
+    onMessage,
+  });
+
+  let reason = 'a message did not reach its subscriber';
+  try {
+    await runCommand(subscriber, (client) => client.subscribe(channel));
+    const receivers = await probe.run(TRY_TO_WAKE, probe.keys('offers'), [channel]);
+    const hasArrived =
+      Number(receivers) > 0 && (await Promise.race([arrival, sleep(OPERATOR_TIMEOUT_MS)])) === 'arrived';
+    if (hasArrived) return ok('wake-ups', 'Wake-ups arrive.');
+  } catch (failure) {
+    reason = reasonOf(failure).split(';')[0] ?? '';
+  }
+
+  const remedy = reason.includes('NOPERM')
+    ? `Allow +subscribe +publish &${prefix}inbox:* to the user.`
+    : 'Connect to the server itself, or through a proxy that passes SUBSCRIBE and PUBLISH to one server.';
+  return warning('wake-ups', `Waiting callers have to poll, because wake-ups do not work: ${reason}.`, remedy);
+}

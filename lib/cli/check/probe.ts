@@ -1,0 +1,60 @@
+import type { Redis } from 'ioredis';
+import type { Clients } from '../../stores/connection/clients.js';
+import { Connection } from '../../stores/connection/connection.js';
+import { greet } from '../../stores/connection/greet.js';
+import { isReply } from '../../stores/connection/redis-failure.js';
+import { runCommand, runScript } from '../../stores/connection/script-command.js';
+import type { Script } from '../../stores/connection/script.interface.js';
+import { keyOf, keysOf, type KeySpace } from '../../stores/redis/redis-keys.js';
+import type { LockPart, LockScript } from '../../stores/scripts/define-script.js';
+import { OPERATOR_TIMEOUT_MS } from '../operator-store.js';
+
+/** One server that is checked. */
+export interface CheckedServer {
+  readonly name: string;
+  readonly clients: Clients;
+  readonly space: KeySpace;
+  /** A random key that no app uses. On a Cluster, this server has its slot. */
+  readonly key: string;
+  readonly isOfCluster: boolean;
+}
+
+/** A connection to a server that is checked, made as the module makes its own. Methods reject with a `StoreFailure`. */
+export class Probe {
+  readonly #connection: Connection;
+
+  constructor(readonly server: CheckedServer) {
+    this.#connection = new Connection({
+      route: server.clients.route,
+      isBackground: false,
+      commandTimeout: OPERATOR_TIMEOUT_MS,
+      handshake: (client) => greet(client, keyOf(server.space, server.key, 'offers')),
+    });
+  }
+
+  keys(...parts: readonly LockPart[]): readonly string[] {
+    return keysOf(this.server.space, this.server.key, parts);
+  }
+
+  send(command: (client: Redis) => Promise<unknown>): Promise<unknown> {
+    return runCommand(this.#connection, command);
+  }
+
+  /** Sends a command that a server or a proxy may refuse, even by closing the connection. Never rejects. */
+  sendOptional(command: (client: Redis) => Promise<unknown>): Promise<unknown> {
+    return runCommand(this.#connection, command, { isIdempotent: false }).catch(() => undefined);
+  }
+
+  run(script: Script, keys: readonly string[], args: readonly string[] = []): Promise<unknown> {
+    return runScript(this.#connection, { script, keys, args, decode: (reply) => reply });
+  }
+
+  runOnLock<Outcome>(script: LockScript<Outcome>, args: readonly string[]): Promise<Outcome> {
+    return runScript(this.#connection, { script, keys: this.keys(...script.keys), args, decode: script.decode });
+  }
+}
+
+/** Whether the server has replied with this failure. Otherwise the connection is at fault. */
+export function isRejection(failure: unknown): boolean {
+  return isReply((failure as Error).cause);
+}

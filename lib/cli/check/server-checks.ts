@@ -1,0 +1,114 @@
+// Checks of what a server is and how it is set up. They only read.
+import { evictionPolicyOf } from '../../stores/redis/server-reports.js';
+import { markerOf } from '../../stores/redis/redis-keys.js';
+import { CLUSTER_NODE, reasonOf, REPLICA, SENTINEL } from './explain-failure.js';
+import { ok, problem, warning, type Finding } from './finding.js';
+import { isRejection, type Probe } from './probe.js';
+
+const ROUND_TRIP_SAMPLES = 3;
+
+/** A lock takes two round trips, so beyond this it adds more than a tenth of a second to a call. */
+const SLOW_ROUND_TRIP_MS = 50;
+
+/** What a server says about itself. Proxies may say nothing. */
+export interface ServerFacts {
+  readonly product: string;
+  readonly version: string | undefined;
+  readonly mode: string | undefined;
+  readonly role: string | undefined;
+}
+
+/** Sends a command that locks need. An error reply also shows that the server can be reached. */
+export async function ping(probe: Probe): Promise<void> {
+  try {
+    await probe.send((client) => client.get(probe.keys('key')[0] ?? ''));
+  } catch (failure) {
+    const isConnected = isRejection(failure) && (failure as { readonly applied?: string }).applied !== 'no';
+    if (!isConnected) throw failure;
+  }
+}
+
+/** Every user may run `HELLO`, but servers before 6.2 only reply to `INFO`. */
+export async function readFacts(probe: Probe): Promise<ServerFacts> {
+  const hello = await probe.sendOptional((client) => client.call('HELLO'));
+  if (Array.isArray(hello)) {
+    const field = (name: string): string | undefined =>
+      hello.includes(name) ? String(hello[hello.indexOf(name) + 1]) : undefined;
+    return { product: field('server') ?? 'redis', version: field('version'), mode: field('mode'), role: field('role') };
+  }
+
+  const info = await probe.sendOptional((client) => client.info());
+  const [version, mode, role] = ['redis_version', 'redis_mode', 'role'].map((name) => fieldOf(info, name));
+  return { product: 'redis', version, mode, role };
+}
+
+/** Values that differ between independent servers: the ID of the process, and the node ID that a quorum has stored. */
+export async function readIdentities(probe: Probe): Promise<string[]> {
+  const marker = await probe.sendOptional((client) => client.get(markerOf(probe.server.space)));
+  const info = await probe.sendOptional((client) => client.info('server'));
+  const nodeId = typeof marker === 'string' ? marker.split(' ')[0] : undefined;
+  return [nodeId, fieldOf(info, 'run_id')].flatMap((id) => id ?? []);
+}
+
+export function checkRole({ mode, role }: ServerFacts, { server }: Probe): Finding {
+  if (mode === 'sentinel') return SENTINEL;
+  if (mode === 'cluster' && !server.isOfCluster) return CLUSTER_NODE;
+  if (role === 'replica' || role === 'slave') return REPLICA;
+  return ok('role', role === undefined ? 'The server does not say that it is a replica.' : 'The server is a master.');
+}
+
+export function checkVersion({ product, version }: ServerFacts): Finding {
+  const [, major, minor] = /^(\d+)\.(\d+)/u.exec(version ?? '') ?? [];
+  if (version === undefined || major === undefined) {
+    return warning('version', 'The server does not tell its version.', 'Make sure that it is Redis 6.2 or later.');
+  }
+
+  const isTooOld = Number(major) < 6 || (Number(major) === 6 && Number(minor) < 2);
+  const message = `The server is ${product} ${version}.`;
+  return isTooOld ? problem('version', message, 'Upgrade it: locks need Redis 6.2 or later.') : ok('version', message);
+}
+
+/** Reports the fastest sample, because a busy machine only ever adds time. */
+export async function checkRoundTrip(probe: Probe): Promise<Finding> {
+  let fastest = Infinity;
+  for (let sample = 0; sample < ROUND_TRIP_SAMPLES; sample += 1) {
+    const start = performance.now();
+    await ping(probe);
+    fastest = Math.min(fastest, performance.now() - start);
+  }
+
+  const message = `A command takes ${fastest.toFixed(1)} ms.`;
+  if (fastest <= SLOW_ROUND_TRIP_MS) return ok('round trip', message);
+  const remedy = 'If your app is as far away as this machine, move it closer to the server.';
+  return warning('round trip', `${message} Each lock takes two commands.`, remedy);
+}
+
+export async function checkEviction(probe: Probe): Promise<Finding> {
+  const info = await probe.sendOptional((client) => client.info('memory'));
+  if (typeof info !== 'string' || fieldOf(info, 'maxmemory_policy') === undefined) {
+    const remedy = 'Allow +info to the user, or make sure yourself that maxmemory-policy is noeviction.';
+    return warning('eviction', 'The server does not tell its eviction policy.', remedy);
+  }
+
+  const policy = evictionPolicyOf(info);
+  if (policy === undefined || policy === 'noeviction') return ok('eviction', 'The server does not evict keys.');
+  return problem(
+    'eviction',
+    `With the policy ${policy}, a full server evicts locks that are held, and a second caller can acquire them.`,
+    'Set maxmemory-policy to noeviction, or keep the locks on a server that is not a cache.',
+  );
+}
+
+export async function checkListing(probe: Probe): Promise<Finding> {
+  try {
+    await probe.send((client) => client.scan('0', 'COUNT', '1'));
+    return ok('listing', 'The user may run SCAN.');
+  } catch (failure) {
+    const message = `Locks work without SCAN, but list, jobs and the dashboard do not: ${reasonOf(failure)}.`;
+    return warning('listing', message, 'If you need them, allow +scan to the user, and use no proxy that blocks it.');
+  }
+}
+
+function fieldOf(info: unknown, name: string): string | undefined {
+  return typeof info === 'string' ? new RegExp(`^${name}:(\\S+)`, 'mu').exec(info)?.[1] : undefined;
+}

@@ -1,0 +1,38 @@
+export const HELP = `Usage: nestjs-redis-lock COMMAND [OPTIONS]
+
+Commands:
+  list [START]          Show the locks, or those whose keys begin with START
+  inspect KEY           Show one lock in detail
+  release KEY           Take a lock from its holder, and notify the holder
+  jobs                  Show the last run and the next tick of each job
+  check                 Check whether locks work on the server
+
+The server:
+  --url URL             redis://… or rediss://…; may be repeated (default: REDIS_URL)
+  --prefix TEXT         The keyPrefix of the module (default: lock:)
+  --client-prefix TEXT  The keyPrefix of the module's connection, if it has one
+  --sentinel NAME       The URLs are Sentinels, and NAME is their master
+  --cluster             The URLs are nodes of a Cluster
+  --quorum              The URLs are the independent servers of a quorum
+  --tls-ca FILE         The certificate of a private CA
+  --tls-cert FILE       A client certificate
+  --tls-key FILE        The key of the client certificate
+
+Other options:
+  --limit N             The most rows that list and jobs show (default: 1000)
+  --yes                 Release without asking
+  --json                Print one JSON object
+  --help                Print this text
+  --version             Print the version
+
+Environment:
+  REDIS_URL             One URL, or several with spaces between them. Put passwords here.
+  REDIS_SENTINEL_USERNAME, REDIS_SENTINEL_PASSWORD
+                        The login of the Sentinels. The URL has the login of the master.
+
+Exit codes:
+  0  Success
+  1  The lock is free, or check found a problem
+  2  Wrong arguments
+  3  Redis could not be reached, or rejected a command
+  4  Nothing was released, although the lock is taken`.split('\n');

@@ -1,0 +1,109 @@
+import { isOwner } from '../engine/lease/owner-token.js';
+import type { LockInfo } from '../interfaces/lock-info.interface.js';
+import { MAX_METADATA_LENGTH } from '../redis-lock.constants.js';
+import { RESERVED } from '../stores/scripts/lock-format.js';
+import type { Line } from './report.js';
+import { formatDuration, formatTime } from './terminal-text.js';
+
+/** The key of a tick ends with its time, or with `timer`. A long key is shortened, but its metadata still tells. */
+const TICK_KEY = /@(?:timer|\d{4}-\d\d-\d\dT[\d:.]+Z)$/u;
+const TICK_METADATA = /^tick -?\d+$/u;
+
+const STATES = {
+  held: 'held',
+  reserved: 'reserved for a waiter that is about to acquire it',
+  released: 'released; the key stays taken until its minHold is over',
+  'released tick': 'released; the key stays taken so that no other replica runs this tick of a job',
+};
+
+/** A lock as the command shows it. It has no owner token, and not the value of another program, which may be a secret. */
+export interface LockView {
+  readonly key: string;
+  readonly state: keyof typeof STATES;
+  readonly holders: readonly HolderView[];
+  /** `null` for readers, which have no limit. */
+  readonly permits: number | null;
+  readonly since: string | null;
+  readonly heldMs: number | null;
+  /** `null` if the key never expires. */
+  readonly ttlMs: number | null;
+  readonly waitingProcesses: number;
+  readonly fencingToken: number | null;
+}
+
+/** Both are `null` for another program. */
+export interface ProcessView {
+  readonly host: string | null;
+  readonly pid: number | null;
+}
+
+interface HolderView extends ProcessView {
+  readonly metadata: string | null;
+  readonly ttlMs: number | null;
+}
+
+export function viewOf(info: LockInfo): LockView {
+  const state = stateOf(info);
+  const holders = info.holders.map(({ owner, metadata, ttl }) => ({
+    ...processOf(owner),
+    // Another program may have written a text of any length.
+    metadata: metadata?.slice(0, MAX_METADATA_LENGTH) ?? null,
+    ttlMs: finite(ttl),
+  }));
+
+  return {
+    key: info.key,
+    state,
+    holders: state === 'reserved' ? [] : holders,
+    permits: finite(info.permits),
+    since: formatTime(info.since),
+    heldMs: state === 'held' && info.since !== undefined ? Math.max(0, Date.now() - info.since) : null,
+    ttlMs: finite(info.ttl),
+    waitingProcesses: info.waitingProcesses,
+    fencingToken: info.fencingToken ?? null,
+  };
+}
+
+export function processOf(owner: string): ProcessView {
+  if (!isOwner(owner)) return { host: null, pid: null };
+
+  const [host = '', pid] = owner.split(':');
+  return { host, pid: Number(pid) };
+}
+
+export function formatProcess({ host, pid }: ProcessView): string {
+  return host === null ? 'another program' : `${host} pid ${String(pid)}`;
+}
+
+export function formatExpiry(ttlMs: number | null): string {
+  return ttlMs === null ? 'never' : `in ${formatDuration(ttlMs)}`;
+}
+
+/** One row for each fact. */
+export function describeLock(lock: LockView): Line[] {
+  const rows: Line[] = [
+    ['Key', lock.key],
+    ['State', STATES[lock.state]],
+  ];
+  if (lock.permits !== 1) rows.push(['Permits', lock.permits === null ? 'any number of readers' : `${lock.permits}`]);
+
+  for (const holder of lock.holders) {
+    rows.push([lock.state === 'held' ? 'Holder' : 'Last holder', formatProcess(holder)]);
+    if (holder.metadata !== null) rows.push(['Metadata', holder.metadata]);
+  }
+
+  if (lock.heldMs !== null) rows.push(['Held for', `${formatDuration(lock.heldMs)}, since ${lock.since ?? ''}`]);
+  rows.push(['Expires', formatExpiry(lock.ttlMs)], ['Waiting processes', `${lock.waitingProcesses}`]);
+  if (lock.fencingToken !== null) rows.push(['Fencing token', `${lock.fencingToken}`]);
+  return rows;
+}
+
+function stateOf({ key, owner, metadata = '', isReleased }: LockInfo): LockView['state'] {
+  if (owner.startsWith(RESERVED) && owner.includes('inbox:')) return 'reserved';
+  if (!isReleased) return 'held';
+  return TICK_KEY.test(key) || TICK_METADATA.test(metadata) ? 'released tick' : 'released';
+}
+
+function finite(number: number): number | null {
+  return Number.isFinite(number) ? number : null;
+}

@@ -1,0 +1,77 @@
+#!/usr/bin/env node
+// The command `nestjs-redis-lock`. Nothing that it imports may load NestJS.
+import { readFileSync } from 'node:fs';
+import { LockKeyError } from '../errors/lock-key.error.js';
+import { MAX_TIMER_MS } from '../redis-lock.constants.js';
+import { parseArguments, type Invocation } from './arguments.js';
+import { check } from './check/check.js';
+import { HELP } from './help.js';
+import { listJobs } from './list-jobs.js';
+import { inspectLock, listLocks } from './list-locks.js';
+import { OperatorStore } from './operator-store.js';
+import { releaseLock } from './release-lock.js';
+import { EXIT, UsageError, type Report } from './report.js';
+import { readTarget, withoutPasswords, type Target } from './target.js';
+import { toJson, toText } from './terminal-text.js';
+
+async function run(args: readonly string[]): Promise<Report> {
+  let target: Target | undefined;
+  try {
+    const invocation = parseArguments(args);
+    if (invocation === 'help') return { exitCode: EXIT.ok, json: { help: HELP }, lines: HELP };
+    if (invocation === 'version') return version();
+
+    target = readTarget(invocation.flags, process.env);
+    return await execute(invocation, target);
+  } catch (error) {
+    const isUsage = error instanceof UsageError || error instanceof LockKeyError;
+    const message = withoutPasswords(error instanceof Error ? error.message : String(error), target);
+    return { exitCode: isUsage ? EXIT.usage : EXIT.failed, json: { error: message }, lines: [], notes: [message] };
+  }
+}
+
+function execute({ command, key, limit, flags }: Invocation, target: Target): Promise<Report> {
+  if (command === 'check') return check(target);
+
+  const store = new OperatorStore(target);
+  if (command === 'list') return listLocks(store, { prefix: key, limit });
+  if (command === 'jobs') return listJobs(store, limit);
+  if (command === 'inspect') return inspectLock(store, key);
+  return releaseLock(store, key, { isConfirmed: flags.yes === true });
+}
+
+function version(): Report {
+  // This file is two folders below package.json, both as source and when it is built.
+  const manifest = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
+  const { version } = JSON.parse(manifest) as { readonly version: string };
+  return { exitCode: EXIT.ok, json: { version }, lines: [version] };
+}
+
+/** Resolves when the system has the text, or with the error that prevented that. */
+function write(stream: NodeJS.WriteStream, text: string): Promise<NodeJS.ErrnoException | null | undefined> {
+  return new Promise((resolve) => (text === '' ? resolve(undefined) : stream.write(text, resolve)));
+}
+
+async function main(args: readonly string[]): Promise<number> {
+  // Errors in the arguments are also printed as JSON, so this does not depend on parsing them.
+  const flags = args.includes('--') ? args.slice(0, args.indexOf('--')) : args;
+  const { exitCode, json, lines, notes = [] } = await run(args);
+
+  const error = await write(process.stdout, flags.includes('--json') ? toJson(json) : toText(lines));
+  await write(process.stderr, toText(notes));
+
+  // A reader such as `head` closes the pipe when it has enough.
+  if (!error || error.code === 'EPIPE') return exitCode;
+  await write(process.stderr, toText([`Could not write the output: ${error.message}.`]));
+  return EXIT.failed;
+}
+
+// `write()` gets these errors too. Without a listener, they would end the process.
+process.stdout.on('error', () => undefined);
+process.stderr.on('error', () => undefined);
+
+// Some connections of the stores do not keep a process alive.
+setInterval(() => undefined, MAX_TIMER_MS);
+
+// No lock is held by now. Closing the connections one by one would wait for servers that hang.
+process.exit(await main(process.argv.slice(2)));

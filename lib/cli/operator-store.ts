@@ -1,0 +1,52 @@
+import { Inspection } from '../engine/inspection.js';
+import type { LockStore } from '../engine/lock-store.interface.js';
+import { AlarmClock } from '../engine/time/alarm-clock.js';
+import { JobRecords } from '../jobs/job-records.js';
+import { ClusterNodes } from '../stores/cluster/cluster-nodes.js';
+import { clientsFor } from '../stores/connection/clients.js';
+import type { RedisEndpoint } from '../stores/connection/endpoint.js';
+import { QuorumStore } from '../stores/quorum/quorum-store.js';
+import { RedisStore } from '../stores/redis/redis-store.js';
+import type { Target } from './target.js';
+
+/** Longer than the module's default, because an operator may be further from the server than the app is. */
+export const OPERATOR_TIMEOUT_MS = 2_500;
+
+/** The module's store, for reading and for releasing by force. It connects when it is first used. */
+export class OperatorStore {
+  readonly locks: LockStore;
+  readonly inspection: Inspection;
+  readonly jobs: JobRecords;
+  readonly keyPrefix: string;
+  /** The servers of a quorum, or the only store. */
+  readonly #nodes: readonly LockStore[];
+
+  constructor({ endpoint, keyPrefix }: Target) {
+    const clock = new AlarmClock();
+    const open = (node: RedisEndpoint): LockStore => {
+      const clients = node.kind === 'cluster' ? new ClusterNodes(node) : clientsFor(node);
+      const isOfQuorum = endpoint.kind === 'quorum';
+      const store = new RedisStore({ clients, keyPrefix, commandTimeout: OPERATOR_TIMEOUT_MS, isOfQuorum });
+      // A quorum writes a node ID to each server that has none. Only processes that acquire locks need that, and with a
+      // mistyped prefix it would leave keys that never expire.
+      return Object.assign<object, object>(store, { introduce: undefined }) as LockStore;
+    };
+
+    if (endpoint.kind === 'quorum') {
+      this.#nodes = endpoint.nodes.map(open);
+      this.locks = new QuorumStore({ nodes: this.#nodes, clock, random: Math.random });
+    } else {
+      this.locks = open(endpoint);
+      this.#nodes = [this.locks];
+    }
+    this.inspection = new Inspection(this.locks, () => 0);
+    this.jobs = new JobRecords(this.locks.records, this.inspection, clock);
+    this.keyPrefix = keyPrefix;
+  }
+
+  /** The last fencing token of the key on each server; `undefined` where there is none, or the server has failed. */
+  async lastTokens(key: string): Promise<(number | undefined)[]> {
+    const locks = await Promise.all(this.#nodes.map((node) => node.inspect(key).catch(() => null)));
+    return locks.map((lock) => lock?.lastToken);
+  }
+}

@@ -1,0 +1,119 @@
+import { createInterface } from 'node:readline';
+import { parseHolders } from '../engine/lease/owner-token.js';
+import type { StoredLock } from '../engine/lock-store.interface.js';
+import { describeFree } from './list-locks.js';
+import { describeLock, viewOf, type LockView } from './lock-view.js';
+import type { OperatorStore } from './operator-store.js';
+import { EXIT, UsageError, type Report } from './report.js';
+import { toText } from './terminal-text.js';
+
+/** Each renewal changes the value of a shared lock, so a release that names the value may have to be repeated. */
+const ATTEMPTS = 5;
+
+const OUTCOMES = {
+  released: [EXIT.ok, 'The lock was released.'],
+  free: [EXIT.free, 'Nothing was released, because the lock has become free in the meantime.'],
+  declined: [EXIT.notReleased, 'Nothing was released.'],
+  changed: [
+    EXIT.notReleased,
+    'Nothing was released, because the lock has a new holder. Run the command again to see it.',
+  ],
+  unidentified: [
+    EXIT.notReleased,
+    'Nothing was released, because an empty or binary value does not identify its holder. Remove the key with DEL.',
+  ],
+} as const;
+
+type Outcome = keyof typeof OUTCOMES;
+
+/** A lock at one moment. */
+interface Snapshot {
+  readonly stored: StoredLock | null;
+  /** The callers of one process pass a lock on without changing its value. Only its fencing token shows that. */
+  readonly tokens: readonly (number | undefined)[];
+}
+
+/**
+ * The command `release`.
+ *
+ * @throws {UsageError} when nobody can confirm the release.
+ */
+export async function releaseLock(
+  store: OperatorStore,
+  key: string,
+  { isConfirmed }: { readonly isConfirmed: boolean },
+): Promise<Report> {
+  const hasTerminal = process.stdin.isTTY && process.stderr.isTTY;
+  if (!isConfirmed && !hasTerminal) {
+    throw new UsageError(
+      'The command release asks first, but there is no terminal. Pass --yes to release without asking.',
+    );
+  }
+
+  const shown = await takeSnapshot(store, key);
+  if (shown.stored === null) {
+    return { exitCode: EXIT.free, json: { outcome: 'free', lock: null }, lines: [describeFree(store, key)] };
+  }
+
+  const lock = viewOf(store.inspection.infoOf(key, shown.stored));
+  const mayRelease = isConfirmed || (await confirm(lock));
+  const outcome = mayRelease ? await releaseShown(store, key, shown) : 'declined';
+
+  const [exitCode, message] = OUTCOMES[outcome];
+  return { exitCode, json: { outcome, lock }, lines: isConfirmed ? [...describeLock(lock), '', message] : [message] };
+}
+
+async function takeSnapshot(store: OperatorStore, key: string): Promise<Snapshot> {
+  const [tokens, stored] = await Promise.all([
+    store.lastTokens(key),
+    store.inspection.ask(store.locks.inspect(key), 'inspect the lock'),
+  ]);
+  return { stored, tokens };
+}
+
+/** Asks on the standard error, so that the standard output can be JSON. The end of the input means no. */
+async function confirm(lock: LockView): Promise<boolean> {
+  process.stderr.write(`${toText([...describeLock(lock), '', riskOf(lock)])}Release this lock? [y/N] `);
+
+  const answer = await new Promise<string>((resolve) => {
+    createInterface({ input: process.stdin })
+      .once('line', resolve)
+      .once('close', () => resolve(''));
+  });
+  return /^y(?:es)?$/iu.test(answer.trim());
+}
+
+function riskOf({ state, holders }: LockView): string {
+  if (state === 'released tick') return 'Without this key, another replica may run the tick again.';
+  if (state !== 'held') return 'Nobody works under this lock, and its key expires by itself.';
+  if (holders.some(({ host }) => host === null)) return 'Another program is not notified, and may go on working.';
+  return "The holder's signal will abort. Work that ignores the signal goes on beside the next holder.";
+}
+
+async function releaseShown(store: OperatorStore, key: string, shown: Snapshot): Promise<Outcome> {
+  for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
+    const present = await takeSnapshot(store, key);
+    if (present.stored === null) return 'free';
+    if (hasNewHolder(shown, present)) return 'changed';
+
+    // For the store, an empty value stands for any holder.
+    const { value } = present.stored;
+    if (value === '') return 'unidentified';
+
+    // Redis compares the value, so a process that acquires the lock at this moment keeps it.
+    if (await store.inspection.ask(store.locks.forceRelease(key, value), 'confirm the release')) return 'released';
+    // Bytes that are not UTF-8 were read as this character, and never match.
+    if (value.includes('\ufffd')) return 'unidentified';
+  }
+  throw new Error('Could not release the lock: its holders renew it too often. Run the command again.');
+}
+
+function hasNewHolder(shown: Snapshot, present: Snapshot): boolean {
+  const hasNewToken = present.tokens.some((token = 0, node) => token > (shown.tokens[node] ?? Infinity));
+  const known = new Set(ownersOf(shown));
+  return hasNewToken || ownersOf(present).some((owner) => !known.has(owner));
+}
+
+function ownersOf({ stored }: Snapshot): string[] {
+  return stored === null ? [] : parseHolders(stored.value).map(({ owner }) => owner);
+}

@@ -1,0 +1,19 @@
+/** The exit codes, as docs/command-line.md describes them. */
+export const EXIT = { ok: 0, free: 1, problem: 1, usage: 2, failed: 3, notReleased: 4 } as const;
+
+/** The result of a command. Its texts are raw: they are escaped when they are printed. */
+export interface Report {
+  readonly exitCode: (typeof EXIT)[keyof typeof EXIT];
+  /** The standard output with `--json`. */
+  readonly json: object;
+  /** The standard output without `--json`. */
+  readonly lines: readonly Line[];
+  /** For the standard error, so that they are still seen if the output goes into a pipe. */
+  readonly notes?: readonly string[];
+}
+
+/** A line of text, or the cells of a table's row. */
+export type Line = string | readonly string[];
+
+/** The command was called in a wrong way. The message never repeats an argument that may contain a password. */
+export class UsageError extends Error {}

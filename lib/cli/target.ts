@@ -1,0 +1,148 @@
+import { readFileSync } from 'node:fs';
+import { createSecureContext } from 'node:tls';
+import type { RedisOptions } from 'ioredis';
+import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
+import type { RedisLockModuleOptionsInput } from '../interfaces/module-options.interface.js';
+import { resolveOptions } from '../options/module-options.js';
+import { readServer } from '../options/redis-address.js';
+import type { QuorumEndpoint, RedisEndpoint } from '../stores/connection/endpoint.js';
+import type { Flags } from './arguments.js';
+import { UsageError } from './report.js';
+
+/** The servers that a command works on. */
+export interface Target {
+  readonly endpoint: RedisEndpoint | QuorumEndpoint;
+  readonly keyPrefix: string;
+  readonly passwords: readonly string[];
+}
+
+/** Between two URLs in `REDIS_URL`. A space or a comma within a password does not match. */
+const URL_SEPARATOR = /[\s,]+(?=[a-z]+:\/\/)/iu;
+
+/** Errors of the module speak of its options. These are the words for the same things on the command line. */
+const FLAG_WORDS: readonly (readonly [RegExp, string])[] = [
+  [/^Option "keyPrefix"/u, '--prefix'],
+  [/^Option "connection\.keyPrefix"/u, '--client-prefix'],
+  [/^Option "connection" is an array/u, 'The quorum is a list'],
+  [/^Option "connection"/u, 'The URL'],
+  [/^Option "connection\.([\w.]+)"/u, 'The $1 of the URL'],
+  [/\{ cluster: [^}]*\}\] \}, or an array of independent servers/u, 'each as a URL, with --cluster or --quorum'],
+  [/\{ cluster: [^}]*\}\] \}/u, 'redis:// URLs with --cluster'],
+  [/\{ sentinels: .*, name \}/u, 'redis:// URLs with --sentinel NAME'],
+  [/one connection without an array/u, 'one URL without --quorum'],
+  [
+    /, or 'memory:' for one process without Redis|, or pass them as options: \{.*\}| It was passed to forRoot\(\)\./gu,
+    '',
+  ],
+];
+
+/**
+ * Turns the flags into the option `connection`, and lets the module check it.
+ *
+ * @throws {UsageError} when no server is named, or a flag is wrong.
+ */
+export function readTarget(flags: Flags, env: NodeJS.ProcessEnv): Target {
+  try {
+    const servers = readServers(flags, env);
+    const connection = toConnection(servers, flags, env);
+    const options = { connection, ...(flags.prefix !== undefined && { keyPrefix: flags.prefix }) };
+    const { endpoint, keyPrefix } = resolveOptions(options as RedisLockModuleOptionsInput);
+
+    const secrets = servers.flatMap(({ password, sentinelPassword }) => [password, sentinelPassword]);
+    const passwords = [...secrets, env.REDIS_SENTINEL_PASSWORD].flatMap((password) => unlessEmpty(password) ?? []);
+    return { endpoint: endpoint as Target['endpoint'], keyPrefix, passwords };
+  } catch (error) {
+    if (!(error instanceof RedisLockOptionsError)) throw error;
+    throw new UsageError(FLAG_WORDS.reduce((text, [words, flag]) => text.replace(words, flag), error.message));
+  }
+}
+
+/** For texts that quote a server or a proxy, which may repeat the login that it has rejected. */
+export function withoutPasswords(text: string, target: Target | undefined): string {
+  const longestFirst = [...(target?.passwords ?? [])].sort((one, other) => other.length - one.length);
+  return longestFirst.reduce((rest, password) => rest.replaceAll(password, '***'), text);
+}
+
+function readServers(flags: Flags, env: NodeJS.ProcessEnv): RedisOptions[] {
+  const urls = flags.url ?? unlessEmpty(env.REDIS_URL?.trim())?.split(URL_SEPARATOR);
+  if (urls === undefined) {
+    throw new UsageError('No server is named. Set REDIS_URL, or pass --url, as in --url redis://localhost:6379.');
+  }
+  if (urls.some((url) => /^\W*memory:/iu.test(url))) {
+    throw new UsageError("The URL is 'memory:', and only the app itself can see locks in its memory. Name a server.");
+  }
+
+  const files = readTlsFiles(flags);
+  const keyPrefix = flags['client-prefix'];
+  return urls.map((url) => {
+    const server = readServer(url, 'connection');
+    return { ...server, ...(files && { tls: files }), ...(keyPrefix !== undefined && { keyPrefix }) };
+  });
+}
+
+function toConnection(servers: readonly RedisOptions[], flags: Flags, env: NodeJS.ProcessEnv): unknown {
+  const { sentinel, cluster, quorum } = flags;
+  if ([sentinel, cluster, quorum].filter((flag) => flag !== undefined).length > 1) {
+    throw new UsageError('--sentinel, --cluster and --quorum exclude each other. Pass one of them.');
+  }
+
+  if (sentinel !== undefined) return behindSentinels(servers, sentinel, env);
+  if (cluster === true) return { cluster: servers, options: { keyPrefix: servers[0]?.keyPrefix } };
+  if (quorum === true) return servers;
+  if (servers.length === 1) return servers[0];
+  throw new UsageError(
+    `${servers.length} servers are named. Say what they are: --sentinel NAME, --cluster or --quorum.`,
+  );
+}
+
+function behindSentinels(servers: readonly RedisOptions[], name: string, env: NodeJS.ProcessEnv): object {
+  if (name === '' || /\/\/|:.*@/su.test(name)) {
+    throw new UsageError('--sentinel needs the name of the master, such as mymaster. Pass the Sentinels as --url.');
+  }
+
+  const { host: _host, port: _port, ...master } = servers[0] ?? {};
+  const tls = servers.find((server) => server.tls)?.tls;
+  return {
+    sentinelUsername: unlessEmpty(env.REDIS_SENTINEL_USERNAME),
+    sentinelPassword: unlessEmpty(env.REDIS_SENTINEL_PASSWORD),
+    ...(tls && { tls, sentinelTLS: tls, enableTLSForSentinelMode: true }),
+    ...master,
+    name,
+    sentinels: servers.map(({ host, port }) => ({ host, port })),
+  };
+}
+
+/** Any of these files switches TLS on, so that a URL with `redis://` does not send the password unencrypted. */
+function readTlsFiles(flags: Flags): RedisOptions['tls'] {
+  const [ca, cert, key] = (['tls-ca', 'tls-cert', 'tls-key'] as const).map((flag) => readPem(flag, flags[flag]));
+  if ((cert === undefined) !== (key === undefined)) {
+    throw new UsageError('--tls-cert and --tls-key belong together. Pass both.');
+  }
+  if (ca === undefined && cert === undefined) return undefined;
+
+  try {
+    createSecureContext({ ca, cert, key });
+  } catch (error) {
+    const reason = (error as Error).message;
+    throw new UsageError(`The TLS files cannot be used (${reason}). Pass a certificate and its unencrypted key.`);
+  }
+  return { ca, cert, key };
+}
+
+function readPem(flag: string, path: string | undefined): string | undefined {
+  if (path === undefined) return undefined;
+
+  let text: string;
+  try {
+    text = readFileSync(path, 'utf8');
+  } catch (error) {
+    const { code = 'unknown error' } = error as NodeJS.ErrnoException;
+    throw new UsageError(`The file of --${flag} cannot be read (${code}). Check its path and its permissions.`);
+  }
+  if (!text.includes('-----BEGIN ')) throw new UsageError(`The file of --${flag} is not in PEM format. Convert it.`);
+  return text;
+}
+
+function unlessEmpty(text: string | undefined): string | undefined {
+  return text === '' ? undefined : text;
+}
