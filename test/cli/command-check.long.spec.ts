@@ -94,6 +94,13 @@ it('ends if the server hangs from the start', async () => {
   expect(await check(server.url)).toMatch(/^code 1\nproblem connection: /u);
 });
 
+it('ends if each reply is in time, but all of them together take too long', async () => {
+  const proxy = await startFaultProxy((await startRedis()).port);
+  proxy.delay(500);
+
+  expect(await check(proxy.url)).toMatch(/^code 1\n.*too slowly to be checked/su);
+});
+
 it('ends, and leaves no key, if the replies stop at the trial lock', async () => {
   const server = await startRedis();
   const proxy = await startFaultProxy(server.port);

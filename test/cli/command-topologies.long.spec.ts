@@ -81,3 +81,16 @@ describe.each(TOPOLOGIES)('the command on the topology %s, with the least ACL an
     expect(await locks.inspect('order:3')).not.toBeNull();
   });
 });
+
+it('the command lists and releases on a quorum of which one server hangs', async () => {
+  const { connection, nodes } = await STARTS.quorum();
+  const lock = await (await startLocks({ connection })).acquire('a', LONG);
+  const env = { REDIS_URL: connection.join(' ') };
+  await eventually(async () => (await Promise.all(nodes.map((node) => node.command('GET', 'lock:a')))).every(Boolean));
+  nodes[0]?.freeze();
+
+  expect(await runJson(['list', '--quorum'], env)).toMatchObject({ code: 0, locks: [{ key: 'a' }] });
+  expect(await runJson(['release', 'a', '--yes', '--quorum'], env)).toMatchObject({ code: 0 });
+  await eventually(() => lock.signal.aborted);
+  nodes[0]?.resume();
+});
