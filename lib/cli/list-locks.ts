@@ -1,4 +1,4 @@
-import type { ListTerms } from '../engine/inspection.js';
+import type { ListQuery } from '../engine/lock-inspector.js';
 import { printValue } from '../errors/print-value.js';
 import { describeLock, formatExpiry, formatProcess, viewOf, type LockView } from './lock-view.js';
 import type { OperatorStore } from './operator-store.js';
@@ -8,7 +8,7 @@ import { formatDuration } from './terminal-text.js';
 const HEADER = ['KEY', 'STATE', 'HOLDER', 'HELD FOR', 'EXPIRES', 'WAITING', 'METADATA'];
 
 /** The command `list`. */
-export async function listLocks(store: OperatorStore, { prefix, limit }: ListTerms): Promise<Report> {
+export async function listLocks(store: OperatorStore, { prefix, limit }: ListQuery): Promise<Report> {
   const found: LockView[] = [];
   for await (const info of store.inspection.list({ prefix, limit: limit + 1 })) found.push(viewOf(info));
 
@@ -28,7 +28,7 @@ export async function listLocks(store: OperatorStore, { prefix, limit }: ListTer
 
 /** The command `inspect`. */
 export async function inspectLock(store: OperatorStore, key: string): Promise<Report> {
-  const stored = await store.inspection.ask(store.locks.inspect(key), 'inspect the lock');
+  const stored = await store.inspection.withBackendError(store.locks.inspect(key), 'inspect the lock');
   if (stored === null) return { exitCode: EXIT.free, json: { lock: null }, lines: [describeFree(store, key)] };
 
   const lock = viewOf(store.inspection.infoOf(key, stored));

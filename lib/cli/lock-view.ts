@@ -1,4 +1,4 @@
-import { isOwner } from '../engine/lease/owner-token.js';
+import { isOwner } from '../engine/lease/value-generator.js';
 import type { LockInfo } from '../interfaces/lock-info.interface.js';
 import { MAX_METADATA_LENGTH } from '../redis-lock.constants.js';
 import { RESERVED } from '../stores/scripts/lock-format.js';

@@ -1,9 +1,9 @@
-import { Inspection } from '../engine/inspection.js';
-import type { LockStore } from '../engine/lock-store.interface.js';
-import { AlarmClock } from '../engine/time/alarm-clock.js';
+import { LockInspector } from '../engine/lock-inspector.js';
+import type { LockStore } from '../engine/store/lock-store.interface.js';
+import { SingleTimerClock } from '../engine/time/single-timer-clock.js';
 import { JobRecords } from '../jobs/job-records.js';
-import { ClusterNodes } from '../stores/cluster/cluster-nodes.js';
-import { clientsFor } from '../stores/connection/clients.js';
+import { ClusterClientFactory } from '../stores/redis/cluster/cluster-client-factory.js';
+import { clientFactoryFor } from '../stores/connection/client-factory.js';
 import type { RedisEndpoint } from '../stores/connection/endpoint.js';
 import { QuorumStore } from '../stores/quorum/quorum-store.js';
 import { RedisStore } from '../stores/redis/redis-store.js';
@@ -15,16 +15,16 @@ export const OPERATOR_TIMEOUT_MS = 2_500;
 /** The module's store, for reading and for releasing by force. It connects when it is first used. */
 export class OperatorStore {
   readonly locks: LockStore;
-  readonly inspection: Inspection;
+  readonly inspection: LockInspector;
   readonly jobs: JobRecords;
   readonly keyPrefix: string;
   /** The servers of a quorum, or the only store. */
   readonly #nodes: readonly LockStore[];
 
   constructor({ endpoint, keyPrefix }: Target) {
-    const clock = new AlarmClock();
+    const clock = new SingleTimerClock();
     const open = (node: RedisEndpoint): LockStore => {
-      const clients = node.kind === 'cluster' ? new ClusterNodes(node) : clientsFor(node);
+      const clients = node.kind === 'cluster' ? new ClusterClientFactory(node) : clientFactoryFor(node);
       const isOfQuorum = endpoint.kind === 'quorum';
       const store = new RedisStore({ clients, keyPrefix, commandTimeout: OPERATOR_TIMEOUT_MS, isOfQuorum });
       // A quorum writes a node ID to each server that has none. Only processes that acquire locks need that, and with a
@@ -39,7 +39,7 @@ export class OperatorStore {
       this.locks = open(endpoint);
       this.#nodes = [this.locks];
     }
-    this.inspection = new Inspection(this.locks, () => 0);
+    this.inspection = new LockInspector(this.locks, () => 0);
     this.jobs = new JobRecords(this.locks.records, this.inspection, clock);
     this.keyPrefix = keyPrefix;
   }

@@ -1,6 +1,6 @@
 import { createInterface } from 'node:readline';
-import { parseHolders } from '../engine/lease/owner-token.js';
-import type { StoredLock } from '../engine/lock-store.interface.js';
+import { parseHolders } from '../engine/lease/value-generator.js';
+import type { StoredLock } from '../engine/store/lock-store.interface.js';
 import { describeFree } from './list-locks.js';
 import { describeLock, viewOf, type LockView } from './lock-view.js';
 import type { OperatorStore } from './operator-store.js';
@@ -66,7 +66,7 @@ export async function releaseLock(
 async function takeSnapshot(store: OperatorStore, key: string): Promise<Snapshot> {
   const [tokens, stored] = await Promise.all([
     store.lastTokens(key),
-    store.inspection.ask(store.locks.inspect(key), 'inspect the lock'),
+    store.inspection.withBackendError(store.locks.inspect(key), 'inspect the lock'),
   ]);
   return { stored, tokens };
 }
@@ -101,7 +101,8 @@ async function releaseShown(store: OperatorStore, key: string, shown: Snapshot):
     if (value === '') return 'unidentified';
 
     // Redis compares the value, so a process that acquires the lock at this moment keeps it.
-    if (await store.inspection.ask(store.locks.forceRelease(key, value), 'confirm the release')) return 'released';
+    if (await store.inspection.withBackendError(store.locks.forceRelease(key, value), 'confirm the release'))
+      return 'released';
     // Bytes that are not UTF-8 were read as this character, and never match.
     if (value.includes('\ufffd')) return 'unidentified';
   }

@@ -56,7 +56,7 @@ export class DashboardController {
   async data(@Req() request: PageRequest, @Res() response: PageResponse): Promise<void> {
     if (isFromOtherSite(request)) return send(response, 403, { problem: OTHER_SITE });
     // The filter is in a header, because proxies log addresses, and a key may be personal data.
-    send(response, 200, await this.dashboard.look(unescape(String(request.headers['x-filter'] ?? ''))));
+    send(response, 200, await this.dashboard.snapshot(unescape(String(request.headers['x-filter'] ?? ''))));
   }
 
   @Post('release')

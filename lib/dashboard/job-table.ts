@@ -1,7 +1,7 @@
 import type { JobRun } from '../interfaces/job.interface.js';
 import type { RedisLockService } from '../redis-lock.service.js';
 import { holderOf, type ProcessId } from './lock-table.js';
-import { PacedWalk } from './paced-walk.js';
+import { ListCache } from './list-cache.js';
 
 /** The most jobs that are looked at. Each costs one command, or more while it runs. */
 export const MAX_JOBS = 5_000;
@@ -34,7 +34,7 @@ interface RunCells extends Pick<JobRun, 'due' | 'startedAt' | 'state' | 'attempt
 }
 
 /** Lists the records of jobs in Redis, so it also finds the jobs that only other processes have. */
-export class JobWalk extends PacedWalk<FoundJobs> {
+export class JobListCache extends ListCache<FoundJobs> {
   constructor(private readonly locks: RedisLockService) {
     super({ jobs: [], isCut: false });
   }

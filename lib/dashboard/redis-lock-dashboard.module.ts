@@ -8,10 +8,10 @@ import {
   type ModuleMetadata,
   type Type,
 } from '@nestjs/common';
-import { unwrap } from '../engine/unwrap.js';
+import { unwrap } from '../engine/util/unwrap.js';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import type { InputOf } from '../interfaces/duration.interface.js';
-import { flag, only, readOptions, withText, type OptionRules } from '../options/lock-options.js';
+import { flag, rule, readOptions, withText, type OptionRules } from '../options/lock-options.js';
 import { nameRule } from '../options/module-options.js';
 import type { RedisLockService } from '../redis-lock.service.js';
 import { getRedisLockToken } from '../redis-lock.tokens.js';
@@ -67,14 +67,14 @@ const GUARDS =
 const SEGMENTS = /^\/?[\w.~-]+(?:\/[\w.~-]+)*\/?$/u;
 
 const RULES: OptionRules = {
-  guards: only((value) => Array.isArray(value) && value.length > 0 && value.every(isGuard), GUARDS),
-  imports: only(Array.isArray, 'pass an array of modules'),
-  decorators: only(
+  guards: rule((value) => Array.isArray(value) && value.length > 0 && value.every(isGuard), GUARDS),
+  imports: rule(Array.isArray, 'pass an array of modules'),
+  decorators: rule(
     (value) => Array.isArray(value) && value.every((each) => typeof each === 'function'),
     "pass an array of decorators, such as [Roles('admin')]",
   ),
   path: withText(
-    only(
+    rule(
       (value) => typeof value === 'string' && SEGMENTS.test(value),
       "pass a path such as 'admin/locks', with letters, digits and -._~, and without parameters",
     ),

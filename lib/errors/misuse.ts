@@ -11,7 +11,7 @@ export function notMadeByModule(): RedisLockOptionsError {
  * For a method that is called without its object, such as `withLock` instead of
  * `(key, fn) => locks.withLock(key, fn)`.
  */
-export function calledOnNothing(className: string, method: string, object = 'locks'): RedisLockOptionsError {
+export function unboundMethodError(className: string, method: string, object = 'locks'): RedisLockOptionsError {
   const message = `${className}.${method}() was called without its object. Pass (...args) => ${object}.${method}(...args) instead of ${object}.${method}.`;
   return new RedisLockOptionsError({ option: className, message });
 }

@@ -1,4 +1,4 @@
-import type { Cancellation } from '../engine/cancellation.js';
+import type { CancellationToken } from '../engine/util/cancellation-token.js';
 import type { LockHandle } from '../engine/lock/lock-handle.js';
 import { LockBackendError } from '../errors/lock-backend.error.js';
 import { LockClosedError } from '../errors/lock-closed.error.js';
@@ -44,7 +44,7 @@ const ELSEWHERE: Skip = { ran: false, reason: 'elsewhere' };
 export class JobCall<T> {
   readonly #context: JobContext;
   readonly #job: Job;
-  readonly #stop: Cancellation;
+  readonly #stop: CancellationToken;
   readonly #body: JobBody<T>;
   readonly #calledAt: number;
   /** A standby of a timer takes over the claimant's tick. */
@@ -58,7 +58,10 @@ export class JobCall<T> {
   /** Until when the tick may be made up for, by this replica's clock. */
   readonly #catchUpUntil: number;
 
-  constructor(context: JobContext, init: { job: Job; tick: Tick | undefined; stop: Cancellation; body: JobBody<T> }) {
+  constructor(
+    context: JobContext,
+    init: { job: Job; tick: Tick | undefined; stop: CancellationToken; body: JobBody<T> },
+  ) {
     this.#context = context;
     this.#job = init.job;
     this.#tick = init.tick;

@@ -4,11 +4,11 @@ import type { OnOneReplicaOptions } from '../interfaces/job-options.interface.js
 import type { LockOptions } from '../interfaces/lock-options.interface.js';
 import type { Lock } from '../interfaces/lock.interface.js';
 import type { RedisLockService } from '../redis-lock.service.js';
-import { lossOf, onRefused, optionsOf } from '../with-lock/admission.js';
+import { lossOf, onRefused, optionsOf } from '../with-lock/acquire-for-call.js';
 import { callContext } from '../with-lock/key/key-context.js';
 import type { PlainCall, PlainCaller } from '../with-lock/locked-method.js';
 import { awaitable, callLocked, serviceOf } from '../with-lock/plain/plain-call.js';
-import { scheduleOf } from '../with-lock/schedule-metadata.js';
+import { scheduleOf } from '../nest/schedule-metadata.js';
 import type { Skip } from './job-reporter.js';
 import { JobRunner } from './job-runner.js';
 import type { Job, Tick } from './job.js';
@@ -109,7 +109,7 @@ export class JobMethod implements PlainCaller {
 
     const context = callContext(method.target, args);
     const admission = await onRefused({ ...method, policy, isInOutage: true }, service, context, error);
-    return 'instead' in admission ? admission.instead : awaitable(method, call.body(undefined));
+    return 'fallback' in admission ? admission.fallback : awaitable(method, call.body(undefined));
   }
 }
 

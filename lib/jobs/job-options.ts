@@ -1,5 +1,5 @@
 import { types } from 'node:util';
-import type { AcquireTerms } from '../engine/lock-engine.js';
+import type { AcquireOptions } from '../engine/lock-engine.js';
 import { durationHint, parseDuration } from '../engine/time/duration.js';
 import { printValue } from '../errors/print-value.js';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
@@ -42,7 +42,7 @@ export type CheckedJobOptions = JobOptions & LockOptions & Pick<WithLockOptions,
 
 /** What the module's options mean for jobs. */
 export interface JobDefaults {
-  readonly lock: AcquireTerms;
+  readonly lock: AcquireOptions;
   /** Whether the app has set the `ttl` in `lock`. */
   readonly hasOwnTtl: boolean;
 }
@@ -78,7 +78,7 @@ export function resolveJob(name: string, options: CheckedJobOptions, defaults: J
   // With a short lease, a pause of the process would count as an interruption, and the job would run twice.
   const ownTtl = repeatsInterrupted ? DEFAULT_TTL_MS : JOB_TTL_MS;
 
-  const { minHold, ...lock } = rules.mergeTerms(
+  const { minHold, ...lock } = rules.mergeOptions(
     {
       ...defaults.lock,
       ttl: defaults.hasOwnTtl ? defaults.lock.ttl : ownTtl,

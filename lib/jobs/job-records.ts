@@ -1,8 +1,8 @@
 import type { LockEngine } from '../engine/lock-engine.js';
-import type { RecordStore, StoredRecord, WriteOutcome } from '../engine/record-store.interface.js';
-import { backendError } from '../engine/store-failure.js';
+import type { RecordStore, StoredRecord, WriteOutcome } from '../engine/store/record-store.interface.js';
+import { backendError } from '../engine/store/store-failure.js';
 import type { Clock } from '../engine/time/clock.js';
-import { asStoreFailure } from '../engine/time/deadline.js';
+import { asStoreFailure } from '../engine/store/deadline.js';
 import type { JobRun } from '../interfaces/job.interface.js';
 
 /** A record expires this long after the next tick, so a job that was removed leaves nothing behind. */

@@ -1,4 +1,4 @@
-import { Cancellation } from '../engine/cancellation.js';
+import { CancellationToken } from '../engine/util/cancellation-token.js';
 import type { LockHandle } from '../engine/lock/lock-handle.js';
 import type { JobRun } from '../interfaces/job.interface.js';
 import type { Lock } from '../interfaces/lock.interface.js';
@@ -82,6 +82,6 @@ async function writeEnd(context: JobContext, job: Job, lock: Lock, record: JobRe
         return;
       }
     }
-    await sleep(clock, retryDelay(round), new Cancellation(), 'process');
+    await sleep(clock, retryDelay(round), new CancellationToken(), 'process');
   }
 }

@@ -1,9 +1,9 @@
 import { types } from 'node:util';
-import { cancelWith } from '../engine/abort-listeners.js';
+import { cancelWith } from '../engine/util/abort-listeners.js';
 import type { LockEngine } from '../engine/lock-engine.js';
-import type { RecordStore } from '../engine/record-store.interface.js';
+import type { RecordStore } from '../engine/store/record-store.interface.js';
 import type { Clock } from '../engine/time/clock.js';
-import { checkFor } from '../errors/redis-lock-options.error.js';
+import { withCallContext } from '../errors/redis-lock-options.error.js';
 import type { EventPublisher } from '../events/event-publisher.js';
 import type { CronJobLike, RunOnceOptionsInput } from '../interfaces/job-options.interface.js';
 import type { RunOnceResult } from '../interfaces/job.interface.js';
@@ -55,7 +55,7 @@ export class JobRunner {
 
   /** As `RedisLockService.runOnce()`, for a checked name. */
   async runOnce<T>(name: string, given: RunOnceOptionsInput, body: JobBody<T>): Promise<RunOnceResult<T>> {
-    const { due, ...options } = checkFor('runOnce()', checkRunOnceOptions, given);
+    const { due, ...options } = withCallContext('runOnce()', checkRunOnceOptions, given);
     const job = this.define(name, { ...options, label: options.label ?? name.slice(0, MAX_LABEL_LENGTH) });
 
     const outcome = await this.run(job, this.#tickOf(name, due), body);

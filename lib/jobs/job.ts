@@ -1,11 +1,11 @@
-import type { AcquireTerms } from '../engine/lock-engine.js';
+import type { AcquireOptions } from '../engine/lock-engine.js';
 
 /** A job, with checked options and all defaults. Times are in milliseconds. */
 export interface Job {
   /** Also the key of its lock and of its record. */
   readonly name: string;
   /** The options of the lock that each run holds. */
-  readonly lock: AcquireTerms;
+  readonly lock: AcquireOptions;
   readonly catchUp: number;
   readonly repeatsInterrupted: boolean;
   /** Whether the decorator runs the job without its lock if Redis does not work. */

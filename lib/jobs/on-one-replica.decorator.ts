@@ -1,5 +1,5 @@
 import { printValue } from '../errors/print-value.js';
-import { checkFor, RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
+import { withCallContext, RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import type { OnOneReplicaOptions, OnOneReplicaOptionsInput } from '../interfaces/job-options.interface.js';
 import { readOptions, type OptionRule } from '../options/lock-options.js';
 import { MAX_LABEL_LENGTH } from '../redis-lock.constants.js';
@@ -33,7 +33,7 @@ export function OnOneReplica(name: string, options: OnOneReplicaOptionsInput = {
   return (target, propertyKey, descriptor) => {
     const methodName = nameOf(target, propertyKey);
     methodOf(target, descriptor, methodName, '@OnOneReplica()');
-    const read = checkFor(`@OnOneReplica() on ${methodName}`, () => {
+    const read = withCallContext(`@OnOneReplica() on ${methodName}`, () => {
       checkName(name);
       return readJobOptions(options);
     });

@@ -1,4 +1,4 @@
-import { Cancellation } from '../engine/cancellation.js';
+import { CancellationToken } from '../engine/util/cancellation-token.js';
 import type { Clock } from '../engine/time/clock.js';
 import { LockClosedError } from '../errors/lock-closed.error.js';
 
@@ -11,7 +11,7 @@ const LONGEST_RETRY_MS = 2_000;
  * the same job arrives, because only the latest tick is made up for.
  */
 export class PendingTicks {
-  readonly #byJob = new Map<string, Map<Cancellation, number>>();
+  readonly #byJob = new Map<string, Map<CancellationToken, number>>();
   #isClosed = false;
 
   get isClosed(): boolean {
@@ -19,11 +19,11 @@ export class PendingTicks {
   }
 
   /** @param due - `undefined` for work that belongs to no tick, which only a shutdown cancels. */
-  async track<T>(name: string, due: number | undefined, work: (stop: Cancellation) => Promise<T>): Promise<T> {
-    const pending = this.#byJob.get(name) ?? new Map<Cancellation, number>();
+  async track<T>(name: string, due: number | undefined, work: (stop: CancellationToken) => Promise<T>): Promise<T> {
+    const pending = this.#byJob.get(name) ?? new Map<CancellationToken, number>();
     this.#byJob.set(name, pending);
 
-    const stop = new Cancellation();
+    const stop = new CancellationToken();
     if (this.#isClosed) stop.cancel(new LockClosedError(name));
     for (const [other, otherDue] of pending) {
       if (due !== undefined && otherDue < due) other.cancel(new Error('A later tick has arrived.'));
@@ -55,7 +55,7 @@ export function retryDelay(round: number): number {
 export function sleep(
   clock: Clock,
   ms: number,
-  stop: Cancellation,
+  stop: CancellationToken,
   keepAlive: 'process' | 'background',
 ): Promise<void> {
   if (stop.aborted) return Promise.resolve();

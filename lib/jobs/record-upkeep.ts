@@ -1,4 +1,4 @@
-import type { Cancellation } from '../engine/cancellation.js';
+import type { CancellationToken } from '../engine/util/cancellation-token.js';
 import { LockBackendError } from '../errors/lock-backend.error.js';
 import type { JobContext } from './job-context.js';
 import type { JobRecord } from './job-records.js';
@@ -89,7 +89,7 @@ async function planNextTick({ records }: JobContext, job: Job, record: JobRecord
 function updateUnderLock(
   { engine, records }: JobContext,
   job: Job,
-  stop: Cancellation,
+  stop: CancellationToken,
   update: (record: JobRecord) => JobRecord | Promise<JobRecord>,
 ): Promise<void> {
   const options = { ...job.lock, wait: Infinity, reentry: 'wait', maxHold: undefined, signal: stop } as const;
@@ -106,7 +106,7 @@ function updateUnderLock(
 /** Never rejects. The ticks themselves report an outage, and the next run audits the record again. */
 async function untilRedisWorks<T>(
   { clock }: JobContext,
-  stop: Cancellation,
+  stop: CancellationToken,
   work: () => Promise<T>,
 ): Promise<T | undefined> {
   for (let round = 0; !stop.aborted; round += 1) {

@@ -4,8 +4,8 @@ import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import { lockLog } from '../redis-lock.logger.js';
 import { RedisLockService } from '../redis-lock.service.js';
 import { lockedMethodsOfClass, type LockedMethod } from '../with-lock/locked-method.js';
-import type { LockingApp } from '../with-lock/locking-app.js';
-import { scheduleOf, type MethodSchedule } from '../with-lock/schedule-metadata.js';
+import type { AppLifecycle } from '../nest/app-lifecycle.js';
+import { scheduleOf, type MethodSchedule } from '../nest/schedule-metadata.js';
 import { decoratedMethods } from '../with-lock/startup/decorated-methods.js';
 import { JobMethod, noSchedule } from './job-method.js';
 import { CronTicks } from './schedules/cron-ticks.js';
@@ -29,7 +29,7 @@ interface ScheduledJob {
  *
  * @throws {RedisLockOptionsError} when a job has no schedule.
  */
-export function startJobs(app: LockingApp): void {
+export function startJobs(app: AppLifecycle): void {
   for (const { method, called } of decoratedMethods(app.modules)) {
     if (method.job instanceof JobMethod) checkSchedule(scheduleOf(called), method.target, method.job.name);
   }
@@ -45,7 +45,7 @@ export function startJobs(app: LockingApp): void {
 
     const source = tickSourceOf(scheduled, registries);
     sources.set(scheduled.schedule.options, source);
-    app.start.whenStarted(() => app.orFail(() => attach(scheduled, source)));
+    app.start.whenStarted(() => app.closeOnError(() => attach(scheduled, source)));
   }
 }
 
@@ -65,7 +65,7 @@ function checkSchedule(schedule: MethodSchedule | undefined, target: string, nam
 }
 
 /** As the scheduler finds its methods: on the instances of all controllers and providers that are singletons. */
-function* scheduledJobsOf(app: LockingApp): Iterable<ScheduledJob> {
+function* scheduledJobsOf(app: AppLifecycle): Iterable<ScheduledJob> {
   const wrappers = [...app.modules.values()].flatMap((module) => [
     ...module.controllers.values(),
     ...module.providers.values(),
@@ -79,7 +79,7 @@ function* scheduledJobsOf(app: LockingApp): Iterable<ScheduledJob> {
   }
 }
 
-function* jobsOfInstance(app: LockingApp, instance: object): Iterable<ScheduledJob> {
+function* jobsOfInstance(app: AppLifecycle, instance: object): Iterable<ScheduledJob> {
   const overridden = new Set<string | symbol>();
 
   for (let owner = Reflect.getPrototypeOf(instance); owner !== null; owner = Reflect.getPrototypeOf(owner)) {

@@ -2,7 +2,7 @@ import type { LockEngine } from '../engine/lock-engine.js';
 import type { LockHandle } from '../engine/lock/lock-handle.js';
 import { LockBackendError } from '../errors/lock-backend.error.js';
 import { LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
-import { DEFAULT_TERMS } from '../options/lock-options.js';
+import { DEFAULT_OPTIONS } from '../options/lock-options.js';
 import { fitKey } from '../with-lock/key/key-parts.js';
 import type { Job, Tick } from './job.js';
 
@@ -40,7 +40,7 @@ export async function claimTick(engine: LockEngine, job: Job, tick: Tick): Promi
 
   try {
     const lock = await engine.acquire([key], {
-      ...DEFAULT_TERMS,
+      ...DEFAULT_OPTIONS,
       // A key that is held during the run has to outlast a crash.
       ttl: isTimer ? ttl : Math.max(ttl, minHold),
       wait: 0,

@@ -1,6 +1,6 @@
 import { Inject, Module, type DynamicModule, type OnApplicationShutdown } from '@nestjs/common';
 import { metrics, trace, type MeterProvider, type TracerProvider } from '@opentelemetry/api';
-import { flag, only, readOptions, withText, type OptionRule } from '../options/lock-options.js';
+import { flag, rule, readOptions, withText, type OptionRule } from '../options/lock-options.js';
 import { NAMESPACE } from './attributes.js';
 import { startMetrics } from './lock-metrics.js';
 import { startSpans } from './lock-spans.js';
@@ -37,7 +37,7 @@ const OPTIONS = Symbol.for('nestjs-redis-lock:telemetry-options');
 const providerWith = (method: string): OptionRule => {
   const isRight = (value: unknown): boolean =>
     typeof value === 'boolean' || typeof (value as Record<string, unknown> | null)?.[method] === 'function';
-  return withText(only(isRight, `pass a provider with ${method}(), or false, or true for the global one`), flag.parse);
+  return withText(rule(isRight, `pass a provider with ${method}(), or false, or true for the global one`), flag.parse);
 };
 const RULES = { meterProvider: providerWith('getMeter'), tracerProvider: providerWith('getTracer') };
 

@@ -1,12 +1,12 @@
-import { unwrap } from '../engine/unwrap.js';
-import { flag, integer, milliseconds, only, readOption, withText, type OptionRule } from './lock-options.js';
+import { unwrap } from '../engine/util/unwrap.js';
+import { flag, integer, milliseconds, rule, readOption, withText, type OptionRule } from './lock-options.js';
 import { parseCount, parseFlag, parseWord } from './text-values.js';
 
 /** Names that ioredis accepts in place of TLS options. */
 const TLS_PROFILES = ['RedisCloudFixed', 'RedisCloudFlexible'];
 
 const tls = withText(
-  only((value) => value !== undefined, 'pass true or false, or an object with the options of tls.connect()'),
+  rule((value) => value !== undefined, 'pass true or false, or an object with the options of tls.connect()'),
   (text) => {
     const isOn = parseTlsFlag(text);
     if (isOn === undefined) return TLS_PROFILES.find((profile) => profile === unwrap(text));
@@ -15,7 +15,7 @@ const tls = withText(
 );
 
 const family = withText(
-  only((value) => value === 0 || value === 4 || value === 6, 'pass 4 for IPv4, 6 for IPv6, or 0 for both'),
+  rule((value) => value === 0 || value === 4 || value === 6, 'pass 4 for IPv4, 6 for IPv6, or 0 for both'),
   (text) => parseCount(parseWord(text).replace(/^ipv/u, '')),
 );
 

@@ -1,7 +1,7 @@
-import type { AcquireTerms } from '../engine/lock-engine.js';
-import { checkFor } from '../errors/redis-lock-options.error.js';
+import type { AcquireOptions } from '../engine/lock-engine.js';
+import { withCallContext } from '../errors/redis-lock-options.error.js';
 import type { LeadOptions, LeadOptionsInput } from '../interfaces/lock-options.interface.js';
-import { CALL_OPTION_RULES, DEFAULT_TERMS, mergeTerms, readOptions, type OptionRules } from './lock-options.js';
+import { CALL_OPTION_RULES, DEFAULT_OPTIONS, mergeOptions, readOptions, type OptionRules } from './lock-options.js';
 
 const NAMES: readonly string[] = ['ttl', 'label', 'metadata', 'signal'] satisfies (keyof LeadOptions)[];
 
@@ -14,9 +14,9 @@ const LEAD_OPTION_RULES: OptionRules = Object.fromEntries(
  *
  * @throws {RedisLockOptionsError} when an option is unknown or out of range.
  */
-export function toLeadTerms(given: LeadOptionsInput = {}, defaults: AcquireTerms): AcquireTerms {
-  const options = checkFor('lead()', () => readOptions<LeadOptions>(given, LEAD_OPTION_RULES));
-  const { ttl, label, metadata } = mergeTerms(defaults, options);
+export function toLeadOptions(given: LeadOptionsInput = {}, defaults: AcquireOptions): AcquireOptions {
+  const options = withCallContext('lead()', () => readOptions<LeadOptions>(given, LEAD_OPTION_RULES));
+  const { ttl, label, metadata } = mergeOptions(defaults, options);
   const { signal } = options;
-  return { ...DEFAULT_TERMS, ttl, label, metadata, signal, wait: Infinity, backendWait: Infinity, reentry: 'wait' };
+  return { ...DEFAULT_OPTIONS, ttl, label, metadata, signal, wait: Infinity, backendWait: Infinity, reentry: 'wait' };
 }

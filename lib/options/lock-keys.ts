@@ -1,4 +1,4 @@
-import { LockKeyError, OF_APP } from '../errors/lock-key.error.js';
+import { LockKeyError, APP_FAULT } from '../errors/lock-key.error.js';
 import { hasControlCharacters, isWellFormed, printValue } from '../errors/print-value.js';
 import { MAX_KEY_BYTES, MAX_KEYS } from '../redis-lock.constants.js';
 
@@ -100,5 +100,5 @@ function checkKey(key: unknown, remedy: string, subject = 'The key'): string {
 }
 
 function refusal(message: string): LockKeyError {
-  return new LockKeyError(message, OF_APP);
+  return new LockKeyError(message, APP_FAULT);
 }

@@ -1,4 +1,4 @@
-import { unwrap } from '../engine/unwrap.js';
+import { unwrap } from '../engine/util/unwrap.js';
 
 /*
  * Reads values from text, as environment variables have them. Quotes, spaces, line ends and letter case do not matter.

@@ -1,6 +1,6 @@
-import { plainClock } from '../engine/time/clock.js';
-import { only } from '../options/lock-options.js';
-import { MemorySpace } from '../stores/memory-space.js';
+import { nativeClock } from '../engine/time/clock.js';
+import { rule } from '../options/lock-options.js';
+import { MemoryServer } from '../stores/memory/memory-server.js';
 
 /**
  * Stands in for one Redis that several apps of a test share, as replicas do. Pass the same server to each of them, as
@@ -10,8 +10,8 @@ import { MemorySpace } from '../stores/memory-space.js';
  */
 export class LockTestServer {
   /** @internal */
-  readonly space = new MemorySpace(plainClock);
+  readonly space = new MemoryServer(nativeClock);
 }
 
 /** @internal */
-export const serverRule = only((value) => value instanceof LockTestServer, 'pass a new LockTestServer()');
+export const serverRule = rule((value) => value instanceof LockTestServer, 'pass a new LockTestServer()');

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { Redis } from 'ioredis';
-import { ClusterNodes } from '../../lib/stores/cluster/cluster-nodes.js';
-import type { Clients } from '../../lib/stores/connection/clients.js';
+import { ClusterClientFactory } from '../../lib/stores/redis/cluster/cluster-client-factory.js';
+import type { ClientFactory } from '../../lib/stores/connection/client-factory.js';
 import { keyOf } from '../../lib/stores/redis/redis-keys.js';
 import { RedisStore } from '../../lib/stores/redis/redis-store.js';
 import { startBareCluster } from '../support/bare-cluster.js';
@@ -31,13 +31,16 @@ describe('while a RedisStore is connected, it finds out', () => {
 
   const note = (event: string) => (): void => void events.push(event);
   const acquire = async (key: string) => stores[0]?.acquire({ key, value: 'mine', ttl: TTL, tokens: 1 });
-  const open = async (clients: Clients | ClusterNodes, recheckAfter = RECHECK_AFTER): Promise<RedisStore> => {
+  const open = async (
+    clients: ClientFactory | ClusterClientFactory,
+    recheckAfter = RECHECK_AFTER,
+  ): Promise<RedisStore> => {
     events = [];
     const onEviction = (policy: string): void => void events.push(policy);
     const store = makeRedisStore({ clients, recheckAfter, onEviction });
     stores.push(store);
     store.onReconnect(note('reconnected'));
-    store.listen({ onWake: (key) => void events.push(key), onOpen: note('open'), onClosed: note('closed') });
+    store.subscribe({ onWake: (key) => void events.push(key), onOpen: note('open'), onClosed: note('closed') });
     await eventually(() => events.includes('open'));
     events = [];
     return store;
@@ -139,7 +142,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     behind = await startBareCluster();
     const place = { host: '127.0.0.1', port: Number(new URL(proxy.url).port) };
     const read = () => ({ keyPrefix: clientPrefix });
-    const clients = new ClusterNodes({
+    const clients = new ClusterClientFactory({
       kind: 'cluster',
       isLent: false,
       read,
@@ -176,7 +179,7 @@ describe('while a RedisStore is connected, it finds out', () => {
       const place = { host: '127.0.0.1', port: Number(new URL(proxy.url).port) };
       const addressMap = addresses.startsWith('the') ? () => place : undefined;
       const store = await open(
-        new ClusterNodes({ kind: 'cluster', isLent: false, read: () => ({}), startNodes: [place], addressMap }),
+        new ClusterClientFactory({ kind: 'cluster', isLent: false, read: () => ({}), startNodes: [place], addressMap }),
       );
       await acquire('a');
       behind = next;
@@ -224,7 +227,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     behind = await startBareCluster();
     const startNodes = [{ host: '127.0.0.1', port: Number(new URL(proxy.url).port) }];
     const store = makeRedisStore({
-      clients: new ClusterNodes({ kind: 'cluster', isLent: false, read: () => ({}), startNodes }),
+      clients: new ClusterClientFactory({ kind: 'cluster', isLent: false, read: () => ({}), startNodes }),
     });
     const commands = count('\r\n');
     await store.close();

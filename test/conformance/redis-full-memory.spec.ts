@@ -19,7 +19,9 @@ it('C14: while the memory of the server is full, a holder with permits keeps its
   const lock = { key: 'a', value: '.5.host:1:a#1', ttl: TTL, tokens: 1 };
   await holder.store.acquire(lock);
   await server.command('CONFIG', 'SET', 'maxmemory', 1);
-  const answers = await Promise.all(Array.from({ length: 50 }, () => holder.store.renewTurn({ ...lock, ahead: 0 })));
+  const answers = await Promise.all(
+    Array.from({ length: 50 }, () => holder.store.renewQuantum({ ...lock, lookaheadMs: 0 })),
+  );
   expect(new Set(answers.map(({ status }) => status))).toEqual(new Set(['kept']));
   await server.command('CONFIG', 'SET', 'maxmemory', 0);
   await server.command('FLUSHALL');
@@ -31,7 +33,7 @@ it.each(['host:2:c#1', '.5.host:2:c#1'])(
   async (value) => {
     const acquire = (key: string) => holder.store.acquire({ key, value: 'host:1:a#1', ttl: TTL, tokens: 1 });
     const contend = () =>
-      waiter.store.acquireOrQueue({ key: 'a', value, ttl: TTL, tokens: 1, comesAgainIn: undefined });
+      waiter.store.acquireOrQueue({ key: 'a', value, ttl: TTL, tokens: 1, nextPollInMs: undefined });
     expect(await acquire('a')).toMatchObject({ status: 'acquired' });
     expect(await contend()).toMatchObject({ status: 'taken' });
     await server.command('CONFIG', 'SET', 'maxmemory', 1);

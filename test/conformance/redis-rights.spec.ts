@@ -24,7 +24,7 @@ describe('T5c: a right that is missing takes no lock from its holder', () => {
     return makeRedisStore({ clients: clientsLike(new Redis(urlFor(server, user), { lazyConnect: true })) });
   };
   const wait = (key: string, value: string) =>
-    other.store.acquireOrQueue({ key, value, ttl: TTL, tokens: 1, comesAgainIn: undefined });
+    other.store.acquireOrQueue({ key, value, ttl: TTL, tokens: 1, nextPollInMs: undefined });
 
   beforeAll(async () => {
     server = await startRedis();

@@ -14,7 +14,7 @@ import {
   type RedisLockError,
   type RedisLockErrorCode,
 } from 'nestjs-redis-lock';
-import { ANSWERS } from '../../lib/with-lock/transports/client-answers.js';
+import { ERROR_RESPONSES } from '../../lib/nest/transports/error-responses.js';
 import { startHybridApp, type HybridApp } from '../support/hybrid-app.js';
 import { withoutLeak } from '../support/leaks.js';
 import { setTimeout as pause } from 'node:timers/promises';
@@ -117,7 +117,7 @@ describe.each([
   });
 
   it('N8: is only logged as an error if it is a bug in the app', () => {
-    const bugs = Object.values(ANSWERS).filter(({ status }) => status === HttpStatus.INTERNAL_SERVER_ERROR);
+    const bugs = Object.values(ERROR_RESPONSES).filter(({ status }) => status === HttpStatus.INTERNAL_SERVER_ERROR);
     expect(hybrid.log.at('error')).toHaveLength(bugs.length * rows.length);
     expect(hybrid.log.at('warn')).toEqual([]);
   });

@@ -1,4 +1,4 @@
-import type { AcquireTerms } from '../../lib/engine/lock-engine.js';
+import type { AcquireOptions } from '../../lib/engine/lock-engine.js';
 import type { LockHandle } from '../../lib/engine/lock/lock-handle.js';
 import { LockLostError } from '../../lib/errors/lock-lost.error.js';
 import { COMMAND_TIMEOUT_MS } from '../../lib/redis-lock.constants.js';
@@ -91,7 +91,7 @@ export abstract class BaseWatcher {
     // Subclasses may check what it has left behind.
   }
 
-  gets(process: SimulatedProcess, lock: LockHandle, terms: AcquireTerms): Holding {
+  gets(process: SimulatedProcess, lock: LockHandle, terms: AcquireOptions): Holding {
     this.granted += 1;
     const { signal } = lock;
     const holding: Holding = {

@@ -1,5 +1,5 @@
 import { LockEngine, type EngineInit } from '../../lib/engine/lock-engine.js';
-import type { LockStore } from '../../lib/engine/lock-store.interface.js';
+import type { LockStore } from '../../lib/engine/store/lock-store.interface.js';
 import { QUEUE_MS } from '../../lib/stores/scripts/lock-format.js';
 import { FakeClock } from '../support/fake-clock.js';
 import { randomFrom } from '../support/random.mjs';

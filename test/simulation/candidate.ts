@@ -1,10 +1,10 @@
-import { Leaders } from '../../lib/engine/leaders.js';
-import { NO_MONITOR, type LockMonitor } from '../../lib/engine/lock-monitor.interface.js';
+import { LeaderElection } from '../../lib/engine/leader-election.js';
+import { NO_MONITOR, type LockMonitor } from '../../lib/engine/context/lock-monitor.interface.js';
 import type { LockHandle } from '../../lib/engine/lock/lock-handle.js';
 import { LockClosedError } from '../../lib/errors/lock-closed.error.js';
 import { RedisLockError } from '../../lib/errors/redis-lock.error.js';
-import { toLeadTerms } from '../../lib/options/lead-options.js';
-import { DEFAULT_TERMS } from '../../lib/options/lock-options.js';
+import { toLeadOptions } from '../../lib/options/lead-options.js';
+import { DEFAULT_OPTIONS } from '../../lib/options/lock-options.js';
 import { BaseCaller, type BaseCallerInit } from './base-caller.js';
 import type { SimulatedProcess } from './simulated-process.js';
 import type { Holding, Waiting } from './watched.js';
@@ -26,7 +26,7 @@ export interface CandidateInit extends BaseCallerInit {
 
 /** A caller of `lead()`. Its function returns, throws, or runs until it is asked to finish. */
 export class Candidate extends BaseCaller<CandidateInit> {
-  readonly #leaders: Leaders;
+  readonly #leaders: LeaderElection;
   /** Its lock, while its function runs. */
   #holding: Holding | undefined;
   /** Ends the current call of `lead()`. */
@@ -44,7 +44,7 @@ export class Candidate extends BaseCaller<CandidateInit> {
     const isExpected = (error: unknown): boolean => error instanceof RedisLockError && expected.includes(error.code);
     const check = (isFine: boolean, error: unknown): void =>
       isFine ? undefined : watcher.report('no crash', `${process.name} cannot lead: ${String(error)}`);
-    this.#leaders = new Leaders({
+    this.#leaders = new LeaderElection({
       engine,
       clock: process.clock,
       log: {
@@ -75,8 +75,8 @@ export class Candidate extends BaseCaller<CandidateInit> {
     const controller = new AbortController();
     const { signal } = controller;
     const { ttls } = weather;
-    const ttl = ttls[Math.floor(random() * ttls.length)] ?? DEFAULT_TERMS.ttl;
-    const terms = toLeadTerms({ ttl, label: LABEL, signal }, DEFAULT_TERMS);
+    const ttl = ttls[Math.floor(random() * ttls.length)] ?? DEFAULT_OPTIONS.ttl;
+    const terms = toLeadOptions({ ttl, label: LABEL, signal }, DEFAULT_OPTIONS);
     const ms = Math.min(-Math.log(1 - random()) * MEAN_CALL_MS, until - process.time.now());
     const giveUp = (): void => controller.abort(new Error('enough'));
     void process.sleep(ms).then(() => (this.#call === controller ? this.#end(giveUp) : undefined));

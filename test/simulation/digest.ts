@@ -1,12 +1,12 @@
 import { createHash } from 'node:crypto';
-import { OwnerTokens } from '../../lib/engine/lease/owner-token.js';
+import { ValueGenerator } from '../../lib/engine/lease/value-generator.js';
 import { BaseWatcher } from './base-watcher.js';
 import { QuorumWatcher } from './quorum/quorum-watcher.js';
 import { SimulatedRedis } from './simulated-redis.js';
 import { Watcher } from './watcher.js';
 
 /** The part of an owner token that differs from run to run: host, process and engine. */
-const ENGINE = new RegExp(`${new OwnerTokens().next().replace(/\w+#\w+$/u, '')}\\w+#`, 'gu');
+const ENGINE = new RegExp(`${new ValueGenerator().next().replace(/\w+#\w+$/u, '')}\\w+#`, 'gu');
 
 /**
  * A hash of what happened in one world, and when: each script that a server ran, with its keys, arguments and reply, and

@@ -1,4 +1,4 @@
-import type { AcquireTerms } from '../../lib/engine/lock-engine.js';
+import type { AcquireOptions } from '../../lib/engine/lock-engine.js';
 import { ticketFor } from '../../lib/engine/lock/ticket.js';
 import type { HandOffWatch } from './hand-off-watch.js';
 import type { Holding } from './watched.js';
@@ -6,7 +6,7 @@ import type { Holding } from './watched.js';
 /** A job for which a caller has handed off its lock. */
 export interface Job {
   readonly key: string;
-  readonly terms: Pick<AcquireTerms, 'ticket' | 'permits'>;
+  readonly terms: Pick<AcquireOptions, 'ticket' | 'permits'>;
 }
 
 /** The share of jobs that are new. The others are late or repeated. */

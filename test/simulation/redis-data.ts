@@ -1,4 +1,4 @@
-import { StoreFailure } from '../../lib/engine/lock-store.interface.js';
+import { StoreFailure } from '../../lib/engine/store/lock-store.interface.js';
 
 type Fields = Map<string, string>;
 

@@ -1,6 +1,6 @@
 import { LockBackendError } from '../../lib/errors/lock-backend.error.js';
 import { RedisLockError } from '../../lib/errors/redis-lock.error.js';
-import { hasRoom, permitsOf } from '../../lib/engine/permits.js';
+import { hasRoom, permitsOf } from '../../lib/engine/store/permits.js';
 import { DEFAULT_BACKEND_WAIT_MS } from '../../lib/redis-lock.constants.js';
 import { CLUSTER_INBOX } from '../../lib/stores/scripts/queue.lua.js';
 import type { SimulatedProcess } from './simulated-process.js';

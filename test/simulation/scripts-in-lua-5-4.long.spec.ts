@@ -1,20 +1,20 @@
 import { execFileSync } from 'node:child_process';
 import { expect, it } from '@jest/globals';
-import { markOf } from '../../lib/engine/permits.js';
+import { permitsPrefixOf } from '../../lib/engine/store/permits.js';
 import type { Script } from '../../lib/stores/connection/script.interface.js';
 import { ACQUIRE } from '../../lib/stores/scripts/acquire.script.js';
 import type { LockScript } from '../../lib/stores/scripts/define-script.js';
 import { FORCE_RELEASE } from '../../lib/stores/scripts/force-release.script.js';
 import { INSPECT } from '../../lib/stores/scripts/inspect.script.js';
-import { INTRODUCE } from '../../lib/stores/scripts/introduce.script.js';
-import { JOIN } from '../../lib/stores/scripts/join.script.js';
+import { IDENTIFY } from '../../lib/stores/scripts/identify.script.js';
+import { ACQUIRE_OR_QUEUE } from '../../lib/stores/scripts/acquire-or-queue.script.js';
 import { READ_RECORD } from '../../lib/stores/scripts/read-record.script.js';
 import { RELEASE } from '../../lib/stores/scripts/release.script.js';
 import { RENEW } from '../../lib/stores/scripts/renew.script.js';
 import { REPLACE } from '../../lib/stores/scripts/replace.script.js';
 import { RESERVE } from '../../lib/stores/scripts/reserve.script.js';
-import { TRY_RIGHTS } from '../../lib/stores/scripts/try-rights.script.js';
-import { TRY_TO_WAKE } from '../../lib/stores/scripts/try-to-wake.script.js';
+import { CHECK_ACL } from '../../lib/stores/scripts/check-acl.script.js';
+import { PING_CHANNEL } from '../../lib/stores/scripts/ping-channel.script.js';
 import { WRITE_RECORD } from '../../lib/stores/scripts/write-record.script.js';
 import { LUA_PROGRAM } from '../support/lua-program.js';
 import { randomFrom } from '../support/random.mjs';
@@ -70,15 +70,17 @@ const oneOf = <T>(items: readonly T[]): T => items[Math.floor(random() * items.l
 function draw(values: readonly string[], marker: readonly string[], nowUs: number): Call {
   const [value, inbox, ttl] = [oneOf(values), oneOf(INBOXES), oneOf([500, 3_000, 100_000])];
   const floor = marker.map(() => nowUs + oneOf([-5_000, 5_000]));
-  const offer = marker.length > 0 ? '' : oneOf([markOf(value) || '-', `2 ${value} 7.0.0`]);
+  const offer = marker.length > 0 ? '' : oneOf([permitsPrefixOf(value) || '-', `2 ${value} 7.0.0`]);
   const call = (script: LockScript<unknown>, ...args: Call['args']): Call => {
     return { script, keys: [...script.keys, ...marker], args };
   };
 
   return oneOf([
-    markOf(value) ? call(JOIN, '', value, ttl, 3, '-', '') : call(ACQUIRE, value, ttl, 3, ...floor),
-    call(JOIN, inbox, value, ttl, 2, oneOf(['', '', 150, 1_500]), offer, ...floor),
-    call(JOIN, inbox, value, ttl, 2, '', offer, ...floor),
+    permitsPrefixOf(value)
+      ? call(ACQUIRE_OR_QUEUE, '', value, ttl, 3, '-', '')
+      : call(ACQUIRE, value, ttl, 3, ...floor),
+    call(ACQUIRE_OR_QUEUE, inbox, value, ttl, 2, oneOf(['', '', 150, 1_500]), offer, ...floor),
+    call(ACQUIRE_OR_QUEUE, inbox, value, ttl, 2, '', offer, ...floor),
     call(RENEW, value, ttl, 0, 2, oneOf([-1, 0, 3_000]), inbox, ...floor),
     call(RENEW, value, ttl, oneOf([0, 1]), 0, 0, ''),
     call(RELEASE, oneOf(['', value]), 0, 0, inbox),
@@ -88,10 +90,10 @@ function draw(values: readonly string[], marker: readonly string[], nowUs: numbe
     call(INSPECT),
     call(READ_RECORD),
     call(WRITE_RECORD, oneOf([1, 2, nowUs]), '{}', ttl, Math.floor(nowUs / 1_000) + oneOf([-50, 50])),
-    { script: INTRODUCE, keys: ['marker'], args: [oneOf(['', 'a']), 5_000, ttl] },
+    { script: IDENTIFY, keys: ['marker'], args: [oneOf(['', 'a']), 5_000, ttl] },
     { script: RESERVE, keys: ['key', 'other'], args: [oneOf(PLAIN)] },
-    { script: TRY_RIGHTS, keys: ['rights'], args: [] },
-    { script: TRY_TO_WAKE, keys: ['offers'], args: [inbox] },
+    { script: CHECK_ACL, keys: ['rights'], args: [] },
+    { script: PING_CHANNEL, keys: ['offers'], args: [inbox] },
   ]);
 }
 

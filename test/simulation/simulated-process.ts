@@ -1,4 +1,4 @@
-import { markOf } from '../../lib/engine/permits.js';
+import { permitsPrefixOf } from '../../lib/engine/store/permits.js';
 import type { Clock, Timer } from '../../lib/engine/time/clock.js';
 import type { FakeClock } from '../support/fake-clock.js';
 
@@ -83,7 +83,7 @@ export class SimulatedProcess {
 
   /** Whether its engine made the value. */
   made(value: string): boolean {
-    return this.engineName !== undefined && value.startsWith(this.engineName, markOf(value).length);
+    return this.engineName !== undefined && value.startsWith(this.engineName, permitsPrefixOf(value).length);
   }
 
   /** Lets the process handle an event, as soon as it can. */

@@ -1,4 +1,4 @@
-import { DEFAULT_TERMS } from '../../lib/options/lock-options.js';
+import { DEFAULT_OPTIONS } from '../../lib/options/lock-options.js';
 import { BaseCaller, type BaseCallerInit } from './base-caller.js';
 
 export interface SteadyCallerInit extends BaseCallerInit {
@@ -25,7 +25,7 @@ export class SteadyCaller extends BaseCaller<SteadyCallerInit> {
 
   async #takeTurn(): Promise<void> {
     const { process, engine, watcher, key, permits = 1, limit, holds } = this.init;
-    const terms = { ...DEFAULT_TERMS, wait: Infinity, permits };
+    const terms = { ...DEFAULT_OPTIONS, wait: Infinity, permits };
     const waiting = watcher.waits({
       process,
       what: `acquire ${key}`,

@@ -1,6 +1,6 @@
 import { getHeapSpaceStatistics } from 'node:v8';
 import type { Clock, Timer } from '../../lib/engine/time/clock.js';
-import { AlarmClock } from '../../lib/engine/time/alarm-clock.js';
+import { SingleTimerClock } from '../../lib/engine/time/single-timer-clock.js';
 
 /** How many callers wait at once, and how many come one after the other. */
 const WAITING = 500;
@@ -20,7 +20,7 @@ class Caller {
   }
 }
 
-const clock = new AlarmClock();
+const clock = new SingleTimerClock();
 const waiting = Array.from({ length: WAITING }, () => new Caller(clock));
 
 /** Lets callers come and go. Returns how many bytes of each of them reached V8's old space. */

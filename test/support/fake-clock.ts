@@ -14,7 +14,7 @@ interface Alarm {
  * causes is done before the next one rings.
  */
 export class FakeClock implements Clock {
-  jumped = 0;
+  jumpedMs = 0;
   /** The last one rings first. Cleared alarms stay until they are the next. */
   readonly #alarms: Alarm[] = [];
   #pending = 0;

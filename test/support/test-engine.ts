@@ -1,8 +1,8 @@
-import { LockEngine, type AcquireTerms, type EngineInit } from '../../lib/engine/lock-engine.js';
+import { LockEngine, type AcquireOptions, type EngineInit } from '../../lib/engine/lock-engine.js';
 import type { LockLostError } from '../../lib/errors/lock-lost.error.js';
 import type { LockHandle } from '../../lib/engine/lock/lock-handle.js';
-import { DEFAULT_TERMS } from '../../lib/options/lock-options.js';
-import { MemorySpace } from '../../lib/stores/memory-space.js';
+import { DEFAULT_OPTIONS } from '../../lib/options/lock-options.js';
+import { MemoryServer } from '../../lib/stores/memory/memory-server.js';
 import { FakeClock } from './fake-clock.js';
 import { TappedStore } from './tapped-store.js';
 
@@ -15,7 +15,7 @@ export interface TestEngine {
   /** The logged losses. */
   readonly losses: LockLostError[];
   readonly unconfirmed: unknown[];
-  acquire(key: string | readonly [string, ...string[]], terms?: Partial<AcquireTerms>): Promise<LockHandle>;
+  acquire(key: string | readonly [string, ...string[]], terms?: Partial<AcquireOptions>): Promise<LockHandle>;
 }
 
 /**
@@ -43,7 +43,7 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
   };
   const engine = new LockEngine({ store, clock, random, maxWaiters, quantum, log });
   const acquire: TestEngine['acquire'] = async (key, terms = {}) =>
-    engine.acquire(typeof key === 'string' ? [key] : key, { ...DEFAULT_TERMS, ...terms });
+    engine.acquire(typeof key === 'string' ? [key] : key, { ...DEFAULT_OPTIONS, ...terms });
   const occupy: TestEngine['occupy'] = (key = 'a', ttl = 600_000) =>
     store.inner.acquire({ key, value: 'foreign', ttl, tokens: 1 });
   return { clock, store, engine, losses, unconfirmed, acquire, occupy };
@@ -52,10 +52,10 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
 /** Creates two engines that share their keys and receive each other's messages. */
 export function twoProcesses(): [one: TestEngine, other: TestEngine] {
   const clock = new FakeClock();
-  const space = new MemorySpace(clock);
+  const space = new MemoryServer(clock);
   const start = (): TestEngine => {
     const store = new TappedStore(clock, space);
-    store.listen = (listener) => store.inner.listen(listener);
+    store.subscribe = (listener) => store.inner.subscribe(listener);
     return testEngine({ clock, store });
   };
   return [start(), start()];

@@ -90,7 +90,7 @@ describe('the checker of the torture', () => {
       'a holder that is notified too late, although there is room for others',
       ['notifiedLate'],
       [section('a', 0, renewal + 1, { permits: 3 })],
-      { losses: [{ ...loss, isSure: true }] },
+      { losses: [{ ...loss, isTrusted: true }] },
     ],
     [
       'a token that is smaller than the last one',

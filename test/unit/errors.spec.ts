@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import * as library from '../../lib/index.js';
-import { ANSWERS } from '../../lib/with-lock/transports/client-answers.js';
+import { ERROR_RESPONSES } from '../../lib/nest/transports/error-responses.js';
 
 const { RedisLockError } = library;
 const CAUSE = new Error('the cause');
@@ -78,7 +78,7 @@ describe('errors', () => {
 
   /** got, axios-retry, undici, Envoy and so Istio repeat calls after these answers. So do programs that wait for a lock. */
   it('N8: of lost locks have an answer after which no client repeats the call, because the handler has run', () => {
-    const { status, grpc } = ANSWERS.LOCK_LOST;
+    const { status, grpc } = ERROR_RESPONSES.LOCK_LOST;
     expect([408, 409, 413, 425, 429]).not.toContain(status);
     expect(status).toBeLessThan(500);
     // DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, ABORTED, INTERNAL, UNAVAILABLE.

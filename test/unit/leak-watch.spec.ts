@@ -2,13 +2,13 @@ import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';
 import { connect, createServer, type AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { OwnerTokens } from '../../lib/engine/lease/owner-token.js';
+import { ValueGenerator } from '../../lib/engine/lease/value-generator.js';
 import { isRelay, LeakWatch, type Channel } from '../support/leak-watch.js';
 import { RecordingLogger } from '../support/recording-logger.js';
 import { uniqueKey } from '../support/unique-key.js';
 import { rejection } from '../support/watch.js';
 
-const TOKEN = new OwnerTokens().next(undefined);
+const TOKEN = new ValueGenerator().next(undefined);
 const PREFIXED = `${uniqueKey('app')}:order:1`;
 
 describe('the search for leaks', () => {

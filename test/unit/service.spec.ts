@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { Leaders } from '../../lib/engine/leaders.js';
+import { LeaderElection } from '../../lib/engine/leader-election.js';
 import { RedisLockService } from '../../lib/redis-lock.service.js';
 import { EventPublisher } from '../../lib/events/event-publisher.js';
 import { JobRunner } from '../../lib/jobs/job-runner.js';
-import { DEFAULT_TERMS } from '../../lib/options/lock-options.js';
+import { DEFAULT_OPTIONS } from '../../lib/options/lock-options.js';
 import { testEngine, type TestEngine } from '../support/test-engine.js';
 import { rejection } from '../support/watch.js';
 
@@ -21,14 +21,14 @@ describe('RedisLockService', () => {
       leadRefused: jest.fn(),
     };
     const events = new EventPublisher(undefined);
-    const defaults = { lock: DEFAULT_TERMS, hasOwnTtl: false };
+    const defaults = { lock: DEFAULT_OPTIONS, hasOwnTtl: false };
     locks = new RedisLockService({
       events,
       jobs: new JobRunner({ engine: world.engine, store: world.store.records, clock: world.clock, events, defaults }),
       engine: world.engine,
-      leaders: new Leaders({ engine: world.engine, clock: world.clock, log }),
+      leaders: new LeaderElection({ engine: world.engine, clock: world.clock, log }),
       store: world.store,
-      defaults: DEFAULT_TERMS,
+      defaults: DEFAULT_OPTIONS,
       shutdownGrace: 0,
     });
     body.mockClear();
@@ -47,7 +47,7 @@ describe('RedisLockService', () => {
 
   it('O2: inspect() and forceRelease() take the key of any lock that another program can hold', async () => {
     const key = `order:${undefined}`;
-    const lock = await world.engine.acquire([key], DEFAULT_TERMS);
+    const lock = await world.engine.acquire([key], DEFAULT_OPTIONS);
     expect(await locks.inspect(key)).toMatchObject({ key });
     expect(await locks.forceRelease(key)).toBe(true);
     expect(lock.isHeld).toBe(false);

@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
-import { ClusterMap } from '../../stores/cluster/cluster-map.js';
-import { ClusterNodes } from '../../stores/cluster/cluster-nodes.js';
-import { clientsFor } from '../../stores/connection/clients.js';
+import { SlotMap } from '../../stores/redis/cluster/slot-map.js';
+import { ClusterClientFactory } from '../../stores/redis/cluster/cluster-client-factory.js';
+import { clientFactoryFor } from '../../stores/connection/client-factory.js';
 import type { ClusterEndpoint, ServerEndpoint } from '../../stores/connection/endpoint.js';
 import { keyOf, slotOfKey } from '../../stores/redis/redis-keys.js';
 import type { Target } from '../target.js';
@@ -20,7 +20,7 @@ export async function findServers({ endpoint, keyPrefix }: Target): Promise<Chec
 }
 
 function toCheckedServer(endpoint: ServerEndpoint, prefix: string): CheckedServer {
-  const clients = clientsFor(endpoint);
+  const clients = clientFactoryFor(endpoint);
   const space = { clientPrefix: clients.options.keyPrefix, prefix };
 
   const { host, port, path, sentinels, name } = endpoint.read();
@@ -29,9 +29,9 @@ function toCheckedServer(endpoint: ServerEndpoint, prefix: string): CheckedServe
 }
 
 async function findMasters(endpoint: ClusterEndpoint, prefix: string): Promise<CheckedServer[]> {
-  const nodes = new ClusterNodes(endpoint);
+  const nodes = new ClusterClientFactory(endpoint);
   const space = { clientPrefix: nodes.options.keyPrefix, prefix };
-  const map = new ClusterMap(nodes, space);
+  const map = new SlotMap(nodes, space);
   await map.refresh();
 
   const { size } = map.masters;

@@ -1,17 +1,17 @@
 // Checks that run the module's scripts on a random key.
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { OwnerTokens } from '../../engine/lease/owner-token.js';
+import { ValueGenerator } from '../../engine/lease/value-generator.js';
 import { Connection } from '../../stores/connection/connection.js';
-import { isRefusedRight } from '../../stores/connection/refused-right.js';
+import { isAclRefusal } from '../../stores/connection/acl-refusal.js';
 import { runCommand } from '../../stores/connection/script-command.js';
 import { ACQUIRE } from '../../stores/scripts/acquire.script.js';
 import { defineScript } from '../../stores/scripts/define-script.js';
 import { CLUSTER_INBOX } from '../../stores/scripts/queue.lua.js';
 import { RELEASE } from '../../stores/scripts/release.script.js';
 import { RENEW } from '../../stores/scripts/renew.script.js';
-import { TRY_RIGHTS } from '../../stores/scripts/try-rights.script.js';
-import { TRY_TO_WAKE } from '../../stores/scripts/try-to-wake.script.js';
+import { CHECK_ACL } from '../../stores/scripts/check-acl.script.js';
+import { PING_CHANNEL } from '../../stores/scripts/ping-channel.script.js';
 import { OPERATOR_TIMEOUT_MS } from '../operator-store.js';
 import { explainFailure, reasonOf } from './explain-failure.js';
 import { ok, problem, warning, type Finding } from './finding.js';
@@ -20,7 +20,7 @@ import { isRejection, type Probe } from './probe.js';
 const TRIAL_TTL_MS = '10000';
 
 /**
- * `TRY_RIGHTS`, but it goes on after an error, so that one run finds all missing permissions. It creates no key unless
+ * `CHECK_ACL`, but it goes on after an error, so that one run finds all missing permissions. It creates no key unless
  * it can delete it. Replies `{ command, error }` for each command that failed.
  */
 const TRY_ALL_RIGHTS = defineScript(
@@ -36,7 +36,7 @@ local function try(name, ...)
     errors[#errors + 1] = { name, reply.err }
   end
 end
-${TRY_RIGHTS.lua.replaceAll('redis.call(', 'try(')}
+${CHECK_ACL.lua.replaceAll('redis.call(', 'try(')}
 return errors`,
 );
 
@@ -55,7 +55,7 @@ export async function checkScripts(probe: Probe): Promise<Finding[]> {
     return [explainRefusedScript(probe, failure)];
   }
 
-  const isForbidden = ([, error]: FailedCommand): boolean => isRefusedRight(error.split(' ')[0] ?? '', error);
+  const isForbidden = ([, error]: FailedCommand): boolean => isAclRefusal(error.split(' ')[0] ?? '', error);
   return [explainCommands(failed.filter((each) => !isForbidden(each))), explainPermissions(failed.filter(isForbidden))];
 }
 
@@ -101,7 +101,7 @@ function explainPermissions(forbidden: readonly FailedCommand[]): Finding {
  * server also cleans up if it replies too late, or if this process is killed while it waits.
  */
 export async function checkLocking(probe: Probe): Promise<Finding> {
-  const value = new OwnerTokens().next();
+  const value = new ValueGenerator().next();
   const steps = [
     probe.runOnLock(ACQUIRE, [value, TRIAL_TTL_MS, '1']),
     probe.runOnLock(RENEW, [value, TRIAL_TTL_MS, '0', '0', '0', '']),
@@ -139,7 +139,7 @@ export async function checkWakeUps(probe: Probe): Promise<Finding> {
   let reason = 'a message did not reach its subscriber';
   try {
     await runCommand(subscriber, (client) => client.subscribe(channel));
-    const receivers = await probe.run(TRY_TO_WAKE, probe.keys('offers'), [channel]);
+    const receivers = await probe.run(PING_CHANNEL, probe.keys('offers'), [channel]);
     const hasArrived =
       Number(receivers) > 0 && (await Promise.race([arrival, sleep(OPERATOR_TIMEOUT_MS)])) === 'arrived';
     if (hasArrived) return ok('wake-ups', 'Wake-ups arrive.');

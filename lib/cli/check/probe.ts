@@ -1,7 +1,7 @@
 import type { Redis } from 'ioredis';
-import type { Clients } from '../../stores/connection/clients.js';
+import type { ClientFactory } from '../../stores/connection/client-factory.js';
 import { Connection } from '../../stores/connection/connection.js';
-import { greet } from '../../stores/connection/greet.js';
+import { checkWritable } from '../../stores/connection/check-writable.js';
 import { isReply } from '../../stores/connection/redis-failure.js';
 import { runCommand, runScript } from '../../stores/connection/script-command.js';
 import type { Script } from '../../stores/connection/script.interface.js';
@@ -12,7 +12,7 @@ import { OPERATOR_TIMEOUT_MS } from '../operator-store.js';
 /** One server that is checked. */
 export interface CheckedServer {
   readonly name: string;
-  readonly clients: Clients;
+  readonly clients: ClientFactory;
   readonly space: KeySpace;
   /** A random key that no app uses. On a Cluster, this server has its slot. */
   readonly key: string;
@@ -28,7 +28,7 @@ export class Probe {
       route: server.clients.route,
       isBackground: false,
       commandTimeout: OPERATOR_TIMEOUT_MS,
-      handshake: (client) => greet(client, keyOf(server.space, server.key, 'offers')),
+      handshake: (client) => checkWritable(client, keyOf(server.space, server.key, 'offers')),
     });
   }
 

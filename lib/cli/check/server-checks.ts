@@ -1,5 +1,5 @@
 // Checks of what a server is and how it is set up. They only read.
-import { evictionPolicyOf } from '../../stores/redis/server-reports.js';
+import { evictionPolicyOf } from '../../stores/redis/server-monitor.js';
 import { markerOf } from '../../stores/redis/redis-keys.js';
 import { CLUSTER_NODE, reasonOf, REPLICA, SENTINEL } from './explain-failure.js';
 import { ok, problem, warning, type Finding } from './finding.js';

@@ -1,4 +1,4 @@
-import { newAbortController } from '../cancellation.js';
+import { newAbortController } from '../util/cancellation-token.js';
 
 /**
  * Makes the signal of a lock. `look` runs whenever code reads whether the signal has aborted, and may abort it first.

@@ -1,8 +1,8 @@
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import { MAX_TICKET_LENGTH } from '../../redis-lock.constants.js';
 import type { HeldLeases } from '../lease/lease.interface.js';
-import type { LockStore } from '../lock-store.interface.js';
-import { permitsOf } from '../permits.js';
+import type { LockStore } from '../store/lock-store.interface.js';
+import { permitsOf } from '../store/permits.js';
 
 /** The version of the format, with which each ticket begins. */
 const VERSION = '1.';
@@ -15,11 +15,11 @@ export interface Ticket {
    * How long before the end of the lease in Redis `minHold` is over, in ms; `undefined` without `minHold`. The clocks
    * of the two processes may differ, so the ticket contains no time of day.
    */
-  readonly spare: number | undefined;
+  readonly minHoldMargin: number | undefined;
 }
 
-export function ticketFor(value: string, spare?: number): string {
-  return VERSION + Buffer.from(value).toString('base64url') + (spare === undefined ? '' : `.${spare}`);
+export function ticketFor(value: string, minHoldMargin?: number): string {
+  return VERSION + Buffer.from(value).toString('base64url') + (minHoldMargin === undefined ? '' : `.${minHoldMargin}`);
 }
 
 /** Reads a ticket; `undefined` if it is not one. */
@@ -27,8 +27,10 @@ export function readTicket(ticket: string): Ticket | undefined {
   if (!ticket.startsWith(VERSION) || ticket.length > MAX_TICKET_LENGTH) return undefined;
   const [encoded, digits] = ticket.slice(VERSION.length).split('.');
   const value = Buffer.from(encoded ?? '', 'base64url').toString();
-  const spare = digits === undefined ? undefined : Number(digits);
-  return ticketFor(value, spare) === ticket && value !== '' && !Number.isNaN(spare) ? { value, spare } : undefined;
+  const minHoldMargin = digits === undefined ? undefined : Number(digits);
+  return ticketFor(value, minHoldMargin) === ticket && value !== '' && !Number.isNaN(minHoldMargin)
+    ? { value, minHoldMargin }
+    : undefined;
 }
 
 /**

@@ -1,4 +1,4 @@
-import type { Tie } from '../lock-store.interface.js';
+import type { Tie } from '../store/lock-store.interface.js';
 
 /** A shorter round trip says little about how long other processes take to roll their attempts back. */
 const MIN_ROUND_MS = 5;

@@ -11,7 +11,7 @@ export interface Clock {
    * The part of `now()` that may not have passed: the machine was suspended, or its wall clock was set forward.
    * Default: 0.
    */
-  readonly jumped?: number;
+  readonly jumpedMs?: number;
   /** Milliseconds since 1970. May jump. */
   epoch(): number;
   /**
@@ -32,11 +32,11 @@ export interface Clock {
  */
 export function steadyNow(clock: Clock): number {
   const now = clock.now();
-  return now - (clock.jumped ?? 0);
+  return now - (clock.jumpedMs ?? 0);
 }
 
 /** The clock of this process. It looks its functions up at each call, so that fake timers of tests take effect. */
-export const plainClock: Clock = {
+export const nativeClock: Clock = {
   now: () => performance.now(),
   epoch: () => Date.now(),
   setTimer(delay, callback, keepAlive) {

@@ -1,6 +1,6 @@
-import type { LockStore } from '../../engine/lock-store.interface.js';
-import type { RecordReply, RecordStore, RecordWrite, WriteOutcome } from '../../engine/record-store.interface.js';
-import { ballot, majorityOf, type Ballot } from './ballot.js';
+import type { LockStore } from '../../engine/store/lock-store.interface.js';
+import type { RecordReply, RecordStore, RecordWrite, WriteOutcome } from '../../engine/store/record-store.interface.js';
+import { broadcast, majorityOf, type Votes } from './broadcast.js';
 import type { Quorum } from './quorum-node.js';
 
 /**
@@ -11,11 +11,11 @@ export class QuorumRecords implements RecordStore {
   constructor(private readonly quorum: Quorum) {}
 
   read(key: string): Promise<RecordReply> {
-    return ballot({ ...this.quorum, ask: ({ store }) => store.records.read(key), decide: decideRead });
+    return broadcast({ ...this.quorum, send: ({ store }) => store.records.read(key), decide: decideRead });
   }
 
   write(write: RecordWrite): Promise<WriteOutcome> {
-    return ballot({ ...this.quorum, ask: ({ store }) => store.records.write(write), decide: decideWrite });
+    return broadcast({ ...this.quorum, send: ({ store }) => store.records.write(write), decide: decideWrite });
   }
 
   scan(): ReturnType<RecordStore['scan']> {
@@ -39,8 +39,8 @@ export async function* scanMajority(
   }
 }
 
-function decideRead(votes: Ballot<RecordReply>): RecordReply | undefined {
-  const replies = [...votes.answers.values()];
+function decideRead(votes: Votes<RecordReply>): RecordReply | undefined {
+  const replies = [...votes.replies.values()];
   if (replies.length < votes.majority) return undefined;
 
   const versionOf = ({ record }: RecordReply): number => record?.version ?? -1;
@@ -48,7 +48,7 @@ function decideRead(votes: Ballot<RecordReply>): RecordReply | undefined {
 }
 
 /** `undefined` while the servers that have not replied can still change the outcome. */
-function decideWrite(votes: Ballot<WriteOutcome>): WriteOutcome | undefined {
+function decideWrite(votes: Votes<WriteOutcome>): WriteOutcome | undefined {
   const count = (wanted: WriteOutcome): number => votes.count((outcome) => outcome === wanted);
   if (count('written') >= votes.majority) return 'written';
   if (count('early') >= votes.majority) return 'early';

@@ -1,11 +1,11 @@
 import { randomBytes } from 'node:crypto';
 import type { Redis } from 'ioredis';
-import { StoreFailure } from '../../engine/lock-store.interface.js';
-import { askAny } from '../connection/ask-any.js';
+import { StoreFailure } from '../../engine/store/lock-store.interface.js';
+import { hedgedQuery } from '../connection/hedged-query.js';
 import { runCommand } from '../connection/script-command.js';
 import { keyOf, NO_LOCK } from './redis-keys.js';
-import type { Servers, ServersInit } from './servers.js';
-import type { UserRights } from './user-rights.js';
+import type { Topology, TopologyInit } from './topology.js';
+import type { AclCheck } from './acl-check.js';
 
 /** The longest time between two checks. A check may then take 5 s, and a move is still followed within 30 s. */
 const CHECK_INTERVAL_MS = 25_000;
@@ -16,9 +16,9 @@ const JITTER = 0.2;
 /** A probe key outlasts the slowest attempt to connect. It only expires if that attempt fails. */
 const PROBE_TTL_MS = 60_000;
 
-export interface EndpointWatcherInit extends Pick<ServersInit, 'space' | 'reports'> {
-  readonly servers: Servers;
-  readonly rights: UserRights;
+export interface EndpointWatcherInit extends Pick<TopologyInit, 'space' | 'reports'> {
+  readonly servers: Topology;
+  readonly rights: AclCheck;
   /** The longest time between two checks, in ms. Default: 25 s. */
   readonly interval?: number | undefined;
 }
@@ -64,7 +64,7 @@ export class EndpointWatcher {
 
     // If no new connection can be used, there is no server to move to.
     const route = servers.route(NO_LOCK, true);
-    await askAny([route], (fresh) => this.#compare(current, fresh, probe)).catch(() => undefined);
+    await hedgedQuery([route], (fresh) => this.#compare(current, fresh, probe)).catch(() => undefined);
   }
 
   /** Returns the client of the current connection. */
@@ -73,13 +73,13 @@ export class EndpointWatcher {
       await client.set(probe, '', 'PX', PROBE_TTL_MS);
       return client;
     };
-    return (await this.init.servers.ask(NO_LOCK, (connection) => runCommand(connection, write))) as Redis;
+    return (await this.init.servers.runOn(NO_LOCK, (connection) => runCommand(connection, write))) as Redis;
   }
 
   /** Also runs if the new connection took so long that `askAny()` has rejected. */
   async #compare(current: Redis, fresh: Redis, probe: string): Promise<void> {
     const { servers, reports } = this.init;
-    const [deleted] = await Promise.all([fresh.del(probe), reports.askForEviction(fresh)]);
+    const [deleted] = await Promise.all([fresh.del(probe), reports.checkEvictionPolicy(fresh)]);
 
     const isSameServer = deleted === 1;
     const isSameUser = fresh.options.username === current.options.username;

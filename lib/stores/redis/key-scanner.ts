@@ -1,12 +1,12 @@
 import type { Redis } from 'ioredis';
-import type { LockStore } from '../../engine/lock-store.interface.js';
+import type { LockStore } from '../../engine/store/lock-store.interface.js';
 import { Connection } from '../connection/connection.js';
 import { closedFailure } from '../connection/failures.js';
-import { greet } from '../connection/greet.js';
+import { checkWritable } from '../connection/check-writable.js';
 import { runCommand } from '../connection/script-command.js';
-import type { Route } from '../connection/session.js';
+import type { CreateClient } from '../connection/session.js';
 import { keyOf, NO_LOCK, type KeySearch, type KeySpace } from './redis-keys.js';
-import type { Servers } from './servers.js';
+import type { Topology } from './topology.js';
 
 /** How many keys the server checks in one step. That takes a fraction of a millisecond. */
 const KEYS_PER_STEP = '1000';
@@ -29,7 +29,7 @@ export class KeyScanner {
   #isClosed = false;
 
   constructor(
-    private readonly servers: Servers,
+    private readonly servers: Topology,
     private readonly space: KeySpace,
   ) {}
 
@@ -43,7 +43,7 @@ export class KeyScanner {
     for (const connection of this.#connections) this.#disconnect(connection);
   }
 
-  async *#scanServer(route: Route, { pattern, userKeyOf }: KeySearch): ReturnType<LockStore['scan']> {
+  async *#scanServer(route: CreateClient, { pattern, userKeyOf }: KeySearch): ReturnType<LockStore['scan']> {
     let connection = this.#connect(route);
     let idleTimer: NodeJS.Timeout | undefined;
     let cursor = START;
@@ -67,12 +67,12 @@ export class KeyScanner {
     }
   }
 
-  #connect(route: Route): Connection {
+  #connect(route: CreateClient): Connection {
     if (this.#isClosed) throw closedFailure();
 
     const connection = new Connection({
       route,
-      handshake: (client) => greet(client, keyOf(this.space, NO_LOCK, 'offers')),
+      handshake: (client) => checkWritable(client, keyOf(this.space, NO_LOCK, 'offers')),
       commandTimeout: this.servers.effectiveTimeout,
       isBackground: true,
     });

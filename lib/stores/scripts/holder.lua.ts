@@ -1,4 +1,4 @@
-import { refuseIfClosed } from './quorum.lua.js';
+import { refuseIfQuarantined } from './quorum.lua.js';
 
 /** Stands for data of another type, which another program has stored in the key of a lock. */
 export const OTHER_DATA = '\u001fWRONGTYPE';
@@ -17,4 +17,4 @@ export const READ_HOLDER = /* lua */ `
  * As `READ_HOLDER`, for a holder that asks about its own lease. A server of a quorum that has lost its data does not know
  * whether a missing lease is over, so it fails like a server that is down. `KEYS[5]`: its marker.
  */
-export const READ_OWN_HOLDER = READ_HOLDER + refuseIfClosed('KEYS[5]', 'KEYS[5] and not holder');
+export const READ_OWN_HOLDER = READ_HOLDER + refuseIfQuarantined('KEYS[5]', 'KEYS[5] and not holder');

@@ -1,4 +1,4 @@
-import type { StoredLock } from '../../engine/lock-store.interface.js';
+import type { StoredLock } from '../../engine/store/lock-store.interface.js';
 import { wrongType } from '../connection/redis-failure.js';
 import { OTHER_DATA, READ_HOLDER } from './holder.lua.js';
 import { FENCE_RETENTION_MS } from './lock-format.js';

@@ -1,4 +1,4 @@
-import type { RecordReply, StoredRecord } from '../../engine/record-store.interface.js';
+import type { RecordReply, StoredRecord } from '../../engine/store/record-store.interface.js';
 import { defineScript, toInteger, type LockScript } from './define-script.js';
 import { READ_RECORD_TEXT } from './job-record.lua.js';
 

@@ -1,4 +1,4 @@
-import type { RecordWrite, WriteOutcome } from '../../engine/record-store.interface.js';
+import type { RecordWrite, WriteOutcome } from '../../engine/store/record-store.interface.js';
 import { defineLockScript } from './define-script.js';
 import { READ_RECORD_TEXT } from './job-record.lua.js';
 

@@ -1,8 +1,8 @@
 import type { LockKeyContext } from '../../interfaces/with-lock-options.interface.js';
-import { ignoreFailure } from '../thenable.js';
-import { isPiped, parametersOf, PAYLOAD, REQUEST } from '../nest-metadata.js';
-import type { KeyRoot } from '../transports/transport.interface.js';
-import { transportNamed } from '../transports/transports.js';
+import { ignoreFailure } from '../../nest/thenable.js';
+import { isPiped, parametersOf, PAYLOAD, REQUEST } from '../../nest/nest-metadata.js';
+import type { KeyRoot } from '../../nest/transports/transport.interface.js';
+import { transportNamed } from '../../nest/transports/transports.js';
 import { withRequest } from './key-context.js';
 
 /** A value in a call: a field of an argument, or of a root such as `params`. */

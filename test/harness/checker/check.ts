@@ -63,7 +63,7 @@ function findRefusedWhileHeld(history: History): Finding[] {
 
 /** Callers whose lease was certainly lost, and that still believed in it after they had to be notified. */
 function findNotifiedLate(sections: readonly Section[], history: History): Finding[] {
-  const sure = history.losses.filter(({ isSure }) => isSure);
+  const sure = history.losses.filter(({ isTrusted }) => isTrusted);
   return sections.flatMap((section) => {
     const { keys, begin, heldUntil, worker, isHeldAtBegin } = section;
     // A foreign program trusts its own clock, and is never notified.

@@ -50,7 +50,7 @@ export interface Loss extends Span {
   /** A master was replaced before its successor had all data. */
   readonly isFailOver?: boolean;
   /** Every lease of these keys was lost. */
-  isSure?: boolean;
+  isTrusted?: boolean;
 }
 
 /** A call that waited for a lock. */
@@ -247,7 +247,7 @@ export class History {
     const loss = this.#open.get(`${worker} ${id}`);
     if (loss === undefined) return; // The end of its worker has already ended it.
     loss.to = isAnswered ? at : at + LATEST_EXECUTION_MS;
-    loss.isSure = isAnswered;
+    loss.isTrusted = isAnswered;
     this.#open.delete(`${worker} ${id}`);
   }
 

@@ -33,7 +33,7 @@ async function deleteFromOutside({ server, history, random, keyCount }) {
       deleted = await client.del(STORED_PREFIX + key);
     } finally {
       // Also without an answer: the command ends with its connection.
-      history.loss({ keys: [key], from, to: now(), isSure: deleted !== undefined });
+      history.loss({ keys: [key], from, to: now(), isTrusted: deleted !== undefined });
     }
     return deleted === 1;
   });

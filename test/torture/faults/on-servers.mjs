@@ -46,7 +46,7 @@ async function strikeAndRecord(fault, picked, context) {
     await end();
     await server.topology.untilSettled();
   } finally {
-    if (losesData !== undefined) history.loss({ keys: undefined, from, to: now(), isSure: losesData === 'all' });
+    if (losesData !== undefined) history.loss({ keys: undefined, from, to: now(), isTrusted: losesData === 'all' });
     endOutage(now() + RECONNECT_MS);
     history.strikes.push({ name: fault.name, from, to: now() });
   }

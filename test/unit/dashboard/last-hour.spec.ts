@@ -26,7 +26,7 @@ describe('LastHour', () => {
     jest.setSystemTime(NOON + MINUTE_MS);
     publish('held', { waitedMs: 1 });
     const none = { count: 0, averageMs: 0, longestMs: 0 };
-    expect(hour.look().minutes).toEqual([
+    expect(hour.snapshot().minutes).toEqual([
       { at: NOON, waited: { count: 2, averageMs: 20, longestMs: 30 }, held: { count: 1, averageMs: 5, longestMs: 5 } },
       { at: NOON + MINUTE_MS, waited: { count: 1, averageMs: 1, longestMs: 1 }, held: none },
     ]);
@@ -36,9 +36,9 @@ describe('LastHour', () => {
     publish('held', { waitedMs: 10 });
     publish('lost', { reason: 'expired' });
     jest.setSystemTime(NOON + 59 * MINUTE_MS);
-    expect(hour.look()).toMatchObject({ minutes: [{ at: NOON }], troubles: [{ what: 'lost' }] });
+    expect(hour.snapshot()).toMatchObject({ minutes: [{ at: NOON }], troubles: [{ what: 'lost' }] });
     jest.setSystemTime(NOON + 60 * MINUTE_MS);
-    expect(hour.look()).toMatchObject({ minutes: [], troubles: [] });
+    expect(hour.snapshot()).toMatchObject({ minutes: [], troubles: [] });
   });
 
   it('groups failures of the same kind, with the last key, and shows the latest first', () => {
@@ -48,7 +48,7 @@ describe('LastHour', () => {
     publish('refused', { reason: 'aborted', label: 'order' });
     jest.setSystemTime(NOON + 2 * MINUTE_MS);
     publish('lost', { reason: 'expired', label: 'order', keys: ['order:7'] });
-    expect(hour.look().troubles).toEqual([
+    expect(hour.snapshot().troubles).toEqual([
       { what: 'lost', reason: 'expired', label: 'order', key: 'order:7', count: 2, at: NOON + 2 * MINUTE_MS },
       { what: 'refused', reason: 'backend', label: 'order', count: 1, at: NOON + MINUTE_MS },
     ]);
@@ -56,7 +56,7 @@ describe('LastHour', () => {
 
   it('groups the failures of all further labels, to limit its memory', () => {
     for (let label = 0; label < 10 * MAX_KINDS; label += 1) publish('lost', { reason: 'expired', label: `${label}` });
-    const { troubles } = hour.look();
+    const { troubles } = hour.snapshot();
     expect(troubles).toHaveLength(MAX_KINDS + 1);
     expect(troubles.reduce((sum, { count }) => sum + count, 0)).toBe(10 * MAX_KINDS);
   });
@@ -65,13 +65,13 @@ describe('LastHour', () => {
     publish('held', { service: 'stock', waitedMs: 10 });
     hour.stop();
     publish('held', { waitedMs: 10 });
-    expect(hour.look().minutes).toEqual([]);
+    expect(hour.snapshot().minutes).toEqual([]);
   });
 
   it('stays in the latest minute if the clock is set back', () => {
     publish('held', { waitedMs: 10 });
     jest.setSystemTime(NOON - MINUTE_MS);
     publish('held', { waitedMs: 10 });
-    expect(hour.look().minutes).toMatchObject([{ at: NOON, waited: { count: 2 } }]);
+    expect(hour.snapshot().minutes).toMatchObject([{ at: NOON, waited: { count: 2 } }]);
   });
 });

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { LockHandle } from '../../../lib/engine/lock/lock-handle.js';
-import type { AcquireTerms } from '../../../lib/engine/lock-engine.js';
+import type { AcquireOptions } from '../../../lib/engine/lock-engine.js';
 import { deferred } from '../../support/deferred.js';
 import { testEngine, type TestEngine } from '../../support/test-engine.js';
 import { rejection, watch } from '../../support/watch.js';
@@ -11,7 +11,7 @@ describe('a nested acquire', () => {
   async function holding<T>(
     key: string | readonly [string, ...string[]],
     body: (lock: LockHandle) => Promise<T> | T,
-    terms: Partial<AcquireTerms> = {},
+    terms: Partial<AcquireOptions> = {},
   ): Promise<T> {
     const lock = await world.acquire(key, terms);
     return world.engine.hold(lock, () => body(lock));

@@ -1,10 +1,10 @@
 import { describe, expect, it } from '@jest/globals';
-import { toListTerms } from '../../../lib/options/list-options.js';
+import { toListQuery } from '../../../lib/options/list-options.js';
 import { refusalOf } from '../../support/refusal.js';
 
 describe('the options of list()', () => {
   it('select a thousand locks with any key by default', () => {
-    expect(toListTerms({})).toEqual({ prefix: '', limit: 1_000 });
+    expect(toListQuery({})).toEqual({ prefix: '', limit: 1_000 });
   });
 
   it.each([
@@ -15,7 +15,7 @@ describe('the options of list()', () => {
     },
     { option: 'limit', accepted: [1, 100_000], refused: [0, 1.5, 100_001, Infinity] },
   ])('have a range for $option', ({ option, accepted, refused }) => {
-    for (const value of accepted) expect(toListTerms({ [option]: value })).toMatchObject({ [option]: value });
-    for (const value of refused) expect(refusalOf(() => toListTerms({ [option]: value })).option).toBe(option);
+    for (const value of accepted) expect(toListQuery({ [option]: value })).toMatchObject({ [option]: value });
+    for (const value of refused) expect(refusalOf(() => toListQuery({ [option]: value })).option).toBe(option);
   });
 });

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import type { AcquireTerms } from '../../../../lib/engine/lock-engine.js';
-import type { AcquireOutcome } from '../../../../lib/engine/lock-store.interface.js';
+import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
+import type { AcquireOutcome } from '../../../../lib/engine/store/lock-store.interface.js';
 import { broken, silence, type Rule } from '../../../support/tapped-store.js';
 import { testEngine, type TestEngine } from '../../../support/test-engine.js';
 import { watch } from '../../../support/watch.js';
@@ -29,7 +29,7 @@ describe('backendWait', () => {
     world = testEngine();
   });
 
-  it.each<[string, Partial<AcquireTerms>, isTaken: boolean, readonly Phase[], state: string]>([
+  it.each<[string, Partial<AcquireOptions>, isTaken: boolean, readonly Phase[], state: string]>([
     ['has not ended before its time', { wait: 10_000 }, false, [['fails', 1_999]], 'pending'],
     ['ends while the store fails', { wait: 10_000 }, false, [['fails', 2_000]], 'LOCK_BACKEND'],
     ['ends while the store is silent', {}, false, [['silent', 2_000]], 'LOCK_BACKEND'],
@@ -86,7 +86,7 @@ describe('backendWait', () => {
     world.store.answer('acquire', () => new Promise((resolve) => (answer = resolve)));
     await world.clock.advance(98);
     world.clock.ring(Infinity);
-    answer({ status: 'taken', remaining: 600_000, wakes: false });
+    answer({ status: 'taken', remaining: 600_000, holderWakesQueue: false });
     await world.clock.settle();
     expect(waiter.state).toBe('pending');
   });

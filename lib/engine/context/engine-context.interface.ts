@@ -1,0 +1,23 @@
+import type { Cleaner } from '../store/cleaner.js';
+import type { QuantumOptions } from '../lease/lease.interface.js';
+import type { ValueGenerator } from '../lease/value-generator.js';
+import type { LockLog } from './lock-log.interface.js';
+import type { LockStore } from '../store/lock-store.interface.js';
+import type { LockMonitor } from './lock-monitor.interface.js';
+import type { Clock } from '../time/clock.js';
+
+/** What all parts of one engine share. */
+export interface EngineContext {
+  /** Identifies the engine. */
+  readonly engineId: object;
+  readonly store: LockStore;
+  readonly clock: Clock;
+  readonly random: () => number;
+  readonly values: Pick<ValueGenerator, 'next' | 'isOwn'>;
+  readonly cleaner: Cleaner;
+  readonly log: LockLog;
+  readonly monitor: LockMonitor;
+  readonly quantum: QuantumOptions;
+  /** How many callers may wait for one key. */
+  readonly maxWaiters: number;
+}

@@ -1,0 +1,28 @@
+import { StoreFailure } from './store-failure.js';
+import type { Clock } from '../time/clock.js';
+
+/**
+ * Settles like `work`, or rejects with an unknown outcome after `ms` milliseconds. A result that has arrived by then
+ * counts, even if the event loop was too busy to read it.
+ */
+export function withTimeout<T>(clock: Clock, ms: number, work: Promise<T>): Promise<T> {
+  return new Promise<T>((resolve, reject) => {
+    const giveUp = (): void => reject(timeoutFailure(`Redis did not answer within ${ms} ms`));
+    const timer = clock.setTimer(ms, () => clock.afterReads(giveUp), 'process', 'steady');
+    const end = (): void => clock.clearTimer(timer);
+    work.then(end, end);
+    work.then(resolve, (error: unknown) => reject(asStoreFailure(error)));
+  });
+}
+
+/** The failure of a command without an answer in time. Redis may have executed it. */
+export function timeoutFailure(message: string): StoreFailure {
+  return new StoreFailure(message, { transient: true, applied: 'unknown' });
+}
+
+/** Any other error of a store breaks its contract, and counts as an unknown outcome. */
+export function asStoreFailure(error: unknown): StoreFailure {
+  if (error instanceof StoreFailure) return error;
+  const message = error instanceof Error ? error.message : String(error);
+  return new StoreFailure(message, { transient: false, applied: 'unknown', cause: error });
+}

@@ -1,0 +1,60 @@
+import { setMaxListeners } from 'node:events';
+
+/** Called on an abort. An object needs no closure, but signals based on Node's EventEmitter only call functions. */
+export type AbortListener = (() => void) | { handleEvent(): void };
+
+/** The part of `AbortSignal` that the engine uses. */
+export interface AbortSignalLike {
+  readonly aborted: boolean;
+  readonly reason: any;
+  addEventListener(type: 'abort', listener: AbortListener, options: { once: true }): void;
+  removeEventListener(type: 'abort', listener: AbortListener): void;
+}
+
+/**
+ * Stops a wait, like an `AbortController`. Each request needs one, and a real `AbortController` would cost several
+ * times as much as the rest of taking a lock.
+ */
+export class CancellationToken implements AbortSignalLike {
+  #state: { readonly reason: unknown } | undefined;
+  #listeners: readonly AbortListener[] | undefined;
+
+  get aborted(): boolean {
+    return this.#state !== undefined;
+  }
+
+  get reason(): unknown {
+    return this.#state?.reason;
+  }
+
+  addEventListener(_type: 'abort', listener: AbortListener): void {
+    this.#listeners = this.#listeners === undefined ? [listener] : [...this.#listeners, listener];
+  }
+
+  removeEventListener(_type: 'abort', listener: AbortListener): void {
+    const others = this.#listeners?.filter((other) => other !== listener);
+    this.#listeners = others?.length === 0 ? undefined : others;
+  }
+
+  /** Only the first call has an effect. */
+  cancel(reason: unknown): void {
+    if (this.#state !== undefined) return;
+    this.#state = { reason };
+    for (const listener of this.#listeners ?? []) callListener(listener);
+  }
+}
+
+export function callListener(listener: AbortListener): void {
+  if (typeof listener === 'function') listener();
+  else listener.handleEvent();
+}
+
+/**
+ * Makes the signals for callers. Any number of requests may listen to one, and Node 20 would warn of a leak from the
+ * eleventh on.
+ */
+export function newAbortController(): AbortController {
+  const controller = new AbortController();
+  setMaxListeners(0, controller.signal);
+  return controller;
+}

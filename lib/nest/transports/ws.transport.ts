@@ -1,0 +1,58 @@
+import type { ExceptionFilter } from '@nestjs/common';
+import type { ModulesContainer } from '@nestjs/core';
+import { classesOf } from '../discovery.js';
+import { FILTERS, GATEWAY, getMetadataList, PAYLOAD, SOCKET_MESSAGE } from '../nest-metadata.js';
+import { messageResponse, tagAsLockError } from './error-responses.js';
+import type { Transport } from './transport.interface.js';
+
+/** The event by which Nest sends exceptions to clients. */
+const EVENT = 'exception';
+
+/**
+ * `emit()` of Socket.IO sends to the client. A plain WebSocket has `send()` for that, and its `emit()` sends nothing.
+ */
+interface SocketClient {
+  readonly readyState?: unknown;
+  send?(text: string): void;
+  emit?(event: string, data: unknown): void;
+}
+
+export const ws: Transport = {
+  name: 'ws',
+  handlerMarks: [SOCKET_MESSAGE],
+  keyRoots: { data: { parameter: PAYLOAD, isFromClient: true, isValue: true } },
+  dataOf: (execution) => execution.switchToWs().getData<unknown>(),
+  // Nest itself unsubscribes from the handlers of a WebSocket that closes.
+  connectionOf: () => undefined,
+  async toException(error) {
+    try {
+      // The package is optional. Bundlers find a literal name, and accept within `try` that the package is missing.
+      const { WsException } = await import('@nestjs/websockets');
+      return tagAsLockError(error, new WsException(messageResponse(error)));
+    } catch {
+      return error;
+    }
+  },
+  /**
+   * Sends what Nest sends for a `WsException`. That class is not used, because the app may have two copies of its
+   * package.
+   */
+  respond(error, host) {
+    const client = host.switchToWs().getClient<SocketClient | undefined>();
+    const data = messageResponse(error);
+    if (typeof client?.readyState === 'number' && typeof client.send === 'function')
+      client.send(JSON.stringify({ event: EVENT, data }));
+    else client?.emit?.(EVENT, data);
+  },
+};
+
+/** Adds the filter to each gateway, after the gateway's own filters: Nest has no global filters for gateways. */
+export function addToGateways(modules: ModulesContainer, filter: ExceptionFilter): void {
+  const Own = filter.constructor as new () => ExceptionFilter;
+  for (const type of classesOf(modules)) {
+    if (!Reflect.hasMetadata(GATEWAY, type)) continue;
+    // Another app of this process may have added its filter to the class.
+    const others = getMetadataList(type, FILTERS).filter((other) => !(other instanceof Own));
+    Reflect.defineMetadata(FILTERS, [filter, ...others], type);
+  }
+}

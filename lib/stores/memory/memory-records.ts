@@ -1,0 +1,38 @@
+import type { RecordWrite, StoredRecord, WriteOutcome } from '../../engine/store/record-store.interface.js';
+
+/** With fewer records than this, expired ones are not searched for. */
+const FEW_RECORDS = 1_000;
+
+/** The records of jobs whose locks are in memory. All times are milliseconds since 1970. */
+export class MemoryRecords {
+  readonly #records = new Map<string, StoredRecord & { readonly expiresAt: number }>();
+  #sweepAt = FEW_RECORDS;
+
+  read(key: string, now: number): StoredRecord | null {
+    const stored = this.#records.get(key);
+    return stored === undefined || stored.expiresAt <= now ? null : { version: stored.version, text: stored.text };
+  }
+
+  write({ key, version, text, ttl, notBefore }: RecordWrite, now: number): WriteOutcome {
+    if ((this.read(key, now)?.version ?? 0) > version) return 'outdated';
+    if (now < notBefore) return 'early';
+
+    this.#records.set(key, { version, text, expiresAt: now + ttl });
+    if (this.#records.size >= this.#sweepAt) this.#sweep(now);
+    return 'written';
+  }
+
+  /** All keys that begin with `prefix`, and have a record. */
+  keys(prefix: string, now: number): string[] {
+    this.#sweep(now);
+    return [...this.#records.keys()].filter((key) => key.startsWith(prefix));
+  }
+
+  /** A write only sweeps when the number of records has doubled, so it takes a constant time on average. */
+  #sweep(now: number): void {
+    for (const [key, { expiresAt }] of this.#records) {
+      if (expiresAt <= now) this.#records.delete(key);
+    }
+    this.#sweepAt = Math.max(FEW_RECORDS, 2 * this.#records.size);
+  }
+}
