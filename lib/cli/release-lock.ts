@@ -101,8 +101,9 @@ async function releaseShown(store: OperatorStore, key: string, shown: Snapshot):
     if (value === '') return 'unidentified';
 
     // Redis compares the value, so a process that acquires the lock at this moment keeps it.
-    if (await store.inspection.withBackendError(store.locks.forceRelease(key, value), 'confirm the release'))
+    if (await store.inspection.withBackendError(store.locks.forceRelease(key, value), 'confirm the release')) {
       return 'released';
+    }
     // Bytes that are not UTF-8 were read as this character, and never match.
     if (value.includes('\ufffd')) return 'unidentified';
   }

@@ -64,8 +64,9 @@ export class DashboardController {
     if (!this.dashboard.allowForceRelease) return send(response, 403, { problem: READ_ONLY });
     if (isFromOtherSite(request)) return send(response, 403, { problem: OTHER_SITE });
     // A form cannot send JSON, and a script of another site only if the app allows it.
-    if (!String(request.headers['content-type']).startsWith('application/json'))
+    if (!String(request.headers['content-type']).startsWith('application/json')) {
       return send(response, 415, { problem: 'Send JSON.' });
+    }
     const { key, turn } = (request.body ?? {}) as Readonly<Record<string, unknown>>;
     if (typeof key !== 'string' || typeof turn !== 'string') return send(response, 400, { problem: NO_LOCK });
     try {

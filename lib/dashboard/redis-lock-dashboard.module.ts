@@ -103,8 +103,9 @@ export class RedisLockDashboardModule {
    */
   static forRoot(options: InputOf<RedisLockDashboardOptions>): DynamicModule {
     const read = readOptions<RedisLockDashboardOptions>(options, RULES);
-    if ((read as Partial<RedisLockDashboardOptions>).guards === undefined)
+    if ((read as Partial<RedisLockDashboardOptions>).guards === undefined) {
       throw new RedisLockOptionsError({ option: 'guards', value: 'missing', remedy: GUARDS });
+    }
     const { guards, imports = [], decorators = [], path = 'locks', allowForceRelease = false, name } = read;
 
     /** Each page has its own class, because it has its own decorators. */

@@ -111,8 +111,9 @@ export class MultiKeyAcquirer {
     if (other === null) free();
     const reason: unknown = (tries[failed] as PromiseRejectedResult).reason;
     // A later attempt could only say that the key was taken.
-    if (!(reason instanceof LockNotAcquiredError) && steadyNow(this.context.clock) >= wish.requestedAt + wait)
+    if (!(reason instanceof LockNotAcquiredError) && steadyNow(this.context.clock) >= wish.requestedAt + wait) {
       throw reason;
+    }
     return others[failed];
   }
 
@@ -172,15 +173,17 @@ export class MultiKeyAcquirer {
         const raising = store.renewQuantum({ key, value, ttl, tokens: 1, lookaheadMs: -1, minToken });
         return (await this.#inTime(wish, raising)).status === 'kept';
       } catch (failure) {
-        if (wait === 0 && failure instanceof StoreFailure)
+        if (wait === 0 && failure instanceof StoreFailure) {
           throw backendError(`Could not acquire lock "${key}"`, failure, key);
+        }
         const now = steadyNow(clock);
-        if (wait > 0 && now >= wish.requestedAt + wait)
+        if (wait > 0 && now >= wish.requestedAt + wait) {
           throw new LockNotAcquiredError({
             key,
             waitedMs: Math.round(now - wish.requestedAt),
             retryAfterMs: undefined,
           });
+        }
         return false;
       }
     };

@@ -8,8 +8,9 @@ const INTERRUPTED = Symbol.for('nestjs-redis-lock:interrupted');
  * retry. Errors of the app are not changed.
  */
 export function noteInterrupted(error: unknown): void {
-  if (error instanceof RedisLockError && Object.isExtensible(error))
+  if (error instanceof RedisLockError && Object.isExtensible(error)) {
     Object.defineProperty(error, INTERRUPTED, { value: true, configurable: true });
+  }
 }
 
 export function hasInterrupted(error: RedisLockError): boolean {

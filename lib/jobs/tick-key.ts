@@ -59,8 +59,9 @@ export async function claimTick(engine: LockEngine, job: Job, tick: Tick): Promi
 
   const holder = await engine.inspect(key);
   // The holder has withdrawn, because it got no reply in time. This counts as a failure, so the caller tries again.
-  if (holder === null)
+  if (holder === null) {
     throw new LockBackendError(`Could not claim "${key}": Redis has not settled who has it.`, { key });
+  }
 
   const due = TICK_METADATA.exec(holder.metadata ?? '')?.[1];
   return due === undefined ? { holder: 'an old replica' } : { holder: 'another replica', due: Number(due) };

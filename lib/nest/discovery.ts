@@ -30,8 +30,9 @@ export function getCoreProvider<T>(modules: ModulesContainer, type: Type<T>): T 
 /** The classes of all controllers and providers, without those that a factory made. */
 export function* classesOf(modules: ModulesContainer): Iterable<Type> {
   for (const { controllers, providers } of modules.values()) {
-    for (const { metatype, isNotMetatype } of [...controllers.values(), ...providers.values()])
+    for (const { metatype, isNotMetatype } of [...controllers.values(), ...providers.values()]) {
       if (!isNotMetatype && typeof metatype === 'function') yield metatype as Type;
+    }
   }
 }
 
@@ -43,8 +44,9 @@ export function* methodsOf(modules: ModulesContainer): Iterable<ClassMethod> {
   for (const type of classesOf(modules)) {
     // An arrow function can be a provider too, and has no prototype.
     let owner = type.prototype as object | null | undefined;
-    for (; owner && owner !== Object.prototype; owner = Object.getPrototypeOf(owner) as object | null)
+    for (; owner && owner !== Object.prototype; owner = Object.getPrototypeOf(owner) as object | null) {
       yield* ownMethodsOf(owner);
+    }
   }
 }
 

@@ -64,8 +64,9 @@ export function putFilterFirst(
   modules: ModulesContainer,
   filter = filtersOf(modules).find((each) => each instanceof RedisLockExceptionFilter),
 ): void {
-  if (filter !== undefined && filter !== filtersOf(modules)[0])
+  if (filter !== undefined && filter !== filtersOf(modules)[0]) {
     getCoreProvider(modules, ApplicationConfig)?.useGlobalFilters(filter);
+  }
 }
 
 /**

@@ -90,12 +90,14 @@ function checkKey(key: unknown, remedy: string, subject = 'The key'): string {
     const size = `${Buffer.byteLength(key)} bytes long; the limit is ${MAX_KEY_BYTES}`;
     throw refusal(`${subject} ${printValue(key)} is ${size}. Hash the long part, as the tag lockKey does.`);
   }
-  if (hasControlCharacters(key))
+  if (hasControlCharacters(key)) {
     throw refusal(`${subject} ${printValue(key)} has control characters. Remove or encode them.`);
-  if (!isWellFormed(key))
+  }
+  if (!isWellFormed(key)) {
     throw refusal(
       `${subject} ${printValue(key)} has half of a surrogate pair. Remove it: Redis could confuse the key with another.`,
     );
+  }
   return key;
 }
 

@@ -49,14 +49,16 @@ export function faultOfAddress({ host, port, db, username, password }: RedisPlac
     return { part: 'port', value, remedy: `pass a port from 1 to ${MAX_PORT}; ${IS_IT_SET}` };
   }
   // ioredis would end the process when it selects such a database.
-  if (isGiven(db) && !isWithin(0, db, Infinity))
+  if (isGiven(db) && !isWithin(0, db, Infinity)) {
     return { part: 'db', value: printValue(db), remedy: `pass the number of a database; ${IS_IT_SET}` };
+  }
   for (const [part, text] of Object.entries({ username, password })) {
     if (typeof text !== 'string') continue;
     if (MISSING_SECRET.test(text)) return { part, value: printValue(text), remedy: IS_IT_SET };
     // As in a file that an editor has ended.
-    if (/[\r\n]$/u.test(text))
+    if (/[\r\n]$/u.test(text)) {
       return { part, value: 'a text that ends with a line break', remedy: 'remove the line break, as trim() does' };
+    }
     if (isPlaceholder(text)) return { part, value: 'the name of a variable, not its value', remedy: IS_IT_SET };
   }
   return undefined;
@@ -143,8 +145,9 @@ function withoutPort({ port: _port, ...others }: RedisOptions): RedisOptions {
 
 function checkedSentinels(sentinels: unknown, option: string): NonNullable<RedisOptions['sentinels']> {
   const isList = Array.isArray(sentinels) && sentinels.length > 0;
-  if (!isList || !sentinels.every((each) => typeof each === 'object' && each !== null))
+  if (!isList || !sentinels.every((each) => typeof each === 'object' && each !== null)) {
     throw wrongOption(option, printValue(sentinels), 'pass an array of at least one sentinel, as in [{ host, port }]');
+  }
   return sentinels.map((sentinel: object): object => {
     refuseUnset(option, sentinel);
     return checkedAddress(sentinel, option);

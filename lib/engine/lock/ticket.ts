@@ -42,8 +42,9 @@ export function checkTicket(keys: readonly string[], { permits }: { readonly per
   const refuse = (message: string): never => {
     throw new RedisLockOptionsError({ option: 'ticket', message });
   };
-  if (keys.length > 1)
+  if (keys.length > 1) {
     refuse('A ticket continues a lock on a single key. Pass the key of the lock that was handed off.');
+  }
   if (permits !== 1) refuse('A ticket continues a lock with a single holder. Leave out permits and shared.');
 }
 
@@ -56,14 +57,18 @@ export function checkHandOff({ replace }: Pick<LockStore, 'replace'>, leases: He
   const refuse = (message: string): never => {
     throw new RedisLockOptionsError({ option: 'handOff()', message });
   };
-  if (replace === undefined)
+  if (replace === undefined) {
     refuse('handOff() does not work on independent servers. Release the lock, and acquire it where it is needed.');
-  if (leases.length > 1)
+  }
+  if (leases.length > 1) {
     refuse('handOff() works on a single key, but this lock has several. Acquire one lock per key.');
-  if (permitsOf(leases[0].value) !== 1)
+  }
+  if (permitsOf(leases[0].value) !== 1) {
     refuse('handOff() does not work with permits or shared. Release the lock, and acquire it where it is needed.');
-  if (holders > 1)
+  }
+  if (holders > 1) {
     refuse(
       "handOff() does not work while an inner call shares the lock (reentry: 'share'). Call it when the inner call has ended.",
     );
+  }
 }

@@ -70,8 +70,9 @@ export function runAgain<T>({ scope }: ScopeMarker, body: () => T): T {
  */
 function enclosingScope(): Scope | undefined {
   let scope = scopes.getStore();
-  while (scope !== undefined && (lockOf(scope)?.isReleased ?? true) && (scope.mark?.isOver ?? true))
+  while (scope !== undefined && (lockOf(scope)?.isReleased ?? true) && (scope.mark?.isOver ?? true)) {
     scope = scope.outer;
+  }
   return scope;
 }
 

@@ -172,8 +172,9 @@ export class Cleaner {
       } catch (error) {
         const { transient, quarantine } = asStoreFailure(error);
         // If the value of a ticket cannot be put back, the key is released.
-        if (!transient && task.ticketToRestore !== undefined)
+        if (!transient && task.ticketToRestore !== undefined) {
           return this.#remove({ ...task, ticketToRestore: undefined });
+        }
         // A closed server of a quorum only refuses if the key is free.
         if (!transient || quarantine || this.store.repeatsReleases || steadyNow(this.clock) >= giveUpAt) return;
       }

@@ -95,7 +95,8 @@ export function answerFields(modules: ModulesContainer, isAnswered: (resolver: o
   };
   for (const found of methodsOf(modules)) {
     const [, , method] = found;
-    if (isFieldResolver(method) && !answering.has(method) && isAnswered(method))
+    if (isFieldResolver(method) && !answering.has(method) && isAnswered(method)) {
       answering.add(replaceMethod(found, answer));
+    }
   }
 }

@@ -51,8 +51,9 @@ function paramsOf(execution: ExecutionContext): readonly string[] {
 function toHttpException(error: RedisLockError, host: ArgumentsHost): HttpException {
   const { retryAfterMs = Infinity } = error as { readonly retryAfterMs?: number };
   const response = retryAfterMs === Infinity ? undefined : responseOf(host);
-  if (response?.headersSent === false)
+  if (response?.headersSent === false) {
     response.setHeader('Retry-After', String(Math.max(1, Math.ceil(retryAfterMs / 1_000))));
+  }
   return httpExceptionOf(error);
 }
 

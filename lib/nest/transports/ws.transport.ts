@@ -40,9 +40,9 @@ export const ws: Transport = {
   respond(error, host) {
     const client = host.switchToWs().getClient<SocketClient | undefined>();
     const data = messageResponse(error);
-    if (typeof client?.readyState === 'number' && typeof client.send === 'function')
+    if (typeof client?.readyState === 'number' && typeof client.send === 'function') {
       client.send(JSON.stringify({ event: EVENT, data }));
-    else client?.emit?.(EVENT, data);
+    } else client?.emit?.(EVENT, data);
   },
 };
 

@@ -19,10 +19,12 @@ export function isAclRefusal(code: string, message: string): boolean {
 export function explainAclRefusal(message: string, lua: string): string {
   const named = COMMAND.exec(message)?.[1];
   if (named !== undefined) return lacks([named]);
-  if (KEY.test(message))
+  if (KEY.test(message)) {
     return 'the user may not use one of the keys of this lock (NOPERM); allow ~<keyPrefix>* and ~{*}<keyPrefix>* to it, with the keyPrefix of your client in front if it has one';
-  if (CHANNEL.test(message))
+  }
+  if (CHANNEL.test(message)) {
     return 'the user may not publish to the inboxes of waiters (NOPERM); allow &<keyPrefix>inbox:* to it';
+  }
   const line = LINE.exec(message)?.[1];
   const failed = line === undefined ? lua : (lua.split('\n')[Number(line) - 1] ?? lua);
   // Outside of a script, it is another right, such as that for a database of Valkey 9.1.

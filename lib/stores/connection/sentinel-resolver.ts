@@ -133,8 +133,9 @@ export class SentinelResolver {
     if (before !== master) {
       this.#replaced = { master: before, at: now };
       endUnlessAt(master, [...this.#sessions]);
-    } else if (master === this.#replaced.master && now - this.#replaced.at < HEARSAY_MS)
+    } else if (master === this.#replaced.master && now - this.#replaced.at < HEARSAY_MS) {
       throw notSentFailure('the Sentinel does not know of the failover yet');
+    }
     this.#named = { master, at: now };
   }
 

@@ -56,8 +56,9 @@ export class MemoryStore implements LockStore {
   reserve(keys: readonly string[], value: string): Promise<string | null> {
     return this.#ask((space) => {
       const taken = keys.find((key) => !space.run(this.prefix + key, (lock) => lock.isFreeFor(value, undefined)));
-      if (taken === undefined)
+      if (taken === undefined) {
         for (const key of keys) void this.acquire({ key, value, ttl: RESERVATION_MS, tokens: 1 });
+      }
       return taken ?? null;
     });
   }
@@ -190,8 +191,9 @@ export class MemoryStore implements LockStore {
   }
 
   async #ask<T>(question: (space: MemoryServer) => T): Promise<T> {
-    if (this.space.isDown)
+    if (this.space.isDown) {
       throw new StoreFailure('Redis is down, because the test said so', { transient: true, applied: 'no' });
+    }
     return question(this.space);
   }
 

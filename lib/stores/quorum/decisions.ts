@@ -92,10 +92,11 @@ export function decideStored(votes: Votes<StoredLock | null>): { readonly lock: 
     withoutNumber(one.value) === withoutNumber(other.value);
   const groups = locks.map((lock) => locks.filter((other) => isSame(lock, other)));
   const [same = []] = groups.sort((one, other) => other.length - one.length);
-  if (same.length < votes.majority)
+  if (same.length < votes.majority) {
     return same.length + votes.pending >= votes.majority || votes.replies.size < votes.majority
       ? undefined
       : { lock: null };
+  }
   const value = withoutNumber(same[0]?.value ?? '');
   // The lock ends when fewer than a majority of the servers store it.
   const ttls = same.map((lock) => lock.ttl);

@@ -163,9 +163,11 @@ export class QuorumLock {
   #leaveQueues({ replies }: Votes<AcquireOutcome>): void {
     // If the caller has given up meanwhile, a later try may be in the queues.
     if (this.#state !== 'held') return;
-    for (const node of this.quorum.nodes)
-      if (replies.get(node)?.status !== 'acquired')
+    for (const node of this.quorum.nodes) {
+      if (replies.get(node)?.status !== 'acquired') {
         node.send((store) => store.leaveQueue(this.key)).catch(() => undefined);
+      }
+    }
   }
 
   /** Acquires the key on the servers that have found it free, once for each such answer. */
@@ -193,9 +195,11 @@ export class QuorumLock {
     if (this.#isOver) return;
     const keepUntil = steadyNow(this.quorum.clock) + VANISH_MS;
     this.#end('failed');
-    for (const node of this.quorum.nodes)
-      if (votes?.replies.get(node)?.status !== 'taken' || node.cleaner.isInDoubt(this.value))
+    for (const node of this.quorum.nodes) {
+      if (votes?.replies.get(node)?.status !== 'taken' || node.cleaner.isInDoubt(this.value)) {
         this.#sweep(node, keepUntil);
+      }
+    }
   }
 
   get #isOver(): boolean {

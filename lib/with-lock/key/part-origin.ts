@@ -31,8 +31,9 @@ export function originOf({ root, fields }: PartPath, context: LockKeyContext): O
     // Without decorators, handlers of messages get the whole message.
     context.data !== undefined && args[root] === context.data ? PAYLOAD : undefined,
   ];
-  if (transport === 'http' && kind === REQUEST)
+  if (transport === 'http' && kind === REQUEST) {
     return originOf({ root: fields[0] ?? '', fields: fields.slice(1) }, context);
+  }
   const sent = Object.values(keyRoots).find((each) => each.parameter !== undefined && each.parameter === kind);
   const name = typeof parameter?.data === 'string' ? parameter.data : fields[0];
   return sent && { sent, name, isPiped: parameter !== undefined && isPiped(parameter, type, handler) };

@@ -56,8 +56,9 @@ export class ClusterTopology implements Topology {
     let turn = 0;
     this.#timer = setInterval(() => {
       turn = (turn + 1) % IDLE;
-      if (turn === 0 || this.#hasFailed || [...this.#all.values()].some(({ isHealthy }) => !isHealthy))
+      if (turn === 0 || this.#hasFailed || [...this.#all.values()].some(({ isHealthy }) => !isHealthy)) {
         void this.#refresh();
+      }
     }, REFRESH_MS).unref();
   }
 
