@@ -19,6 +19,9 @@ export * from './store-messages.interface.js';
 /** As the `keepFor` of a release: the key expires at once, and no waiting process is woken. */
 export const SILENT_RELEASE_MS = 1;
 
+/** As the `lookaheadMs` of `renewQuantum()`: the lease is renewed even if other processes wait. */
+export const IGNORE_WAITERS = -1;
+
 /** Receives the wake-ups of this process. No method may throw. */
 export interface WakeListener {
   /** The key may be free for this process, which should ask for it. */

@@ -1,27 +1,43 @@
-/** Begins the value of a holder that shares the key: its permits between dots, 0 for a reader. */
-const SHARED = /^\.(\d+)\./u;
+/** The `permits` of a holder that has the key to itself. */
+export const EXCLUSIVE = 1;
 
-/** The beginning of the value of a holder with this number of permits. */
+/** The `permits` of a reader, which shares the key with any number of other readers. */
+export const READERS = Infinity;
+
+/** The value of a holder that shares its key begins with its permits between dots: `.3.`, or `.0.` for a reader. */
+const PERMITS_PREFIX = /^\.(\d+)\./u;
+
+/** The prefix that the value of a holder with these permits must have. */
 export function permitsPrefixFor(permits: number): string {
-  return permits === 1 ? '' : `.${permits === Infinity ? 0 : permits}.`;
+  if (permits === EXCLUSIVE) return '';
+
+  return `.${permits === READERS ? 0 : permits}.`;
 }
 
-/** The mark with which this value begins, or '' if its holder wants the key alone. */
+/** The prefix of this value, or '' if its holder is exclusive. */
 export function permitsPrefixOf(value: string): string {
-  return value.startsWith('.') ? (SHARED.exec(value)?.[0] ?? '') : '';
+  if (!value.startsWith('.')) return '';
+
+  return PERMITS_PREFIX.exec(value)?.[0] ?? '';
 }
 
-/** How many callers may hold the key at once, as this value says. `Infinity` for a reader. */
+/** How many callers may hold the key at once, according to the holder with this value. */
 export function permitsOf(value: string): number {
-  const mark = permitsPrefixOf(value);
-  return mark === '' ? 1 : Number(mark.slice(1, -1)) || Infinity;
+  const prefix = permitsPrefixOf(value);
+  if (prefix === '') return EXCLUSIVE;
+
+  const permits = Number(prefix.slice(1, -1));
+  return permits === 0 ? READERS : permits;
 }
 
 /**
  * Whether one more caller may hold the key. Each holder accepts at most as many holders as its own permits, itself
- * included, and readers only accept readers. `others`: the permits of the present holders.
+ * included, and readers only accept readers.
  */
-export function hasRoom(others: readonly number[], permits: number): boolean {
-  const suits = (other: number): boolean => others.length < other && (other === Infinity) === (permits === Infinity);
-  return others.length < permits && others.every(suits);
+export function hasRoom(permitsOfHolders: readonly number[], permits: number): boolean {
+  const holderCount = permitsOfHolders.length;
+  const isReader = permits === READERS;
+  const acceptsCaller = (other: number): boolean => holderCount < other && (other === READERS) === isReader;
+
+  return holderCount < permits && permitsOfHolders.every(acceptsCaller);
 }
