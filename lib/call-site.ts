@@ -1,16 +1,18 @@
-/** A stack costs more than the rest of a free lock, so one is recorded in this time at most, in ms. */
-const EVERY_MS = 1;
+/** Performance: capturing a stack costs more than the rest of a free lock. So at most one is captured in this time. */
+const MIN_INTERVAL_MS = 1;
 
 let recordedAt = -Infinity;
 
-/** Where the app called a method. */
+/** Where the app has acquired a lock. The warning about a lock that was never released names it. */
 export class CallSite {
   static readonly #unknown = new CallSite();
   readonly stack?: string;
 
+  /** The call of `method` that is running now. */
   static of(method: object): CallSite {
     const now = performance.now();
-    if (now - recordedAt < EVERY_MS) return CallSite.#unknown;
+    if (now - recordedAt < MIN_INTERVAL_MS) return CallSite.#unknown;
+
     recordedAt = now;
     const site = new CallSite();
     Error.captureStackTrace(site, method as () => unknown);

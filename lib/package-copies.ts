@@ -14,14 +14,15 @@ interface PackageCopy {
 /** The property of `globalThis` by which copies find each other. */
 const COPIES = Symbol.for('nestjs-redis-lock:copies');
 const shared = globalThis as unknown as Record<symbol, PackageCopy[] | undefined>;
-const copies = (shared[COPIES] ??= []);
+shared[COPIES] ??= [];
+const copies = shared[COPIES];
 
 /** Registers this copy by the class of its service, which is what Nest injects. */
 export function addCopy(service: object): void {
   copies.push({ file: loadedFile(), service: new WeakRef(service), hasModule: false });
 }
 
-/** An app may import the module of the copy with this service. */
+/** Records that `forRoot()` was called on the copy with this service, so an app may have imported its module. */
 export function noteModule(service: object): void {
   for (const copy of copies) if (copy.service.deref() === service) copy.hasModule = true;
 }
@@ -38,18 +39,24 @@ export function foreignServices(): readonly object[] {
 export function describeCopies(): string | undefined {
   const files = copies.filter(({ service }) => service.deref() !== undefined).map(({ file }) => file);
   if (files.length < 2) return undefined;
-  return `${files.length} copies of nestjs-redis-lock are loaded (${files.join(', ')}), and the module of one copy does not serve classes that use another`;
+
+  return (
+    `${files.length} copies of nestjs-redis-lock are loaded (${files.join(', ')}), ` +
+    'and the module of one copy does not serve classes that use another'
+  );
 }
 
 /**
- * The file of this module. ES modules, CommonJS and bundles have no common name for it, but all have call sites. The text
- * of a stack trace would name a file of the source maps instead, which all copies share.
+ * The file of this module. ES modules, CommonJS and bundles have no common name for it, but all have call sites. The
+ * text of a stack trace would name a file of the source maps instead, which all copies share.
  */
 function loadedFile(): string {
   const errors: { prepareStackTrace?: unknown } = Error;
   const before = errors.prepareStackTrace;
+
   errors.prepareStackTrace = (_error: Error, [site]: readonly NodeJS.CallSite[]) => site?.getFileName();
   const file: unknown = new Error().stack;
   errors.prepareStackTrace = before;
+
   return typeof file === 'string' ? file.replace('file://', '') : 'an unknown place';
 }

@@ -16,7 +16,9 @@ const STATES = {
   'released tick': 'released; the key stays taken so that no other replica runs this tick of a job',
 };
 
-/** A lock as the command shows it. It has no owner token, and not the value of another program, which may be a secret. */
+/**
+ * A lock as the command shows it. It has no owner token, and not the value of another program, which may be a secret.
+ */
 export interface LockView {
   readonly key: string;
   readonly state: keyof typeof STATES;

@@ -9,7 +9,9 @@ const ESCAPE = /\\u(00[0189][\da-f]|007f|005c|061c|200[ef]|202[89a-e]|206[6-9])/
 /** A longer cell does not widen its column, so that one long key does not push all rows off the screen. */
 const MAX_COLUMN_WIDTH = 60;
 
-/** Makes a text safe for a terminal. Text that only looks like an escape is escaped too, so two keys never look alike. */
+/**
+ * Makes a text safe for a terminal. Text that only looks like an escape is escaped too, so two keys never look alike.
+ */
 export function escapeText(text: string): string {
   return text
     .replace(ESCAPE, '\\u005cu$1')

@@ -25,7 +25,7 @@ interface PageResponse {
 /** Properties that may name a user, the clearest first. */
 const NAMES = ['username', 'email', 'name', 'id', 'sub'];
 
-/** The headers of every answer. Nobody may cache or embed keys and metadata. */
+/** The headers of every response. Nobody may cache or embed keys and metadata. */
 const HEADERS = {
   'cache-control': 'no-store',
   'content-security-policy': POLICY,
@@ -38,11 +38,12 @@ const HEADERS = {
 const READ_ONLY = 'This page is read-only: the app does not allow it to take locks away.';
 const NO_LOCK = 'The request does not name a lock. The app has to parse JSON: see its option bodyParser.';
 const OTHER_SITE =
-  'The request seems to come from a page of another site. If there is a proxy without TLS, it has to pass on the Host header.';
+  'The request seems to come from a page of another site. ' +
+  'If there is a proxy without TLS, it has to pass on the Host header.';
 
 /**
  * The routes of the page. They use request and response directly, because pipes and interceptors of the app may refuse
- * a body or wrap an answer.
+ * a body or wrap a response.
  */
 export class DashboardController {
   constructor(@Inject(Dashboard) private readonly dashboard: Dashboard) {}
@@ -54,26 +55,38 @@ export class DashboardController {
 
   @Get('data')
   async data(@Req() request: PageRequest, @Res() response: PageResponse): Promise<void> {
-    if (isFromOtherSite(request)) return send(response, 403, { problem: OTHER_SITE });
-    // The filter is in a header, because proxies log addresses, and a key may be personal data.
-    send(response, 200, await this.dashboard.snapshot(unescape(String(request.headers['x-filter'] ?? ''))));
+    if (isFromOtherSite(request)) {
+      send(response, 403, { problem: OTHER_SITE });
+      return;
+    }
+
+    // The filter is in a header, because proxies log URLs, and a key may be personal data.
+    const filter = unescape(String(request.headers['x-filter'] ?? ''));
+    send(response, 200, await this.dashboard.snapshot(filter));
   }
 
   @Post('release')
   async release(@Req() request: PageRequest, @Res() response: PageResponse): Promise<void> {
-    if (!this.dashboard.allowForceRelease) return send(response, 403, { problem: READ_ONLY });
-    if (isFromOtherSite(request)) return send(response, 403, { problem: OTHER_SITE });
-    // A form cannot send JSON, and a script of another site only if the app allows it.
-    if (!String(request.headers['content-type']).startsWith('application/json')) {
-      return send(response, 415, { problem: 'Send JSON.' });
-    }
+    const [status, body] = await this.#release(request);
+    send(response, status, body);
+  }
+
+  async #release(request: PageRequest): Promise<[status: number, body: object]> {
+    if (!this.dashboard.allowForceRelease) return [403, { problem: READ_ONLY }];
+    if (isFromOtherSite(request)) return [403, { problem: OTHER_SITE }];
+
+    // A form cannot send JSON, and a script of another site only can if the app allows it.
+    const isJson = String(request.headers['content-type']).startsWith('application/json');
+    if (!isJson) return [415, { problem: 'Send JSON.' }];
+
     const { key, turn } = (request.body ?? {}) as Readonly<Record<string, unknown>>;
-    if (typeof key !== 'string' || typeof turn !== 'string') return send(response, 400, { problem: NO_LOCK });
+    if (typeof key !== 'string' || typeof turn !== 'string') return [400, { problem: NO_LOCK }];
+
     try {
-      send(response, 200, { outcome: await this.dashboard.forceRelease({ key, turn }, senderOf(request)) });
+      return [200, { outcome: await this.dashboard.forceRelease({ key, turn }, senderOf(request)) }];
     } catch (error) {
       if (!(error instanceof RedisLockError)) throw error;
-      send(response, error instanceof LockKeyError ? 400 : 503, { problem: error.message });
+      return [error instanceof LockKeyError ? 400 : 503, { problem: error.message }];
     }
   }
 }
@@ -86,6 +99,7 @@ export class DashboardController {
 function isFromOtherSite({ headers }: PageRequest): boolean {
   const site = headers['sec-fetch-site'];
   if (site !== undefined) return site !== 'same-origin' && site !== 'none';
+
   const { origin, host = headers[':authority'] } = headers;
   return origin !== undefined && String(origin).replace(/^https?:\/\//u, '') !== host;
 }
@@ -97,11 +111,12 @@ function senderOf({ user, ip = 'an unknown address' }: PageRequest): string {
   return `${name === undefined ? 'somebody' : printValue(name)} from ${ip}`;
 }
 
-/** @param answer - a page, or what becomes JSON. */
-function send(response: PageResponse, status: number, answer: string | object): void {
-  const isPage = typeof answer === 'string';
+/** @param body - a page, or what becomes JSON. */
+function send(response: PageResponse, status: number, body: string | object): void {
+  const isPage = typeof body === 'string';
+
   response.status(status);
   response.header('content-type', `${isPage ? 'text/html' : 'application/json'}; charset=utf-8`);
   for (const [name, value] of Object.entries(HEADERS)) response.header(name, value);
-  response.send(isPage ? answer : JSON.stringify(answer));
+  response.send(isPage ? body : JSON.stringify(body));
 }

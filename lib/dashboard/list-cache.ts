@@ -1,54 +1,57 @@
-/** The shortest pause between two walks. */
-const REST_MS = 2_000;
+/** The shortest time for which a list is cached. */
+const MIN_CACHE_MS = 2_000;
 
-/** The pause lasts this many times as long as the walk, because walking over a large database is work for Redis. */
-const REST_PER_WALK = 10;
+/** Scanning a large database is work for Redis. So a list is cached for ten times as long as its scan took. */
+const CACHE_TIME_PER_SCAN_TIME = 10;
 
 export interface ListReport {
-  /** Why the walk failed. */
+  /** Why the scan failed. */
   readonly problem?: string;
-  /** Milliseconds until there can be a new answer. */
+  /** Milliseconds for which this list is cached. */
   readonly restMs: number;
 }
 
-/** Walks over the keys in Redis when a page asks. Pages share one walk, and its result until the pause is over. */
+/** A list that takes a `SCAN` of Redis. It is only made when a page polls, and all open pages share it for a while. */
 export abstract class ListCache<Found extends object> {
   #last: Promise<Found & ListReport> | undefined;
-  #restsUntil = 0;
+  #cachedUntil = 0;
 
-  /** @param nothing - the result of a walk that fails. */
+  /** @param nothing - the result of a scan that fails. */
   protected constructor(private readonly nothing: Found) {}
 
   /** Never rejects. */
   snapshot(): Promise<Found & ListReport> {
-    if (this.#last === undefined || performance.now() >= this.#restsUntil) {
-      // The end of the walk decides how long to pause.
-      this.#restsUntil = Infinity;
-      this.#last = this.#walk();
+    if (this.#last === undefined || performance.now() >= this.#cachedUntil) {
+      // The duration of the scan decides how long its result is cached.
+      this.#cachedUntil = Infinity;
+      this.#last = this.#scan();
     }
     return this.#last;
   }
 
-  /** Makes the next call walk again. */
+  /** Makes the next call scan again. */
   forget(): void {
     this.#last = undefined;
   }
 
   protected abstract find(): Promise<Found>;
 
-  async #walk(): Promise<Found & ListReport> {
-    const begin = performance.now();
+  async #scan(): Promise<Found & ListReport> {
+    const startedAt = performance.now();
     let result: Found & ListReport;
 
     try {
       const found = await this.find();
-      result = { ...found, restMs: Math.ceil(Math.max(REST_MS, (performance.now() - begin) * REST_PER_WALK)) };
+      result = {
+        ...found,
+        restMs: Math.ceil(Math.max(MIN_CACHE_MS, (performance.now() - startedAt) * CACHE_TIME_PER_SCAN_TIME)),
+      };
     } catch (error) {
-      // A server that does not answer needs no longer pause, and operators want to know when it is back.
-      result = { ...this.nothing, problem: (error as Error).message, restMs: REST_MS };
+      // Operators want to see at once when Redis is back, so a failure is only cached for the shortest time.
+      result = { ...this.nothing, problem: (error as Error).message, restMs: MIN_CACHE_MS };
     }
 
-    this.#restsUntil = performance.now() + result.restMs;
+    this.#cachedUntil = performance.now() + result.restMs;
     return result;
   }
 }

@@ -25,7 +25,7 @@ import { Dashboard } from './dashboard.js';
  */
 export interface RedisLockDashboardOptions extends Pick<ModuleMetadata, 'imports'> {
   /**
-   * Guards that decide who may see keys and metadata, and take locks away. Pass at least one, as a class or an
+   * Guards that decide who may see keys and metadata, and force-release locks. Pass at least one, as a class or an
    * instance, as for `@UseGuards()`. All of them have to agree. Their dependencies come from global modules and from
    * `imports`.
    */
@@ -47,7 +47,7 @@ export interface RedisLockDashboardOptions extends Pick<ModuleMetadata, 'imports
   path?: string;
 
   /**
-   * Whether operators can take locks away from their holders on the page. With `false`, the page is read-only, and such
+   * Whether operators can force-release locks on the page. With `false`, the page is read-only, and such
    * requests are refused.
    *
    * @default false
@@ -106,6 +106,7 @@ export class RedisLockDashboardModule {
     if ((read as Partial<RedisLockDashboardOptions>).guards === undefined) {
       throw new RedisLockOptionsError({ option: 'guards', value: 'missing', remedy: GUARDS });
     }
+
     const { guards, imports = [], decorators = [], path = 'locks', allowForceRelease = false, name } = read;
 
     /** Each page has its own class, because it has its own decorators. */
@@ -119,7 +120,7 @@ export class RedisLockDashboardModule {
       imports,
       controllers: [RedisLockDashboardController],
       providers: [
-        // Nobody asks for the path. But Nest 10 merges two modules whose values are the same.
+        // Nothing injects the path. It keeps two dashboards apart, because Nest 10 merges modules with equal values.
         { provide: PATH, useValue: path },
         {
           provide: Dashboard,

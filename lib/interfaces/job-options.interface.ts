@@ -28,8 +28,8 @@ export interface JobOptions {
   onInterrupted?: 'skip' | 'repeat';
 
   /**
-   * How long a tick stays claimed. That is how far the clocks of the replicas may differ, and how late the scheduler may
-   * call the job. For a tick with a due time, less than a second counts as a second.
+   * How long a tick stays claimed. That is how far the clocks of the replicas may differ, and how late the scheduler
+   * may call the job. For a tick with a due time, less than a second counts as a second.
    *
    * Milliseconds
    * @default 60_000; under `@Interval()`, 90 % of the period

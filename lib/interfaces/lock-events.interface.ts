@@ -7,8 +7,8 @@ import type { Lock } from './lock.interface.js';
 /**
  * How a caller got its lock. There may be more ways in the future.
  *
- * - `asked`: its process asked Redis, and the key was free.
- * - `woken`: its process waited, was woken by a release, and asked again.
+ * - `asked`: its process sent an attempt to Redis, and the key was free.
+ * - `woken`: its process waited, was woken by a release, and tried again.
  * - `granted`: its process waited, and a release in another process gave it the lock.
  * - `local`: another caller of the same process passed the lock on, without a command to Redis.
  *

@@ -62,7 +62,7 @@ export interface Lock extends AsyncDisposable {
    *   `ttl` of the lock.
    * @returns when Redis has confirmed it.
    * @throws {LockLostError} when the lock is no longer held.
-   * @throws {LockBackendError} when Redis did not answer. The lock is still held until `expiresAt`, and keeps its
+   * @throws {LockBackendError} when Redis did not reply. The lock is still held until `expiresAt`, and keeps its
    *   previous `ttl`.
    * @throws {RedisLockOptionsError} when `ttl` is out of range.
    */
@@ -75,11 +75,11 @@ export interface Lock extends AsyncDisposable {
    * @param ttl - how long the key stays taken at most, as a `Duration`. Default: the option `ttl` of the lock.
    * @returns the ticket, a string without spaces. Whoever has it can continue the lock, so treat it like a password.
    * @throws {LockLostError} when the lock is no longer held.
-   * @throws {LockBackendError} when Redis did not answer. Redis may still execute the command, so the lock is only held
+   * @throws {LockBackendError} when Redis did not reply. Redis may still execute the command, so the lock is only held
    *   until `expiresAt`, which is at most `ttl` after the call. It is lost then, unless Redis has confirmed a renewal.
    *   With a short `ttl`, that may happen before the call rejects, so check `isHeld`.
-   * @throws {RedisLockOptionsError} when `ttl` is out of range, or for a lock that has several keys or holders, or is on
-   *   a quorum.
+   * @throws {RedisLockOptionsError} when `ttl` is out of range, or for a lock that has several keys or holders, or is
+   *   on a quorum.
    */
   handOff<Text extends string = never>(ttl?: number | DurationArgument<Text>): Promise<string>;
 

@@ -13,8 +13,8 @@ export interface LockKeyContext<Args extends readonly unknown[] = readonly any[]
   readonly transport: 'http' | 'rpc' | 'ws' | 'graphql' | 'call';
   /**
    * The arguments of the method; in a handler those that the pipes have made. A function that reads them in a handler
-   * runs twice: before the pipes, where reading them ends the function, and after the pipes, where the lock is taken. If
-   * only `onBusy` reads them, the call waits for its lock before the pipes, and again after them.
+   * runs twice: before the pipes, where reading them ends the function, and after the pipes, where the lock is taken.
+   * If only `onBusy` reads them, the call waits for its lock before the pipes, and again after them.
    */
   readonly args: Args;
   /** Class and method, such as `OrderController.pay`. */
@@ -82,8 +82,8 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
   metadata?: string | ((ctx: LockKeyContext<Args>) => string | undefined);
 
   /**
-   * The ticket of a lock that was handed off to this call, as in `LockOptions`, or a function that finds it. The function
-   * gets the same context as a key function, and returns `undefined` if there is none.
+   * The ticket of a lock that was handed off to this call, as in `LockOptions`, or a function that finds it. The
+   * function gets the same context as a key function, and returns `undefined` if there is none.
    *
    * @default none
    */
@@ -133,7 +133,7 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
   /**
    * How long the lock of a handler is held:
    *
-   * - `'complete'`: until the Observable or stream that it returned has ended, and an answer that it sends by `@Res()`
+   * - `'complete'`: until the Observable or stream that it returned has ended, and a response that it sends by `@Res()`
    *   is sent.
    * - `'return'`: until the method has returned, or its promise has settled.
    *

@@ -31,7 +31,9 @@ export interface Tick {
   /** When the scheduler called the job. */
   readonly calledAt: number;
   readonly schedule: Schedule;
-  /** The tick for which the scheduler fired before this one. It skips the ticks in between if the process is blocked. */
+  /**
+   * The tick for which the scheduler fired before this one. It skips the ticks in between if the process is blocked.
+   */
   readonly previous?: number | undefined;
   /** Returns the last tick for which the scheduler has not called the job, because this call had not returned yet. */
   readonly takeWithheld?: (() => Tick | undefined) | undefined;

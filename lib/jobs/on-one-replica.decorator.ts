@@ -19,13 +19,13 @@ const RULES = { ...WITH_LOCK_RULES, ...JOB_RULES, wait: refuse, permits: refuse,
  *
  * Put it below the decorator of the schedule, as in `@OnOneReplica('export', { catchUp: '6h' })`.
  *
- * A call by your own code runs too, unless the job is running at that moment. Under `@Interval()`, such a call counts as
- * a tick, unless the caller holds the lock `name`.
+ * A call by your own code runs too, unless the job is running at that moment. Under `@Interval()`, such a call counts
+ * as a tick, unless the caller holds the lock `name`.
  *
  * @param name - the name of the job, and the key of its lock. It is plain text, not a template. Each job needs its own.
  * @param options - see `OnOneReplicaOptions` for the defaults.
- * @throws {RedisLockOptionsError} at decoration, when the name or an option is wrong; when the app starts, if the method
- *   has no schedule.
+ * @throws {RedisLockOptionsError} at decoration, when the name or an option is wrong; when the app starts, if the
+ *   method has no schedule.
  *
  * @publicApi
  */

@@ -13,7 +13,9 @@ const CLAIM_TIME_MS = 1_000;
 /** A schedule that this replica knows when it starts, so that it can tell which ticks it has missed. */
 export interface KnownSchedule extends Schedule {
   readonly kind: Tick['kind'];
-  /** The last tick from `from` to `to`, both included. `from` is a tick of the schedule that the record was made for. */
+  /**
+   * The last tick from `from` to `to`, both included. `from` is a tick of the schedule that the record was made for.
+   */
   lastBetween(from: number, to: number): number | undefined;
 }
 

@@ -58,7 +58,8 @@ function checkSchedule(schedule: MethodSchedule | undefined, target: string, nam
   if (!isMissing && (isCron || Number(value) >= 0)) return;
 
   const message =
-    `The ${isCron ? 'pattern' : 'number of milliseconds'} of ${schedule.decorator} on ${target} is ${printValue(value)}. ` +
+    `The ${isCron ? 'pattern' : 'number of milliseconds'} of ${schedule.decorator} on ${target} is ` +
+    `${printValue(value)}. ` +
     'If it comes from an environment variable, set that before the class is imported: ' +
     'decorators run before ConfigModule reads a .env file.';
   throw new RedisLockOptionsError({ option: schedule.decorator, message });

@@ -1,7 +1,7 @@
 import type { Attributes } from '@opentelemetry/api';
 import type { LockMessage } from '../interfaces/lock-events.interface.js';
 
-/** The names of metrics, attributes and the instrumentation begin with it. */
+/** The names of metrics, attributes and the instrumentation begin with this. */
 export const NAMESPACE = 'nestjs_redis_lock';
 
 /**

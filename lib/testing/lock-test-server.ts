@@ -10,7 +10,7 @@ import { MemoryServer } from '../stores/memory/memory-server.js';
  */
 export class LockTestServer {
   /** @internal */
-  readonly space = new MemoryServer(nativeClock);
+  readonly memory = new MemoryServer(nativeClock);
 }
 
 /** @internal */

@@ -4,7 +4,7 @@ import { Injectable } from '@nestjs/common';
 import { Cron, ScheduleModule } from '@nestjs/schedule';
 import { OnOneReplica, type RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
-import type { DashboardAnswer } from '../../lib/dashboard/dashboard.js';
+import type { DashboardData } from '../../lib/dashboard/dashboard.js';
 import { MAX_JOBS } from '../../lib/dashboard/job-table.js';
 import { deferred } from '../support/deferred.js';
 import { eventually } from '../support/eventually.js';
@@ -35,9 +35,9 @@ describe('the jobs on the dashboard', () => {
     app = await startHttpApp({ lock, imports: [dashboard] });
   });
 
-  const look = async (filter = ''): Promise<DashboardAnswer> => {
+  const look = async (filter = ''): Promise<DashboardData> => {
     const response = await fetch(`${app.url}/locks/data`, { headers: { 'x-filter': encodeURIComponent(filter) } });
-    return (await response.json()) as DashboardAnswer;
+    return (await response.json()) as DashboardData;
   };
 
   it('O8: are those of other apps, with their last run and next tick, and without owner tokens', async () => {

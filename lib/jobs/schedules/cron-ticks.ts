@@ -51,7 +51,9 @@ export class CronTicks implements TickSource {
 
     const isAmbiguous = this.#attached.filter(({ context }) => context !== this.options.context).length > 1;
     if (isAmbiguous || !this.#cronJobs.every(isCronJob)) {
-      const message = `@OnOneReplica() on ${this.target} cannot read the schedule of its job. Update @nestjs/schedule to version 4 or later.`;
+      const message =
+        `@OnOneReplica() on ${this.target} cannot read the schedule of its job. ` +
+        'Update @nestjs/schedule to version 4 or later.';
       throw new RedisLockOptionsError({ option: '@OnOneReplica()', message });
     }
     return this.#cronJobs.length > 0;

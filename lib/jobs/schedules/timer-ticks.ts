@@ -3,14 +3,15 @@ import type { KnownSchedule } from '../record-upkeep.js';
 import type { Caller, SchedulerRegistry, TickSource } from './tick-source.js';
 
 /**
- * The share of its delay after which a timer may have fired. The replica that ran the last tick of an interval finds the
- * key free again, and the others rarely do. So the fleet makes about one run for each period.
+ * The share of its delay after which a timer may have fired. The replica that ran the last tick of an interval finds
+ * the key free again, and the others rarely do. So the fleet makes about one run for each period.
  */
 const DUE_AFTER = 0.9;
 
 /**
- * The ticks of a method under `@Interval()`. A timer leaves no trace when it fires, so a call counts as a tick. There are two
- * exceptions: a caller that holds the lock of the job, and the retries that follow a failed run within its period.
+ * The ticks of a method under `@Interval()`. A timer leaves no trace when it fires, so a call counts as a tick. There
+ * are two exceptions: a caller that holds the lock of the job, and the retries that follow a failed run within its
+ * period.
  */
 export class IntervalTicks implements TickSource, KnownSchedule {
   readonly kind = 'timer';
