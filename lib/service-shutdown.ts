@@ -19,7 +19,6 @@ export interface RedisLockServiceInit {
   readonly store: LockStore;
   /** @internal */
   readonly defaults: AcquireOptions;
-  readonly shutdownGrace: number;
   /** Whether methods under `@WithLock()` run without a lock, for unit tests. */
   readonly isPassThrough?: boolean;
   /** @internal The modules of the app. */
@@ -60,22 +59,22 @@ export class ServiceShutdown {
   begin(): void {
     this.#init.leaders.close();
     this.#init.jobs.close();
-    this.#init.engine.shutdown.startDraining(this.#init.shutdownGrace);
+    this.#init.engine.shutdown.startDraining();
   }
 
   /** The app closes its servers: resolves when the holders of this moment have finished. */
   finish(): Promise<void> {
-    return (this.#finished ??= this.#init.engine.shutdown.drainCurrentHolders(this.#init.shutdownGrace));
+    return (this.#finished ??= this.#init.engine.shutdown.drainCurrentHolders());
   }
 
   /** Resolves when `work` of the app has ended, or when holders have no time left. */
   finishWork(work: Promise<unknown>): Promise<void> {
-    return this.#init.engine.shutdown.drainWork(work, this.#init.shutdownGrace);
+    return this.#init.engine.shutdown.drainWork(work);
   }
 
   /** Resolves when nobody holds a lock, or when holders have no time left. */
   finishAll(): Promise<void> {
-    return this.#init.engine.shutdown.drainAllHolders(this.#init.shutdownGrace);
+    return this.#init.engine.shutdown.drainAllHolders();
   }
 
   /** Closes the connection after all locks are released. */
@@ -86,7 +85,7 @@ export class ServiceShutdown {
   async #close(): Promise<void> {
     this.#init.leaders.close();
     this.#init.jobs.close();
-    await this.#init.engine.shutdown.close(this.#init.shutdownGrace);
+    await this.#init.engine.shutdown.close();
     await this.#init.store.close();
     this.#init.events.complete();
     open.delete(this.#engine);

@@ -77,7 +77,7 @@ export class MultiKeyAcquirer {
       // The lock keeps what it has got.
       return other ?? (await this.#raiseFences(wish, taken)) ?? this.#hold(wish, taken.splice(0));
     } finally {
-      for (const { lease } of taken) this.context.cleaner.releaseInBackground(lease);
+      for (const { lease } of taken) this.context.releaser.releaseInBackground(lease);
     }
   }
 

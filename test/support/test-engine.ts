@@ -29,6 +29,7 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
     random = () => 0.5,
     maxWaiters = Infinity,
     quantum = { handOvers: 128, ms: 20 },
+    shutdownGrace = 0,
   } = init;
   store.givesUp = true;
   const losses: LockLostError[] = [];
@@ -41,7 +42,7 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
     wakeUpsRefused: () => undefined,
     wakeUpsFail: () => undefined,
   };
-  const engine = new LockEngine({ store, clock, random, maxWaiters, quantum, log });
+  const engine = new LockEngine({ store, clock, random, maxWaiters, quantum, shutdownGrace, log });
   const acquire: TestEngine['acquire'] = async (key, terms = {}) =>
     engine.acquire(typeof key === 'string' ? [key] : key, { ...DEFAULT_OPTIONS, ...terms });
   const occupy: TestEngine['occupy'] = (key = 'a', ttl = 600_000) =>

@@ -29,7 +29,6 @@ describe('RedisLockService', () => {
       leaders: new LeaderElection({ engine: world.engine, clock: world.clock, log }),
       store: world.store,
       defaults: DEFAULT_OPTIONS,
-      shutdownGrace: 0,
     });
     body.mockClear();
   });

@@ -1,4 +1,5 @@
 import type { Cleaner } from '../store/cleaner.js';
+import type { LeaseReleaser } from '../lease/lease-releaser.js';
 import type { QuantumOptions } from '../lease/lease.interface.js';
 import type { ValueGenerator } from '../lease/value-generator.js';
 import type { LockLog } from './lock-log.interface.js';
@@ -15,6 +16,7 @@ export interface EngineContext {
   readonly random: () => number;
   readonly values: Pick<ValueGenerator, 'next' | 'isOwn'>;
   readonly cleaner: Cleaner;
+  readonly releaser: LeaseReleaser;
   readonly log: LockLog;
   readonly monitor: LockMonitor;
   readonly quantum: QuantumOptions;

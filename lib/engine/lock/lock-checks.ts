@@ -1,7 +1,28 @@
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import { printValue } from '../../errors/print-value.js';
+import { MAX_TIMER_MS, MIN_TTL_MS } from '../../redis-lock.constants.js';
+import { durationHint, parseDuration } from '../time/duration.js';
 import type { LockStore } from '../store/lock-store.interface.js';
 import type { WaitOptions } from '../queue/wait-request.js';
 import type { HoldOptions } from './hold-options.interface.js';
+
+/**
+ * Checks the length of a lease, and returns it in milliseconds.
+ *
+ * @throws {RedisLockOptionsError}
+ */
+export function checkTtl(ttl: unknown): number {
+  const ms = typeof ttl === 'string' ? parseDuration(ttl) : ttl;
+  if (isLeaseLength(ms)) return ms;
+
+  const range = `pass an integer number of milliseconds from ${MIN_TTL_MS} to ${MAX_TIMER_MS}`;
+  const remedy = typeof ttl === 'string' ? `${range}; ${durationHint(ttl)}` : range;
+  throw new RedisLockOptionsError({ option: 'ttl', value: printValue(ttl), remedy });
+}
+
+function isLeaseLength(ms: unknown): ms is number {
+  return Number.isInteger(ms) && (ms as number) >= MIN_TTL_MS && (ms as number) <= MAX_TIMER_MS;
+}
 
 /**
  * Checks whether a caller may share its lock with others. Decorators also call this, with the terms that are known by
