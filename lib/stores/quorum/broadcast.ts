@@ -7,7 +7,7 @@ import type { QuorumNode } from './quorum-node.js';
  * How long a majority that has answered waits for the other servers. Whether one of them granted the key decides how
  * long the process rests.
  */
-const SETTLE_MS = 5;
+const STRAGGLER_GRACE_MS = 5;
 
 interface BroadcastInit<T, R> {
   readonly nodes: readonly QuorumNode[];
@@ -76,7 +76,7 @@ export class Votes<T> {
     const elapsed = this.clock.now() - this.#since;
     this.#state = 'short';
     this.clock.clearTimer(this.#timer);
-    this.#endIn(Math.min(SETTLE_MS + (mayWin ? elapsed : 0), this.#limit - elapsed));
+    this.#endIn(Math.min(STRAGGLER_GRACE_MS + (mayWin ? elapsed : 0), this.#limit - elapsed));
   }
 
   /** Ignores all further answers. */

@@ -20,7 +20,7 @@ export function decideTaken(votes: Votes<AcquireOutcome>, value: string): TakenO
   return {
     status: 'taken',
     // Then a majority may be free.
-    remaining: kth(ends, Math.max(1, votes.majority - perhapsFree)),
+    remaining: kthSmallest(ends, Math.max(1, votes.majority - perhapsFree)),
     holderWakesQueue: others.every(({ holderWakesQueue }) => holderWakesQueue),
     isSplit: others.length < answers.length,
     tie: tieOf(votes, value),
@@ -65,8 +65,8 @@ export function decideRenewed(
   votes: Votes<RenewOutcome>,
   shortens: boolean,
 ): Exclude<RenewOutcome, 'longer'> | undefined {
-  const yes = votes.count(isKept);
-  if (yes < votes.majority) return gone(votes);
+  const yes = votes.count(hasValue);
+  if (yes < votes.majority) return decideLost(votes);
   // A command that is still on its way may shorten the lease later.
   const sure = votes.count((outcome) => outcome === 'renewed' || outcome === 'longer');
   return (shortens ? sure === votes.size : sure >= votes.majority) ? 'renewed' : 'resent';
@@ -82,7 +82,7 @@ export function decideRaised(votes: Votes<RenewOutcome>): ReturnType<typeof deci
 export function decideReleased(votes: Votes<ReleaseOutcome>): ReleaseOutcome | undefined {
   if (votes.count((outcome) => outcome === 'released') >= votes.majority) return 'released';
   // A server that did not answer may have held the key as well. Its value is removed later.
-  return gone(votes) ?? (votes.pending === 0 ? 'released' : undefined);
+  return decideLost(votes) ?? (votes.pending === 0 ? 'released' : undefined);
 }
 
 /** The lock that a majority stores, or `null`. `undefined` while more answers are needed. */
@@ -100,7 +100,7 @@ export function decideStored(votes: Votes<StoredLock | null>): { readonly lock: 
   const value = withoutNumber(same[0]?.value ?? '');
   // The lock ends when fewer than a majority of the servers store it.
   const ttls = same.map((lock) => lock.ttl);
-  const ttl = kth(ttls, ttls.length - votes.majority + 1);
+  const ttl = kthSmallest(ttls, ttls.length - votes.majority + 1);
   const processes = Math.max(...same.map((lock) => lock.processes));
   const lastToken = Math.max(...same.map((lock) => lock.lastToken ?? 0)) || undefined;
   const isReleased = same.every((lock) => lock.isReleased) || undefined;
@@ -109,7 +109,7 @@ export function decideStored(votes: Votes<StoredLock | null>): { readonly lock: 
 
 /** Whether no other process can have acquired the key: each server of a majority has the lease, or grants nothing. */
 export function isSafeToRepair(votes: Votes<RenewOutcome>): boolean {
-  return votes.count(isKept) + votes.quarantined >= votes.majority;
+  return votes.count(hasValue) + votes.quarantined >= votes.majority;
 }
 
 /** A lease is gone if a majority has lost its data. Rethrows any other failure. */
@@ -119,14 +119,14 @@ export function expiredIfDataLost(failure: StoreFailure): 'expired' {
 }
 
 /** Why the lease is over, or `undefined` while a majority may still have it. */
-function gone(votes: Votes<ReleaseOutcome | RenewOutcome>): 'expired' | 'stolen' | undefined {
-  if (votes.replies.size - votes.count(isKept) <= votes.size - votes.majority) return undefined;
+function decideLost(votes: Votes<ReleaseOutcome | RenewOutcome>): 'expired' | 'stolen' | undefined {
+  if (votes.replies.size - votes.count(hasValue) <= votes.size - votes.majority) return undefined;
   return votes.count((outcome) => outcome === 'stolen') > 0 ? 'stolen' : 'expired';
 }
 
-const isKept = (outcome: ReleaseOutcome | RenewOutcome): boolean => outcome !== 'expired' && outcome !== 'stolen';
+const hasValue = (outcome: ReleaseOutcome | RenewOutcome): boolean => outcome !== 'expired' && outcome !== 'stolen';
 
 /** The k-th smallest figure. `k`: from 1. */
-function kth(figures: readonly number[], k: number): number {
+function kthSmallest(figures: readonly number[], k: number): number {
   return [...figures].sort((one, other) => one - other)[k - 1] ?? Infinity;
 }

@@ -22,7 +22,7 @@ import type { Quorum, QuorumNode } from './quorum-node.js';
 const VANISH_MS = 1;
 
 /** The outcome of a try that has ended without the key. The process asks again soon. */
-const SPLIT: AcquireOutcome = {
+const ROLLED_BACK: AcquireOutcome = {
   status: 'taken',
   remaining: 0,
   holderWakesQueue: false,
@@ -33,11 +33,11 @@ const SPLIT: AcquireOutcome = {
 /** What this process has stored for one key on the servers, or tries to store. */
 export class QuorumLock {
   /** After `failed` and `released`, the servers have to remove the value. */
-  #state: 'trying' | 'held' | 'failed' | 'released' = 'trying';
+  #state: 'acquiring' | 'held' | 'failed' | 'released' = 'acquiring';
   /** Milliseconds for which the servers may keep the key. 0: none of them has it. */
   #ttl = 0;
   /** The last answers to renewals. Those that came after the decision count for the next one. */
-  readonly #renewals = new Map<QuorumNode, RenewOutcome | StoreFailure>();
+  readonly #lastRenewals = new Map<QuorumNode, RenewOutcome | StoreFailure>();
 
   /** `value`: on the servers. `onEnd`: called when this process gives up the key or has lost it. */
   constructor(
@@ -65,19 +65,19 @@ export class QuorumLock {
       votes = await broadcast<AcquireOutcome, Votes<AcquireOutcome>>({
         ...quorum,
         // A question that waited for the name of its server would arrive after the removal of its value.
-        send: (node) => node.send((store) => (this.#state === 'failed' ? Promise.resolve(SPLIT) : ask(store, request))),
-        decide: judge,
-        onReply: (node, answer) => this.#onAnswer(node, answer),
+        send: (node) => node.send((store) => (this.#state === 'failed' ? Promise.resolve(ROLLED_BACK) : ask(store, request))),
+        decide: decideAttempt,
+        onReply: (node, answer) => this.#onAcquireReply(node, answer),
       });
       if (granted(votes) < votes.majority) {
-        this.#giveUp(votes);
+        this.#rollBack(votes);
         return decideTaken(votes, value);
       }
-      const outcome = await this.#win(votes, tokens);
+      const outcome = await this.#onMajority(votes, tokens);
       if (waits) this.#leaveQueues(votes);
       return outcome;
     } catch (error) {
-      this.#giveUp(votes);
+      this.#rollBack(votes);
       throw error;
     }
   }
@@ -100,10 +100,10 @@ export class QuorumLock {
         if (isSafeToRepair(votes)) this.#repair(ttl);
         return decide(votes);
       },
-      onReply: (node, answer) => this.#renewals.set(node, answer),
+      onReply: (node, answer) => this.#lastRenewals.set(node, answer),
     }).catch(expiredIfDataLost);
     if (outcome === 'expired' || outcome === 'stolen') return outcome;
-    return !shortens && [...this.#renewals.values()].includes('longer') ? 'longer' : outcome;
+    return !shortens && [...this.#lastRenewals.values()].includes('longer') ? 'longer' : outcome;
   }
 
   release(keepFor: number, heldFor: number): Promise<ReleaseOutcome> {
@@ -115,7 +115,7 @@ export class QuorumLock {
       send: (node) => node.send((store) => store.release(key, value, keepFor, heldFor)),
       decide: decideReleased,
       onReply: (node, answer) => {
-        if (answer instanceof StoreFailure || node.cleaner.isInDoubt(value)) this.#sweep(node, keepUntil);
+        if (answer instanceof StoreFailure || node.cleaner.isInDoubt(value)) this.#cleanUpOn(node, keepUntil);
       },
     }).catch(expiredIfDataLost);
   }
@@ -123,20 +123,20 @@ export class QuorumLock {
   /** `forceRelease()` has removed `stored` from a server. That ends a try. Returns whether a holder has to be notified. */
   onForceReleased(stored: string): boolean {
     if (stored !== this.value) return false;
-    if (this.#state === 'trying') this.#giveUp();
+    if (this.#state === 'acquiring') this.#rollBack();
     return this.#state === 'held';
   }
 
-  async #win(votes: Votes<AcquireOutcome>, tokens: number): Promise<AcquireOutcome> {
+  async #onMajority(votes: Votes<AcquireOutcome>, tokens: number): Promise<AcquireOutcome> {
     const minted = new Map<QuorumNode, number>();
     for (const [node, answer] of votes.replies) if (answer.status === 'acquired') minted.set(node, answer.fencingToken);
     const fencingToken = Math.max(...minted.values());
-    this.quorum.floor.learn(fencingToken);
+    this.quorum.floor.observe(fencingToken);
     const isResent = [...votes.replies.values()].some((answer) => answer.isResent === true);
     // If the caller has released the key meanwhile, nobody uses the token.
-    if (!this.#isOver && !(await this.#raiseTokens(minted, fencingToken, tokens))) this.#giveUp();
-    if (this.#state === 'failed') return { ...SPLIT, isResent };
-    if (this.#state === 'trying') this.#state = 'held';
+    if (!this.#hasEnded && !(await this.#raiseTokens(minted, fencingToken, tokens))) this.#rollBack();
+    if (this.#state === 'failed') return { ...ROLLED_BACK, isResent };
+    if (this.#state === 'acquiring') this.#state = 'held';
     return { status: 'acquired', fencingToken, isResent };
   }
 
@@ -174,35 +174,35 @@ export class QuorumLock {
   #repair(ttl: number): void {
     const request = { key: this.key, value: this.value, ttl, tokens: 1, floor: this.quorum.floor.next() };
     this.#ttl = ttl;
-    for (const [node, outcome] of this.#renewals) {
+    for (const [node, outcome] of this.#lastRenewals) {
       if (outcome !== 'expired' || this.#state !== 'held') continue;
-      this.#renewals.delete(node);
-      const onAnswer = (answer: AcquireOutcome | StoreFailure): void => this.#onAnswer(node, answer);
+      this.#lastRenewals.delete(node);
+      const onAnswer = (answer: AcquireOutcome | StoreFailure): void => this.#onAcquireReply(node, answer);
       node.send((store) => store.acquire(request)).then(onAnswer, onAnswer);
     }
   }
 
   /** If the claim is over, the server removes what it has just stored, or may still store. */
-  #onAnswer(node: QuorumNode, answer: AcquireOutcome | StoreFailure): void {
+  #onAcquireReply(node: QuorumNode, answer: AcquireOutcome | StoreFailure): void {
     const isFailure = answer instanceof StoreFailure;
     if (isFailure ? answer.applied === 'unknown' : answer.isResent === true) node.cleaner.markInDoubt(this.value);
     const isGranted = !isFailure && answer.status === 'acquired';
-    if (this.#isOver && (isGranted || node.cleaner.isInDoubt(this.value))) this.#sweep(node);
+    if (this.#hasEnded && (isGranted || node.cleaner.isInDoubt(this.value))) this.#cleanUpOn(node);
   }
 
   /** Releases the key on the servers that may have granted it. */
-  #giveUp(votes?: Votes<AcquireOutcome>): void {
-    if (this.#isOver) return;
+  #rollBack(votes?: Votes<AcquireOutcome>): void {
+    if (this.#hasEnded) return;
     const keepUntil = steadyNow(this.quorum.clock) + VANISH_MS;
     this.#end('failed');
     for (const node of this.quorum.nodes) {
       if (votes?.replies.get(node)?.status !== 'taken' || node.cleaner.isInDoubt(this.value)) {
-        this.#sweep(node, keepUntil);
+        this.#cleanUpOn(node, keepUntil);
       }
     }
   }
 
-  get #isOver(): boolean {
+  get #hasEnded(): boolean {
     return this.#state === 'failed' || this.#state === 'released';
   }
 
@@ -212,7 +212,7 @@ export class QuorumLock {
   }
 
   /** Removes the value from a server as soon as it answers. `keepUntil`: without jumps of the clock; 0 removes it now. */
-  #sweep(node: QuorumNode, keepUntil = 0): void {
+  #cleanUpOn(node: QuorumNode, keepUntil = 0): void {
     if (this.#ttl > 0) node.cleaner.remove({ key: this.key, value: this.value, ttl: this.#ttl, keepUntil });
   }
 }
@@ -228,7 +228,7 @@ export async function raiseToken(
 }
 
 /** `undefined` while more answers are needed. */
-function judge(votes: Votes<AcquireOutcome>): Votes<AcquireOutcome> | undefined {
+function decideAttempt(votes: Votes<AcquireOutcome>): Votes<AcquireOutcome> | undefined {
   const count = granted(votes);
   if (count >= votes.majority || votes.pending === 0) return votes;
   votes.shortenDeadline(count + votes.pending >= votes.majority);

@@ -7,7 +7,7 @@ import type { QuorumNode } from './quorum-node.js';
  * How long the first wake-up for a key waits, until the other servers have released the key as well. A process that asks
  * earlier would find it taken.
  */
-const GATHER_MS = 5;
+const WAKE_UP_DELAY_MS = 5;
 
 /**
  * From the best to the worst. `troubled`: subscribing has failed several times. `refused`: the Redis user lacks the right
@@ -64,6 +64,6 @@ export class QuorumSubscriber {
       this.#woken.delete(key);
       this.listener.onWake(key);
     };
-    this.#woken.set(key, this.clock.setTimer(GATHER_MS, wake, 'process'));
+    this.#woken.set(key, this.clock.setTimer(WAKE_UP_DELAY_MS, wake, 'process'));
   }
 }
