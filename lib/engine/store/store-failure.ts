@@ -10,7 +10,7 @@ export interface StoreFailureInit {
    * Set if a server of a quorum is new or has lost its data, and so grants no locks. `unnamed`: it does not even know that
    * it belongs to the quorum.
    */
-  readonly quarantine?: 'named' | 'unnamed' | undefined;
+  readonly quarantine?: 'waiting' | 'no id' | undefined;
   readonly cause?: unknown;
 }
 

@@ -29,5 +29,5 @@ export function unlessQuarantined(reply: number): number {
   const message = isStranger
     ? 'a server is new, or has lost its data'
     : `a server has lost its data, and may have forgotten locks for another ${NO_NODE_ID - reply} ms`;
-  throw new StoreFailure(message, { transient: true, applied: 'no', quarantine: isStranger ? 'unnamed' : 'named' });
+  throw new StoreFailure(message, { transient: true, applied: 'no', quarantine: isStranger ? 'no id' : 'waiting' });
 }
