@@ -64,6 +64,7 @@ export class SimulatedProcess {
       setTimerAt: (at, callback) => this.#setTimer(Math.max(0, (at - offset) / rate - time.now()), callback),
       clearTimer: (timer) => this.#clearTimer(timer),
       afterReads: (callback) => void time.setTimer(0, () => this.post('after reads', callback)),
+      jumpedMs: 0,
     };
   }
 

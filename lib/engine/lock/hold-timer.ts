@@ -29,7 +29,7 @@ export class HoldTimer {
     this.#clock = clock;
     this.#since = requestedAt;
     this.#heldAt = heldAt;
-    this.#jumped = clock.jumpedMs ?? 0;
+    this.#jumped = clock.jumpedMs;
   }
 
   get waitedMs(): number {
@@ -43,7 +43,7 @@ export class HoldTimer {
 
   /** Without jumps of the clock. `now`: on the monotonic clock. */
   heldMs(now: number): number {
-    return now - this.#heldAt - ((this.#clock.jumpedMs ?? 0) - this.#jumped);
+    return now - this.#heldAt - (this.#clock.jumpedMs - this.#jumped);
   }
 
   /** Keeps the key taken for at least `minHold` milliseconds from now. */
@@ -64,7 +64,7 @@ export class HoldTimer {
 
   /** Whether `maxHold` is over, at a time of the monotonic clock. */
   isOverAt(now: number): boolean {
-    return this.#end !== Infinity && now - (this.#clock.jumpedMs ?? 0) >= this.#end;
+    return this.#end !== Infinity && now - this.#clock.jumpedMs >= this.#end;
   }
 
   /** The caller no longer holds the lock. */

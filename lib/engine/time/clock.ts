@@ -11,7 +11,7 @@ export interface Clock {
    * The part of `now()` that may not have passed: the machine was suspended, or its wall clock was set forward.
    * Default: 0.
    */
-  readonly jumpedMs?: number;
+  readonly jumpedMs: number;
   /** Milliseconds since 1970. May jump. */
   epoch(): number;
   /**
@@ -32,12 +32,14 @@ export interface Clock {
  */
 export function steadyNow(clock: Clock): number {
   const now = clock.now();
-  return now - (clock.jumpedMs ?? 0);
+  return now - clock.jumpedMs;
 }
 
 /** The clock of this process. It looks its functions up at each call, so that fake timers of tests take effect. */
 export const nativeClock: Clock = {
   now: () => performance.now(),
+  jumpedMs: 0,
+  jumpedMs: 0,
   epoch: () => Date.now(),
   setTimer(delay, callback, keepAlive) {
     const timer = setTimeout(callback, Math.min(delay, MAX_TIMER_MS));
