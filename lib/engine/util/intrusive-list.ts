@@ -1,42 +1,50 @@
-/** A member of a `Fifo`, which alone changes the links. */
+/** A member of an `IntrusiveList`. Only the list changes these fields. */
 export interface ListLinks<T> {
   previous: T | undefined;
   next: T | undefined;
 }
 
 /**
- * A queue whose members carry their links, so that joining and leaving at any place needs no allocation and no search.
+ * A doubly linked list whose members carry their own links. Inserting or removing a member anywhere needs no allocation
+ * and no search. A member can be in one list at a time.
  */
 export class IntrusiveList<T extends ListLinks<T>> {
-  // Only this class sets these.
+  // Only this class writes these fields.
   first: T | undefined;
   last: T | undefined;
   size = 0;
 
-  /** Adds a member at the end, or behind another one; `null`: in front of all. */
-  add(member: T, behind: T | null | undefined = this.last): void {
-    const next = behind === null ? this.first : behind?.next;
-    member.previous = behind ?? undefined;
+  /** Inserts a member behind `previous`, by default at the end. */
+  add(member: T, previous: T | undefined = this.last): void {
+    const next = previous?.next;
+    member.previous = previous;
     member.next = next;
-    if (behind === undefined || behind === null) this.first = member;
-    else behind.next = member;
+
+    if (previous === undefined) this.first = member;
+    else previous.next = member;
+
     if (next === undefined) this.last = member;
     else next.previous = member;
+
     this.size += 1;
   }
 
-  /** Removes a member, which has to be in the queue. */
+  /** Removes a member, which has to be in this list. */
   remove(member: T): void {
     const { previous, next } = member;
+
     if (previous === undefined) this.first = next;
     else previous.next = next;
+
     if (next === undefined) this.last = previous;
     else next.previous = previous;
-    member.previous = member.next = undefined;
+
+    member.previous = undefined;
+    member.next = undefined;
     this.size -= 1;
   }
 
-  /** A copy that does not change with the queue. */
+  /** A copy that does not change with the list. */
   toArray(): T[] {
     const members: T[] = [];
     for (let member = this.first; member !== undefined; member = member.next) members.push(member);
