@@ -3,7 +3,7 @@ import { addressOf, nameOf, reachable } from './address.js';
 import { hedgedQuery } from './hedged-query.js';
 import { Connection } from './connection.js';
 import type { ServerOptions } from './endpoint.js';
-import { notSentFailure } from './failures.js';
+import { notSentFailure } from './redis-failure.js';
 import type { ServerRoute } from './server-route.js';
 import type { CreateClient, Session } from './session.js';
 import { startStallTolerantTimer } from './stall-tolerant-timer.js';

@@ -1,7 +1,7 @@
 import type { Redis } from 'ioredis';
 import type { LockStore } from '../../engine/store/lock-store.interface.js';
 import { Connection } from '../connection/connection.js';
-import { closedFailure } from '../connection/failures.js';
+import { closedFailure } from '../connection/redis-failure.js';
 import { checkWritable } from '../connection/check-writable.js';
 import { runCommand } from '../connection/script-command.js';
 import type { CreateClient } from '../connection/session.js';

@@ -5,7 +5,7 @@ import { printValue } from '../../../errors/print-value.js';
 import { RedisLockOptionsError } from '../../../errors/redis-lock-options.error.js';
 import { COMMAND_TIMEOUT_MS } from '../../../redis-lock.constants.js';
 import { Connection } from '../../connection/connection.js';
-import { closedFailure, notSentFailure } from '../../connection/failures.js';
+import { closedFailure, notSentFailure } from '../../connection/redis-failure.js';
 import type { ClientFactory } from '../../connection/client-factory.js';
 import { hasEmptyTag, keyInSlot, keyOf, slotOfKey } from '../redis-keys.js';
 import { toServer, type Topology, type TopologyInit } from '../topology.js';

@@ -2,7 +2,7 @@ import type { Redis } from 'ioredis';
 import { hedgedQuery } from '../../connection/hedged-query.js';
 import type { Connection } from '../../connection/connection.js';
 import { runCommand } from '../../connection/script-command.js';
-import { notSentFailure } from '../../connection/failures.js';
+import { notSentFailure } from '../../connection/redis-failure.js';
 import { keyInSlot, slotOfKey, type KeySpace } from '../redis-keys.js';
 import type { ClusterClientFactory } from './cluster-client-factory.js';
 
