@@ -80,10 +80,10 @@ export class SentinelResolver {
     session.closedSignal.throwIfAborted();
     this.#sessions.set(session, master);
     // After a pause, a reply may be read before the next beat.
-    session.masterCheck = () => {
+    session.beforeEachReply(() => {
       this.#beat();
       return this.#check;
-    };
+    });
     session.closedSignal.addEventListener('abort', () => {
       this.#sessions.delete(session);
       this.#listen();
