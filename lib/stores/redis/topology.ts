@@ -30,18 +30,47 @@ export interface TopologyInit extends Pick<ConnectionInit, 'commandTimeout'> {
 }
 
 /** A server that has all locks. */
-export class SingleServerTopology extends Connection implements Topology {
+export class SingleServerTopology implements Topology {
+  readonly #connection: Connection;
   readonly route: Topology['route'];
   readonly all: Topology['all'];
 
   constructor(init: TopologyInit, clients: ClientFactory) {
-    super(toServer(init, clients, keyOf(init.space, NO_LOCK, 'offers')));
+    this.#connection = new Connection(toServer(init, clients, keyOf(init.space, NO_LOCK, 'offers')));
     this.route = () => clients.route;
     this.all = () => Promise.resolve([clients]);
   }
 
   runOn<T>(_key: string, question: (connection: Connection) => Promise<T>): Promise<T> {
-    return question(this);
+    return question(this.#connection);
+  }
+
+  get isOpen(): boolean {
+    return this.#connection.isOpen;
+  }
+
+  get disconnects(): number {
+    return this.#connection.disconnects;
+  }
+
+  get effectiveTimeout(): number {
+    return this.#connection.effectiveTimeout;
+  }
+
+  open(): void {
+    this.#connection.open();
+  }
+
+  reconnect(): void {
+    this.#connection.reconnect();
+  }
+
+  flushOnExit(sendMore: () => void): void {
+    this.#connection.flushOnExit(sendMore);
+  }
+
+  close(): Promise<void> {
+    return this.#connection.close();
   }
 }
 
