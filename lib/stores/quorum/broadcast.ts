@@ -1,156 +1,195 @@
+import { asStoreFailure, timeoutFailure } from '../../engine/store/deadline.js';
 import { StoreFailure } from '../../engine/store/lock-store.interface.js';
 import type { Clock, Timer } from '../../engine/time/clock.js';
-import { asStoreFailure, timeoutFailure } from '../../engine/store/deadline.js';
 import type { QuorumNode } from './quorum-node.js';
 
+/*
+ * A broadcast sends one command to all servers of a quorum at once, and counts their replies as votes. Every operation
+ * of the quorum consists of one or two broadcasts.
+ *
+ * After each reply, the caller's `decide()` sees the votes so far. The broadcast ends with the first of these events:
+ *
+ * 1. `decide()` returns a result. The broadcast resolves with it, and does not wait for the slower servers.
+ * 2. So many servers have failed that no majority can reply. The broadcast rejects.
+ * 3. All servers have replied or failed, or the deadline has passed. `decide()` is called with `pending === 0`. If it
+ *    still has no result, the broadcast rejects.
+ *
+ * The deadline is the longest command timeout of the servers, unless `decide()` shortens it.
+ *
+ * A command cannot be cancelled, so it may take effect on a slow server after the decision. `onReply()` also receives
+ * those late replies, so that the caller can undo what the majority has decided against.
+ */
+
 /**
- * How long a majority that has answered waits for the other servers. Whether one of them granted the key decides how
- * long the process rests.
+ * After a majority has replied without a decision, the other servers get at least this long. Their votes matter even to
+ * an attempt that has lost: they show whether the key is held or the vote was split, and so when to retry.
  */
 const STRAGGLER_GRACE_MS = 5;
 
-interface BroadcastInit<T, R> {
+interface BroadcastInit<Reply, Result> {
   readonly nodes: readonly QuorumNode[];
   readonly clock: Clock;
-  /** Asks one server. */
-  readonly send: (node: QuorumNode) => Promise<T>;
-  /**
-   * Returns the result, or `undefined` while more answers are needed. Called after each answer, and once more when no
-   * further answers count.
-   */
-  readonly decide: (ballot: Votes<T>) => R | undefined;
-  /** Called for each answer and each failure, even after the decision. */
-  readonly onReply?: (node: QuorumNode, answer: T | StoreFailure) => void;
+  /** Sends the command to one server. */
+  readonly send: (node: QuorumNode) => Promise<Reply>;
+  /** Returns the result, or `undefined` if it needs more votes. Called after each vote, and at the deadline. */
+  readonly decide: (votes: Votes<Reply>) => Result | undefined;
+  /** Called for each reply and each failure, even after the decision. */
+  readonly onReply?: (node: QuorumNode, reply: Reply | StoreFailure) => void;
 }
 
-/** One question to all servers, and their answers so far. */
-export class Votes<T> {
-  readonly replies = new Map<QuorumNode, T>();
-  readonly failures = new Map<QuorumNode, StoreFailure>();
-  readonly size: number;
-  readonly majority: number;
+/** Sends a command to all servers, and resolves as soon as `decide` has a result. Rejects with a `StoreFailure`. */
+export function broadcast<Reply, Result>(init: BroadcastInit<Reply, Result>): Promise<Result> {
+  const { nodes, clock, send, decide, onReply } = init;
 
-  readonly #limit: number;
-  readonly #since: number;
-  #timer: Timer;
-  #state: 'open' | 'short' | 'over' = 'open';
+  return new Promise<Result>((resolve, reject) => {
+    let isSettled = false;
 
-  constructor(
-    readonly nodes: readonly QuorumNode[],
-    private readonly clock: Clock,
-    private readonly onEnd: () => void,
-  ) {
-    this.size = nodes.length;
-    this.majority = majorityOf(nodes);
-    this.#since = clock.now();
-    this.#endIn((this.#limit = timeoutOf(nodes)));
-  }
-
-  /** How many servers may still answer in time. */
-  get pending(): number {
-    return this.#state === 'over' ? 0 : this.size - this.replies.size - this.failures.size;
-  }
-
-  /** Whether too few servers are left for a majority of answers. */
-  get hasFailed(): boolean {
-    return this.replies.size + this.pending < this.majority;
-  }
-
-  /** How many servers have said that they lost their data, and grant no locks. */
-  get quarantined(): number {
-    return [...this.failures.values()].filter(({ quarantine }) => quarantine !== undefined).length;
-  }
-
-  count(matches: (answer: T) => boolean): number {
-    let count = 0;
-    for (const answer of this.replies.values()) if (matches(answer)) count += 1;
-    return count;
-  }
-
-  /**
-   * Once a majority has answered, the other servers get as much time again, or only a moment if their answers cannot win
-   * the key. A process that waited longer would keep the fast servers from all others.
-   */
-  shortenDeadline(mayWin = true): void {
-    if (this.#state !== 'open' || this.replies.size < this.majority) return;
-    const elapsed = this.clock.now() - this.#since;
-    this.#state = 'short';
-    this.clock.clearTimer(this.#timer);
-    this.#endIn(Math.min(STRAGGLER_GRACE_MS + (mayWin ? elapsed : 0), this.#limit - elapsed));
-  }
-
-  /** Ignores all further answers. */
-  end(): void {
-    this.#state = 'over';
-    this.clock.clearTimer(this.#timer);
-  }
-
-  /** Explains why there is no majority. */
-  failure(): StoreFailure {
-    const failures = [...this.failures.values()];
-    const first = failures[0] ?? timeoutFailure('they did not answer in time');
-    const refused = failures.filter(({ applied }) => applied === 'no').length;
-    const lasting = failures.filter(({ transient }) => !transient).length;
-    const failed = this.size - this.replies.size - this.pending;
-    const what = this.hasFailed
-      ? `${failed} of ${this.size} servers did not respond or refused, and ${this.majority} are needed`
-      : `${this.replies.size} of ${this.size} servers answered, and their answers differ`;
-    return new StoreFailure(`${what}; ${first.message}`, {
-      transient: this.size - lasting >= this.majority,
-      applied: refused === this.size ? 'no' : 'unknown',
-      quarantine: this.quarantined >= this.majority ? 'named' : undefined,
-      cause: first.cause ?? first,
-    });
-  }
-
-  /** Replies that have arrived by then count, even if this process was too busy to read them. */
-  #endIn(ms: number): void {
-    const end = (): void => {
-      if (this.#state === 'over') return;
-      this.end();
-      this.onEnd();
-    };
-    this.#timer = this.clock.setTimer(ms, () => this.clock.afterReads(end), 'process');
-  }
-}
-
-/**
- * Asks all servers at once. Resolves as soon as `decide` has a result, and rejects as soon as a majority of answers is
- * out of reach.
- */
-export function broadcast<T, R>({ nodes, clock, send, decide, onReply }: BroadcastInit<T, R>): Promise<R> {
-  return new Promise<R>((resolve, reject) => {
-    let isDecided = false;
-    const settle = (): void => {
+    const settleIfDecided = (): void => {
       const result = votes.hasFailed ? undefined : decide(votes);
-      if (result === undefined && votes.pending > 0 && !votes.hasFailed) return;
-      isDecided = true;
-      if (result === undefined) reject(votes.failure());
+      const mayStillDecide = votes.pending > 0 && !votes.hasFailed;
+      if (result === undefined && mayStillDecide) return;
+
+      isSettled = true;
+      if (result === undefined) reject(votes.toFailure());
       else resolve(result);
-      votes.end();
+      votes.close();
     };
-    const votes = new Votes<T>(nodes, clock, settle);
-    const receive = (node: QuorumNode, answer: T | StoreFailure): void => {
-      onReply?.(node, answer);
-      if (isDecided) return;
-      if (answer instanceof StoreFailure) votes.failures.set(node, answer);
-      else votes.replies.set(node, answer);
-      settle();
+    const votes = new Votes<Reply>(nodes, clock, settleIfDecided);
+
+    const receive = (node: QuorumNode, reply: Reply | StoreFailure): void => {
+      onReply?.(node, reply);
+      if (isSettled) return;
+
+      votes.add(node, reply);
+      settleIfDecided();
     };
+
     for (const node of nodes) {
       send(node).then(
-        (answer) => receive(node, answer),
+        (reply) => receive(node, reply),
         (error: unknown) => receive(node, asStoreFailure(error)),
       );
     }
   });
 }
 
+/** The replies and failures that one broadcast has received so far. Owns the timer of its deadline. */
+export class Votes<Reply> {
+  /** The number of servers. */
+  readonly size: number;
+  readonly majority: number;
+
+  readonly #replies = new Map<QuorumNode, Reply>();
+  readonly #failures = new Map<QuorumNode, StoreFailure>();
+  readonly #startedAt: number;
+  readonly #timeout: number;
+  #timer: Timer;
+  #state: 'open' | 'shortened' | 'closed' = 'open';
+
+  constructor(
+    readonly nodes: readonly QuorumNode[],
+    private readonly clock: Clock,
+    private readonly onDeadline: () => void,
+  ) {
+    this.size = nodes.length;
+    this.majority = majorityOf(nodes);
+    this.#startedAt = clock.now();
+    this.#timeout = timeoutOf(nodes);
+    this.#closeIn(this.#timeout);
+  }
+
+  /** The replies by server, in the order in which they arrived. */
+  get replies(): ReadonlyMap<QuorumNode, Reply> {
+    return this.#replies;
+  }
+
+  /** How many servers may still reply in time. */
+  get pending(): number {
+    return this.#state === 'closed' ? 0 : this.size - this.#replies.size - this.#failures.size;
+  }
+
+  /** Whether too few servers are left for a majority of replies. */
+  get hasFailed(): boolean {
+    return this.#replies.size + this.pending < this.majority;
+  }
+
+  /** How many servers have reported that they lost their data, and grant no locks for now. */
+  get quarantined(): number {
+    return [...this.#failures.values()].filter(({ quarantine }) => quarantine !== undefined).length;
+  }
+
+  count(matches: (reply: Reply) => boolean): number {
+    let count = 0;
+    for (const reply of this.#replies.values()) if (matches(reply)) count += 1;
+    return count;
+  }
+
+  add(node: QuorumNode, reply: Reply | StoreFailure): void {
+    if (reply instanceof StoreFailure) this.#failures.set(node, reply);
+    else this.#replies.set(node, reply);
+  }
+
+  /**
+   * Limits the wait for slow servers, once a majority has replied. An undecided attempt occupies the key on the fast
+   * servers, so it must not wait a whole command timeout for a frozen one.
+   *
+   * If the missing votes can still win the key, they get as much time again as the majority took. Otherwise they only
+   * get the grace period.
+   */
+  shortenDeadline(prospect: 'may win' | 'cannot win'): void {
+    if (this.#state !== 'open' || this.#replies.size < this.majority) return;
+
+    const elapsed = this.clock.now() - this.#startedAt;
+    const extraTime = STRAGGLER_GRACE_MS + (prospect === 'may win' ? elapsed : 0);
+    this.#state = 'shortened';
+    this.clock.clearTimer(this.#timer);
+    this.#closeIn(Math.min(extraTime, this.#timeout - elapsed));
+  }
+
+  /** Stops waiting: no server counts as pending from now on. */
+  close(): void {
+    this.#state = 'closed';
+    this.clock.clearTimer(this.#timer);
+  }
+
+  /** Explains why the votes have led to no result. */
+  toFailure(): StoreFailure {
+    const failures = [...this.#failures.values()];
+    const first = failures[0] ?? timeoutFailure('they did not answer in time');
+    const notApplied = failures.filter(({ applied }) => applied === 'no').length;
+    const permanent = failures.filter(({ transient }) => !transient).length;
+
+    const failed = this.size - this.#replies.size - this.pending;
+    const summary = this.hasFailed
+      ? `${failed} of ${this.size} servers did not respond or refused, and ${this.majority} are needed`
+      : `${this.#replies.size} of ${this.size} servers answered, and their answers differ`;
+
+    return new StoreFailure(`${summary}; ${first.message}`, {
+      transient: this.size - permanent >= this.majority,
+      applied: notApplied === this.size ? 'no' : 'unknown',
+      quarantine: this.quarantined >= this.majority ? 'waiting' : undefined,
+      cause: first.cause ?? first,
+    });
+  }
+
+  #closeIn(ms: number): void {
+    const onTimeout = (): void => {
+      if (this.#state === 'closed') return;
+
+      this.close();
+      this.onDeadline();
+    };
+
+    // After a blocked event loop, replies that came in time may still be unread. They count, so sockets are read first.
+    this.#timer = this.clock.setTimer(ms, () => this.clock.afterReads(onTimeout), 'process');
+  }
+}
+
 export function majorityOf(nodes: readonly unknown[]): number {
   return Math.floor(nodes.length / 2) + 1;
 }
 
-/** How many milliseconds one question to all servers may take. */
+/** How many milliseconds one broadcast may take. */
 export function timeoutOf(nodes: readonly QuorumNode[]): number {
   return Math.max(...nodes.map(({ store }) => store.commandTimeout));
 }

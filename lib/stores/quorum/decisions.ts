@@ -1,39 +1,61 @@
-import type { ReleaseOutcome } from '../../interfaces/lock.interface.js';
-import type {
-  AcquireOutcome,
-  TakenOutcome,
-  RenewOutcome,
-  StoredLock,
-  StoreFailure,
-  Tie,
+import {
+  SILENT_RELEASE_MS,
+  type AcquireOutcome,
+  type RenewOutcome,
+  type StoredLock,
+  type StoreFailure,
+  type TakenOutcome,
+  type Tie,
 } from '../../engine/store/lock-store.interface.js';
-import { SILENT_RELEASE_MS } from '../../engine/store/lock-store.interface.js';
+import type { ReleaseOutcome } from '../../interfaces/lock.interface.js';
 import type { Votes } from './broadcast.js';
 import { withoutNumber } from './stored-value.js';
 
+/*
+ * How the votes of the servers become the outcome that a single server would have given. The functions that
+ * `broadcast()` calls as its `decide` return `undefined` while they need more votes.
+ */
+
+/** Ends the voting on an attempt when a majority has granted the key, or no vote is pending. */
+export function decideAttempt(votes: Votes<AcquireOutcome>): Votes<AcquireOutcome> | undefined {
+  const grants = countGrants(votes);
+  if (grants >= votes.majority || votes.pending === 0) return votes;
+
+  votes.shortenDeadline(grants + votes.pending >= votes.majority ? 'may win' : 'cannot win');
+  return undefined;
+}
+
+export function countGrants(votes: Votes<AcquireOutcome>): number {
+  return votes.count(({ status }) => status === 'acquired');
+}
+
 /** The outcome if fewer than a majority of the servers granted the key to the attempt with this stored `value`. */
 export function decideTaken(votes: Votes<AcquireOutcome>, value: string): TakenOutcome {
-  const answers = [...votes.replies.values()];
-  const others = answers.filter((answer) => answer.status === 'taken');
-  const ends = others.map(({ remaining }) => remaining);
-  const perhapsFree = votes.size - others.length;
+  const replies = [...votes.replies.values()];
+  const taken = replies.filter((reply) => reply.status === 'taken');
+
+  // The next attempt has a chance when so many leases have expired that a majority may be free.
+  const possiblyFree = votes.size - taken.length;
+  const expiriesNeeded = Math.max(1, votes.majority - possiblyFree);
+  const remainingLeases = taken.map(({ remaining }) => remaining);
+
   return {
     status: 'taken',
-    // Then a majority may be free.
-    remaining: kthSmallest(ends, Math.max(1, votes.majority - perhapsFree)),
-    holderWakesQueue: others.every(({ holderWakesQueue }) => holderWakesQueue),
-    isSplit: others.length < answers.length,
+    remaining: kthSmallest(remainingLeases, expiriesNeeded),
+    holderWakesQueue: taken.every(({ holderWakesQueue }) => holderWakesQueue),
+    isSplit: taken.length < replies.length,
     tie: tieOf(votes, value),
-    isResent: answers.some((answer) => answer.isResent === true),
+    isResent: replies.some((reply) => reply.isResent === true),
   };
 }
 
-/** `undefined` if another value has a majority. */
+/** Describes the tie between the attempts that have collided. There is none if another value has a majority. */
 function tieOf(votes: Votes<AcquireOutcome>, value: string): Tie | undefined {
-  const shares = [...sharesOf(votes, value)];
+  const shares = [...serversByValue(votes, value)];
   const rivals = shares.filter(([holder]) => holder !== value);
   if (rivals.some(([, servers]) => servers >= votes.majority)) return undefined;
 
+  // A rival may hold the lock after all, if it also has the servers that did not reply.
   const silent = votes.size - votes.replies.size;
   const suspects = rivals.filter(([, servers]) => servers + silent >= votes.majority).map(([rival]) => rival);
 
@@ -43,71 +65,89 @@ function tieOf(votes: Votes<AcquireOutcome>, value: string): Tie | undefined {
 }
 
 /** How many servers store each value, in the order of the servers. Values that are being rolled back do not count. */
-function sharesOf(votes: Votes<AcquireOutcome>, value: string): Map<string, number> {
+function serversByValue(votes: Votes<AcquireOutcome>, value: string): Map<string, number> {
   const shares = new Map<string, number>();
   const count = (holder: string): unknown => shares.set(holder, (shares.get(holder) ?? 0) + 1);
 
   for (const node of votes.nodes) {
-    const answer = votes.replies.get(node);
-    if (answer?.status === 'acquired') count(value);
-    if (answer?.status !== 'taken') continue;
+    const reply = votes.replies.get(node);
+    if (reply?.status === 'acquired') count(value);
+    if (reply?.status !== 'taken') continue;
 
-    const { holder = '', remaining } = answer;
+    const { holder = '', remaining } = reply;
     const isOfEarlierAttempt = withoutNumber(holder) === withoutNumber(value);
-    const isVanishing = remaining <= SILENT_RELEASE_MS;
-    if (!isOfEarlierAttempt && !isVanishing) count(holder);
+    const isSilentlyReleased = remaining <= SILENT_RELEASE_MS;
+    if (!isOfEarlierAttempt && !isSilentlyReleased) count(holder);
   }
   return shares;
 }
 
-/** `undefined` while more answers are needed. Whether one of the leases is too long does not matter here. */
+/** The decision on a renewal. It is never `'longer'`, because `QuorumLock` derives that from the late replies too. */
+type RenewalDecision = Exclude<RenewOutcome, 'longer'> | undefined;
+
+/** A lease is renewed if a majority still has it. */
 export function decideRenewed(
   votes: Votes<RenewOutcome>,
-  shortens: boolean,
-): Exclude<RenewOutcome, 'longer'> | undefined {
-  const yes = votes.count(hasValue);
-  if (yes < votes.majority) return decideLost(votes);
-  // A command that is still on its way may shorten the lease later.
-  const sure = votes.count((outcome) => outcome === 'renewed' || outcome === 'longer');
-  return (shortens ? sure === votes.size : sure >= votes.majority) ? 'renewed' : 'resent';
+  { shortens }: { readonly shortens: boolean },
+): RenewalDecision {
+  if (votes.count(hasValue) < votes.majority) return decideLost(votes);
+
+  // A shortening command that is still in flight may undo a later renewal. So all servers have to confirm it, or the
+  // engine has to treat it like a command that was sent twice.
+  const confirmed = votes.count((outcome) => outcome === 'renewed' || outcome === 'longer');
+  const needed = shortens ? votes.size : votes.majority;
+  return confirmed >= needed ? 'renewed' : 'resent';
 }
 
-/** Like `renewed()`, for a key that no caller holds yet. If the servers find no majority, the key counts as expired. */
-export function decideRaised(votes: Votes<RenewOutcome>): ReturnType<typeof decideRenewed> {
-  votes.shortenDeadline();
-  return decideRenewed(votes, false) ?? (votes.pending === 0 ? 'expired' : undefined);
+/**
+ * Like `decideRenewed()`, for a key that no caller holds yet. Giving up only costs another attempt, so slow servers get
+ * little time, and the key counts as expired if no majority has confirmed it by then.
+ */
+export function decideRaised(votes: Votes<RenewOutcome>): RenewalDecision {
+  votes.shortenDeadline('may win');
+  return decideRenewed(votes, { shortens: false }) ?? (votes.pending === 0 ? 'expired' : undefined);
 }
 
-/** `undefined` while more answers are needed. */
 export function decideReleased(votes: Votes<ReleaseOutcome>): ReleaseOutcome | undefined {
   if (votes.count((outcome) => outcome === 'released') >= votes.majority) return 'released';
-  // A server that did not answer may have held the key as well. Its value is removed later.
+
+  // If the loss is not proven, the servers that did not reply may have completed the majority. Their values are removed
+  // later, so the lock counts as released.
   return decideLost(votes) ?? (votes.pending === 0 ? 'released' : undefined);
 }
 
-/** The lock that a majority stores, or `null`. `undefined` while more answers are needed. */
+/** The lock that a majority stores, or `null` if there is none. */
 export function decideStored(votes: Votes<StoredLock | null>): { readonly lock: StoredLock | null } | undefined {
-  const locks = [...votes.replies.values()].filter((lock) => lock !== null);
-  const isSame = (one: StoredLock, other: StoredLock): boolean =>
-    withoutNumber(one.value) === withoutNumber(other.value);
-  const groups = locks.map((lock) => locks.filter((other) => isSame(lock, other)));
-  const [same = []] = groups.sort((one, other) => other.length - one.length);
-  if (same.length < votes.majority) {
-    return same.length + votes.pending >= votes.majority || votes.replies.size < votes.majority
-      ? undefined
-      : { lock: null };
-  }
-  const value = withoutNumber(same[0]?.value ?? '');
-  // The lock ends when fewer than a majority of the servers store it.
-  const ttls = same.map((lock) => lock.ttl);
-  const ttl = kthSmallest(ttls, ttls.length - votes.majority + 1);
-  const processes = Math.max(...same.map((lock) => lock.processes));
-  const lastToken = Math.max(...same.map((lock) => lock.lastToken ?? 0)) || undefined;
-  const isReleased = same.every((lock) => lock.isReleased) || undefined;
-  return { lock: { value, ttl, processes, lastToken, isReleased } };
+  const copies = mostCommonLock([...votes.replies.values()].filter((lock) => lock !== null));
+  if (copies.length >= votes.majority) return { lock: mergeCopies(copies, votes.majority) };
+
+  const mayReachMajority = copies.length + votes.pending >= votes.majority;
+  const hasTooFewReplies = votes.replies.size < votes.majority;
+  return mayReachMajority || hasTooFewReplies ? undefined : { lock: null };
 }
 
-/** Whether no other process can have acquired the key: each server of a majority has the lease, or grants nothing. */
+/** The copies of the lock that the most servers store. */
+function mostCommonLock(locks: readonly StoredLock[]): readonly StoredLock[] {
+  const groups = locks.map((lock) => locks.filter((other) => withoutNumber(other.value) === withoutNumber(lock.value)));
+  return groups.sort((one, other) => other.length - one.length)[0] ?? [];
+}
+
+function mergeCopies(copies: readonly StoredLock[], majority: number): StoredLock {
+  const ttls = copies.map((lock) => lock.ttl);
+  return {
+    value: withoutNumber(copies[0]?.value ?? ''),
+    // The lock ends when fewer than a majority of the servers store it.
+    ttl: kthSmallest(ttls, ttls.length - majority + 1),
+    processes: Math.max(...copies.map((lock) => lock.processes)),
+    lastToken: Math.max(...copies.map((lock) => lock.lastToken ?? 0)) || undefined,
+    isReleased: copies.every((lock) => lock.isReleased) || undefined,
+  };
+}
+
+/**
+ * Whether no other process can have acquired the key: each server of a majority has the lease, or is quarantined. A
+ * silent server does not count, because another process may have held the lock there.
+ */
 export function isSafeToRepair(votes: Votes<RenewOutcome>): boolean {
   return votes.count(hasValue) + votes.quarantined >= votes.majority;
 }
@@ -118,15 +158,20 @@ export function expiredIfDataLost(failure: StoreFailure): 'expired' {
   return 'expired';
 }
 
-/** Why the lease is over, or `undefined` while a majority may still have it. */
+/** Why the lease is lost, or `undefined` while a majority may still have it. */
 function decideLost(votes: Votes<ReleaseOutcome | RenewOutcome>): 'expired' | 'stolen' | undefined {
-  if (votes.replies.size - votes.count(hasValue) <= votes.size - votes.majority) return undefined;
+  const withoutValue = votes.replies.size - votes.count(hasValue);
+  if (votes.size - withoutValue >= votes.majority) return undefined;
+
   return votes.count((outcome) => outcome === 'stolen') > 0 ? 'stolen' : 'expired';
 }
 
-const hasValue = (outcome: ReleaseOutcome | RenewOutcome): boolean => outcome !== 'expired' && outcome !== 'stolen';
+/** Whether the server had the value of this process when the command arrived. */
+function hasValue(outcome: ReleaseOutcome | RenewOutcome): boolean {
+  return outcome !== 'expired' && outcome !== 'stolen';
+}
 
-/** The k-th smallest figure. `k`: from 1. */
-function kthSmallest(figures: readonly number[], k: number): number {
-  return [...figures].sort((one, other) => one - other)[k - 1] ?? Infinity;
+/** Counts from 1. Returns `Infinity` if there are fewer than `k` numbers. */
+function kthSmallest(numbers: readonly number[], k: number): number {
+  return [...numbers].sort((one, other) => one - other)[k - 1] ?? Infinity;
 }

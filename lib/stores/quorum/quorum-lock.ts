@@ -1,5 +1,6 @@
-import type { ReleaseOutcome } from '../../interfaces/lock.interface.js';
 import {
+  IGNORE_WAITERS,
+  SILENT_RELEASE_MS,
   StoreFailure,
   type AcquireOutcome,
   type AcquireRequest,
@@ -7,21 +8,46 @@ import {
   type RenewOutcome,
 } from '../../engine/store/lock-store.interface.js';
 import { steadyNow } from '../../engine/time/clock.js';
+import type { ReleaseOutcome } from '../../interfaces/lock.interface.js';
 import { broadcast, majorityOf, type Votes } from './broadcast.js';
 import {
-  expiredIfDataLost,
-  isSafeToRepair,
+  countGrants,
+  decideAttempt,
   decideRaised,
   decideReleased,
   decideRenewed,
   decideTaken,
+  expiredIfDataLost,
+  isSafeToRepair,
 } from './decisions.js';
 import type { Quorum, QuorumNode } from './quorum-node.js';
 
-/** A key that is released with this lease wakes no process, because that process would not get a majority either. */
-const VANISH_MS = 1;
+/*
+ * The Redlock algorithm for one key, extended by fencing tokens and repair. Everything rests on one fact: any two
+ * majorities have a server in common.
+ *
+ * Acquire
+ * 1. Try to store the value on all servers. Each server that grants the key mints a fencing token.
+ * 2. Without a majority of grants, roll back: remove the value from every server that may have it.
+ * 3. With a majority, the greatest minted token is the token of the lock. Unless a majority has minted that very token,
+ *    a second round raises the counters of the others. The next holder's majority then includes a server that knows the
+ *    token, so the next token is greater.
+ *
+ * Renew
+ *    The lease is renewed if a majority still has the value. A server that lacks the value gets it again (repair).
+ *    Otherwise each restart would shrink the set of servers with the lock, until it is no longer a majority.
+ *
+ * Release
+ *    The value is removed from all servers. If a server fails, or grants the key after the attempt or the lock has
+ *    ended, the `Cleaner` of that server removes the value later.
+ *
+ * The engine, not this file, subtracts the time of these rounds from the lease. `Membership` keeps a server that has
+ * lost its data from voting.
+ *
+ * Source: https://redis.io/docs/latest/develop/clients/patterns/distributed-locks/#the-redlock-algorithm
+ */
 
-/** The outcome of a try that has ended without the key. The process asks again soon. */
+/** The outcome of an attempt that was rolled back although no holder is known. The process retries soon. */
 const ROLLED_BACK: AcquireOutcome = {
   status: 'taken',
   remaining: 0,
@@ -30,16 +56,27 @@ const ROLLED_BACK: AcquireOutcome = {
   tie: { suspects: [], isFavourite: true },
 };
 
-/** What this process has stored for one key on the servers, or tries to store. */
+/**
+ * One value of this process in one key, on all servers: from the attempt to store it until its removal.
+ *
+ * | State       | Meaning                                                  | Next                         |
+ * |-------------|----------------------------------------------------------|------------------------------|
+ * | `acquiring` | the attempt is undecided                                 | `held`, `failed`, `released` |
+ * | `held`      | a majority has granted the key, and knows the token      | `released`, `failed`         |
+ * | `failed`    | an attempt was rolled back; late grants are removed      | `released`                   |
+ * | `released`  | the engine has released the key; late grants are removed |                              |
+ */
 export class QuorumLock {
-  /** After `failed` and `released`, the servers have to remove the value. */
   #state: 'acquiring' | 'held' | 'failed' | 'released' = 'acquiring';
-  /** Milliseconds for which the servers may keep the key. 0: none of them has it. */
+  /** For how many milliseconds the servers may keep the value. 0 if this object has never sent it to them. */
   #ttl = 0;
-  /** The last answers to renewals. Those that came after the decision count for the next one. */
+  /** Each server's last reply to a renewal. A reply that arrives after the decision is used by the next renewal. */
   readonly #lastRenewals = new Map<QuorumNode, RenewOutcome | StoreFailure>();
 
-  /** `value`: on the servers. `onEnd`: called when this process gives up the key or has lost it. */
+  /**
+   * @param value - the value as the servers store it, with its number.
+   * @param onEnd - called when the lock is rolled back or released.
+   */
   constructor(
     private readonly quorum: Quorum,
     private readonly key: string,
@@ -50,31 +87,38 @@ export class QuorumLock {
   /**
    * Tries to acquire the key on a majority of the servers. Rejects with a `StoreFailure`.
    *
-   * @param waits - whether this process is in the queues of the servers that do not grant the key.
+   * @param ifTaken - what `command` does on a server where the key is taken.
    */
   async acquire(
     { ttl, tokens, minToken = 0 }: Pick<AcquireRequest, 'ttl' | 'tokens' | 'minToken'>,
-    waits: boolean,
-    ask: (store: LockStore, request: AcquireRequest) => Promise<AcquireOutcome>,
+    ifTaken: 'queues' | 'does not queue',
+    command: (store: LockStore, request: AcquireRequest) => Promise<AcquireOutcome>,
   ): Promise<AcquireOutcome> {
     const { quorum, key, value } = this;
     const request = { key, value, ttl, tokens, floor: Math.max(minToken, quorum.floor.next()) };
     this.#ttl = Math.max(this.#ttl, ttl);
+
+    // A command may be held back until its server is identified. If the attempt has been rolled back by then, the
+    // command would arrive after the removal of its value, so it is not sent.
+    const sendUnlessFailed = (store: LockStore): Promise<AcquireOutcome> =>
+      this.#state === 'failed' ? Promise.resolve(ROLLED_BACK) : command(store, request);
+
     let votes: Votes<AcquireOutcome> | undefined;
     try {
       votes = await broadcast<AcquireOutcome, Votes<AcquireOutcome>>({
         ...quorum,
-        // A question that waited for the name of its server would arrive after the removal of its value.
-        send: (node) => node.send((store) => (this.#state === 'failed' ? Promise.resolve(ROLLED_BACK) : ask(store, request))),
+        send: (node) => node.send(sendUnlessFailed),
         decide: decideAttempt,
-        onReply: (node, answer) => this.#onAcquireReply(node, answer),
+        onReply: (node, reply) => this.#onAcquireReply(node, reply),
       });
-      if (granted(votes) < votes.majority) {
+
+      if (countGrants(votes) < votes.majority) {
         this.#rollBack(votes);
         return decideTaken(votes, value);
       }
+
       const outcome = await this.#onMajority(votes, tokens);
-      if (waits) this.#leaveQueues(votes);
+      if (ifTaken === 'queues') this.#leaveQueues(votes);
       return outcome;
     } catch (error) {
       this.#rollBack(votes);
@@ -83,86 +127,110 @@ export class QuorumLock {
   }
 
   /**
-   * Renews on all servers. A server that lacks the key gets it, or fewer and fewer servers would store the lease. If a
-   * server of a bare majority has lost its data, this renewal fails and the next one succeeds. Rejects with a
-   * `StoreFailure`.
+   * Renews the lease on all servers, and repairs those that lack it. If the lock was on a bare majority and one of
+   * those servers has lost its data, this renewal fails and the next one succeeds. Rejects with a `StoreFailure`.
+   *
+   * @param shortens - whether `command` may make the lease shorter.
    */
   async renew(
-    ttl: number,
-    shortens: boolean,
-    ask: (store: LockStore, value: string) => Promise<RenewOutcome>,
-    decide = (votes: Votes<RenewOutcome>): ReturnType<typeof decideRenewed> => decideRenewed(votes, shortens),
+    { ttl, shortens }: { readonly ttl: number; readonly shortens: boolean },
+    command: (store: LockStore, value: string) => Promise<RenewOutcome>,
+    decide: typeof decideRenewed = decideRenewed,
   ): Promise<RenewOutcome> {
     const outcome = await broadcast<RenewOutcome, RenewOutcome>({
       ...this.quorum,
-      send: (node) => node.send((store) => ask(store, this.value)),
+      send: (node) => node.send((store) => command(store, this.value)),
       decide: (votes) => {
         if (isSafeToRepair(votes)) this.#repair(ttl);
-        return decide(votes);
+        return decide(votes, { shortens });
       },
-      onReply: (node, answer) => this.#lastRenewals.set(node, answer),
+      onReply: (node, reply) => this.#lastRenewals.set(node, reply),
     }).catch(expiredIfDataLost);
     if (outcome === 'expired' || outcome === 'stolen') return outcome;
-    return !shortens && [...this.#lastRenewals.values()].includes('longer') ? 'longer' : outcome;
+
+    const isLongerSomewhere = !shortens && [...this.#lastRenewals.values()].includes('longer');
+    return isLongerSomewhere ? 'longer' : outcome;
   }
 
+  /** Releases the key on all servers, as `LockStore.release()` does on one. Rejects with a `StoreFailure`. */
   release(keepFor: number, heldFor: number): Promise<ReleaseOutcome> {
     const { quorum, key, value } = this;
     const keepUntil = keepFor === 0 ? 0 : steadyNow(quorum.clock) + keepFor;
     this.#end('released');
+
     return broadcast<ReleaseOutcome, ReleaseOutcome>({
       ...quorum,
       send: (node) => node.send((store) => store.release(key, value, keepFor, heldFor)),
       decide: decideReleased,
-      onReply: (node, answer) => {
-        if (answer instanceof StoreFailure || node.cleaner.isInDoubt(value)) this.#cleanUpOn(node, keepUntil);
+      onReply: (node, reply) => {
+        const mayHaveValue = reply instanceof StoreFailure || node.cleaner.isInDoubt(value);
+        if (mayHaveValue) this.#cleanUpOn(node, keepUntil);
       },
     }).catch(expiredIfDataLost);
   }
 
-  /** `forceRelease()` has removed `stored` from a server. That ends a try. Returns whether a holder has to be notified. */
-  onForceReleased(stored: string): boolean {
-    if (stored !== this.value) return false;
+  /** An operator has removed `storedValue` from a server. An undecided attempt may have counted that server's vote. */
+  onForceReleased(storedValue: string): 'was held' | 'was not held' {
+    if (storedValue !== this.value) return 'was not held';
+
     if (this.#state === 'acquiring') this.#rollBack();
-    return this.#state === 'held';
+    return this.#state === 'held' ? 'was held' : 'was not held';
   }
 
+  /** A majority has granted the key. The lock is held as soon as a majority also knows its fencing token. */
   async #onMajority(votes: Votes<AcquireOutcome>, tokens: number): Promise<AcquireOutcome> {
     const minted = new Map<QuorumNode, number>();
-    for (const [node, answer] of votes.replies) if (answer.status === 'acquired') minted.set(node, answer.fencingToken);
+    for (const [node, reply] of votes.replies) {
+      if (reply.status === 'acquired') minted.set(node, reply.fencingToken);
+    }
     const fencingToken = Math.max(...minted.values());
+    const isResent = [...votes.replies.values()].some((reply) => reply.isResent === true);
     this.quorum.floor.observe(fencingToken);
-    const isResent = [...votes.replies.values()].some((answer) => answer.isResent === true);
-    // If the caller has released the key meanwhile, nobody uses the token.
-    if (!this.#hasEnded && !(await this.#raiseTokens(minted, fencingToken, tokens))) this.#rollBack();
+
+    // If the lock has ended meanwhile, nobody will use the token.
+    if (!this.#hasEnded) {
+      const isRaised = await this.#tryRaiseTokens(minted, fencingToken, tokens);
+      if (!isRaised) this.#rollBack();
+    }
+
     if (this.#state === 'failed') return { ...ROLLED_BACK, isResent };
     if (this.#state === 'acquiring') this.#state = 'held';
     return { status: 'acquired', fencingToken, isResent };
   }
 
   /**
-   * Makes sure that later holders get greater tokens. For that, a majority has to know the last token of this process,
-   * because any two majorities have a server in common. If a majority has minted the same token, it knows it already.
-   * Resolves with whether this process still has the key.
+   * Makes sure that a majority knows the last of the `tokens` that begin with `fencingToken`. Resolves with `false` if
+   * no majority has confirmed that it still has the value.
    */
-  async #raiseTokens(minted: ReadonlyMap<QuorumNode, number>, fencingToken: number, tokens: number): Promise<boolean> {
+  async #tryRaiseTokens(
+    minted: ReadonlyMap<QuorumNode, number>,
+    fencingToken: number,
+    tokens: number,
+  ): Promise<boolean> {
     const { quorum, key, value } = this;
-    const knows = (node: QuorumNode): boolean => minted.get(node) === fencingToken;
-    if (quorum.nodes.filter(knows).length >= majorityOf(quorum.nodes)) return true;
+    const knowsToken = (node: QuorumNode): boolean => minted.get(node) === fencingToken;
+    if (quorum.nodes.filter(knowsToken).length >= majorityOf(quorum.nodes)) return true;
+
+    const lastToken = fencingToken + tokens - 1;
     const raise = (store: LockStore): Promise<RenewOutcome> =>
-      raiseToken(store, { key, value, ttl: this.#ttl }, fencingToken + tokens - 1);
+      raiseToken(store, { key, value, ttl: this.#ttl }, lastToken);
+
     const outcome = await broadcast<RenewOutcome, RenewOutcome>({
       ...quorum,
-      send: (node) => (knows(node) ? Promise.resolve('renewed') : node.send(raise)),
+      send: (node) => (knowsToken(node) ? Promise.resolve('renewed') : node.send(raise)),
       decide: decideRaised,
     });
     return outcome === 'renewed';
   }
 
-  /** A server that has not answered yet gets this command after the try. */
+  /**
+   * Leaves the queues of the servers that have not granted the key. Commands to one server stay in order, so this also
+   * works on a server that has not replied to the attempt yet.
+   */
   #leaveQueues({ replies }: Votes<AcquireOutcome>): void {
-    // If the caller has given up meanwhile, a later try may be in the queues.
+    // If the lock has ended meanwhile, the queue entries may belong to a later attempt.
     if (this.#state !== 'held') return;
+
     for (const node of this.quorum.nodes) {
       if (replies.get(node)?.status !== 'acquired') {
         node.send((store) => store.leaveQueue(this.key)).catch(() => undefined);
@@ -170,35 +238,43 @@ export class QuorumLock {
     }
   }
 
-  /** Acquires the key on the servers that have found it free, once for each such answer. */
+  /** Stores the value again on the servers where a renewal has found the key free, once for each such reply. */
   #repair(ttl: number): void {
     const request = { key: this.key, value: this.value, ttl, tokens: 1, floor: this.quorum.floor.next() };
     this.#ttl = ttl;
+
     for (const [node, outcome] of this.#lastRenewals) {
       if (outcome !== 'expired' || this.#state !== 'held') continue;
+
       this.#lastRenewals.delete(node);
-      const onAnswer = (answer: AcquireOutcome | StoreFailure): void => this.#onAcquireReply(node, answer);
-      node.send((store) => store.acquire(request)).then(onAnswer, onAnswer);
+      const onReply = (reply: AcquireOutcome | StoreFailure): void => this.#onAcquireReply(node, reply);
+      node.send((store) => store.acquire(request)).then(onReply, onReply);
     }
   }
 
-  /** If the claim is over, the server removes what it has just stored, or may still store. */
-  #onAcquireReply(node: QuorumNode, answer: AcquireOutcome | StoreFailure): void {
-    const isFailure = answer instanceof StoreFailure;
-    if (isFailure ? answer.applied === 'unknown' : answer.isResent === true) node.cleaner.markInDoubt(this.value);
-    const isGranted = !isFailure && answer.status === 'acquired';
-    if (this.#hasEnded && (isGranted || node.cleaner.isInDoubt(this.value))) this.#cleanUpOn(node);
+  #onAcquireReply(node: QuorumNode, reply: AcquireOutcome | StoreFailure): void {
+    // After a timeout, or if the command was sent twice, a copy of it may still take effect.
+    const isFailure = reply instanceof StoreFailure;
+    const isInDoubt = isFailure ? reply.applied === 'unknown' : reply.isResent === true;
+    if (isInDoubt) node.cleaner.markInDoubt(this.value);
+    if (!this.#hasEnded) return;
+
+    // The reply is late: nobody wants what the server has just stored, or may still store.
+    const isGranted = !isFailure && reply.status === 'acquired';
+    if (isGranted || node.cleaner.isInDoubt(this.value)) this.#cleanUpOn(node);
   }
 
-  /** Releases the key on the servers that may have granted it. */
+  /** Removes the value from the servers that may have granted the key. Without `votes`, those are all servers. */
   #rollBack(votes?: Votes<AcquireOutcome>): void {
     if (this.#hasEnded) return;
-    const keepUntil = steadyNow(this.quorum.clock) + VANISH_MS;
+
+    // The release is silent, because a process that it woke would not get a majority either.
+    const keepUntil = steadyNow(this.quorum.clock) + SILENT_RELEASE_MS;
     this.#end('failed');
+
     for (const node of this.quorum.nodes) {
-      if (votes?.replies.get(node)?.status !== 'taken' || node.cleaner.isInDoubt(this.value)) {
-        this.#cleanUpOn(node, keepUntil);
-      }
+      const mayHaveValue = votes?.replies.get(node)?.status !== 'taken' || node.cleaner.isInDoubt(this.value);
+      if (mayHaveValue) this.#cleanUpOn(node, keepUntil);
     }
   }
 
@@ -211,30 +287,22 @@ export class QuorumLock {
     this.onEnd();
   }
 
-  /** Removes the value from a server as soon as it answers. `keepUntil`: without jumps of the clock; 0 removes it now. */
+  /**
+   * Removes the value from a server, as soon as that server responds.
+   *
+   * @param keepUntil - when the key should expire, as `steadyNow()` counts. By default it is removed at once.
+   */
   #cleanUpOn(node: QuorumNode, keepUntil = 0): void {
     if (this.#ttl > 0) node.cleaner.remove({ key: this.key, value: this.value, ttl: this.#ttl, keepUntil });
   }
 }
 
-/** Makes the next fencing token of a key exceed `minToken`, and lets its lease last at least `ttl` from now. */
+/** Makes a server's next fencing token for the key exceed `minToken`, and the lease last at least `ttl` from now. */
 export async function raiseToken(
   store: LockStore,
   lease: Pick<AcquireRequest, 'key' | 'value' | 'ttl'>,
   minToken: number,
 ): Promise<RenewOutcome> {
-  const { status } = await store.renewQuantum({ ...lease, tokens: 1, lookaheadMs: -1, minToken });
+  const { status } = await store.renewQuantum({ ...lease, tokens: 1, lookaheadMs: IGNORE_WAITERS, minToken });
   return status === 'expired' || status === 'stolen' ? status : 'renewed';
-}
-
-/** `undefined` while more answers are needed. */
-function decideAttempt(votes: Votes<AcquireOutcome>): Votes<AcquireOutcome> | undefined {
-  const count = granted(votes);
-  if (count >= votes.majority || votes.pending === 0) return votes;
-  votes.shortenDeadline(count + votes.pending >= votes.majority);
-  return undefined;
-}
-
-function granted(votes: Votes<AcquireOutcome>): number {
-  return votes.count(({ status }) => status === 'acquired');
 }

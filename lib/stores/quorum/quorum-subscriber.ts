@@ -4,23 +4,30 @@ import { majorityOf } from './broadcast.js';
 import type { QuorumNode } from './quorum-node.js';
 
 /**
- * How long the first wake-up for a key waits, until the other servers have released the key as well. A process that asks
- * earlier would find it taken.
+ * A release reaches the servers at slightly different times, and each of them sends a wake-up. An attempt right after
+ * the first wake-up would find the key taken on the other servers, so the wake-up is delayed by this long.
  */
 const WAKE_UP_DELAY_MS = 5;
 
-/**
- * From the best to the worst. `troubled`: subscribing has failed several times. `refused`: the Redis user lacks the right
- * to subscribe or publish.
- */
-const STATES = ['open', 'opening', 'troubled', 'refused'] as const;
+/** The states of a subscription, from the best to the worst. */
+const STATES = [
+  'open',
+  'opening',
+  // Subscribing has failed several times. The store keeps trying.
+  'failing',
+  // The Redis user lacks the ACL permission to subscribe or publish.
+  'refused',
+] as const;
 type State = (typeof STATES)[number];
 
-/** Combines the inboxes on all servers. Its state is the worst of the best majority. */
+/**
+ * Subscribes on all servers, and presents them to the listener as one subscription. That subscription is open while a
+ * majority is open, and wakes the process once for each release.
+ */
 export class QuorumSubscriber {
-  /** The keys for which a wake-up has arrived. */
-  readonly #woken = new Map<string, Timer>();
-  readonly #states = new Map<QuorumNode, State>();
+  /** The timers of the delayed wake-ups, by key. */
+  readonly #delayedWakeUps = new Map<string, Timer>();
+  readonly #nodeStates = new Map<QuorumNode, State>();
   #state: State | 'closed' = 'opening';
 
   constructor(
@@ -29,41 +36,51 @@ export class QuorumSubscriber {
     private readonly listener: WakeListener,
   ) {
     for (const node of nodes) {
-      this.#states.set(node, 'opening');
+      this.#nodeStates.set(node, 'opening');
       node.store.subscribe({
         onWake: (key) => this.#onWake(key),
-        onForceReleased: (key, stored) => listener.onForceReleased?.(key, stored),
-        onOpen: () => this.#change(node, 'open'),
-        onClosed: (refusal) => this.#change(node, refusal === undefined ? 'opening' : 'refused', refusal),
-        onTrouble: (error) => this.#change(node, 'troubled', error),
+        onForceReleased: (key, storedValue) => listener.onForceReleased?.(key, storedValue),
+        onOpen: () => this.#onNodeState(node, 'open'),
+        onClosed: (refusal) => this.#onNodeState(node, refusal === undefined ? 'opening' : 'refused', refusal),
+        onTrouble: (error) => this.#onNodeState(node, 'failing', error),
       });
     }
   }
 
   close(): void {
     this.#state = 'closed';
-    for (const timer of this.#woken.values()) this.clock.clearTimer(timer);
-    this.#woken.clear();
+    for (const timer of this.#delayedWakeUps.values()) this.clock.clearTimer(timer);
+    this.#delayedWakeUps.clear();
   }
 
-  #change(node: QuorumNode, state: State, error?: Error): void {
-    this.#states.set(node, state);
-    const before = this.#state;
-    const states = [...this.#states.values()].map((each) => STATES.indexOf(each)).sort();
-    const next = STATES[states[majorityOf(this.nodes) - 1] ?? 0] ?? 'open';
-    if (before === 'closed' || before === next) return;
+  #onNodeState(node: QuorumNode, nodeState: State, error?: Error): void {
+    this.#nodeStates.set(node, nodeState);
+
+    const previous = this.#state;
+    const next = this.#stateOfMajority();
+    if (previous === 'closed' || previous === next) return;
     this.#state = next;
+
     if (next === 'open') this.listener.onOpen();
-    else if (next === 'refused' || before === 'open') this.listener.onClosed(next === 'refused' ? error : undefined);
-    else if (next === 'troubled' && error !== undefined) this.listener.onTrouble?.(error);
+    else if (next === 'refused') this.listener.onClosed(error);
+    else if (previous === 'open') this.listener.onClosed(undefined);
+    else if (next === 'failing' && error !== undefined) this.listener.onTrouble?.(error);
+  }
+
+  /** The best state that a majority of the servers has reached: their median. */
+  #stateOfMajority(): State {
+    const ranks = [...this.#nodeStates.values()].map((state) => STATES.indexOf(state)).sort();
+    const median = ranks[majorityOf(this.nodes) - 1] ?? 0;
+    return STATES[median] ?? 'open';
   }
 
   #onWake(key: string): void {
-    if (this.#state === 'closed' || this.#woken.has(key)) return;
+    if (this.#state === 'closed' || this.#delayedWakeUps.has(key)) return;
+
     const wake = (): void => {
-      this.#woken.delete(key);
+      this.#delayedWakeUps.delete(key);
       this.listener.onWake(key);
     };
-    this.#woken.set(key, this.clock.setTimer(WAKE_UP_DELAY_MS, wake, 'process'));
+    this.#delayedWakeUps.set(key, this.clock.setTimer(WAKE_UP_DELAY_MS, wake, 'process'));
   }
 }
