@@ -11,7 +11,7 @@ import {
 import { unwrap } from '../engine/util/unwrap.js';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import type { InputOf } from '../interfaces/duration.interface.js';
-import { flag, rule, readOptions, withText, type OptionRules } from '../options/lock-options.js';
+import { flag, rule, readOptions, withText, type OptionRules } from '../options/option-rules.js';
 import { nameRule } from '../options/module-options.js';
 import type { RedisLockService } from '../redis-lock.service.js';
 import { getRedisLockToken } from '../redis-lock.tokens.js';

@@ -6,7 +6,8 @@ import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import type { JobOptions, RunOnceOptions, RunOnceOptionsInput } from '../interfaces/job-options.interface.js';
 import type { LockOptions } from '../interfaces/lock-options.interface.js';
 import type { WithLockOptions } from '../interfaces/with-lock-options.interface.js';
-import * as rules from '../options/lock-options.js';
+import { CALL_OPTION_RULES, mergeOptions } from '../options/lock-options.js';
+import * as rules from '../options/option-rules.js';
 import { DEFAULT_TTL_MS } from '../redis-lock.constants.js';
 import { RECORD_RETENTION_MS } from './job-records.js';
 import type { Job } from './job.js';
@@ -29,13 +30,13 @@ export const JOB_RULES = {
 const RUN_ONCE_RULES = {
   due: () => undefined,
   ...JOB_RULES,
-  minHold: rules.CALL_OPTION_RULES.minHold,
-  ttl: rules.CALL_OPTION_RULES.ttl,
-  maxHold: rules.CALL_OPTION_RULES.maxHold,
-  backendWait: rules.CALL_OPTION_RULES.backendWait,
-  signal: rules.CALL_OPTION_RULES.signal,
-  label: rules.CALL_OPTION_RULES.label,
-  metadata: rules.CALL_OPTION_RULES.metadata,
+  minHold: CALL_OPTION_RULES.minHold,
+  ttl: CALL_OPTION_RULES.ttl,
+  maxHold: CALL_OPTION_RULES.maxHold,
+  backendWait: CALL_OPTION_RULES.backendWait,
+  signal: CALL_OPTION_RULES.signal,
+  label: CALL_OPTION_RULES.label,
+  metadata: CALL_OPTION_RULES.metadata,
 } satisfies rules.OptionRules;
 
 export type CheckedJobOptions = JobOptions & LockOptions & Pick<WithLockOptions, 'onBackendError'>;
@@ -78,7 +79,7 @@ export function resolveJob(name: string, options: CheckedJobOptions, defaults: J
   // With a short lease, a pause of the process would count as an interruption, and the job would run twice.
   const ownTtl = repeatsInterrupted ? DEFAULT_TTL_MS : JOB_TTL_MS;
 
-  const { minHold, ...lock } = rules.mergeOptions(
+  const { minHold, ...lock } = mergeOptions(
     {
       ...defaults.lock,
       ttl: defaults.hasOwnTtl ? defaults.lock.ttl : ownTtl,

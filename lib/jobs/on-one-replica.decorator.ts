@@ -1,7 +1,7 @@
 import { printValue } from '../errors/print-value.js';
 import { withCallContext, RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import type { OnOneReplicaOptions, OnOneReplicaOptionsInput } from '../interfaces/job-options.interface.js';
-import { readOptions, type OptionRule } from '../options/lock-options.js';
+import { readOptions, type OptionRule } from '../options/option-rules.js';
 import { MAX_LABEL_LENGTH } from '../redis-lock.constants.js';
 import { fitKey, keyPattern } from '../with-lock/key/key-parts.js';
 import type { WithLockDecoratorFor } from '../with-lock/with-lock-decorator.type.js';

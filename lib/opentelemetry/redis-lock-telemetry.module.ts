@@ -1,6 +1,6 @@
 import { Inject, Module, type DynamicModule, type OnApplicationShutdown } from '@nestjs/common';
 import { metrics, trace, type MeterProvider, type TracerProvider } from '@opentelemetry/api';
-import { flag, rule, readOptions, withText, type OptionRule } from '../options/lock-options.js';
+import { flag, rule, readOptions, withText, type OptionRule } from '../options/option-rules.js';
 import { NAMESPACE } from './attributes.js';
 import { startMetrics } from './lock-metrics.js';
 import { startSpans } from './lock-spans.js';

@@ -1,5 +1,5 @@
 import { unwrap } from '../engine/util/unwrap.js';
-import { flag, integer, milliseconds, rule, readOption, withText, type OptionRule } from './lock-options.js';
+import { flag, integer, milliseconds, rule, readOption, withText, type OptionRule } from './option-rules.js';
 import { parseCount, parseFlag, parseWord } from './text-values.js';
 
 /** Names that ioredis accepts in place of TLS options. */

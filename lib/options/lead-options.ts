@@ -1,7 +1,8 @@
 import type { AcquireOptions } from '../engine/lock-engine.js';
 import { withCallContext } from '../errors/redis-lock-options.error.js';
 import type { LeadOptions, LeadOptionsInput } from '../interfaces/lock-options.interface.js';
-import { CALL_OPTION_RULES, DEFAULT_OPTIONS, mergeOptions, readOptions, type OptionRules } from './lock-options.js';
+import { CALL_OPTION_RULES, DEFAULT_OPTIONS, mergeOptions } from './lock-options.js';
+import { readOptions, type OptionRules } from './option-rules.js';
 
 const NAMES: readonly string[] = ['ttl', 'label', 'metadata', 'signal'] satisfies (keyof LeadOptions)[];
 

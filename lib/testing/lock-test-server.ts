@@ -1,5 +1,5 @@
 import { nativeClock } from '../engine/time/clock.js';
-import { rule } from '../options/lock-options.js';
+import { rule } from '../options/option-rules.js';
 import { MemoryServer } from '../stores/memory/memory-server.js';
 
 /**

@@ -10,7 +10,8 @@ import type { LockSkippedMessage } from '../interfaces/lock-events.interface.js'
 import type { LockOptions } from '../interfaces/lock-options.interface.js';
 import type { Lock } from '../interfaces/lock.interface.js';
 import type { LockKeyContext } from '../interfaces/with-lock-options.interface.js';
-import { checkOptions, freezeChecked, LOCK_OPTION_RULES } from '../options/lock-options.js';
+import { freezeChecked, LOCK_OPTION_RULES } from '../options/lock-options.js';
+import { checkOptions } from '../options/option-rules.js';
 import { MAX_METADATA_LENGTH } from '../redis-lock.constants.js';
 import { lockLog } from '../redis-lock.logger.js';
 import { withRequest } from './key/key-context.js';

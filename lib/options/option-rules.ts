@@ -1,0 +1,178 @@
+import { durationHint, parseDuration } from '../engine/time/duration.js';
+import { hasControlCharacters, printValue } from '../errors/print-value.js';
+import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
+import { MAX_TIMER_MS } from '../redis-lock.constants.js';
+import { IS_IT_SET, parseCount, parseFlag, parseWord } from './text-values.js';
+
+/*
+ * How all options of this package are validated. Each set of options has a table with one rule per option, and
+ * `readOptions()` applies the table. Options often come from environment variables, so most rules also read text.
+ */
+
+/** Returns `undefined` for a valid value, and otherwise the remedy: what to pass instead. */
+export interface OptionRule {
+  (value: unknown): string | undefined;
+  /** Converts text to a value, which is then checked. Returns `undefined` for text that it cannot read. */
+  readonly parse?: ((text: string) => unknown) | undefined;
+  /** Returns further advice on text that was rejected. It is appended to the remedy. */
+  readonly hint?: ((text: string) => string) | undefined;
+}
+
+export type OptionRules = Readonly<Record<string, OptionRule>>;
+
+/**
+ * Checks the names and values of all options, and returns a copy in which text is converted to numbers and booleans.
+ *
+ * @param path - comes before the option's name in an error, such as `defaults.`
+ * @throws {RedisLockOptionsError} when an option is unknown or out of range.
+ */
+// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the rules decide the type of the result
+export function readOptions<Options extends object>(options: unknown, rules: OptionRules, path = ''): Options {
+  assertObject(options, path);
+
+  const copy = withInherited(options, rules) as Record<string, unknown>;
+  for (const [name, value] of Object.entries(copy)) {
+    if (value !== undefined) copy[name] = readOption(name, value, ruleOf(name, rules, path), path);
+  }
+  return copy as Options;
+}
+
+/**
+ * Like `readOptions()`, but converts nothing, so text is not accepted in place of a number or a boolean.
+ *
+ * @throws {RedisLockOptionsError} when an option is unknown or out of range.
+ */
+export function checkOptions(options: unknown, rules: OptionRules, path = ''): void {
+  assertObject(options, path);
+
+  for (const [name, value] of Object.entries(withInherited(options, rules))) {
+    if (value === undefined) continue;
+
+    const remedy = ruleOf(name, rules, path)(value);
+    if (remedy !== undefined) throw wrongValue(name, value, remedy, path);
+  }
+}
+
+/**
+ * Checks one value, and converts it if it is text.
+ *
+ * @throws {RedisLockOptionsError} when it is out of range.
+ */
+export function readOption(name: string, given: unknown, rule: OptionRule, path: string): unknown {
+  const isText = typeof given === 'string' && rule.parse !== undefined;
+  const value = isText ? rule.parse(given) : given;
+
+  const remedy = rule(value);
+  if (remedy === undefined) return value;
+  if (!isText) throw wrongValue(name, given, remedy, path);
+
+  const hint = parseWord(given) === '' ? IS_IT_SET : rule.hint?.(given);
+  throw wrongValue(name, given, hint === undefined ? remedy : `${remedy}; ${hint}`, path);
+}
+
+/**
+ * Copies options like `{ ...options }`, but also those that a spread misses, such as the getters of a class. Each is
+ * read once. Inherited members that `rules` does not name are left out, because a class may have any others.
+ */
+export function withInherited<Options extends object>(options: Options, rules: object): Options {
+  const copy = { ...options };
+  for (const name of Object.keys(rules)) {
+    if (!Object.hasOwn(copy, name) && name in options) Reflect.set(copy, name, Reflect.get(options, name));
+  }
+  return copy;
+}
+
+export function assertObject(options: unknown, path: string): asserts options is object {
+  const isObject = typeof options === 'object' && options !== null;
+  if (isObject && !Array.isArray(options)) return;
+
+  const option = path === '' ? 'options' : path.slice(0, -1);
+  throw wrongOption(option, printValue(options), 'pass an object');
+}
+
+/** @throws {RedisLockOptionsError} when there is no such option. */
+export function ruleOf(name: string, rules: OptionRules, path: string): OptionRule {
+  const rule = Object.hasOwn(rules, name) ? rules[name] : undefined;
+  if (rule !== undefined) return rule;
+
+  // The value is not printed, because it may be a misplaced password.
+  const option = path + name;
+  const message = `Unknown option "${option}". Valid options: ${Object.keys(rules).join(', ')}.`;
+  throw new RedisLockOptionsError({ option, message });
+}
+
+/** @param value - a description of the value that is safe to print. It must not contain a password. */
+export function wrongOption(option: string, value: string, remedy: string): RedisLockOptionsError {
+  return new RedisLockOptionsError({ option, value, remedy });
+}
+
+function wrongValue(name: string, value: unknown, remedy: string, path: string): RedisLockOptionsError {
+  // Anybody who reads a ticket in the log could use it.
+  const printed = name === 'ticket' && typeof value === 'string' ? 'a ticket' : printValue(value);
+  return wrongOption(path + name, printed, remedy);
+}
+
+// The building blocks of the tables.
+
+/** A rule that accepts the values that pass a test. */
+export function rule(isValid: (value: unknown) => boolean, remedy: string): OptionRule {
+  return (value) => (isValid(value) ? undefined : remedy);
+}
+
+/** A rule that also accepts text, such as an environment variable, if `parse` converts it to a valid value. */
+export function withText(base: OptionRule, parse: OptionRule['parse'], hint?: OptionRule['hint']): OptionRule {
+  return Object.assign((value: unknown) => base(value), { parse, hint });
+}
+
+export const flag = withText(
+  rule((value) => typeof value === 'boolean', 'pass true or false'),
+  parseFlag,
+);
+
+/** @param unit - follows "an integer" in the remedy, and begins with a space. */
+export function integer(min: number, max = Number.MAX_SAFE_INTEGER, unit = ''): OptionRule {
+  const range = max === Number.MAX_SAFE_INTEGER ? `${min}` : `${min} to ${max}`;
+  const isInRange = (value: number): boolean => value >= min && value <= max;
+  const isValid = (value: unknown): boolean => Number.isInteger(value) && isInRange(value as number);
+  return withText(rule(isValid, `pass an integer${unit} from ${range}`), parseCount);
+}
+
+/** An integer number of milliseconds within the range of a timer, or such a duration as text. */
+export function milliseconds(min: number): OptionRule {
+  return withText(integer(min, MAX_TIMER_MS, ' number of milliseconds'), parseDuration, durationHint);
+}
+
+/** A string of `min` to `max` characters, none of which is a control character. */
+export function printableString(min: 0 | 1, max: number): OptionRule {
+  const isValid = (value: unknown): boolean => {
+    if (typeof value !== 'string') return false;
+
+    const hasValidLength = value.length >= min && value.length <= max;
+    return hasValidLength && !hasControlCharacters(value);
+  };
+  const remedy = `pass a string of ${min === 0 ? 'at most' : `${min} to`} ${max} characters without control characters`;
+  return rule(isValid, remedy);
+}
+
+export function oneOf(...allowed: readonly string[]): OptionRule {
+  const remedy = `pass ${allowed.map((item) => `'${item}'`).join(' or ')}`;
+  const isAllowed = (value: unknown): boolean => allowed.includes(value as string);
+  const parse = (text: string): unknown => allowed.find((item) => item.toLowerCase() === parseWord(text));
+  return withText(rule(isAllowed, remedy), parse);
+}
+
+export function orNull(base: OptionRule): OptionRule {
+  return withText((value) => (value === null ? undefined : base(value)), base.parse, base.hint);
+}
+
+export function orInfinity(base: OptionRule): OptionRule {
+  const check: OptionRule = (value) => (value === Infinity ? undefined : base(value)?.concat(', or Infinity'));
+  const parse = (text: string): unknown => (parseWord(text) === 'infinity' ? Infinity : base.parse?.(text));
+  return withText(check, parse, base.hint);
+}
+
+export function orFunction(base: OptionRule): OptionRule {
+  const check: OptionRule = (value) =>
+    typeof value === 'function' ? undefined : base(value)?.concat(', or a function');
+  return withText(check, base.parse, base.hint);
+}
