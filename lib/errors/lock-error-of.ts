@@ -5,7 +5,7 @@ import { RedisLockError } from './redis-lock.error.js';
 const MAX_ERRORS = 1_000;
 
 /** Where errors keep others: `Error`, `AggregateError` and `SuppressedError`. */
-type Causes = Partial<Record<'cause' | 'errors' | 'error' | 'suppressed', unknown>>;
+type NestedErrors = Partial<Record<'cause' | 'errors' | 'error' | 'suppressed', unknown>>;
 
 /**
  * The lock error as which an error counts: itself, or the lost lock behind it. Most work whose signal aborts fails with
@@ -18,7 +18,7 @@ export function lockErrorOf(thrown: unknown): RedisLockError | undefined {
   for (const each of found) {
     try {
       if (each instanceof LockLostError) return each;
-      const { cause, errors, error, suppressed } = each as Causes;
+      const { cause, errors, error, suppressed } = each as NestedErrors;
       if (found.size < MAX_ERRORS) [cause, errors, error, suppressed].flat().forEach((next) => found.add(next));
     } catch {
       // It is not an object, or a getter has thrown.

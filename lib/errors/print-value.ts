@@ -5,11 +5,11 @@ const CONTROL_CHARACTER = /[\u0000-\u001f\u007f]/u;
 
 /** Other control characters, line separators, and marks that change the direction of a text. Line breaks may stay. */
 // oxlint-disable-next-line no-control-regex -- control characters are what is looked for
-const DISTURBING = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu;
+const UNSAFE_CHARACTERS = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu;
 
 /** Shows the characters of a message that could disturb logs and terminals as escapes. Keys may contain some of them. */
 export function printable(message: string): string {
-  return message.replace(DISTURBING, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return message.replace(UNSAFE_CHARACTERS, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
 /** The words of another error, for a sentence of ours that ends with them. Redis ends some of its errors with a dot. */

@@ -3,29 +3,29 @@ import { hasControlCharacters, isWellFormed, printValue } from '../errors/print-
 import { MAX_KEY_BYTES, MAX_KEYS } from '../redis-lock.constants.js';
 
 /** Keys with up to this many UTF-16 code units are within the limit, because a unit has at most three bytes. */
-const SURELY_SHORT = Math.floor(MAX_KEY_BYTES / 3);
+const MAX_SAFE_LENGTH = Math.floor(MAX_KEY_BYTES / 3);
 
 /**
  * What a missing value or an object becomes in a text. It stands alone between separators. Words that only begin with
  * it, such as `null-safety`, and email addresses are fine.
  */
-const NO_VALUE = /\[object |(?<![\p{L}\p{N}_\s])(?:undefined|null|NaN)(?![\p{L}\p{N}_\s@]|(?<!-\w+)-\p{L})/u;
+const MISSING_VALUE = /\[object |(?<![\p{L}\p{N}_\s])(?:undefined|null|NaN)(?![\p{L}\p{N}_\s@]|(?<!-\w+)-\p{L})/u;
 
 /** The last keys that look like that although each of their parts is a value, such as `article:what-is-null`. */
-const trusted = new Set<string>();
-const MAX_TRUSTED = 1_000;
+const trustedKeys = new Set<string>();
+const MAX_TRUSTED_KEYS = 1_000;
 
 /** Whether a missing value or an object seems to have become part of the text. */
 export function hasMissingValue(text: string): boolean {
-  return NO_VALUE.test(text);
+  return MISSING_VALUE.test(text);
 }
 
 /** Notes that the parts of a key were checked one by one. */
 export function trustKey(key: string): string {
-  if (!NO_VALUE.test(key)) return key;
-  const [oldest = key] = trusted;
-  if (trusted.size >= MAX_TRUSTED) trusted.delete(oldest);
-  trusted.add(key);
+  if (!MISSING_VALUE.test(key)) return key;
+  const [oldest = key] = trustedKeys;
+  if (trustedKeys.size >= MAX_TRUSTED_KEYS) trustedKeys.delete(oldest);
+  trustedKeys.add(key);
   return key;
 }
 
@@ -35,11 +35,11 @@ export function trustKey(key: string): string {
  * @param subject - begins the error.
  * @throws {LockKeyError}
  */
-export function refuseNoValue(key: string, subject = 'The key'): string {
-  const text = NO_VALUE.exec(key)?.[0];
-  if (text === undefined || trusted.has(key)) return key;
+export function assertNoMissingValue(key: string, subject = 'The key'): string {
+  const text = MISSING_VALUE.exec(key)?.[0];
+  if (text === undefined || trustedKeys.has(key)) return key;
   const message = `${subject} is ${printValue(key)}, in which "${text}" comes from a missing value or an object. Check what the key is made of, or make it with the tag lockKey, which checks each part.`;
-  throw refusal(message);
+  throw keyError(message);
 }
 
 /**
@@ -48,12 +48,13 @@ export function refuseNoValue(key: string, subject = 'The key'): string {
  * @throws {LockKeyError} when a key cannot be used, or there are none or too many.
  */
 export function toKeys(key: unknown, subject?: string): readonly [string, ...string[]] {
-  if (!Array.isArray(key)) return [refuseNoValue(checkKey(key, 'Pass a string, or an array of strings.', subject))];
-  const check = (each: unknown): string => refuseNoValue(checkKey(each, 'Pass a string for each key.', subject));
+  if (!Array.isArray(key))
+    return [assertNoMissingValue(checkKey(key, 'Pass a string, or an array of strings.', subject))];
+  const check = (each: unknown): string => assertNoMissingValue(checkKey(each, 'Pass a string for each key.', subject));
   // Not map(), which skips holes.
   const keys = [...new Set(Array.from(assertFewKeys(key), check))].sort();
   const [first, ...others] = keys;
-  if (first === undefined) throw refusal('No key was given: the array is empty. Pass at least one key.');
+  if (first === undefined) throw keyError('No key was given: the array is empty. Pass at least one key.');
   return [first, ...others];
 }
 
@@ -61,12 +62,12 @@ export function toKeys(key: unknown, subject?: string): readonly [string, ...str
 export function assertFewKeys(keys: readonly unknown[]): readonly unknown[] {
   if (keys.length <= MAX_KEYS) return keys;
   const message = `${keys.length} keys are too many for one lock; the limit is ${MAX_KEYS}. Lock what they have in common, or take them in smaller sets.`;
-  throw refusal(message);
+  throw keyError(message);
 }
 
 /** @throws {LockKeyError} when the key cannot be used. */
 export function toKey(key: unknown): string {
-  return refuseNoValue(toStoredKey(key));
+  return assertNoMissingValue(toStoredKey(key));
 }
 
 /**
@@ -84,23 +85,23 @@ export function toStoredKey(key: unknown): string {
  * @param remedy - what to do if the key is not a string.
  */
 function checkKey(key: unknown, remedy: string, subject = 'The key'): string {
-  if (typeof key !== 'string') throw refusal(`${subject} is ${printValue(key)}. ${remedy}`);
-  if (key === '') throw refusal(`${subject} is empty. Pass at least one character.`);
-  if (key.length > SURELY_SHORT && Buffer.byteLength(key) > MAX_KEY_BYTES) {
+  if (typeof key !== 'string') throw keyError(`${subject} is ${printValue(key)}. ${remedy}`);
+  if (key === '') throw keyError(`${subject} is empty. Pass at least one character.`);
+  if (key.length > MAX_SAFE_LENGTH && Buffer.byteLength(key) > MAX_KEY_BYTES) {
     const size = `${Buffer.byteLength(key)} bytes long; the limit is ${MAX_KEY_BYTES}`;
-    throw refusal(`${subject} ${printValue(key)} is ${size}. Hash the long part, as the tag lockKey does.`);
+    throw keyError(`${subject} ${printValue(key)} is ${size}. Hash the long part, as the tag lockKey does.`);
   }
   if (hasControlCharacters(key)) {
-    throw refusal(`${subject} ${printValue(key)} has control characters. Remove or encode them.`);
+    throw keyError(`${subject} ${printValue(key)} has control characters. Remove or encode them.`);
   }
   if (!isWellFormed(key)) {
-    throw refusal(
+    throw keyError(
       `${subject} ${printValue(key)} has half of a surrogate pair. Remove it: Redis could confuse the key with another.`,
     );
   }
   return key;
 }
 
-function refusal(message: string): LockKeyError {
+function keyError(message: string): LockKeyError {
   return new LockKeyError(message, APP_FAULT);
 }

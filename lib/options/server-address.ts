@@ -5,10 +5,10 @@ import { readIoredisText } from './ioredis-text.js';
 import { IS_IT_SET } from './text-values.js';
 
 /** The address of one server, its database, and the login. */
-type RedisPlace = Readonly<Partial<Record<'host' | 'port' | 'db' | 'username' | 'password', unknown>>>;
+type AddressParts = Readonly<Partial<Record<'host' | 'port' | 'db' | 'username' | 'password', unknown>>>;
 
 /** An error in one part of a place. `value` can be printed: it contains no password. */
-type PlaceFault = { readonly part: string; readonly value: string; readonly remedy: string };
+type AddressFault = { readonly part: string; readonly value: string; readonly remedy: string };
 
 /** The error for a wrong option. `value` must be printable, without a password. */
 export function wrongOption(option: string, value: string, remedy: string): RedisLockOptionsError {
@@ -35,7 +35,7 @@ const IPV6 = /^[\da-f:.]*:[\da-f:.]*:[\da-f:.]*(?:%[\w.-]+)?$/iu;
  * Finds a part that probably comes from a variable that is not set. Parts that are `undefined` or `null` are fine,
  * because they have defaults.
  */
-export function faultOfAddress({ host, port, db, username, password }: RedisPlace): PlaceFault | undefined {
+export function faultOfAddress({ host, port, db, username, password }: AddressParts): AddressFault | undefined {
   const hostRemedy = isGiven(host) ? remedyForHost(host) : undefined;
   if (hostRemedy !== undefined) {
     // Any other value here may be a password.
@@ -95,12 +95,12 @@ function isWithin(least: number, value: unknown, most: number): boolean {
 }
 
 /** Options that say where Redis is. One of them is enough. */
-const PLACES = ['host', 'path', 'sentinels', 'Connector'];
+const ADDRESS_OPTIONS = ['host', 'path', 'sentinels', 'Connector'];
 
 /** @throws {RedisLockOptionsError} when options that should say where Redis is are all `undefined`. */
-export function refuseUnset(option: string, place: object): void {
-  const unset = PLACES.find((name) => name in place && !isSet(place, name));
-  if (unset === undefined || PLACES.some((name) => isSet(place, name))) return;
+export function assertAddressIsSet(option: string, options: object): void {
+  const unset = ADDRESS_OPTIONS.find((name) => name in options && !isSet(options, name));
+  if (unset === undefined || ADDRESS_OPTIONS.some((name) => isSet(options, name))) return;
   throw wrongOption(`${option}.${unset}`, 'undefined', 'pass where Redis is, or leave it out for localhost');
 }
 
@@ -128,8 +128,8 @@ export function checkedAddress(given: RedisOptions, option: string): RedisOption
   const options = readIoredisText(hasUnusedPort ? withoutPort(given) : given, option);
   const { sentinels, path, host, ...others } = options;
   // ioredis uses neither host nor port with these.
-  const place = sentinels || path ? { ...others, port: undefined } : { ...others, host };
-  const fault = faultOfAddress(place);
+  const address = sentinels || path ? { ...others, port: undefined } : { ...others, host };
+  const fault = faultOfAddress(address);
   if (fault !== undefined) throw wrongOption(`${option}.${fault.part}`, fault.value, fault.remedy);
   if (sentinels && !options.name && !options.Connector) {
     const remedy = 'pass the name by which the Sentinels know the master';
@@ -149,7 +149,7 @@ function checkedSentinels(sentinels: unknown, option: string): NonNullable<Redis
     throw wrongOption(option, printValue(sentinels), 'pass an array of at least one sentinel, as in [{ host, port }]');
   }
   return sentinels.map((sentinel: object): object => {
-    refuseUnset(option, sentinel);
+    assertAddressIsSet(option, sentinel);
     return checkedAddress(sentinel, option);
   });
 }

@@ -77,7 +77,7 @@ describe('errors', () => {
   });
 
   /** got, axios-retry, undici, Envoy and so Istio repeat calls after these answers. So do programs that wait for a lock. */
-  it('N8: of lost locks have an answer after which no client repeats the call, because the handler has run', () => {
+  it('N8: of lost locks have a response after which no client repeats the call, because the handler has run', () => {
     const { status, grpc } = ERROR_RESPONSES.LOCK_LOST;
     expect([408, 409, 413, 425, 429]).not.toContain(status);
     expect(status).toBeLessThan(500);

@@ -15,7 +15,7 @@ const read = (connection: unknown): RedisOptions => {
 };
 
 /** The options that decide to which server a client connects, and how it logs in. */
-function placeOf(options: RedisOptions): object {
+function addressOf(options: RedisOptions): object {
   const made: RedisOptions = new Redis({ ...(options as object), lazyConnect: true }).options;
   const { host, port, path, db, username, password, family, keyPrefix, tls } = made;
   return { host, port, path, db, username, password, family, keyPrefix, isEncrypted: Boolean(tls) };
@@ -40,9 +40,9 @@ describe('the address of Redis', () => {
     '6380',
     '/var/run/redis.sock',
     '/var/run/redis.sock?db=2',
-  ])('%s leads to the same place as in ioredis', (text) => {
+  ])('%s leads to the same address as in ioredis', (text) => {
     const theirs = new Redis(text, { lazyConnect: true }).options;
-    expect(placeOf(read(text))).toEqual(placeOf(theirs));
+    expect(addressOf(read(text))).toEqual(addressOf(theirs));
   });
 
   it.each([
@@ -57,7 +57,7 @@ describe('the address of Redis', () => {
     ['a database behind host and port', 'host:1/2', 'redis://host:1/2'],
     ['an empty option', 'rediss://host?tls=', 'rediss://host'],
   ])('may be written with %s', (_, typed, meant) => {
-    expect(placeOf(read(typed))).toEqual(placeOf(new Redis(meant, { lazyConnect: true }).options));
+    expect(addressOf(read(typed))).toEqual(addressOf(new Redis(meant, { lazyConnect: true }).options));
   });
 
   it('may have numbers and booleans in its query, but names stay strings', () => {
