@@ -1,79 +1,100 @@
 // Runs the specs that use a server on several versions of Redis and Valkey. `--help` lists the options.
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { availableParallelism, tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { archivesOfApt } from './apt-sources.mjs';
-import { buildServer } from './build.mjs';
 import { readOptions } from '../support/options.mjs';
+import { installServer, SERVERS } from './install-server.mjs';
+import { save } from './save.mjs';
 import { testOn } from './suite.mjs';
 import { table } from './table.mjs';
 import { versionOf } from './version.mjs';
 
-const DEFAULT_TESTS = 'test/conformance test/integration';
+const ALL_TESTS = ['test/conformance', 'test/integration'];
+
+/** What can differ between servers: scripts, pub/sub, ACLs, full memory and Cluster commands. Also whole locks across processes. */
+const QUICK_TESTS = [
+  'test/conformance/cluster-commands.spec.ts',
+  'test/conformance/quorum-store.spec.ts',
+  'test/conformance/redis-full-memory.spec.ts',
+  'test/conformance/redis-grants.spec.ts',
+  'test/conformance/redis-keys.spec.ts',
+  'test/conformance/redis-rights.spec.ts',
+  'test/conformance/redis-scripts.spec.ts',
+  'test/conformance/redis-server-state.spec.ts',
+  'test/conformance/redis-store.spec.ts',
+  'test/integration/eviction-policy.spec.ts',
+  'test/integration/exclusion.spec.ts',
+  'test/integration/inspect-shared-locks.spec.ts',
+  'test/integration/service-on-redis.spec.ts',
+  'test/integration/whole-life.spec.ts',
+];
+
 const options = readOptions({
-  archive: { takes: 'PATH', multiple: true, help: 'builds the sources in this archive, a file or a URL; repeatable' },
-  bin: { takes: 'PATH', multiple: true, help: 'uses this server program; repeatable' },
-  apt: { help: 'builds the sources that apt-get finds (Debian); default without --archive and --bin' },
-  only: { takes: 'REGEX', help: "only servers whose name and version match, as in 'Valkey|8[.]'" },
-  'no-tests': { help: 'only builds the servers, and lists them' },
-  tests: { takes: "'A B'", help: `paths of specs, or parts of them; default: ${DEFAULT_TESTS}` },
+  only: { takes: 'REGEX', help: `chooses among ${SERVERS.map(titleOf).join(', ')}` },
+  bin: { takes: 'PATH', multiple: true, help: 'uses this server program, not those of conda-forge; repeatable' },
+  quick: { help: 'runs only the specs of what can differ between servers' },
+  tests: { takes: "'A B'", help: `paths of specs, or parts of them; default: ${ALL_TESTS.join(' ')}` },
+  'no-tests': { help: 'only installs the servers, and lists them' },
+  save: { help: 'writes test/servers/results.json and the table in docs/how-it-is-tested.md' },
   cache: {
     takes: 'FOLDER',
     default: join(tmpdir(), 'nestjs-redis-lock-servers'),
-    help: 'keeps sources and programs for the next run',
+    help: 'keeps the servers for the next run',
   },
-  jobs: { takes: 'NUMBER', default: 1, help: 'jobs of make' },
-  json: { takes: 'FILE', help: 'where the figures go; default if all tests ran: test/servers/results.json' },
 });
-const { archive: given = [], bin: binaries = [], cache } = options;
-const only = new RegExp(options.only ?? '', 'iu');
-const tests = (options.tests ?? DEFAULT_TESTS).split(' ');
-// An incomplete run must not overwrite the results.
-const whole = options.tests === undefined ? join(import.meta.dirname, 'results.json') : undefined;
-const { json = whole } = options;
-const usesApt = options.apt || given.length + binaries.length === 0;
-const scratch = mkdtempSync(join(tmpdir(), 'servers-'));
-process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
-for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(1));
+if (options.save && (options.bin || options['no-tests'])) {
+  throw new Error("--save stores a run on conda-forge's servers. Leave out --bin and --no-tests.");
+}
+if (options.quick && options.tests) throw new Error('--quick and --tests both choose the specs. Pass one of them.');
 
-mkdirSync(cache, { recursive: true });
-const archives = [...given, ...(usesApt ? archivesOfApt(cache, only) : [])];
-const servers = [];
-for (const archive of archives) {
-  try {
-    servers.push(await buildServer(archive, options));
-  } catch (error) {
-    console.log(error.message);
-    process.exitCode = 1;
+const servers = findBinaries().map((binary) => ({ binary, ...versionOf(binary) }));
+for (const server of servers) console.log(`${titleOf(server)}: ${server.binary}`);
+if (!options['no-tests']) await testServers();
+
+function titleOf({ name, version }) {
+  return `${name} ${version}`;
+}
+
+function findBinaries() {
+  if (options.bin) return options.bin.map((binary) => resolve(binary));
+
+  const only = new RegExp(options.only ?? '', 'iu');
+  const chosen = SERVERS.filter((server) => only.test(titleOf(server)));
+  if (chosen.length === 0) {
+    throw new Error(`--only ${options.only} matches none of ${SERVERS.map(titleOf).join(', ')}.`);
   }
+  return chosen.map((server) => installServer(server, resolve(options.cache)));
 }
-const known = [...binaries.map((binary) => resolve(binary)), ...servers]
-  .map((binary) => ({ binary, ...versionOf(binary) }))
-  .filter(({ name, version }) => only.test(`${name} ${version}`));
-if (known.length === 0) throw new Error('No server to test.');
-console.log(known.map(({ name, version, binary }) => `${name} ${version}: ${binary}`).join('\n'));
 
-const results = { tests, servers: [] };
-for (const { binary, name, version } of options['no-tests'] ? [] : known) {
-  console.log(`\n=== ${name} ${version}`);
-  const begin = performance.now();
-  const outcome = await testOn(binary, tests, scratch);
-  results.servers.push({ name, version, ...outcome, seconds: Math.round((performance.now() - begin) / 1_000) });
-  for (const title of outcome.failed) console.log(`FAILED: ${title}`);
-  if (json) save(json);
-}
-if (!options['no-tests']) {
+async function testServers() {
+  const scratch = mkdtempSync(join(tmpdir(), 'servers-'));
+  process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(1));
+
+  const tests = options.tests?.split(' ') ?? (options.quick ? QUICK_TESTS : ALL_TESTS);
+  const machine = `${availableParallelism()} cores (${process.platform} ${process.arch}, Node ${process.versions.node})`;
+  const results = { command: describeCommand(), machine, tests, servers: [] };
+
+  for (const { binary, name, version } of servers) {
+    console.log(`\n=== ${name} ${version}`);
+    const begin = performance.now();
+    const outcome = await testOn(binary, tests, scratch);
+    results.servers.push({ name, version, ...outcome, seconds: Math.round((performance.now() - begin) / 1_000) });
+    for (const title of outcome.failed) console.log(`FAILED: ${title}`);
+  }
+
   console.log(`\n${table(results)}`);
+  if (options.save) save(results);
   if (results.servers.some(({ failed }) => failed.length > 0)) process.exitCode = 1;
 }
 
-/** Keeps the earlier results of servers that were not part of this run. */
-function save(file) {
-  const earlier = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')).servers : [];
-  const byTitle = new Map(
-    [...earlier, ...results.servers].map((server) => [`${server.name} ${server.version}`, server]),
-  );
-  const titles = [...byTitle.keys()].sort((one, other) => one.localeCompare(other, 'en', { numeric: true }));
-  const servers = titles.map((title) => byTitle.get(title));
-  writeFileSync(file, `${JSON.stringify({ ...results, servers }, undefined, 2)}\n`);
+/** The command that repeats this run, without paths of this machine. */
+function describeCommand() {
+  const flags = [
+    options.only && `--only '${options.only}'`,
+    options.tests && `--tests '${options.tests}'`,
+    options.quick && '--quick',
+    '--save',
+  ];
+  return `npm run test:servers -- ${flags.filter(Boolean).join(' ')}`;
 }

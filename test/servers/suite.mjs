@@ -17,6 +17,10 @@ const JEST = [
  */
 export async function testOn(binary, tests, scratch) {
   const first = await runJest(binary, tests, scratch);
+  // Jest ignores a path that matches nothing if another one matches, so a renamed spec would drop out unnoticed.
+  const unmatched = tests.filter((path) => !first.files.some((file) => file.includes(path)));
+  if (unmatched.length > 0) throw new Error(`No spec matches ${unmatched.join(', ')}.`);
+
   if (first.failed.length === 0 && first.broken.length === 0) return { passed: first.passed, again: 0, failed: [] };
   const files = [...new Set([...first.failed.map(({ file }) => file), ...first.broken])];
   const second = await runJest(binary, ['--runInBand', ...files], scratch);
@@ -31,7 +35,7 @@ export async function testOn(binary, tests, scratch) {
 async function runJest(binary, args, scratch) {
   const report = join(scratch, 'jest.json');
   rmSync(report, { force: true });
-  const child = spawn(process.execPath, [...JEST, ...args, '--json', `--outputFile=${report}`], {
+  const child = spawn(process.execPath, [...JEST, '--json', `--outputFile=${report}`, '--passWithNoTests', ...args], {
     cwd: ROOT,
     env: { ...process.env, REDIS_SERVER_BIN: binary },
     stdio: ['ignore', 'ignore', 'inherit'],
@@ -42,6 +46,7 @@ async function runJest(binary, args, scratch) {
     assertionResults.map(({ status, fullName }) => ({ file: relative(ROOT, name), title: fullName, status })),
   );
   return {
+    files: testResults.map(({ name }) => relative(ROOT, name)),
     passed: all.filter(({ status }) => status === 'passed').length,
     failed: all.filter(({ status }) => status === 'failed'),
     broken: testResults
