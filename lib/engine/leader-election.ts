@@ -1,16 +1,16 @@
 import { LockClosedError } from '../errors/lock-closed.error.js';
 import type { Lock } from '../interfaces/lock.interface.js';
-import { cancelWith } from './util/abort-listeners.js';
-import { CancellationToken } from './util/cancellation-token.js';
 import type { AcquireOptions, LockEngine } from './lock-engine.js';
 import type { LockHandle } from './lock/lock-handle.js';
 import { steadyNow, type Clock } from './time/clock.js';
+import { cancelWith } from './util/abort-listeners.js';
+import { CancellationToken } from './util/cancellation-token.js';
 
 /**
- * How long a process rests after its leader has failed, or has ended sooner than this. Meanwhile, another process can
- * take the lead.
+ * How long a process sleeps after a failure, or after a term that was shorter than this. Meanwhile, another process can
+ * become the leader.
  */
-const REST_MS = 1_000;
+const RETRY_DELAY_MS = 1_000;
 
 /** Receives errors that no caller awaits. No method may throw. */
 export interface LeadLog {
@@ -20,11 +20,10 @@ export interface LeadLog {
   leaderInterrupted(key: string, error: unknown): void;
   /** The function returned at once, although its signal had not aborted. Called once for each call of `lead()`. */
   leaderReturned(key: string): void;
-  /** The process cannot queue for the lead. Called once for the same failure in a row. */
+  /** The process could not acquire the lock. A failure that repeats is only reported the first time. */
   leadRefused(key: string, error: unknown): void;
 }
 
-/** What `Leaders` needs of the lock service. */
 export interface LeaderElectionInit {
   readonly engine: LockEngine;
   readonly clock: Clock;
@@ -34,117 +33,145 @@ export interface LeaderElectionInit {
 /** One call of `lead()`. */
 interface Candidate {
   readonly key: string;
-  readonly terms: AcquireOptions;
+  readonly options: AcquireOptions;
   readonly fn: (lock: Lock) => unknown;
-  /** Ends the call. */
+  /** Cancelled by the caller's signal or by a shutdown. */
   readonly stop: CancellationToken;
-  /** Why the last attempt to queue failed. */
-  refusal: string | undefined;
-  /** The log knows that the function returns at once. */
-  isKnownToReturn: boolean;
+  /** The message of the failure that was logged last, until the lock is acquired. */
+  lastFailure: string | undefined;
+  hasLoggedEarlyReturn: boolean;
 }
 
-/** Runs functions on one process at a time, again and again, until the app shuts down. */
+/**
+ * Runs a function on one process at a time. The leader is the holder of a lock, and a term is one run of the function.
+ *
+ * Each candidate repeats three steps until it is stopped: acquire the lock, run a term, sleep. Errors on the way go to
+ * the log and never end the loop.
+ */
 export class LeaderElection {
   readonly #stops = new Set<CancellationToken>();
   #isClosed = false;
 
   constructor(private readonly init: LeaderElectionInit) {}
 
-  /** Resolves when `terms.signal` has aborted or the app shuts down, after `fn` has ended. */
-  async lead(key: string, terms: AcquireOptions, fn: Candidate['fn']): Promise<void> {
+  /** Resolves when `options.signal` has aborted or the app shuts down, after `fn` has ended. */
+  async lead(key: string, options: AcquireOptions, fn: Candidate['fn']): Promise<void> {
     if (this.#isClosed) throw new LockClosedError(key);
+
     const stop = new CancellationToken();
-    const candidate = { key, terms: { ...terms, signal: stop }, fn, stop, refusal: undefined, isKnownToReturn: false };
+    const candidate: Candidate = {
+      key,
+      options: { ...options, signal: stop },
+      fn,
+      stop,
+      lastFailure: undefined,
+      hasLoggedEarlyReturn: false,
+    };
+
     this.#stops.add(stop);
     try {
-      const run = (): Promise<void> => this.#run(candidate);
-      await (terms.signal === undefined ? run() : cancelWith(terms.signal, stop, run));
+      const campaign = (): Promise<void> => this.#campaign(candidate);
+      await (options.signal === undefined ? campaign() : cancelWith(options.signal, stop, campaign));
     } finally {
       this.#stops.delete(stop);
     }
   }
 
-  /** Asks all leaders to finish, and refuses new ones. Other locks are not affected. */
+  /** Aborts the signals of all leaders, stops all candidates and rejects new ones. Other locks are not affected. */
   close(): void {
     this.#isClosed = true;
     for (const stop of this.#stops) stop.cancel(new LockClosedError());
   }
 
-  async #run(candidate: Candidate): Promise<void> {
+  async #campaign(candidate: Candidate): Promise<void> {
     while (!candidate.stop.aborted) {
-      const lock = await this.#queue(candidate);
-      const mayGoOn = lock !== undefined && (await this.#work(candidate, lock));
-      // Also without a failure: with locks in memory, a function that returns at once would block the event loop.
-      await this.#rest(mayGoOn ? 0 : REST_MS, candidate.stop);
+      const lock = await this.#tryAcquire(candidate);
+      const next = lock === undefined ? 'back off' : await this.#runTerm(candidate, lock);
+
+      // With locks in memory, nothing else in this loop may yield to the event loop. So there is always a timer.
+      await this.#sleep(next === 'back off' ? RETRY_DELAY_MS : 0, candidate.stop);
     }
   }
 
-  /** Returns `undefined` if it was stopped, or if the lock cannot be acquired. */
-  async #queue(candidate: Candidate): Promise<LockHandle | undefined> {
-    const { key, terms, stop } = candidate;
+  /** Waits for the lock. Resolves with `undefined` if the candidate was stopped, or after a failure. */
+  async #tryAcquire(candidate: Candidate): Promise<LockHandle | undefined> {
+    const { key, options, stop } = candidate;
+
     try {
-      const lock = await this.init.engine.acquire([key], terms);
-      candidate.refusal = undefined;
+      const lock = await this.init.engine.acquire([key], options);
+      candidate.lastFailure = undefined;
       return lock;
     } catch (error) {
       if (stop.aborted) return undefined;
-      const refusal = causeOf(error);
-      if (refusal !== candidate.refusal) this.init.log.leadRefused(key, error);
-      candidate.refusal = refusal;
+
+      const failure = stableMessageOf(error);
+      if (failure !== candidate.lastFailure) this.init.log.leadRefused(key, error);
+      candidate.lastFailure = failure;
       return undefined;
     }
   }
 
-  /** Runs the function under the lock. Returns whether the process may queue again at once. */
-  async #work(candidate: Candidate, lock: LockHandle): Promise<boolean> {
+  /** Runs the function under the lock, and releases the lock. Resolves with what the candidate does next. */
+  async #runTerm(candidate: Candidate, lock: LockHandle): Promise<'queue again' | 'back off'> {
     const { key, fn, stop } = candidate;
-    const { clock, log } = this.init;
+    const { engine, clock, log } = this.init;
+
     const startedAt = steadyNow(clock);
-    // Noted when the function ends: the release after it may find the lock gone, which also aborts the signal.
-    const end = { wasAborted: false };
+    const wasShort = (): boolean => steadyNow(clock) - startedAt < RETRY_DELAY_MS;
+
+    // The release may find the lock gone, which also aborts the signal. So the signal is read as the function ends.
+    const term = { wasInterrupted: false };
     const run = async (): Promise<void> => {
       try {
         if (!stop.aborted) await fn(lock);
       } finally {
-        end.wasAborted = lock.signal.aborted;
+        term.wasInterrupted = lock.signal.aborted;
       }
     };
+
     const onStop = (): void => lock.stop(stop.reason);
     stop.addEventListener('abort', onStop);
-    const hasLasted = (): boolean => steadyNow(clock) - startedAt >= REST_MS;
+
     try {
-      await this.init.engine.hold(lock, run);
-      if (end.wasAborted || hasLasted()) return hasLasted();
-      if (!candidate.isKnownToReturn) log.leaderReturned(key);
-      candidate.isKnownToReturn = true;
-      return false;
+      await engine.hold(lock, run);
+
+      if (!term.wasInterrupted && wasShort()) {
+        if (!candidate.hasLoggedEarlyReturn) log.leaderReturned(key);
+        candidate.hasLoggedEarlyReturn = true;
+        return 'back off';
+      }
     } catch (error) {
-      if (end.wasAborted) log.leaderInterrupted(key, error);
-      else log.leaderFailed(key, error);
-      return end.wasAborted && hasLasted();
+      if (!term.wasInterrupted) {
+        log.leaderFailed(key, error);
+        return 'back off';
+      }
+      log.leaderInterrupted(key, error);
     } finally {
       stop.removeEventListener('abort', onStop);
     }
+
+    return wasShort() ? 'back off' : 'queue again';
   }
 
-  #rest(ms: number, stop: CancellationToken): Promise<void> {
+  /** Resolves after `ms` milliseconds, or as soon as `stop` is cancelled. */
+  #sleep(ms: number, stop: CancellationToken): Promise<void> {
     if (stop.aborted) return Promise.resolve();
+
     const { clock } = this.init;
     return new Promise((resolve) => {
-      const end = (): void => {
+      const wake = (): void => {
         clock.clearTimer(timer);
-        stop.removeEventListener('abort', end);
+        stop.removeEventListener('abort', wake);
         resolve();
       };
-      const timer = clock.setTimer(ms, end, 'process');
-      stop.addEventListener('abort', end);
+      const timer = clock.setTimer(ms, wake, 'process');
+      stop.addEventListener('abort', wake);
     });
   }
 }
 
-/** The messages of lock errors say how long the caller waited. So their causes are compared. */
-function causeOf(error: unknown): string {
+/** The message of a lock error says how long the caller waited, so it differs each time. That of its cause does not. */
+function stableMessageOf(error: unknown): string {
   const { cause, message } = error as Error;
   return cause instanceof Error ? cause.message : message;
 }

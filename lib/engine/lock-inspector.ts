@@ -1,13 +1,13 @@
-import { backendError } from './store/store-failure.js';
 import type { LockHolder, LockInfo } from '../interfaces/lock-info.interface.js';
 import { isOwner, parseHolders } from './lease/value-generator.js';
-import type { LockStore, StoredLock } from './store/lock-store.interface.js';
 import { asStoreFailure } from './store/deadline.js';
+import type { LockStore, StoredLock } from './store/lock-store.interface.js';
+import { backendError } from './store/store-failure.js';
 
-/** How many locks one command reads. */
-const LOCKS_PER_LOOK = 128;
+const LOCKS_PER_COMMAND = 128;
 
-const LIST = 'list locks';
+/** Completes "Could not …" in the errors of `list()`. */
+const LIST_ACTION = 'list locks';
 
 /** Which locks to list. */
 export interface ListQuery {
@@ -15,12 +15,11 @@ export interface ListQuery {
   readonly limit: number;
 }
 
-/** Reads locks for operators. */
+/** Reads locks from the store and describes them for operators. It changes nothing. */
 export class LockInspector {
-  /** `waiting`: how many callers of this process wait for a key. */
   constructor(
     private readonly store: LockStore,
-    private readonly waiting: (key: string) => number,
+    private readonly localWaiterCount: (key: string) => number,
   ) {}
 
   async inspect(key: string): Promise<LockInfo | null> {
@@ -28,7 +27,7 @@ export class LockInspector {
     return stored === null ? null : this.infoOf(key, stored);
   }
 
-  /** Only reads as many locks as the caller iterates over. */
+  /** Reads the locks in batches, and only as far as the caller iterates. */
   async *list({ prefix, limit }: ListQuery): AsyncGenerator<LockInfo, void, undefined> {
     const scan = this.store.scan(prefix);
     try {
@@ -42,13 +41,16 @@ export class LockInspector {
   async *#readLocks(scan: ReturnType<LockStore['scan']>, limit: number): AsyncGenerator<LockInfo, void, undefined> {
     // A scan may return a key twice.
     const listed = new Set<string>();
-    for (;;) {
-      const found = await this.withBackendError(scan.next(), LIST);
-      if (found.done === true) return;
-      const left = [...new Set(found.value)];
-      while (left.length > 0) {
-        const keys = left.splice(0, Math.min(LOCKS_PER_LOOK, limit - listed.size));
-        const infos = (await this.#look(keys)).filter(({ key }) => !listed.has(key));
+
+    while (true) {
+      const page = await this.withBackendError(scan.next(), LIST_ACTION);
+      if (page.done === true) return;
+
+      const unread = [...new Set(page.value)];
+      while (unread.length > 0) {
+        const keys = unread.splice(0, Math.min(LOCKS_PER_COMMAND, limit - listed.size));
+        const infos = (await this.#readBatch(keys)).filter(({ key }) => !listed.has(key));
+
         for (const info of infos) {
           listed.add(info.key);
           yield info;
@@ -58,26 +60,30 @@ export class LockInspector {
     }
   }
 
-  /** Turns a failure of the store into an error for the caller. `what`: what could not be done. */
-  async withBackendError<T>(question: Promise<T>, what: string, key?: string): Promise<T> {
-    try {
-      return await question;
-    } catch (error) {
-      throw backendError(`Could not ${what}`, asStoreFailure(error), key);
-    }
+  /** Leaves out the keys that have become free since the scan, or hold other data. */
+  async #readBatch(keys: readonly string[]): Promise<LockInfo[]> {
+    const locks = await this.withBackendError(this.store.inspectAll(keys), LIST_ACTION);
+    return locks.flatMap((stored, index) => (stored === null ? [] : this.infoOf(keys[index] ?? '', stored)));
   }
 
-  async #look(keys: readonly string[]): Promise<LockInfo[]> {
-    const locks = await this.withBackendError(this.store.inspectAll(keys), LIST);
-    return locks.flatMap((stored, index) => (stored === null ? [] : this.infoOf(keys[index] ?? '', stored)));
+  /** Turns a failure of the store into a `LockBackendError` that says "Could not" and the `action`. */
+  async withBackendError<T>(reply: Promise<T>, action: string, key?: string): Promise<T> {
+    try {
+      return await reply;
+    } catch (error) {
+      throw backendError(`Could not ${action}`, asStoreFailure(error), key);
+    }
   }
 
   /** Describes what the store has returned for a key. */
   infoOf(key: string, { value, ttl, processes, lastToken, isReleased = false }: StoredLock): LockInfo {
     const holders = holdersOf(value, ttl);
-    const [{ owner, metadata } = { owner: value, metadata: undefined }] = holders;
-    // If another program holds the key, the token belongs to the holder before it.
-    const fencingToken = holders.some((holder) => isOwner(holder.owner)) ? lastToken : undefined;
+    const { owner, metadata } = holders[0] ?? { owner: value, metadata: undefined };
+
+    // Other programs take no fencing token. If one of them holds the key, the last token is that of an earlier holder.
+    const isHeldByThisPackage = holders.some((holder) => isOwner(holder.owner));
+    const fencingToken = isHeldByThisPackage ? lastToken : undefined;
+
     return {
       key,
       ttl,
@@ -86,24 +92,27 @@ export class LockInspector {
       permits: holders.reduce((least, { permits }) => Math.min(least, permits), Infinity),
       isReleased: isReleased && fencingToken !== undefined,
       holders: holders.map((holder) => ({ owner: holder.owner, metadata: holder.metadata, ttl: holder.ttl })),
-      waiting: this.waiting(key),
+      waiting: this.localWaiterCount(key),
       waitingProcesses: processes,
       fencingToken,
+      // A fencing token is about the time of its creation, in microseconds.
       since: fencingToken === undefined ? undefined : Math.floor(fencingToken / 1_000),
     };
   }
 }
 
 /**
- * The holders whose leases have not ended. `ttl`: milliseconds until the key expires, which happens with the last
- * lease. Each renewal changes their order in the value, so they are sorted by owner. A value may have too many holders
- * for the arguments of one call, such as `Math.max()`.
+ * The holders whose leases have not ended. The key expires with its last lease, in `keyTtl` milliseconds, which gives
+ * the time left of all others. Each renewal changes the order of the holders in the value, so they are sorted by owner.
  */
-function holdersOf(value: string, ttl: number): readonly (LockHolder & { readonly permits: number })[] {
+function holdersOf(value: string, keyTtl: number): readonly (LockHolder & { readonly permits: number })[] {
   const holders = parseHolders(value);
-  const last = holders.reduce((latest, { end = 0 }) => Math.max(latest, end), 0);
+  // A value may have more holders than `Math.max()` can take arguments.
+  const lastEnd = holders.reduce((latest, { end = 0 }) => Math.max(latest, end), 0);
+  const timeLeftUntil = (end: number): number => keyTtl - lastEnd + end;
+
   return holders
-    .filter(({ end = last }) => end === last || ttl - last + end > 0)
-    .map(({ owner, metadata, permits, end = last }) => ({ owner, metadata, permits, ttl: ttl - last + end }))
+    .filter(({ end = lastEnd }) => end === lastEnd || timeLeftUntil(end) > 0)
+    .map(({ owner, metadata, permits, end = lastEnd }) => ({ owner, metadata, permits, ttl: timeLeftUntil(end) }))
     .sort((one, other) => (one.owner < other.owner ? -1 : 1));
 }

@@ -1,208 +1,258 @@
-import { unlessAborted } from './util/abort-listeners.js';
 import { LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
 import type { EngineContext } from './context/engine-context.interface.js';
-import type { Lease } from './lease/lease.js';
 import type { HeldLease, HeldLeases } from './lease/lease.interface.js';
+import type { Lease } from './lease/lease.js';
 import { HeldLock } from './lock/held-lock.js';
 import type { HoldOptions } from './lock/hold-options.interface.js';
 import { LockHandle } from './lock/lock-handle.js';
 import type { WaitRequest, WaitOptions } from './queue/wait-request.js';
+import { withTimeout } from './store/deadline.js';
+import { IGNORE_WAITERS } from './store/lock-store.interface.js';
 import { backendError, StoreFailure } from './store/store-failure.js';
 import { steadyNow } from './time/clock.js';
-import { withTimeout } from './store/deadline.js';
+import { unlessAborted } from './util/abort-listeners.js';
 
 /**
- * After this many failed attempts, a caller takes the keys in order, and holds those that it has. Under heavy load, the
- * keys are never free at the same moment. Under normal load, an earlier attempt succeeds.
+ * After this many failed rounds, a caller acquires the keys in order. Under heavy load, the keys are never free at the
+ * same moment. Under normal load, an earlier round succeeds.
  */
-const TIMES_IN_VAIN = 5;
+const MAX_OPTIMISTIC_ROUNDS = 5;
+
+/** The limit for a caller with `wait: 0`, which has no time to go from one taken key to the next. */
+const MAX_OPTIMISTIC_ROUNDS_WITHOUT_WAIT = 2;
 
 /**
- * How many fencing tokens a reserved key gets. They last for as many microseconds, so they include the tokens of the
- * other keys, which Redis gives out at the same moment.
+ * How many fencing tokens a reserved key gets. A token stands for a microsecond, and Redis gives out the tokens of all
+ * keys at about the same moment. So this range usually includes the greatest of them, and needs no raising.
  */
-const TOKENS_AT_ONCE = 128;
+const TOKENS_PER_RESERVED_KEY = 128;
 
-/** One of the keys that a caller takes. */
-interface Taken {
-  readonly lease: Lease;
-  /** The fencing token of the caller. */
-  readonly token: number;
-  /** The next holder gets a greater one. */
-  readonly last: number;
-}
+/** Queues a request for one key, and resolves when the request has got the key. */
+type Enqueue = <T>(request: WaitRequest<T>) => Promise<T>;
 
-/** Waits for the key of the request. */
-export type Join = <T>(request: WaitRequest<T>) => Promise<T>;
-
-/** What a caller wants, and when it asked. */
-interface Wish {
+/** What a caller wants, as of one round. */
+interface MultiKeyRequest {
   readonly keys: readonly [string, ...string[]];
-  readonly terms: WaitOptions & HoldOptions;
+  readonly options: WaitOptions & HoldOptions;
+  /** When the call began, by `steadyNow()`. */
   readonly requestedAt: number;
   readonly isFirstRound: boolean;
 }
 
+interface AcquiredKey {
+  readonly lease: Lease;
+  readonly fencingToken: number;
+  /** The end of the caller's range of tokens. The next holder of the key gets a greater one. */
+  readonly lastToken: number;
+}
+
 /**
- * Locks on several keys: all or none. The caller reserves all keys at once. If one is taken, it waits for that one, and
- * then reserves the others. So it holds nothing while it waits, and an attempt in vain keeps nobody from a free key.
+ * Acquires several keys as one lock: all of them or none. It works in rounds, and a round that fails releases every key
+ * that it has got.
  *
- * Keys on several servers cannot be reserved. Then it tries them all. A caller with `wait: 0` or `maxWaiters: 0` cannot
- * wait for a key, so it takes them in order, one after the other: of several such callers that collide, one gets all its
- * keys.
+ * The first rounds are optimistic. One command reserves all keys. If one is taken, the next round waits for that key,
+ * and then reserves the others. So the caller holds nothing while it waits, and a failed round keeps nobody from a free
+ * key. Keys on several servers cannot be reserved, so the caller tries them all in parallel instead.
+ *
+ * Later rounds acquire the keys in sorted order, and hold those that they have while they wait. All callers use the
+ * same order, so they cannot deadlock.
  */
 export class MultiKeyAcquirer {
   constructor(
     private readonly context: EngineContext,
-    private readonly join: Join,
+    private readonly enqueue: Enqueue,
   ) {}
 
   /** Acquires all `keys`, which are sorted and distinct, or none. */
-  async acquire(keys: Wish['keys'], terms: Wish['terms']): Promise<LockHandle> {
+  async acquire(keys: MultiKeyRequest['keys'], options: MultiKeyRequest['options']): Promise<LockHandle> {
     const requestedAt = steadyNow(this.context.clock);
-    let end: LockHandle | string | undefined;
-    // A caller with `wait: 0` has no time to wait for one key after the other.
-    const most = terms.wait === 0 ? 2 : TIMES_IN_VAIN;
-    for (let attempt = 1; !(end instanceof LockHandle); attempt += 1) {
-      end = await this.#try({ keys, terms, requestedAt, isFirstRound: attempt === 1 }, attempt > most, end);
+    const optimisticRounds = options.wait === 0 ? MAX_OPTIMISTIC_ROUNDS_WITHOUT_WAIT : MAX_OPTIMISTIC_ROUNDS;
+
+    let blockingKey: string | undefined;
+    for (let round = 1; ; round += 1) {
+      const request = { keys, options, requestedAt, isFirstRound: round === 1 };
+      const outcome = await this.#runRound(request, round <= optimisticRounds ? 'optimistic' : 'in order', blockingKey);
+      if (outcome instanceof LockHandle) return outcome;
+
+      blockingKey = outcome;
     }
-    return end;
   }
 
-  /** Resolves with the lock, or with the key for which the next attempt has to wait. */
-  async #try(wish: Wish, inOrder: boolean, blocked: string | undefined): Promise<LockHandle | string> {
-    const taken: Taken[] = [];
+  /** Resolves with the lock, or with the key for which the next round has to wait. */
+  async #runRound(
+    request: MultiKeyRequest,
+    strategy: 'optimistic' | 'in order',
+    blockingKey: string | undefined,
+  ): Promise<LockHandle | string> {
+    const acquired: AcquiredKey[] = [];
+
     try {
-      const other = inOrder ? await this.#takeInOrder(wish, taken) : await this.#tryAll(wish, taken, blocked);
-      // The lock keeps what it has got.
-      return other ?? (await this.#raiseFences(wish, taken)) ?? this.#hold(wish, taken.splice(0));
+      const missingKey = await (strategy === 'optimistic'
+        ? this.#acquireOptimistically(request, acquired, blockingKey)
+        : this.#acquireInOrder(request, acquired, request.keys));
+      if (missingKey !== undefined) return missingKey;
+
+      const failedKey = await this.#raiseFencingTokens(request, acquired);
+      if (failedKey !== undefined) return failedKey;
+
+      // The leases move from the list to the lock, so they are not released below.
+      return this.#createLock(request, acquired.splice(0));
     } finally {
-      for (const { lease } of taken) this.context.releaser.releaseInBackground(lease);
+      for (const { lease } of acquired) this.context.releaser.releaseInBackground(lease);
     }
   }
 
-  /**
-   * Takes one key after the other, and holds those that it has. All callers do so in the same order, so two of them never
-   * wait for each other.
-   */
-  async #takeInOrder(wish: Wish, taken: Taken[], keys = wish.keys as readonly string[]): Promise<undefined> {
-    for (const key of keys) taken.push(await this.#take(wish, key, {}));
+  /** Waits for one key after the other, and adds each to `acquired`. No key is missing afterwards. */
+  async #acquireInOrder(
+    request: MultiKeyRequest,
+    acquired: AcquiredKey[],
+    keys: readonly string[],
+  ): Promise<undefined> {
+    for (const key of keys) acquired.push(await this.#acquireKey(request, key, {}));
   }
 
-  /** Waits for the key that was taken, then takes the others if they are free. Resolves with one that is not. */
-  async #tryAll(wish: Wish, taken: Taken[], blocked: string | undefined): Promise<string | undefined> {
+  /** Adds the keys that it gets to `acquired`. Resolves with a key that it did not get, if there is one. */
+  async #acquireOptimistically(
+    request: MultiKeyRequest,
+    acquired: AcquiredKey[],
+    blockingKey: string | undefined,
+  ): Promise<string | undefined> {
     const { store, values, cleaner, maxWaiters } = this.context;
-    const { wait, ttl } = wish.terms;
-    if (blocked !== undefined) taken.push(await this.#take(wish, blocked, { foundTaken: true }));
-    const others = wish.keys.filter((key) => key !== blocked);
-    const value = values.next(wish.terms);
-    const free = (): undefined => void others.forEach((key) => cleaner.remove({ key, value, ttl }));
-    const reserving = store.reserve?.(others, value);
-    // If this fails, the questions for each key say why.
-    const other = reserving && (await this.#inTime(wish, reserving).catch(free));
-    if (typeof other === 'string') return other;
+    const { wait, ttl } = request.options;
+
+    // 1. Wait for the key that the last round did not get.
+    if (blockingKey !== undefined) acquired.push(await this.#acquireKey(request, blockingKey, { foundTaken: true }));
+
+    // 2. Reserve the other keys. If the command fails, the attempts of step 3 report why.
+    const keys = request.keys.filter((key) => key !== blockingKey);
+    const value = values.next(request.options);
+    const cancelReservation = (): undefined => {
+      for (const key of keys) cleaner.remove({ key, value, ttl });
+    };
+    const reply = store.reserve?.(keys, value);
+    const takenKey = reply && (await this.#withDeadline(request, reply).catch(cancelReservation));
+    if (typeof takenKey === 'string') return takenKey;
+
+    // Callers without a reservation may each get some keys, and all fail. Those that cannot wait have no second chance,
+    // so they go in order: then one of them gets all its keys.
+    const isReserved = takenKey === null;
     const cannotWait = wait === 0 || maxWaiters === 0;
-    if (other === undefined && cannotWait) return this.#takeInOrder(wish, taken, others);
-    const how = { triesOnce: true, value: other === null ? value : undefined };
-    const tries = await Promise.allSettled(others.map(async (key) => this.#take(wish, key, how)));
-    for (const end of tries) if (end.status === 'fulfilled') taken.push(end.value);
-    const failed = tries.findIndex(({ status }) => status === 'rejected');
-    if (failed === -1) return undefined;
-    if (other === null) free();
-    const reason: unknown = (tries[failed] as PromiseRejectedResult).reason;
-    // A later attempt could only say that the key was taken.
-    if (!(reason instanceof LockNotAcquiredError) && steadyNow(this.context.clock) >= wish.requestedAt + wait) {
-      throw reason;
+    if (!isReserved && cannotWait) return this.#acquireInOrder(request, acquired, keys);
+
+    // 3. Try each key once, in parallel.
+    const mode = { triesOnce: true, value: isReserved ? value : undefined };
+    const results = await Promise.allSettled(keys.map(async (key) => this.#acquireKey(request, key, mode)));
+    for (const result of results) {
+      if (result.status === 'fulfilled') acquired.push(result.value);
     }
-    return others[failed];
+
+    const failure = results.find((result) => result.status === 'rejected');
+    if (failure === undefined) return undefined;
+    if (isReserved) cancelReservation();
+
+    // With no time left, another round could only report that the key was taken, which would hide the real error.
+    const error: unknown = failure.reason;
+    const wasTaken = error instanceof LockNotAcquiredError;
+    if (!wasTaken && steadyNow(this.context.clock) >= request.requestedAt + wait) throw error;
+
+    return keys[results.indexOf(failure)];
   }
 
-  /** `value`: for which the key is reserved. */
-  #take(wish: Wish, key: string, how: Pick<WaitRequest, 'triesOnce' | 'foundTaken' | 'value'>): Promise<Taken> {
-    const { terms, requestedAt } = wish;
-    const isRetry = this.#hasHadFirstTry(wish);
-    const tokens = how.value === undefined ? 1 : TOKENS_AT_ONCE;
-    const hold = (lease: Lease, token: number): Taken => ({ lease, token, last: token + tokens - 1 });
-    const acquire: WaitRequest['redeem'] = (value) =>
-      this.context.store.acquire({ key, value, ttl: terms.ttl, tokens });
-    const redeem = how.value === undefined ? undefined : acquire;
-    // Renewed while the caller waits for the other keys, even if it does not want renewal later.
-    return this.join({
+  /** Queues for one key. If `mode` has a `value`, the key is reserved with it. */
+  #acquireKey(
+    request: MultiKeyRequest,
+    key: string,
+    mode: Pick<WaitRequest, 'triesOnce' | 'foundTaken' | 'value'>,
+  ): Promise<AcquiredKey> {
+    const { options, requestedAt } = request;
+    const isReserved = mode.value !== undefined;
+    const tokens = isReserved ? TOKENS_PER_RESERVED_KEY : 1;
+    const redeem: WaitRequest['redeem'] = (value) =>
+      this.context.store.acquire({ key, value, ttl: options.ttl, tokens });
+
+    return this.enqueue({
       key,
-      options: { ...terms, renew: true },
+      // The lease has to last while the caller waits for the other keys, even if it wants no renewal afterwards.
+      options: { ...options, renew: true },
       requestedAt,
-      isRetry,
+      isRetry: this.#hasHadFirstTry(request),
       isTransferable: false,
-      hold,
-      redeem,
-      ...how,
+      hold: (lease, fencingToken) => ({ lease, fencingToken, lastToken: fencingToken + tokens - 1 }),
+      redeem: isReserved ? redeem : undefined,
+      ...mode,
     });
   }
 
   /**
-   * Until a caller has had its first try, commands get their full time, even beyond `wait`. Otherwise a short `wait` would
-   * do worse than `wait: 0`. That try may take several rounds, if they are quick.
+   * Until a caller has had its first try, commands get their full time, even beyond `wait`. Otherwise a short `wait`
+   * would do worse than `wait: 0`. That try may take several rounds, if they are quick.
    */
-  #hasHadFirstTry({ requestedAt, isFirstRound }: Wish): boolean {
+  #hasHadFirstTry({ requestedAt, isFirstRound }: MultiKeyRequest): boolean {
     const { clock, store } = this.context;
     return !isFirstRound && steadyNow(clock) - requestedAt >= store.commandTimeout;
   }
 
-  /** Settles like `work`, or rejects when a command or the caller has no time left, or its signal aborts. */
-  #inTime<T>(wish: Wish, work: Promise<T>): Promise<T> {
-    const { wait, signal } = wish.terms;
+  /** Settles like `reply`, or rejects when the command or the caller has no time left, or its signal aborts. */
+  #withDeadline<T>(request: MultiKeyRequest, reply: Promise<T>): Promise<T> {
+    const { wait, signal } = request.options;
     const { clock, store } = this.context;
-    if (store.isInstant === true) return unlessAborted(signal, work);
+    if (store.isInstant === true) return unlessAborted(signal, reply);
 
-    const left =
-      wait === 0 || !this.#hasHadFirstTry(wish) ? Infinity : Math.max(0, wish.requestedAt + wait - steadyNow(clock));
-    return unlessAborted(signal, withTimeout(clock, Math.min(store.commandTimeout, left), work));
+    const isLimitedByWait = wait !== 0 && this.#hasHadFirstTry(request);
+    const timeLeft = isLimitedByWait ? Math.max(0, request.requestedAt + wait - steadyNow(clock)) : Infinity;
+    return unlessAborted(signal, withTimeout(clock, Math.min(store.commandTimeout, timeLeft), reply));
   }
 
   /**
-   * Makes the next fencing token of each key exceed that of the lock. Resolves with a key for which that failed, or that
-   * was lost meanwhile. Then a caller that has more time tries again.
+   * The lock has one fencing token, the greatest of its keys. The next holder of any key must get a greater one, so the
+   * counters of the other keys are raised. Resolves with a key for which that failed, or that was lost meanwhile.
    */
-  async #raiseFences(wish: Wish, taken: readonly Taken[]): Promise<string | undefined> {
-    const { clock, store } = this.context;
-    const { wait } = wish.terms;
-    const minToken = greatestToken(taken);
-    const raise = async ({ lease: { key, value, ttl }, last }: Taken): Promise<boolean> => {
-      if (last >= minToken) return true;
-      try {
-        const raising = store.renewQuantum({ key, value, ttl, tokens: 1, lookaheadMs: -1, minToken });
-        return (await this.#inTime(wish, raising)).status === 'kept';
-      } catch (failure) {
-        if (wait === 0 && failure instanceof StoreFailure) {
-          throw backendError(`Could not acquire lock "${key}"`, failure, key);
-        }
-        const now = steadyNow(clock);
-        if (wait > 0 && now >= wish.requestedAt + wait) {
-          throw new LockNotAcquiredError({
-            key,
-            waitedMs: Math.round(now - wish.requestedAt),
-            retryAfterMs: undefined,
-          });
-        }
-        return false;
-      }
-    };
-    const areRaised = await Promise.all(taken.map(raise));
-    return taken.find(({ lease }, index) => areRaised[index] !== true || !lease.isHeld)?.lease.key;
+  async #raiseFencingTokens(request: MultiKeyRequest, acquired: readonly AcquiredKey[]): Promise<string | undefined> {
+    const minToken = greatestToken(acquired);
+    const areRaised = await Promise.all(acquired.map((each) => this.#tryRaise(request, each, minToken)));
+
+    return acquired.find(({ lease }, index) => areRaised[index] !== true || !lease.isHeld)?.lease.key;
   }
 
-  #hold({ terms, requestedAt }: Wish, taken: readonly Taken[]): LockHandle {
+  /** Resolves with whether the key's counter has reached `minToken`. Rejects if no time is left for another round. */
+  async #tryRaise(request: MultiKeyRequest, { lease, lastToken }: AcquiredKey, minToken: number): Promise<boolean> {
+    if (lastToken >= minToken) return true;
+
+    const { clock, store } = this.context;
+    const { key, value, ttl } = lease;
+    try {
+      const reply = store.renewQuantum({ key, value, ttl, tokens: 1, lookaheadMs: IGNORE_WAITERS, minToken });
+      const { status } = await this.#withDeadline(request, reply);
+      return status === 'kept';
+    } catch (failure) {
+      const { requestedAt, options } = request;
+      if (options.wait === 0 && failure instanceof StoreFailure) {
+        throw backendError(`Could not acquire lock "${key}"`, failure, key);
+      }
+
+      const now = steadyNow(clock);
+      if (options.wait > 0 && now >= requestedAt + options.wait) {
+        throw new LockNotAcquiredError({ key, waitedMs: Math.round(now - requestedAt), retryAfterMs: undefined });
+      }
+      return false;
+    }
+  }
+
+  #createLock({ options, requestedAt }: MultiKeyRequest, acquired: readonly AcquiredKey[]): LockHandle {
     const { context } = this;
-    const leases = taken.map(({ lease }) => lease).sort((one, other) => (one.key < other.key ? -1 : 1));
-    const fencingToken = greatestToken(taken);
+    const leases = acquired.map(({ lease }) => lease).sort((one, other) => (one.key < other.key ? -1 : 1));
+    const fencingToken = greatestToken(acquired);
     const start = { fencingToken, requestedAt, heldAt: context.clock.now(), handOver: 'asked' } as const;
-    const held = new HeldLock(context, leases as readonly HeldLease[] as HeldLeases, terms, start);
-    if (!terms.renew) for (const lease of leases) lease.stopRenewalFor(held);
-    return new LockHandle(held, terms);
+    const held = new HeldLock(context, leases as readonly HeldLease[] as HeldLeases, options, start);
+
+    if (!options.renew) {
+      for (const lease of leases) lease.stopRenewalFor(held);
+    }
+    return new LockHandle(held, options);
   }
 }
 
 /** The fencing token of the lock: greater than all earlier ones of each key. */
-function greatestToken(taken: readonly Taken[]): number {
-  return Math.max(...taken.map(({ token }) => token));
+function greatestToken(acquired: readonly AcquiredKey[]): number {
+  return Math.max(...acquired.map(({ fencingToken }) => fencingToken));
 }

@@ -9,7 +9,7 @@ import type { Clock } from '../time/clock.js';
 
 /** What all parts of one engine share. */
 export interface EngineContext {
-  /** Identifies the engine. */
+  /** Tells the locks of this engine from those of other modules in the same async context. */
   readonly engineId: object;
   readonly store: LockStore;
   readonly clock: Clock;

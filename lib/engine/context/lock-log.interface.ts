@@ -9,35 +9,33 @@ export interface LockLog {
   releaseUnconfirmed(key: string, cause: unknown): void;
   /** `forceRelease()` removed a lock. */
   forceReleased(key: string): void;
-  /** The app has dropped the `Lock` object, so nobody can release the lock. `place`: where it was acquired. */
-  dropped(key: string, place: string | undefined): void;
+  /** The app has dropped the `Lock` object that it acquired at `callSite`, so nobody can release the lock. */
+  dropped(key: string, callSite: string | undefined): void;
   /** The server forbids subscriptions. Waiting processes poll from now on. */
   wakeUpsRefused(refusal: Error): void;
   /** Subscribing failed several times. Waiting processes poll until it works. */
   wakeUpsFail(error: Error): void;
 }
 
-/**
- * Catches errors of the log, so that they do not affect locks. `monitor` also hears that subscriptions are forbidden.
- */
+/** Wraps a log so that its errors cannot affect locks. A refused subscription is also reported to the `monitor`. */
 export function guarded(log: LockLog, monitor = NO_MONITOR): LockLog {
   return {
-    lost: (error) => attempt(() => log.lost(error)),
-    releaseUnconfirmed: (key, cause) => attempt(() => log.releaseUnconfirmed(key, cause)),
-    forceReleased: (key) => attempt(() => log.forceReleased(key)),
-    dropped: (key, place) => attempt(() => log.dropped(key, place)),
+    lost: (error) => ignoreErrors(() => log.lost(error)),
+    releaseUnconfirmed: (key, cause) => ignoreErrors(() => log.releaseUnconfirmed(key, cause)),
+    forceReleased: (key) => ignoreErrors(() => log.forceReleased(key)),
+    dropped: (key, callSite) => ignoreErrors(() => log.dropped(key, callSite)),
     wakeUpsRefused: (refusal) => {
-      attempt(() => log.wakeUpsRefused(refusal));
+      ignoreErrors(() => log.wakeUpsRefused(refusal));
       monitor.wakeUpsRefused(refusal);
     },
-    wakeUpsFail: (error) => attempt(() => log.wakeUpsFail(error)),
+    wakeUpsFail: (error) => ignoreErrors(() => log.wakeUpsFail(error)),
   };
 }
 
-function attempt(tell: () => void): void {
+function ignoreErrors(write: () => void): void {
   try {
-    tell();
+    write();
   } catch {
-    // The log itself has failed, so there is no place to report it.
+    // The log itself has failed, so there is nowhere to report the error.
   }
 }

@@ -1,10 +1,15 @@
 import type { LockLostError } from '../../errors/lock-lost.error.js';
 
-/**
- * How the holder got the key: its process asked Redis (`asked`); it asked after a wake-up (`woken`); the previous
- * process gave it the key (`granted`); or another caller of the same process did, without a command (`local`).
- */
-export type HandOver = 'asked' | 'woken' | 'granted' | 'local';
+/** How the holder got the key. */
+export type HandOver =
+  /** By an attempt that its process sent of its own accord. */
+  | 'asked'
+  /** By an attempt after a wake-up. */
+  | 'woken'
+  /** By a grant, when another process released the key. */
+  | 'granted'
+  /** From another caller of the same process, without a command. */
+  | 'local';
 
 /** A caller that wants a lock. */
 export interface MonitoredCall {
@@ -15,7 +20,7 @@ export interface MonitoredCall {
 /** A lock that a caller holds. */
 export interface MonitoredLock extends MonitoredCall {
   readonly fencingToken: number;
-  /** Milliseconds from when the caller asked until it had the lock. */
+  /** Milliseconds from the call until the caller had the lock. */
   readonly waitedMs: number;
   readonly handOver: HandOver;
 }
@@ -29,14 +34,14 @@ export interface LockMonitor {
   readonly monitorsCalls: boolean;
   /** Whether to call the methods below. */
   readonly monitorsLocks: boolean;
-  /** A caller asks for a lock. Calls `ask` once and returns its result. */
-  acquiring<T>(call: MonitoredCall, ask: () => Promise<T>): Promise<T>;
+  /** A caller wants a lock. Calls `acquire` once and returns its result. */
+  acquiring<T>(call: MonitoredCall, acquire: () => Promise<T>): Promise<T>;
   held(lock: MonitoredLock): void;
   /** The holder released the lock. `lost()` follows if the key was already gone from Redis. */
   released(lock: MonitoredLock, heldMs: number): void;
   lost(lock: MonitoredLock, heldMs: number, error: LockLostError): void;
-  /** The key went to another process, although callers of this process wait. `first`: the first of them. */
-  relayed(first: MonitoredCall): void;
+  /** The key went to another process, although callers of this process wait for it. */
+  relayed(firstWaiter: MonitoredCall): void;
   /** The server forbids subscriptions. */
   wakeUpsRefused(refusal: Error): void;
 }
@@ -45,7 +50,7 @@ export interface LockMonitor {
 export const NO_MONITOR: LockMonitor = {
   monitorsCalls: false,
   monitorsLocks: false,
-  acquiring: (_call, ask) => ask(),
+  acquiring: (_call, acquire) => acquire(),
   held: () => undefined,
   released: () => undefined,
   lost: () => undefined,

@@ -40,7 +40,7 @@ export class TieBreaker {
     return longestStay >= 2 * (now - sentAt) + ROLLBACK_MS ? 'held' : 'tie';
   }
 
-  /** Milliseconds until the next attempt. The first waiter gives up after `timeLeft`, and needs an attempt before that. */
+  /** Milliseconds until the next attempt, which has to come before the first waiter gives up, after `timeLeft`. */
   delay({ isFavourite }: Tie, attemptMs: number, timeLeft: number): number {
     const round = Math.max(MIN_ROUND_MS, attemptMs);
     // A favourite that keeps failing is blocked by values that nobody rolls back, so it slows down too.

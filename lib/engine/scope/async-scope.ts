@@ -4,24 +4,24 @@ import type { LockHandle } from '../lock/lock-handle.js';
 
 /** Data that other layers attach to a call. */
 export interface ScopeMarker {
-  /** The call is over, and the mark no longer counts. */
+  /** The call is over, and the marker no longer counts. */
   readonly isOver: boolean;
   /** The lock of the call, once it has one. */
   readonly lock: Lock | undefined;
-  /** Set by `runMarked()`, for `runAgain()`. */
+  /** Set by `runWithMarker()`, for `runAgain()`. */
   scope: Scope | undefined;
 }
 
-/** What the running code holds: a lock or a mark. */
+/** One level of the async context. It holds a lock or a marker, and links to the level around it. */
 export interface Scope {
   readonly lock: LockHandle | undefined;
-  readonly mark: ScopeMarker | undefined;
+  readonly marker: ScopeMarker | undefined;
   readonly outer: Scope | undefined;
 }
 
 /**
- * One storage for all engines and purposes, because each storage costs time with every promise of the process. A lock
- * knows its engine by its `realm`.
+ * Performance: each `AsyncLocalStorage` adds to the cost of every promise in the process. So there is one for all
+ * engines and purposes, and locks are told apart by their `engineId`.
  */
 const scopes = new AsyncLocalStorage<Scope | undefined>();
 
@@ -44,69 +44,73 @@ function callEagerly<T>(lock: Lock, body: (lock: Lock) => T | PromiseLike<T>): T
 }
 
 function scopeOf(lock: Lock): Scope {
-  return { lock: lock as LockHandle, mark: undefined, outer: enclosingScope() };
+  return { lock: lock as LockHandle, marker: undefined, outer: enclosingScope() };
 }
 
-/** Plain promises are not lazy. Awaiting them once more would cost a tenth of a hand-over. */
+/** Performance: a native promise is never lazy, and awaiting it once more would cost a tenth of a hand-over. */
 function mayBeLazy(result: unknown): boolean {
   const isObject = (typeof result === 'object' && result !== null) || typeof result === 'function';
   return isObject && result.constructor !== Promise;
 }
 
-/** Runs `body` in an async context with `mark`, which also holds the lock of the mark as soon as there is one. */
-export function runWithMarker<T>(mark: ScopeMarker, body: () => T): T {
-  mark.scope = { lock: undefined, mark, outer: enclosingScope() };
-  return scopes.run(mark.scope, body);
+/** Runs `body` in an async context with `marker`, which also holds the lock of the marker as soon as there is one. */
+export function runWithMarker<T>(marker: ScopeMarker, body: () => T): T {
+  marker.scope = { lock: undefined, marker, outer: enclosingScope() };
+  return scopes.run(marker.scope, body);
 }
 
-/** Runs `body` in the scope where `mark` was set. Other async storages keep their values. */
+/** Runs `body` in the scope where `marker` was set. Other async storages keep their values. */
 export function runAgain<T>({ scope }: ScopeMarker, body: () => T): T {
   return scopes.run(scope, body);
 }
 
 /**
- * The surrounding scope, without inner ones that are over. Work that restarts itself would otherwise keep all scopes it
- * ever had.
+ * The innermost scope that has not ended. Work that restarts itself would otherwise keep all of its earlier scopes in
+ * memory.
  */
 function enclosingScope(): Scope | undefined {
   let scope = scopes.getStore();
-  while (scope !== undefined && (lockOf(scope)?.isReleased ?? true) && (scope.mark?.isOver ?? true)) {
-    scope = scope.outer;
-  }
+  while (scope !== undefined && hasEnded(scope)) scope = scope.outer;
   return scope;
 }
 
-/** The innermost mark of this async context that `fits`. */
-export function findMarker<T extends ScopeMarker>(fits: (mark: ScopeMarker) => mark is T): T | undefined {
+function hasEnded(scope: Scope): boolean {
+  const holdsNoLock = lockOf(scope)?.isReleased ?? true;
+  return holdsNoLock && (scope.marker?.isOver ?? true);
+}
+
+/** The innermost marker of this async context that `matches`. */
+export function findMarker<T extends ScopeMarker>(matches: (marker: ScopeMarker) => marker is T): T | undefined {
   for (let scope = scopes.getStore(); scope !== undefined; scope = scope.outer) {
-    if (scope.mark !== undefined && fits(scope.mark)) return scope.mark;
+    if (scope.marker !== undefined && matches(scope.marker)) return scope.marker;
   }
   return undefined;
 }
 
-/** The innermost lock of `realm` that has all `keys` and is not released. */
-export function lockInScope(realm: object, keys: readonly string[] = []): LockHandle | undefined {
-  return findLock(realm, keys, covers);
+/** The innermost lock of the engine that has all `keys` and is not released. */
+export function lockInScope(engineId: object, keys: readonly string[] = []): LockHandle | undefined {
+  return findLock(engineId, keys, covers);
 }
 
-/** The innermost lock of `realm` that has any of `keys` and is still held. */
-export function overlapInScope(realm: object, keys: readonly string[]): LockHandle | undefined {
-  return findLock(realm, keys, overlaps);
+/** The innermost lock of the engine that has any of `keys` and is still held. */
+export function overlapInScope(engineId: object, keys: readonly string[]): LockHandle | undefined {
+  return findLock(engineId, keys, overlaps);
 }
 
-type Fits = (lock: LockHandle, keys: readonly string[]) => boolean;
+type LockFilter = (lock: LockHandle, keys: readonly string[]) => boolean;
 
-const covers: Fits = (lock, keys) => keys.every((key) => lock.keys.includes(key));
-const overlaps: Fits = (lock, keys) => lock.isHeld && keys.some((key) => lock.keys.includes(key));
+const covers: LockFilter = (lock, keys) => keys.every((key) => lock.keys.includes(key));
+const overlaps: LockFilter = (lock, keys) => lock.isHeld && keys.some((key) => lock.keys.includes(key));
 
-function findLock(realm: object, keys: readonly string[], fits: Fits): LockHandle | undefined {
+function findLock(engineId: object, keys: readonly string[], matches: LockFilter): LockHandle | undefined {
   for (let scope = scopes.getStore(); scope !== undefined; scope = scope.outer) {
     const lock = lockOf(scope);
-    if (lock?.engineId === realm && !lock.isReleased && fits(lock, keys)) return lock;
+    const isCandidate = lock?.engineId === engineId && !lock.isReleased;
+    if (isCandidate && matches(lock, keys)) return lock;
   }
   return undefined;
 }
 
-function lockOf({ lock, mark }: Scope): LockHandle | undefined {
-  return lock ?? (mark?.lock as LockHandle | undefined);
+function lockOf({ lock, marker }: Scope): LockHandle | undefined {
+  return lock ?? (marker?.lock as LockHandle | undefined);
 }

@@ -9,20 +9,22 @@ export function withTimeout<T>(clock: Clock, ms: number, work: Promise<T>): Prom
   return new Promise<T>((resolve, reject) => {
     const giveUp = (): void => reject(timeoutFailure(`Redis did not answer within ${ms} ms`));
     const timer = clock.setTimer(ms, () => clock.afterReads(giveUp), 'process', 'steady');
-    const end = (): void => clock.clearTimer(timer);
-    work.then(end, end);
+    const clearTimer = (): void => clock.clearTimer(timer);
+
+    work.then(clearTimer, clearTimer);
     work.then(resolve, (error: unknown) => reject(asStoreFailure(error)));
   });
 }
 
-/** The failure of a command without an answer in time. Redis may have executed it. */
+/** The failure of a command whose reply did not arrive in time. Redis may have executed it. */
 export function timeoutFailure(message: string): StoreFailure {
   return new StoreFailure(message, { transient: true, applied: 'unknown' });
 }
 
-/** Any other error of a store breaks its contract, and counts as an unknown outcome. */
+/** A store that throws anything but a `StoreFailure` breaks its contract. The outcome then counts as unknown. */
 export function asStoreFailure(error: unknown): StoreFailure {
   if (error instanceof StoreFailure) return error;
+
   const message = error instanceof Error ? error.message : String(error);
   return new StoreFailure(message, { transient: false, applied: 'unknown', cause: error });
 }

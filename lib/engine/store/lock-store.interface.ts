@@ -24,28 +24,30 @@ export const IGNORE_WAITERS = -1;
 
 /** Receives the wake-ups of this process. No method may throw. */
 export interface WakeListener {
-  /** The key may be free for this process, which should ask for it. */
+  /** The key may be free for this process, which should send an attempt. */
   onWake(key: string): void;
   /** This process has got the key. Only stores that use offers call it. */
-  onGranted?(granted: Grant): void;
-  /** `forceRelease()` has taken the lock away from the holders with this value. Called at least in their processes. */
+  onGranted?(grant: Grant): void;
+  /** The holders with this value were force-released. At least their own processes get this call. */
   onForceReleased?(key: string, value: string): void;
   /** Wake-ups arrive from now on. Earlier ones are lost. */
   onOpen(): void;
-  /** No wake-ups arrive from now on: for a while, or for good if the server forbids subscriptions (`refusal`). */
+  /** No wake-ups arrive for a while. With a `refusal`, the server forbids subscriptions, and none will ever arrive. */
   onClosed(refusal?: Error): void;
   /**
-   * Subscribing has failed several times, although Redis answers commands. The store keeps trying. Called once until it
-   * succeeds.
+   * Subscribing has failed several times, although Redis replies to commands. The store keeps trying, and does not call
+   * this again before it has succeeded.
    */
   onTrouble?(error: Error): void;
 }
 
 /**
- * Stores the locks. If the store does not work, every method rejects with a `StoreFailure`, and never with another
- * error. Each method settles at most `commandTimeout` after its command was sent. A command only waits to be sent while
- * the store connects, or answers other commands. As long as the connection lasts, commands for one key take effect in
- * the order of the calls.
+ * Stores the locks: on one Redis, a Cluster, a quorum of servers, or in memory. Every store guarantees:
+ *
+ * - If it does not work, its methods reject with a `StoreFailure`, and never with another error.
+ * - Each method settles at most `commandTimeout` after its command was sent.
+ * - A command only waits to be sent while the store connects, or while replies to other commands keep arriving.
+ * - As long as the connection lasts, commands for one key take effect in the order of the calls.
  */
 export interface LockStore {
   /**
@@ -73,14 +75,14 @@ export interface LockStore {
   readonly records: RecordStore;
 
   /**
-   * Takes the key if it is free or already holds `value`. In both cases the lease lasts at least `ttl` from now, with a new
-   * fencing token.
+   * Acquires the key if it is free or already holds `value`. In both cases the lease lasts at least `ttl` from now,
+   * with a new fencing token.
    */
   acquire(request: AcquireRequest): Promise<AcquireOutcome>;
 
   /**
-   * Reserves all `keys` for a caller with this `value`, for a moment, or none of them. Resolves with one that is taken, or
-   * with `null`. Returns `undefined` if one command cannot reserve them.
+   * Briefly reserves all `keys` for the caller with this `value`, or none of them. Resolves with `null` on success, and
+   * otherwise with a key that is taken. Returns `undefined` if one command cannot reach all the keys.
    */
   reserve?(keys: readonly string[], value: string): Promise<string | null> | undefined;
 
@@ -90,7 +92,7 @@ export interface LockStore {
    */
   acquireOrQueue(request: QueueingRequest): Promise<AcquireOutcome>;
 
-  /** Asks whether another process waits for the key. If none does, the lease lasts `ttl` from now. */
+  /** Renews the lease for `ttl` and reserves new fencing tokens, unless another process waits for the key. */
   renewQuantum(request: RenewQuantumRequest): Promise<RenewQuantumOutcome>;
 
   /**
@@ -109,25 +111,25 @@ export interface LockStore {
   onReconnect?(listener: () => void): void;
 
   /**
-   * Lets the lease last `ttl` milliseconds from now if the key holds `value`. Only makes it shorter if `shortens` is
-   * true. Never creates a key.
+   * Lets the lease last `ttl` milliseconds from now if the key holds `value`. The lease only gets shorter with
+   * `shortens`. Never creates a key.
    */
   renew(key: string, value: string, ttl: number, shortens?: boolean): Promise<RenewOutcome>;
 
   /**
-   * Replaces `from` with `value` in the key, also if it holds `value` already. So it may be repeated after an unknown
-   * outcome. The lease lasts at least `ttl` milliseconds from now; a negative `ttl` shortens it by that much. Without this
-   * method, no lock can be handed off.
+   * Replaces `from` with `value` in the key. It also succeeds if the key holds `value` already, so it may be repeated
+   * after an unknown outcome. The lease lasts at least `ttl` milliseconds from now; a negative `ttl` shortens it by
+   * that much. Without this method, no lock can be handed off.
    */
   replace?(key: string, from: string, value: string, ttl: number): Promise<ReplaceOutcome>;
 
   /**
-   * Releases the key if it holds `value`. The process that has waited longest gets it, or the next one that asks. With
-   * `keepFor` > 0, the key expires after that many milliseconds instead, and that process is woken to learn it.
-   * The exception is `SILENT_RELEASE_MS`, which wakes nobody.
+   * Releases the key if it holds `value`. The process that has waited longest gets it, or else the next attempt.
    *
-   * `heldFor`: how long the next turn will probably last, in ms; default: 0. A process that polls keeps its place if it
-   * asks within that time.
+   * @param keepFor If above 0, the key expires after this many milliseconds instead, and the first waiting process is
+   * woken to learn that. The exception is `SILENT_RELEASE_MS`, which wakes nobody.
+   * @param heldFor How long the next holder will probably keep the key, in ms; default: 0. A process that polls stays
+   * in the queue if its next poll is due within that time.
    */
   release(key: string, value: string, keepFor: number, heldFor?: number): Promise<ReleaseOutcome>;
 
@@ -138,35 +140,33 @@ export interface LockStore {
   inspectAll(keys: readonly string[]): Promise<readonly (StoredLock | null)[]>;
 
   /**
-   * Finds the keys that begin with `prefix`, some at a time, and perhaps twice. It may miss keys that are added or removed
-   * meanwhile.
+   * Finds the keys that begin with `prefix`, in batches. A key may appear twice, and one that is added or removed
+   * meanwhile may be missed.
    */
   scan(prefix: string): AsyncGenerator<readonly string[], void, undefined>;
 
   /**
-   * Removes the key, whoever holds it, or only if it holds the `value`. Returns whether there was one. On a quorum, later
-   * commands may overtake it.
+   * Removes the key, or with a `value` only if it holds that value. Resolves with whether it did. On a quorum, later
+   * commands may overtake this one.
    */
   forceRelease(key: string, value?: string): Promise<boolean>;
 
   /**
-   * Asks a server of a quorum for its name. Returns `null` if it has none: then it grants nothing. A server without a
-   * name takes the one that is passed, and grants nothing for `closedFor` milliseconds. It remembers the greatest
-   * `longestTtl` that was passed.
+   * Reads the node ID of a server of a quorum. Resolves with `null` if the server has none, in which case it grants
+   * nothing. A server without an ID takes the one that is passed, and is quarantined for `quarantineMs`. Each server
+   * remembers the greatest `longestTtl` that it was sent.
    */
-  identify?(introduction: IdentifyRequest): Promise<QuorumMember | null>;
+  identify?(request: IdentifyRequest): Promise<QuorumMember | null>;
 
   /** Starts to connect, if necessary. Does not wait or throw: the other methods report failures. */
   open(): void;
 
   /**
-   * Sends at once what `send` asks for, and what still waits: the process ends after this turn of the event loop. A store
-   * without this method keeps nothing after its process.
+   * Writes the backlog, and the commands that `send` issues, to the socket at once, because the process exits after
+   * this turn of the event loop. A store without this method keeps nothing beyond its process.
    */
   flushOnExit?(send: () => void): void;
 
-  /**
-   * Sends the commands that still wait, receives their answers, and closes the connections of the store. Never rejects.
-   */
+  /** Sends the backlog, waits for the replies, and closes the connections of the store. Never rejects. */
   close(): Promise<void>;
 }

@@ -15,11 +15,11 @@ export interface RecordWrite extends StoredRecord {
   readonly key: string;
   /** Milliseconds until the record expires. */
   readonly ttl: number;
-  /** The write is refused while the store's clock is before this time, in milliseconds since 1970. */
+  /** The write is rejected while the store's clock is before this time, in milliseconds since 1970. */
   readonly notBefore: number;
 }
 
-/** `outdated`: the store has a greater version. `early`: the store's clock has not reached `notBefore`. */
+/** A write is `outdated` if the store has a greater version, and `early` if its clock is before `notBefore`. */
 export type WriteOutcome = 'written' | 'outdated' | 'early';
 
 /** Keeps one record for each key. Like `LockStore`, it rejects with a `StoreFailure` if it does not work. */
@@ -29,6 +29,6 @@ export interface RecordStore {
   /** Replaces a record with the same or a smaller version, so a write may be repeated. */
   write(write: RecordWrite): Promise<WriteOutcome>;
 
-  /** Finds the keys that have a record, some at a time, and perhaps twice. */
+  /** Finds the keys that have a record, in batches. A key may appear twice. */
   scan(): AsyncGenerator<readonly string[], void, undefined>;
 }

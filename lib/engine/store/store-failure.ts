@@ -4,11 +4,11 @@ import { LockBackendError } from '../../errors/lock-backend.error.js';
 export interface StoreFailureInit {
   /** Whether another attempt may succeed without a change to the setup. */
   readonly transient: boolean;
-  /** `unknown`: the command may have been executed, or may still be. */
+  /** Whether the command took effect. It is `'unknown'` if Redis may have executed it, or may still do so. */
   readonly applied: 'no' | 'unknown';
   /**
-   * Set if a server of a quorum is new or has lost its data, and so grants no locks. `unnamed`: it does not even know that
-   * it belongs to the quorum.
+   * Set if a server of a quorum is new or has lost its data, and so grants no locks. It has `'no id'` until a process
+   * identifies it as a member, and is then `'waiting'` for the leases that it may have forgotten to end.
    */
   readonly quarantine?: 'waiting' | 'no id' | undefined;
   readonly cause?: unknown;
@@ -29,7 +29,7 @@ export class StoreFailure extends Error {
   }
 }
 
-/** The error for a caller. `what`: what the store did not do. */
-export function backendError(what: string, failure: StoreFailure, key?: string): LockBackendError {
-  return new LockBackendError(`${what}: ${quoted(failure)}.`, { key, cause: failure.cause ?? failure });
+/** The error for a caller. Its message is the `summary`, followed by that of the failure. */
+export function backendError(summary: string, failure: StoreFailure, key?: string): LockBackendError {
+  return new LockBackendError(`${summary}: ${quoted(failure)}.`, { key, cause: failure.cause ?? failure });
 }

@@ -1,7 +1,7 @@
 /** One attempt to take a key. */
 export interface AcquireRequest {
   readonly key: string;
-  /** What the key holds while this process has it: owner token and metadata. Repeated attempts use the same value. */
+  /** What the key holds while this process has it: owner token and metadata. A retry uses the same value. */
   readonly value: string;
   /** Milliseconds. */
   readonly ttl: number;
@@ -15,16 +15,16 @@ export interface AcquireRequest {
 export interface Offer {
   readonly value: string;
   readonly tokens: number;
-  /** The number of the command that made the offer. */
+  /** The number of the attempt that made the offer. */
   readonly attempt: number;
 }
 
-/** This process got the key while it waited, for `GRANT_MS` from then on. */
+/** Redis has accepted an offer: this process got the key while it waited, with a lease of `GRANT_MS`. */
 export interface Grant {
   readonly key: string;
   readonly value: string;
   readonly attempt: number;
-  /** The first of as many as were offered. */
+  /** The first of the tokens that the offer requested. */
   readonly fencingToken: number;
   /**
    * Whether no connection has broken since that attempt. Otherwise the grant may come from a server that no longer
@@ -41,7 +41,7 @@ export interface QueueingRequest extends AcquireRequest {
   readonly nextPollInMs: number | undefined;
 }
 
-/** Asks whether this process may keep the key for another turn. */
+/** A request to keep the key for another quantum. */
 export interface RenewQuantumRequest {
   readonly key: string;
   readonly value: string;
@@ -49,20 +49,20 @@ export interface RenewQuantumRequest {
   readonly ttl: number;
   readonly tokens: number;
   /**
-   * How long the turn would last, in ms. A process that polls and comes within that time counts as waiting. -1: the
-   * process keeps the key, whoever waits.
+   * How long the quantum would last, in ms. A process whose next poll is due within that time counts as waiting. With
+   * `IGNORE_WAITERS`, this process keeps the key even if others wait.
    */
   readonly lookaheadMs: number;
   /** Every new token is at least this. */
   readonly minToken?: number;
 }
 
-/** The client has sent the command more than once, so a copy of it may still arrive. */
-interface Sent {
+interface MaybeResent {
+  /** Whether the client has sent the command more than once, so that a copy of it may still arrive. */
   readonly isResent?: boolean;
 }
 
-export interface TakenOutcome extends Sent {
+export interface TakenOutcome extends MaybeResent {
   readonly status: 'taken';
   /** Milliseconds until the holder's lease ends, `Infinity` without an expiry. */
   readonly remaining: number;
@@ -84,18 +84,22 @@ export interface Tie {
   readonly isFavourite: boolean;
 }
 
-/** `lasts`: for how many ms, if that is not the `ttl`. */
-interface AcquiredOutcome extends Sent {
+interface AcquiredOutcome extends MaybeResent {
   readonly status: 'acquired';
   readonly fencingToken: number;
+  /** How many milliseconds the lease lasts, if that is not the `ttl`. */
   readonly lasts?: number;
 }
 
 export type AcquireOutcome = AcquiredOutcome | TakenOutcome;
 
-/** `left`: how many ms the lease lasted before. */
 export type ReplaceOutcome =
-  | { readonly status: 'replaced'; readonly fencingToken: number; readonly left: number }
+  | {
+      readonly status: 'replaced';
+      readonly fencingToken: number;
+      /** How many milliseconds were left of the lease before the command. */
+      readonly left: number;
+    }
   | { readonly status: 'free' }
   | TakenOutcome;
 
@@ -107,31 +111,35 @@ export type RenewQuantumOutcome =
   | { readonly status: 'stolen' };
 
 /**
- * - `resent`: renewed, by a command that was sent twice and may be executed once more.
- * - `longer`: renewed, but the lease lasts at least about a second longer than the `ttl`. Either a longer renewal was
- *   executed before, or the clock of the server was set back. Never the outcome of a renewal that `shortens`.
+ * Three outcomes mean that the lease was renewed. Two of them add a warning:
+ *
+ * - After `resent`, a second copy of the command may still be executed.
+ * - After `longer`, the lease outlasts the `ttl` by about a second or more. Either a longer renewal was executed
+ *   before, or the server's clock was set back. A renewal that `shortens` never has this outcome.
  */
 export type RenewOutcome = 'renewed' | 'resent' | 'longer' | 'expired' | 'stolen';
 
-/** What a process tells a server of a quorum. */
+/** What a process sends to a server of a quorum to learn or assign its node ID. */
 export interface IdentifyRequest {
+  /** The ID for a server that has none yet. */
   readonly nodeId?: string;
-  /** Milliseconds. */
+  /** For how many milliseconds a server that takes this ID grants nothing. */
   readonly quarantineMs?: number;
-  /** Milliseconds: no lease of the process is longer. */
+  /** The longest lease that this process uses, in milliseconds. */
   readonly longestTtl: number;
 }
 
 /** What a server of a quorum knows about itself. */
 export interface QuorumMember {
   readonly nodeId: string;
-  /** Milliseconds: the longest that any process has named. */
+  /** The longest lease that any process has announced, in milliseconds. */
   readonly longestTtl: number;
 }
 
-/** What a key holds. `ttl`: in milliseconds, `Infinity` without an expiry. */
+/** What a key holds. */
 export interface StoredLock {
   readonly value: string;
+  /** Milliseconds until the key expires, `Infinity` without an expiry. */
   readonly ttl: number;
   /** How many processes wait in the queue. */
   readonly processes: number;

@@ -1,22 +1,19 @@
 import { MAX_TIMER_MS } from '../../redis-lock.constants.js';
 
-/** Returned by `setTimer()`. Clearing a timer that has rung, or `undefined`, does nothing. */
+/** Returned by `setTimer()`. Clearing a timer that has fired, or `undefined`, does nothing. */
 export type Timer = unknown;
 
-/** The time. Tests and the simulation have clocks of their own. All figures are in milliseconds. */
+/** The engine's only source of time, which tests and the simulation replace. All figures are in milliseconds. */
 export interface Clock {
   /** Monotonic, and includes the time for which the machine was suspended. Only differences have a meaning. */
   now(): number;
-  /**
-   * The part of `now()` that may not have passed: the machine was suspended, or its wall clock was set forward.
-   * Default: 0.
-   */
+  /** The part of `now()` that may not have passed: the machine was suspended, or its wall clock was set forward. */
   readonly jumpedMs: number;
   /** Milliseconds since 1970. May jump. */
   epoch(): number;
   /**
-   * `'process'` keeps the process alive until the timer rings, `'background'` does not. A `'steady'` timer does not
-   * ring sooner when `now()` jumps.
+   * `'process'` keeps the process alive until the timer fires, `'background'` does not. A `'steady'` timer does not
+   * fire sooner when `now()` jumps.
    */
   setTimer(delay: number, callback: () => void, keepAlive: 'process' | 'background', pace?: 'steady'): Timer;
   /** As `setTimer()`, for a time of `now()`. */
@@ -31,14 +28,14 @@ export interface Clock {
  * `minHold` and `maxHold` do not, so setting the clock forward does not cut them short.
  */
 export function steadyNow(clock: Clock): number {
+  // Reading the time may detect a jump, so it comes first.
   const now = clock.now();
   return now - clock.jumpedMs;
 }
 
-/** The clock of this process. It looks its functions up at each call, so that fake timers of tests take effect. */
+/** A clock with one native timer for each timer. It reads the globals at each call, so fake timers take effect. */
 export const nativeClock: Clock = {
   now: () => performance.now(),
-  jumpedMs: 0,
   jumpedMs: 0,
   epoch: () => Date.now(),
   setTimer(delay, callback, keepAlive) {

@@ -19,12 +19,13 @@ export function parseDuration(text: string): number | undefined {
 
   const [, amount, unit] = WITH_UNIT.exec(bare) ?? [];
   if (unit === undefined) return undefined;
+
   const ms = Number(amount) * UNIT_MS[unit.toLowerCase() as keyof typeof UNIT_MS];
   // In floating point, 1.1 * 3_600_000 is not an integer.
   return Number.isInteger(ms) ? ms : Number(ms.toPrecision(15));
 }
 
-/** What an error adds to its remedy when `text` was refused as a duration. */
+/** What an error adds to its remedy when `text` was rejected as a duration. */
 export function durationHint(text: string): string {
   if (MINUTES_OR_MONTHS.test(unwrap(text))) return "M could mean minutes or months, so write 'm' for minutes";
   return "a duration such as '500ms', '30s', '1.5m', '6h', '2d' or '1w' works too, up to 24 days";

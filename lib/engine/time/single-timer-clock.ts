@@ -3,40 +3,46 @@ import { SuspendAwareTime } from './suspend-aware-time.js';
 import type { Clock } from './clock.js';
 
 /**
- * The longest delay of the timer. Node's timers stand still while the machine is suspended, so the clock looks at the
- * time at least this often.
+ * The longest delay of the native timer. Node's timers stop while the machine is suspended, so the clock reads the time
+ * at least this often.
  */
-const LONGEST_SLEEP_MS = 1_000;
+const MAX_SLEEP_MS = 1_000;
 
-/** For this many alarms that are set, the clock may ring a millisecond late. */
-const ALARMS_PER_MS = 1_000;
+/** For each this many pending timers, the clock may fire one millisecond late. */
+const TIMERS_PER_MS_OF_SLACK = 1_000;
 
-/** A class, because V8 creates object literals that tend to live long in its old space, and their callbacks with them. */
+/**
+ * Performance: this is a class because V8 allocates object literals that tend to live long in its old space. There they
+ * would keep their callbacks in memory until the next full collection.
+ */
 class TimerEntry implements ListLinks<TimerEntry> {
   previous: TimerEntry | undefined;
   next: TimerEntry | undefined;
-  /** It rang, or was cleared. */
+  /** Whether it has fired or was cleared. */
   isOver = false;
 
-  /** `jumped`: for a steady alarm, how far the time had jumped when `at` was set. */
+  /** @param jumpedMsAtStart The clock's `jumpedMs` when a steady timer was set; `undefined` for other timers. */
   constructor(
     readonly at: number,
     readonly callback: () => void,
     readonly keepsAlive: boolean,
-    readonly jumped: number | undefined,
+    readonly jumpedMsAtStart: number | undefined,
   ) {}
 }
 
 /**
- * The clock of this process, with one timer of Node for all alarms. Most alarms guard a command, a wait or a lease, and
- * are cleared within a round trip. With timers of Node, that would cost more than the rest of the engine. So setting
- * and clearing an alarm is cheap, and the clock searches all of them when one may ring.
+ * The clock of this process. All of its timers share one native timer.
+ *
+ * Performance: most timers guard a command, a wait or a lease, and are cleared within a round trip. Native timers for
+ * them would cost more than the rest of the engine. Here, setting and clearing a timer only links and unlinks a list
+ * entry, and the list is searched when the native timer fires.
  */
 export class SingleTimerClock implements Clock {
-  readonly #alarms = new IntrusiveList<TimerEntry>();
-  #keepers = 0;
-  #timer: NodeJS.Timeout | undefined;
-  #timerAt = Infinity;
+  readonly #entries = new IntrusiveList<TimerEntry>();
+  /** How many entries keep the process alive. */
+  #keepAliveCount = 0;
+  #nativeTimer: NodeJS.Timeout | undefined;
+  #nativeTimerAt = Infinity;
   readonly #time = new SuspendAwareTime();
 
   now(): number {
@@ -56,19 +62,28 @@ export class SingleTimerClock implements Clock {
   }
 
   setTimerAt(at: number, callback: () => void, keepAlive: 'process' | 'background', pace?: 'steady'): TimerEntry {
-    const alarm = new TimerEntry(at, callback, keepAlive === 'process', pace === 'steady' ? this.jumpedMs : undefined);
-    this.#alarms.add(alarm);
-    if (at < this.#timerAt) this.#arm(at);
-    if (alarm.keepsAlive && (this.#keepers += 1) === 1) this.#timer?.ref();
-    return alarm;
+    const entry = new TimerEntry(at, callback, keepAlive === 'process', pace === 'steady' ? this.jumpedMs : undefined);
+    this.#entries.add(entry);
+    if (at < this.#nativeTimerAt) this.#setNativeTimer(at);
+
+    if (entry.keepsAlive) {
+      this.#keepAliveCount += 1;
+      if (this.#keepAliveCount === 1) this.#nativeTimer?.ref();
+    }
+    return entry;
   }
 
-  /** The timer stays: an unnecessary ring is cheaper than setting it again. */
-  clearTimer(alarm: TimerEntry | undefined): void {
-    if (alarm === undefined || alarm.isOver) return;
-    alarm.isOver = true;
-    this.#alarms.remove(alarm);
-    if (alarm.keepsAlive && (this.#keepers -= 1) === 0) this.#timer?.unref();
+  /** Leaves the native timer running, because firing for nothing is cheaper than setting it again. */
+  clearTimer(entry: TimerEntry | undefined): void {
+    if (entry === undefined || entry.isOver) return;
+
+    entry.isOver = true;
+    this.#entries.remove(entry);
+
+    if (entry.keepsAlive) {
+      this.#keepAliveCount -= 1;
+      if (this.#keepAliveCount === 0) this.#nativeTimer?.unref();
+    }
   }
 
   /** Node reads sockets between its timers and its immediates. */
@@ -76,42 +91,46 @@ export class SingleTimerClock implements Clock {
     setImmediate(callback);
   }
 
-  #arm(at: number): void {
-    clearTimeout(this.#timer);
-    this.#timerAt = at;
-    // Searching many alarms takes longer, so it is done less often.
-    const wait = Math.ceil(at - this.now()) + Math.floor(this.#alarms.size / ALARMS_PER_MS);
-    // An alarm may have become due while others rang. Node warns of a negative delay.
-    const delay = Math.max(0, Math.min(wait, LONGEST_SLEEP_MS));
-    this.#timer = setTimeout(() => this.#ring(), delay);
-    if (this.#keepers === 0) this.#timer.unref();
+  #setNativeTimer(at: number): void {
+    clearTimeout(this.#nativeTimer);
+    this.#nativeTimerAt = at;
+
+    // Searching many entries takes longer, so it is done less often.
+    const wait = Math.ceil(at - this.now()) + Math.floor(this.#entries.size / TIMERS_PER_MS_OF_SLACK);
+    // A timer may have become due while others fired. Node warns of a negative delay.
+    const delay = Math.max(0, Math.min(wait, MAX_SLEEP_MS));
+
+    this.#nativeTimer = setTimeout(() => this.#fireDue(), delay);
+    if (this.#keepAliveCount === 0) this.#nativeTimer.unref();
   }
 
-  #ring(): void {
+  #fireDue(): void {
     const now = this.now();
     const due: TimerEntry[] = [];
-    let next = Infinity;
-    for (let alarm = this.#alarms.first; alarm !== undefined; alarm = alarm.next) {
-      const at = this.#dueAt(alarm);
-      if (at <= now) due.push(alarm);
-      else if (at < next) next = at;
+    let nextAt = Infinity;
+    for (let entry = this.#entries.first; entry !== undefined; entry = entry.next) {
+      const at = this.#dueAt(entry);
+      if (at <= now) due.push(entry);
+      else if (at < nextAt) nextAt = at;
     }
-    this.#timerAt = Infinity;
-    if (next < Infinity) this.#arm(next);
+
+    this.#nativeTimerAt = Infinity;
+    if (nextAt < Infinity) this.#setNativeTimer(nextAt);
+
     try {
-      for (const alarm of due.sort((one, other) => this.#dueAt(one) - this.#dueAt(other))) {
-        if (alarm.isOver) continue;
-        this.clearTimer(alarm);
-        alarm.callback();
+      for (const entry of due.sort((one, other) => this.#dueAt(one) - this.#dueAt(other))) {
+        if (entry.isOver) continue;
+        this.clearTimer(entry);
+        entry.callback();
       }
     } finally {
       // If a callback threw, the others are still due.
-      if (due.some(({ isOver }) => !isOver)) this.#arm(now);
+      if (due.some(({ isOver }) => !isOver)) this.#setNativeTimer(now);
     }
   }
 
-  /** A steady alarm rings later by as much as the time has jumped since. */
-  #dueAt({ at, jumped }: TimerEntry): number {
-    return jumped === undefined ? at : at + this.jumpedMs - jumped;
+  /** A steady timer fires later by as much as the time has jumped since it was set. */
+  #dueAt({ at, jumpedMsAtStart }: TimerEntry): number {
+    return jumpedMsAtStart === undefined ? at : at + this.jumpedMs - jumpedMsAtStart;
   }
 }

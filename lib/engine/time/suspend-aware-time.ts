@@ -1,40 +1,44 @@
 /** Smaller gains of the wall clock come from its resolution, or from slow adjustments by NTP. */
-const LEAST_JUMP_MS = 50;
+const MIN_JUMP_MS = 50;
 
-/** How often the wall clock is read at most. Reading it doubles the cost of `now()`. */
-const LOOK_EVERY_MS = 1;
+/** Performance: reading the wall clock doubles the cost of `now()`, so it is read at most this often. */
+const CHECK_INTERVAL_MS = 1;
 
 /**
- * Time that also passes while the machine is suspended. Node's monotonic clock stands still then, but the wall clock
- * does not. So if the wall clock jumps forward, the difference counts as time that has passed. The clock may also have
- * been set forward, so `jumped` says how much of the time is in doubt. Setting the clock back has no effect.
+ * Time that also passes while the machine is suspended. Node's monotonic clock stops then, but the wall clock does not.
+ * So if the wall clock jumps forward, the difference counts as time that has passed. The clock may also have been set
+ * forward, so `jumpedMs` says how much of the time is in doubt. Setting the clock back has no effect.
  *
  * Source: CLOCK_MONOTONIC and CLOCK_BOOTTIME in clock_gettime(2).
  */
 export class SuspendAwareTime {
-  /** The monotonic clock is read first, so a pause in between does not look like a jump later. */
-  #lead = -performance.now() + Date.now();
-  #jumped = 0;
-  #lookedAt = performance.now();
+  /**
+   * How far the wall clock is ahead of the monotonic one. The monotonic clock is read first, so that a stall between
+   * the two readings does not count as a jump later.
+   */
+  #offset = -performance.now() + Date.now();
+  #jumpedMs = 0;
+  #checkedAt = performance.now();
 
   /** Milliseconds for which the machine was suspended, or by which its clock was set forward. Included in `now()`. */
   get jumpedMs(): number {
-    return this.#jumped;
+    return this.#jumpedMs;
   }
 
   now(): number {
     const monotonic = performance.now();
-    if (monotonic - this.#lookedAt >= LOOK_EVERY_MS) this.#look(monotonic);
-    return monotonic + this.#jumped;
+    if (monotonic - this.#checkedAt >= CHECK_INTERVAL_MS) this.#checkForJump(monotonic);
+    return monotonic + this.#jumpedMs;
   }
 
-  #look(monotonic: number): void {
-    const lead = Date.now() - monotonic;
-    // The process may have stood still between the two clocks, which is no jump.
-    if (performance.now() - monotonic >= LOOK_EVERY_MS) return;
-    this.#lookedAt = monotonic;
-    const gained = lead - this.#lead;
-    this.#lead = lead;
-    if (gained >= LEAST_JUMP_MS) this.#jumped += gained;
+  #checkForJump(monotonic: number): void {
+    const offset = Date.now() - monotonic;
+    // The process may have stalled between the two readings, which is not a jump.
+    if (performance.now() - monotonic >= CHECK_INTERVAL_MS) return;
+
+    this.#checkedAt = monotonic;
+    const gained = offset - this.#offset;
+    this.#offset = offset;
+    if (gained >= MIN_JUMP_MS) this.#jumpedMs += gained;
   }
 }

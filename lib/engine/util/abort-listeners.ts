@@ -5,42 +5,62 @@ export interface AbortHandler {
   handleEvent(): void;
 }
 
-/** The handlers of each signal. They share one listener, because Node warns of a leak from the eleventh on. */
-const audiences = new WeakMap<
-  AbortSignalLike,
-  { readonly handlers: Set<AbortHandler>; readonly listener: () => void }
->();
+/** The handlers of one signal. They share a listener, because Node warns of a leak from the eleventh listener on. */
+interface Subscription {
+  readonly handlers: Set<AbortHandler>;
+  readonly listener: () => void;
+}
+
+const subscriptions = new WeakMap<AbortSignalLike, Subscription>();
 
 /** Calls `handler` when the signal aborts. Throws if the object is not a signal. */
 export function listenForAbort(signal: AbortSignalLike, handler: AbortHandler): void {
-  // Belongs to a single request, and does not warn.
-  if (signal instanceof CancellationToken) return signal.addEventListener('abort', handler);
-  const audience = audiences.get(signal);
-  if (audience !== undefined) return void audience.handlers.add(handler);
+  // A token belongs to a single request and never warns of a leak, so its handlers need not share a listener.
+  if (signal instanceof CancellationToken) {
+    signal.addEventListener('abort', handler);
+    return;
+  }
+
+  const subscription = subscriptions.get(signal);
+  if (subscription !== undefined) {
+    subscription.handlers.add(handler);
+    return;
+  }
+
   const handlers = new Set([handler]);
   // A function, because signals based on Node's EventEmitter cannot call objects.
   const listener = (): void => {
-    audiences.delete(signal);
+    subscriptions.delete(signal);
     // Some signals ignore `once`.
     signal.removeEventListener('abort', listener);
     for (const each of handlers) each.handleEvent();
   };
+
   signal.addEventListener('abort', listener, { once: true });
-  audiences.set(signal, { handlers, listener });
+  subscriptions.set(signal, { handlers, listener });
 }
 
 /** Removes the handler, and with the last one the listener. */
 export function stopListening(signal: AbortSignalLike, handler: AbortHandler): void {
-  if (signal instanceof CancellationToken) return signal.removeEventListener('abort', handler);
-  const audience = audiences.get(signal);
-  if (audience?.handlers.delete(handler) !== true || audience.handlers.size > 0) return;
-  audiences.delete(signal);
-  signal.removeEventListener('abort', audience.listener);
+  if (signal instanceof CancellationToken) {
+    signal.removeEventListener('abort', handler);
+    return;
+  }
+
+  const subscription = subscriptions.get(signal);
+  if (subscription === undefined) return;
+
+  const wasListening = subscription.handlers.delete(handler);
+  if (!wasListening || subscription.handlers.size > 0) return;
+
+  subscriptions.delete(signal);
+  signal.removeEventListener('abort', subscription.listener);
 }
 
 /** Settles like `work`, or rejects with the signal's reason as soon as the signal aborts. */
 export function unlessAborted<T>(signal: AbortSignalLike | undefined, work: Promise<T>): Promise<T> {
   if (signal === undefined) return work;
+
   return new Promise<T>((resolve, reject) => {
     // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- what the caller aborted with
     const handler = { handleEvent: (): void => reject(signal.reason) };
@@ -51,17 +71,18 @@ export function unlessAborted<T>(signal: AbortSignalLike | undefined, work: Prom
 }
 
 /**
- * Cancels `wait` if `signal` aborts during `work`. Afterwards it removes its listener, because the signal may live as
+ * Cancels `token` if `signal` aborts during `work`. Afterwards it removes its listener, because the signal may live as
  * long as the app.
  */
 export async function cancelWith<T>(
   signal: AbortSignalLike,
-  wait: CancellationToken,
+  token: CancellationToken,
   work: () => Promise<T>,
 ): Promise<T> {
-  const handler = { handleEvent: () => wait.cancel(signal.reason) };
+  const handler = { handleEvent: () => token.cancel(signal.reason) };
   if (signal.aborted) handler.handleEvent();
   else listenForAbort(signal, handler);
+
   try {
     return await work();
   } finally {

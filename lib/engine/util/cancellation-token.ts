@@ -12,8 +12,10 @@ export interface AbortSignalLike {
 }
 
 /**
- * Stops a wait, like an `AbortController`. Each request needs one, and a real `AbortController` would cost several
- * times as much as the rest of taking a lock.
+ * Stops a wait, like an `AbortController` and its signal in one object.
+ *
+ * Performance: each request needs one, and a real `AbortController` would cost several times as much as the rest of
+ * acquiring a lock.
  */
 export class CancellationToken implements AbortSignalLike {
   #state: { readonly reason: unknown } | undefined;
@@ -39,6 +41,7 @@ export class CancellationToken implements AbortSignalLike {
   /** Only the first call has an effect. */
   cancel(reason: unknown): void {
     if (this.#state !== undefined) return;
+
     this.#state = { reason };
     for (const listener of this.#listeners ?? []) callListener(listener);
   }

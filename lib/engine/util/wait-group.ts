@@ -1,7 +1,7 @@
-/** Counts work that has begun and not ended, for those that wait for its end. */
+/** Counts work in progress, and lets others wait until there is none. Like Go's `sync.WaitGroup`. */
 export class WaitGroup {
   count = 0;
-  readonly #onEnd: (() => void)[] = [];
+  readonly #waiters: (() => void)[] = [];
 
   add(): void {
     this.count += 1;
@@ -9,7 +9,9 @@ export class WaitGroup {
 
   done(): void {
     this.count -= 1;
-    if (this.count === 0) for (const resolve of this.#onEnd.splice(0)) resolve();
+    if (this.count !== 0) return;
+
+    for (const resolve of this.#waiters.splice(0)) resolve();
   }
 
   track<T>(work: Promise<T>): Promise<T> {
@@ -17,8 +19,8 @@ export class WaitGroup {
     return work.finally(() => this.done());
   }
 
-  /** Resolves when nothing is under way. */
+  /** Resolves when no work is in progress. */
   async wait(): Promise<void> {
-    if (this.count > 0) await new Promise<void>((resolve) => this.#onEnd.push(resolve));
+    if (this.count > 0) await new Promise<void>((resolve) => this.#waiters.push(resolve));
   }
 }

@@ -1,12 +1,12 @@
 import type { RecordWrite, StoredRecord, WriteOutcome } from '../../engine/store/record-store.interface.js';
 
-/** With fewer records than this, expired ones are not searched for. */
-const FEW_RECORDS = 1_000;
+/** With fewer records than this, expired ones are not swept. */
+const MIN_SWEEP_SIZE = 1_000;
 
 /** The records of jobs whose locks are in memory. All times are milliseconds since 1970. */
 export class MemoryRecords {
   readonly #records = new Map<string, StoredRecord & { readonly expiresAt: number }>();
-  #sweepAt = FEW_RECORDS;
+  #sweepAt = MIN_SWEEP_SIZE;
 
   read(key: string, now: number): StoredRecord | null {
     const stored = this.#records.get(key);
@@ -33,6 +33,6 @@ export class MemoryRecords {
     for (const [key, { expiresAt }] of this.#records) {
       if (expiresAt <= now) this.#records.delete(key);
     }
-    this.#sweepAt = Math.max(FEW_RECORDS, 2 * this.#records.size);
+    this.#sweepAt = Math.max(MIN_SWEEP_SIZE, 2 * this.#records.size);
   }
 }

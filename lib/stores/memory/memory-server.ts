@@ -1,7 +1,11 @@
-import { hasRoom, permitsOf } from '../../engine/store/permits.js';
+/**
+ * Copies of this package in one process, also of other versions, share one `MemoryServer` through `globalThis`. So the
+ * names and signatures of the public members in this file, and those of `MemoryRecords`, must never change.
+ */
+import { EXCLUSIVE, hasRoom, permitsOf } from '../../engine/store/permits.js';
 import { MemoryRecords } from './memory-records.js';
 
-/** What is asked of a clock. */
+/** The part of a clock that the server needs. */
 export interface MemoryTime {
   /** Monotonic, in milliseconds. */
   now(): number;
@@ -9,21 +13,26 @@ export interface MemoryTime {
   epoch(): number;
 }
 
-/** A store that waits for keys. */
+/** A store, as the receiver of the server's messages. */
 export interface MemorySubscriber {
   /** The key may be free for this store. */
   wake(key: string): void;
-  /** The holders with this value have lost the key. */
+  /** The holders with this value were force-released. */
   takeAway(key: string, value: string): void;
 }
 
-/** Its lease ends at `end`, on the monotonic clock. */
-type Holder = { readonly value: string; readonly end: number; readonly isReleased?: boolean };
+interface Holder {
+  readonly value: string;
+  /** When its lease ends, on the monotonic clock. */
+  readonly end: number;
+  /** Whether it has released the lock, and only keeps the key taken until `end`. */
+  readonly isReleased?: boolean;
+}
 
 /** One key, with its holders and the stores that wait for it. */
 export class MemoryLock {
   holders: readonly Holder[] = [];
-  /** The stores that wait, in their order, and how many holders each of them accepts. */
+  /** The waiting stores in order of arrival, each with the permits that it wants. */
   readonly queue = new Map<MemorySubscriber, number>();
   lastToken = 0;
 
@@ -32,7 +41,9 @@ export class MemoryLock {
   /** What Redis would store: several holders are listed with the ends of their leases. */
   get value(): string {
     const [first] = this.holders;
-    if (first === undefined || permitsOf(first.value) === 1) return first?.value ?? '';
+    if (first === undefined) return '';
+    if (permitsOf(first.value) === EXCLUSIVE) return first.value;
+
     return this.holders.map(({ value, end }) => `${value} ${Math.ceil(end)}`).join(' ');
   }
 
@@ -41,10 +52,12 @@ export class MemoryLock {
     return hasRoom(others, permits);
   }
 
-  /** Whether the key holds `value`, or has room for it and for no store that waits longer. */
-  isFreeFor(value: string, sleeper: MemorySubscriber | undefined): boolean {
-    const [next = sleeper] = this.queue.keys();
-    return this.endOf(value) !== undefined || (next === sleeper && this.hasRoomFor(permitsOf(value)));
+  /** Whether the key holds `value` already, or has room for it while no other store is ahead in the queue. */
+  isFreeFor(value: string, subscriber: MemorySubscriber | undefined): boolean {
+    if (this.endOf(value) !== undefined) return true;
+
+    const [next = subscriber] = this.queue.keys();
+    return next === subscriber && this.hasRoomFor(permitsOf(value));
   }
 
   /** When the lease with this value ends. */
@@ -62,35 +75,35 @@ export class MemoryLock {
     this.holders = this.holders.filter((holder) => holder.value !== value);
   }
 
-  /** Wakes the store that has waited longest, because a lease ends at another time than it knows. */
+  /** Wakes the store that has waited longest, so that it learns the new end of a lease. */
   wakeFirst(): void {
     const [first] = this.queue.keys();
     first?.wake(this.key);
   }
 }
 
-/** With fewer keys than this, expired ones are not searched for. */
-const FEW_KEYS = 1_000;
+/** With fewer keys than this, expired ones are not swept. */
+const MIN_SWEEP_SIZE = 1_000;
 
 /** Copies of the package in one process find the same keys by this property of `globalThis`. */
-const OF_PROCESS = Symbol.for('nestjs-redis-lock:memory');
+const SHARED_SERVER = Symbol.for('nestjs-redis-lock:memory');
 
-/** The locks of one process: to its stores what a Redis server is to processes. */
+/** Plays the part of Redis for the memory stores of one process. Commands run synchronously, so each is atomic. */
 export class MemoryServer {
-  /** Whether it answers stores like a Redis that cannot be reached. */
+  /** Lets tests simulate an outage: while it is set, every command of a store fails. */
   isDown = false;
   readonly records = new MemoryRecords();
   readonly #locks = new Map<string, MemoryLock>();
-  readonly #sleepers = new Set<MemorySubscriber>();
-  #sweepAt = FEW_KEYS;
+  readonly #subscribers = new Set<MemorySubscriber>();
+  #sweepAt = MIN_SWEEP_SIZE;
   #lastToken = 0;
 
   constructor(private readonly clock: MemoryTime) {}
 
-  /** The space that all services of this process share. `clock`: that of the first caller is used. */
+  /** The server that all services of this process share. It keeps the clock of the first caller. */
   static ofProcess(clock: MemoryTime): MemoryServer {
     const shared = globalThis as unknown as Record<symbol, MemoryServer | undefined>;
-    return (shared[OF_PROCESS] ??= new MemoryServer(clock));
+    return (shared[SHARED_SERVER] ??= new MemoryServer(clock));
   }
 
   /** Milliseconds since 1970. */
@@ -108,34 +121,38 @@ export class MemoryServer {
     const now = this.clock.now();
     const lock = this.#locks.get(key) ?? new MemoryLock(key);
     lock.holders = lock.holders.filter(({ end }) => end > now);
+
     const reply = command(lock, now);
+
     const [next] = lock.queue;
-    if (next !== undefined && lock.hasRoomFor(next[1])) next[0].wake(key);
-    // Free keys leave nothing behind. Others may expire, so they are searched when their number has doubled.
+    if (next !== undefined) {
+      const [subscriber, permits] = next;
+      if (lock.hasRoomFor(permits)) subscriber.wake(key);
+    }
+
     if (isUnused(lock, now)) this.#locks.delete(key);
     else this.#locks.set(key, lock);
-    if (this.#locks.size >= this.#sweepAt) {
-      for (const each of this.#locks.values()) if (isUnused(each, now)) this.#locks.delete(each.key);
-      this.#sweepAt = Math.max(FEW_KEYS, 2 * this.#locks.size);
-    }
+    if (this.#locks.size >= this.#sweepAt) this.#sweep(now);
+
     return reply;
   }
 
   /** Reserves fencing tokens, and returns the first. It is the time in microseconds, or the last token plus one. */
-  mint(tokens: number, floor = 0): number {
-    const first = Math.max(this.#lastToken + 1, floor, Math.floor(this.clock.epoch() * 1_000));
+  mint(tokens: number, minToken = 0): number {
+    const first = Math.max(this.#lastToken + 1, minToken, Math.floor(this.clock.epoch() * 1_000));
     this.#lastToken = first + tokens - 1;
     return first;
   }
 
-  join(sleeper: MemorySubscriber): void {
-    this.#sleepers.add(sleeper);
+  /** Subscribes a store to forced releases. */
+  join(subscriber: MemorySubscriber): void {
+    this.#subscribers.add(subscriber);
   }
 
-  /** The store no longer waits for any key. */
-  leave(sleeper: MemorySubscriber): void {
-    this.#sleepers.delete(sleeper);
-    for (const key of this.#locks.keys()) this.run(key, ({ queue }) => queue.delete(sleeper));
+  /** Unsubscribes a store, and removes it from all queues. */
+  leave(subscriber: MemorySubscriber): void {
+    this.#subscribers.delete(subscriber);
+    for (const key of this.#locks.keys()) this.run(key, ({ queue }) => queue.delete(subscriber));
   }
 
   /** All keys that begin with `prefix`. Some may be free. */
@@ -143,17 +160,27 @@ export class MemoryServer {
     return [...this.#locks.keys()].filter((key) => key.startsWith(prefix));
   }
 
-  /** Takes the key away from its holders. Returns whether there was one. */
+  /** Force-releases the key, or with `onlyValue` only if it holds that value. Returns whether it did. */
   free(key: string, onlyValue = ''): boolean {
-    const former = this.run(key, (lock) => {
+    const formerValue = this.run(key, (lock) => {
       const { value } = lock;
       if (onlyValue !== '' && value !== onlyValue) return '';
 
       lock.holders = [];
       return value;
     });
-    if (former !== '') for (const sleeper of this.#sleepers) sleeper.takeAway(key, former);
-    return former !== '';
+    if (formerValue === '') return false;
+
+    for (const subscriber of this.#subscribers) subscriber.takeAway(key, formerValue);
+    return true;
+  }
+
+  /** Removes expired keys. It runs when the number of keys has doubled, so a command takes constant time on average. */
+  #sweep(now: number): void {
+    for (const lock of this.#locks.values()) {
+      if (isUnused(lock, now)) this.#locks.delete(lock.key);
+    }
+    this.#sweepAt = Math.max(MIN_SWEEP_SIZE, 2 * this.#locks.size);
   }
 }
 

@@ -1,7 +1,9 @@
-import { permitsOf } from '../../engine/store/permits.js';
+import { EXCLUSIVE, permitsOf } from '../../engine/store/permits.js';
 import { COMMAND_TIMEOUT_MS, GRANT_MS } from '../../redis-lock.constants.js';
 import type { ReleaseOutcome } from '../../interfaces/lock.interface.js';
 import {
+  IGNORE_WAITERS,
+  SILENT_RELEASE_MS,
   StoreFailure,
   type AcquireOutcome,
   type AcquireRequest,
@@ -24,38 +26,43 @@ export class MemoryStore implements LockStore {
   readonly isShareable = true;
   readonly isInstant = true;
   readonly records: RecordStore = {
-    read: (key) => this.#ask(({ records, epoch }) => ({ record: records.read(this.prefix + key, epoch), now: epoch })),
+    read: (key) =>
+      this.#execute(({ records, epoch }) => ({ record: records.read(this.prefix + key, epoch), now: epoch })),
     write: (write) =>
-      this.#ask(({ records, epoch }) => records.write({ ...write, key: this.prefix + write.key }, epoch)),
+      this.#execute(({ records, epoch }) => records.write({ ...write, key: this.prefix + write.key }, epoch)),
     scan: () => this.#scanRecords(),
   };
 
-  /** Set while the store can be woken. It joins no queue before. */
-  #sleeper: MemorySubscriber | undefined;
+  /** Set while the store can be woken. Without it, the store joins no queue. */
+  #subscriber: MemorySubscriber | undefined;
   #isClosed = false;
 
-  /** Stores of one space with one prefix exclude each other. */
+  /** Stores with the same server and prefix share their locks. */
   constructor(
-    private readonly space: MemoryServer,
+    private readonly server: MemoryServer,
     private readonly prefix = '',
   ) {}
 
-  /** If the key is taken, the `sleeper` joins its queue. */
-  acquire({ key, value, ttl, tokens, minToken }: AcquireRequest, sleeper?: MemorySubscriber): Promise<AcquireOutcome> {
-    return this.#change<AcquireOutcome>(key, value, (lock, end = 0, now) => {
-      if (lock.isFreeFor(value, sleeper)) {
+  /** If the key is taken, the `subscriber` joins its queue. */
+  acquire(
+    { key, value, ttl, tokens, minToken }: AcquireRequest,
+    subscriber?: MemorySubscriber,
+  ): Promise<AcquireOutcome> {
+    return this.#executeOnKey<AcquireOutcome>(key, value, (lock, end = 0, now) => {
+      if (lock.isFreeFor(value, subscriber)) {
         lock.hold(value, Math.max(end, now + ttl));
-        if (sleeper !== undefined) lock.queue.delete(sleeper);
-        return { status: 'acquired', fencingToken: this.#mint(lock, tokens, minToken) };
+        if (subscriber !== undefined) lock.queue.delete(subscriber);
+        return { status: 'acquired', fencingToken: this.#reserveTokens(lock, tokens, minToken) };
       }
-      if (sleeper !== undefined) lock.queue.set(sleeper, permitsOf(value));
-      return this.#taken(lock, now);
+
+      if (subscriber !== undefined) lock.queue.set(subscriber, permitsOf(value));
+      return this.#takenOutcome(lock, now);
     });
   }
 
   reserve(keys: readonly string[], value: string): Promise<string | null> {
-    return this.#ask((space) => {
-      const taken = keys.find((key) => !space.run(this.prefix + key, (lock) => lock.isFreeFor(value, undefined)));
+    return this.#execute((server) => {
+      const taken = keys.find((key) => !server.run(this.prefix + key, (lock) => lock.isFreeFor(value, undefined)));
       if (taken === undefined) {
         for (const key of keys) void this.acquire({ key, value, ttl: RESERVATION_MS, tokens: 1 });
       }
@@ -64,79 +71,98 @@ export class MemoryStore implements LockStore {
   }
 
   acquireOrQueue(request: AcquireRequest): Promise<AcquireOutcome> {
-    return this.acquire(request, this.#sleeper);
+    return this.acquire(request, this.#subscriber);
   }
 
   renewQuantum({ key, value, ttl, tokens, lookaheadMs, minToken }: RenewQuantumRequest): Promise<RenewQuantumOutcome> {
-    return this.#change<RenewQuantumOutcome>(key, value, (lock, end, now) => {
+    return this.#executeOnKey<RenewQuantumOutcome>(key, value, (lock, end, now) => {
       if (end === undefined) return { status: lossOf(lock, value) };
-      const isWanted = [...lock.queue.keys()].some((other) => other !== this.#sleeper);
-      if (isWanted && lookaheadMs >= 0) return { status: 'wanted' };
+
+      const isWanted = [...lock.queue.keys()].some((other) => other !== this.#subscriber);
+      if (isWanted && lookaheadMs !== IGNORE_WAITERS) return { status: 'wanted' };
+
       lock.hold(value, Math.max(end, now + ttl));
-      return { status: 'kept', fencingToken: this.#mint(lock, tokens, minToken) };
+      return { status: 'kept', fencingToken: this.#reserveTokens(lock, tokens, minToken) };
     });
   }
 
   leaveQueue(key: string, value = ''): Promise<void> {
-    return this.#change(key, value, (lock) => {
-      if (this.#sleeper !== undefined) lock.queue.delete(this.#sleeper);
+    return this.#executeOnKey(key, value, (lock) => {
+      if (this.#subscriber !== undefined) lock.queue.delete(this.#subscriber);
       lock.remove(value);
       lock.wakeFirst();
     });
   }
 
   subscribe(listener: WakeListener): void {
-    // Later, as messages of Redis: the command that sends them is not over yet. Fake timers would hold back
-    // `queueMicrotask()`.
-    const later = (hear: () => void): void => {
-      void Promise.resolve().then(() => (this.#isClosed ? undefined : hear()));
+    // The server sends messages in the middle of a command, so they are delivered after it, as with Redis. Fake timers
+    // would hold back `queueMicrotask()`, but not a promise.
+    const later = (deliver: () => void): void => {
+      void Promise.resolve().then(() => {
+        if (!this.#isClosed) deliver();
+      });
     };
+
     later(() => {
-      this.#sleeper = {
-        wake: (stored) => later(() => listener.onWake(this.#userKey(stored))),
-        takeAway: (stored, value) => {
-          if (stored.startsWith(this.prefix)) later(() => listener.onForceReleased?.(this.#userKey(stored), value));
+      this.#subscriber = {
+        wake: (storedKey) => later(() => listener.onWake(this.#userKey(storedKey))),
+        takeAway: (storedKey, value) => {
+          if (!storedKey.startsWith(this.prefix)) return;
+
+          later(() => listener.onForceReleased?.(this.#userKey(storedKey), value));
         },
       };
-      this.space.join(this.#sleeper);
+      this.server.join(this.#subscriber);
       listener.onOpen();
     });
   }
 
   renew(key: string, value: string, ttl: number, shortens = false): Promise<RenewOutcome> {
-    return this.#change(key, value, (lock, end, now) => {
+    return this.#executeOnKey(key, value, (lock, end, now) => {
       if (end === undefined) return lossOf(lock, value);
+
       lock.hold(value, shortens ? now + ttl : Math.max(end, now + ttl));
-      if (shortens) lock.wakeFirst();
-      return !shortens && end - now > Math.max(ttl + EXCESS_MS, GRANT_MS) ? 'longer' : 'renewed';
+      if (shortens) {
+        lock.wakeFirst();
+        return 'renewed';
+      }
+
+      const outlastsTtl = end - now > Math.max(ttl + EXCESS_MS, GRANT_MS);
+      return outlastsTtl ? 'longer' : 'renewed';
     });
   }
 
   replace(key: string, from: string, value: string, ttl: number): Promise<ReplaceOutcome> {
-    return this.#change<ReplaceOutcome>(key, value, (lock, own, now) => {
-      const end = own ?? lock.endOf(from);
-      if (end === undefined) return lock.holders.length === 0 ? { status: 'free' } : this.#taken(lock, now);
+    return this.#executeOnKey<ReplaceOutcome>(key, value, (lock, newValueEnd, now) => {
+      // If the key holds the new value already, this command is a repetition, and must not shorten the lease again.
+      const end = newValueEnd ?? lock.endOf(from);
+      if (end === undefined) return lock.holders.length === 0 ? { status: 'free' } : this.#takenOutcome(lock, now);
+
+      const shortenBy = Math.max(0, -ttl);
       lock.remove(from);
-      lock.hold(value, Math.max(own ?? end + Math.min(0, ttl), now + ttl));
-      return { status: 'replaced', fencingToken: this.#mint(lock, 1), left: end - now };
+      lock.hold(value, Math.max(newValueEnd ?? end - shortenBy, now + ttl));
+      return { status: 'replaced', fencingToken: this.#reserveTokens(lock, 1), left: end - now };
     });
   }
 
   release(key: string, value: string, keepFor: number): Promise<ReleaseOutcome> {
-    return this.#change(key, value, (lock, end, now) => {
+    return this.#executeOnKey(key, value, (lock, end, now) => {
       if (end === undefined) return lossOf(lock, value);
+
       if (keepFor > 0) lock.hold(value, now + keepFor, true);
       else lock.remove(value);
-      if (keepFor > 1) lock.wakeFirst();
+      if (keepFor > SILENT_RELEASE_MS) lock.wakeFirst();
       return 'released';
     });
   }
 
   inspect(key: string): Promise<StoredLock | null> {
-    return this.#change(key, '', ({ value, holders, queue, lastToken }, _, now) => {
+    return this.#executeOnKey(key, '', ({ value, holders, queue, lastToken }, _, now) => {
+      if (holders.length === 0) return null;
+
       const ttl = Math.ceil(Math.max(...holders.map(({ end }) => end)) - now);
       const isReleased = holders.every((holder) => holder.isReleased) || undefined;
-      return holders.length === 0 ? null : { value, ttl, processes: queue.size, lastToken, isReleased };
+      return { value, ttl, processes: queue.size, lastToken, isReleased };
     });
   }
 
@@ -146,11 +172,13 @@ export class MemoryStore implements LockStore {
 
   /** Finds all keys in one step. */
   async *scan(prefix: string): ReturnType<LockStore['scan']> {
-    yield await this.#ask((space) => space.keys(this.prefix + prefix).map((stored) => this.#userKey(stored)));
+    yield await this.#execute((server) =>
+      server.keys(this.prefix + prefix).map((storedKey) => this.#userKey(storedKey)),
+    );
   }
 
   forceRelease(key: string, value = ''): Promise<boolean> {
-    return this.#ask((space) => space.free(this.prefix + key, value));
+    return this.#execute((server) => server.free(this.prefix + key, value));
   }
 
   open(): void {
@@ -159,51 +187,56 @@ export class MemoryStore implements LockStore {
 
   close(): Promise<void> {
     this.#isClosed = true;
-    if (this.#sleeper !== undefined) this.space.leave(this.#sleeper);
-    this.#sleeper = undefined;
+    if (this.#subscriber !== undefined) this.server.leave(this.#subscriber);
+    this.#subscriber = undefined;
     return Promise.resolve();
   }
 
   async *#scanRecords(): ReturnType<RecordStore['scan']> {
-    yield await this.#ask(({ records, epoch }) =>
-      records.keys(this.prefix, epoch).map((stored) => this.#userKey(stored)),
+    yield await this.#execute(({ records, epoch }) =>
+      records.keys(this.prefix, epoch).map((storedKey) => this.#userKey(storedKey)),
     );
   }
 
-  #taken({ holders }: MemoryLock, now: number): TakenOutcome {
+  #takenOutcome({ holders }: MemoryLock, now: number): TakenOutcome {
     const remaining = holders.length === 0 ? 0 : Math.min(...holders.map((holder) => holder.end)) - now;
-    return { status: 'taken', remaining, holderWakesQueue: this.#sleeper !== undefined };
+    return { status: 'taken', remaining, holderWakesQueue: this.#subscriber !== undefined };
   }
 
-  #mint(lock: MemoryLock, tokens: number, floor?: number): number {
-    const first = this.space.mint(tokens, floor);
+  #reserveTokens(lock: MemoryLock, tokens: number, minToken?: number): number {
+    const first = this.server.mint(tokens, minToken);
     lock.lastToken = first + tokens - 1;
     return first;
   }
 
-  /** Runs a command of the holder with this value. `end`: when its lease ends, if it has one. */
-  #change<T>(
+  /** Runs a command on a key. The command gets the end of the lease with this `value`, if there is one. */
+  #executeOnKey<T>(
     key: string,
     value: string,
     command: (lock: MemoryLock, end: number | undefined, now: number) => T,
   ): Promise<T> {
-    return this.#ask((space) => space.run(this.prefix + key, (lock, now) => command(lock, lock.endOf(value), now)));
+    return this.#execute((server) =>
+      server.run(this.prefix + key, (lock, now) => command(lock, lock.endOf(value), now)),
+    );
   }
 
-  async #ask<T>(question: (space: MemoryServer) => T): Promise<T> {
-    if (this.space.isDown) {
+  async #execute<T>(command: (server: MemoryServer) => T): Promise<T> {
+    if (this.server.isDown) {
       throw new StoreFailure('Redis is down, because the test said so', { transient: true, applied: 'no' });
     }
-    return question(this.space);
+
+    return command(this.server);
   }
 
-  #userKey(stored: string): string {
-    return stored.slice(this.prefix.length);
+  #userKey(storedKey: string): string {
+    return storedKey.slice(this.prefix.length);
   }
 }
 
-/** Why the key does not hold the value: holders that share a key do not exclude each other. */
+/** Why the key does not hold the value. Holders that share a key do not steal it from each other. */
 function lossOf({ holders }: MemoryLock, value: string): 'expired' | 'stolen' {
-  const isShared = permitsOf(value) !== 1 && holders.every((holder) => permitsOf(holder.value) !== 1);
-  return holders.length === 0 || isShared ? 'expired' : 'stolen';
+  if (holders.length === 0) return 'expired';
+
+  const isShared = permitsOf(value) !== EXCLUSIVE && holders.every((holder) => permitsOf(holder.value) !== EXCLUSIVE);
+  return isShared ? 'expired' : 'stolen';
 }
