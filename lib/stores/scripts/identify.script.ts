@@ -1,5 +1,5 @@
-import type { QuorumMember } from '../../engine/store/lock-store.interface.js';
-import { defineScript } from './define-script.js';
+import type { IdentifyRequest, QuorumMember } from '../../engine/store/lock-store.interface.js';
+import { defineScript, type ScriptArgs } from './define-script.js';
 import { CLOCK_MS } from './fencing.lua.js';
 
 /**
@@ -32,6 +32,10 @@ if now ~= marker then redis.call('SET', KEYS[1], now) end
 return { name, longest }
 `,
 );
+
+export function encodeIdentify({ nodeId = '', quarantineMs = 0, longestTtl }: IdentifyRequest): ScriptArgs {
+  return [nodeId, String(quarantineMs), String(longestTtl)];
+}
 
 export function decodeIdentify(reply: unknown): QuorumMember | null {
   if (!Array.isArray(reply)) return null;

@@ -1,4 +1,4 @@
-import { defineScript } from './define-script.js';
+import { defineScript, type ScriptArgs } from './define-script.js';
 import { RESERVATION_MS } from './lock-format.js';
 
 /**
@@ -18,3 +18,12 @@ end
 for _, key in ipairs(KEYS) do redis.call('SET', key, ARGV[1], 'NX', 'PX', '${RESERVATION_MS}') end
 return 0`,
 );
+
+export function encodeReserve(value: string): ScriptArgs {
+  return [value];
+}
+
+/** Returns the one of `keys` that is taken, or `null` if all are reserved. */
+export function decodeReserve(reply: unknown, keys: readonly string[]): string | null {
+  return keys[Number(reply) - 1] ?? null;
+}

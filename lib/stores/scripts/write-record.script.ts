@@ -1,5 +1,5 @@
 import type { RecordWrite, WriteOutcome } from '../../engine/store/record-store.interface.js';
-import { defineLockScript } from './define-script.js';
+import { defineLockScript, type ScriptArgs } from './define-script.js';
 import { READ_RECORD_TEXT } from './job-record.lua.js';
 
 const WRITTEN = 1;
@@ -26,6 +26,6 @@ return ${WRITTEN}
   },
 });
 
-export function encodeWrite({ version, text, ttl, notBefore }: RecordWrite): readonly string[] {
+export function encodeWrite({ version, text, ttl, notBefore }: RecordWrite): ScriptArgs {
   return [String(version), text, String(Math.ceil(ttl)), String(notBefore)];
 }
