@@ -129,7 +129,7 @@ export async function checkWakeUps(probe: Probe): Promise<Finding> {
     onMessage = () => resolve('arrived');
   });
   const subscriber = new Connection({
-    route: clients.route,
+    createClient: clients.createClient,
     isBackground: false,
     commandTimeout: OPERATOR_TIMEOUT_MS,
     handshake: (client) => client.subscribe(channel),

@@ -25,7 +25,7 @@ export class Probe {
 
   constructor(readonly server: CheckedServer) {
     this.#connection = new Connection({
-      route: server.clients.route,
+      createClient: server.clients.createClient,
       isBackground: false,
       commandTimeout: OPERATOR_TIMEOUT_MS,
       handshake: (client) => checkWritable(client, keyOf(server.space, server.key, 'offers')),

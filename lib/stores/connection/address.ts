@@ -4,21 +4,25 @@ export interface Address {
   readonly port: number;
 }
 
-/** Where this process reaches servers that give other addresses than their own: `natMap` of ioredis, `nodeAddressMap` of node-redis. */
+/**
+ * Translates the addresses that servers announce into addresses that this process can reach. It is `natMap` in ioredis,
+ * and `nodeAddressMap` in node-redis.
+ */
 export type AddressMap = Readonly<Record<string, Address>> | ((address: string) => Address | null | undefined);
 
-/** `host:port`, as the maps of both libraries and redirections have it. */
-export function nameOf({ host, port }: Address): string {
+/** Returns `host:port`, the form that redirections and the address maps of both libraries use. */
+export function formatAddress({ host, port }: Address): string {
   return `${host}:${port}`;
 }
 
-/** An IPv6 address has colons itself. */
-export function addressOf(name: string): Address {
-  const colon = name.lastIndexOf(':');
-  return { host: name.slice(0, colon), port: Number(name.slice(colon + 1)) };
+/** Splits at the last colon, because an IPv6 host contains colons too. */
+export function parseAddress(address: string): Address {
+  const colon = address.lastIndexOf(':');
+  return { host: address.slice(0, colon), port: Number(address.slice(colon + 1)) };
 }
 
-export function reachable(name: string, map: AddressMap | null | undefined): string {
-  const mapped = typeof map === 'function' ? map(name) : map?.[name];
-  return mapped ? nameOf(mapped) : name;
+/** Returns the `host:port` at which this process reaches a server that announces the given one. */
+export function mapAddress(announced: string, map: AddressMap | null | undefined): string {
+  const mapped = typeof map === 'function' ? map(announced) : map?.[announced];
+  return mapped ? formatAddress(mapped) : announced;
 }

@@ -2,37 +2,43 @@ import type { Redis } from 'ioredis';
 import { isNoMaster, isReply } from './redis-failure.js';
 
 /**
- * Errors of a login that failed. A server with as many clients as it accepts, or in protected mode (`DENIED`), says so
- * and closes the connection.
+ * Errors after which no command can succeed: the login has failed, or the server is about to close the connection
+ * because it has too many clients or is in protected mode (`DENIED`).
  */
 const UNUSABLE = /\b(?:max number of clients|DENIED|NOAUTH|WRONGPASS|invalid password)\b/u;
 
 /**
- * Finds out whether a server takes writes, by removing a key that never exists. It needs only rights that locks need
- * too. Any other error is an answer: the commands of callers will explain it.
+ * The usual handshake. Checks that the server accepts writes, by deleting a key that never exists. It only needs
+ * permissions that locks need too. Any other error reply passes, because the callers' own commands will explain it.
  */
 export async function checkWritable(client: Redis, missingKey: string): Promise<void> {
   await checkDatabase(client);
+
   try {
     await client.eval("return redis.call('DEL', KEYS[1])", 1, missingKey);
   } catch (error) {
-    if (!isReply(error) || isNoMaster(error) || UNUSABLE.test((error as Error).message)) throw error;
+    if (!isReply(error) || isNoMaster(error)) throw error;
+    if (UNUSABLE.test((error as Error).message)) throw error;
   }
 }
 
 /**
- * Selects the database once more, because ioredis goes on in database 0 if the server refuses another one. So do all
- * clients on a Cluster that lacks it (`ERR`).
+ * Selects the database again, because ioredis silently stays in database 0 if the server rejects `SELECT`. That is only
+ * acceptable on a Cluster that lacks the database, where all other clients stay in database 0 too.
  */
 async function checkDatabase(client: Redis): Promise<void> {
   const { db } = client.options;
   if (!db) return;
+
   await client.select(db).catch(async (reason: unknown) => {
-    const refusal = reason as Error;
+    const error = reason as Error;
+
     // Every user may run HELLO.
-    const about = (await client.call('HELLO').catch(() => [])) as unknown[];
-    if (refusal.message.startsWith('ERR ') && about[about.indexOf('mode') + 1] === 'cluster') return;
-    refusal.message = `the server refuses database ${db}: ${refusal.message}`;
-    throw refusal;
+    const serverInfo = (await client.call('HELLO').catch(() => [])) as unknown[];
+    const isCluster = serverInfo[serverInfo.indexOf('mode') + 1] === 'cluster';
+    if (isCluster && error.message.startsWith('ERR ')) return;
+
+    error.message = `the server refuses database ${db}: ${error.message}`;
+    throw error;
   });
 }

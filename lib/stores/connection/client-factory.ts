@@ -3,24 +3,23 @@ import { databaseOfNodeRedis, rejectAfterTimeout } from './client-database.js';
 import { loginOf } from './credentials.js';
 import type { ServerEndpoint, ServerOptions } from './endpoint.js';
 import { SentinelResolver } from './sentinel-resolver.js';
-import type { ServerRoute } from './server-route.js';
+import type { CreateClient } from './session.js';
 import { SocketConnector } from './socket-connector.js';
 
-/** Makes the connections of one store. */
+/** Creates the ioredis clients for one server, from the user's options or from those of the app's client. */
 export interface ClientFactory {
-  /** What the user set. */
+  /** The user's options that the store needs itself. `db` is only final once a client has been created. */
   readonly options: { readonly keyPrefix: string; readonly db: number; readonly enableReadyCheck: boolean };
-  /** Whether the process may end while these connections are idle: if the app lends a client, that one decides. */
+  /** Whether the process may exit while the connections are idle. If the app passed a client, that client decides. */
   readonly isBackground: boolean;
-  readonly route: ServerRoute;
+  readonly createClient: CreateClient;
 }
 
 /**
- * Settings of every client that a `Connection` uses. Such a client connects once and sends nothing twice, because
- * `Connection` does both. Whatever else the options of a user say, replies have the types that scripts are decoded
- * from, and the server is one that takes writes.
+ * Options that override the user's in every client. A client connects once and resends nothing, because `Connection`
+ * does both. Its replies have the types that the scripts' decoders expect, and it only connects to a master.
  */
-const OWN_SETTINGS = {
+const FORCED_OPTIONS = {
   lazyConnect: true,
   retryStrategy: null,
   reconnectOnError: null,
@@ -35,7 +34,7 @@ const OWN_SETTINGS = {
   // How often the kernel checks an idle connection. This also keeps firewalls from dropping it.
   // Balancers that end the connection themselves, such as HAProxy, still close it when it is idle.
   keepAlive: 15_000,
-  // Commands name keys as the server has them.
+  // The store adds the client's prefix to its keys itself.
   keyPrefix: '',
   monitor: false,
   readOnly: false,
@@ -47,8 +46,8 @@ const OWN_SETTINGS = {
   stringNumbers: false,
 } as const;
 
-/** For a connector of the app that asks Sentinels itself, as that of ioredis does. */
-const THROUGH_CONNECTOR = {
+/** Options for an app whose own `Connector` queries the Sentinels, as the one of ioredis does. */
+const CONNECTOR_OPTIONS = {
   // Without it, ioredis ignores `tls` behind Sentinels.
   enableTLSForSentinelMode: true,
   // Leaves the old master as soon as a Sentinel names another one.
@@ -62,44 +61,57 @@ const THROUGH_CONNECTOR = {
 export function clientFactoryFor(endpoint: ServerEndpoint): ClientFactory {
   const { client, isLent, read } = endpoint;
   if (isLent) return clientFactoryWith(endpoint, client && databaseOfNodeRedis(client));
-  // ioredis refuses some options, and the app should not start then.
+
+  // ioredis throws on some invalid options. Creating a client here makes the app fail at startup.
   const { options } = new Redis({ ...read(), lazyConnect: true } as object);
   return clientFactoryWith({ ...endpoint, read: () => options });
 }
 
 /**
- * `database`: in place of that in the options. No connection is made before it is known. All locks are in one database,
- * also if the app selects another one later: in two, they would not exclude each other.
+ * All clients of the factory use one database, even if the app selects another one later. Locks in two databases would
+ * not exclude each other.
+ *
+ * @param database - overrides the database in the options. No client is created before it is known.
  */
 export function clientFactoryWith(
   { read, isLent }: ServerEndpoint,
   database?: Promise<number | undefined>,
 ): ClientFactory {
   const { keyPrefix, enableReadyCheck, sentinels, Connector, db } = read();
-  const settled = { keyPrefix: keyPrefix ?? '', db: db ?? 0, enableReadyCheck: enableReadyCheck ?? true };
-  const to =
-    (others: () => ServerOptions): ClientFactory['route'] =>
-    async (_session, settings) => {
-      settled.db = (await Promise.race([database, rejectAfterTimeout()])) ?? settled.db;
-      const options = { ...read(), db: settled.db, ...others() };
+  const fixed = { keyPrefix: keyPrefix ?? '', db: db ?? 0, enableReadyCheck: enableReadyCheck ?? true };
+
+  function withOptions(readExtraOptions: () => ServerOptions): CreateClient {
+    return async (_session, overrides) => {
+      fixed.db = (await Promise.race([database, rejectAfterTimeout()])) ?? fixed.db;
+
+      const options = { ...read(), db: fixed.db, ...readExtraOptions() };
       const { credentialsProvider, socket } = options;
       const login = credentialsProvider && (await loginOf(credentialsProvider));
       const connector = socket && { Connector: SocketConnector };
-      return new Redis({ ...options, ...connector, ...login, ...OWN_SETTINGS, ...settings } as object);
+      return new Redis({ ...options, ...connector, ...login, ...FORCED_OPTIONS, ...overrides } as object);
     };
-  const clients = { options: settled, isBackground: isLent };
-  if (!sentinels) return { ...clients, route: to(() => ({})) };
-  if (Connector) return { ...clients, route: to(() => THROUGH_CONNECTOR) };
-  const toServer = to(() => ({ sentinels: null }));
-  const toSentinel = to(() => ofSentinels(read()));
-  return { ...clients, route: new SentinelResolver(read(), toSentinel, toServer).route };
+  }
+
+  const factory = { options: fixed, isBackground: isLent };
+  if (!sentinels) return { ...factory, createClient: withOptions(() => ({})) };
+  if (Connector) return { ...factory, createClient: withOptions(() => CONNECTOR_OPTIONS) };
+
+  const createMasterClient = withOptions(() => ({ sentinels: null }));
+  const createSentinelClient = withOptions(() => sentinelOptionsOf(read()));
+  const resolver = new SentinelResolver(read(), createSentinelClient, createMasterClient);
+  return { ...factory, createClient: (session, overrides) => resolver.createClient(session, overrides) };
 }
 
-/** What is different for the Sentinels themselves. */
-function ofSentinels(options: ServerOptions): ServerOptions {
-  const { sentinelUsername: username, sentinelPassword: password, sentinelTLS: tls } = options;
+/** The options in which a connection to a Sentinel differs from one to the master. */
+function sentinelOptionsOf(options: ServerOptions): ServerOptions {
   return {
-    ...{ sentinels: null, db: 0, connectionName: null },
-    ...{ username, password, tls, credentialsProvider: options.sentinelCredentials, socket: options.sentinelSocket },
+    sentinels: null,
+    db: 0,
+    connectionName: null,
+    username: options.sentinelUsername,
+    password: options.sentinelPassword,
+    tls: options.sentinelTLS,
+    credentialsProvider: options.sentinelCredentials,
+    socket: options.sentinelSocket,
   };
 }

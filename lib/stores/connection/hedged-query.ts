@@ -1,57 +1,66 @@
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Redis } from 'ioredis';
 import { COMMAND_TIMEOUT_MS } from '../../redis-lock.constants.js';
 import { Session, type CreateClient, type SessionListener } from './session.js';
 
-/** A server that has not answered by then may be frozen, so the next one is asked too. */
-const IMPATIENCE_MS = 200;
+/** A server that has not replied by then may be frozen, so the next one is queried too. */
+const HEDGE_DELAY_MS = 200;
 
-/** Shorter than the time for which callers wait for a Cluster that does not answer. One question goes on after that. */
-const LIMITS = { openingTimeout: 1_500, commandTimeout: COMMAND_TIMEOUT_MS };
+/** Opening times out before callers give up on a Cluster that does not respond. */
+const TIMEOUTS = { openingTimeout: 1_500, commandTimeout: COMMAND_TIMEOUT_MS };
 
-/** The network or the server is down. Another server may know more. */
-const IS_DOWN = /\b(?:ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT)\b/u;
+/** These errors only say that the network or the server is down. Another server's error may say more. */
+const UNREACHABLE = /\b(?:ECONNREFUSED|EHOSTUNREACH|ENETUNREACH|ETIMEDOUT)\b/u;
 
 /**
- * Asks one server after the other, each over a connection of its own, until one answers. Rejects with the most telling
- * reason, in the words of the client.
+ * A hedged request: queries one server after another, each in a session of its own, and resolves with the first result.
+ * The next server is queried when all earlier ones have failed, or after a short delay. If all fail, this rejects with
+ * the most informative error.
  *
- * @param ask - asks the server with this index, also if nobody waits for it any more. Rejects with a `StoreFailure` if
- *   another one should be asked, and resolves with something truthy otherwise.
+ * One server, chosen at random, may go on after its timeout. So `query` still runs if all servers are slow, even though
+ * this function has rejected by then.
+ *
+ * @param query - runs on the server with the given index. A truthy result stops the hedging. It rejects with a
+ *   `StoreFailure` if another server should be tried.
  */
-export async function hedgedQuery<Answer>(
-  routes: readonly CreateClient[],
-  ask: (client: Redis, index: number) => Promise<Answer>,
-): Promise<Answer> {
+export async function hedgedQuery<Result>(
+  servers: readonly CreateClient[],
+  query: (client: Redis, index: number) => Promise<Result>,
+): Promise<Result> {
   const sessions: Session[] = [];
-  const answers: Promise<Answer>[] = [];
-  const goesOn = Math.floor(Math.random() * routes.length);
+  const results: Promise<Result>[] = [];
+  const indexThatGoesOn = Math.floor(Math.random() * servers.length);
+
+  const queryServer = (createClient: CreateClient, index: number): Promise<Result> =>
+    new Promise((resolve, reject) => {
+      // The query takes the role of the handshake, so the session has done its work when it opens.
+      const handshake = async (client: Redis): Promise<void> => resolve(await query(client, index));
+      const listener: SessionListener = {
+        timeouts: TIMEOUTS,
+        onSlowConnect: (_session, error) => {
+          reject(error);
+          return index === indexThatGoesOn ? 'keep trying' : 'give up';
+        },
+        onOpen: (session) => session.fail(),
+        onClose: (_session, error = new Error('no answer')) => reject(error),
+      };
+      sessions.push(new Session({ createClient, handshake, isBackground: true }, listener));
+    });
+
   try {
-    for (const [index, route] of routes.entries()) {
-      const answer = new Promise<Answer>((resolve, reject) => {
-        const handshake = async (client: Redis): Promise<void> => resolve(await ask(client, index));
-        const onSlowConnect: Required<SessionListener>['onSlowConnect'] = (_session, reason) => {
-          reject(reason);
-          return index === goesOn ? 'keep trying' : 'give up';
-        };
-        const onClose: SessionListener['onClose'] = (_session, reason = new Error('no answer')) => reject(reason);
-        const listener: SessionListener = {
-          timeouts: LIMITS,
-          onSlowConnect,
-          onOpen: (session) => session.fail(),
-          onClose,
-        };
-        sessions.push(new Session({ route, handshake, isBackground: true }, listener));
-      });
-      answers.push(answer);
-      const patience = pause(IMPATIENCE_MS, undefined, { ref: false });
-      if (await Promise.race([Promise.any(answers), patience]).catch(() => undefined)) break;
+    for (const [index, createClient] of servers.entries()) {
+      results.push(queryServer(createClient, index));
+      const hedgeDelay = sleep(HEDGE_DELAY_MS, undefined, { ref: false });
+      const earlyResult = await Promise.race([Promise.any(results), hedgeDelay]).catch(() => undefined);
+      if (earlyResult) break;
     }
-    const answer = await Promise.any(answers);
+
+    const result = await Promise.any(results);
     for (const session of sessions) session.fail();
-    return answer;
+    return result;
   } catch (error) {
-    const reasons = (error as AggregateError).errors as Error[];
-    throw reasons.find(({ message }) => !IS_DOWN.test(message)) ?? reasons[0] ?? new Error('no server is known');
+    const errors = (error as AggregateError).errors as Error[];
+    const informative = errors.find(({ message }) => !UNREACHABLE.test(message));
+    throw informative ?? errors[0] ?? new Error('no server is known');
   }
 }

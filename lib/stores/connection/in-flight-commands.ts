@@ -1,91 +1,107 @@
 import type { Command } from './command.interface.js';
 
-/** How often the watch looks within the time for one command. */
-const LOOKS = 10;
+/** A command times out after this many ticks, so a tick lasts a tenth of the command timeout. */
+const TIMEOUT_TICKS = 10;
 
-/** The server may be silent for half of that time. `WAIT` may take a quarter. */
-const PATIENT_LOOKS = LOOKS / 2;
+/** A server that is silent for half of the timeout is suspect. `WAIT` may block it for a quarter. */
+const SUSPECT_TICKS = TIMEOUT_TICKS / 2;
+
+/** A late timer counts as more than one tick, but as no more than this, because the process may have stalled. */
+const MAX_TICKS_PER_TIMER = 2;
 
 /** The real function, taken before a test's fake timers replace it. */
 const afterPoll = setImmediate;
 
 export interface InFlightCommandsInit {
-  /** Milliseconds that the server gets for one command. */
+  /** How long the server may take for one command, in ms. */
   readonly commandTimeout: () => number;
-  /** A reply takes so long that the connection may be dead. */
+  /** The server has been silent for so long that the socket may be dead. */
   readonly onSlow: () => void;
-  /** The time of these commands is over. They are no longer awaited. */
-  readonly onLate: (commands: readonly Command[]) => void;
+  /** These commands have timed out, and were removed. */
+  readonly onTimeout: (commands: readonly Command[]) => void;
 }
 
 /**
- * Knows which commands of a connection have no reply yet, and how long the server may be silent. It counts its own looks,
- * not milliseconds. So a process that stood still, however long, gives the server time to answer.
+ * The commands of one session that have no reply yet, and their timeouts.
+ *
+ * Time is counted in ticks of one shared timer, not in milliseconds. So a stall of this process, however long, cannot
+ * use up the time that the server has for a reply.
  */
 export class InFlightCommands {
-  /** The commands without a reply, in the order in which they were sent. A `Map` would be slow: it is empty so often. */
-  readonly #sent: Command[] = [];
-  #looks = 0;
-  /** After how many looks something arrived last. */
-  #heardAfter = 0;
+  /** The oldest first. Performance: a `Map` is slower than an array here, because it would become empty so often. */
+  readonly #commands: Command[] = [];
+  #ticks = 0;
+  #lastReceivedAtTick = 0;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(private readonly init: InFlightCommandsInit) {}
 
-  /** How many commands have no reply yet. */
   get size(): number {
-    return this.#sent.length;
+    return this.#commands.length;
   }
 
   /** To be called before the command is sent. */
   add(command: Command): void {
-    command.sentAtTick = this.#looks;
-    this.#sent.push(command);
-    if (this.#timer === undefined) this.#lookLater();
+    command.sentAtTick = this.#ticks;
+    this.#commands.push(command);
+    if (this.#timer === undefined) this.#scheduleTick();
   }
 
-  /** `false` for a command that was given up before. */
-  settle(command: Command): boolean {
-    // Replies come in this order, so the search is short.
-    const index = this.#sent.indexOf(command);
-    return index !== -1 && this.#sent.splice(index, 1).length === 1;
+  /** Returns false if the command has already timed out, or was returned by `close()`. */
+  tryRemove(command: Command): boolean {
+    // Replies arrive in the order of the commands, so the search is short.
+    const index = this.#commands.indexOf(command);
+    if (index === -1) return false;
+
+    this.#commands.splice(index, 1);
+    return true;
   }
 
-  /** For how many ms at most this process was running while it waited for the reply. Unknown if the reply is late. */
-  longestWaitFor({ sentAtTick = 0 }: Command): number {
-    const looks = this.#looks - sentAtTick;
-    return looks < LOOKS ? ((looks + 1) * this.init.commandTimeout()) / LOOKS : Infinity;
+  /** An upper bound on the command's round trip in ms, without stalls of this process. Unknown after a timeout. */
+  maxRoundTripOf({ sentAtTick = 0 }: Command): number {
+    const ticks = this.#ticks - sentAtTick;
+    return ticks < TIMEOUT_TICKS ? ((ticks + 1) * this.init.commandTimeout()) / TIMEOUT_TICKS : Infinity;
   }
 
-  /** Something has arrived. */
+  /** A reply or a message has arrived, so the server is alive. */
   onReceived(): void {
-    this.#heardAfter = this.#looks;
+    this.#lastReceivedAtTick = this.#ticks;
   }
 
-  /** Ends the watch. Returns the commands without a reply. */
-  end(): readonly Command[] {
+  /** Stops the timer, and returns the unanswered commands. */
+  close(): readonly Command[] {
     clearTimeout(this.#timer);
-    return this.#sent.splice(0);
+    return this.#commands.splice(0);
   }
 
-  #lookLater(): void {
-    const ms = this.init.commandTimeout() / LOOKS;
-    const since = performance.now();
-    const look = (): void => this.#look(Math.min(Math.max(1, (performance.now() - since) / ms), 2));
-    this.#timer = setTimeout(() => afterPoll(look), ms).unref();
+  #scheduleTick(): void {
+    const tickMs = this.init.commandTimeout() / TIMEOUT_TICKS;
+    const scheduledAt = performance.now();
+    const tick = (): void => {
+      const elapsedTicks = (performance.now() - scheduledAt) / tickMs;
+      this.#advance(Math.min(Math.max(1, elapsedTicks), MAX_TICKS_PER_TIMER));
+    };
+
+    // Timers run before the event loop reads its sockets. The tick waits for that, because a reply may be there.
+    this.#timer = setTimeout(() => afterPoll(tick), tickMs).unref();
   }
 
-  /** `count`: more than 1 if the look comes late, but 2 at most, because this process may have stood still. */
-  #look(count: number): void {
+  #advance(ticks: number): void {
     this.#timer = undefined;
-    if (this.#sent.length === 0) return;
-    this.#lookLater();
-    this.#looks += count;
-    const late = this.#sent.filter(({ sentAtTick = 0 }) => this.#looks - sentAtTick >= LOOKS);
-    this.#sent.splice(0, late.length);
-    if (late.length > 0) return this.init.onLate(late);
-    // A server that has answered another command since is slow, but there.
-    const silentSince = Math.max(this.#sent[0]?.sentAtTick ?? Infinity, this.#heardAfter);
-    if (this.#looks - silentSince >= PATIENT_LOOKS) this.init.onSlow();
+    if (this.#commands.length === 0) return;
+
+    this.#scheduleTick();
+    this.#ticks += ticks;
+
+    const timedOut = this.#commands.filter(({ sentAtTick = 0 }) => this.#ticks - sentAtTick >= TIMEOUT_TICKS);
+    if (timedOut.length > 0) {
+      this.#commands.splice(0, timedOut.length);
+      this.init.onTimeout(timedOut);
+      return;
+    }
+
+    // A server that has replied to another command in the meantime is slow, but alive.
+    const silentSince = Math.max(this.#commands[0]?.sentAtTick ?? Infinity, this.#lastReceivedAtTick);
+    if (this.#ticks - silentSince >= SUSPECT_TICKS) this.init.onSlow();
   }
 }

@@ -1,179 +1,243 @@
 import type { Redis } from 'ioredis';
-import { addressOf, nameOf, reachable } from './address.js';
-import { hedgedQuery } from './hedged-query.js';
+import { formatAddress, mapAddress, parseAddress } from './address.js';
 import { Connection } from './connection.js';
 import type { ServerOptions } from './endpoint.js';
+import { hedgedQuery } from './hedged-query.js';
 import { notSentFailure } from './redis-failure.js';
-import type { ServerRoute } from './server-route.js';
-import type { CreateClient, Session } from './session.js';
+import type { ClientOverrides, CreateClient, Session } from './session.js';
 import { startStallTolerantTimer } from './stall-tolerant-timer.js';
 
-/** The channel on which a Sentinel names a new master. */
-const SWITCHES = '+switch-master';
+/** The channel on which a Sentinel announces a new master. */
+const FAILOVER_CHANNEL = '+switch-master';
 
-/** Sentinels tell each other of a new master within two seconds. Until then, some still name the old one. */
-const HEARSAY_MS = 5_000;
+/** Sentinels spread the news of a failover within two seconds. Until then, some still report the old master. */
+const FAILOVER_GOSSIP_MS = 5_000;
 
-/** How often this process makes sure that it runs. No Sentinel replaces a master that is away for a shorter time. */
-const BEAT_MS = 500;
+/** How often this process checks whether it has stalled. No Sentinel replaces a master after a shorter absence. */
+const STALL_CHECK_INTERVAL_MS = 500;
 
-/** After a pause, new locks wait this long at most for a Sentinel. That is enough to get past several frozen ones. */
-const CHECK_TIMEOUT_MS = 1_500;
+/** After a stall, new locks wait this long at most for a Sentinel. That is enough to get past several frozen ones. */
+const MASTER_CHECK_TIMEOUT_MS = 1_500;
 
-/** How many Sentinels this process listens to. */
-const MOST_LISTENERS = 10;
+/** How many Sentinels this process subscribes to. */
+const MAX_SUBSCRIBERS = 10;
 
-/** Pause between attempts to listen to a Sentinel that is down. */
-const LONGEST_PAUSE_MS = 10_000;
+/** The longest delay between two dials to a Sentinel that is down. */
+const MAX_BACKOFF_MS = 10_000;
 
-const SENTINEL_PORT = 26_379;
+const DEFAULT_SENTINEL_PORT = 26_379;
 
 /**
- * Finds the master through Sentinels, and leaves it as soon as one of them names another.
+ * Finds the master through Sentinels, and closes the sessions to it as soon as one Sentinel reports another master.
+ * While any such session exists, it subscribes to the Sentinels' announcements. All addresses are `host:port`.
  *
- * A process that was paused may have missed a failover, and the old master may still answer. So it asks the Sentinels
- * again, and holds back the replies that could give it a lock. Its connections stay open, and renewals go on.
+ * A process that has stalled may have missed a failover, and the old master may still reply. So it queries the
+ * Sentinels again, and holds back the replies that could give it a lock. Its sessions stay open, and renewals go on.
  */
 export class SentinelResolver {
-  /** The Sentinels in the options, as `host:port`. They name the others. */
-  readonly #first: readonly string[];
-  /** All known Sentinels. The first is asked first. */
-  #names: readonly string[];
-  /**
-   * The connections to a master, also those that are not open yet: a master that is frozen may answer when another one
-   * has taken its place.
-   */
-  readonly #sessions = new Map<Session, string>();
-  #beats: NodeJS.Timeout | undefined;
-  #lastBeat = 0;
-  /** Resolves when the master has been checked after each pause so far. `undefined` if it has been. */
-  #check: Promise<void> | undefined;
-  /** By the name of the Sentinel. */
-  readonly #listeners = new Map<string, Connection>();
-  /** The master that each Sentinel has named last. */
-  readonly #masters = new Map<string, string>();
-  /** The master that a Sentinel has named last, and when. Its answer may have come too late for the last attempt. */
-  #named = { master: '', at: -Infinity };
-  /** The master that was replaced last, and when. */
-  #replaced = { master: '', at: 0 };
+  /** The Sentinels in the options. The others are discovered through them. */
+  readonly #seeds: readonly string[];
+  /** All known Sentinels, in the order in which they are queried. */
+  #sentinels: readonly string[];
+  readonly #subscriberBySentinel = new Map<string, Connection>();
+  readonly #masterBySentinel = new Map<string, string>();
+  /** Includes sessions that are still opening, because a frozen master may reply after it has been replaced. */
+  readonly #masterBySession = new Map<Session, string>();
+  /** The latest report of any Sentinel. It may have arrived too late for the dial that requested it. */
+  #lastReported = { master: '', at: -Infinity };
+  #lastReplaced = { master: '', at: 0 };
+  #stallTimer: NodeJS.Timeout | undefined;
+  #lastStallCheckAt = 0;
+  /** Resolves when the master has been checked after each stall so far. Undefined if no check is pending. */
+  #pendingMasterCheck: Promise<void> | undefined;
 
-  /** `options`: the name of the master, and the addresses of some Sentinels. */
   constructor(
     private readonly options: ServerOptions,
-    private readonly toSentinel: ServerRoute,
-    private readonly toServer: ServerRoute,
+    private readonly createSentinelClient: CreateClient,
+    private readonly createMasterClient: CreateClient,
   ) {
-    const { sentinels } = options;
-    this.#first = (sentinels ?? []).map(({ host = '127.0.0.1', port = SENTINEL_PORT }) => nameOf({ host, port }));
-    this.#names = this.#first;
+    const seeds = options.sentinels ?? [];
+    this.#seeds = seeds.map(({ host = '127.0.0.1', port = DEFAULT_SENTINEL_PORT }) => formatAddress({ host, port }));
+    this.#sentinels = this.#seeds;
   }
 
-  /** Makes connections to the master. */
-  readonly route: ServerRoute = async (session, settings) => {
-    const asked = this.#names;
-    // The first may be dead or wrong, so the next question begins with another one.
-    this.#names = [...asked.slice(1), ...asked.slice(0, 1)];
-    const master = await this.#ask(asked).catch((reason: unknown) => {
-      if (performance.now() - this.#named.at < HEARSAY_MS) return this.#named.master;
-      throw new Error(`no Sentinel has named the master: ${(reason as Error).message}`);
+  /** Creates a client for the current master. */
+  async createClient(session: Session, overrides?: ClientOverrides): Promise<Redis> {
+    // The first Sentinel may be dead or wrong, so the next dial begins with another one.
+    const sentinels = this.#sentinels;
+    this.#sentinels = [...sentinels.slice(1), ...sentinels.slice(0, 1)];
+
+    const master = await this.#findMaster(sentinels).catch((error: unknown) => {
+      if (performance.now() - this.#lastReported.at < FAILOVER_GOSSIP_MS) return this.#lastReported.master;
+      throw new Error(`no Sentinel has named the master: ${(error as Error).message}`);
     });
+
     session.closedSignal.throwIfAborted();
-    this.#sessions.set(session, master);
-    // After a pause, a reply may be read before the next beat.
+    this.#track(session, master);
+    return this.createMasterClient(session, { ...overrides, ...parseAddress(master) });
+  }
+
+  #track(session: Session, master: string): void {
+    this.#masterBySession.set(session, master);
+
+    // After a stall, a reply may be read before the stall timer fires.
     session.beforeEachReply(() => {
-      this.#beat();
-      return this.#check;
+      this.#checkForStall();
+      return this.#pendingMasterCheck;
     });
     session.closedSignal.addEventListener('abort', () => {
-      this.#sessions.delete(session);
-      this.#listen();
+      this.#masterBySession.delete(session);
+      this.#reconcile();
     });
-    this.#listen();
-    return this.toServer(session, { ...settings, ...addressOf(master) });
-  };
 
-  /** The address of the master, by the first of these Sentinels that answers. */
-  #ask(asked: readonly string[]): Promise<string> {
-    const { name, updateSentinels } = this.options;
-    const ask = async (client: Redis, index: number): Promise<string> => {
-      const [master, others] = await Promise.all([
-        client.call('sentinel', 'get-master-addr-by-name', String(name)) as Promise<readonly string[] | null>,
-        // The user may lack the right.
-        updateSentinels === false ? [] : client.call('sentinel', 'sentinels', String(name)).catch(() => []),
-      ]);
-      if (!master) throw notSentFailure(`the Sentinel knows no master by the name "${String(name)}"`);
-      const sentinel = asked[index] ?? '';
-      // All others may have been replaced since the last question.
-      const present = new Set([sentinel, ...sentinelsIn(others).map((each) => this.#reachable(each)), ...this.#first]);
-      this.#names = [...new Set([...this.#names.filter((each) => present.has(each)), ...present])];
-      this.#listen();
-      const address = this.#reachable(master.join(':'));
-      this.#hear(sentinel, address);
-      return address;
-    };
-    const routes = asked.map((sentinel) => this.#to(sentinel));
-    return hedgedQuery(routes, ask);
+    this.#reconcile();
   }
 
-  #reachable(address: string): string {
-    return reachable(address, this.options.natMap);
+  /** Runs the stall timer and the subscribers for as long as there is a session to a master. */
+  #reconcile(): void {
+    if (this.#masterBySession.size === 0) {
+      this.#stopStallTimer();
+      this.#subscribeOnlyTo([]);
+    } else {
+      this.#startStallTimer();
+      this.#subscribeOnlyTo(this.#sentinels.slice(0, MAX_SUBSCRIBERS));
+    }
   }
 
-  #to(sentinel: string): CreateClient {
-    return (session) => this.toSentinel(session, addressOf(sentinel));
+  // Queries
+
+  /** Resolves with the master that the fastest of these Sentinels reports. */
+  #findMaster(sentinels: readonly string[]): Promise<string> {
+    return hedgedQuery(
+      sentinels.map((sentinel) => this.#createClientAt(sentinel)),
+      (client, index) => this.#query(client, sentinels[index] ?? ''),
+    );
+  }
+
+  async #query(client: Redis, sentinel: string): Promise<string> {
+    const name = String(this.options.name);
+    const [hostAndPort, peers] = await Promise.all([
+      client.call('sentinel', 'get-master-addr-by-name', name) as Promise<readonly string[] | null>,
+      // The user may lack the permission to list the other Sentinels.
+      this.options.updateSentinels === false ? [] : client.call('sentinel', 'sentinels', name).catch(() => []),
+    ]);
+    if (!hostAndPort) throw notSentFailure(`the Sentinel knows no master by the name "${name}"`);
+
+    // Sentinels may have been replaced since the last query. Those that remain keep their order.
+    const current = new Set([
+      sentinel,
+      ...decodeSentinels(peers).map((peer) => this.#mapAddress(peer)),
+      ...this.#seeds,
+    ]);
+    this.#sentinels = [...new Set([...this.#sentinels.filter((known) => current.has(known)), ...current])];
+    this.#reconcile();
+
+    const master = this.#mapAddress(hostAndPort.join(':'));
+    this.#onMasterReported(sentinel, master, this.#masterBySentinel.get(sentinel) ?? master);
+    return master;
   }
 
   /**
-   * A Sentinel names the master. If it named another one `before`, all connections to others end. Otherwise, it may not
-   * know of the last failover yet: then this throws.
+   * A Sentinel that reports another master than before has seen a failover, so all sessions to other servers are
+   * closed. Throws if a Sentinel still reports the master that has just been replaced.
    */
-  #hear(sentinel: string, master: string, before = this.#masters.get(sentinel) ?? master): void {
-    this.#masters.set(sentinel, master);
+  #onMasterReported(sentinel: string, master: string, previousMaster: string): void {
+    this.#masterBySentinel.set(sentinel, master);
     const now = performance.now();
-    if (before !== master) {
-      this.#replaced = { master: before, at: now };
-      endUnlessAt(master, [...this.#sessions]);
-    } else if (master === this.#replaced.master && now - this.#replaced.at < HEARSAY_MS) {
+
+    if (previousMaster !== master) {
+      this.#lastReplaced = { master: previousMaster, at: now };
+      failSessionsNotAt(master, [...this.#masterBySession]);
+    } else if (master === this.#lastReplaced.master && now - this.#lastReplaced.at < FAILOVER_GOSSIP_MS) {
       throw notSentFailure('the Sentinel does not know of the failover yet');
     }
-    this.#named = { master, at: now };
+
+    this.#lastReported = { master, at: now };
   }
 
-  /** Watches for pauses of this process for as long as there is a connection to a master. */
-  #watchPauses(): void {
-    if (this.#sessions.size === 0) {
-      clearInterval(this.#beats);
-      this.#beats = undefined;
-    } else if (this.#beats === undefined) {
-      this.#lastBeat = performance.now();
-      this.#beats = setInterval(() => this.#beat(), BEAT_MS).unref();
+  #mapAddress(announced: string): string {
+    return mapAddress(announced, this.options.natMap);
+  }
+
+  #createClientAt(sentinel: string): CreateClient {
+    return (session) => this.createSentinelClient(session, parseAddress(sentinel));
+  }
+
+  // Announcements of failovers
+
+  #subscribeOnlyTo(sentinels: readonly string[]): void {
+    for (const [sentinel, subscriber] of this.#subscriberBySentinel) {
+      if (sentinels.includes(sentinel)) continue;
+
+      this.#subscriberBySentinel.delete(sentinel);
+      void subscriber.close();
+    }
+
+    for (const sentinel of sentinels) {
+      if (!this.#subscriberBySentinel.has(sentinel)) this.#subscribeTo(sentinel);
     }
   }
 
-  /** Starts a check of the master if this process was paused. */
-  #beat(): void {
-    const hasPaused = performance.now() - this.#lastBeat > 2 * BEAT_MS;
-    this.#lastBeat = performance.now();
-    if (!hasPaused) return;
+  #subscribeTo(sentinel: string): void {
+    const subscriber = new Connection({
+      createClient: this.#createClientAt(sentinel),
+      handshake: (client) => client.subscribe(FAILOVER_CHANNEL),
+      onMessage: (message) => this.#onFailover(sentinel, message),
+      isBackground: true,
+      maxBackoffMs: MAX_BACKOFF_MS,
+      // A Sentinel that is gone may have been replaced. A query discovers its successor.
+      onConnectFailure: () => void this.#findMaster(this.#sentinels).catch(() => undefined),
+    });
 
-    // A reply only waits for the pauses before it. Otherwise, a process that is always busy would never get a lock.
-    const check: Promise<void> = Promise.all([this.#check, this.#checkMaster()]).then(() => this.#onChecked(check));
-    this.#check = check;
+    this.#subscriberBySentinel.set(sentinel, subscriber);
+    subscriber.open();
   }
 
-  #onChecked(check: Promise<void>): void {
-    if (this.#check === check) this.#check = undefined;
+  /** The message is `<master name> <old host> <old port> <new host> <new port>`. */
+  #onFailover(sentinel: string, message: string): void {
+    const [name, oldHost = '', oldPort = '', ...newHostAndPort] = message.split(' ');
+    if (name !== this.options.name) return;
+
+    const master = this.#mapAddress(newHostAndPort.join(':'));
+    this.#onMasterReported(sentinel, master, this.#mapAddress(`${oldHost}:${oldPort}`));
   }
 
-  /** Ends the connections to a former master. If no Sentinel answers, they stay: the master may work without them. */
+  // Stalls of this process
+
+  #startStallTimer(): void {
+    if (this.#stallTimer !== undefined) return;
+
+    this.#lastStallCheckAt = performance.now();
+    this.#stallTimer = setInterval(() => this.#checkForStall(), STALL_CHECK_INTERVAL_MS).unref();
+  }
+
+  #stopStallTimer(): void {
+    clearInterval(this.#stallTimer);
+    this.#stallTimer = undefined;
+  }
+
+  /** Starts a check of the master if this process has stalled. */
+  #checkForStall(): void {
+    const hasStalled = performance.now() - this.#lastStallCheckAt > 2 * STALL_CHECK_INTERVAL_MS;
+    this.#lastStallCheckAt = performance.now();
+    if (!hasStalled) return;
+
+    // A reply only waits for the stalls before it. Otherwise, a process that is always busy would never get a lock.
+    const check: Promise<void> = Promise.all([this.#pendingMasterCheck, this.#checkMaster()]).then(() => {
+      if (this.#pendingMasterCheck === check) this.#pendingMasterCheck = undefined;
+    });
+    this.#pendingMasterCheck = check;
+  }
+
+  /** Closes the sessions to a former master. If no Sentinel replies, they stay, because the master may still work. */
   #checkMaster(): Promise<void> {
-    // Connections that are made later may know a newer master than this reply.
-    const sessions = [...this.#sessions];
+    // Sessions that are dialed from now on may know a newer master than this query finds.
+    const sessions = [...this.#masterBySession];
 
     return new Promise((resolve) => {
-      const cancelTimer = startStallTolerantTimer(CHECK_TIMEOUT_MS, resolve, false);
-      void this.#ask(this.#names)
-        .then((master) => endUnlessAt(master, sessions))
+      const cancelTimer = startStallTolerantTimer(MASTER_CHECK_TIMEOUT_MS, resolve, { keepsAlive: false });
+      void this.#findMaster(this.#sentinels)
+        .then((master) => failSessionsNotAt(master, sessions))
         .catch(() => undefined)
         .finally(() => {
           cancelTimer();
@@ -181,51 +245,22 @@ export class SentinelResolver {
         });
     });
   }
-
-  /** Listens to the Sentinels for as long as there is a connection to a master. */
-  #listen(): void {
-    this.#watchPauses();
-    const names = this.#sessions.size === 0 ? [] : this.#names.slice(0, MOST_LISTENERS);
-    for (const [sentinel, listener] of this.#listeners) {
-      if (names.includes(sentinel)) continue;
-      this.#listeners.delete(sentinel);
-      void listener.close();
-    }
-    for (const sentinel of names) {
-      if (this.#listeners.has(sentinel)) continue;
-      const listener = new Connection({
-        route: this.#to(sentinel),
-        handshake: (client) => client.subscribe(SWITCHES),
-        onMessage: (message) => this.#onSwitch(sentinel, message),
-        isBackground: true,
-        longestPause: LONGEST_PAUSE_MS,
-        // A Sentinel that is gone may have been replaced. The others know by which one.
-        onConnectFailure: () => void this.#ask(this.#names).catch(() => undefined),
-      });
-      this.#listeners.set(sentinel, listener);
-      listener.open();
-    }
-  }
-
-  /** `message`: the name of the master, its old host and port, and the new ones. */
-  #onSwitch(sentinel: string, message: string): void {
-    const [name, host = '', port = '', ...master] = message.split(' ');
-    if (name !== this.options.name) return;
-    this.#hear(sentinel, this.#reachable(master.join(':')), this.#reachable(`${host}:${port}`));
-  }
 }
 
-function endUnlessAt(master: string, sessions: readonly (readonly [Session, address: string])[]): void {
+function failSessionsNotAt(master: string, sessions: readonly (readonly [Session, address: string])[]): void {
   for (const [session, address] of sessions) {
     if (address !== master) session.fail(new Error('the Sentinels name another master'));
   }
 }
 
-/** Reads the reply to `SENTINEL SENTINELS`: names and values of each in one list. */
-function sentinelsIn(reply: unknown): readonly string[] {
+/** Returns the connected Sentinels in a reply to `SENTINEL SENTINELS`. Each is a flat list of fields and values. */
+function decodeSentinels(reply: unknown): readonly string[] {
   return (reply as readonly (readonly string[])[]).flatMap((fields) => {
     const valueOf = (name: string): string => fields[fields.indexOf(name) + 1] ?? '';
-    const [host, port] = [valueOf('ip'), valueOf('port')];
-    return host === '' || port === '' || valueOf('flags').includes('disconnected') ? [] : [`${host}:${port}`];
+    const host = valueOf('ip');
+    const port = valueOf('port');
+
+    const hasAddress = host !== '' && port !== '';
+    return hasAddress && !valueOf('flags').includes('disconnected') ? [`${host}:${port}`] : [];
   });
 }

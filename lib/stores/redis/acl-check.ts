@@ -4,36 +4,45 @@ import type { Session } from '../connection/session.js';
 import { runScript } from '../connection/script-command.js';
 import { CHECK_ACL } from '../scripts/check-acl.script.js';
 
-/** Whether the Redis user may do all that a lock needs. A process that cannot renew a lock must not get one. */
+/**
+ * Checks that the Redis user has all ACL permissions that a lock needs, because a process that cannot renew a lock must
+ * not get one. The check runs once for each session, since a new session may lead to another server.
+ */
 export class AclCheck {
-  /** The connections over which a server has said that. A new one may lead to another server. */
-  #complete = new WeakSet<Session>();
-  readonly #questions = new Map<Connection, Promise<unknown>>();
+  #verified = new WeakSet<Session>();
+  readonly #inFlight = new Map<Connection, Promise<unknown>>();
 
-  /** Lets each server be asked again, because operators may take a right away. */
+  /** Makes each session be checked again, because operators may revoke a permission. */
   forget(): void {
-    this.#complete = new WeakSet();
+    this.#verified = new WeakSet();
   }
 
   /**
-   * Asks a server, unless it has said that the rights are complete: then this returns `undefined`. Rejects only if a right
-   * is missing.
+   * Returns undefined if the connection's session is already verified. Otherwise, returns a promise that only rejects
+   * if the check fails permanently, as it does when a permission is missing.
    *
-   * @param keys - those of a lock. Its node of a Cluster also has the slot of the key that is tried.
+   * @param lockKeys - the keys of a lock. The check uses a key in the same slot, so that a Cluster node accepts it.
    */
-  check(connection: Connection, [, fence = '']: readonly string[]): Promise<unknown> | undefined {
-    if (connection.session !== undefined && this.#complete.has(connection.session)) return undefined;
-    const call = { script: CHECK_ACL, keys: [`${fence}-rights`], args: [], decode: () => undefined };
-    // Twice, because only the text of a script is sent at first, and only its hash from then on.
-    const question =
-      this.#questions.get(connection) ??
-      Promise.all([runScript(connection, call), runScript(connection, call)])
-        .then(() => connection.session && this.#complete.add(connection.session))
-        .catch((failure: unknown) => {
-          if (!(failure as StoreFailure).transient) throw failure;
-        })
-        .finally(() => this.#questions.delete(connection));
-    this.#questions.set(connection, question);
-    return question;
+  check(connection: Connection, lockKeys: readonly string[]): Promise<unknown> | undefined {
+    const { session } = connection;
+    if (session !== undefined && this.#verified.has(session)) return undefined;
+
+    const check = this.#inFlight.get(connection) ?? this.#send(connection, lockKeys);
+    this.#inFlight.set(connection, check);
+    return check;
+  }
+
+  #send(connection: Connection, [, fenceKey = '']: readonly string[]): Promise<unknown> {
+    const call = { script: CHECK_ACL, keys: [`${fenceKey}-rights`], args: [], decode: () => undefined };
+
+    // A session runs a script with EVAL the first time, and with EVALSHA from then on. Two calls check both.
+    return Promise.all([runScript(connection, call), runScript(connection, call)])
+      .then(() => {
+        if (connection.session !== undefined) this.#verified.add(connection.session);
+      })
+      .catch((failure: unknown) => {
+        if (!(failure as StoreFailure).transient) throw failure;
+      })
+      .finally(() => this.#inFlight.delete(connection));
   }
 }

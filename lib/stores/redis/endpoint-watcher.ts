@@ -3,6 +3,7 @@ import type { Redis } from 'ioredis';
 import { StoreFailure } from '../../engine/store/lock-store.interface.js';
 import { hedgedQuery } from '../connection/hedged-query.js';
 import { runCommand } from '../connection/script-command.js';
+import type { CreateClient } from '../connection/session.js';
 import { keyOf, NO_LOCK } from './redis-keys.js';
 import type { Topology, TopologyInit } from './topology.js';
 import type { AclCheck } from './acl-check.js';
@@ -10,15 +11,15 @@ import type { AclCheck } from './acl-check.js';
 /** The longest time between two checks. A check may then take 5 s, and a move is still followed within 30 s. */
 const CHECK_INTERVAL_MS = 25_000;
 
-/** Each process shortens its interval by up to this share, so that processes that start together do not check together. */
+/** Each process shortens its interval by up to this share, so that processes do not check in step. */
 const JITTER = 0.2;
 
-/** A probe key outlasts the slowest attempt to connect. It only expires if that attempt fails. */
+/** A probe key outlasts the slowest dial. It only expires if that dial fails. */
 const PROBE_TTL_MS = 60_000;
 
-export interface EndpointWatcherInit extends Pick<TopologyInit, 'space' | 'reports'> {
-  readonly servers: Topology;
-  readonly rights: AclCheck;
+export interface EndpointWatcherInit extends Pick<TopologyInit, 'keySpace' | 'monitor'> {
+  readonly topology: Topology;
+  readonly aclCheck: AclCheck;
   /** The longest time between two checks, in ms. Default: 25 s. */
   readonly interval?: number | undefined;
 }
@@ -31,7 +32,7 @@ export interface EndpointWatcherInit extends Pick<TopologyInit, 'space' | 'repor
  * connection does not find the key, or has another user, the store reconnects. A needless reconnect loses no lock.
  *
  * Each process checks for itself, at the cost of one short connection. The result of another process would prove
- * nothing: that process may have another address, another answer from DNS, or another login.
+ * nothing: that process may have another address, another DNS result, or another login.
  */
 export class EndpointWatcher {
   readonly #timer: NodeJS.Timeout;
@@ -47,24 +48,24 @@ export class EndpointWatcher {
 
   /** Never rejects. */
   async #check(): Promise<void> {
-    const { servers, space, rights } = this.init;
-    rights.forget();
+    const { topology, keySpace, aclCheck } = this.init;
+    aclCheck.forget();
 
-    // Other versions share the keys that end with `-turn` and `-turn-note`. The random part keeps a probe apart from both.
-    const probe = `${keyOf(space, NO_LOCK, 'offers')}-turn${randomBytes(9).toString('base64url')}`;
+    // Other versions share the keys that end with `-turn` and `-turn-note`. The random part avoids both.
+    const probe = `${keyOf(keySpace, NO_LOCK, 'offers')}-turn${randomBytes(9).toString('base64url')}`;
     let current: Redis;
     try {
       current = await this.#writeProbe(probe);
     } catch (error) {
-      // If the server refuses the current user, the app may have another login by now. After a transient failure, the
-      // connection replaces itself.
-      if (error instanceof StoreFailure && !error.transient) servers.reconnect();
+      // If the server rejects the current user, the app may have another login by now. After a transient failure, the
+      // connection replaces its session by itself.
+      if (error instanceof StoreFailure && !error.transient) topology.reconnect();
       return;
     }
 
     // If no new connection can be used, there is no server to move to.
-    const route = servers.route(NO_LOCK, true);
-    await hedgedQuery([route], (fresh) => this.#compare(current, fresh, probe)).catch(() => undefined);
+    const createClient: CreateClient = (session) => topology.createClientAfresh(NO_LOCK, session);
+    await hedgedQuery([createClient], (fresh) => this.#compare(current, fresh, probe)).catch(() => undefined);
   }
 
   /** Returns the client of the current connection. */
@@ -73,16 +74,16 @@ export class EndpointWatcher {
       await client.set(probe, '', 'PX', PROBE_TTL_MS);
       return client;
     };
-    return (await this.init.servers.runOn(NO_LOCK, (connection) => runCommand(connection, write))) as Redis;
+    return (await this.init.topology.runOn(NO_LOCK, (connection) => runCommand(connection, write))) as Redis;
   }
 
-  /** Also runs if the new connection took so long that `askAny()` has rejected. */
+  /** Also runs if the new connection took so long that `hedgedQuery()` has rejected. */
   async #compare(current: Redis, fresh: Redis, probe: string): Promise<void> {
-    const { servers, reports } = this.init;
-    const [deleted] = await Promise.all([fresh.del(probe), reports.checkEvictionPolicy(fresh)]);
+    const { topology, monitor } = this.init;
+    const [deleted] = await Promise.all([fresh.del(probe), monitor.checkEvictionPolicy(fresh)]);
 
     const isSameServer = deleted === 1;
     const isSameUser = fresh.options.username === current.options.username;
-    if (!isSameServer || !isSameUser) servers.reconnect();
+    if (!isSameServer || !isSameUser) topology.reconnect();
   }
 }

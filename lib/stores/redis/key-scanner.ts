@@ -14,12 +14,12 @@ const KEYS_PER_STEP = '1000';
 /** The cursor with which a scan begins and ends. */
 const START = '0';
 
-/** A consumer that asks for no more keys within this time may have abandoned its loop. */
+/** A consumer that requests no more keys within this time may have abandoned its loop. */
 const IDLE_MS = 5_000;
 
 /**
  * Finds keys with `SCAN`. Some proxies close a connection that sends this command, so a loop does not use the
- * connections of holders and waiters. It opens one of its own to each server in turn.
+ * connections of holders and waiters. It opens one of its own to one server after another.
  *
  * That connection closes when the loop ends, when the store closes, or when the consumer has been idle for `IDLE_MS`.
  * An idle connection keeps no process alive. If the consumer returns later, the loop goes on over a new connection.
@@ -29,13 +29,15 @@ export class KeyScanner {
   #isClosed = false;
 
   constructor(
-    private readonly servers: Topology,
-    private readonly space: KeySpace,
+    private readonly topology: Topology,
+    private readonly keySpace: KeySpace,
   ) {}
 
   /** As `LockStore.scan()`. */
   async *scan(search: KeySearch): ReturnType<LockStore['scan']> {
-    for (const { route } of await this.servers.all()) yield* this.#scanServer(route, search);
+    for (const { createClient } of await this.topology.clientFactories()) {
+      yield* this.#scanServer(createClient, search);
+    }
   }
 
   close(): void {
@@ -43,8 +45,8 @@ export class KeyScanner {
     for (const connection of this.#connections) this.#disconnect(connection);
   }
 
-  async *#scanServer(route: CreateClient, { pattern, userKeyOf }: KeySearch): ReturnType<LockStore['scan']> {
-    let connection = this.#connect(route);
+  async *#scanServer(createClient: CreateClient, { pattern, userKeyOf }: KeySearch): ReturnType<LockStore['scan']> {
+    let connection = this.#connect(createClient);
     let idleTimer: NodeJS.Timeout | undefined;
     let cursor = START;
     const step = (client: Redis): Promise<unknown> => client.scan(cursor, 'MATCH', pattern, 'COUNT', KEYS_PER_STEP);
@@ -52,7 +54,7 @@ export class KeyScanner {
 
     try {
       do {
-        if (!this.#connections.has(connection)) connection = this.#connect(route);
+        if (!this.#connections.has(connection)) connection = this.#connect(createClient);
         const [next, names] = (await runCommand(connection, step)) as [string, string[]];
         cursor = next;
         if (names.length === 0) continue;
@@ -67,13 +69,13 @@ export class KeyScanner {
     }
   }
 
-  #connect(route: CreateClient): Connection {
+  #connect(createClient: CreateClient): Connection {
     if (this.#isClosed) throw closedFailure();
 
     const connection = new Connection({
-      route,
-      handshake: (client) => checkWritable(client, keyOf(this.space, NO_LOCK, 'offers')),
-      commandTimeout: this.servers.effectiveTimeout,
+      createClient,
+      handshake: (client) => checkWritable(client, keyOf(this.keySpace, NO_LOCK, 'offers')),
+      commandTimeout: this.topology.effectiveTimeout,
       isBackground: true,
     });
     this.#connections.add(connection);

@@ -12,168 +12,192 @@ import { FORCE_RELEASED } from '../scripts/force-release.script.js';
 import { CLUSTER_INBOX, GRANTED } from '../scripts/queue.lua.js';
 import { PING_CHANNEL } from '../scripts/ping-channel.script.js';
 
-/** Between two attempts. The Redis user may get a missing right while the app runs. */
-const LONGEST_PAUSE_MS = 5_000;
+/** The subscriber never stops dialing, because the Redis user may be given a missing permission while the app runs. */
+const MAX_BACKOFF_MS = 5_000;
 
-/** After this many failed attempts in a row, the listener is notified. */
-const PATIENT_ATTEMPTS = 5;
+/** The listener is notified after this many failed dials in a row. */
+const FAILURES_BEFORE_REPORT = 5;
 
-/** A grant: value, attempt, first fencing token, and the key of the lock, which may contain spaces. */
+/** A grant has the value, the attempt's ID, the first fencing token, and the lock's key, which may contain spaces. */
 const GRANT = new RegExp(`^${GRANTED}(\\S+) (\\d+\\.\\d+\\.\\d+) (\\d+) ([^]+)$`, 'u');
 
-export interface RedisSubscriberInit extends Pick<TopologyInit, 'space' | 'commandTimeout'> {
-  readonly servers: Topology;
-  /** The database of the locks, which is known once there is a connection. `undefined` on a Cluster. */
+/** An empty message only tests whether a process is subscribed. */
+const PING = '';
+
+/** The offer of a process that wants an exclusive lock, and is to be woken instead of getting a grant. */
+const NO_OFFER = '-';
+
+export interface RedisSubscriberInit extends Pick<TopologyInit, 'keySpace' | 'commandTimeout'> {
+  readonly topology: Topology;
+  /** Returns the database of the locks, which is known once there is a connection. Undefined on a Cluster. */
   readonly database: (() => number) | undefined;
 }
 
 /**
- * Receives the wake-ups and grants for this process, for all locks. It has its own connection, because a connection that
- * subscribes accepts no other commands. That connection is made when `listen()` is called.
+ * Receives the wake-ups, grants and force-releases for this process, for all locks. It has its own connection, because
+ * a subscribed connection accepts no other commands. The first call of `subscribe()` opens it.
+ *
+ * After a failover, one address may lead the subscriber and the commands to two different servers. So the subscriber
+ * pings itself through the connection for commands, and reconnects if that server finds no subscriber.
  */
 export class RedisSubscriber {
+  /** The channel of this process. */
   readonly channel: string;
-  #inbox: Connection | undefined;
+  #connection: Connection | undefined;
   #listener: WakeListener | undefined;
-  /** How many connections for commands had broken when this process last heard itself. */
-  #heardAfter = NaN;
-  /** What the listener knows of why no messages arrive. */
-  #reported: 'nothing' | 'trouble' | 'refusal' = 'nothing';
+  /** The topology's `disconnects` when the last ping succeeded. NaN until the first ping. */
+  #disconnectsAtLastPing = NaN;
+  /** What the listener was last notified of, as the reason why no messages arrive. */
+  #reported: 'nothing' | 'failing dials' | 'forbidden' = 'nothing';
 
   constructor(private readonly init: RedisSubscriberInit) {
-    this.channel = this.#channels + randomBytes(9).toString('base64url');
+    this.channel = this.#channelPrefix + randomBytes(9).toString('base64url');
   }
 
-  /** The channel on which all processes hear of locks that were taken away. */
+  /** The channel on which all processes are notified of force-released locks. */
   get broadcastChannel(): string {
-    return `${this.#channels}news`;
+    return `${this.#channelPrefix}news`;
   }
 
-  get #channels(): string {
-    const { space, database } = this.init;
-    // ioredis does not add its prefix to channels, and all databases of a server share their channels.
-    return `${space.clientPrefix}${space.prefix}${database === undefined ? CLUSTER_INBOX : `inbox:${database()}:`}`;
+  /** ioredis does not add its prefix to channels, and all databases of a server share their channels. */
+  get #channelPrefix(): string {
+    const { keySpace, database } = this.init;
+    const inbox = database === undefined ? CLUSTER_INBOX : `inbox:${database()}:`;
+    return `${keySpace.clientPrefix}${keySpace.prefix}${inbox}`;
   }
 
   /**
-   * The offer that the script stores. Without a real offer, it may be the mark of the permits: the others have to know
-   * how much room the process needs.
+   * Gets ready to receive a wake-up or a grant for this request, and returns the offer that the script stores in the
+   * queue. A request without an offer still states its permits, because other processes need to know what it waits for.
    */
   offerOf({ key, value, offer }: QueueingRequest): string {
-    // On a Cluster, the master of the inbox may get no other commands. Without this check, a freeze would go unnoticed.
-    this.#inbox?.probe((client) => client.subscribe(this.channel), this.check);
-    if (offer === undefined) return permitsPrefixOf(value) || '-';
-    this.init.servers.awaitGrant?.(key, this.channel, (message) => this.#onGrant(message));
-    return `${offer.tokens} ${offer.value} ${this.#stamp(offer.attempt)}`;
+    // On a Cluster, the subscriber's master may get no other commands, so only this probe would notice a freeze.
+    this.#connection?.probe((client) => client.subscribe(this.channel), this.check);
+    if (offer === undefined) return permitsPrefixOf(value) || NO_OFFER;
+
+    this.init.topology.subscribeToGrants?.(key, this.channel, (message) => this.#onGrant(message));
+    return `${offer.tokens} ${offer.value} ${this.#attemptId(offer.attempt)}`;
   }
 
-  /** Makes the connection, once. */
+  /** Opens the connection. Later calls do nothing. */
   subscribe(listener: WakeListener): void {
     if (this.#listener !== undefined) return;
     this.#listener = listener;
-    const { servers, space, commandTimeout } = this.init;
-    const inbox = new Connection({
+
+    const { topology, keySpace, commandTimeout } = this.init;
+    this.#connection = new Connection({
       // A channel belongs to no database.
-      route: (session) => servers.route(this.channel, false)(session, { db: 0 }),
+      createClient: (session) => topology.createClient(this.channel, session, { db: 0 }),
       handshake: async (client) => {
-        // Not on a replica: it would also deliver messages, but not all of them in time.
-        await checkWritable(client, keyOf(space, this.channel, 'offers'));
+        // A replica would also deliver messages, but not all of them in time.
+        await checkWritable(client, keyOf(keySpace, this.channel, 'offers'));
         await this.#subscribe(client, listener);
       },
-      onMessage: (message) => this.#onMessage(message, listener),
       isBackground: true,
-      ...{ commandTimeout, longestPause: LONGEST_PAUSE_MS },
+      commandTimeout,
+      maxBackoffMs: MAX_BACKOFF_MS,
+      onMessage: (message) => this.#onMessage(message, listener),
       onOpen: () => {
         this.#reported = 'nothing';
         listener.onOpen();
       },
       onDisconnect: () => {
-        if (this.#reported !== 'refusal') listener.onClosed();
+        if (this.#reported !== 'forbidden') listener.onClosed();
       },
-      onConnectFailure: (reason, times) => {
+      onConnectFailure: (error, failuresInARow) => {
+        if (failuresInARow < FAILURES_BEFORE_REPORT || this.#reported !== 'nothing') return;
         // If Redis cannot be reached at all, the connection for commands reports that.
-        if (times < PATIENT_ATTEMPTS || this.#reported !== 'nothing' || !servers.isOpen) return;
-        this.#reported = 'trouble';
-        listener.onTrouble?.(reason);
+        if (!topology.isOpen) return;
+
+        this.#reported = 'failing dials';
+        listener.onTrouble?.(error);
       },
     });
-    this.#inbox = inbox;
-    inbox.open();
+    this.#connection.open();
   }
 
-  /** Opens another inbox if this one is not on the server that executes the commands. */
+  /** Reconnects if the subscriber is not on the server that executes the commands. */
   readonly check = (): void => {
-    if (this.#inbox?.isOpen !== true) return;
-    this.#callItself().catch((failure: unknown) => {
-      if (!(failure as StoreFailure).transient) this.#inbox?.reconnect();
+    if (this.#connection?.isOpen !== true) return;
+
+    this.#pingSelf().catch((failure: unknown) => {
+      if (!(failure as StoreFailure).transient) this.#connection?.reconnect();
     });
   };
 
   close(): void {
-    void this.#inbox?.close();
+    void this.#connection?.close();
   }
 
-  /** If the Redis user may not publish, no process can be woken, and all of them have to poll. */
+  /** The ping also tests the permission to publish. Without it, no process can be woken, and all have to poll. */
   async #subscribe(client: Redis, listener: WakeListener): Promise<void> {
     try {
       await client.subscribe(this.channel, this.broadcastChannel);
-      await this.#callItself();
+      await this.#pingSelf();
     } catch (error) {
-      // If the login fails, all commands after it get the same error.
-      const isOfLogin = (error as { readonly command?: { readonly name: string } }).command?.name === 'auth';
-      const { cause = error } = error as Error;
-      if (!isOfLogin && isForbidden(cause as Error) && this.#reported !== 'refusal') {
-        this.#reported = 'refusal';
+      if (isPubSubForbidden(error) && this.#reported !== 'forbidden') {
+        this.#reported = 'forbidden';
         listener.onClosed(toStoreFailure(error));
       }
       throw error;
     }
   }
 
-  /**
-   * Sends an empty message to this process. Rejects if nobody receives it: after a failover, one address may lead the two
-   * connections to two servers, and both stay open. The master does not count a process that listens on a replica.
-   */
-  async #callItself(): Promise<void> {
-    const { servers, space } = this.init;
-    const keys = [keyOf(space, this.channel, 'offers')];
+  /** Rejects if the server of the commands has no subscriber for the channel. One on a replica does not count. */
+  async #pingSelf(): Promise<void> {
+    const { topology, keySpace } = this.init;
+    const keys = [keyOf(keySpace, this.channel, 'offers')];
     const call = { script: PING_CHANNEL, keys, args: [this.channel], decode: Number };
-    const listeners = await servers.runOn(this.channel, (connection) => runScript(connection, call));
-    if (listeners === 0) throw notSentFailure('messages come from another server than replies', { transient: false });
-    this.#heardAfter = servers.disconnects;
+
+    const subscribers = await topology.runOn(this.channel, (connection) => runScript(connection, call));
+    if (subscribers === 0) throw notSentFailure('messages come from another server than replies', { transient: false });
+    this.#disconnectsAtLastPing = topology.disconnects;
   }
 
   #onMessage(message: string, listener: WakeListener): void {
-    const { space } = this.init;
-    // An empty message only asks whether a process listens.
-    if (message === '') return;
+    if (message === PING) return;
+
+    const { keySpace } = this.init;
     if (message.startsWith(FORCE_RELEASED)) {
       const [, value = '', key = ''] = message.split(FORCE_RELEASED);
-      return listener.onForceReleased?.(userKey(space, key), value);
+      listener.onForceReleased?.(userKey(keySpace, key), value);
+    } else if (message.startsWith(GRANTED)) {
+      this.#onGrant(message);
+    } else {
+      listener.onWake(userKey(keySpace, message));
     }
-    if (message.startsWith(GRANTED)) this.#onGrant(message);
-    else listener.onWake(userKey(space, message));
   }
 
   #onGrant(message: string): void {
-    const [, value, stamp = '', token, key = ''] = GRANT.exec(message) ?? [];
+    const [, value, attemptId = '', token, key = ''] = GRANT.exec(message) ?? [];
     // The message does not come from one of our scripts.
     if (value === undefined) return;
-    const attempt = Number.parseInt(stamp, 10);
+
+    const { topology, keySpace } = this.init;
+    const attempt = Number.parseInt(attemptId, 10);
+
+    // If a connection has broken since the offer or since the last ping, the grant may come from a former master.
+    const isOnCommandServer = this.#connection?.isOpen === true && this.#disconnectsAtLastPing === topology.disconnects;
+    const isTrusted = isOnCommandServer && attemptId === this.#attemptId(attempt);
+
     this.#listener?.onGranted?.({
-      key: userKey(this.init.space, key),
+      key: userKey(keySpace, key),
       value,
       attempt,
       fencingToken: Number(token),
-      isTrusted:
-        this.#inbox?.isOpen === true &&
-        this.#heardAfter === this.init.servers.disconnects &&
-        stamp === this.#stamp(attempt),
+      isTrusted,
     });
   }
 
-  /** Identifies an attempt. Changes if a connection breaks. */
-  #stamp(attempt: number): string {
-    return `${attempt}.${this.init.servers.disconnects}.${this.#inbox?.disconnects ?? 0}`;
+  /** The attempt's number with both counts of disconnects. A grant repeats it, which reveals a disconnect since. */
+  #attemptId(attempt: number): string {
+    return `${attempt}.${this.init.topology.disconnects}.${this.#connection?.disconnects ?? 0}`;
   }
+}
+
+function isPubSubForbidden(error: unknown): boolean {
+  // If the login fails, all commands after it get the login's error, which says nothing about pub/sub.
+  const isLoginError = (error as { readonly command?: { readonly name: string } }).command?.name === 'auth';
+  const { cause = error } = error as Error;
+  return !isLoginError && isForbidden(cause as Error);
 }

@@ -1,48 +1,50 @@
+import type { Redis } from 'ioredis';
 import type { ClientFactory } from '../connection/client-factory.js';
 import { Connection } from '../connection/connection.js';
 import type { ConnectionInit } from '../connection/connection.interface.js';
 import { checkWritable } from '../connection/check-writable.js';
+import type { ClientOverrides, Session } from '../connection/session.js';
 import { keyOf, NO_LOCK, type KeySpace } from './redis-keys.js';
-import type { ServerMonitor } from './server-monitor.js';
+import { WHOLE_STORE, type ServerMonitor } from './server-monitor.js';
 
-/** The servers that have the locks of a store: one, or the masters of a Cluster. */
+/**
+ * The servers that have the locks of a store: one server, or the masters of a Cluster. A topology owns the connections
+ * for commands, and offers the members of `Connection` for all of them together.
+ */
 export interface Topology extends Pick<
   Connection,
   'isOpen' | 'disconnects' | 'effectiveTimeout' | 'open' | 'flushOnExit' | 'close'
 > {
-  /** Asks the server that has the lock on this key. */
-  runOn<T>(key: string, question: (connection: Connection) => Promise<T>): Promise<T>;
-  /** Leads to each server that may have locks. */
-  all(): Promise<readonly ClientFactory[]>;
-  /** Makes sure that the server of this lock can grant it to the process with this channel. */
-  awaitGrant?(key: string, channel: string, onMessage: (message: string) => void): void;
-  /** Leads to the server of this lock. `isAnew`: as a process finds it that starts now. */
-  readonly route: (key: string, isAnew: boolean) => ClientFactory['route'];
-  /** Makes new connections, because new processes find other servers. */
+  /** Calls `send` with the connection to the server of this lock. On a Cluster, a redirection calls it again. */
+  runOn<T>(key: string, send: (connection: Connection) => Promise<T>): Promise<T>;
+  /** A factory for each server that may have locks. */
+  clientFactories(): Promise<readonly ClientFactory[]>;
+  /** Creates a client for the server of this lock. */
+  createClient(key: string, session: Session, overrides?: ClientOverrides): Promise<Redis>;
+  /** Like `createClient()`, but finds the server as a newly started process would, without cached addresses. */
+  createClientAfresh(key: string, session: Session): Promise<Redis>;
+  /** Subscribes to the channel on the server of this lock too, so that this server can grant the lock. */
+  subscribeToGrants?(key: string, channel: string, onMessage: (message: string) => void): void;
+  /** Moves to the servers that a newly started process would find. */
   reconnect(): void;
 }
 
 export interface TopologyInit extends Pick<ConnectionInit, 'commandTimeout'> {
-  readonly space: KeySpace;
-  readonly reports: ServerMonitor;
-  /** Called with each new connection, because it may lead to another server than the last one. */
+  readonly keySpace: KeySpace;
+  readonly monitor: ServerMonitor;
+  /** Called for each new session, because it may lead to another server than the last one. */
   readonly onOpen: () => void;
 }
 
-/** A server that has all locks. */
+/** One server has all locks. It may be the master that Sentinels report. */
 export class SingleServerTopology implements Topology {
   readonly #connection: Connection;
-  readonly route: Topology['route'];
-  readonly all: Topology['all'];
 
-  constructor(init: TopologyInit, clients: ClientFactory) {
-    this.#connection = new Connection(toServer(init, clients, keyOf(init.space, NO_LOCK, 'offers')));
-    this.route = () => clients.route;
-    this.all = () => Promise.resolve([clients]);
-  }
-
-  runOn<T>(_key: string, question: (connection: Connection) => Promise<T>): Promise<T> {
-    return question(this.#connection);
+  constructor(
+    init: TopologyInit,
+    private readonly clients: ClientFactory,
+  ) {
+    this.#connection = createCommandConnection(init, clients, keyOf(init.keySpace, NO_LOCK, 'offers'));
   }
 
   get isOpen(): boolean {
@@ -55,6 +57,22 @@ export class SingleServerTopology implements Topology {
 
   get effectiveTimeout(): number {
     return this.#connection.effectiveTimeout;
+  }
+
+  runOn<T>(_key: string, send: (connection: Connection) => Promise<T>): Promise<T> {
+    return send(this.#connection);
+  }
+
+  clientFactories(): Promise<readonly ClientFactory[]> {
+    return Promise.resolve([this.clients]);
+  }
+
+  createClient(_key: string, session: Session, overrides?: ClientOverrides): Promise<Redis> {
+    return this.clients.createClient(session, overrides);
+  }
+
+  createClientAfresh(_key: string, session: Session): Promise<Redis> {
+    return this.clients.createClient(session);
   }
 
   open(): void {
@@ -75,27 +93,29 @@ export class SingleServerTopology implements Topology {
 }
 
 /**
- * The settings of a connection to a server with locks.
+ * Creates the connection for commands to one server, which reports its outages to the monitor.
  *
- * @param missingKey - never exists, and is in a slot of the server.
- * @param address - only for a master of a Cluster.
+ * @param missingKey - a key that never exists, in a slot of this server.
+ * @param address - only given for a master of a Cluster.
  */
-export function toServer(
-  { commandTimeout, reports, onOpen }: TopologyInit,
-  { route, isBackground }: ClientFactory,
+export function createCommandConnection(
+  { commandTimeout, monitor, onOpen }: TopologyInit,
+  { createClient, isBackground }: ClientFactory,
   missingKey: string,
-  address = '',
-): ConnectionInit {
-  return {
-    ...{ route, isBackground, commandTimeout },
+  address = WHOLE_STORE,
+): Connection {
+  return new Connection({
+    createClient,
+    isBackground,
+    commandTimeout,
     handshake: async (client) => {
       await checkWritable(client, missingKey);
-      void reports.checkEvictionPolicy(client);
+      void monitor.checkEvictionPolicy(client);
     },
-    onOpen: (isNew) => {
-      reports.noteOutage(address, undefined);
-      if (isNew) onOpen();
+    onOpen: (isNewSession) => {
+      monitor.markAvailable(address);
+      if (isNewSession) onOpen();
     },
-    onConnectFailure: (reason) => reports.noteOutage(address, reason),
-  };
+    onConnectFailure: (error) => monitor.markUnavailable(address, error),
+  });
 }

@@ -1,65 +1,71 @@
 import dns, { lookup, resolveSrv } from 'node:dns';
 import { isIP } from 'node:net';
 import { promisify } from 'node:util';
-import { addressOf, reachable } from '../../connection/address.js';
+import { mapAddress, parseAddress } from '../../connection/address.js';
 import { clientFactoryWith, type ClientFactory } from '../../connection/client-factory.js';
 import type { ClusterEndpoint, ServerOptions } from '../../connection/endpoint.js';
 import type { CreateClient } from '../../connection/session.js';
 
-/** How to reach the nodes of a Cluster. */
+/** Creates a `ClientFactory` for any node of a Cluster, from the options that the nodes share. */
 export class ClusterClientFactory {
   constructor(private readonly endpoint: ClusterEndpoint) {}
 
-  /** What the user set. All nodes have only the first database. */
+  /** The user's options that the store needs itself. They are the same for all nodes. */
   get options(): ClientFactory['options'] {
     return this.#clientsFor({}).options;
   }
 
-  /** Makes connections to the nodes in the options. Rejects if their names cannot be resolved. */
+  /** The nodes in the options. Rejects if their names cannot be resolved. */
   async startNodes(): Promise<readonly CreateClient[]> {
     const { startNodes, names } = this.endpoint;
-    const nodes = await Promise.all(startNodes.map((node) => resolve(node, names)));
-    return nodes.flat().map((node) => this.#clientsFor(node).route);
+    const nodes = await Promise.all(startNodes.map((node) => resolveStartNode(node, names)));
+    return nodes.flat().map((node) => this.#clientsFor(node).createClient);
   }
 
-  /** Makes connections to the node at this `host:port`. */
+  /** The factory for the node at this `host:port`. If that is a start node, its own options apply. */
   clientsAt(address: string): ClientFactory {
-    const place = addressOf(address);
-    const own = this.endpoint.startNodes.find(({ host, port }) => host === place.host && port === place.port);
-    return this.#clientsFor({ ...own, ...place });
+    const { host, port } = parseAddress(address);
+    const startNode = this.endpoint.startNodes.find((node) => node.host === host && node.port === port);
+    return this.#clientsFor({ ...startNode, host, port });
   }
 
-  /** The address of a node from here. `address`: the `host:port` that the node reports. */
-  reachable(address: string): string {
-    return reachable(address, this.endpoint.addressMap);
+  /** The `host:port` at which this process reaches a node that announces the given one. */
+  mapAddress(announced: string): string {
+    return mapAddress(announced, this.endpoint.addressMap);
   }
 
   #clientsFor(node: ServerOptions): ClientFactory {
     const { isLent, read } = this.endpoint;
-    const readAll = (): ServerOptions => {
+    const readForNode = (): ServerOptions => {
       const { keyPrefix, db, ...shared } = read();
       return { ...shared, ...node, keyPrefix, db };
     };
-    return clientFactoryWith({ kind: 'server', isLent, read: readAll });
+    return clientFactoryWith({ kind: 'server', isLent, read: readForNode });
   }
 }
 
 /**
- * Resolves the name of a start node as ioredis does: by the records of a service, or by a function of the app. Other
- * names stay as they are, because certificates are for names.
+ * Resolves the name of a start node as ioredis does: through SRV records, or through the app's `dnsLookup`. Names that
+ * the system resolves are kept, because TLS certificates are issued for names.
  */
-async function resolve(node: ServerOptions, names: ClusterEndpoint['names'] = {}): Promise<readonly ServerOptions[]> {
+async function resolveStartNode(
+  node: ServerOptions,
+  dnsOptions: ClusterEndpoint['names'] = {},
+): Promise<readonly ServerOptions[]> {
   const { host } = node;
   if (!host || isIP(host) !== 0) return [node];
-  const { useSRVRecords, dnsLookup = lookup } = names;
+
+  const { useSRVRecords, dnsLookup = lookup } = dnsOptions;
   const records = useSRVRecords
-    ? await promisify(names.resolveSrv ?? resolveSrv)(host)
+    ? await promisify(dnsOptions.resolveSrv ?? resolveSrv)(host)
     : [{ name: host, port: node.port }];
-  // A tracer may have replaced the function of the system.
-  const isOfSystem = dnsLookup === lookup || dnsLookup === dns.lookup;
-  // Called as by ioredis: `promisify()` would make an object of some answers.
-  const find = (name: string): Promise<string | undefined> =>
+
+  // A tracer may have replaced `dns.lookup` since it was imported.
+  const isSystemLookup = dnsLookup === lookup || dnsLookup === dns.lookup;
+  // `promisify()` would turn the results of some lookup functions into objects.
+  const lookUp = (name: string): Promise<string | undefined> =>
     new Promise((resolve, reject) => dnsLookup(name, (error, address) => (error ? reject(error) : resolve(address))));
-  const toAddress = isOfSystem ? (name: string) => name : find;
-  return Promise.all((records ?? []).map(async ({ name, port }) => ({ ...node, port, host: await toAddress(name) })));
+  const hostOf = isSystemLookup ? (name: string) => name : lookUp;
+
+  return Promise.all((records ?? []).map(async ({ name, port }) => ({ ...node, port, host: await hostOf(name) })));
 }

@@ -1,4 +1,4 @@
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Redis } from 'ioredis';
 import { StoreFailure } from '../../../engine/store/lock-store.interface.js';
 import { printValue } from '../../../errors/print-value.js';
@@ -7,43 +7,42 @@ import { COMMAND_TIMEOUT_MS } from '../../../redis-lock.constants.js';
 import { Connection } from '../../connection/connection.js';
 import { closedFailure, notSentFailure } from '../../connection/redis-failure.js';
 import type { ClientFactory } from '../../connection/client-factory.js';
+import type { Session } from '../../connection/session.js';
 import { hasEmptyTag, keyInSlot, keyOf, slotOfKey } from '../redis-keys.js';
-import { toServer, type Topology, type TopologyInit } from '../topology.js';
+import { WHOLE_STORE } from '../server-monitor.js';
+import { createCommandConnection, type Topology, type TopologyInit } from '../topology.js';
 import { SlotMap } from './slot-map.js';
 import type { ClusterClientFactory } from './cluster-client-factory.js';
 
-/**
- * How often the Cluster is asked for its masters while one of them does not answer as it should. A frozen master cannot
- * report that another node has replaced it.
- */
-const REFRESH_MS = 500;
+/** While a master is unhealthy, the slot map is refreshed this often. A frozen master cannot report its successor. */
+const REFRESH_INTERVAL_MS = 500;
 
 /**
- * Otherwise, only one question in this many is sent. All nodes may be replaced while this process needs no lock. Without
- * these questions, it would then know no node that still exists.
+ * While all is well, the map is still refreshed once in this many intervals. All nodes may be replaced while this
+ * process needs no lock, and it would then know no node that still exists.
  */
-const IDLE = 20;
+const INTERVALS_PER_IDLE_REFRESH = 20;
 
-/** Pause before a command is sent again, to another node or because its slot moves. Moving a few keys takes as long. */
-const MOVING_MS = 20;
+/** The delay before a redirected command is sent again. Moving a few keys to another node takes about as long. */
+const REDIRECT_DELAY_MS = 20;
 
-/**
- * What a node answers that does not have all keys of a command: that another node has them, that they are moving, or
- * that it has lost the others.
- */
+/** The replies of a node whose keys belong to another node, or are moving, or that is cut off from the others. */
 const REDIRECTION = /^(MOVED|ASK|TRYAGAIN|CLUSTERDOWN)\b/u;
 
-/** The masters of a Cluster that this process uses. */
+/**
+ * The masters of a Cluster. This class owns the slot map and the connections, sends each command to the master of its
+ * lock, and follows redirections and failovers. It connects to a master when it first needs it.
+ */
 export class ClusterTopology implements Topology {
-  #map: SlotMap;
-  /** Connections for commands, by the addresses of the masters. */
-  readonly #all = new Map<string, Connection>();
-  /** Connections that only receive grants, by the addresses of the masters. */
-  readonly #ears = new Map<string, Connection>();
-  readonly #timer: NodeJS.Timeout;
-  /** Whether a command has failed since the last question. */
-  #hasFailed = false;
-  /** How many connections to former masters have broken. */
+  /** Connections for commands, by the address of the master. */
+  readonly #connections = new Map<string, Connection>();
+  /** Connections that only receive grants, by the address of the master. */
+  readonly #grantSubscribers = new Map<string, Connection>();
+  readonly #refreshTimer: NodeJS.Timeout;
+  #slotMap: SlotMap;
+  #intervals = 0;
+  #hasFailedSinceRefresh = false;
+  /** The disconnects of the connections that were dropped, so that the total never decreases. */
   #formerDisconnects = 0;
   #isClosed = false;
 
@@ -51,161 +50,208 @@ export class ClusterTopology implements Topology {
     private readonly init: TopologyInit,
     private readonly nodes: ClusterClientFactory,
   ) {
-    checkClientPrefix(init.space.clientPrefix);
-    this.#map = new SlotMap(nodes, init.space);
-    let turn = 0;
-    this.#timer = setInterval(() => {
-      turn = (turn + 1) % IDLE;
-      if (turn === 0 || this.#hasFailed || [...this.#all.values()].some(({ isHealthy }) => !isHealthy)) {
-        void this.#refresh();
-      }
-    }, REFRESH_MS).unref();
+    checkClientPrefix(init.keySpace.clientPrefix);
+    this.#slotMap = this.#createSlotMap();
+    this.#refreshTimer = setInterval(() => this.#refreshIfDue(), REFRESH_INTERVAL_MS).unref();
   }
 
   get isOpen(): boolean {
-    return [...this.#all.values()].some(({ isOpen }) => isOpen);
+    return this.#masters.some(({ isOpen }) => isOpen);
   }
 
   get disconnects(): number {
-    return [...this.#all.values()].reduce((sum, { disconnects }) => sum + disconnects, this.#formerDisconnects);
+    return this.#masters.reduce((sum, { disconnects }) => sum + disconnects, this.#formerDisconnects);
   }
 
+  /** Leaves time to find a master or to follow a redirection, on top of the command itself. */
   get effectiveTimeout(): number {
     const { commandTimeout = COMMAND_TIMEOUT_MS } = this.init;
-    return Math.max(2 * commandTimeout, ...[...this.#all.values()].map(({ effectiveTimeout }) => effectiveTimeout));
-  }
-
-  route(key: string, isAnew: boolean): ClientFactory['route'] {
-    return async (session) => {
-      const map = isAnew ? new SlotMap(this.nodes, this.init.space) : this.#map;
-      const slot = this.#slotOf(key);
-      if (map.masterOf(slot) === undefined) await map.refresh();
-      return this.nodes.clientsAt(map.masterOf(slot) ?? '').route(session);
-    };
-  }
-
-  /** Asks the start nodes where the slots are, as a new process does. */
-  reconnect(): void {
-    this.#map = new SlotMap(this.nodes, this.init.space);
-    this.#leave();
+    return Math.max(2 * commandTimeout, ...this.#masters.map(({ effectiveTimeout }) => effectiveTimeout));
   }
 
   /**
-   * Asks the master of a lock. If that is another one by now, the command goes there. While the slot of the lock moves,
-   * its keys are on two nodes, and neither runs a script on all of them. So the command waits for the end of the move.
+   * Sends a command to the master of a lock, and retries it after a redirection. While a slot moves, the lock's keys
+   * may be on two nodes, and neither can run a script on all of them. So the command is retried until the move ends.
    */
-  async runOn<T>(key: string, question: (master: Connection) => Promise<T>): Promise<T> {
+  async runOn<T>(key: string, send: (master: Connection) => Promise<T>): Promise<T> {
     const slot = this.#slotOf(key);
-    const until = performance.now() + this.effectiveTimeout / 2;
-    for (;;) {
-      const master = this.#of(slot) ?? (await this.#find(slot));
+    const retryDeadline = performance.now() + this.effectiveTimeout / 2;
+
+    while (true) {
+      const master = this.#connectionFor(slot) ?? (await this.#discoverMaster(slot));
       try {
-        return await question(master);
+        return await send(master);
       } catch (failure) {
         if (!(failure instanceof StoreFailure)) throw failure;
-        this.#hasFailed = true;
-        const [, code] = REDIRECTION.exec((failure.cause as Error | undefined)?.message ?? '') ?? [];
-        // A node that redirects a command knows where the slots are.
-        if (code === 'MOVED') await this.#map.refreshFrom(master).catch(() => undefined);
-        const wasClosed = failure.applied === 'no' && ![...this.#all.values()].includes(master);
-        if ((code === undefined && !wasClosed) || performance.now() >= until) throw failure;
-        await pause(MOVING_MS);
+        this.#hasFailedSinceRefresh = true;
+
+        // A node that replies MOVED knows the new master.
+        const redirection = redirectionOf(failure);
+        if (redirection === 'MOVED') await this.#slotMap.refreshFrom(master).catch(() => undefined);
+
+        const wasMasterDropped = failure.applied === 'no' && !this.#masters.includes(master);
+        const canRetry = redirection !== undefined || wasMasterDropped;
+        if (!canRetry || performance.now() >= retryDeadline) throw failure;
+        await sleep(REDIRECT_DELAY_MS);
       }
     }
   }
 
+  async clientFactories(): Promise<readonly ClientFactory[]> {
+    await this.#slotMap.refresh();
+    return [...this.#slotMap.masters.keys()].map((address) => this.nodes.clientsAt(address));
+  }
+
+  createClient(key: string, session: Session): Promise<Redis> {
+    return this.#createClientWith(this.#slotMap, key, session);
+  }
+
+  createClientAfresh(key: string, session: Session): Promise<Redis> {
+    return this.#createClientWith(this.#createSlotMap(), key, session);
+  }
+
   /**
-   * A master only grants a lock to a process that listens on it. Others are woken and have to ask, which takes a round
-   * trip more. So this process also listens on each master that has a lock for which it waits.
+   * A master only grants a lock to a process that is subscribed on that master. Any other process is woken and has to
+   * send an attempt, which costs a round trip. So this process subscribes on each master where it waits for a lock.
    */
-  awaitGrant(key: string, channel: string, onMessage: (message: string) => void): void {
-    const address = this.#map.masterOf(this.#slotOf(key));
-    if (address === undefined || this.#ears.has(address) || this.#isClosed) return;
-    const { route } = this.nodes.clientsAt(address);
-    const handshake = (client: Redis): Promise<unknown> => client.subscribe(channel);
-    const ear = new Connection({ route, handshake, onMessage, isBackground: true });
-    this.#ears.set(address, ear);
-    ear.open();
+  subscribeToGrants(key: string, channel: string, onMessage: (message: string) => void): void {
+    const address = this.#slotMap.masterOf(this.#slotOf(key));
+    if (address === undefined || this.#isClosed) return;
+    if (this.#grantSubscribers.has(address)) return;
+
+    const subscriber = new Connection({
+      createClient: this.nodes.clientsAt(address).createClient,
+      handshake: (client) => client.subscribe(channel),
+      onMessage,
+      isBackground: true,
+    });
+    this.#grantSubscribers.set(address, subscriber);
+    subscriber.open();
   }
 
-  async all(): Promise<readonly ClientFactory[]> {
-    await this.#map.refresh();
-    return [...this.#map.masters.keys()].map((address) => this.nodes.clientsAt(address));
-  }
-
-  /** Connects to one master, which shows whether the Cluster works. Other connections are made at their first use. */
+  /** Connects to one master, which shows whether the Cluster works. */
   open(): void {
-    this.#find(this.#map.lockSlot).catch(() => undefined);
+    this.#discoverMaster(this.#slotMap.lockSlot).catch(() => undefined);
   }
 
-  flushOnExit(send: () => void): void {
-    [...this.#all.values()].reduce((sendMore, master) => () => master.flushOnExit(sendMore), send)();
+  /** Forgets the slot map and drops all connections. The next command begins at the start nodes again. */
+  reconnect(): void {
+    this.#slotMap = this.#createSlotMap();
+    this.#dropFormerMasters();
+  }
+
+  /** `sendMore` may send to any master, so it runs inside the `flushOnExit()` of all connections, nested. */
+  flushOnExit(sendMore: () => void): void {
+    const flushAll = this.#masters.reduce((flushInner, master) => () => master.flushOnExit(flushInner), sendMore);
+    flushAll();
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    clearInterval(this.#timer);
-    await Promise.all([...this.#all.values(), ...this.#ears.values()].map((each) => each.close()));
+    clearInterval(this.#refreshTimer);
+    await Promise.all([...this.#masters, ...this.#grantSubscribers.values()].map((connection) => connection.close()));
+  }
+
+  // Finding the master of a lock
+
+  get #masters(): Connection[] {
+    return [...this.#connections.values()];
   }
 
   #slotOf(key: string): number {
-    return slotOfKey(keyOf(this.init.space, key, 'key'));
+    return slotOfKey(keyOf(this.init.keySpace, key, 'key'));
   }
 
-  /** Asks the Cluster for the master of a slot, and connects to it. */
-  async #find(slot: number): Promise<Connection> {
-    const { reports } = this.init;
+  /** The connection to the master of a slot, which is created on first use. Undefined if the master is unknown. */
+  #connectionFor(slot: number): Connection | undefined {
+    const address = this.#slotMap.masterOf(slot);
+    const existing = address === undefined ? undefined : this.#connections.get(address);
+    if (existing !== undefined) return existing;
+
+    if (this.#isClosed) throw closedFailure();
+    if (address === undefined) return undefined;
+
+    const missingKey = keyInSlot(this.init.keySpace, slot);
+    const connection = createCommandConnection(this.init, this.nodes.clientsAt(address), missingKey, address);
+    this.#connections.set(address, connection);
+    return connection;
+  }
+
+  /** Refreshes the slot map, and connects to the master of this slot. */
+  async #discoverMaster(slot: number): Promise<Connection> {
+    const { monitor } = this.init;
     try {
-      await this.#map.refresh();
-      const master = this.#of(slot);
+      await this.#slotMap.refresh();
+      const master = this.#connectionFor(slot);
       if (master === undefined) throw notSentFailure('no node of the Cluster has the slot of this key');
-      reports.noteOutage('', undefined);
+
+      monitor.markAvailable(WHOLE_STORE);
       master.open();
       return master;
     } catch (failure) {
-      if (!this.#isClosed) reports.noteOutage('', failure as Error);
+      if (!this.#isClosed) monitor.markUnavailable(WHOLE_STORE, failure as Error);
       throw failure;
     }
   }
 
-  /** The master of a slot, if it is known. */
-  #of(slot: number): Connection | undefined {
-    const address = this.#map.masterOf(slot);
-    const known = this.#all.get(address ?? '');
-    if (known === undefined && this.#isClosed) throw closedFailure();
-    if (known !== undefined || address === undefined) return known;
-    const missingKey = keyInSlot(this.init.space, slot);
-    const master = new Connection(toServer(this.init, this.nodes.clientsAt(address), missingKey, address));
-    this.#all.set(address, master);
-    return master;
+  async #createClientWith(slotMap: SlotMap, key: string, session: Session): Promise<Redis> {
+    const slot = this.#slotOf(key);
+    if (slotMap.masterOf(slot) === undefined) await slotMap.refresh();
+    return this.nodes.clientsAt(slotMap.masterOf(slot) ?? '').createClient(session);
   }
 
-  /** Updates the map. */
+  // Keeping the slot map current
+
+  #createSlotMap(): SlotMap {
+    return new SlotMap(this.nodes, this.init.keySpace);
+  }
+
+  #refreshIfDue(): void {
+    this.#intervals += 1;
+
+    const isIdleRefreshDue = this.#intervals % INTERVALS_PER_IDLE_REFRESH === 0;
+    const mayBeOutdated = this.#hasFailedSinceRefresh || this.#masters.some(({ isHealthy }) => !isHealthy);
+    if (isIdleRefreshDue || mayBeOutdated) void this.#refresh();
+  }
+
+  /** Prefers a healthy master, because that needs no new session. Never rejects. */
   async #refresh(): Promise<void> {
-    this.#hasFailed = false;
-    const places = this.#map.masters;
-    const sound = [...this.#all].filter(([address, { isHealthy }]) => places.has(address) && isHealthy);
-    const [address = '', master] = sound[Math.floor(Math.random() * sound.length)] ?? [];
-    const askAny = (): Promise<unknown> => this.#map.refresh().catch(() => undefined);
-    await (master === undefined ? askAny() : this.#map.refreshFrom(master, places.get(address)).catch(askAny));
-    this.#leave();
+    this.#hasFailedSinceRefresh = false;
+
+    const slotByMaster = this.#slotMap.masters;
+    const healthy = [...this.#connections].filter(([address, { isHealthy }]) => slotByMaster.has(address) && isHealthy);
+    const [address = '', master] = healthy[Math.floor(Math.random() * healthy.length)] ?? [];
+
+    const refreshFromAnyNode = (): Promise<void> => this.#slotMap.refresh().catch(() => undefined);
+    if (master === undefined) await refreshFromAnyNode();
+    else await this.#slotMap.refreshFrom(master, slotByMaster.get(address)).catch(refreshFromAnyNode);
+
+    this.#dropFormerMasters();
   }
 
   /** Closes the connections to masters that have lost their slots. */
-  #leave(): void {
-    const { masters } = this.#map;
-    const gone = [...this.#all].filter(([each]) => !masters.has(each));
-    for (const [each, connection] of gone) {
-      this.#all.delete(each);
-      void this.#ears.get(each)?.close();
-      this.#ears.delete(each);
+  #dropFormerMasters(): void {
+    const { masters } = this.#slotMap;
+    const formerMasters = [...this.#connections].filter(([address]) => !masters.has(address));
+
+    for (const [address, connection] of formerMasters) {
+      this.#connections.delete(address);
+      void this.#grantSubscribers.get(address)?.close();
+      this.#grantSubscribers.delete(address);
+
       this.#formerDisconnects += connection.disconnects + 1;
-      this.init.reports.noteOutage(each, undefined);
+      this.init.monitor.markAvailable(address);
       void connection.close();
     }
-    // The new masters may lack some locks of this process, and its waiting callers could not reach the old ones.
-    if (gone.length > 0 && !this.#isClosed) this.init.onOpen();
+
+    // This counts as a reconnect: the new masters may lack some locks of this process, and its waiters have to retry.
+    if (formerMasters.length > 0 && !this.#isClosed) this.init.onOpen();
   }
+}
+
+/** The code of the redirection that has caused this failure, if any. */
+function redirectionOf({ cause }: StoreFailure): string | undefined {
+  return REDIRECTION.exec((cause as Error | undefined)?.message ?? '')?.[1];
 }
 
 /** The client's prefix comes first in every key, so the module cannot put a hash tag in front of it. */

@@ -6,96 +6,107 @@ import { notSentFailure } from '../../connection/redis-failure.js';
 import { keyInSlot, slotOfKey, type KeySpace } from '../redis-keys.js';
 import type { ClusterClientFactory } from './cluster-client-factory.js';
 
-/** First and last slot, the master and its replicas. */
+/** An entry of `CLUSTER SLOTS`. The first node is the master, and the others are its replicas. */
 type SlotRange = readonly [from: number, to: number, ...nodes: Node[]];
 type Node = readonly [host: string | null, port: number, id?: string, details?: readonly string[]];
 
-/**
- * Asks a node where the slots are. A node without a host has that of the node that answers. A node that should have a name
- * and has none (`?`) is reported with its IP address.
- *
- * Source: https://redis.io/docs/latest/commands/cluster-slots
- */
-async function askForSlots(client: Redis): Promise<readonly SlotRange[]> {
-  const ranges = (await client.cluster('SLOTS')) as readonly SlotRange[];
-  const withHost = ([host, port, , details]: Node): Node => {
-    if (host === '?') return [details?.[1] ?? host, port];
-    return [host === null || host === '' ? (client.options.host ?? '') : host, port];
-  };
-  return ranges.map(([from, to, ...nodes]) => [from, to, ...nodes.map(withHost)]);
-}
-
-/** Knows where the masters of a Cluster are. */
+/** Caches which master of a Cluster serves each slot. All addresses are `host:port`, as this process reaches them. */
 export class SlotMap {
-  /** A slot that has locks. If the prefix of the client has a hash tag, it is the only one. Otherwise it is 0. */
+  /** A slot that has locks. If the client's prefix has a hash tag, this is the only one. Otherwise it is 0. */
   readonly lockSlot: number;
-  readonly #nodes: ClusterClientFactory;
-  readonly #space: KeySpace;
-  /** The master of each slot, as `host:port`. */
-  readonly #slots: (string | undefined)[] = [];
+  readonly #masterBySlot: (string | undefined)[] = [];
   /** Masters and replicas. */
-  #known: readonly string[] = [];
-  #question: Promise<void> | undefined;
+  #knownNodes: readonly string[] = [];
+  #pendingRefresh: Promise<void> | undefined;
 
-  constructor(nodes: ClusterClientFactory, space: KeySpace) {
-    this.#nodes = nodes;
-    this.#space = space;
-    this.lockSlot = slotOfKey(keyInSlot(space, 0));
+  constructor(
+    private readonly nodes: ClusterClientFactory,
+    private readonly keySpace: KeySpace,
+  ) {
+    this.lockSlot = slotOfKey(keyInSlot(keySpace, 0));
   }
 
-  /** The master of a slot, as `host:port`. */
   masterOf(slot: number): string | undefined {
-    return this.#slots[slot];
+    return this.#masterBySlot[slot];
   }
 
   /** The masters that may have locks, each with one of its slots. */
   get masters(): ReadonlyMap<string, number> {
     const masters = new Map<string, number>();
-    this.#slots.forEach((address, slot) => {
-      if (address !== undefined && (this.lockSlot === 0 || this.lockSlot === slot)) masters.set(address, slot);
+    this.#masterBySlot.forEach((address, slot) => {
+      const mayHaveLocks = this.lockSlot === 0 || this.lockSlot === slot;
+      if (address !== undefined && mayHaveLocks) masters.set(address, slot);
     });
     return masters;
   }
 
-  /** Asks a master over its own connection. Rejects if the master does not serve this `slot`. */
+  /** Refreshes the map over the connection to a master. If a slot is given, rejects unless the master serves it. */
   async refreshFrom(connection: Connection, slot?: number): Promise<void> {
-    const check = (client: Redis): unknown =>
-      slot === undefined ? undefined : client.eval('return 1', 1, keyInSlot(this.#space, slot));
-    // A master that has lost the others still answers the first question as before, but not the second.
-    const ask = (client: Redis): Promise<unknown> => Promise.all([askForSlots(client), check(client)]);
-    const [ranges] = (await runCommand(connection, ask, { isIdempotent: false })) as readonly [readonly SlotRange[]];
-    this.#learn(ranges);
+    // A master that is cut off from the others still reports its old slots, but rejects commands for their keys.
+    const checkSlot = (client: Redis): unknown =>
+      slot === undefined ? undefined : client.eval('return 1', 1, keyInSlot(this.keySpace, slot));
+    const query = (client: Redis): Promise<unknown> => Promise.all([querySlots(client), checkSlot(client)]);
+
+    const [ranges] = (await runCommand(connection, query, { isIdempotent: false })) as readonly [readonly SlotRange[]];
+    this.#update(ranges);
   }
 
-  /** Asks any node. Rejects with a `StoreFailure` if none answers. */
+  /** Refreshes the map from any node. Concurrent calls share a query. Rejects with a `StoreFailure` if none replies. */
   refresh(): Promise<void> {
-    this.#question ??= this.#askAny().finally(() => (this.#question = undefined));
-    return this.#question;
+    this.#pendingRefresh ??= this.#refreshFromAnyNode().finally(() => {
+      this.#pendingRefresh = undefined;
+    });
+    return this.#pendingRefresh;
   }
 
-  async #askAny(): Promise<void> {
-    // Processes begin with different nodes.
-    const first = Math.floor(Math.random() * this.#known.length);
-    const addresses = [...this.#known.slice(first), ...this.#known.slice(0, first)];
-    const known = addresses.map((each) => this.#nodes.clientsAt(each).route);
-    const ask = async (client: Redis): Promise<object> => this.#learn(await askForSlots(client));
+  /** Tries the known nodes, and then the start nodes in the options. */
+  async #refreshFromAnyNode(): Promise<void> {
+    // Each query begins at a random node, so that processes spread their load.
+    const first = Math.floor(Math.random() * this.#knownNodes.length);
+    const addresses = [...this.#knownNodes.slice(first), ...this.#knownNodes.slice(0, first)];
+    const knownNodes = addresses.map((address) => this.nodes.clientsAt(address).createClient);
+
+    const query = async (client: Redis): Promise<'updated'> => {
+      this.#update(await querySlots(client));
+      return 'updated';
+    };
+
     try {
-      await hedgedQuery(known, ask).catch(async () => hedgedQuery(await this.#nodes.startNodes(), ask));
-    } catch (reason) {
-      throw notSentFailure('the Cluster cannot be used', { cause: reason as Error });
+      await hedgedQuery(knownNodes, query).catch(async () => hedgedQuery(await this.nodes.startNodes(), query));
+    } catch (error) {
+      throw notSentFailure('the Cluster cannot be used', { cause: error as Error });
     }
   }
 
-  /** Stores where the slots are, and returns that. A slot that no node has at the moment keeps its last master. */
-  #learn(ranges: readonly SlotRange[]): object {
+  /** A slot that no node serves at the moment keeps its last master. */
+  #update(ranges: readonly SlotRange[]): void {
     // The node has left the Cluster, or has not joined it yet.
     if (ranges.length === 0) throw notSentFailure('the node knows no master with slots');
-    const addressOf = ([host, port]: Node): string => this.#nodes.reachable(`${host}:${port}`);
-    this.#known = [...new Set(ranges.flatMap(([, , ...nodes]) => nodes.map(addressOf)))];
+
+    const addressOf = ([host, port]: Node): string => this.nodes.mapAddress(`${host}:${port}`);
+    this.#knownNodes = [...new Set(ranges.flatMap(([, , ...nodes]) => nodes.map(addressOf)))];
+
     for (const [from, to, master] of ranges) {
-      this.#slots.length = Math.max(this.#slots.length, to + 1);
-      this.#slots.fill(master && addressOf(master), from, to + 1);
+      this.#masterBySlot.length = Math.max(this.#masterBySlot.length, to + 1);
+      this.#masterBySlot.fill(master && addressOf(master), from, to + 1);
     }
-    return ranges;
   }
+}
+
+/**
+ * Sends `CLUSTER SLOTS`, and fills in the hosts that its reply leaves out.
+ *
+ * Source: https://redis.io/docs/latest/commands/cluster-slots
+ */
+async function querySlots(client: Redis): Promise<readonly SlotRange[]> {
+  const ranges = (await client.cluster('SLOTS')) as readonly SlotRange[];
+
+  const withHost = ([host, port, , details]: Node): Node => {
+    // The node should announce a hostname, but has none. The details contain its IP address.
+    if (host === '?') return [details?.[1] ?? host, port];
+    // The node is reached at the same host as the node that has replied.
+    if (host === null || host === '') return [client.options.host ?? '', port];
+    return [host, port];
+  };
+  return ranges.map(([from, to, ...nodes]) => [from, to, ...nodes.map(withHost)]);
 }

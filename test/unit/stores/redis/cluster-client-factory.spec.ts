@@ -11,8 +11,8 @@ import type { Session } from '../../../../lib/stores/connection/session.js';
 async function startClients(client: Cluster, password?: string): Promise<readonly Redis[]> {
   const nodes = new ClusterClientFactory(toAppCluster(client as unknown as ClusterClient));
   Object.assign(client, { nodes: () => [{ options: { host: '127.0.0.9', port: 7_009, password } }] });
-  const routes = await nodes.startNodes();
-  return Promise.all(routes.map((route) => route({} as Session)));
+  const startNodes = await nodes.startNodes();
+  return Promise.all(startNodes.map((createClient) => createClient({} as Session)));
 }
 
 const RECORDS = [7_001, 7_002].map((port) => ({ name: `node-${port}`, port, priority: 1, weight: 1 }));
@@ -48,8 +48,8 @@ it('T3b: the nodes that a Cluster client of node-redis has found by now are aske
   const nodes = new ClusterClientFactory(toNodeRedisEndpoint(client) as ClusterEndpoint);
   for (const host of ['127.0.0.9', 'fd00::2', null])
     client.nodeByAddress.set(`${host}:7009`, { host, port: 7009 } as never);
-  const routes = await nodes.startNodes();
-  const clients = await Promise.all(routes.map((route) => route({} as Session)));
+  const startNodes = await nodes.startNodes();
+  const clients = await Promise.all(startNodes.map((createClient) => createClient({} as Session)));
   const addresses = clients.map(({ options }) => `${options.host}:${options.port}`);
   expect(addresses).toEqual(['127.0.0.1:7000', '127.0.0.9:7009', 'fd00::2:7009']);
 });
