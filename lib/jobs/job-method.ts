@@ -4,7 +4,7 @@ import type { OnOneReplicaOptions } from '../interfaces/job-options.interface.js
 import type { LockOptions } from '../interfaces/lock-options.interface.js';
 import type { Lock } from '../interfaces/lock.interface.js';
 import type { RedisLockService } from '../redis-lock.service.js';
-import { lossOf, onRefused, optionsOf } from '../with-lock/acquire-for-call.js';
+import { lossOf, applyFailurePolicy, optionsOf } from '../with-lock/acquire-for-call.js';
 import { callContext } from '../with-lock/key/key-context.js';
 import type { PlainCall, PlainCaller } from '../with-lock/locked-method.js';
 import { awaitable, callLocked, serviceOf } from '../with-lock/plain/plain-call.js';
@@ -108,8 +108,8 @@ export class JobMethod implements PlainCaller {
     const error = skip.error ?? new LockNotAcquiredError({ key: this.name, waitedMs: 0, retryAfterMs: undefined });
 
     const context = callContext(method.target, args);
-    const admission = await onRefused({ ...method, policy, isInOutage: true }, service, context, error);
-    return 'fallback' in admission ? admission.fallback : awaitable(method, call.body(undefined));
+    const decision = await applyFailurePolicy({ ...method, policy, isInOutage: true }, service, context, error);
+    return 'fallback' in decision ? decision.fallback : awaitable(method, call.body(undefined));
   }
 }
 

@@ -5,17 +5,27 @@ import { RedisLockService } from '../redis-lock.service.js';
 import { getRedisLockToken } from '../redis-lock.tokens.js';
 import { finishWithServers, isServing } from './http-server-hooks.js';
 
-const HOOKS = Symbol('nestjs-redis-lock:hooks');
-const FIRST_HOOK = Symbol('nestjs-redis-lock:first-hook');
+const LAST_HOOKS = Symbol('nestjs-redis-lock:hooks');
+const FIRST_HOOKS = Symbol('nestjs-redis-lock:first-hook');
 
 const apps = new WeakMap<ModulesContainer, AppLifecycle>();
 
-/** The references are weak, because some apps are dropped without being closed. */
-const known = new Set<WeakRef<AppLifecycle>>();
+/** Lets `AppLifecycle.all()` list the apps. The references are weak, because some apps are dropped unclosed. */
+const appRefs = new Set<WeakRef<AppLifecycle>>();
 
 /**
- * An app of this process that has lock services. Closes all of them: Nest calls the hooks of a service only if its
- * module was there when the app started, so lazily loaded modules need this.
+ * A Nest app of this process that has lock services. It shuts all of them down together.
+ *
+ * The services cannot do that with hooks of their own. Nest calls no hooks of lazily loaded modules, and the steps
+ * have to run before or after the hooks of all other providers:
+ *
+ * 1. The first `onModuleDestroy`: leaders are signalled to stop, and requests no longer wait for locks.
+ * 2. When the servers close, or in `beforeApplicationShutdown` if none listens: the current holders finish.
+ * 3. The first `onApplicationShutdown`: locked handlers that still run finish.
+ * 4. The last `onApplicationShutdown`: all remaining holders finish, and the services close.
+ *
+ * Nest has no API for the order of hooks, so this class relies on `Module.distance`, `Module.addProvider()` and
+ * `InstanceWrapper.hierarchyLevel`. Checked against Nest 10.0, 10.4, 11.2 and 12.5, which `test/package` runs.
  */
 export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShutdown {
   /** `failed`: the app did not start. */
@@ -27,28 +37,28 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
   /** The locked handlers that run, from before they wait for their lock until they have released it. */
   readonly calls = new WaitGroup();
   readonly start = new StartupWatch();
-  #isEnding = false;
+  #isShuttingDown = false;
   #callsFinished: Promise<unknown> | undefined;
 
   private constructor(readonly modules: ModulesContainer) {
-    this.#callLast();
-    this.#callFirst();
+    this.#registerLastHooks();
+    this.#registerFirstHooks();
   }
 
   /** The app of these modules. It is registered when Nest makes the first provider of one of its lock modules. */
   static of(modules: ModulesContainer): AppLifecycle {
     const app = apps.get(modules) ?? new AppLifecycle(modules);
-    if (!apps.has(modules)) known.add(new WeakRef(app));
+    if (!apps.has(modules)) appRefs.add(new WeakRef(app));
     apps.set(modules, app);
     return app;
   }
 
   /** All apps of this process that have started, or are about to. */
   static all(): AppLifecycle[] {
-    return [...known].flatMap((ref) => {
+    return [...appRefs].flatMap((ref) => {
       const app = ref.deref();
       if (app !== undefined && app.state !== 'failed') return app;
-      known.delete(ref);
+      appRefs.delete(ref);
       return [];
     });
   }
@@ -68,7 +78,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
     return (owner?.providers.get(token)?.instance ?? undefined) as RedisLockService | undefined;
   }
 
-  /** Runs a check that may keep the app from starting. Nobody can close such an app, so this closes its services. */
+  /** Runs a startup check. If it throws, the caller never gets an app to close, so the services are closed here. */
   closeOnError(check: () => void): void {
     try {
       check();
@@ -80,69 +90,74 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
   }
 
   /**
-   * Without a server that listens, the holders of this moment finish now: before other providers close the databases
-   * and Redis clients that holders use.
+   * If no server listens, the current holders finish now, before other providers close the databases and Redis clients
+   * that those holders use.
    */
   async beforeApplicationShutdown(): Promise<void> {
-    if (!isServing(this.modules)) await this.#each((service) => service.shutdown.finish());
+    if (!isServing(this.modules)) await this.#forEachService((service) => service.shutdown.finish());
   }
 
   /**
-   * Closes the services when the hooks of all other modules are done: until then, queues may run jobs. The holders of one
-   * service may need locks of another.
+   * Runs after the hooks of all other modules, because queues may run jobs until then. No service closes before all
+   * are drained: a holder of one service may need a lock of another.
    */
   async onApplicationShutdown(): Promise<void> {
-    await this.#each((service) => service.shutdown.finishAll());
-    await this.#each((service) => service.shutdown.close());
+    await this.#forEachService((service) => service.shutdown.finishAll());
+    await this.#forEachService((service) => service.shutdown.close());
     if (this.state === 'open') this.state = 'closed';
   }
 
-  /** Lets the holders of locks finish when the app's servers are closed. Leaders and requests that wait end earlier. */
-  #beginToEnd(): void {
-    if (this.#isEnding) return;
-    this.#isEnding = true;
-    void this.#each((service) => service.shutdown.begin());
-    finishWithServers(this.modules, () => this.#each((service) => service.shutdown.finish()));
+  /** Leaders and waiting requests are stopped at once. Other holders have time until the servers close. */
+  #beginShutdown(): void {
+    if (this.#isShuttingDown) return;
+
+    this.#isShuttingDown = true;
+    void this.#forEachService((service) => service.shutdown.begin());
+    finishWithServers(this.modules, () => this.#forEachService((service) => service.shutdown.finish()));
   }
 
   /**
-   * Nest has closed its servers, but handlers of events may still run: no client waits for them. They finish before other
-   * providers close their databases.
+   * Nest has closed its servers, but handlers of events may still run, because no client waits for them. They have to
+   * finish before other providers close their databases.
    */
   #finishCalls(): Promise<unknown> {
-    return (this.#callsFinished ??= this.#each((service) => service.shutdown.finishWork(this.calls.wait())));
+    return (this.#callsFinished ??= this.#forEachService((service) => service.shutdown.finishWork(this.calls.wait())));
   }
 
   /**
-   * Has Nest call hooks before all others of their kind, and those of the start before the others of their module. Nest
-   * closes one module after the other, and its version decides with which one it begins.
+   * Registers shutdown hooks that run before those of any other provider. Nest shuts down one module after another, and
+   * the first module differs between versions, so every module gets the hooks. The same provider reports
+   * when the last module begins to bootstrap.
    */
-  #callFirst(): void {
-    // Leaders may run for hours, and hooks of the app may wait for their end.
-    const onModuleDestroy = (): void => this.#beginToEnd();
+  #registerFirstHooks(): void {
+    // Leaders may run for hours, and hooks of the app may wait for them to stop.
+    const onModuleDestroy = (): void => this.#beginShutdown();
     const onApplicationShutdown = (): Promise<unknown> => this.#finishCalls();
-    // The order in which Nest starts them.
+
+    // This is the order in which Nest starts the modules.
     const modules = [...this.modules.values()].sort((one, other) => other.distance - one.distance);
     for (const module of modules) {
       const onApplicationBootstrap = (): void => {
-        if (module === modules.at(-1)) this.start.endWith(module);
+        if (module === modules.at(-1)) this.start.onLastModule(module);
       };
       const hooks = { onApplicationBootstrap, onModuleDestroy, onApplicationShutdown };
-      module.addProvider({ provide: FIRST_HOOK, useValue: hooks });
-      const provider = module.providers.get(FIRST_HOOK);
-      // Within a module, Nest begins with the greatest level.
+      module.addProvider({ provide: FIRST_HOOKS, useValue: hooks });
+
+      const provider = module.providers.get(FIRST_HOOKS);
+      // Within a module, Nest calls the providers with the highest level first.
       if (provider !== undefined) provider.hierarchyLevel = Infinity;
     }
   }
 
   /**
-   * Has Nest call the hooks of this object after those of all other modules, whatever their order. Nest 11 and later do
-   * so for their own module, which is the first. Nest 10 goes by the distance from the root module, which it calls last.
+   * Makes Nest call the hooks of this object after those of all other modules. Nest 11 and later shut down their own
+   * core module last. Nest 10 goes by descending distance from the root module, so the core module gets the lowest.
    */
-  #callLast(): void {
+  #registerLastHooks(): void {
     const [core] = this.modules.values();
     if (core === undefined) return;
-    core.addProvider({ provide: HOOKS, useValue: this });
+
+    core.addProvider({ provide: LAST_HOOKS, useValue: this });
     if (core.distance === 0) core.distance = -1;
   }
 
@@ -150,7 +165,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
     return [...this.modules.values()].flatMap(({ providers }) => [...providers.values()]);
   }
 
-  async #each(work: (service: RedisLockService) => unknown): Promise<void> {
+  async #forEachService(work: (service: RedisLockService) => unknown): Promise<void> {
     const instances = this.#providers().map(({ instance }): unknown => instance);
     await Promise.all(instances.filter((instance) => instance instanceof RedisLockService).map(work));
   }
@@ -189,7 +204,7 @@ export class StartupWatch {
    * To be called when Nest begins with the last module that it starts. It calls the hook of the module's own class after
    * all others.
    */
-  endWith({ providers, metatype }: Module): void {
+  onLastModule({ providers, metatype }: Module): void {
     const host = providers.get(metatype);
     const instance = (host?.instance ?? {}) as Partial<OnApplicationBootstrap>;
     const own = instance.onApplicationBootstrap?.bind(instance);

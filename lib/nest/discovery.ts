@@ -1,14 +1,20 @@
+/*
+ * Finds the classes, instances and methods of an app, and replaces methods.
+ *
+ * `ModulesContainer` is exported by Nest, but its `Module` and `InstanceWrapper` objects are internal. Checked against
+ * Nest 10.0, 10.4, 11.2 and 12.5, which `test/package` runs.
+ */
 import type { Type } from '@nestjs/common';
 import type { ModulesContainer } from '@nestjs/core';
 
 export type Method = (...args: any[]) => unknown;
 
-/** The method that each replacement stands for. */
+/** Maps each replacement to the method that it replaces. */
 const originals = new WeakMap<object, object>();
 
 /**
- * Makes a function that replaces a method. It has the method's name, length and all other properties, and its metadata:
- * Reflect also looks for that on the prototype of a function.
+ * Creates a function that replaces a method, and keeps its name, length, other properties and metadata. The method
+ * poses as the prototype of the replacement, because `Reflect.getMetadata()` searches the prototype chain.
  */
 export function replacementOf<T extends Method>(method: T, apply: NonNullable<ProxyHandler<T>['apply']>): T {
   const replacement = new Proxy(method, { apply, getPrototypeOf: () => method });
@@ -16,12 +22,12 @@ export function replacementOf<T extends Method>(method: T, apply: NonNullable<Pr
   return replacement;
 }
 
-/** The method that this function replaces, if it is a replacement. */
+/** Returns `undefined` unless `replacementOf()` created the function. */
 export function originalOf(replacement: object): object | undefined {
   return originals.get(replacement);
 }
 
-/** A provider that Nest puts into each module; `undefined` if it has not made it. */
+/** Returns a provider of Nest's core module, such as `ApplicationConfig`, or `undefined` if it does not exist yet. */
 export function getCoreProvider<T>(modules: ModulesContainer, type: Type<T>): T | undefined {
   const [module] = modules.values();
   return (module?.providers.get(type)?.instance as T | null | undefined) ?? undefined;
@@ -36,10 +42,10 @@ export function* classesOf(modules: ModulesContainer): Iterable<Type> {
   }
 }
 
-/** A method on the prototype that has it. */
+/** A method, with the prototype that defines it. */
 export type ClassMethod = readonly [owner: object, key: string | symbol, method: Method];
 
-/** The methods that the classes of the app have and inherit, without those of all objects. */
+/** The own and inherited methods of the app's classes, except those of `Object`. */
 export function* methodsOf(modules: ModulesContainer): Iterable<ClassMethod> {
   for (const type of classesOf(modules)) {
     // An arrow function can be a provider too, and has no prototype.

@@ -1,10 +1,15 @@
+/*
+ * Hooks into the servers of an app where Nest offers none, by wrapping `close()` and `emit()` of the HTTP server, and
+ * `close()` of the WebSocket adapter.
+ *
+ * Checked against Nest 10.0, 10.4, 11.2 and 12.5, which `test/package` runs. WebSockets are only tested with Nest 12.
+ */
 import type { EventEmitter } from 'node:events';
 import { ApplicationConfig, HttpAdapterHost, type ModulesContainer } from '@nestjs/core';
-import { getCoreProvider } from './discovery.js';
 import { runForRequest } from '../engine/scope/client-request.js';
+import { getCoreProvider } from './discovery.js';
 
-/** An adapter of Nest for WebSockets. */
-type SocketAdapter = { close(...server: unknown[]): unknown };
+type WebSocketAdapter = { close(...server: unknown[]): unknown };
 
 type HttpServer = EventEmitter & { readonly listening?: boolean; close(onClosed?: (error?: Error) => void): unknown };
 
@@ -14,39 +19,44 @@ export function isServing(modules: ModulesContainer): boolean {
 }
 
 /**
- * Calls `finish` when the servers of the app are closed, which then takes until `finish` has resolved. Nest has no hook
- * for that moment, and packages such as Apollo close the HTTP server earlier than Nest.
+ * Calls `finish` when a server of the app begins to close, and delays the end of the closing until `finish` has
+ * resolved. Nest has no hook for that moment, and packages such as Apollo close the HTTP server before Nest does.
  */
 export function finishWithServers(modules: ModulesContainer, finish: () => Promise<unknown>): void {
   const server = serverOf(modules);
   if (server?.listening !== true) return;
+
   const close = server.close.bind(server);
   server.close = (onClosed) => {
-    // The server closes when its requests are answered, and `finish` ends the waits of those that only wait.
+    // The server only closes when all requests have their responses, and `finish` rejects those that wait for a lock.
     const finished = finish();
     return close((error) => {
       const end = (): void => onClosed?.(error);
       finished.then(end, end);
     });
   };
-  const sockets = getCoreProvider(modules, ApplicationConfig)?.getIoAdapter() as SocketAdapter | null | undefined;
-  if (!sockets) return;
-  // Sockets close at once, so their calls have to be answered before.
-  const closeSocket = sockets.close.bind(sockets);
-  sockets.close = (...socket) => finish().then(() => closeSocket(...socket));
+
+  const adapter = getCoreProvider(modules, ApplicationConfig)?.getIoAdapter() as WebSocketAdapter | null | undefined;
+  if (!adapter) return;
+
+  // WebSockets close at once, so their handlers have to respond first.
+  const closeSockets = adapter.close.bind(adapter);
+  adapter.close = (...socketServer) => finish().then(() => closeSockets(...socketServer));
 }
 
 /**
- * Marks the code that runs for a request by HTTP, also where a handler takes a lock through the service. Call it when
- * Nest has made the server.
+ * Runs each HTTP request under a request marker. The engine then knows that a client is waiting, even if the handler
+ * acquires its lock through the service. Call this after Nest has created the server.
  */
 export function markRequests(modules: ModulesContainer): void {
   const server = serverOf(modules);
   if (server === undefined) return;
+
   const emit = server.emit.bind(server);
   server.emit = (event: string, ...args: unknown[]) => {
     const response = args[1] as EventEmitter | undefined;
     if (event !== 'request' || response === undefined) return emit(event, ...args);
+
     const onEnd = (end: () => void): unknown => response.once('close', end);
     return runForRequest(() => emit(event, ...args), onEnd);
   };

@@ -5,9 +5,9 @@ import { classesOf, methodsOf } from './discovery.js';
 import { putFilterFirst, type RedisLockExceptionFilter } from './redis-lock-exception.filter.js';
 import { lockedMethodsOf } from '../with-lock/locked-method.js';
 import type { AppLifecycle } from './app-lifecycle.js';
-import { answersOnPurpose, EVENT_STREAM, FILTERS, INTERCEPTORS, getMetadataList } from './nest-metadata.js';
+import { handlesDeliberately, EVENT_STREAM, FILTERS, INTERCEPTORS, getMetadataList } from './nest-metadata.js';
 import { unhandledLockErrorIn } from './transports/error-responses.js';
-import { answerFields } from './transports/graphql.transport.js';
+import { mapErrorsOfFieldResolvers } from './transports/graphql.transport.js';
 import { handlesEvents } from './transports/rpc.transport.js';
 import { toTransportError, transportsOf } from './transports/transports.js';
 import { addToGateways } from './transports/ws.transport.js';
@@ -21,7 +21,7 @@ const translatingInterceptor: NestInterceptor = {
           getMetadataList(place, FILTERS),
         );
         const isAnswered = filters.some((filter) =>
-          answersOnPurpose(filter as object, error, unhandledLockErrorIn(error)),
+          handlesDeliberately(filter as object, error, unhandledLockErrorIn(error)),
         );
         throw isAnswered ? error : await toTransportError(execution, error);
       }),
@@ -35,7 +35,7 @@ const translatingInterceptor: NestInterceptor = {
  */
 export function installErrorMapping(app: AppLifecycle, filter: RedisLockExceptionFilter | undefined): void {
   const { modules } = app;
-  answerFields(modules, (resolver) => filter !== undefined || lockedMethodsOf(resolver).length > 0);
+  mapErrorsOfFieldResolvers(modules, (resolver) => filter !== undefined || lockedMethodsOf(resolver).length > 0);
   if (filter !== undefined) {
     app.isAnswering = true;
     putFilterFirst(modules, filter);

@@ -1,12 +1,17 @@
-/**
- * What Nest's decorators write on classes and methods. The names are not part of Nest's API. All of them are here, and
- * `nest-metadata.spec.ts` compares them with the installed version.
+/*
+ * The metadata that Nest's decorators write on classes and methods. Its keys are not part of Nest's API, so all of them
+ * are in this file.
+ *
+ * Checked against Nest 10.0, 10.4, 11.2 and 12.5, which `test/package` runs. `test/transports` runs microservices and
+ * WebSockets 12.1, and `@nestjs/graphql` 14. `nest-metadata.spec.ts` compares the keys with the installed Nest.
  */
+
 export const PATH = 'path';
 export const METHOD = 'method';
 export const PASSTHROUGH = '__responsePassthrough__';
 export const EVENT_STREAM = '__sse__';
-/** Of all transports, `@nestjs/graphql` included. */
+
+/** The decorated parameters of a handler, in all transports including `@nestjs/graphql`. */
 export const PARAMETERS = '__routeArguments__';
 /** The numbers of `@Req()`, and of parameters that get the body, the message, or the arguments of a query. */
 export const REQUEST = '0';
@@ -15,25 +20,25 @@ export const PAYLOAD = '3';
 export const PIPES = '__pipes__';
 export const INTERCEPTORS = '__interceptors__';
 export const FILTERS = '__exceptionFilters__';
-/** What a filter catches; nothing on a filter that catches everything. */
+/** The arguments of `@Catch()`. The list is empty if the filter catches everything. */
 export const CAUGHT_CLASSES = '__filterCatchExceptions__';
 
 export const MESSAGE_PATTERN = 'microservices:pattern';
-/** `EVENT_HANDLER` on handlers whose senders wait for nothing. */
+/** Has the value `EVENT_HANDLER` on handlers of events, whose senders wait for no response. */
 export const MESSAGE_KIND = 'microservices:handler_type';
 export const EVENT_HANDLER = 2;
 
 export const GATEWAY = 'websockets:is_gateway';
 export const SOCKET_MESSAGE = 'websockets:message_mapping';
 
-/** On queries, mutations and subscriptions, with which of them it is. */
+/** Says whether a resolver is a query, a mutation or a subscription. */
 export const RESOLVER_TYPE = 'graphql:resolver_type';
-/** On resolvers of fields and of references. */
+/** Resolvers of fields have the first key, and resolvers of references the second. */
 export const FIELD_MARKS: readonly string[] = ['graphql:resolve_property', 'graphql:resolve_reference'];
 
-/** A list that decorators wrote; empty if none did. */
-export function getMetadataList(place: object, key: unknown): readonly unknown[] {
-  return (Reflect.getMetadata(key, place) as readonly unknown[] | undefined) ?? [];
+/** Reads metadata that is a list. The list is empty if no decorator wrote it. */
+export function getMetadataList(target: object, key: unknown): readonly unknown[] {
+  return (Reflect.getMetadata(key, target) as readonly unknown[] | undefined) ?? [];
 }
 
 /** Whether a filter, or its class, catches the exception. */
@@ -42,34 +47,37 @@ export function catches(filter: object, exception: unknown): boolean {
   return classes.length === 0 || classes.some((each) => exception instanceof (each as new () => unknown));
 }
 
-/** Whether the app answers the error itself: the filter is for its class, and not also for that of the lock error. */
-export function answersOnPurpose(filter: object, error: unknown, lockError: unknown): boolean {
+/**
+ * Whether the app wrote the filter for an error of its own that wraps a lock error. A filter that also catches the
+ * lock error, such as a catch-all, does not count.
+ */
+export function handlesDeliberately(filter: object, error: unknown, lockError: unknown): boolean {
   return catches(filter, error) && !catches(filter, lockError);
 }
 
-/** What a decorator such as `@Param('id')` says of a parameter. */
+/** What a decorator such as `@Param('id')` records about a parameter. */
 export interface MethodParameter {
   readonly index: number;
-  /** The field that the parameter gets; nothing when it gets the whole value. */
+  /** The name of the field that the parameter receives. It is missing if the parameter receives the whole value. */
   readonly data?: unknown;
   readonly pipes?: readonly unknown[];
   readonly schema?: unknown;
-  /** What makes the value, if a decorator of `createParamDecorator()` is on the parameter. */
+  /** The function that was passed to `createParamDecorator()`, if the decorator is a custom one. */
   readonly factory?: unknown;
 }
 
-/** The parameters of a method with the number of what they get, by which `KeyRoot.parameter` names it. */
+/** The decorated parameters of a method, each with its kind, such as `PAYLOAD`. */
 export function parametersOf(type: object, name: string | symbol): readonly (readonly [string, MethodParameter])[] {
   const metadata = (Reflect.getMetadata(PARAMETERS, type, name) ?? {}) as Readonly<Record<string, MethodParameter>>;
-  // The keys are such as `5:0`.
+  // A key consists of the kind and the position, as in `5:0`.
   return Object.entries(metadata).map(([key, parameter]) => [key.split(':')[0] ?? '', parameter]);
 }
 
 /**
- * Whether the parameter, the method or the class has a pipe. Pipes of the whole app do not count: most of them leave
- * plain values alone.
+ * Whether the parameter, its method or its class has a pipe. Global pipes do not count, because most of them leave
+ * primitive values unchanged.
  */
 export function isPiped({ pipes, schema }: MethodParameter, type: object, method: unknown): boolean {
   if ((pipes?.length ?? 0) > 0 || schema !== undefined) return true;
-  return [type, method].some((place) => typeof place === 'function' && Reflect.hasMetadata(PIPES, place));
+  return [type, method].some((target) => typeof target === 'function' && Reflect.hasMetadata(PIPES, target));
 }

@@ -2,33 +2,33 @@ import { Catch, Injectable, type ArgumentsHost, type ExceptionFilter } from '@ne
 import { ApplicationConfig, HttpAdapterHost, ModulesContainer } from '@nestjs/core';
 import type { RedisLockError } from '../errors/redis-lock.error.js';
 import { getCoreProvider } from './discovery.js';
-import { answersOnPurpose, catches } from './nest-metadata.js';
-import { reportRefusal, unhandledLockErrorIn } from './transports/error-responses.js';
+import { handlesDeliberately, catches } from './nest-metadata.js';
+import { logErrorResponse, unhandledLockErrorIn } from './transports/error-responses.js';
 import { transportOf } from './transports/transports.js';
 
 /**
- * The errors of this package as they were thrown, and errors that a lost lock caused. Nest itself answers those that
- * already have the form of a transport.
+ * Lets `@Catch()` match by a predicate. It matches lock errors as they were thrown, and errors that a lost lock caused.
+ * Errors that already have the form of a transport are left to Nest.
  */
-abstract class UnansweredLockError {
+abstract class UnhandledLockError {
   static [Symbol.hasInstance](value: unknown): boolean {
     return unhandledLockErrorIn(value) !== undefined;
   }
 }
 
 /**
- * Answers the errors of this package that a handler throws, and those that a lost lock caused, but no others. Clients
- * get what `@WithLock()` answers for its own errors. The module registers the filter unless `exceptionFilter` is false.
- * Filters of the app for a class of this package come first, whether they are global or on a controller or method.
+ * Responds to the errors of this package that a handler throws, and to those that a lost lock caused, but to no others.
+ * Clients get the same responses as from `@WithLock()`. The module registers the filter unless `exceptionFilter` is
+ * false. Your filters for a class of this package come first, whether they are global or on a controller or method.
  *
  * A microservice that is connected to an app has the app's global filters only with `inheritAppConfig: true`.
  *
  * @publicApi
  */
 @Injectable()
-@Catch(UnansweredLockError)
+@Catch(UnhandledLockError)
 export class RedisLockExceptionFilter implements ExceptionFilter<Error> {
-  #others: readonly ExceptionFilter[] | undefined;
+  #appFilters: readonly ExceptionFilter[] | undefined;
 
   /** Called by Nest. */
   constructor(
@@ -40,25 +40,30 @@ export class RedisLockExceptionFilter implements ExceptionFilter<Error> {
   catch(error: Error, host: ArgumentsHost): unknown {
     const lockError = unhandledLockErrorIn(error) ?? (error as RedisLockError);
     const transport = transportOf(host);
-    const own = transport?.name === 'ws' ? undefined : this.#filterFor(error);
-    if (own !== undefined && answersOnPurpose(own, error, lockError)) return own.catch(error, host);
-    reportRefusal(lockError);
-    // A package that calls handlers in its own contexts knows what to do with an error.
+
+    // Global filters do not apply to gateways.
+    const appFilter = transport?.name === 'ws' ? undefined : this.#filterFor(error);
+    const isHandledByApp = appFilter !== undefined && handlesDeliberately(appFilter, error, lockError);
+    if (isHandledByApp) return appFilter.catch(error, host);
+
+    logErrorResponse(lockError);
+    // Another package called the handler in a context of its own, and knows what to do with an error.
     if (transport === undefined) throw error;
+
     const { httpAdapter } = this.adapterHost;
     return transport.respond(lockError, host, { httpAdapter, filterFor: (exception) => this.#filterFor(exception) });
   }
 
-  /** The app's own filter for this exception: Nest asked this one before them. */
+  /** Finds the global filter of the app that Nest would have chosen if this one did not come first. */
   #filterFor(exception: unknown): ExceptionFilter | undefined {
-    this.#others ??= filtersOf(this.modules).filter((filter) => !(filter instanceof RedisLockExceptionFilter));
-    return this.#others.find((filter) => catches(filter, exception));
+    this.#appFilters ??= filtersOf(this.modules).filter((filter) => !(filter instanceof RedisLockExceptionFilter));
+    return this.#appFilters.find((filter) => catches(filter, exception));
   }
 }
 
 /**
- * Makes Nest ask the filter of this package before all other global ones. A filter for everything would not know what a
- * lock error is.
+ * Gives this package's filter precedence over all other global filters. Otherwise a catch-all filter of the app would
+ * receive lock errors, and treat them as unknown errors.
  */
 export function putFilterFirst(
   modules: ModulesContainer,
@@ -70,8 +75,8 @@ export function putFilterFirst(
 }
 
 /**
- * The global filters of the app, in the order in which Nest asks them. Request-scoped ones, which Nest asks before
- * these, are missing.
+ * The global filters in the order in which Nest tries them: the last one registered comes first. Request-scoped
+ * filters, which Nest tries even earlier, are not listed. Checked against Nest 10.0, 10.4, 11.2 and 12.5.
  */
 function filtersOf(modules: ModulesContainer): readonly ExceptionFilter[] {
   return (getCoreProvider(modules, ApplicationConfig)?.getGlobalFilters() ?? []).toReversed();

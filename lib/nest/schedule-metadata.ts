@@ -16,7 +16,7 @@ export type MethodSchedule =
   | { readonly decorator: '@Cron()'; readonly options: CronOptions }
   | { readonly decorator: '@Interval()' | '@Timeout()'; readonly options: { readonly timeout: unknown } };
 
-/** By the value of `SCHEDULER_TYPE`. */
+/** The decorator and the key of its options, by the value of `SCHEDULER_TYPE`. */
 const DECORATORS = new Map<unknown, readonly [MethodSchedule['decorator'], metadataKey: string]>([
   [1, ['@Cron()', 'SCHEDULE_CRON_OPTIONS']],
   [2, ['@Timeout()', 'SCHEDULE_TIMEOUT_OPTIONS']],

@@ -1,9 +1,9 @@
-/** Whether `await` waits for the value: promises of any library, and lazy queries. */
+/** Whether `await` would wait for the value, as it does for promises of any library and for lazy queries. */
 export function isThenable(value: unknown): value is PromiseLike<unknown> {
   return typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function';
 }
 
-/** For a promise that nobody awaits. Its rejection would be unhandled. */
+/** Prevents an unhandled rejection if the value is a promise that nobody will await. */
 export function ignoreFailure(value: unknown): void {
   if (isThenable(value)) value.then(undefined, () => undefined);
 }

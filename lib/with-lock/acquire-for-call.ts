@@ -19,41 +19,47 @@ import type { LockedMethod } from './locked-method.js';
 import { warnOfProxy } from './proxy-address.js';
 import { ignoreFailure, isThenable } from '../nest/thenable.js';
 
-/** The lock service as `@WithLock()` uses it, with members that its public type leaves out. */
+/** The lock service as `@WithLock()` uses it, including internal members. An app's tests may pass a mock instead. */
 export interface DecoratorLockService {
-  /** `true` if methods run without their locks, as some unit tests want. In some mocks every property is truthy. */
+  /** Exactly `true` if methods run without their locks. In some mocks, every property is truthy. */
   readonly isPassThrough: unknown;
-  /** Acquires a lock. `wait` stops the waiting, as `options.signal` does. A mock may lack the method. */
-  acquire?(key: string | readonly string[], options: LockOptions, wait: CancellationToken | undefined): Promise<Lock>;
+  /** `cancellation` stops the wait, as `options.signal` does. A mock may lack this method. */
+  acquire?(key: string | readonly string[], options: LockOptions, cancellation?: CancellationToken): Promise<Lock>;
   /** A mock may lack it. */
   readonly publisher?: Pick<EventPublisher, 'publish'>;
   /** The lock that a method gets with `isPassThrough`. */
   passThroughLock(target: string): Lock;
 }
 
-/** How a call goes on: with its lock, which is missing with `onBackendError: 'run'`, or with a value instead. */
+/**
+ * How a call continues. Either the method runs, or its caller gets `fallback` instead. The method runs without a lock
+ * only under `onBackendError: 'run'`.
+ */
 export type CallDecision = { readonly lock: Lock | undefined } | { readonly fallback: unknown };
 
-/** Takes the lock for one call, and applies the policies of the decorator when that fails. `wait` stops the waiting. */
+/** Acquires the lock for one call. If that fails, the decorator's `onBusy` and `onBackendError` decide. */
 export function acquireForCall(
   method: LockedMethod,
   service: DecoratorLockService,
   context: LockKeyContext,
-  wait?: CancellationToken,
+  cancellation?: CancellationToken,
 ): Promise<CallDecision> {
-  // Not async: one more promise would slow down every call.
+  // Performance: this function is not async, which would add a promise to every call.
   try {
     if (service.isPassThrough === true) return Promise.resolve({ lock: service.passThroughLock(method.target) });
-    const acquired = service.acquire?.(keyOf(method, context), optionsOf(method, context), wait);
-    if (!isThenable(acquired)) throw noService(method);
+
+    const acquired = service.acquire?.(keyOf(method, context), optionsOf(method, context), cancellation);
+    if (!isThenable(acquired)) throw mockedServiceError(method);
+
     return acquired.then(
       (lock: Partial<Lock> | undefined) => {
         // The service may be a mock, which returns anything.
-        if (!Array.isArray(lock?.keys) || lock[Symbol.asyncDispose] === undefined) throw noService(method);
+        if (!Array.isArray(lock?.keys) || lock[Symbol.asyncDispose] === undefined) throw mockedServiceError(method);
+
         method.isInOutage = false;
         return { lock: lock as Lock };
       },
-      (error: unknown) => onRefused(method, service, context, error),
+      (error: unknown) => applyFailurePolicy(method, service, context, error),
     );
   } catch (error) {
     // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- thrown by the key function
@@ -61,19 +67,22 @@ export function acquireForCall(
   }
 }
 
-/** The loss that callers get instead of a result with `onLost: 'reject'`, but never instead of an error. */
+/** Returns the error that replaces the method's result, if the lock was lost under `onLost: 'reject'`. */
 export function lossOf({ policy }: LockedMethod, lock: Lock): Error | undefined {
   return policy.onLost === 'reject' && lock.signal.aborted ? (lock.signal.reason as Error) : undefined;
 }
 
-function noService({ target }: LockedMethod): RedisLockOptionsError {
-  const message = `@WithLock() on ${target} got a lock service that returns no lock. Do not mock RedisLockService: use RedisLockTestingModule or useLocksInMemory() from nestjs-redis-lock/testing, with passThrough if locks do not matter.`;
+function mockedServiceError({ target }: LockedMethod): RedisLockOptionsError {
+  const message =
+    `@WithLock() on ${target} got a lock service that returns no lock. ` +
+    'Do not mock RedisLockService: use RedisLockTestingModule or useLocksInMemory() from nestjs-redis-lock/testing, ' +
+    'with passThrough if locks do not matter.';
   return new RedisLockOptionsError({ option: 'RedisLockService', message });
 }
 
 /**
- * Makes the key. Warns when a call is refused before any call has made a key: the key may be misspelt, and refuse all of
- * them.
+ * Makes the key of a call. If the very first call has no key, the key may be misspelt and reject all calls, so a
+ * warning is logged once.
  */
 function keyOf(method: LockedMethod, context: LockKeyContext): string | readonly string[] {
   const { keys, target } = method;
@@ -83,52 +92,65 @@ function keyOf(method: LockedMethod, context: LockKeyContext): string | readonly
     warnOfProxy(context, key);
     return key;
   } catch (error) {
-    if ([LockKeyError, TypeError].some((type) => error instanceof type) && !method.isKeyKnown) {
+    const isKeyError = error instanceof LockKeyError || error instanceof TypeError;
+    if (isKeyError && !method.isKeyKnown) {
       method.isKeyKnown = true;
-      // The errors of templates name the part, never what the client sent. Those of key functions may contain anything.
-      lockLog.keyNeverMade(target, keys.text === undefined ? 'its key function failed.' : (error as Error).message);
+      // A template's error names the part, never what the client sent. A key function's error may contain anything.
+      lockLog.keyNeverMade(target, keys.text === undefined ? 'its key function failed.' : error.message);
     }
     throw error;
   }
 }
 
-/** @throws {RedisLockOptionsError} when a function for an option returned something other than a text. */
+/**
+ * The lock options of one call. `metadata` and `ticket` may be functions, which are evaluated here.
+ *
+ * @throws {RedisLockOptionsError} when such a function returns something other than a string.
+ */
 export function optionsOf({ lockOptions, target }: LockedMethod, context: LockKeyContext): LockOptions {
   const { metadata, ticket } = lockOptions;
   if (typeof metadata !== 'function' && typeof ticket !== 'function') return lockOptions as LockOptions;
-  const made = (name: 'metadata' | 'ticket'): unknown => {
+
+  const evaluate = (name: 'metadata' | 'ticket'): unknown => {
     const option = lockOptions[name];
-    const value = typeof option === 'function' ? tidy(name, option(withRequest(context))) : option;
+    const value = typeof option === 'function' ? sanitize(name, option(withRequest(context))) : option;
     ignoreFailure(value);
     withCallContext(`@WithLock() on ${target}`, () => checkOptions({ [name]: value ?? undefined }, LOCK_OPTION_RULES));
     return value;
   };
-  return freezeChecked({ ...lockOptions, metadata: made('metadata'), ticket: made('ticket') } as LockOptions);
+  return freezeChecked({ ...lockOptions, metadata: evaluate('metadata'), ticket: evaluate('ticket') } as LockOptions);
 }
 
-/** Takes the first of several values, and shortens a long text: what a client sends must not make its call fail. */
-function tidy(name: string, made: unknown): unknown {
-  const value: unknown = Array.isArray(made) ? made[0] : made;
+/**
+ * The result may come from a header, and what a client sends there must not fail its call. So the first of several
+ * values is used, and metadata is cut to its limit and cleared of control characters.
+ */
+function sanitize(name: string, result: unknown): unknown {
+  const value: unknown = Array.isArray(result) ? result[0] : result;
   if (name !== 'metadata' || typeof value !== 'string') return value;
+
   return value.slice(0, MAX_METADATA_LENGTH).replace(/[\p{Cc}\p{Cs}]/gu, ' ');
 }
 
-/** Applies `onBusy` and `onBackendError` to a call that has not got its lock. Rethrows other errors. */
-export function onRefused(
+/** Applies `onBusy` and `onBackendError` to a call that did not get its lock. Rethrows all other errors. */
+export function applyFailurePolicy(
   method: LockedMethod,
   service: DecoratorLockService,
   context: LockKeyContext,
   error: unknown,
 ): CallDecision | Promise<CallDecision> {
   const { onBusy } = method.policy;
+
   if (error instanceof LockNotAcquiredError) {
     method.isInOutage = false;
     if (onBusy === 'throw') throw error;
     if (onBusy === 'skip') return skip(method, service, error, 'busy');
     return Promise.resolve(onBusy({ ...withRequest(context), error })).then((fallback) => ({ fallback }));
   }
+
   if (error instanceof LockBackendError) return onBackendError(method, service, error);
-  // Methods that skip a taken lock skip a shutdown too: the timer or emitter that calls them cannot handle an error.
+
+  // A method that skips a taken lock also skips during shutdown: the timer or emitter that calls it cannot catch.
   if (error instanceof LockClosedError && onBusy === 'skip') return skip(method, service, error, 'closed');
   throw error;
 }
@@ -136,13 +158,15 @@ export function onRefused(
 function onBackendError(method: LockedMethod, service: DecoratorLockService, error: LockBackendError): CallDecision {
   const { policy, target } = method;
   if (policy.onBackendError === 'throw') throw error;
+
   if (policy.onBackendError === 'skip') {
     if (!method.isInOutage) lockLog.skipped(target, error);
     method.isInOutage = true;
     return skip(method, service, error, 'backend');
   }
+
   lockLog.unprotected(target, error);
-  service.publisher?.publish('unprotected', { ...messageOf(method, error), error });
+  service.publisher?.publish('unprotected', { ...eventFieldsOf(method, error), error });
   return { lock: undefined };
 }
 
@@ -152,10 +176,10 @@ function skip(
   error: RedisLockError,
   reason: LockSkippedMessage['reason'],
 ): CallDecision {
-  service.publisher?.publish('skipped', { ...messageOf(method, error), reason });
+  service.publisher?.publish('skipped', { ...eventFieldsOf(method, error), reason });
   return { fallback: undefined };
 }
 
-function messageOf({ target, lockOptions }: LockedMethod, { key }: RedisLockError) {
+function eventFieldsOf({ target, lockOptions }: LockedMethod, { key }: RedisLockError) {
   return { label: lockOptions.label, keys: key === undefined ? [] : [key], target };
 }

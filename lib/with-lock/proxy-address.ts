@@ -3,25 +3,33 @@ import { lockLog } from '../redis-lock.logger.js';
 import { lockKey } from './key/key-tag.js';
 
 /** A request of Express, or of Fastify, which has Node's request as `raw`. */
-type Call = { ip?: string; headers?: Record<string, unknown>; socket?: { remoteAddress?: string; server?: object } };
+interface HttpRequest {
+  readonly ip?: string;
+  readonly headers?: Record<string, unknown>;
+  readonly socket?: { readonly remoteAddress?: string; readonly server?: object };
+}
 
-/** The servers whose log has the warning. */
-const warned = new WeakSet();
+const warnedServers = new WeakSet();
 
 /**
- * Warns if a key has the address of a proxy as that of the client: all clients behind the proxy then share one lock. An
- * app gets their own addresses when it trusts its proxy.
+ * Warns once per server if a key contains the address of a proxy instead of the client's. All clients behind the proxy
+ * then share one lock. The app only sees their own addresses if it is configured to trust the proxy.
  */
-export function warnOfProxy({ request, target }: LockKeyContext, key: string | readonly string[]): void {
-  const call = (request ?? {}) as Call;
-  if ((call.headers?.['x-forwarded-for'] ?? call.headers?.forwarded) === undefined) return;
-  const { remoteAddress: proxy, server } = call.socket ?? {};
-  if (proxy === undefined || server === undefined || call.ip !== proxy || warned.has(server)) return;
-  const hasProxy = [key].flat().some((each) => each.includes(proxy) || each.includes(lockKey`${proxy}`));
-  if (!hasProxy) return;
-  warned.add(server);
-  lockLog.proxyAsClient(
-    target,
-    'raw' in call ? 'new FastifyAdapter({ trustProxy: true })' : "app.set('trust proxy', 1)",
-  );
+export function warnOfProxy(context: LockKeyContext, key: string | readonly string[]): void {
+  const request = (context.request ?? {}) as HttpRequest;
+  const isForwarded = (request.headers?.['x-forwarded-for'] ?? request.headers?.forwarded) !== undefined;
+  if (!isForwarded) return;
+
+  const { remoteAddress: proxy, server } = request.socket ?? {};
+  if (proxy === undefined || server === undefined) return;
+
+  const isProxyTrusted = request.ip !== proxy;
+  if (isProxyTrusted || warnedServers.has(server)) return;
+
+  const keyHasProxy = [key].flat().some((each) => each.includes(proxy) || each.includes(lockKey`${proxy}`));
+  if (!keyHasProxy) return;
+
+  warnedServers.add(server);
+  const remedy = 'raw' in request ? 'new FastifyAdapter({ trustProxy: true })' : "app.set('trust proxy', 1)";
+  lockLog.proxyAsClient(context.target, remedy);
 }

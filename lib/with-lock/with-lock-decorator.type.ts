@@ -1,6 +1,6 @@
 import type { CheckParts } from './key/key-template.type.js';
 
-/** What a method under `@WithLock()` may return: something that ends later. */
+/** What a method under `@WithLock()` may return: a promise, an Observable, an async iterable or a `StreamableFile`. */
 type Awaitable =
   | PromiseLike<unknown>
   | { subscribe(...args: any[]): unknown }
@@ -17,7 +17,7 @@ export type TemplateOf<Key extends string | readonly string[]> = Key extends rea
   ? Template
   : Key & string;
 
-/** The type of the decorated method. For one that cannot be locked like this, a type whose property is the error. */
+/** The descriptor of the method. If the method cannot be locked, a type whose text the compiler prints as the error. */
 type Checked<Method, Template extends string> = Method extends (
   ...args: infer Args extends readonly any[]
 ) => infer Result

@@ -4,25 +4,22 @@ import type { RedisLockError } from '../../errors/redis-lock.error.js';
 import { methodsOf, replaceMethod } from '../discovery.js';
 import { FIELD_MARKS, PAYLOAD, RESOLVER_TYPE } from '../nest-metadata.js';
 import { isThenable } from '../thenable.js';
-import { responseFor, reportRefusal, unhandledLockErrorIn } from './error-responses.js';
+import { responseFor, logErrorResponse, unhandledLockErrorIn } from './error-responses.js';
 import { httpExceptionOf, nodeResponse, type HttpResponse } from './http.transport.js';
 import type { Closable, Transport } from './transport.interface.js';
 
-/**
- * The context of a query, which the app makes. It has the request or the response by names that are usual with Apollo
- * and Mercurius.
- */
+/** The app builds the context of a query itself. These are the usual names with Apollo and Mercurius. */
 interface QueryContext {
   readonly res?: HttpResponse;
   readonly reply?: HttpResponse;
-  /** Express' request knows its response, Fastify's only its socket. */
+  /** A request of Express links to its response. A request of Fastify only links to its socket. */
   readonly req?: { readonly res?: HttpResponse; readonly raw?: { readonly socket?: Closable } };
 }
 
-/** What GraphQL knows of the field that a resolver makes. */
+/** The part of `GraphQLResolveInfo` that leads to the definition of the field. */
 type FieldInfo = { fieldName: string; parentType: { getFields(): Record<string, { args: { name: string }[] }> } };
 
-/** The arguments that the schema has. */
+/** The names of the arguments that the schema declares for the field. */
 function argumentsOf(execution: ExecutionContext): readonly string[] | undefined {
   const { parentType, fieldName } = execution.getArgByIndex<Partial<FieldInfo> | undefined>(3) ?? {};
   return parentType?.getFields()[fieldName ?? '']?.args.map(({ name }) => name);
@@ -43,15 +40,15 @@ export const graphql: Transport = {
   toException: queryExceptionOf,
   respond(error, host, app) {
     const exception = queryExceptionOf(error);
-    const answer: unknown = app.filterFor(exception)?.catch(exception, host);
-    if (answer !== undefined) return answer;
+    const result: unknown = app.filterFor(exception)?.catch(exception, host);
+    if (result !== undefined) return result;
     throw exception;
   },
 };
 
 /**
- * All implementations of GraphQL send `extensions`. Apollo's driver puts the same `originalError` there, and a `code`
- * of its own.
+ * Puts the details into `extensions`, which every GraphQL server sends to the client. Apollo's driver writes the same
+ * `originalError` there, and a `code` of its own.
  */
 function queryExceptionOf(error: RedisLockError): HttpException {
   const exception = httpExceptionOf(error);
@@ -59,7 +56,7 @@ function queryExceptionOf(error: RedisLockError): HttpException {
   return Object.assign(exception, { extensions });
 }
 
-/** Whether the method is a subscription. What that returns is iterated after the interceptors are done. */
+/** The result of a subscription is iterated after its interceptors have finished. */
 export function isSubscription(method: object): boolean {
   return Reflect.getMetadata(RESOLVER_TYPE, method) === 'Subscription';
 }
@@ -69,34 +66,35 @@ export function isFieldResolver(method: object): boolean {
   return FIELD_MARKS.some((key) => Reflect.hasMetadata(key, method));
 }
 
-/** The resolvers that `answerFields()` made. A class that several apps of this process have is changed once. */
-const answering = new WeakSet<object>();
+/** The replacements that map errors. Apps of one process may share a class, whose resolvers are replaced only once. */
+const mappingResolvers = new WeakSet<object>();
 
 /**
- * Makes field resolvers throw lock errors in the form of GraphQL. Nest asks no filter about fields unless the app says
- * so, and sends the client the message of whatever they throw.
- *
- * @param isAnswered - whether this resolver should do so.
+ * Makes field resolvers throw lock errors in the form of GraphQL. By default Nest runs no filters for fields, and sends
+ * the client the message of whatever they throw.
  */
-export function answerFields(modules: ModulesContainer, isAnswered: (resolver: object) => boolean): void {
-  const refuse = (error: unknown): never => {
-    const lockError = unhandledLockErrorIn(error);
-    if (lockError === undefined) throw error;
-    reportRefusal(lockError);
-    throw queryExceptionOf(lockError);
-  };
-  const answer = (resolver: (...args: any[]) => unknown, self: unknown, args: unknown[]): unknown => {
-    try {
-      const value: unknown = Reflect.apply(resolver, self, args);
-      return isThenable(value) ? value.then(undefined, refuse) : value;
-    } catch (error) {
-      return refuse(error);
-    }
-  };
+export function mapErrorsOfFieldResolvers(modules: ModulesContainer, isSelected: (resolver: object) => boolean): void {
   for (const found of methodsOf(modules)) {
     const [, , method] = found;
-    if (isFieldResolver(method) && !answering.has(method) && isAnswered(method)) {
-      answering.add(replaceMethod(found, answer));
-    }
+    if (!isFieldResolver(method) || mappingResolvers.has(method)) continue;
+
+    if (isSelected(method)) mappingResolvers.add(replaceMethod(found, callResolver));
   }
+}
+
+function callResolver(resolver: (...args: any[]) => unknown, self: unknown, args: unknown[]): unknown {
+  try {
+    const value: unknown = Reflect.apply(resolver, self, args);
+    return isThenable(value) ? value.then(undefined, throwMapped) : value;
+  } catch (error) {
+    return throwMapped(error);
+  }
+}
+
+function throwMapped(error: unknown): never {
+  const lockError = unhandledLockErrorIn(error);
+  if (lockError === undefined) throw error;
+
+  logErrorResponse(lockError);
+  throw queryExceptionOf(lockError);
 }

@@ -3,7 +3,7 @@ import type { RedisLockError } from '../../errors/redis-lock.error.js';
 import { responseFor, type GrpcStatus } from './error-responses.js';
 import type { Closable } from './transport.interface.js';
 
-/** The entry of the metadata in which clients find the code of a lock error. */
+/** The key in the gRPC metadata under which clients find the code of a lock error. */
 const CODE_KEY = 'lock-code';
 
 type Metadata = { set(key: string, value: string): void };
@@ -17,21 +17,21 @@ export interface GrpcCall {
   readonly metadata: Metadata & { readonly constructor: new () => Metadata };
   sendMetadata(metadata: unknown): void;
   on(event: 'cancelled', listener: () => void): unknown;
-  emit(event: 'error', answer: GrpcResponse): unknown;
+  emit(event: 'error', response: GrpcResponse): unknown;
 }
 
-/** What the server reads from an error. */
+/** The fields that the gRPC server reads from an error. */
 export type GrpcResponse = { readonly code: GrpcStatus; readonly message: string; readonly metadata: object };
 
-/** The call that a microservice answers; `undefined` if it did not come by gRPC. */
+/** Returns `undefined` if the message did not arrive by gRPC. */
 export function grpcCallOf(host: ArgumentsHost): GrpcCall | undefined {
   const call = host.getArgByIndex<unknown>(2);
   return isGrpcCall(call) ? call : rawCallOf(host);
 }
 
 /**
- * The call of a handler under `@GrpcStreamCall()`. Such a handler gets the call as its argument and answers by it:
- * errors that it throws reach no client.
+ * The call of a handler under `@GrpcStreamCall()`. Such a handler receives the call as its argument, and responds
+ * through it. Errors that the handler throws never reach the client.
  */
 export function rawCallOf(host: ArgumentsHost): GrpcCall | undefined {
   const call = host.getArgByIndex<unknown>(0);
@@ -45,7 +45,7 @@ export function grpcResponse(call: GrpcCall, error: RedisLockError): GrpcRespons
   return { code: grpc, message, metadata };
 }
 
-/** Makes a cancelled call look like a connection that closes. */
+/** Adapts a call so that its cancellation looks like a connection that closes. */
 export function connectionOfCall(call: GrpcCall): Closable {
   return { destroyed: call.cancelled, once: (_close, listener) => call.on('cancelled', listener) };
 }

@@ -37,23 +37,24 @@ export const http: Transport = {
   },
 };
 
-/** A request as Express or Fastify makes it. */
+/** Express has the route's pattern in `route`, and Fastify in `routeOptions`. */
 type RoutedRequest = { params?: object; route?: { path: string }; routeOptions?: { url?: string } };
 
-/** The parameters of the route. A client may leave out some, which are then missing in the request. */
+/** The names of the route's parameters. Optional ones may be missing from the request, so the pattern is read too. */
 function paramsOf(execution: ExecutionContext): readonly string[] {
   const { params = {}, route, routeOptions } = execution.switchToHttp().getRequest<RoutedRequest>();
   const path = String(route?.path ?? routeOptions?.url);
   return [...Object.keys(params), ...Array.from(path.matchAll(/[:*](\w+)/gu), ([, name = '']) => name)];
 }
 
-/** Also tells the client when to try again, if that is known. */
+/** Also sets the `Retry-After` header, if the error says when to retry. */
 function toHttpException(error: RedisLockError, host: ArgumentsHost): HttpException {
   const { retryAfterMs = Infinity } = error as { readonly retryAfterMs?: number };
   const response = retryAfterMs === Infinity ? undefined : responseOf(host);
   if (response?.headersSent === false) {
     response.setHeader('Retry-After', String(Math.max(1, Math.ceil(retryAfterMs / 1_000))));
   }
+
   return httpExceptionOf(error);
 }
 
@@ -64,18 +65,19 @@ export function httpExceptionOf(error: RedisLockError): HttpException {
 }
 
 /**
- * Thrown when the client disconnected while its request waited. Nobody reads it. nginx logs this as 499, and its own
- * status keeps it out of the counts of real answers.
+ * Thrown when a client disconnects while its request waits for a lock. Nobody receives it. nginx logs such requests as
+ * 499, and the separate status keeps them out of the metrics of real responses.
  */
 export const CLIENT_GONE = new HttpException('The client closed the request.', 499);
 
 export function nodeResponse(response: HttpResponse): NodeResponse | undefined {
-  // Express first: for a missing `raw`, JavaScript would search all prototypes of its response in each request.
+  // Performance: Express is tested first. Its responses have no `raw`, so reading that would search their whole
+  // prototype chain in each request.
   if (typeof response?.once === 'function') return response as NodeResponse;
   return typeof response?.raw?.once === 'function' ? response.raw : undefined;
 }
 
-/** The response to the HTTP client; `undefined` in a context that another package made and calls `http`. */
+/** Returns `undefined` in other transports, and in contexts that another package has created and named `http`. */
 export function responseOf(host: ArgumentsHost): NodeResponse | undefined {
   return host.getType() === 'http' ? nodeResponse(host.switchToHttp().getResponse<HttpResponse>()) : undefined;
 }

@@ -1,6 +1,6 @@
 import type { ArgumentsHost, ExecutionContext } from '@nestjs/common';
 import { defer, isObservable, of, throwError } from 'rxjs';
-// Before 7.2 rxjs itself has no operators.
+// Before 7.2, rxjs exports its operators only from this path.
 import { mergeMap } from 'rxjs/operators';
 import type { RedisLockError } from '../../errors/redis-lock.error.js';
 import { EVENT_HANDLER, MESSAGE_KIND, MESSAGE_PATTERN, PAYLOAD } from '../nest-metadata.js';
@@ -16,6 +16,7 @@ export const rpc: Transport = {
   dataOf: (execution) => execution.switchToRpc().getData<unknown>(),
   connectionOf(execution) {
     if (handlesEvents(execution.getHandler())) return undefined;
+
     const call = grpcCallOf(execution);
     return call === undefined ? socketOf(execution) : connectionOfCall(call);
   },
@@ -26,24 +27,25 @@ export const rpc: Transport = {
       call.emit('error', grpcResponse(call, error));
       return of(undefined);
     }
+
     return defer(async (): Promise<unknown> => {
       const exception = await toException(error, host);
       const filter = app.filterFor(exception);
-      return filter === undefined ? throwError(() => answerOfService(error, host)) : filter.catch(exception, host);
-    }).pipe(mergeMap((answer) => (isObservable(answer) ? answer : of(answer))));
+      return filter === undefined ? throwError(() => rpcResponse(error, host)) : filter.catch(exception, host);
+    }).pipe(mergeMap((result) => (isObservable(result) ? result : of(result))));
   },
 };
 
 /**
- * An event has no answer, so its error is one that Nest logs like any failure of a handler. Then Nest also settles the
- * message, if the broker waits for that (`nackOnInternalError`). It would do neither for an `RpcException`.
+ * An event gets no response, so it fails with an ordinary error. Nest logs that, and settles the message if the broker
+ * waits for it (`nackOnInternalError`). For an `RpcException`, Nest would do neither.
  */
-function lostEvent(error: RedisLockError, execution: ExecutionContext): Error {
+function unhandledEventError(error: RedisLockError, execution: ExecutionContext): Error {
   const target = `${execution.getClass().name}.${execution.getHandler().name}`;
   return tagAsLockError(error, new Error(`An event was not handled by ${target}: ${error.message}`));
 }
 
-/** Whether the method handles events, whose senders wait for no answer. */
+/** Whether the method has `@EventPattern()`. The sender of an event waits for no response. */
 export function handlesEvents(method: object): boolean {
   return Reflect.getMetadata(MESSAGE_KIND, method) === EVENT_HANDLER;
 }
@@ -51,24 +53,26 @@ export function handlesEvents(method: object): boolean {
 async function toException(error: RedisLockError, host: ArgumentsHost): Promise<unknown> {
   // An exception filter gets a host without the handler.
   const handler = (host as Partial<ExecutionContext>).getHandler?.();
-  if (handler && handlesEvents(handler)) return lostEvent(error, host as ExecutionContext);
-  // Nest would throw the exception where no code catches it. The exception filter answers by the call.
+  if (handler && handlesEvents(handler)) return unhandledEventError(error, host as ExecutionContext);
+
+  // Nest would throw an exception where nothing catches it. The exception filter responds through the call instead.
   if (rawCallOf(host) !== undefined) return error;
+
   try {
-    // The package is optional. Bundlers find a literal name, and accept within `try` that the package is missing.
+    // The package is optional. Bundlers need a literal name, and only tolerate a missing package inside `try`.
     const { RpcException } = await import('@nestjs/microservices');
-    return tagAsLockError(error, new RpcException(answerOfService(error, host)));
+    return tagAsLockError(error, new RpcException(rpcResponse(error, host)));
   } catch {
     return error;
   }
 }
 
-function answerOfService(error: RedisLockError, host: ArgumentsHost): MessageResponse | GrpcResponse {
+function rpcResponse(error: RedisLockError, host: ArgumentsHost): MessageResponse | GrpcResponse {
   const call = grpcCallOf(host);
   return call === undefined ? messageResponse(error) : grpcResponse(call, error);
 }
 
-/** The socket of Nest's TCP transport. Brokers hide their clients. */
+/** The socket of Nest's TCP transport. With a broker, there is no connection to the client. */
 function socketOf(execution: ExecutionContext): Closable | undefined {
   const context = execution.switchToRpc().getContext<{ getSocketRef?: () => { netSocket?: Closable } } | undefined>();
   const socket = context?.getSocketRef?.().netSocket;

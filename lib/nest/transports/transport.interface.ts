@@ -3,22 +3,22 @@ import type { HttpAdapterHost } from '@nestjs/core';
 import type { RedisLockError } from '../../errors/redis-lock.error.js';
 import type { LockKeyContext } from '../../interfaces/with-lock-options.interface.js';
 
-/** Something that a key template can name in the calls of a transport, such as `params` in `{params.id}`. */
+/** The first name in a part of a key template, such as `params` in `{params.id}`. Each transport has its own roots. */
 export interface KeyRoot {
   /**
-   * The number by which Nest knows parameters that get this value through pipes. Sources: RouteParamtypes,
-   * RpcParamtype, WsParamtype and GqlParamtype.
+   * The kind of the handler parameters that receive this value, as `parametersOf()` reports it. Sources:
+   * RouteParamtypes, RpcParamtype, WsParamtype and GqlParamtype.
    */
   readonly parameter?: string;
-  /** Whether clients choose its form. Lists in it are refused: `?id=1&id=1` must not get past the lock of `?id=1`. */
+  /** Whether clients choose its shape. Lists in it are rejected: `?id=1&id=1` must not bypass the lock of `?id=1`. */
   readonly isFromClient?: boolean;
-  /** The fields that the app knows in this call, if it declares them. A client cannot send any other. */
+  /** The fields that the route or schema declares for this call. A client cannot send any others. */
   namesIn?(execution: ExecutionContext): readonly string[] | undefined;
-  /** Whether it can be a value by itself. A template has to name a field of any other root. */
+  /** Whether a template may use the root by itself, as in `{ip}`. Otherwise it has to name a field. */
   readonly isValue?: boolean;
 }
 
-/** The property of a connection with what to call when it closes. */
+/** The property under which a connection keeps the callbacks for its `close` event. */
 export const CLOSE_CALLBACKS = Symbol('nestjs-redis-lock:close-callbacks');
 
 /** What responses, sockets and gRPC calls have in common. */
@@ -36,20 +36,18 @@ export interface AppFilters {
   readonly httpAdapter: HttpAdapterHost['httpAdapter'];
 }
 
-/** One of Nest's transports: how it marks its handlers, what keys can be made of, and what its clients get. */
+/** One of Nest's transports: how to recognise its handlers, what keys can be made of, and how errors reach clients. */
 export interface Transport {
   readonly name: Exclude<LockKeyContext['transport'], 'call'>;
-  /** The metadata of handlers. A handler has all of it. */
+  /** The metadata keys that mark a handler. A handler has all of them. */
   readonly handlerMarks: readonly string[];
   readonly keyRoots: Readonly<Record<string, KeyRoot>>;
   /** The `data` of a `LockKeyContext`. */
   dataOf(execution: ExecutionContext): unknown;
-  /** What closes when the client disconnects; `undefined` if the transport does not show it. */
+  /** Returns what closes when the client disconnects, or `undefined` if the transport hides that. */
   connectionOf(execution: ExecutionContext): Closable | undefined;
-  /**
-   * The exception that `@WithLock()` throws for a lock error; the error itself when the exception filter has to answer.
-   */
+  /** Converts a lock error into the exception to throw. Returns the error itself if only the filter can respond. */
   toException(error: RedisLockError, host: ArgumentsHost): unknown;
-  /** Answers a lock error in the exception filter. */
+  /** Responds to a lock error on behalf of the exception filter. */
   respond(error: RedisLockError, host: ArgumentsHost, app: AppFilters): unknown;
 }

@@ -1,5 +1,5 @@
 import type { ArgumentsHost, ExecutionContext } from '@nestjs/common';
-import { reportRefusal, unhandledLockErrorIn } from './error-responses.js';
+import { logErrorResponse, unhandledLockErrorIn } from './error-responses.js';
 import { graphql, isFieldResolver } from './graphql.transport.js';
 import { http, responseOf } from './http.transport.js';
 import { handlesEvents, rpc } from './rpc.transport.js';
@@ -13,35 +13,35 @@ export function transportNamed(name: string): Transport | undefined {
 }
 
 /**
- * The transport of a call. `undefined` when a package for queues, command lines and the like has Nest call the handler
- * with the arguments of the method: such packages make contexts of their own, some of which are called `http` and have
- * no client.
+ * Returns the transport of a call, or `undefined` if it has none. Packages for queues, command lines and the like have
+ * Nest call handlers in contexts of their own. Some of those contexts are named `http`, although there is no client.
  */
 export function transportOf(host: ArgumentsHost): Transport | undefined {
   const transport = transportNamed(host.getType());
   return transport === http && responseOf(host) === undefined ? undefined : transport;
 }
 
-/** The transports that call this method as a handler, and run its interceptors; none for a plain method. */
+/** The transports that call this method as a handler, and so run its interceptors. A plain method has none. */
 export function transportsOf(method: object): readonly Transport[] {
   // The app decides whether interceptors run for field resolvers.
   if (isFieldResolver(method)) return [];
   return TRANSPORTS.filter(({ handlerMarks }) => handlerMarks.every((key) => Reflect.hasMetadata(key, method)));
 }
 
-/** Whether a client waits for the answer of the call. */
 export function hasWaitingClient(execution: ExecutionContext): boolean {
   return transportOf(execution) !== undefined && !handlesEvents(execution.getHandler());
 }
 
-/** Gives a lock error the form of the transport. Any other error is returned as it is. */
+/** Converts a lock error into an exception of the call's transport. Other errors are returned unchanged. */
 export async function toTransportError(host: ArgumentsHost, error: unknown): Promise<unknown> {
   const lockError = unhandledLockErrorIn(error);
   if (lockError === undefined) return error;
+
   try {
     const exception = await (transportOf(host) ?? http).toException(lockError, host);
-    // Nest logs the errors of events itself.
-    if (exception !== lockError && !handlesEvents((host as ExecutionContext).getHandler())) reportRefusal(lockError);
+    // Nest logs the errors of events itself, and the exception filter logs those that were not converted.
+    const needsLog = exception !== lockError && !handlesEvents((host as ExecutionContext).getHandler());
+    if (needsLog) logErrorResponse(lockError);
     return exception;
   } catch {
     return error;
@@ -49,20 +49,24 @@ export async function toTransportError(host: ArgumentsHost, error: unknown): Pro
 }
 
 /**
- * Calls back when the client disconnects, or at once if it has, if the transport shows it. The returned function stops
- * that.
+ * Calls back when the client disconnects, or at once if it already has. Some transports never report a disconnect.
+ *
+ * @returns a function that removes the callback.
  */
 export function onClientClose(execution: ExecutionContext, callback: () => void): () => void {
   const transport = transportOf(execution);
   const connection = transport?.connectionOf(execution);
   if (connection === undefined) return () => undefined;
+
   if (connection.destroyed) callback();
   if (transport === http) {
-    // A response has no other calls, and a new property would slow down all code that uses it.
+    // Performance: a response serves only one call, and adding a property would slow down all code that uses it.
     connection.once('close', callback);
     return () => connection.off?.('close', callback);
   }
-  const callbacks = (connection[CLOSE_CALLBACKS] ??= listenTo(connection));
+
+  connection[CLOSE_CALLBACKS] ??= listenTo(connection);
+  const callbacks = connection[CLOSE_CALLBACKS];
   callbacks.add(callback);
   return () => callbacks.delete(callback);
 }

@@ -8,9 +8,7 @@ import type { Transport } from './transport.interface.js';
 /** The event by which Nest sends exceptions to clients. */
 const EVENT = 'exception';
 
-/**
- * `emit()` of Socket.IO sends to the client. A plain WebSocket has `send()` for that, and its `emit()` sends nothing.
- */
+/** A Socket.IO client sends with `emit()`. A plain WebSocket sends with `send()`, and its `emit()` is local. */
 interface SocketClient {
   readonly readyState?: unknown;
   send?(text: string): void;
@@ -26,33 +24,35 @@ export const ws: Transport = {
   connectionOf: () => undefined,
   async toException(error) {
     try {
-      // The package is optional. Bundlers find a literal name, and accept within `try` that the package is missing.
+      // The package is optional. Bundlers need a literal name, and only tolerate a missing package inside `try`.
       const { WsException } = await import('@nestjs/websockets');
       return tagAsLockError(error, new WsException(messageResponse(error)));
     } catch {
       return error;
     }
   },
-  /**
-   * Sends what Nest sends for a `WsException`. That class is not used, because the app may have two copies of its
-   * package.
-   */
+  // Sends what Nest sends for a `WsException`. The class is avoided, because the app may have two copies of it.
   respond(error, host) {
     const client = host.switchToWs().getClient<SocketClient | undefined>();
     const data = messageResponse(error);
+
     if (typeof client?.readyState === 'number' && typeof client.send === 'function') {
       client.send(JSON.stringify({ event: EVENT, data }));
-    } else client?.emit?.(EVENT, data);
+    } else {
+      client?.emit?.(EVENT, data);
+    }
   },
 };
 
-/** Adds the filter to each gateway, after the gateway's own filters: Nest has no global filters for gateways. */
+/** Nest has no global filters for gateways, so each gateway gets the filter. Nest tries the gateway's own first. */
 export function addToGateways(modules: ModulesContainer, filter: ExceptionFilter): void {
-  const Own = filter.constructor as new () => ExceptionFilter;
+  const FilterClass = filter.constructor as new () => ExceptionFilter;
+
   for (const type of classesOf(modules)) {
     if (!Reflect.hasMetadata(GATEWAY, type)) continue;
+
     // Another app of this process may have added its filter to the class.
-    const others = getMetadataList(type, FILTERS).filter((other) => !(other instanceof Own));
+    const others = getMetadataList(type, FILTERS).filter((other) => !(other instanceof FilterClass));
     Reflect.defineMetadata(FILTERS, [filter, ...others], type);
   }
 }

@@ -4,8 +4,9 @@ import type { Lock } from '../../interfaces/lock.interface.js';
 import type { LockedMethod, MethodBody } from '../locked-method.js';
 
 /**
- * The property of an execution with the calls of its handler, one for each `@WithLock()`, the topmost first. A WeakMap
- * would make every garbage collection longer.
+ * The property under which an execution keeps its intercepted calls: one for each `@WithLock()`, the topmost first.
+ *
+ * Performance: a WeakMap with an entry for each request would lengthen every garbage collection.
  */
 const CALLS = Symbol('nestjs-redis-lock:calls');
 
@@ -13,20 +14,24 @@ const CALLS = Symbol('nestjs-redis-lock:calls');
 export type Execution = ExecutionContext & { [CALLS]?: readonly InterceptedCall[] };
 
 /**
- * The calls of each extra argument. Such an argument carries them through decorators between `@WithLock()` and its caller,
- * which may call the method in any async context. They may also serialise it, so the calls are not in it.
+ * A decorator between `@WithLock()` and its caller may call the method in any async context. An extra argument, the
+ * carrier, then takes the calls through that decorator. The carrier is empty, because the decorator may serialise it.
  */
-const carried = new WeakMap<object, readonly InterceptedCall[]>();
+const callsByCarrier = new WeakMap<object, readonly InterceptedCall[]>();
 
-function argumentWith(calls: readonly InterceptedCall[]): object {
-  const argument = {};
-  carried.set(argument, calls);
-  return argument;
+function carrierFor(calls: readonly InterceptedCall[]): object {
+  const carrier = {};
+  callsByCarrier.set(carrier, calls);
+  return carrier;
 }
 
 /**
- * A call of a handler that an interceptor expects. The method finds it by its async context, or by an extra argument. All
- * other calls of the method take locks of their own, also those that the handler itself makes.
+ * Connects the two halves of `@WithLock()` on a handler: the interceptor, which manages the lock, and the replaced
+ * method, which Nest calls later.
+ *
+ * The interceptor creates this object, and expects one call of the method. The method finds the object through its
+ * async context, or through a carrier argument. Any other call of the method is a plain call and acquires a lock of its
+ * own, even if the handler itself makes it.
  */
 export abstract class InterceptedCall implements ScopeMarker {
   scope: Scope | undefined;
@@ -40,20 +45,21 @@ export abstract class InterceptedCall implements ScopeMarker {
 
   constructor(readonly method: LockedMethod) {}
 
-  /** Finds the expected call that this call of `method` is, and removes what carried it from the arguments. */
+  /** Finds the intercepted call that expects this call of `method`. Removes the carrier from `args`, if any. */
   static match(method: LockedMethod, args: unknown[]): Pick<InterceptedCall, 'run'> | undefined {
-    const calls = carried.get(args.at(-1) as object);
+    const calls = callsByCarrier.get(args.at(-1) as object);
     if (calls === undefined) return InterceptedCall.#find([method]);
+
     args.pop();
     const call = calls.find((each) => each.method === method);
     // The decorator in between may run in the async context of another request.
     return call && { run: (...given) => runAgain(calls.at(-1) ?? call, () => call.run(...given)) };
   }
 
-  /** Adds the expected call of one of `methods` to the arguments of a handler. */
+  /** Returns the arguments of a handler with a carrier added, if a call of one of `methods` is expected. */
   static attachTo(args: unknown[], methods: readonly LockedMethod[]): unknown[] {
     const call = InterceptedCall.#find(methods);
-    return call === undefined ? args : [...args, argumentWith(call.#calls)];
+    return call === undefined ? args : [...args, carrierFor(call.#calls)];
   }
 
   static #find(methods: readonly LockedMethod[]): InterceptedCall | undefined {
@@ -68,7 +74,7 @@ export abstract class InterceptedCall implements ScopeMarker {
     return (execution[CALLS] ?? []).some((call) => call.method === method && !call.hasResponded);
   }
 
-  /** Runs `body`, which calls the handler, in the async context of the execution's calls, and expects them again. */
+  /** Expects the execution's calls once more, and runs `body`, which calls the handler, in their async context. */
   static expectAgain<T>(execution: Execution, body: () => T): T {
     const calls = execution[CALLS] ?? [];
     const innermost = calls.at(-1);
@@ -88,12 +94,13 @@ export abstract class InterceptedCall implements ScopeMarker {
   /** Makes this the innermost call of the execution. */
   protected join(execution: Execution): void {
     const outer = (execution[CALLS] ?? []).filter(({ hasResponded }) => !hasResponded);
-    this.#calls = execution[CALLS] = [...outer, this];
+    this.#calls = [...outer, this];
+    execution[CALLS] = this.#calls;
   }
 
-  /** Passes the call of the next `@WithLock()` below on, because there may be a decorator in between. */
+  /** Adds a carrier to `args` if another `@WithLock()` is below, because there may be a decorator in between. */
   protected forward(args: unknown[], execution: Execution | undefined): void {
     const calls = execution?.[CALLS] ?? [this];
-    if (calls.at(-1) !== this) args.push(argumentWith(calls));
+    if (calls.at(-1) !== this) args.push(carrierFor(calls));
   }
 }

@@ -8,16 +8,19 @@ import type { Execution } from './intercepted-call.js';
 const RESPONSE = '1';
 
 /**
- * Resolves when the answer of a handler has ended, or its client has disconnected, if that may be long after the handler
- * has returned `value`: a stream, work for an interceptor, or nothing because it answers by itself. `undefined` when the
- * answer is sent at once. Without an HTTP response, only a Node stream shows its own end.
+ * Some responses end long after the handler has returned `value`: it is a stream, or work for an interceptor, or the
+ * handler writes the response itself. Outside of HTTP, only the end of a Node stream can be observed.
+ *
+ * @returns a promise that resolves when such a response has ended or its client has disconnected, or `undefined` if the
+ *   response is sent at once.
  */
 export function responseEnd(execution: Execution, method: LockedMethod, value: unknown): Promise<void> | undefined {
   const response = responseOf(execution);
   if (response === undefined) return value instanceof Stream ? endOf(value) : undefined;
   if (response.writableEnded || response.destroyed) return undefined;
   const sender = (method.sender ??= senderOf(execution, method.propertyKey));
-  const isLong = isStream(value) || isWork(value) || sender === 'method' || (sender === 'nest' && response.headersSent);
+  const isLong =
+    isStream(value) || isDeferredWork(value) || sender === 'method' || (sender === 'nest' && response.headersSent);
   return isLong ? endOf(response) : undefined;
 }
 
@@ -34,19 +37,21 @@ function senderOf(execution: Execution, name: string | symbol): LockedMethod['se
 }
 
 /**
- * Whether a handler returned functions, which nobody can send: an interceptor calls them. A handler of ts-rest returns
- * one function, or an object with one for each route.
+ * Whether a handler returned functions. Those cannot be sent, so an interceptor must be going to call them. A handler
+ * of ts-rest returns one function, or an object with one for each route.
  */
-function isWork(value: unknown): boolean {
+function isDeferredWork(value: unknown): boolean {
   if (typeof value === 'function') return true;
   if (typeof value !== 'object' || value === null) return false;
+
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype !== Object.prototype && prototype !== null) return false;
+
   const fields: unknown[] = Object.values(value);
   return fields.length > 0 && fields.every((field) => typeof field === 'function');
 }
 
-/** The methods of streams. Their classes are Nest's, Node's and the web's, and an app may have several copies of them. */
+/** Streams are recognised by their methods. They come from Nest, Node or the web API, possibly in several copies. */
 type StreamLike = Readonly<Partial<Record<'getStream' | 'getReader' | 'pipe' | symbol, unknown>>> & {
   readonly body?: { readonly getReader?: unknown } | null;
 };
@@ -54,6 +59,7 @@ type StreamLike = Readonly<Partial<Record<'getStream' | 'getReader' | 'pipe' | s
 /** Whether Nest sends the value piece by piece. */
 function isStream(value: unknown): boolean {
   if (typeof value !== 'object' || value === null) return false;
+
   const { getStream, getReader, pipe, body, [Symbol.asyncIterator]: iterate } = value as StreamLike;
   return [getStream, getReader, pipe, body?.getReader, iterate].some((method) => typeof method === 'function');
 }

@@ -6,14 +6,14 @@ type PartsOf<Template extends string> = Template extends `${string}{${infer Part
 /** Values that can be part of a key: plain ones, and objects that stand for one, such as `Date` and `ObjectId`. */
 type KeyPart = string | number | boolean | bigint | { toJSON(key?: any): string | number | boolean | null };
 
-/** The type of an argument; `object`, which cannot be part of a key, if the method does not have it. */
+/** The type of an argument. If the method lacks it, the result is `object`, which cannot be part of a key. */
 type ArgumentOf<Args extends readonly unknown[], Position extends number> = `${Position}` extends keyof Args
   ? Args[Position]
   : number extends Args['length']
     ? Args[Position]
     : object;
 
-/** The type of a field, or of a field of that. `unknown` if only the call will show it. */
+/** The type at a dotted path. It is `unknown` if it cannot be known before the call. */
 type At<Value, Path extends string> = unknown extends Value
   ? unknown
   : Path extends ''
@@ -29,20 +29,22 @@ type FieldOf<Value, Field extends string> = Field extends keyof Value
     ? Item
     : undefined;
 
-/** A whole argument may be a list, as Express makes for a wildcard. Lists in records need a lock for each item. */
+/** A whole argument may be a list, as for a wildcard of Express. A list in a record needs a lock for each item. */
 type ItemOf<Value> = Value extends readonly (infer Item)[] ? Item : Value;
 
-/** `unknown`, to which every type is assignable, if the path of the value leads to a part of a key; else `never`. */
+/** `unknown`, which accepts every type, if the path leads to a valid part of a key. Otherwise `never`. */
 type Fitting<Value, Path extends string> =
   unknown extends At<Value, Path> ? unknown : [Extract<At<Value, Path>, KeyPart>] extends [never] ? never : unknown;
 
-/** The compiler's error. It is a text, because the compiler would only print the name of an interface. */
+/** The compiler's error message. It is a string type, because the compiler prints only the name of an interface. */
 type Missing<Part extends string> =
-  `{${Part}} in the key is not a string, a number or an ID among the arguments. Check its spelling, or name a property, as in {0.id}`;
+  `{${Part}} in the key is not a string, a number or an ID among the arguments. ${MissingRemedy}`;
+
+type MissingRemedy = 'Check its spelling, or name a property, as in {0.id}';
 
 /**
- * Distributes over `Value`, because only then the compiler replaces a type parameter of the class by its bound. Of
- * several types in a union, one that fits is enough.
+ * Distributes over `Value`, because only then does the compiler replace a type parameter of the class by its bound. In
+ * a union, one member that fits is enough.
  */
 type IfFits<Argument, Path extends string, Yes, No, Value = NonNullable<Argument>> = Value extends
   | Fitting<Value, Path>

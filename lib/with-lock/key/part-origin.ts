@@ -1,3 +1,7 @@
+/*
+ * Traces a part of a key back to where its value came from. That decides who is at fault when no key can be made: the
+ * client, who gets 400, or the app, whose bug gets 500 and a line in the log.
+ */
 import type { LockKeyContext } from '../../interfaces/with-lock-options.interface.js';
 import { ignoreFailure } from '../../nest/thenable.js';
 import { isPiped, parametersOf, PAYLOAD, REQUEST } from '../../nest/nest-metadata.js';
@@ -12,74 +16,115 @@ export interface PartPath {
   readonly fields: readonly string[];
 }
 
-/** A function of the app that makes a key of a call. */
+/** A function of the app that makes the key of a call. */
 export type KeyFunction = (context: any) => unknown;
 
-/** What a client sent to a handler, without the work of pipes; `undefined` if the value is made by the app. */
-type Origin = { readonly sent: KeyRoot; readonly name: string | undefined; readonly isPiped: boolean } | undefined;
+interface Origin {
+  /** The part of the request or message that has the value. */
+  readonly keyRoot: KeyRoot;
+  /** The field of that root, or `undefined` for the whole root. */
+  readonly name: string | undefined;
+  /** Whether a pipe has seen the value since. */
+  readonly isPiped: boolean;
+}
 
-export function originOf({ root, fields }: PartPath, context: LockKeyContext): Origin {
+/** Returns `undefined` if the value cannot be traced to the request, as with a custom parameter decorator. */
+export function originOf({ root, fields }: PartPath, context: LockKeyContext): Origin | undefined {
   const { execution, transport, args } = context;
   const { keyRoots = {} } = transportNamed(transport) ?? {};
+
+  // The part names a root, as in `{params.id}`. Key functions read the arguments of a GraphQL query as `data`.
   if (typeof root === 'string') {
-    const sent = keyRoots[root] ?? (root === 'data' ? keyRoots.args : undefined);
-    return sent && { sent, name: fields[0], isPiped: false };
+    const keyRoot = keyRoots[root] ?? (root === 'data' ? keyRoots.args : undefined);
+    return keyRoot && { keyRoot, name: fields[0], isPiped: false };
   }
+
+  // The part names an argument, as in `{0.id}`. The decorator of that parameter says where Nest takes it from.
   if (execution === undefined) return undefined;
-  const [type, handler] = [execution.getClass(), execution.getHandler()] as const;
-  const [kind, parameter] = parametersOf(type, handler.name).find(([, { index }]) => index === root) ?? [
-    // Without decorators, handlers of messages get the whole message.
-    context.data !== undefined && args[root] === context.data ? PAYLOAD : undefined,
-  ];
+
+  const type = execution.getClass();
+  const handler = execution.getHandler();
+  const [decoratedKind, parameter] = parametersOf(type, handler.name).find(([, { index }]) => index === root) ?? [];
+  // Without decorators, a handler of messages receives the whole message.
+  const isWholeMessage = parameter === undefined && context.data !== undefined && args[root] === context.data;
+  const kind = isWholeMessage ? PAYLOAD : decoratedKind;
+
+  // Under `@Req()`, `{0.params.id}` is the same as `{params.id}`.
   if (transport === 'http' && kind === REQUEST) {
     return originOf({ root: fields[0] ?? '', fields: fields.slice(1) }, context);
   }
-  const sent = Object.values(keyRoots).find((each) => each.parameter !== undefined && each.parameter === kind);
+
+  const keyRoot = Object.values(keyRoots).find((each) => each.parameter !== undefined && each.parameter === kind);
   const name = typeof parameter?.data === 'string' ? parameter.data : fields[0];
-  return sent && { sent, name, isPiped: parameter !== undefined && isPiped(parameter, type, handler) };
+  return keyRoot && { keyRoot, name, isPiped: parameter !== undefined && isPiped(parameter, type, handler) };
 }
 
 /**
- * Whether the client of a handler can correct a value that is missing or wrong. It cannot if the app reads a parameter
- * that its route does not have, or a value of its own.
+ * Whether the client could correct a missing or invalid value by sending another request. It cannot if the value is the
+ * app's own, or if the app reads a parameter that its route does not have.
  */
 export function isUpToClient(part: PartPath, context: LockKeyContext): boolean {
-  const { sent, name } = originOf(part, context) ?? {};
+  const { keyRoot, name } = originOf(part, context) ?? {};
   const { execution } = context;
-  if (execution === undefined || sent === undefined) return false;
-  if (name === undefined) return sent.isValue === true && sent.isFromClient === true;
-  return sent.namesIn?.(execution)?.includes(name) ?? sent.isFromClient === true;
+  if (execution === undefined || keyRoot === undefined) return false;
+
+  if (name === undefined) return keyRoot.isValue === true && keyRoot.isFromClient === true;
+  return keyRoot.namesIn?.(execution)?.includes(name) ?? keyRoot.isFromClient === true;
 }
 
 /**
- * Whether the client of a handler can correct what its key function could not use. Calls the function once more, and
- * watches what it reads. `isText`: whether it returned a text, or threw the error itself.
+ * Whether the client could correct the request for which a key function has just failed.
+ *
+ * The failure alone does not show that. A misspelt `params.idd` and a `body.id` that the client left out both end as
+ * `order:undefined`. Only the paths that the function read distinguish them, so it is called a second time, with a
+ * context that records them. Any side effects of the function then happen twice.
+ *
+ * Recording during the first call would avoid that. But every successful request would pay for the proxies, and they
+ * break methods that use private fields or internal slots, such as those of `Date`.
+ *
+ * @param outcome - `returnedText` is true if the function returned strings, or threw the `LockKeyError` itself.
  */
-export function mayClientCorrect(keyOf: KeyFunction, context: LockKeyContext, isText: boolean): boolean {
-  const read: PartPath[] = [];
-  const missed: PartPath[] = [];
-  const watch = (value: unknown, path: readonly string[]): unknown =>
-    typeof value !== 'object' || value === null
-      ? value
-      : new Proxy(value, {
-          get(target, name) {
-            const found: unknown = Reflect.get(target, name);
-            const fields = [...path, String(name)];
-            (found === undefined ? missed : read).push(toPart(fields));
-            return watch(found, fields);
-          },
-        });
-  try {
-    ignoreFailure(keyOf(watch(withRequest(context), [])));
-  } catch {
-    // As the first time.
-  }
-  // What a function does with the context of Nest is unknown.
-  const isUp = (part: PartPath): boolean => part.root === 'execution' || isUpToClient(part, context);
-  return missed.every(isUp) && (missed.length > 0 || (isText && read.some(isUp)));
+export function mayClientCorrect(
+  keyFunction: KeyFunction,
+  context: LockKeyContext,
+  outcome: { readonly returnedText: boolean },
+): boolean {
+  const { present, missing } = recordReads(keyFunction, context);
+  // What a function takes from Nest's execution context cannot be traced, so it may be the client's.
+  const mayBeFromClient = (part: PartPath): boolean => part.root === 'execution' || isUpToClient(part, context);
+
+  if (missing.length > 0) return missing.every(mayBeFromClient);
+  return outcome.returnedText && present.some(mayBeFromClient);
 }
 
-function toPart([root = '', ...fields]: readonly string[]): PartPath {
+/** Calls the key function, and returns the paths that it read, split by whether they had a value. */
+function recordReads(keyFunction: KeyFunction, context: LockKeyContext): Record<'present' | 'missing', PartPath[]> {
+  const present: PartPath[] = [];
+  const missing: PartPath[] = [];
+
+  const record = (value: unknown, path: readonly string[]): unknown => {
+    if (typeof value !== 'object' || value === null) return value;
+
+    return new Proxy(value, {
+      get(target, name) {
+        const found: unknown = Reflect.get(target, name);
+        const fields = [...path, String(name)];
+        (found === undefined ? missing : present).push(toPartPath(fields));
+        return record(found, fields);
+      },
+    });
+  };
+
+  try {
+    ignoreFailure(keyFunction(record(withRequest(context), [])));
+  } catch {
+    // The caller already has the error of the first call.
+  }
+  return { present, missing };
+}
+
+/** Converts a path in the key context, such as `request.params.id` or `args.0.id`, to that of a template's part. */
+function toPartPath([root = '', ...fields]: readonly string[]): PartPath {
   const [first = '', ...others] = fields;
   if (root === 'request') return { root: first, fields: others };
   return root === 'args' ? { root: Number(first), fields: others } : { root, fields };

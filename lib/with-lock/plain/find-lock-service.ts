@@ -1,0 +1,66 @@
+import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import { describeCopies } from '../../package-copies.js';
+import type { RedisLockService } from '../../redis-lock.service.js';
+import type { LockedMethod } from '../locked-method.js';
+import { AppLifecycle } from '../../nest/app-lifecycle.js';
+
+const UNIT_TEST_HINT =
+  'In a unit test, do not use new: get the instance from Test.createTestingModule(), ' +
+  'and import RedisLockTestingModule.forRoot() from nestjs-redis-lock/testing there.';
+
+/**
+ * Finds the lock service for an instance into which Nest injected none, for example because a factory created it. The
+ * service is that of the app that provides the instance, or else that of the only open app.
+ *
+ * @throws {RedisLockOptionsError} when there is no service yet, or several apps are possible. A lock in the Redis of
+ *   the wrong app would exclude nobody.
+ */
+export function findLockService(method: LockedMethod, instance: unknown): RedisLockService {
+  if (typeof instance !== 'object' || instance === null) {
+    throw moduleError(`${method.target} was called without its object. Call it on its instance.`);
+  }
+
+  const apps = appsFor(instance);
+  if (apps.length > 1) {
+    throw moduleError(
+      `${apps.length} apps of this process have a lock service, ` +
+        `and the instance on which ${method.target} was called may belong to any of them. ` +
+        'Let Nest create the instance, as a provider or controller of a module, ' +
+        `and close apps that are no longer used. ${UNIT_TEST_HINT}`,
+    );
+  }
+
+  const service = apps[0]?.serviceNamed(method.policy.name);
+  if (service === undefined) throw noServiceError(method);
+  return service;
+}
+
+/** The apps to which the instance may belong. */
+function appsFor(instance: object): readonly AppLifecycle[] {
+  const known = AppLifecycle.all();
+  const open = known.filter(({ state }) => state === 'open');
+  if (known.length === 1 && open.length === 1) return open;
+
+  const owners = known.filter((app) => app.has(instance));
+  const openOwners = owners.filter((owner) => open.includes(owner));
+  if (openOwners.length > 0) return openOwners;
+
+  // An instance of a closed app must be rejected by that app's service, and not get a lock from another app.
+  return owners.length > 0 ? owners.slice(-1) : open;
+}
+
+/** The error for a method whose instance has no lock service, or none yet. */
+export function noServiceError({ target, policy: { name } }: LockedMethod): RedisLockOptionsError {
+  const options = name === undefined ? '' : `{ name: '${name}' }`;
+  const copies = describeCopies();
+  const aboutCopies = copies === undefined ? '' : ` Load only one copy of this package: ${copies}.`;
+  const message =
+    `${target} has no lock service. ` +
+    `Import RedisLockModule.forRoot(${options}) in the root module, let Nest create the instance, ` +
+    `and do not call the method in a constructor or a factory. ${UNIT_TEST_HINT}${aboutCopies}`;
+  return moduleError(message);
+}
+
+function moduleError(message: string): RedisLockOptionsError {
+  return new RedisLockOptionsError({ option: 'RedisLockModule', message });
+}
