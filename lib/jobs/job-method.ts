@@ -108,7 +108,8 @@ export class JobMethod implements PlainCaller {
     const error = skip.error ?? new LockNotAcquiredError({ key: this.name, waitedMs: 0, retryAfterMs: undefined });
 
     const context = callContext(method.target, args);
-    const decision = await applyFailurePolicy({ ...method, policy, isInOutage: true }, service, context, error);
+    const state = { ...method.state, isInOutage: true };
+    const decision = await applyFailurePolicy({ ...method, policy, state }, service, context, error);
     return 'fallback' in decision ? decision.fallback : awaitable(method, call.body(undefined));
   }
 }

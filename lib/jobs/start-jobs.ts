@@ -1,10 +1,10 @@
-import type { ModulesContainer } from '@nestjs/core';
 import { printValue } from '../errors/print-value.js';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import { lockLog } from '../redis-lock.logger.js';
 import { RedisLockService } from '../redis-lock.service.js';
 import { lockedMethodsOfClass, type LockedMethod } from '../with-lock/locked-method.js';
 import type { AppLifecycle } from '../nest/app-lifecycle.js';
+import { providersWithMethods, singletonsOf } from '../nest/discovery.js';
 import { scheduleOf, type MethodSchedule } from '../nest/schedule-metadata.js';
 import { decoratedMethods } from '../with-lock/startup/decorated-methods.js';
 import { JobMethod, noSchedule } from './job-method.js';
@@ -37,7 +37,7 @@ export function startJobs(app: AppLifecycle): void {
   const jobs = [...scheduledJobsOf(app)];
   warnOfSharedNames(jobs.filter(({ isOverridden }) => !isOverridden));
 
-  const registries = registriesOf(app.modules);
+  const registries = registriesOf(app);
   for (const scheduled of jobs) {
     const { sources } = scheduled.job.schedulesIn(scheduled.service);
     // Subclasses that inherit a method share its schedule.
@@ -67,17 +67,7 @@ function checkSchedule(schedule: MethodSchedule | undefined, target: string, nam
 
 /** As the scheduler finds its methods: on the instances of all controllers and providers that are singletons. */
 function* scheduledJobsOf(app: AppLifecycle): Iterable<ScheduledJob> {
-  const wrappers = [...app.modules.values()].flatMap((module) => [
-    ...module.controllers.values(),
-    ...module.providers.values(),
-  ]);
-  const instances = new Set(
-    wrappers.filter((wrapper) => wrapper.isDependencyTreeStatic()).map(({ instance }): unknown => instance),
-  );
-
-  for (const instance of instances) {
-    if (typeof instance === 'object' && instance !== null) yield* jobsOfInstance(app, instance);
-  }
+  for (const instance of singletonsOf(app.modules)) yield* jobsOfInstance(app, instance);
 }
 
 function* jobsOfInstance(app: AppLifecycle, instance: object): Iterable<ScheduledJob> {
@@ -117,17 +107,8 @@ function warnOfSharedNames(jobs: readonly ScheduledJob[]): void {
   }
 }
 
-/** Finds them by their methods, because bundlers rename classes. */
-function registriesOf(modules: ModulesContainer): readonly SchedulerRegistry[] {
-  const isRegistry = (prototype: Partial<SchedulerRegistry> | undefined): boolean =>
-    [prototype?.getCronJobs, prototype?.getIntervals, prototype?.getTimeouts].every(
-      (member) => typeof member === 'function',
-    );
-
-  return [...modules.values()]
-    .flatMap(({ providers }) => [...providers.values()])
-    .filter(({ metatype }) => isRegistry(metatype?.prototype as Partial<SchedulerRegistry> | undefined))
-    .map(({ instance }) => instance as SchedulerRegistry);
+function registriesOf(app: AppLifecycle): readonly SchedulerRegistry[] {
+  return providersWithMethods(app.modules, ['getCronJobs', 'getIntervals', 'getTimeouts']) as SchedulerRegistry[];
 }
 
 function tickSourceOf({ schedule, method }: ScheduledJob, registries: readonly SchedulerRegistry[]): TickSource {

@@ -1,9 +1,11 @@
-import type { BeforeApplicationShutdown, OnApplicationBootstrap, OnApplicationShutdown } from '@nestjs/common';
+import type { BeforeApplicationShutdown, OnApplicationShutdown } from '@nestjs/common';
 import type { ModulesContainer } from '@nestjs/core';
 import { WaitGroup } from '../engine/util/wait-group.js';
 import { RedisLockService } from '../redis-lock.service.js';
 import { getRedisLockToken } from '../redis-lock.tokens.js';
+import { exportedInstanceOf, providersOf } from './discovery.js';
 import { finishWithServers, isServing } from './http-server-hooks.js';
+import { StartupWatch } from './startup-watch.js';
 
 const LAST_HOOKS = Symbol('nestjs-redis-lock:hooks');
 const FIRST_HOOKS = Symbol('nestjs-redis-lock:first-hook');
@@ -28,15 +30,12 @@ const appRefs = new Set<WeakRef<AppLifecycle>>();
  * `InstanceWrapper.hierarchyLevel`. Checked against Nest 10.0, 10.4, 11.2 and 12.5, which `test/package` runs.
  */
 export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShutdown {
-  /** `failed`: the app did not start. */
-  state: 'open' | 'closed' | 'failed' = 'open';
-  /** Whether a lock module has checked it. With several of them, the first does so for all. */
-  isChecked = false;
-  /** Whether its handlers answer lock errors of the service: one of its lock modules says so. */
-  isAnswering = false;
-  /** The locked handlers that run, from before they wait for their lock until they have released it. */
+  /** The calls of locked handlers, from before they wait for their lock until they have released it. */
   readonly calls = new WaitGroup();
   readonly start = new StartupWatch();
+
+  #state: AppState = 'open';
+  #isPrepared = false;
   #isShuttingDown = false;
   #callsFinished: Promise<unknown> | undefined;
 
@@ -45,37 +44,48 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
     this.#registerFirstHooks();
   }
 
-  /** The app of these modules. It is registered when Nest makes the first provider of one of its lock modules. */
+  /** Returns the app that has these modules, and registers it if it is new. */
   static of(modules: ModulesContainer): AppLifecycle {
-    const app = apps.get(modules) ?? new AppLifecycle(modules);
-    if (!apps.has(modules)) appRefs.add(new WeakRef(app));
+    const registered = apps.get(modules);
+    if (registered !== undefined) return registered;
+
+    const app = new AppLifecycle(modules);
     apps.set(modules, app);
+    appRefs.add(new WeakRef(app));
     return app;
   }
 
-  /** All apps of this process that have started, or are about to. */
+  /** All apps of this process, open or closed, except those that failed to start. */
   static all(): AppLifecycle[] {
-    return [...appRefs].flatMap((ref) => {
+    const all: AppLifecycle[] = [];
+    for (const ref of appRefs) {
       const app = ref.deref();
-      if (app !== undefined && app.state !== 'failed') return app;
-      appRefs.delete(ref);
-      return [];
-    });
+      if (app === undefined || app.#state === 'failed') appRefs.delete(ref);
+      else all.push(app);
+    }
+    return all;
   }
 
-  /** Whether the instance is a provider that Nest did not make itself. */
+  get state(): AppState {
+    return this.#state;
+  }
+
+  /** An app may have several lock modules. Only the first one to call this prepares the app. */
+  prepareOnce(prepare: () => void): void {
+    if (this.#isPrepared) return;
+
+    this.#isPrepared = true;
+    prepare();
+  }
+
+  /** Whether the app provides the instance through `useValue` or `useFactory`. Nest injects nothing into those. */
   has(instance: object): boolean {
-    return this.#providers().some((wrapper) => wrapper.isNotMetatype && wrapper.instance === instance);
+    return providersOf(this.modules).some((provider) => provider.isNotMetatype && provider.instance === instance);
   }
 
-  /** `undefined` if there is no service with this name, or none yet. */
+  /** Returns `undefined` if the app has no lock service with this name, or Nest has not created it yet. */
   serviceNamed(name: string | undefined): RedisLockService | undefined {
-    const token = getRedisLockToken(name);
-    // A provider that is not exported would be a copy of the service.
-    const owner = [...this.modules.values()].find(
-      ({ providers, exports }) => exports.has(token) && providers.has(token),
-    );
-    return (owner?.providers.get(token)?.instance ?? undefined) as RedisLockService | undefined;
+    return exportedInstanceOf(this.modules, getRedisLockToken(name)) as RedisLockService | undefined;
   }
 
   /** Runs a startup check. If it throws, the caller never gets an app to close, so the services are closed here. */
@@ -83,7 +93,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
     try {
       check();
     } catch (error) {
-      this.state = 'failed';
+      this.#state = 'failed';
       this.onApplicationShutdown().catch(() => undefined);
       throw error;
     }
@@ -104,7 +114,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
   async onApplicationShutdown(): Promise<void> {
     await this.#forEachService((service) => service.shutdown.finishAll());
     await this.#forEachService((service) => service.shutdown.close());
-    if (this.state === 'open') this.state = 'closed';
+    if (this.#state === 'open') this.#state = 'closed';
   }
 
   /** Leaders and waiting requests are stopped at once. Other holders have time until the servers close. */
@@ -161,63 +171,11 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
     if (core.distance === 0) core.distance = -1;
   }
 
-  #providers() {
-    return [...this.modules.values()].flatMap(({ providers }) => [...providers.values()]);
-  }
-
   async #forEachService(work: (service: RedisLockService) => unknown): Promise<void> {
-    const instances = this.#providers().map(({ instance }): unknown => instance);
+    const instances = providersOf(this.modules).map(({ instance }): unknown => instance);
     await Promise.all(instances.filter((instance) => instance instanceof RedisLockService).map(work));
   }
 }
 
-type Module = NonNullable<ReturnType<ModulesContainer['get']>>;
-
-/** How long an app may take to start after a call of `lead()`. */
-const PATIENCE_MS = 10_000;
-
-/** Knows whether an app has started. Nest has no hook for the end of the start. */
-export class StartupWatch {
-  #isStarted = false;
-  readonly #onStarted: (() => void)[] = [];
-
-  /** Calls back when all hooks of the start have run. If the callback throws, the app does not start. */
-  whenStarted(callback: () => void): void {
-    this.#onStarted.push(callback);
-  }
-
-  /**
-   * Calls `warn` if the app has not started after a while.
-   *
-   * @returns a function that ends the watch.
-   */
-  watch(warn: () => void): () => void {
-    if (this.#isStarted) return () => undefined;
-    const timer = setTimeout(() => {
-      if (!this.#isStarted) warn();
-    }, PATIENCE_MS);
-    timer.unref();
-    return () => clearTimeout(timer);
-  }
-
-  /**
-   * To be called when Nest begins with the last module that it starts. It calls the hook of the module's own class after
-   * all others.
-   */
-  onLastModule({ providers, metatype }: Module): void {
-    const host = providers.get(metatype);
-    const instance = (host?.instance ?? {}) as Partial<OnApplicationBootstrap>;
-    const own = instance.onApplicationBootstrap?.bind(instance);
-    instance.onApplicationBootstrap = async () => {
-      await own?.();
-      this.#markStarted();
-    };
-    // Nest calls no hooks of classes that it makes for each request.
-    if (host?.isDependencyTreeStatic() !== true) this.#markStarted();
-  }
-
-  #markStarted(): void {
-    this.#isStarted = true;
-    for (const callback of this.#onStarted.splice(0)) callback();
-  }
-}
+/** An app is `failed` when a startup check has thrown. It stays so after its services have closed. */
+type AppState = 'open' | 'closed' | 'failed';

@@ -4,8 +4,13 @@
  * `ModulesContainer` is exported by Nest, but its `Module` and `InstanceWrapper` objects are internal. Checked against
  * Nest 10.0, 10.4, 11.2 and 12.5, which `test/package` runs.
  */
-import type { Type } from '@nestjs/common';
+import type { InjectionToken, Type } from '@nestjs/common';
 import type { ModulesContainer } from '@nestjs/core';
+
+export type Module = NonNullable<ReturnType<ModulesContainer['get']>>;
+
+/** Nest's record of a provider or controller. It has `isNotMetatype` if a value or a factory provides the instance. */
+type InstanceWrapper = NonNullable<ReturnType<Module['providers']['get']>>;
 
 export type Method = (...args: any[]) => unknown;
 
@@ -33,12 +38,73 @@ export function getCoreProvider<T>(modules: ModulesContainer, type: Type<T>): T 
   return (module?.providers.get(type)?.instance as T | null | undefined) ?? undefined;
 }
 
-/** The classes of all controllers and providers, without those that a factory made. */
+export function providersOf(modules: ModulesContainer): InstanceWrapper[] {
+  return [...modules.values()].flatMap(({ providers }) => [...providers.values()]);
+}
+
+function controllersAndProvidersOf(modules: ModulesContainer): InstanceWrapper[] {
+  return [...modules.values()].flatMap(({ controllers, providers }) => [
+    ...controllers.values(),
+    ...providers.values(),
+  ]);
+}
+
+/** Returns the instance that a module provides and exports. A module that only provides the token has a copy. */
+export function exportedInstanceOf(modules: ModulesContainer, token: InjectionToken): unknown {
+  const owner = [...modules.values()].find(({ providers, exports }) => exports.has(token) && providers.has(token));
+  return owner?.providers.get(token)?.instance ?? undefined;
+}
+
+export interface ExportedProvider {
+  readonly token: InjectionToken;
+  /** Whether the provider, or something that it injects, is request-scoped. */
+  readonly isRequestScoped: boolean;
+}
+
+/** Lists the exports of all modules whose class extends `base`. A token appears once for each module. */
+export function exportsOfModules(modules: ModulesContainer, base: Type): ExportedProvider[] {
+  const matching = [...modules.values()].filter(({ metatype }) => metatype.prototype instanceof base);
+
+  return matching.flatMap(({ providers, exports }) =>
+    [...exports].map((token) => ({ token, isRequestScoped: providers.get(token)?.isDependencyTreeStatic() === false })),
+  );
+}
+
+/** The instances of all controllers and providers that are not request-scoped. */
+export function singletonsOf(modules: ModulesContainer): ReadonlySet<object> {
+  const singletons = controllersAndProvidersOf(modules).filter((wrapper) => wrapper.isDependencyTreeStatic());
+  return new Set(singletons.map(({ instance }): unknown => instance).filter(isObject));
+}
+
+/** The instances of the providers whose class has all these methods. Names of classes do not survive bundlers. */
+export function providersWithMethods(modules: ModulesContainer, names: readonly string[]): unknown[] {
+  const hasMethods = (prototype: Readonly<Record<string, unknown>> | undefined): boolean =>
+    names.every((name) => typeof prototype?.[name] === 'function');
+
+  return providersOf(modules)
+    .filter(({ metatype }) => hasMethods(metatype?.prototype as Record<string, unknown> | undefined))
+    .map(({ instance }): unknown => instance);
+}
+
+/**
+ * For each controller and provider, the object on which its methods are found: the prototype of its class, or the
+ * instance if a value or a factory provides it.
+ */
+export function methodHostsOf(modules: ModulesContainer): ReadonlySet<object> {
+  const hosts = controllersAndProvidersOf(modules).map(({ metatype, instance, isNotMetatype }): unknown =>
+    isNotMetatype ? instance : metatype?.prototype,
+  );
+  return new Set(hosts.filter(isObject));
+}
+
+function isObject(value: unknown): value is object {
+  return typeof value === 'object' && value !== null;
+}
+
+/** The classes of all controllers and providers that Nest instantiates itself. */
 export function* classesOf(modules: ModulesContainer): Iterable<Type> {
-  for (const { controllers, providers } of modules.values()) {
-    for (const { metatype, isNotMetatype } of [...controllers.values(), ...providers.values()]) {
-      if (!isNotMetatype && typeof metatype === 'function') yield metatype as Type;
-    }
+  for (const { metatype, isNotMetatype } of controllersAndProvidersOf(modules)) {
+    if (!isNotMetatype && typeof metatype === 'function') yield metatype as Type;
   }
 }
 

@@ -13,9 +13,15 @@ export const EVENT_STREAM = '__sse__';
 
 /** The decorated parameters of a handler, in all transports including `@nestjs/graphql`. */
 export const PARAMETERS = '__routeArguments__';
-/** The numbers of `@Req()`, and of parameters that get the body, the message, or the arguments of a query. */
+
+// The kinds of parameters. Source: RouteParamtypes of @nestjs/common.
 export const REQUEST = '0';
+export const RESPONSE = '1';
+/** The body of a request. The other transports use this number for the message, and for the arguments of a query. */
 export const PAYLOAD = '3';
+export const QUERY = '4';
+export const ROUTE_PARAMS = '5';
+export const HEADERS = '6';
 
 export const PIPES = '__pipes__';
 export const INTERCEPTORS = '__interceptors__';
@@ -39,6 +45,27 @@ export const FIELD_MARKS: readonly string[] = ['graphql:resolve_property', 'grap
 /** Reads metadata that is a list. The list is empty if no decorator wrote it. */
 export function getMetadataList(target: object, key: unknown): readonly unknown[] {
   return (Reflect.getMetadata(key, target) as readonly unknown[] | undefined) ?? [];
+}
+
+/** The interceptors of a class or handler, the outermost first. */
+export function interceptorsOf(target: object): readonly unknown[] {
+  return getMetadataList(target, INTERCEPTORS);
+}
+
+/** Only takes effect before Nest has created its routes. */
+export function setInterceptors(target: object, interceptors: readonly unknown[]): void {
+  Reflect.defineMetadata(INTERCEPTORS, interceptors, target);
+}
+
+/** Whether the handler has `@Sse()`. */
+export function isEventStream(handler: object): boolean {
+  return Reflect.getMetadata(EVENT_STREAM, handler) === true;
+}
+
+/** Whether the handler has `@Res()` without `passthrough`, so that Nest leaves the response to it. */
+export function sendsOwnResponse(controller: object, name: string | symbol): boolean {
+  const hasResponse = parametersOf(controller, name).some(([kind]) => kind === RESPONSE);
+  return hasResponse && Reflect.getMetadata(PASSTHROUGH, controller, name) !== true;
 }
 
 /** Whether a filter, or its class, catches the exception. */

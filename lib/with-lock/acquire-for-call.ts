@@ -56,7 +56,7 @@ export function acquireForCall(
         // The service may be a mock, which returns anything.
         if (!Array.isArray(lock?.keys) || lock[Symbol.asyncDispose] === undefined) throw mockedServiceError(method);
 
-        method.isInOutage = false;
+        method.state.isInOutage = false;
         return { lock: lock as Lock };
       },
       (error: unknown) => applyFailurePolicy(method, service, context, error),
@@ -88,13 +88,13 @@ function keyOf(method: LockedMethod, context: LockKeyContext): string | readonly
   const { keys, target } = method;
   try {
     const key = keys.keysOf(context);
-    method.isKeyKnown = true;
+    method.state.isKeyKnown = true;
     warnOfProxy(context, key);
     return key;
   } catch (error) {
     const isKeyError = error instanceof LockKeyError || error instanceof TypeError;
-    if (isKeyError && !method.isKeyKnown) {
-      method.isKeyKnown = true;
+    if (isKeyError && !method.state.isKeyKnown) {
+      method.state.isKeyKnown = true;
       // A template's error names the part, never what the client sent. A key function's error may contain anything.
       lockLog.keyNeverMade(target, keys.text === undefined ? 'its key function failed.' : error.message);
     }
@@ -142,7 +142,7 @@ export function applyFailurePolicy(
   const { onBusy } = method.policy;
 
   if (error instanceof LockNotAcquiredError) {
-    method.isInOutage = false;
+    method.state.isInOutage = false;
     if (onBusy === 'throw') throw error;
     if (onBusy === 'skip') return skip(method, service, error, 'busy');
     return Promise.resolve(onBusy({ ...withRequest(context), error })).then((fallback) => ({ fallback }));
@@ -160,8 +160,8 @@ function onBackendError(method: LockedMethod, service: DecoratorLockService, err
   if (policy.onBackendError === 'throw') throw error;
 
   if (policy.onBackendError === 'skip') {
-    if (!method.isInOutage) lockLog.skipped(target, error);
-    method.isInOutage = true;
+    if (!method.state.isInOutage) lockLog.skipped(target, error);
+    method.state.isInOutage = true;
     return skip(method, service, error, 'backend');
   }
 

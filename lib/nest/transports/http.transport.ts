@@ -2,7 +2,7 @@ import { STATUS_CODES } from 'node:http';
 import { HttpException, type ArgumentsHost, type ExecutionContext } from '@nestjs/common';
 import { BaseExceptionFilter } from '@nestjs/core';
 import type { RedisLockError } from '../../errors/redis-lock.error.js';
-import { METHOD, PATH, PAYLOAD } from '../nest-metadata.js';
+import { HEADERS, METHOD, PATH, PAYLOAD, QUERY, ROUTE_PARAMS } from '../nest-metadata.js';
 import { responseFor, tagAsLockError } from './error-responses.js';
 import type { Closable, Transport } from './transport.interface.js';
 
@@ -20,11 +20,11 @@ export const http: Transport = {
   name: 'http',
   handlerMarks: [PATH, METHOD],
   keyRoots: {
-    params: { parameter: '5', namesIn: paramsOf },
-    query: { parameter: '4', isFromClient: true },
+    params: { parameter: ROUTE_PARAMS, namesIn: paramsOf },
+    query: { parameter: QUERY, isFromClient: true },
     body: { parameter: PAYLOAD, isFromClient: true },
     user: {},
-    headers: { parameter: '6', isFromClient: true },
+    headers: { parameter: HEADERS, isFromClient: true },
     ip: { isValue: true },
   },
   dataOf: () => undefined,

@@ -36,11 +36,9 @@ function carrierFor(calls: readonly InterceptedCall[]): object {
 export abstract class InterceptedCall implements ScopeMarker {
   scope: Scope | undefined;
   lock: Lock | undefined;
-  /** Whether the next call of the method is this one. It is again when another interceptor repeats the handler. */
-  protected isExpected = true;
-  /** Whether the client has its answer. The method must not begin any more. */
-  protected hasResponded = false;
-  /** This call, after those of the `@WithLock()` above. */
+  /** Whether the next call of the method belongs to this object. A retry by an interceptor sets it again. */
+  #isExpected = true;
+  /** The calls of the `@WithLock()` decorators above, followed by this one. */
   #calls: readonly InterceptedCall[] = [];
 
   constructor(readonly method: LockedMethod) {}
@@ -64,8 +62,8 @@ export abstract class InterceptedCall implements ScopeMarker {
 
   static #find(methods: readonly LockedMethod[]): InterceptedCall | undefined {
     return findMarker(
-      (mark): mark is InterceptedCall =>
-        mark instanceof InterceptedCall && methods.includes(mark.method) && mark.isExpected,
+      (marker): marker is InterceptedCall =>
+        marker instanceof InterceptedCall && methods.includes(marker.method) && marker.#isExpected,
     );
   }
 
@@ -79,17 +77,26 @@ export abstract class InterceptedCall implements ScopeMarker {
     const calls = execution[CALLS] ?? [];
     const innermost = calls.at(-1);
     if (innermost === undefined) return body();
-    for (const call of calls) call.isExpected = true;
-    const isHere = findMarker((mark): mark is InterceptedCall => mark === innermost) !== undefined;
-    return isHere ? body() : runAgain(innermost, body);
+
+    for (const call of calls) call.#isExpected = true;
+    const isInContext = findMarker((marker): marker is InterceptedCall => marker === innermost) !== undefined;
+    return isInContext ? body() : runAgain(innermost, body);
   }
 
   get isOver(): boolean {
-    return this.hasResponded && !this.isExpected;
+    return this.hasResponded && !this.#isExpected;
   }
 
-  /** Runs the method. `body` gets the lock. */
+  /** Whether the outcome of the request is decided. The method must not begin after that. */
+  protected abstract get hasResponded(): boolean;
+
+  /** Runs the method, and passes the lock to `body`. */
   abstract run(args: unknown[], body: MethodBody): unknown;
+
+  /** The expected call has arrived. Further calls of the method are plain calls. */
+  protected markArrived(): void {
+    this.#isExpected = false;
+  }
 
   /** Makes this the innermost call of the execution. */
   protected join(execution: Execution): void {

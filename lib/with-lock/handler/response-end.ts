@@ -1,11 +1,8 @@
 import { finished, Stream, type Writable } from 'node:stream';
-import type { LockedMethod } from '../locked-method.js';
-import { EVENT_STREAM, parametersOf, PASSTHROUGH } from '../../nest/nest-metadata.js';
+import type { LockedMethod, ResponseSender } from '../locked-method.js';
+import { isEventStream, sendsOwnResponse } from '../../nest/nest-metadata.js';
 import { responseOf } from '../../nest/transports/http.transport.js';
 import type { Execution } from './intercepted-call.js';
-
-/** The number of `@Res()` among the parameters. Source: RouteParamtypes of @nestjs/common. */
-const RESPONSE = '1';
 
 /**
  * Some responses end long after the handler has returned `value`: it is a stream, or work for an interceptor, or the
@@ -18,22 +15,23 @@ export function responseEnd(execution: Execution, method: LockedMethod, value: u
   const response = responseOf(execution);
   if (response === undefined) return value instanceof Stream ? endOf(value) : undefined;
   if (response.writableEnded || response.destroyed) return undefined;
-  const sender = (method.sender ??= senderOf(execution, method.propertyKey));
-  const isLong =
-    isStream(value) || isDeferredWork(value) || sender === 'method' || (sender === 'nest' && response.headersSent);
-  return isLong ? endOf(response) : undefined;
+
+  method.state.sender ??= senderOf(execution, method.propertyKey);
+  const { sender } = method.state;
+  const isWrittenByMethod = sender === 'method' || (sender === 'nest' && response.headersSent);
+  const isSentLater = isStream(value) || isDeferredWork(value);
+  return isSentLater || isWrittenByMethod ? endOf(response) : undefined;
 }
 
 function endOf(stream: object): Promise<void> {
-  return new Promise((resolve) => void finished(stream as Writable, () => resolve()));
+  return new Promise((resolve) => {
+    finished(stream as Writable, () => resolve());
+  });
 }
 
-/** The method answers by itself with `@Res()`. It may return long before, as when it pipes a stream. */
-function senderOf(execution: Execution, name: string | symbol): LockedMethod['sender'] {
-  if (Reflect.getMetadata(EVENT_STREAM, execution.getHandler()) === true) return 'events';
-  const controller = execution.getClass();
-  const hasResponse = parametersOf(controller, name).some(([kind]) => kind === RESPONSE);
-  return hasResponse && Reflect.getMetadata(PASSTHROUGH, controller, name) !== true ? 'method' : 'nest';
+function senderOf(execution: Execution, name: string | symbol): ResponseSender {
+  if (isEventStream(execution.getHandler())) return 'events';
+  return sendsOwnResponse(execution.getClass(), name) ? 'method' : 'nest';
 }
 
 /**

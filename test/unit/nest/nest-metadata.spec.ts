@@ -1,6 +1,7 @@
 import 'reflect-metadata';
 import { expect, it } from '@jest/globals';
 import * as common from '@nestjs/common/constants.js';
+import { RouteParamtypes } from '@nestjs/common/enums/route-paramtypes.enum.js';
 import * as messages from '@nestjs/microservices/constants.js';
 import { PatternHandler } from '@nestjs/microservices/enums/pattern-handler.enum.js';
 import * as sockets from '@nestjs/websockets/constants.js';
@@ -12,6 +13,12 @@ it.each<[keyof typeof ours, unknown]>([
   ['PASSTHROUGH', common.RESPONSE_PASSTHROUGH_METADATA],
   ['EVENT_STREAM', common.SSE_METADATA],
   ['PARAMETERS', common.ROUTE_ARGS_METADATA],
+  ['REQUEST', String(RouteParamtypes.REQUEST)],
+  ['RESPONSE', String(RouteParamtypes.RESPONSE)],
+  ['PAYLOAD', String(RouteParamtypes.BODY)],
+  ['QUERY', String(RouteParamtypes.QUERY)],
+  ['ROUTE_PARAMS', String(RouteParamtypes.PARAM)],
+  ['HEADERS', String(RouteParamtypes.HEADERS)],
   ['PIPES', common.PIPES_METADATA],
   ['INTERCEPTORS', common.INTERCEPTORS_METADATA],
   ['FILTERS', common.EXCEPTION_FILTERS_METADATA],
