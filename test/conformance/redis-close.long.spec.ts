@@ -37,7 +37,7 @@ describe('closing a RedisStore', () => {
     for (const key of KEYS) await store.acquire({ key, value: VALUE, ttl: 60_000, tokens: 1 });
   });
 
-  it('sends the commands of the same turn of the event loop, and waits for their replies', async () => {
+  it('sends the commands of the same tick, and waits for their replies', async () => {
     proxy.delay(ON_THE_WIRE_MS);
     const outcomes = KEYS.map(release);
     await store.close();
@@ -45,7 +45,7 @@ describe('closing a RedisStore', () => {
     expect(await left()).toBe(0);
   });
 
-  it('gives the last command its full time, even if the server has not answered older ones', async () => {
+  it('gives the last command its full time, even if the server has not replied to older ones', async () => {
     await reopen(1_000);
     server.pause();
     const first = release('another');

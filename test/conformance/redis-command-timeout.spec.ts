@@ -14,7 +14,7 @@ describe('RedisStore.commandTimeout', () => {
   const open = async (commandTimeout?: number, options: ClientSettings = {}): Promise<void> => {
     subject = await openRedisStore(proxy.url, { disconnectTimeout: 100, ...options }, { commandTimeout });
   };
-  const ask = () => subject.store.inspect('a');
+  const inspect = () => subject.store.inspect('a');
 
   beforeEach(async () => {
     server = await startRedis();
@@ -27,7 +27,7 @@ describe('RedisStore.commandTimeout', () => {
     expect(subject.store.commandTimeout).toBeGreaterThanOrEqual(3 * 398);
     proxy.delay(0);
     await eventually(async () => {
-      await ask();
+      await inspect();
       return subject.store.commandTimeout === 1_000;
     });
   });
@@ -35,26 +35,26 @@ describe('RedisStore.commandTimeout', () => {
   it('does not count a command that was sent again after the connection broke as a round trip', async () => {
     await open(undefined, { retryStrategy: () => 1_000 });
     proxy.set('black-hole');
-    const asked = ask();
+    const pending = inspect();
     await proxy.passed('eval');
     proxy.set('forward');
     proxy.cut();
-    await asked;
+    await pending;
     expect(subject.store.commandTimeout).toBeLessThan(3_000);
   });
 
-  it('does not count a pause of this process as a round trip', async () => {
+  it('does not count a stall of this process as a round trip', async () => {
     await open();
-    const asked = Promise.all(Array.from({ length: 20 }, ask));
+    const pending = Promise.all(Array.from({ length: 20 }, inspect));
     blockEventLoop(2_000);
-    await asked;
+    await pending;
     expect(subject.store.commandTimeout).toBeLessThan(3_000);
   });
 
   it('is the option of the user, if it is set', async () => {
     await open(70);
     proxy.delay(200);
-    await expect(ask()).rejects.toMatchObject({ message: 'Redis did not answer within 70 ms' });
+    await expect(inspect()).rejects.toMatchObject({ message: 'Redis did not answer within 70 ms' });
     expect(subject.store.commandTimeout).toBe(70);
   });
 

@@ -29,22 +29,22 @@ interface Listener {
 /** Gives the password of Redis to clients, and may take long or fail. */
 class Tokens {
   password = 'first';
-  ask: () => Promise<unknown> = () => Promise.resolve();
+  beforeLogin: () => Promise<unknown> = () => Promise.resolve();
   isAsked = true;
   /** Those of a provider that names a new login from time to time, as that of `@redis/entraid` does. */
   readonly listeners = new Set<Listener>();
 
-  readonly asked = {
+  readonly onDemand = {
     type: 'async-credentials-provider',
     credentials: async (): Promise<Login> => {
-      await this.ask();
+      await this.beforeLogin();
       return { username: USER, password: this.password };
     },
   };
   readonly streamed = {
     type: 'streaming-credentials-provider',
     subscribe: async (listener: Listener): Promise<[Login, { dispose(): void }]> => {
-      const login = await this.asked.credentials();
+      const login = await this.onDemand.credentials();
       this.listeners.add(listener);
       return [login, { dispose: () => void this.listeners.delete(listener) }];
     },
@@ -71,25 +71,25 @@ const ofIoredis = (client: Redis | Redis5, tokens: Tokens): Connection => {
   });
 };
 const ofNodeRedis =
-  (create: typeof createClient, provider: 'asked' | 'streamed') =>
+  (create: typeof createClient, provider: 'onDemand' | 'streamed') =>
   ({ href: url }: URL, tokens: Tokens): Connection =>
     create({ url, credentialsProvider: tokens[provider] } as object) as Connection;
 
 /** How clients get their login. None of them ever connects. */
-const WAYS: Record<string, (url: URL, tokens: Tokens, sentinel: FakeSentinel) => Connection> = {
+const SETUPS: Record<string, (url: URL, tokens: Tokens, sentinel: FakeSentinel) => Connection> = {
   'ioredis 6': ({ href }, tokens) => ofIoredis(new Redis(href, { lazyConnect: true }), tokens),
   'ioredis 5': ({ href }, tokens) => ofIoredis(new Redis5(href, { lazyConnect: true }), tokens),
-  'node-redis 6, which asks': ofNodeRedis(createClient, 'asked'),
+  'node-redis 6, which fetches the login': ofNodeRedis(createClient, 'onDemand'),
   'node-redis 6, which subscribes': ofNodeRedis(createClient, 'streamed'),
-  'node-redis 5, which asks': ofNodeRedis(createClient5 as unknown as typeof createClient, 'asked'),
+  'node-redis 5, which fetches the login': ofNodeRedis(createClient5 as unknown as typeof createClient, 'onDemand'),
   'node-redis 5, which subscribes': ofNodeRedis(createClient5 as unknown as typeof createClient, 'streamed'),
-  'a Sentinel of node-redis 6, which asks': (_, { asked }, { host, port }) =>
+  'a Sentinel of node-redis 6, which fetches the login': (_, { onDemand }, { host, port }) =>
     createSentinel({
       ...{ name: 'main', sentinelRootNodes: [{ host, port }] },
-      nodeClientOptions: { credentialsProvider: asked } as object,
+      nodeClientOptions: { credentialsProvider: onDemand } as object,
     }),
-  'a Cluster of node-redis 6, which asks': ({ href: url }, { asked }) =>
-    createCluster({ rootNodes: [{ url }], defaults: { credentialsProvider: asked } as object }),
+  'a Cluster of node-redis 6, which fetches the login': ({ href: url }, { onDemand }) =>
+    createCluster({ rootNodes: [{ url }], defaults: { credentialsProvider: onDemand } as object }),
   'a Cluster of node-redis 6, which subscribes': ({ href: url }, { streamed }) =>
     createCluster({ rootNodes: [{ url }], defaults: { credentialsProvider: streamed } as object }),
 };
@@ -116,22 +116,22 @@ describe('the login of a client', () => {
     await setPassword('first');
   });
 
-  it.each(Object.entries(WAYS))(
+  it.each(Object.entries(SETUPS))(
     'T5 X2: may take seconds, fail, be refused and change, and leaves nothing behind, with %s',
     async (_, connect) => {
       const tokens = new Tokens();
-      tokens.ask = () => sleep(SLOW_MS);
+      tokens.beforeLogin = () => sleep(SLOW_MS);
       await start(connect(new URL(server.url), tokens, sentinel));
       await lock();
       let hasFailed = !tokens.isAsked;
-      tokens.ask = () => {
+      tokens.beforeLogin = () => {
         hasFailed = true;
         return Promise.reject(new Error('no token'));
       };
       await setPassword('second');
       await server.command('CLIENT', 'KILL', 'USER', USER);
       await eventually(() => hasFailed, PATIENCE_MS);
-      tokens.ask = () => Promise.resolve();
+      tokens.beforeLogin = () => Promise.resolve();
       await eventually(async () => {
         const { message } = await rejection(context.locks.acquire('a', { backendWait: 100 }));
         return message.includes('WRONGPASS');
@@ -165,7 +165,7 @@ describe('the login of a client', () => {
     };
     await server.command('CONFIG', 'SET', 'protected-mode', 'no');
     const socket = { host: 'redis.example', port: server.port, lookup, localAddress: '127.0.0.2' };
-    await start(createClient({ socket, credentialsProvider: new Tokens().asked } as object));
+    await start(createClient({ socket, credentialsProvider: new Tokens().onDemand } as object));
     await lock();
     expect(new Set(names)).toEqual(new Set(['redis.example']));
     expect(await server.command('CLIENT', 'LIST')).toMatch(/ addr=127\.0\.0\.2:.* user=locks /u);

@@ -10,19 +10,19 @@ import { startContext, type NestContext } from '../support/nest-context.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { rejection } from '../support/watch.js';
 
-interface Lent {
+interface AppClient {
   readonly client: any;
   connect(): Promise<unknown>;
   disconnect(): void;
 }
 
-const ofIoredis = (client: Redis): Lent => ({
+const ofIoredis = (client: Redis): AppClient => ({
   client: client.on('error', () => undefined),
   connect: () => client.ping(),
   disconnect: () => client.disconnect(),
 });
 
-const ofNodeRedis = (client: ReturnType<typeof createClient>): Lent => ({
+const ofNodeRedis = (client: ReturnType<typeof createClient>): AppClient => ({
   client: client.on('error', () => undefined),
   connect: () => client.connect(),
   disconnect: () => {
@@ -30,7 +30,7 @@ const ofNodeRedis = (client: ReturnType<typeof createClient>): Lent => ({
   },
 });
 
-const CLIENTS: Record<string, (url: string) => Lent> = {
+const CLIENTS: Record<string, (url: string) => AppClient> = {
   'ioredis 6': (url) => ofIoredis(new Redis(url, { lazyConnect: true })),
   'ioredis 5': (url) => ofIoredis(new Redis5(url, { lazyConnect: true }) as unknown as Redis),
   'node-redis 6': (url) => ofNodeRedis(createClient({ url })),
@@ -39,13 +39,13 @@ const CLIENTS: Record<string, (url: string) => Lent> = {
 
 describe.each(Object.entries(CLIENTS))('the database of the locks, with a client of %s,', (_, make) => {
   let server: RedisServer;
-  let lent: Lent | undefined;
+  let appClient: AppClient | undefined;
   let context: NestContext | undefined;
 
-  const start = async (url: string, prepare?: (lent: Lent) => Promise<unknown>): Promise<NestContext> => {
-    lent = make(url);
-    await prepare?.(lent);
-    return (context = await startContext({ lock: { connection: lent.client, keyPrefix: 'lock:' } }));
+  const start = async (url: string, prepare?: (appClient: AppClient) => Promise<unknown>): Promise<NestContext> => {
+    appClient = make(url);
+    await prepare?.(appClient);
+    return (context = await startContext({ lock: { connection: appClient.client, keyPrefix: 'lock:' } }));
   };
   const keysIn = async (db: number): Promise<unknown> => {
     const client = new Redis(server.url, { db });
@@ -59,11 +59,11 @@ describe.each(Object.entries(CLIENTS))('the database of the locks, with a client
   });
   afterEach(async () => {
     await context?.app.close();
-    lent?.disconnect();
+    appClient?.disconnect();
     await server.command('FLUSHALL');
   });
 
-  it.each<[string, prepare: (lent: Lent) => Promise<unknown>]>([
+  it.each<[string, prepare: (appClient: AppClient) => Promise<unknown>]>([
     ['has selected', async ({ client, connect }) => connect().then(() => client.select(3))],
     ['will select once it is connected', async ({ client, connect }) => void [connect(), client.select(3)]],
     [
@@ -87,12 +87,12 @@ describe.each(Object.entries(CLIENTS))('the database of the locks, with a client
     const lock = await locks.acquire('a');
     expect([await keysIn(0), await keysIn(1), await keysIn(3)]).toEqual([[], [], ['lock:a']]);
     // If the client selects another database later, the locks stay where they are.
-    await eventually(async () => (await lent?.client.select(4)) !== null);
+    await eventually(async () => (await appClient?.client.select(4)) !== null);
     await server.command('CLIENT', 'KILL', 'TYPE', 'normal', 'SKIPME', 'yes');
     expect(await locks.tryAcquire('a')).toBeNull();
     expect(await lock.release()).toBe('released');
     // The client of the app also reconnects, and cannot be closed meanwhile.
-    await eventually(() => lent?.client.ping());
+    await eventually(() => appClient?.client.ping());
   });
 
   it('T3b: is selected as soon as a slow script no longer blocks the server', async () => {
@@ -152,7 +152,7 @@ describe('a database that the server does not have', () => {
 });
 
 it.each([createClient, createClient5 as unknown as typeof createClient])(
-  'C1: if a client of node-redis waits for a job, callers are told that, and what to pass instead',
+  'C1: if a client of node-redis waits for a job, the error says so, and what to pass instead',
   async (create) => {
     const server = await startRedis();
     const client = create({ url: server.url });

@@ -65,10 +65,10 @@ describe('while a RedisStore is connected, it finds out', () => {
 
   it('T3b: that its name still leads to the same server. No command is lost, and no message is missed', async () => {
     const store = await open(clientsLike(proxy.url));
-    const looks = count('\r\ndel\r\n');
+    const checks = count('\r\ndel\r\n');
     const woken: string[] = [];
-    for (let turn = 0; looks.times < 2; turn += 1) {
-      const key = `key-${turn}`;
+    for (let round = 0; checks.times < 2; round += 1) {
+      const key = `key-${round}`;
       expect(await Promise.all([acquire(key), store.inspect(key), store.release(key, 'mine', 0)])).toMatchObject([
         { status: 'acquired' },
         { value: 'mine' },
@@ -140,14 +140,14 @@ describe('while a RedisStore is connected, it finds out', () => {
     ['{app}', ''],
   ])('T1: on a Cluster that nothing has moved, with the prefixes %j and %j', async (clientPrefix, keyPrefix) => {
     behind = await startBareCluster();
-    const place = { host: '127.0.0.1', port: Number(new URL(proxy.url).port) };
+    const address = { host: '127.0.0.1', port: Number(new URL(proxy.url).port) };
     const read = () => ({ keyPrefix: clientPrefix });
     const clients = new ClusterClientFactory({
       kind: 'cluster',
       isLent: false,
       read,
-      startNodes: [place],
-      addressMap: () => place,
+      startNodes: [address],
+      addressMap: () => address,
     });
     const store = new RedisStore({ clients, keyPrefix, recheckAfter: RECHECK_AFTER });
     cleanUp(() => store.close());
@@ -176,10 +176,16 @@ describe('while a RedisStore is connected, it finds out', () => {
     async (addresses) => {
       const [present, next] = [await startBareCluster(), await startBareCluster()];
       behind = present;
-      const place = { host: '127.0.0.1', port: Number(new URL(proxy.url).port) };
-      const addressMap = addresses.startsWith('the') ? () => place : undefined;
+      const address = { host: '127.0.0.1', port: Number(new URL(proxy.url).port) };
+      const addressMap = addresses.startsWith('the') ? () => address : undefined;
       const store = await open(
-        new ClusterClientFactory({ kind: 'cluster', isLent: false, read: () => ({}), startNodes: [place], addressMap }),
+        new ClusterClientFactory({
+          kind: 'cluster',
+          isLent: false,
+          read: () => ({}),
+          startNodes: [address],
+          addressMap,
+        }),
       );
       await acquire('a');
       behind = next;
@@ -216,7 +222,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     expect(await acquire('c')).toMatchObject({ status: 'acquired' });
   });
 
-  it('W3b: that both connections have died without a word', async () => {
+  it('W3b: that both connections have died silently', async () => {
     await open(clientsLike(proxy.url));
     proxy.halfOpen();
     await eventually(() => events.includes('reconnected') && events.at(-1) === 'open');

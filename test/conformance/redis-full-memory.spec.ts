@@ -15,14 +15,14 @@ beforeAll(async () => {
   await openInbox(waiter.store);
 });
 
-it('C14: while the memory of the server is full, a holder with permits keeps its lock, however often it asks', async () => {
+it('C14: while the memory of the server is full, a holder with permits keeps its lock, however often it renews', async () => {
   const lock = { key: 'a', value: '.5.host:1:a#1', ttl: TTL, tokens: 1 };
   await holder.store.acquire(lock);
   await server.command('CONFIG', 'SET', 'maxmemory', 1);
-  const answers = await Promise.all(
+  const replies = await Promise.all(
     Array.from({ length: 50 }, () => holder.store.renewQuantum({ ...lock, lookaheadMs: 0 })),
   );
-  expect(new Set(answers.map(({ status }) => status))).toEqual(new Set(['kept']));
+  expect(new Set(replies.map(({ status }) => status))).toEqual(new Set(['kept']));
   await server.command('CONFIG', 'SET', 'maxmemory', 0);
   await server.command('FLUSHALL');
 });
@@ -32,15 +32,15 @@ it.each(['host:2:c#1', '.5.host:2:c#1'])(
   'C14: while the memory of the server is full, a process can wait with the value %j, and gets the next free lock',
   async (value) => {
     const acquire = (key: string) => holder.store.acquire({ key, value: 'host:1:a#1', ttl: TTL, tokens: 1 });
-    const contend = () =>
+    const acquireOrQueue = () =>
       waiter.store.acquireOrQueue({ key: 'a', value, ttl: TTL, tokens: 1, nextPollInMs: undefined });
     expect(await acquire('a')).toMatchObject({ status: 'acquired' });
-    expect(await contend()).toMatchObject({ status: 'taken' });
+    expect(await acquireOrQueue()).toMatchObject({ status: 'taken' });
     await server.command('CONFIG', 'SET', 'maxmemory', 1);
     await expect(acquire('b')).rejects.toThrow('OOM');
-    expect(await contend()).toMatchObject({ status: 'taken' });
+    expect(await acquireOrQueue()).toMatchObject({ status: 'taken' });
     expect(await holder.store.release('a', 'host:1:a#1', 0)).toBe('released');
-    expect(await contend()).toMatchObject({ status: 'acquired' });
+    expect(await acquireOrQueue()).toMatchObject({ status: 'acquired' });
     await server.command('CONFIG', 'SET', 'maxmemory', 0);
     await server.command('FLUSHALL');
   },

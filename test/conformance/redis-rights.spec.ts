@@ -10,15 +10,15 @@ import { openInbox } from './open-inbox.js';
 
 const TTL = 60_000;
 const KINDS = { plain: 'host:1:a#1', permits: '.2.host:1:a#1', shared: '.0.host:1:a#1' };
-const RIGHTS = grants(LEAST_ACL.server);
-/** Only other processes need these rights once a lock is held. */
-const OF_OTHERS = RIGHTS.filter((right) => /^\+(?:z|h|publish)/u.test(right));
+const PERMISSIONS = grants(LEAST_ACL.server);
+/** Only other processes need these permissions once a lock is held. */
+const OF_OTHERS = PERMISSIONS.filter((permission) => /^\+(?:z|h|publish)/u.test(permission));
 
-describe('T5c: a right that is missing takes no lock from its holder', () => {
+describe('T5c: a permission that is missing takes no lock from its holder', () => {
   let server: RedisServer;
   let other: TestRedisStore;
 
-  /** Opens a store for a user with these rights. */
+  /** Opens a store for a user with these permissions. */
   const open = async (user: string, rules: readonly string[]): Promise<RedisStore> => {
     await grant(server, rules, user);
     return makeRedisStore({ clients: clientsLike(new Redis(urlFor(server, user), { lazyConnect: true })) });
@@ -32,16 +32,18 @@ describe('T5c: a right that is missing takes no lock from its holder', () => {
     await openInbox(other.store);
   });
 
-  const cases = Object.entries(KINDS).flatMap(([kind, value]) => RIGHTS.map((right) => ({ kind, value, right })));
-  it.each(cases)('$kind, without $right: refused or kept', async ({ kind, value, right }) => {
-    const key = `${kind} ${right}`;
+  const cases = Object.entries(KINDS).flatMap(([kind, value]) =>
+    PERMISSIONS.map((permission) => ({ kind, value, permission })),
+  );
+  it.each(cases)('$kind, without $permission: refused or kept', async ({ kind, value, permission }) => {
+    const key = `${kind} ${permission}`;
     const store = await open(
       key.replace(/\W/gu, '-'),
-      LEAST_ACL.server.filter((rule) => rule !== right),
+      LEAST_ACL.server.filter((rule) => rule !== permission),
     );
     const outcome = await store.acquire({ key, value, ttl: TTL, tokens: 1 }).catch((error: Error) => error);
     if (outcome instanceof Error)
-      expect(outcome.message).toContain(right.startsWith('+') ? `allow ${right} to it` : '~');
+      expect(outcome.message).toContain(permission.startsWith('+') ? `allow ${permission} to it` : '~');
     else {
       expect(await wait(key, 'host:2:b#1')).toMatchObject({ status: 'taken' });
       for (let times = 0; times < 2; times += 1) expect(await store.renew(key, value, TTL)).toBe('renewed');
@@ -52,13 +54,13 @@ describe('T5c: a right that is missing takes no lock from its holder', () => {
 
   it.each(OF_OTHERS)(
     '%s is revoked while the lock is held, and a waiting process could join the holder',
-    async (right) => {
-      const [key, user] = [`revoked ${right}`, `revoked-${right.slice(1)}`];
+    async (permission) => {
+      const [key, user] = [`revoked ${permission}`, `revoked-${permission.slice(1)}`];
       const store = await open(user, LEAST_ACL.server);
       await store.acquire({ key, value: KINDS.permits, ttl: TTL, tokens: 1 });
       await store.acquire({ key, value: '.2.host:1:a#2', ttl: 500, tokens: 1 });
       await wait(key, '.2.host:2:b#1');
-      await server.command('ACL', 'SETUSER', user, right.replace('+', '-'));
+      await server.command('ACL', 'SETUSER', user, permission.replace('+', '-'));
       // Until the lease of the second holder has ended.
       await eventually(async () => {
         expect(await store.renew(key, KINDS.permits, TTL)).toBe('renewed');

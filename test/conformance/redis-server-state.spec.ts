@@ -46,7 +46,7 @@ describe('RedisStore, depending on the state of its server', () => {
     ['a full server', 'OOM', true, 'unknown', 'CONFIG', 'SET', 'maxmemory', '1'],
     ['a replica', 'READONLY', true, 'unknown', 'REPLICAOF', '127.0.0.1', '1'],
     ['a server that wants replicas', 'NOREPLICAS', true, 'unknown', 'CONFIG', 'SET', 'min-replicas-to-write', '1'],
-    ['a user without rights', 'NOPERM', false, 'unknown', 'ACL', 'SETUSER', 'default', '-evalsha'],
+    ['a user without permissions', 'NOPERM', false, 'unknown', 'ACL', 'SETUSER', 'default', '-evalsha'],
   ])('%s causes a failure with the text %s (transient: %s)', async (_, code, transient, applied, ...command) => {
     await loadScripts();
     await server.command(...(command as [string, ...string[]]));

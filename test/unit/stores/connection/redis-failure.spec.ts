@@ -111,12 +111,12 @@ describe('toStoreFailure', () => {
       'publish',
       '&<keyPrefix>inbox:*',
     ],
-  ])('names the missing right: %s', (message, lacks, right) => {
+  ])('names the missing permission: %s', (message, lacks, permission) => {
     const lua = "\nlocal a = redis.call('SET', KEYS[1], 1)\nlocal b = redis.pcall('GET', KEYS[1])\n";
     expect(toStoreFailure(reply(message), lua)).toMatchObject({
       transient: false,
       message: expect.stringMatching(
-        new RegExp(`user may not ${lacks}.*NOPERM.*allow ${right.replace(/[*+{}|]/g, '\\$&')} to it`),
+        new RegExp(`user may not ${lacks}.*NOPERM.*allow ${permission.replace(/[*+{}|]/g, '\\$&')} to it`),
       ),
     });
   });

@@ -7,7 +7,7 @@ import { ClusterClientFactory } from '../../../../lib/stores/redis/cluster/clust
 import type { ClusterEndpoint } from '../../../../lib/stores/connection/endpoint.js';
 import type { Session } from '../../../../lib/stores/connection/session.js';
 
-/** As if the client had found a node that is not in its options, after the app had lent it. */
+/** As if the client had found a node that is not in its options, after the app had passed it in. */
 async function startClients(client: Cluster, password?: string): Promise<readonly Redis[]> {
   const nodes = new ClusterClientFactory(toAppCluster(client as unknown as ClusterClient));
   Object.assign(client, { nodes: () => [{ options: { host: '127.0.0.9', port: 7_009, password } }] });
@@ -37,13 +37,13 @@ it.each<[string, string, Pick<ClusterOptions, 'dnsLookup' | 'resolveSrv' | 'useS
   expect(clients.map((each) => `${each.options.host}:${each.options.port}`)).toEqual([...expected, '127.0.0.9:7009']);
 });
 
-it('T5c: all nodes of a lent Cluster get the password that its clients have by now', async () => {
+it('T5c: all nodes of a Cluster client of the app get the password that its clients have by now', async () => {
   const client = new Cluster([{ host: '127.0.0.1', port: 7_000, password: 'old' } as object], { lazyConnect: true });
   const clients = await startClients(client, 'new');
   expect(clients.map((each) => each.options.password)).toEqual(['new', 'new']);
 });
 
-it('T3b: the nodes that a Cluster client of node-redis has found by now are asked too', async () => {
+it('T3b: the nodes that a Cluster client of node-redis has found by now are queried too', async () => {
   const client = createCluster({ rootNodes: [{ url: 'redis://127.0.0.1:7000' }] });
   const nodes = new ClusterClientFactory(toNodeRedisEndpoint(client) as ClusterEndpoint);
   for (const host of ['127.0.0.9', 'fd00::2', null])

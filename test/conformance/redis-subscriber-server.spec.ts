@@ -8,17 +8,17 @@ import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore } from '../support/redis-store.js';
 import { follow } from '../support/until-followed.js';
 
-const contend = (store: RedisStore) =>
+const acquireOrQueue = (store: RedisStore) =>
   store
     .acquireOrQueue({ key: 'a', value: 'mine', ttl: 60_000, tokens: 1, nextPollInMs: undefined })
     .catch(() => undefined);
 
-describe('if one address leads to several servers, the inbox of a RedisStore', () => {
+describe('if one address leads to several servers, the subscriber of a RedisStore', () => {
   let one: RedisServer;
   let other: RedisServer;
   let store: RedisStore;
   /** The server behind the address, for commands or for the inbox. */
-  let leadsTo: (isInbox: boolean) => RedisServer;
+  let leadsTo: (isSubscriber: boolean) => RedisServer;
 
   const listensOn = async (server: RedisServer): Promise<boolean> =>
     ((await server.command('PUBSUB', 'CHANNELS')) as string[]).length > 0;
@@ -28,8 +28,8 @@ describe('if one address leads to several servers, the inbox of a RedisStore', (
     for (const server of [one, other]) await server.command('CONFIG', 'SET', 'repl-diskless-sync-delay', 0);
     leadsTo = () => one;
     const clients = clientsLike(new Redis(one.url, { lazyConnect: true }));
-    const createClient: ClientFactory['createClient'] = (link, settings) =>
-      clients.createClient(link, { ...settings, port: leadsTo(settings?.db === 0).port });
+    const createClient: ClientFactory['createClient'] = (session, overrides) =>
+      clients.createClient(session, { ...overrides, port: leadsTo(overrides?.db === 0).port });
     store = makeRedisStore({ clients: { ...clients, createClient } });
   });
   const listen = () => store.subscribe({ onWake: () => undefined, onOpen: () => undefined, onClosed: () => undefined });
@@ -37,13 +37,13 @@ describe('if one address leads to several servers, the inbox of a RedisStore', (
   it('T3b: follows the commands to a new master', async () => {
     await follow(other, one);
     listen();
-    await contend(store);
+    await acquireOrQueue(store);
     await eventually(() => listensOn(one));
     leadsTo = () => other;
     await other.command('REPLICAOF', 'NO', 'ONE');
     await follow(one, other);
     await eventually(async () => {
-      await contend(store);
+      await acquireOrQueue(store);
       return (await listensOn(other)) && !(await listensOn(one));
     }, 20_000);
   });
@@ -51,20 +51,20 @@ describe('if one address leads to several servers, the inbox of a RedisStore', (
   it('T3b: does not listen on a replica', async () => {
     await follow(other, one);
     let refused = 0;
-    leadsTo = (isInbox) => (isInbox && (refused += 1) < 3 ? other : one);
+    leadsTo = (isSubscriber) => (isSubscriber && (refused += 1) < 3 ? other : one);
     listen();
-    await contend(store);
+    await acquireOrQueue(store);
     await eventually(() => listensOn(one), 20_000);
     expect(refused).toBeGreaterThanOrEqual(3);
     expect(await listensOn(other)).toBe(false);
   });
 
   it('T3b: does not stay on another master than the commands', async () => {
-    let asked = 0;
-    leadsTo = (isInbox) => (isInbox && (asked += 1) === 1 ? other : one);
+    let dials = 0;
+    leadsTo = (isSubscriber) => (isSubscriber && (dials += 1) === 1 ? other : one);
     listen();
-    await contend(store);
+    await acquireOrQueue(store);
     await eventually(async () => (await listensOn(one)) && !(await listensOn(other)), 20_000);
-    expect(asked).toBe(2);
+    expect(dials).toBe(2);
   });
 });

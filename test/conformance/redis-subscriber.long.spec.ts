@@ -21,7 +21,7 @@ type InboxEvent =
   | { readonly refusal: Error }
   | { readonly trouble: Error };
 
-describe('the inbox of a RedisStore', () => {
+describe('the subscriber of a RedisStore', () => {
   const SUBSCRIBE = '\r\nsubscribe\r\n';
   let server: RedisServer;
   let proxy: FaultProxy;
@@ -41,14 +41,14 @@ describe('the inbox of a RedisStore', () => {
     });
   };
   const untilEvent = (what: InboxEvent) => eventually(() => events.includes(what), 10_000);
-  const contend = () =>
+  const acquireOrQueue = () =>
     store
       .acquireOrQueue({ key: 'a', value: 'mine', ttl: 60_000, tokens: 1, nextPollInMs: undefined })
       // A busy machine may need more than the short time limit.
       .catch(() => undefined);
   const contendUntil = (isOver: () => boolean) =>
     eventually(async () => {
-      await contend();
+      await acquireOrQueue();
       return isOver();
     }, 20_000);
   /** Checks that a release wakes the waiting store. */
@@ -128,7 +128,7 @@ describe('the inbox of a RedisStore', () => {
     await server.command('CLIENT', 'KILL', 'TYPE', 'pubsub');
     const [begin, delay] = [performance.now(), watchDelay()];
     await eventually(() => events.filter((each) => each === 'open').length === 2);
-    // Less than the last pause.
+    // Less than the last backoff.
     expect(performance.now() - begin).toBeLessThan(delay.limit(3_200, begin));
   }, 60_000);
 
@@ -187,7 +187,7 @@ describe('the inbox of a RedisStore', () => {
       while (performance.now() < end) {
         await server.command('PUBLISH', channel, 'lock:x');
         await eventually(() => events.at(-1) !== 'open' && events.splice(1));
-        await contend();
+        await acquireOrQueue();
       }
       expect(attempts).toHaveLength(1);
     });
