@@ -11,7 +11,7 @@ const GUARANTEES_SPEC = 'integration/guarantees.long.spec.ts';
 const LONG_WAITS = 'integration/liveness/long-waits.spec.ts';
 const FREE_LOCKS = 'integration/liveness/free-locks.spec.ts';
 const LOSS = 'faults/loss-notification.spec.ts';
-const SEVERAL_KEYS = 'unit/engine/several-keys.spec.ts';
+const SEVERAL_KEYS = 'unit/engine/multi-key-acquirer.spec.ts';
 const BACKOFF = 'unit/engine/queue/backoff.spec.ts';
 const SIMULATION: Proof = ['simulation/simulation.spec.ts', 'every invariant holds in'];
 const TOKENS: Proof = ['conformance/lock-store.ts', 'returns greater fencing tokens each time'];
@@ -70,7 +70,7 @@ export const GUARANTEES: readonly Guarantee[] = [
     line: 'A caller waits for a long time',
     proofs: [
       [FREE_LOCKS, 'costs a waiting process one command per second, or ten if the lease is short'],
-      [BACKOFF, 'a polling process pauses for 20 ms, then twice as long each time'],
+      [BACKOFF, 'a polling process sleeps for 20 ms, then twice as long each time'],
     ],
   },
   {
@@ -78,7 +78,7 @@ export const GUARANTEES: readonly Guarantee[] = [
     proofs: [
       [GUARANTEES_SPEC, 'goes to the processes in the order in which they came'],
       [GUARANTEES_SPEC, 'goes to the callers of a process in the order in which they came'],
-      ['unit/engine/queue/turns.spec.ts', 'queue behind another process that waits'],
+      ['unit/engine/queue/quanta.spec.ts', 'queue behind another process that waits'],
     ],
   },
   {
@@ -93,7 +93,7 @@ export const GUARANTEES: readonly Guarantee[] = [
     proofs: [
       [SEVERAL_KEYS, 'holds none of them if one stays taken'],
       [SEVERAL_KEYS, 'holds no key while it waits for another one'],
-      [SEVERAL_KEYS, 'an attempt in vain keeps nobody from a free key'],
+      [SEVERAL_KEYS, 'a failed attempt keeps nobody from a free key'],
       ['integration/sets-of-keys.long.spec.ts', 'does not starve beside crowds of other processes'],
       ['integration/sets-of-keys.long.spec.ts', 'in a different slot of a Cluster'],
     ],

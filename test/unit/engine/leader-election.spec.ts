@@ -7,9 +7,9 @@ import { broken } from '../../support/tapped-store.js';
 import { testEngine, type TestEngine } from '../../support/test-engine.js';
 import { watch, type Watched } from '../../support/watch.js';
 
-const TERMS = { ...DEFAULT_OPTIONS, wait: Infinity, backendWait: Infinity };
+const OPTIONS = { ...DEFAULT_OPTIONS, wait: Infinity, backendWait: Infinity };
 
-describe('Leaders', () => {
+describe('LeaderElection: candidates', () => {
   let world: TestEngine;
   let leaders: LeaderElection;
   const log = {
@@ -25,8 +25,8 @@ describe('Leaders', () => {
     jest.clearAllMocks();
   });
 
-  const lead = (fn: (lock: Lock) => unknown, terms = {}): Watched<void> =>
-    watch(leaders.lead('a', { ...TERMS, ...terms }, fn));
+  const lead = (fn: (lock: Lock) => unknown, options = {}): Watched<void> =>
+    watch(leaders.lead('a', { ...OPTIONS, ...options }, fn));
 
   it('report a permanent failure once, and again only after they have led', async () => {
     const refuse = (reason: string): void =>

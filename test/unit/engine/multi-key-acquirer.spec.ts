@@ -62,7 +62,7 @@ describe('a lock on several keys', () => {
     expect(set.value?.keys).toEqual(['a', 'b']);
   });
 
-  it('W1: keeps its place in front of later callers when it moves on to the next key', async () => {
+  it('W1: stays in front of later callers when it moves on to the next key', async () => {
     const [a, b] = [await world.acquire('a'), await world.acquire('b')];
     const order: string[] = [];
     const join = (name: string, keys: readonly [string, ...string[]]): void =>
@@ -118,7 +118,7 @@ it('W4: a failure during the last step costs an attempt, not the lock', async ()
 it.each([
   [0, 'LOCK_BACKEND', 'Redis has the time for a command'],
   [100, 'LOCK_NOT_ACQUIRED', 'its first try has that time too'],
-])('W4 W5: if the last step gets no answer, a caller with wait: %d gets %s: %s', async (wait, code) => {
+])('W4 W5: if the last step gets no reply, a caller with wait: %d gets %s: %s', async (wait, code) => {
   const { clock, store, acquire } = testEngine();
   store.answer('renewQuantum', silence);
   const lock = watch(acquire(['a', 'b'], { wait }));
@@ -151,7 +151,7 @@ it.each([
   expect(locks.map(({ state }) => state).sort()).toEqual(['fulfilled', 'rejected']);
 });
 
-it.each([0, 10_000])('C10 W8: an attempt in vain keeps nobody from a free key, with wait: %d', async (wait) => {
+it.each([0, 10_000])('C10 W8: a failed attempt keeps nobody from a free key, with wait: %d', async (wait) => {
   const [one, other] = twoProcesses();
   const { clock } = one;
   await one.occupy('b');

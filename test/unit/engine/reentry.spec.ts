@@ -11,9 +11,9 @@ describe('a nested acquire', () => {
   async function holding<T>(
     key: string | readonly [string, ...string[]],
     body: (lock: LockHandle) => Promise<T> | T,
-    terms: Partial<AcquireOptions> = {},
+    options: Partial<AcquireOptions> = {},
   ): Promise<T> {
-    const lock = await world.acquire(key, terms);
+    const lock = await world.acquire(key, options);
     return world.engine.hold(lock, () => body(lock));
   }
   const isFree = async (key = 'a'): Promise<boolean> => (await world.store.inner.inspect(key)) === null;
@@ -23,7 +23,7 @@ describe('a nested acquire', () => {
   });
 
   describe("with reentry: 'fail'", () => {
-    it('C9: is refused at once, without a command, and explains that a queue or pool may have mixed up its callers', async () => {
+    it('C9: is rejected at once, without a command, and explains that a queue or pool may have mixed up its callers', async () => {
       await holding('a', async () => {
         world.store.calls.length = 0;
         expect(await rejection(holding('a', () => undefined))).toMatchObject({
@@ -144,7 +144,7 @@ describe('a nested acquire', () => {
       });
     });
 
-    it('C9: shares a lock on several keys if it needs some of them, and is refused if it needs more', async () => {
+    it('C9: shares a lock on several keys if it needs some of them, and is rejected if it needs more', async () => {
       await holding(['a', 'b'], async (outer) => {
         const inner = await world.acquire('b', share);
         expect(inner.fencingToken).toBe(outer.fencingToken);

@@ -26,7 +26,7 @@ describe('after the store has reconnected', () => {
     expect(waiter.state).toBe('fulfilled');
   });
 
-  it('T4: a holder hears that its lock is gone before the rest of it is removed from a quorum', async () => {
+  it('T4: a holder is notified that its lock is gone before the rest of it is removed from a quorum', async () => {
     const lock = await world.acquire('a');
     let removals = NaN;
     lock.signal.addEventListener('abort', () => (removals = world.store.of('release').length));
@@ -36,7 +36,7 @@ describe('after the store has reconnected', () => {
     expect([removals, world.store.of('release').length]).toEqual([0, 1]);
   });
 
-  it('W4: a caller whose try was under way and failed tries again at once', async () => {
+  it('W4: a caller whose attempt was in flight and failed tries again at once', async () => {
     world.store.answer('acquire', () => Promise.reject(broken()));
     const waiter = watch(world.acquire('a'));
     await world.clock.advance(100);
@@ -51,14 +51,14 @@ describe('after the store has reconnected', () => {
     expect(waiter.state).toBe('fulfilled');
   });
 
-  it('W3a: a caller that waits for a holder asks once, because its place or the lock may be lost', async () => {
+  it('W3a: a caller that waits for a holder sends one attempt, because its queue entry or the lock may be lost', async () => {
     await world.occupy();
     const waiter = watch(world.acquire('a', { wait: 60_000 }));
     await world.clock.advance(5_000);
-    const asked = world.store.calls.length;
+    const sent = world.store.calls.length;
     world.store.reconnects();
     await settle();
-    expect([waiter.state, world.store.calls.length]).toEqual(['pending', asked + 1]);
+    expect([waiter.state, world.store.calls.length]).toEqual(['pending', sent + 1]);
     await vacate();
     world.store.reconnects();
     await settle();

@@ -67,10 +67,10 @@ describe('backendWait', () => {
       ],
       'fulfilled',
     ],
-  ])('W4: %s', async (_, terms, isTaken, phases, state) => {
+  ])('W4: %s', async (_, options, isTaken, phases, state) => {
     if (isTaken) await world.occupy();
     become(phases[0]?.[0] ?? 'works');
-    const waiter = watch(world.acquire('a', terms));
+    const waiter = watch(world.acquire('a', options));
     for (const [next, ms] of phases) {
       become(next);
       await world.clock.advance(ms);
@@ -82,11 +82,11 @@ describe('backendWait', () => {
     become('fails');
     const waiter = watch(world.acquire('a', { wait: 60_000, backendWait: 100 }));
     await world.clock.advance(1);
-    let answer: (outcome: AcquireOutcome) => void = () => undefined;
-    world.store.answer('acquire', () => new Promise((resolve) => (answer = resolve)));
+    let reply: (outcome: AcquireOutcome) => void = () => undefined;
+    world.store.answer('acquire', () => new Promise((resolve) => (reply = resolve)));
     await world.clock.advance(98);
     world.clock.ring(Infinity);
-    answer({ status: 'taken', remaining: 600_000, holderWakesQueue: false });
+    reply({ status: 'taken', remaining: 600_000, holderWakesQueue: false });
     await world.clock.settle();
     expect(waiter.state).toBe('pending');
   });

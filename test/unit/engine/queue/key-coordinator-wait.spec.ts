@@ -67,7 +67,7 @@ describe('a caller that waits for a key', () => {
     const ticket = await (await holder.acquire('a')).handOff();
     const waiter = watch(other.acquire('a', { wait: 150 }));
     await other.clock.advance(100);
-    // The answer to its next question arrives after it has given up.
+    // The reply to its next attempt arrives after it has given up.
     other.store.answer('acquireOrQueue', (_, run) =>
       run().then((outcome) => new Promise((resolve) => other.clock.setTimer(100, () => resolve(outcome)))),
     );
@@ -88,7 +88,7 @@ describe('a caller that waits for a key', () => {
     expect(world.store.calls).toMatchObject([{ method: 'leaveQueue', key: 'a' }]);
   });
 
-  describe('the pause between two tries', () => {
+  describe('the sleep between two attempts', () => {
     it('W2b: differs from process to process', async () => {
       const firstRest = async (random: number): Promise<number> => {
         world = testEngine({ random: () => random });
@@ -101,7 +101,7 @@ describe('a caller that waits for a key', () => {
     });
 
     it.each([
-      ['long if no caller waits for an answer', 'no', false],
+      ['long if no caller waits for a response', 'no', false],
       ['short while a late command may give the key to the process', 'unknown', true],
     ] as const)('is %s', async (_, applied, isShort) => {
       const [holder, other] = twoProcesses();

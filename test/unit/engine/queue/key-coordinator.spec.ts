@@ -13,7 +13,7 @@ describe('callers of one process that want the same key', () => {
     world = testEngine();
   });
 
-  it('W2a: cost one command per try, not one per caller', async () => {
+  it('W2a: cost one command per attempt, not one per caller', async () => {
     await world.occupy();
     const crowd = Array.from({ length: 1_000 }, () => watch(world.acquire('a', { wait: Infinity })));
     await world.clock.settle();

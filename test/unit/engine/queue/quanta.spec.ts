@@ -7,7 +7,7 @@ import { FakeClock } from '../../../support/fake-clock.js';
 import { TappedStore } from '../../../support/tapped-store.js';
 import { testEngine, type TestEngine } from '../../../support/test-engine.js';
 
-describe('taking turns with other processes', () => {
+describe('sharing a key with other processes', () => {
   let world: TestEngine;
 
   beforeEach(() => {
@@ -37,7 +37,7 @@ describe('taking turns with other processes', () => {
   });
 
   describe('callers that are done before Redis has said whether another process waits', () => {
-    let answer: Deferred<RenewQuantumOutcome>;
+    let reply: Deferred<RenewQuantumOutcome>;
     let served: number;
     let relays: number;
 
@@ -45,8 +45,8 @@ describe('taking turns with other processes', () => {
       relays = 0;
       world.store.renewQuantum = () => {
         relays += 1;
-        answer = deferred();
-        return answer.promise;
+        reply = deferred();
+        return reply.promise;
       };
       served = 0;
       const first = await world.acquire('a');
@@ -59,17 +59,17 @@ describe('taking turns with other processes', () => {
       await world.clock.settle();
     });
 
-    it('do not ask again, and continue with the reply', async () => {
+    it('send no second command, and continue with the reply', async () => {
       expect(relays).toBe(1);
       const before = served;
-      answer.resolve({ status: 'kept', fencingToken: 2 ** 52 });
+      reply.resolve({ status: 'kept', fencingToken: 2 ** 52 });
       await world.clock.settle();
       expect(served).toBeGreaterThan(before);
       expect(relays).toBe(2);
     });
 
     it('queue behind another process that waits', async () => {
-      answer.resolve({ status: 'wanted' });
+      reply.resolve({ status: 'wanted' });
       await world.clock.settle();
       expect(world.store.calls.map(({ method }) => method).slice(1, 3)).toEqual(['release', 'acquireOrQueue']);
     });
@@ -81,9 +81,9 @@ it.each([100, 500, 1_500, 2_500])(
   async (ttl) => {
     const PROCESSES = 12;
     const clock = new FakeClock();
-    const space = new MemoryServer(clock);
+    const server = new MemoryServer(clock);
     const processes = Array.from({ length: PROCESSES }, (_, index) => {
-      const store = new TappedStore(clock, space);
+      const store = new TappedStore(clock, server);
       store.subscribe = (listener) => store.inner.subscribe(listener);
       return testEngine({ clock, store, random: () => ((index * 7) % PROCESSES) / PROCESSES });
     });
@@ -108,7 +108,7 @@ describe('the number of fencing tokens that a process reserves', () => {
     expect(tokenCountFor({ handOvers: 0, ms: 20 }, 500, 500)).toBe(1);
   });
 
-  it('grows after a turn that needed more, up to a quantum', () => {
+  it('grows after a lease that needed more, up to a quantum', () => {
     expect(tokenCountFor(QUANTUM, 5, 100)).toBe(200);
     expect(tokenCountFor(QUANTUM, 5, 800)).toBe(1_001);
   });

@@ -11,14 +11,14 @@ describe('the estimate when to try again', () => {
 
   /** Callers hold the key for these times, one after the other, while the next ones wait. Returns the last lock, which is still held. */
   async function holds(...lengths: readonly number[]): Promise<{ release(): Promise<unknown> }> {
-    const turns = [...lengths, 0].map(() => watch(world.acquire('a', { wait: Infinity, permits })));
+    const callers = [...lengths, 0].map(() => watch(world.acquire('a', { wait: Infinity, permits })));
     await world.clock.settle();
     for (const [index, length] of lengths.entries()) {
       await world.clock.advance(length);
-      await turns[index]?.value?.release();
+      await callers[index]?.value?.release();
       await world.clock.settle();
     }
-    return turns.at(-1)!.value!;
+    return callers.at(-1)!.value!;
   }
 
   beforeEach(() => {
@@ -40,7 +40,7 @@ describe('the estimate when to try again', () => {
     await last.release();
   });
 
-  it('D4: is how long callers have held a place if the key has several', async () => {
+  it('D4: is how long callers have held a permit if the key has several', async () => {
     permits = 2;
     await world.acquire('a', { permits });
     await holds(300, 300);

@@ -1,7 +1,7 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { SuspendAwareTime } from '../../../../lib/engine/time/suspend-aware-time.js';
 
-describe('AwakeTime', () => {
+describe('SuspendAwareTime', () => {
   let time: SuspendAwareTime;
   let begin: number;
 
@@ -31,21 +31,24 @@ describe('AwakeTime', () => {
     expect(passed()).toBe(68_600);
   });
 
-  it.each(['its first', 'a later'])('takes no pause during %s look at both clocks for a jump', (look) => {
-    jest.advanceTimersByTime(100);
-    jest.spyOn(Date, 'now').mockImplementationOnce(() => {
-      jest.advanceTimersByTime(60);
-      const wallClock = new Date().getTime();
-      jest.advanceTimersByTime(60);
-      return wallClock;
-    });
-    if (look === 'its first') time = new SuspendAwareTime();
-    for (let times = 0; times < 3; times += 1) {
-      time.now();
-      jest.advanceTimersByTime(5);
-    }
-    expect(time.jumpedMs).toBe(0);
-  });
+  it.each(['its first', 'a later'])(
+    'does not mistake a stall during %s reading of both clocks for a jump',
+    (reading) => {
+      jest.advanceTimersByTime(100);
+      jest.spyOn(Date, 'now').mockImplementationOnce(() => {
+        jest.advanceTimersByTime(60);
+        const wallClock = new Date().getTime();
+        jest.advanceTimersByTime(60);
+        return wallClock;
+      });
+      if (reading === 'its first') time = new SuspendAwareTime();
+      for (let times = 0; times < 3; times += 1) {
+        time.now();
+        jest.advanceTimersByTime(5);
+      }
+      expect(time.jumpedMs).toBe(0);
+    },
+  );
 
   it('knows how much of it may come from a clock that was set forward', () => {
     jest.advanceTimersByTime(100);
