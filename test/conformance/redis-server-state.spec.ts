@@ -65,7 +65,7 @@ describe('RedisStore, depending on the state of its server', () => {
 
   it('a key without an expiry counts as taken forever', async () => {
     await server.command('SET', 'lock:a', 'foreign');
-    expect(await acquire()).toMatchObject({ status: 'taken', remaining: Infinity, wakes: false });
+    expect(await acquire()).toMatchObject({ status: 'taken', remaining: Infinity, holderWakesQueue: false });
     expect(await subject.store.inspect('a')).toEqual({ value: 'foreign', ttl: Infinity, processes: 0 });
     expect(await server.command('PTTL', 'lock:a')).toBe(-1);
   });
