@@ -3,16 +3,16 @@ const MAX_LENGTH = 60;
 // oxlint-disable-next-line no-control-regex -- control characters are what is looked for
 const CONTROL_CHARACTER = /[\u0000-\u001f\u007f]/u;
 
-/** Other control characters, line separators, and marks that change the direction of a text. Line breaks may stay. */
+/** Control characters except tab and line feed, line separators, and marks that change the direction of a text. */
 // oxlint-disable-next-line no-control-regex -- control characters are what is looked for
 const UNSAFE_CHARACTERS = /[\u0000-\u0008\u000b-\u001f\u007f-\u009f\u061c\u200e\u200f\u2028-\u202e\u2066-\u2069]/gu;
 
-/** Shows the characters of a message that could disturb logs and terminals as escapes. Keys may contain some of them. */
+/** Escapes the characters that could corrupt a log or control a terminal. Valid keys may contain some of them. */
 export function printable(message: string): string {
   return message.replace(UNSAFE_CHARACTERS, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
-/** The words of another error, for a sentence of ours that ends with them. Redis ends some of its errors with a dot. */
+/** The message of another error, to end a sentence with. A final dot, as in some errors of Redis, is removed. */
 export function quoted({ name, message }: Error): string {
   return (message || name).replace(/\.$/u, '');
 }
@@ -31,14 +31,14 @@ export function printValue(value: unknown): string {
 }
 
 /**
- * Control characters can disturb logs and terminals. Keys in Redis that are not locks, such as queues, are marked with
- * them.
+ * Control characters are not allowed in keys and labels. They can corrupt logs and terminals, and they mark the keys in
+ * Redis that are not locks, such as queues.
  */
 export function hasControlCharacters(text: string): boolean {
   return CONTROL_CHARACTER.test(text);
 }
 
-/** Whether every surrogate of the text has its other half. All half pairs become the same bytes in UTF-8. */
+/** Whether every surrogate of the text has its other half. All lone surrogates become the same bytes in UTF-8. */
 export function isWellFormed(text: string): boolean {
   // Node 20 has the method, but TypeScript knows it only from ES2024.
   return (text as unknown as { isWellFormed(): boolean }).isWellFormed();
@@ -46,8 +46,9 @@ export function isWellFormed(text: string): boolean {
 
 function printText(text: string): string {
   if (text.length <= MAX_LENGTH) return withoutCredentials(text, text.lastIndexOf('@'));
+
+  // The cut may remove the `@` that ends the credentials, so everything after `//` is hidden.
   const start = text.slice(0, MAX_LENGTH);
-  // The cut may have removed the end of the credentials, so everything is hidden.
   return `${withoutCredentials(start, start.length)}…`;
 }
 

@@ -1,22 +1,58 @@
 import type { ServerOptions } from '../stores/connection/endpoint.js';
 
-/** What an app may change while it runs. */
-const LOGIN_OPTIONS = 'username password credentialsProvider sentinelUsername sentinelPassword sentinelCredentials';
+/*
+ * An app may pass a client of its own as the option `connection`. This package then opens its own connections to the
+ * same server, with the options of that client.
+ */
 
-/** What other connections to the same server need. A client changes other options for itself, or works because of them. */
-const CONNECTION_OPTIONS = `${LOGIN_OPTIONS} host port path family tls db keyPrefix connectionName enableReadyCheck noDelay Connector sentinels name natMap updateSentinels sentinelTLS enableTLSForSentinelMode`;
+/** The options that an app may change while it runs, for example to rotate a password. */
+const LOGIN_OPTIONS: readonly (keyof ServerOptions)[] = [
+  'username',
+  'password',
+  'credentialsProvider',
+  'sentinelUsername',
+  'sentinelPassword',
+  'sentinelCredentials',
+];
 
-/** Copies the options of a client of ioredis that the app lends. A `Connector` of the app may need options of its own. */
+/** The options that lead to the same server. All others only concern the behaviour of the app's client. */
+const CONNECTION_OPTIONS: readonly (keyof ServerOptions)[] = [
+  ...LOGIN_OPTIONS,
+  'host',
+  'port',
+  'path',
+  'family',
+  'tls',
+  'db',
+  'keyPrefix',
+  'connectionName',
+  'enableReadyCheck',
+  'noDelay',
+  'Connector',
+  'sentinels',
+  'name',
+  'natMap',
+  'updateSentinels',
+  'sentinelTLS',
+  'enableTLSForSentinelMode',
+];
+
+/** Copies the options of the app's ioredis client. A custom `Connector` may read any option, so it gets all of them. */
 export function fromIoredis(options: ServerOptions): ServerOptions {
   return options.Connector ? { ...options } : pick(options, CONNECTION_OPTIONS);
 }
 
-/** Reads the options of a lent client now, and from then on only its login. */
+/** Reads the options of an app client now. The returned function reads only the login again. */
 export function readOnce(read: () => ServerOptions): () => ServerOptions {
-  const copy = read();
-  return () => ({ ...copy, ...pick(read(), LOGIN_OPTIONS) });
+  const snapshot = read();
+  return () => ({ ...snapshot, ...pick(read(), LOGIN_OPTIONS) });
 }
 
-function pick(options: ServerOptions, names: string): ServerOptions {
-  return Object.fromEntries(names.split(' ').map((name) => [name, options[name as keyof ServerOptions]]));
+/** Recognises a client by its methods, because an app may have several copies and versions of its package. */
+export function hasMethods(value: object, ...names: readonly string[]): boolean {
+  return names.every((name) => typeof (value as Record<string, unknown>)[name] === 'function');
+}
+
+function pick(options: ServerOptions, names: readonly (keyof ServerOptions)[]): ServerOptions {
+  return Object.fromEntries(names.map((name) => [name, options[name]]));
 }

@@ -19,10 +19,10 @@ const family = withText(
   (text) => parseCount(parseWord(text).replace(/^ipv/u, '')),
 );
 
-/** A name in which quotes and spaces can only come from the file. `checkedPlace()` checks it. */
+/** Removes the quotes and spaces that an env file leaves around a name. `checkedAddress()` validates the name. */
 const name = withText(() => undefined, unwrap);
 
-/** `checkedPlace()` checks it, and knows which text may be printed. */
+/** Only converts. `checkedAddress()` validates the port, because it knows which text is safe to print. */
 const port = withText(
   () => undefined,
   (text) => parseCount(text) ?? text,
@@ -38,7 +38,7 @@ const DURATIONS = `blockingTimeout blockingTimeoutGrace commandTimeout connectTi
   maxLoadingRetryTime retryDelayOnClusterDown retryDelayOnFailover retryDelayOnMoved retryDelayOnTryAgain
   sentinelCommandTimeout slotsRefreshInterval slotsRefreshTimeout socketTimeout`;
 
-/** Passwords, user names and prefixes are not here: any character may belong to them. */
+/** Passwords, user names and prefixes have no rule, because quotes and spaces may be part of them. */
 const RULES = new Map<string, OptionRule>([
   ['port', port],
   ['db', integer(0)],
@@ -55,13 +55,14 @@ const RULES = new Map<string, OptionRule>([
 
 const TLS_RULES = new Map([['rejectUnauthorized', flag]]);
 
+/** Pairs each of the names, which are separated by white space, with the rule. */
 function allOf(names: string, rule: OptionRule): (readonly [string, OptionRule])[] {
   return names.split(/\s+/u).map((each) => [each, rule]);
 }
 
 /**
- * Converts the options of ioredis that were passed as text, of a server, a Sentinel or a Cluster. ioredis would take
- * `'false'` for true. Returns the same object if there is nothing to convert.
+ * Converts the ioredis options of a server, a Sentinel or a Cluster that were passed as text. ioredis itself would
+ * treat `'false'` as true. Returns the same object if there is nothing to convert.
  *
  * @param option - the name of the object, for errors.
  * @throws {RedisLockOptionsError} when a text is empty, or is not a value of its option.
@@ -75,12 +76,13 @@ export function readIoredisText<Options extends object>(options: Options, option
     let value = given;
     if (typeof given === 'string') value = readOption(key, given, rule, `${option}.`);
     else if (rule === tls && given) value = readIoredisText(given, `${option}.${key}`, TLS_RULES);
+
     if (!Object.is(value, given)) converted = { ...converted, [key]: value };
   }
   return converted;
 }
 
-/** Also reads the words that other clients have for TLS. */
+/** Like `parseFlag()`, but also reads the words that other clients use for TLS, such as `required`. */
 export function parseTlsFlag(text: string): boolean | undefined {
   const word = parseWord(text);
   if (/^(?:required?|enabled?)$/u.test(word)) return true;

@@ -4,14 +4,15 @@ import type { LeadOptions, LeadOptionsInput } from '../interfaces/lock-options.i
 import { CALL_OPTION_RULES, DEFAULT_OPTIONS, mergeOptions } from './lock-options.js';
 import { readOptions, type OptionRules } from './option-rules.js';
 
-const NAMES: readonly string[] = ['ttl', 'label', 'metadata', 'signal'] satisfies (keyof LeadOptions)[];
+const LEAD_OPTION_NAMES: readonly string[] = ['ttl', 'label', 'metadata', 'signal'] satisfies (keyof LeadOptions)[];
 
 const LEAD_OPTION_RULES: OptionRules = Object.fromEntries(
-  Object.entries(CALL_OPTION_RULES).filter(([name]) => NAMES.includes(name)),
+  Object.entries(CALL_OPTION_RULES).filter(([name]) => LEAD_OPTION_NAMES.includes(name)),
 );
 
 /**
- * The options with which a process waits for the lead: without a time limit, neither for the wait nor for the lock.
+ * The options with which a candidate acquires the leader's lock. It waits without a time limit, and holds the lock
+ * without one. Only `ttl`, `label` and `metadata` come from the defaults of the module.
  *
  * @throws {RedisLockOptionsError} when an option is unknown or out of range.
  */
@@ -19,5 +20,6 @@ export function toLeadOptions(given: LeadOptionsInput = {}, defaults: AcquireOpt
   const options = withCallContext('lead()', () => readOptions<LeadOptions>(given, LEAD_OPTION_RULES));
   const { ttl, label, metadata } = mergeOptions(defaults, options);
   const { signal } = options;
+
   return { ...DEFAULT_OPTIONS, ttl, label, metadata, signal, wait: Infinity, backendWait: Infinity, reentry: 'wait' };
 }

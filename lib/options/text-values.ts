@@ -1,10 +1,11 @@
 import { unwrap } from '../engine/util/unwrap.js';
 
 /*
- * Reads values from text, as environment variables have them. Quotes, spaces, line ends and letter case do not matter.
+ * Reads values from text, such as environment variables. Quotes, spaces, line ends and letter case do not matter.
  * Each function returns `undefined` for text that it cannot read.
  */
 
+/** The remedy for a value that is empty or missing. */
 export const IS_IT_SET = 'check that the environment variable behind it is set';
 
 /** The text without quotes and spaces, in lower case. */
@@ -18,7 +19,7 @@ export function parseFlag(text: string): boolean | undefined {
   return ['false', 'no', 'off', '0'].includes(word) ? false : undefined;
 }
 
-/** Reads digits only. `Number()` would make 0 of empty text, and 1 of `'1.000'`. */
+/** Reads digits only. `Number()` would read empty text as 0, and `'1.000'` as 1. */
 export function parseCount(text: string): number | undefined {
   const digits = unwrap(text);
   return /^\d+$/u.test(digits) ? Number(digits) : undefined;
