@@ -11,11 +11,11 @@ describe('the options of list()', () => {
     {
       option: 'prefix',
       accepted: ['', 'a'.repeat(512), 'ä'.repeat(256)],
-      refused: [1, 'a'.repeat(513), 'ä'.repeat(257), 'a\n', '\ud800'],
+      rejected: [1, 'a'.repeat(513), 'ä'.repeat(257), 'a\n', '\ud800'],
     },
-    { option: 'limit', accepted: [1, 100_000], refused: [0, 1.5, 100_001, Infinity] },
-  ])('have a range for $option', ({ option, accepted, refused }) => {
+    { option: 'limit', accepted: [1, 100_000], rejected: [0, 1.5, 100_001, Infinity] },
+  ])('have a range for $option', ({ option, accepted, rejected }) => {
     for (const value of accepted) expect(toListQuery({ [option]: value })).toMatchObject({ [option]: value });
-    for (const value of refused) expect(refusalOf(() => toListQuery({ [option]: value })).option).toBe(option);
+    for (const value of rejected) expect(refusalOf(() => toListQuery({ [option]: value })).option).toBe(option);
   });
 });

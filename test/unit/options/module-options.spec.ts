@@ -7,7 +7,7 @@ import { cleanUp } from '../../support/clean-up.js';
 import { refusalOf } from '../../support/refusal.js';
 
 const resolve = (options: object) => resolveOptions(options);
-const refusal = (options: unknown) => refusalOf(() => resolve(options as object));
+const errorFor = (options: unknown) => refusalOf(() => resolve(options as object));
 const SECRET = 'hunter2';
 
 it('X2: a version of Node.js that is too old causes an error with the required version', () => {
@@ -21,29 +21,34 @@ it('X2: a version of Node.js that is too old causes an error with the required v
 
 describe('the options of the module', () => {
   it.each([
-    { option: 'keyPrefix', accepted: ['', 'app:', '{tag}:'], refused: [1, null, true, {}], remedy: /pass a string/ },
-    { option: 'keyPrefix', accepted: [], refused: ['a\u001fb:', '\n'], remedy: /control characters/ },
-    { option: 'minReplicas', accepted: [0, 5], refused: [-1, 0.5, Infinity, '1.5', null], remedy: /integer from 0/ },
-    { option: 'commandTimeout', accepted: [50], refused: [49, Infinity, '49ms', null], remedy: /milliseconds from 50/ },
-    { option: 'shutdownGrace', accepted: [0, 60_000], refused: [-1, Infinity, '5x', null], remedy: /milliseconds/ },
-    { option: 'maxWaiters', accepted: [0, Infinity], refused: [-1, NaN, null], remedy: /integer from 0, or Infinity/ },
-    { option: 'name', accepted: [], refused: ['', 1, null], remedy: /pass a string/ },
-    { option: 'ttl', accepted: [], refused: [1_000], remedy: /^Unknown option/ },
-    { option: 'url', accepted: [], refused: [`redis://:${SECRET}@host`], remedy: /^Unknown option/ },
-  ])('$option accepts $accepted, and refuses $refused', ({ option, accepted, refused, remedy }) => {
+    { option: 'keyPrefix', accepted: ['', 'app:', '{tag}:'], rejected: [1, null, true, {}], remedy: /pass a string/ },
+    { option: 'keyPrefix', accepted: [], rejected: ['a\u001fb:', '\n'], remedy: /control characters/ },
+    { option: 'minReplicas', accepted: [0, 5], rejected: [-1, 0.5, Infinity, '1.5', null], remedy: /integer from 0/ },
+    {
+      option: 'commandTimeout',
+      accepted: [50],
+      rejected: [49, Infinity, '49ms', null],
+      remedy: /milliseconds from 50/,
+    },
+    { option: 'shutdownGrace', accepted: [0, 60_000], rejected: [-1, Infinity, '5x', null], remedy: /milliseconds/ },
+    { option: 'maxWaiters', accepted: [0, Infinity], rejected: [-1, NaN, null], remedy: /integer from 0, or Infinity/ },
+    { option: 'name', accepted: [], rejected: ['', 1, null], remedy: /pass a string/ },
+    { option: 'ttl', accepted: [], rejected: [1_000], remedy: /^Unknown option/ },
+    { option: 'url', accepted: [], rejected: [`redis://:${SECRET}@host`], remedy: /^Unknown option/ },
+  ])('$option accepts $accepted, and rejects $rejected', ({ option, accepted, rejected, remedy }) => {
     for (const value of accepted) expect(resolve({ [option]: value })).toMatchObject({ [option]: value });
-    for (const value of refused) {
-      const error = refusal({ [option]: value });
+    for (const value of rejected) {
+      const error = errorFor({ [option]: value });
       expect(error.option).toBe(option);
       expect(error.message).toMatch(remedy);
       expect(error.message).not.toContain(SECRET);
     }
   });
 
-  it('T3c: minReplicas is refused on a Cluster, unless it is 0', () => {
+  it('T3c: minReplicas is rejected on a Cluster, unless it is 0', () => {
     const cluster = new Cluster([{ port: 1 }], { lazyConnect: true });
     for (const connection of [cluster, { cluster: [{ port: 1 }] }]) {
-      expect(refusal({ connection, minReplicas: 1 })).toMatchObject({
+      expect(errorFor({ connection, minReplicas: 1 })).toMatchObject({
         option: 'minReplicas',
         message:
           'Option "minReplicas" is 1: it only works with one master, not with a Cluster; ' +
@@ -64,18 +69,18 @@ describe('the options of the module', () => {
         'because a quorum already keeps each lock on a majority of its servers',
     ],
     ['memory:', "locks in memory have no replicas; leave it out, or pass 0, if the connection is 'memory:'"],
-  ])('minReplicas is refused with advice that fits %j', (connection, remedy) => {
-    expect(refusal({ connection, minReplicas: 1 }).message).toBe(`Option "minReplicas" is 1: ${remedy}.`);
+  ])('minReplicas is rejected with advice that fits %j', (connection, remedy) => {
+    expect(errorFor({ connection, minReplicas: 1 }).message).toBe(`Option "minReplicas" is 1: ${remedy}.`);
   });
 
   it('defaults are checked like the options of a call', () => {
     expect(resolve({ defaults: { ttl: 5_000 } }).defaults).toMatchObject({ ttl: 5_000, wait: 10_000 });
-    expect(refusal({ defaults: { ttl: 5 } })).toMatchObject({ option: 'defaults.ttl' });
-    expect(refusal({ defaults: { signal: new AbortController().signal } }).option).toBe('defaults.signal');
-    expect(refusal({ defaults: { ticket: SECRET } }).message).toMatch(
+    expect(errorFor({ defaults: { ttl: 5 } })).toMatchObject({ option: 'defaults.ttl' });
+    expect(errorFor({ defaults: { signal: new AbortController().signal } }).option).toBe('defaults.signal');
+    expect(errorFor({ defaults: { ticket: SECRET } }).message).toMatch(
       /^Option "defaults.ticket" is a ticket: pass it/u,
     );
-    expect(refusal({ defaults: null })).toMatchObject({ option: 'defaults' });
-    expect(refusal({ defaults: 5 })).toMatchObject({ option: 'defaults' });
+    expect(errorFor({ defaults: null })).toMatchObject({ option: 'defaults' });
+    expect(errorFor({ defaults: 5 })).toMatchObject({ option: 'defaults' });
   });
 });

@@ -8,7 +8,7 @@ const SECRET = 'hunter2';
 
 const resolve = (options: object) => resolveOptions(options);
 const read = (connection: unknown) => (resolve({ connection }).endpoint as RedisEndpoint).read();
-const refusal = (options: object) => refusalOf(() => resolve(options)).message;
+const errorFor = (options: object) => refusalOf(() => resolve(options)).message;
 
 /** A value as it may arrive from a file that nothing has parsed. */
 const spellingsOf = (text: string): string[] => [text, `"${text}"`, `'${text}'`, ` ${text} `, `"${text}"\r`];
@@ -48,14 +48,14 @@ describe('a duration', () => {
     '4w',
     '1h30m',
     'Infinity',
-  ])('%j is refused as a ttl, with the value and the remedy', (ttl) => {
-    expect(refusal({ defaults: { ttl } })).toContain(
+  ])('%j is rejected as a ttl, with the value and the remedy', (ttl) => {
+    expect(errorFor({ defaults: { ttl } })).toContain(
       `Option "defaults.ttl" is "${ttl}": pass an integer number of milliseconds from 100 to 2147483647; a duration such as '500ms'`,
     );
   });
 
-  it('is refused if it could mean months', () => {
-    expect(refusal({ defaults: { ttl: '1M' } })).toMatch(/is "1M": .*minutes or months, so write 'm' for minutes/u);
+  it('is rejected if it could mean months', () => {
+    expect(errorFor({ defaults: { ttl: '1M' } })).toMatch(/is "1M": .*minutes or months, so write 'm' for minutes/u);
   });
 
   it('is converted in each call, and the options of the caller stay as they are', () => {
@@ -112,11 +112,11 @@ describe('text in the options of the module', () => {
     }
   });
 
-  it.each(['shutdownGrace', 'maxWaiters', 'minReplicas', 'exceptionFilter'])('is refused if %s is empty', (name) => {
+  it.each(['shutdownGrace', 'maxWaiters', 'minReplicas', 'exceptionFilter'])('is rejected if %s is empty', (name) => {
     for (const text of spellingsOf('')) {
-      expect(refusal({ [name]: text })).toMatch(/: pass .*; check that the environment variable behind it is set/u);
+      expect(errorFor({ [name]: text })).toMatch(/: pass .*; check that the environment variable behind it is set/u);
     }
-    expect(refusal({ [name]: 'undefined' })).toContain(`Option "${name}" is "undefined": pass `);
+    expect(errorFor({ [name]: 'undefined' })).toContain(`Option "${name}" is "undefined": pass `);
   });
 
   it('stays as it is where any character may be meant', () => {
@@ -139,7 +139,7 @@ describe('text in a connection', () => {
 
   it('does not hide that a quorum has one server twice', () => {
     const connection = [{ port: 1 }, { port: ' 1' }, { port: 2 }];
-    expect(refusal({ connection })).toMatch(/lead to the same server/u);
+    expect(errorFor({ connection })).toMatch(/lead to the same server/u);
   });
 
   it('is converted for Sentinels', () => {
@@ -186,9 +186,9 @@ describe('text in a connection', () => {
     [{ db: `redis://:${SECRET}@a` }, /"connection.db" is "redis:..\*\*\*@a"/u],
     [{ enableReadyCheck: 'never' }, /"connection.enableReadyCheck" is "never": pass true or false/u],
     [`rediss://:${SECRET}@a?tls=false`, /whose scheme asks for TLS, and whose query switches tls off/u],
-  ])('is refused, without the password: %j', (given, message) => {
+  ])('is rejected, without the password: %j', (given, message) => {
     const connection = typeof given === 'string' ? given : { host: 'a', password: SECRET, ...given };
-    expect(refusal({ connection })).toMatch(message);
-    expect(refusal({ connection })).not.toContain(SECRET);
+    expect(errorFor({ connection })).toMatch(message);
+    expect(errorFor({ connection })).not.toContain(SECRET);
   });
 });

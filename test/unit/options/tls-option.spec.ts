@@ -43,7 +43,7 @@ describe('the options for TLS', () => {
       () => createSentinel({ name: 'main', sentinelRootNodes: [NODE], [option]: { socket: { tls: {} } } }),
       /socket\.tls is not true/u,
     ]),
-  ])('T5b: refuse %s', (_, make, reason) => {
+  ])('T5b: reject %s', (_, make, reason) => {
     expect(refusalOf(() => resolve(make())).message).toMatch(reason);
   });
 });
