@@ -144,7 +144,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     const read = () => ({ keyPrefix: clientPrefix });
     const clients = new ClusterClientFactory({
       kind: 'cluster',
-      isLent: false,
+      isAppClient: false,
       read,
       startNodes: [address],
       addressMap: () => address,
@@ -181,7 +181,7 @@ describe('while a RedisStore is connected, it finds out', () => {
       const store = await open(
         new ClusterClientFactory({
           kind: 'cluster',
-          isLent: false,
+          isAppClient: false,
           read: () => ({}),
           startNodes: [address],
           addressMap,
@@ -233,7 +233,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     behind = await startBareCluster();
     const startNodes = [{ host: '127.0.0.1', port: Number(new URL(proxy.url).port) }];
     const store = makeRedisStore({
-      clients: new ClusterClientFactory({ kind: 'cluster', isLent: false, read: () => ({}), startNodes }),
+      clients: new ClusterClientFactory({ kind: 'cluster', isAppClient: false, read: () => ({}), startNodes }),
     });
     const commands = count('\r\n');
     await store.close();

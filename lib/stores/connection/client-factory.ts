@@ -59,8 +59,8 @@ const CONNECTOR_OPTIONS = {
 };
 
 export function clientFactoryFor(endpoint: ServerEndpoint): ClientFactory {
-  const { client, isLent, read } = endpoint;
-  if (isLent) return clientFactoryWith(endpoint, client && databaseOfNodeRedis(client));
+  const { client, isAppClient, read } = endpoint;
+  if (isAppClient) return clientFactoryWith(endpoint, client && databaseOfNodeRedis(client));
 
   // ioredis throws on some invalid options. Creating a client here makes the app fail at startup.
   const { options } = new Redis({ ...read(), lazyConnect: true } as object);
@@ -74,7 +74,7 @@ export function clientFactoryFor(endpoint: ServerEndpoint): ClientFactory {
  * @param database - overrides the database in the options. No client is created before it is known.
  */
 export function clientFactoryWith(
-  { read, isLent }: ServerEndpoint,
+  { read, isAppClient }: ServerEndpoint,
   database?: Promise<number | undefined>,
 ): ClientFactory {
   const { keyPrefix, enableReadyCheck, sentinels, Connector, db } = read();
@@ -92,7 +92,7 @@ export function clientFactoryWith(
     };
   }
 
-  const factory = { options: fixed, isBackground: isLent };
+  const factory = { options: fixed, isBackground: isAppClient };
   if (!sentinels) return { ...factory, createClient: withOptions(() => ({})) };
   if (Connector) return { ...factory, createClient: withOptions(() => CONNECTOR_OPTIONS) };
 

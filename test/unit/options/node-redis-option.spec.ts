@@ -35,7 +35,7 @@ describe('the options of node-redis', () => {
     });
     const endpoint = toNodeRedisEndpoint(client) as ClusterEndpoint;
 
-    expect(endpoint.isLent).toBe(true);
+    expect(endpoint.isAppClient).toBe(true);
     expect(endpoint.read()).toMatchObject({ password: 'common' });
     expect(endpoint.startNodes).toMatchObject([
       { ...NODE, password: 'common' },

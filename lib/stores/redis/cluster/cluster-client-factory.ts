@@ -35,12 +35,12 @@ export class ClusterClientFactory {
   }
 
   #clientsFor(node: ServerOptions): ClientFactory {
-    const { isLent, read } = this.endpoint;
+    const { isAppClient, read } = this.endpoint;
     const readForNode = (): ServerOptions => {
       const { keyPrefix, db, ...shared } = read();
       return { ...shared, ...node, keyPrefix, db };
     };
-    return clientFactoryWith({ kind: 'server', isLent, read: readForNode });
+    return clientFactoryWith({ kind: 'server', isAppClient, read: readForNode });
   }
 }
 
