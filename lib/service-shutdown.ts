@@ -23,72 +23,76 @@ export interface RedisLockServiceInit {
   readonly isPassThrough?: boolean;
   /** @internal The modules of the app. */
   readonly modules?: ModulesContainer | undefined;
-  /** @internal Called when `lead()` begins. Returns what to call when it has ended. */
+  /** @internal Called when `lead()` begins. Returns a function to call when it has ended. */
   readonly onLead?: (key: string) => (() => void) | undefined;
 }
 
-/** The engines that are not closed. The references are weak, because some apps are dropped without being closed. */
-const open = new Set<WeakRef<LockEngine>>();
+/** The references are weak, because some apps are dropped without being closed. */
+const openEngines = new Set<WeakRef<LockEngine>>();
 
 /**
  * Releases the locks of apps that have not shut down. Node runs listeners of `exit` after `process.exit()`, after an
  * uncaught exception, and in workers of `node:cluster` that have lost their primary.
  */
 function onExit(): void {
-  for (const engine of open) engine.deref()?.shutdown.abandon();
+  for (const engine of openEngines) engine.deref()?.shutdown.abandon();
 }
 
-/** @internal How a lock service ends, in the order of these methods. Not hooks of Nest, because their order matters. */
+/**
+ * @internal Shuts down all parts of one lock service: its leaders, jobs, engine, store and events. `Shutdown` describes
+ * the steps. Their order matters, so `AppLifecycle` calls them, and they are not lifecycle hooks of Nest.
+ */
 export class ServiceShutdown {
-  readonly #init: RedisLockServiceInit;
-  readonly #engine: WeakRef<LockEngine>;
-  #finished: Promise<void> | undefined;
+  readonly #parts: RedisLockServiceInit;
+  readonly #engineRef: WeakRef<LockEngine>;
+  #currentHoldersDrained: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
 
-  constructor(init: RedisLockServiceInit) {
-    this.#init = init;
-    this.#engine = new WeakRef(init.engine);
-    if (open.size === 0) process.on('exit', onExit);
-    open.add(this.#engine);
+  constructor(parts: RedisLockServiceInit) {
+    this.#parts = parts;
+    this.#engineRef = new WeakRef(parts.engine);
+
+    if (openEngines.size === 0) process.on('exit', onExit);
+    openEngines.add(this.#engineRef);
   }
 
-  /**
-   * The app begins to shut down: asks the functions of `lead()` to finish, and leaves further ticks of jobs to other replicas. Others still get locks, but requests no longer
-   * wait for one.
-   */
-  begin(): void {
-    this.#init.leaders.close();
-    this.#init.jobs.close();
-    this.#init.engine.shutdown.startDraining();
+  /** Signals leaders to finish, leaves further ticks of jobs to other replicas, and stops requests from waiting. */
+  startDraining(): void {
+    const { leaders, jobs, engine } = this.#parts;
+
+    leaders.close();
+    jobs.close();
+    engine.shutdown.startDraining();
   }
 
-  /** The app closes its servers: resolves when the holders of this moment have finished. */
-  finish(): Promise<void> {
-    return (this.#finished ??= this.#init.engine.shutdown.drainCurrentHolders());
+  /** An app may close several servers. Only the first call starts this step, and the others wait for it. */
+  drainCurrentHolders(): Promise<void> {
+    return (this.#currentHoldersDrained ??= this.#parts.engine.shutdown.drainCurrentHolders());
   }
 
-  /** Resolves when `work` of the app has ended, or when holders have no time left. */
-  finishWork(work: Promise<unknown>): Promise<void> {
-    return this.#init.engine.shutdown.drainWork(work);
+  drainWork(work: Promise<unknown>): Promise<void> {
+    return this.#parts.engine.shutdown.drainWork(work);
   }
 
-  /** Resolves when nobody holds a lock, or when holders have no time left. */
-  finishAll(): Promise<void> {
-    return this.#init.engine.shutdown.drainAllHolders();
+  drainAllHolders(): Promise<void> {
+    return this.#parts.engine.shutdown.drainAllHolders();
   }
 
-  /** Closes the connection after all locks are released. */
+  /** Releases all locks, then closes the store. May be called more than once, and without the earlier steps. */
   close(): Promise<void> {
     return (this.#closed ??= this.#close());
   }
 
   async #close(): Promise<void> {
-    this.#init.leaders.close();
-    this.#init.jobs.close();
-    await this.#init.engine.shutdown.close();
-    await this.#init.store.close();
-    this.#init.events.complete();
-    open.delete(this.#engine);
-    if (open.size === 0) process.off('exit', onExit);
+    const { leaders, jobs, engine, store, events } = this.#parts;
+
+    leaders.close();
+    jobs.close();
+    await engine.shutdown.close();
+    await store.close();
+    events.complete();
+
+    openEngines.delete(this.#engineRef);
+    if (openEngines.size === 0) process.off('exit', onExit);
   }
 }

@@ -104,7 +104,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
    * that those holders use.
    */
   async beforeApplicationShutdown(): Promise<void> {
-    if (!isServing(this.modules)) await this.#forEachService((service) => service.shutdown.finish());
+    if (!isServing(this.modules)) await this.#forEachService((service) => service.shutdown.drainCurrentHolders());
   }
 
   /**
@@ -112,7 +112,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
    * are drained: a holder of one service may need a lock of another.
    */
   async onApplicationShutdown(): Promise<void> {
-    await this.#forEachService((service) => service.shutdown.finishAll());
+    await this.#forEachService((service) => service.shutdown.drainAllHolders());
     await this.#forEachService((service) => service.shutdown.close());
     if (this.#state === 'open') this.#state = 'closed';
   }
@@ -122,8 +122,8 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
     if (this.#isShuttingDown) return;
 
     this.#isShuttingDown = true;
-    void this.#forEachService((service) => service.shutdown.begin());
-    finishWithServers(this.modules, () => this.#forEachService((service) => service.shutdown.finish()));
+    void this.#forEachService((service) => service.shutdown.startDraining());
+    finishWithServers(this.modules, () => this.#forEachService((service) => service.shutdown.drainCurrentHolders()));
   }
 
   /**
@@ -131,7 +131,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
    * finish before other providers close their databases.
    */
   #finishCalls(): Promise<unknown> {
-    return (this.#callsFinished ??= this.#forEachService((service) => service.shutdown.finishWork(this.calls.wait())));
+    return (this.#callsFinished ??= this.#forEachService((service) => service.shutdown.drainWork(this.calls.wait())));
   }
 
   /**

@@ -5,22 +5,31 @@ import { asStoreFailure } from '../store/deadline.js';
 import { steadyNow, type Clock } from '../time/clock.js';
 import { trace } from '../util/trace.js';
 import { WaitGroup } from '../util/wait-group.js';
-import type { HeldLease, LeaseHolder } from './lease.interface.js';
+import type { HeldLease, LeaseCleanupTask, LeaseHolder } from './lease.interface.js';
 import type { Lease } from './lease.js';
 
-/** How long a failover may take. Until then, the old master may confirm a release that never reaches the new one. */
-const UNDONE_MS = 10_000;
+/** How long a failover may take. During it, the old master may confirm a release that never reaches the new one. */
+const FAILOVER_WINDOW_MS = 10_000;
 
-/** How many releases are remembered. */
-const REMEMBERED = 1_024;
+const MAX_RECENT_RELEASES = 1_024;
 
-/** Ends leases in Redis. The cleaner retries what Redis does not confirm. */
+interface RecentRelease {
+  readonly task: CleanupTask;
+  /** On the monotonic clock. */
+  readonly settledAt: number;
+}
+
+/**
+ * Ends leases in Redis: by a release, by a hand-off, or after a loss. It sends a release once. Whatever may leave the
+ * value in the key after that, such as a failure, a delayed command or a failover, becomes a task for the `Cleaner`.
+ */
 export class LeaseReleaser {
-  readonly releases = new WaitGroup();
-  /** The last releases, with their times on the monotonic clock. The oldest one is replaced by the next. */
-  readonly #last: { readonly task: CleanupTask; readonly at: number }[] = [];
-  #count = -1;
+  readonly #inFlight = new WaitGroup();
+  /** The releases whose callers have continued without waiting for the reply. */
   readonly #unattended = new WaitGroup();
+  /** A ring buffer, in which each release replaces the oldest one. */
+  readonly #recent: RecentRelease[] = [];
+  #nextRecentIndex = 0;
 
   constructor(
     private readonly cleaner: Cleaner,
@@ -28,78 +37,108 @@ export class LeaseReleaser {
   ) {}
 
   /**
-   * Releases the lease. Its key stays taken for `keepFor` milliseconds. Rejects with a `StoreFailure` if the store did
-   * not confirm it. Then it is repeated in the background. `holder`: the caller that leaves.
+   * Releases the lease. If the store does not confirm that, rejects with a `StoreFailure`, and the release is retried
+   * in the background.
+   *
+   * @param keepFor How long the key stays taken, in ms.
+   * @param holder The holder that releases, in case it has not left the lease yet.
    */
   release(lease: HeldLease, keepFor = 0, now = this.clock.now(), holder?: LeaseHolder): Promise<ReleaseOutcome> {
     const task = lease.toCleanupTask(keepFor);
-    const { key, value } = task;
-    trace?.(key, `released, free after ${keepFor} ms: ${value}`);
-    const again = (): void => this.cleaner.remove(task);
-    // A Cluster may redirect renewals that are under way. They would then change the time of the key. When that is over,
-    // the release has to come first, because it would not find the value.
-    const repeat = (): unknown => (steadyNow(this.clock) < task.keepUntil ? again() : released.then(again, again));
-    if (keepFor > 0) for (const reply of lease.renewals ?? []) void reply.then(repeat);
-    // Not earlier: if a release is repeated before its own command, that command does not find the value.
-    const onEnd = (): void => {
-      this.releases.done();
-      this.#last[(this.#count += 1) % REMEMBERED] = { task, at: this.clock.now() };
-    };
+    trace?.(task.key, `released, free after ${keepFor} ms: ${task.value}`);
+
     const released = lease.release(keepFor, now, holder).then(
       (outcome) => {
-        onEnd();
+        this.#onSettled(task);
         this.cleaner.removeAgainIfInDoubt(task);
         return outcome;
       },
       (error: unknown) => {
-        onEnd();
-        // If the key stays taken, its value may be that of a ticket, and the caller with the ticket may put it back.
-        if (keepFor > 0) this.cleaner.markInDoubt(value);
+        this.#onSettled(task);
+        // A key that stays taken may hold the value of a ticket, which the caller with the ticket may restore later.
+        if (keepFor > 0) this.cleaner.markInDoubt(task.value);
         this.cleaner.remove(task);
         throw asStoreFailure(error);
       },
     );
-    this.releases.add();
+    this.#inFlight.add();
+
+    if (keepFor > 0) this.#repeatAfterRenewals(lease, task, released);
     return released;
   }
 
-  /** Releases a lease for which no caller waits. */
+  /** Releases a lease when no caller waits for the outcome. */
   releaseInBackground(lease: HeldLease, keepFor?: number): void {
     this.release(lease, keepFor).catch(() => undefined);
   }
 
-  /** Leaves the key to the caller with the ticket, for `keepFor` milliseconds. */
+  /** Ends the lease, and leaves its key to the caller with the ticket for `keepFor` ms. */
   handOff(lease: HeldLease, keepFor: number): void {
     lease.detach();
-    // A late command could make the lease longer.
+    // A delayed command could make the key last longer than the ticket.
     this.cleaner.removeAgainIfInDoubt(lease.toCleanupTask(keepFor));
   }
 
-  /** To be called when a lease is lost, and its holders know it. */
+  /** Cleans up after a lost lease, whose holders have been notified. */
   onLost(lease: Lease): void {
-    const { holders, validUntil } = lease;
     const task = lease.toCleanupTask();
-    // Some servers of a quorum may still have it. At its deadline, it ends by itself.
-    if (holders.length === 0 || this.clock.now() < validUntil) this.cleaner.remove(task);
+
+    // Before the deadline, some servers of a quorum may still have the value. At the deadline the key expires by
+    // itself, and a holder will still release it.
+    const needsRemoval = lease.holders.length === 0 || this.clock.now() < lease.validUntil;
+    if (needsRemoval) this.cleaner.remove(task);
     else this.cleaner.removeAgainIfInDoubt(task);
   }
 
   /**
-   * Repeats the last releases. After a failover, the new master may have an older copy of the data, in which released
-   * keys are still taken. This is safe, because no value is ever used again.
+   * After a failover, the new master may have an older copy of the data, in which released keys are still taken.
+   * Sending the recent releases again is safe, because no value is ever used twice.
    */
   replayRecentReleases(): void {
-    const since = this.clock.now() - UNDONE_MS;
-    for (const { task, at } of this.#last) if (at > since) this.cleaner.remove({ ...task, ttl: UNDONE_MS });
+    const windowStart = this.clock.now() - FAILOVER_WINDOW_MS;
+    for (const { task, settledAt } of this.#recent) {
+      if (settledAt > windowStart) this.cleaner.remove({ ...task, ttl: FAILOVER_WINDOW_MS });
+    }
   }
 
   /**
-   * Whether the caller of a release may continue before `ended`, which never rejects. Returns `false` if too many have
-   * done so.
+   * Lets a caller continue before its release is confirmed. Returns `false` if too many callers have done so, and this
+   * one has to wait.
+   *
+   * @param released Must not reject.
    */
-  tryTrackInBackground(ended: Promise<void>): boolean {
+  tryTrackInBackground(released: Promise<void>): boolean {
     if (this.#unattended.count === MAX_UNATTENDED) return false;
-    void this.#unattended.track(ended);
+
+    void this.#unattended.track(released);
     return true;
+  }
+
+  /** Resolves when no release is in flight. The cleaner may still be retrying those that failed. */
+  whenIdle(): Promise<void> {
+    return this.#inFlight.wait();
+  }
+
+  /**
+   * A Cluster may redirect a renewal that is in flight, so that it arrives after the release and overwrites the expiry
+   * that the release has set. The release is therefore repeated after each such renewal.
+   */
+  #repeatAfterRenewals(lease: HeldLease, task: LeaseCleanupTask, released: Promise<unknown>): void {
+    const repeat = (): void => this.cleaner.remove(task);
+
+    for (const renewal of lease.renewalsInFlight ?? []) {
+      void renewal.then(() => {
+        // After `keepUntil`, the repetition deletes the key. If it came first, the release would report a lost lock.
+        if (steadyNow(this.clock) < task.keepUntil) repeat();
+        else released.then(repeat, repeat);
+      });
+    }
+  }
+
+  /** A release is only recorded now. A replay that overtook it would make it report a lost lock. */
+  #onSettled(task: CleanupTask): void {
+    this.#inFlight.done();
+    this.#recent[this.#nextRecentIndex] = { task, settledAt: this.clock.now() };
+    this.#nextRecentIndex = (this.#nextRecentIndex + 1) % MAX_RECENT_RELEASES;
   }
 }

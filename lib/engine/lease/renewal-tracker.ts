@@ -1,176 +1,194 @@
 import { DRIFT_FACTOR, DRIFT_FIXED_MS } from '../../redis-lock.constants.js';
+import type { RenewOutcome } from '../store/lock-store.interface.js';
 import type { StoreFailure } from '../store/store-failure.js';
 import type { LeaseInit, Loss } from './lease.interface.js';
 
-/** After a failed renewal, two more chances are left. */
+/** Renewing after a third of the `ttl` leaves two thirds for retries. */
 const RENEWALS_PER_TTL = 3;
-/** A failed renewal is repeated sooner. */
+/** After a failure, the next renewal follows within a twelfth of the `ttl`. */
 const RETRIES_PER_TTL = 12;
 const MIN_RETRY_MS = 10;
 
-/** If a process notices the end of a lease this much later, it was blocked or suspended. */
-const LATE_MS = 50;
+/** A process that notices a deadline this much too late was blocked or suspended. */
+const STALL_MS = 50;
 
-/** A command that makes a lease last `ttl` milliseconds from when Redis executes it. */
+/** Whether a renewal only ever extends the lease, or also shortens a lease that is longer. */
+export type RenewalMode = 'at least' | 'exactly';
+
+/** A command that makes a lease last `ttl` ms from the moment that Redis executes it. */
 export interface Renewal {
-  /** Its number among the commands for the lease, from 1. */
+  /** Numbers the renewals of one lease, from 1. */
   readonly sequence: number;
-  /** On the monotonic clock. */
   readonly sentAt: number;
   readonly ttl: number;
-  /** Whether it also ends a longer lease after `ttl`. */
+  /** Whether it also cuts a longer lease down to `ttl`. */
   readonly shortens: boolean;
 }
 
-const NONE: readonly Renewal[] = [];
+const NO_RENEWALS: readonly Renewal[] = [];
 
 /**
- * When a lease may end at the earliest, on the monotonic clock. `sentAt`: when the command that started it was sent.
+ * The earliest time at which Redis may expire a key, given when the command that set its `ttl` was sent. Allows for
+ * drift between the two clocks.
  */
 export function leaseDeadline(sentAt: number, ttl: number): number {
   return sentAt + ttl - ttl * DRIFT_FACTOR - DRIFT_FIXED_MS;
 }
 
 /**
- * Calculates until when a lease is safe, from the commands that were sent and confirmed. Decides when to renew it, and
- * explains why it ended. All times are on the monotonic clock.
+ * The arithmetic of one lease. From the renewals that were sent and confirmed, it calculates the deadline and the time
+ * of the next renewal. It sends nothing and has no timers. All times are on the monotonic clock.
+ *
+ * Replies may be lost, and Redis may execute a resent renewal out of order. The deadline therefore assumes the worst:
+ * a renewal that extends the lease counts once it is confirmed, and one that shortens it counts as soon as it is sent.
  */
 export class RenewalTracker {
   /** How long each renewal makes the lease last, in ms. */
   ttl: number;
-  /** How long Redis may keep the key, in ms: a shorter lease may not have arrived there. */
+  /** The longest time for which Redis may keep the key. Exceeds `ttl` until Redis has confirmed a shortening. */
   longestTtl: number;
+  /** The deadline of the lease. */
   validUntil: number;
-  /** How many renewals were sent. */
-  sent = 0;
-  /** The number of the last renewal that was confirmed. */
-  #confirmed = 0;
-  /** Renewals that shorten the lease, and that Redis may still execute. */
-  #shortenings = NONE;
   /**
-   * Whether the next renewal has to shorten the lease. Redis may keep the key for longer than the `ttl`: a longer one was
-   * given up, or the clock of Redis was set back.
+   * Whether Redis may keep the key for longer than `ttl`, so that the next renewal has to shorten it. That happens when
+   * the holder has lowered the `ttl`, or when the clock of Redis was set back.
    */
-  shortens: boolean;
-  /** How long Redis keeps the key before the first renewal is confirmed; `undefined` from then on. */
+  needsShortening: boolean;
+
+  #lastSentSequence = 0;
+  #lastConfirmedSequence = 0;
+  /** Renewals that shorten the lease, and that Redis may still execute. */
+  #pendingShortenings = NO_RENEWALS;
+  /** How long Redis keeps a key that came from a grant or a ticket. Cleared by the first confirmed renewal. */
   #initialTtl: number | undefined;
-  /** Why the last renewal failed. */
-  #trouble: StoreFailure | undefined;
+  /** Cleared by the next confirmed renewal. */
+  #lastFailure: StoreFailure | undefined;
 
   constructor({ ttl, initialTtl, sentAt }: LeaseInit) {
     this.ttl = ttl;
     this.longestTtl = Math.max(ttl, initialTtl ?? 0);
-    this.shortens = this.longestTtl > ttl;
+    this.needsShortening = this.longestTtl > ttl;
     this.#initialTtl = initialTtl;
-    this.validUntil = leaseDeadline(sentAt, this.#length);
+    this.validUntil = leaseDeadline(sentAt, this.#effectiveTtl);
   }
 
-  /** `false` for a lease that another process has passed on, until its first renewal is confirmed. */
   get isConfirmed(): boolean {
     return this.#initialTtl === undefined;
   }
 
-  /** When to renew next. */
-  nextAfter(now: number): number {
-    return this.#after(now, RENEWALS_PER_TTL);
+  nextRenewalAt(now: number): number {
+    return now + this.#delayAt(now, RENEWALS_PER_TTL);
   }
 
-  /** When to try again after a failure. */
-  retryAfter(now: number): number {
-    return this.#after(now, RETRIES_PER_TTL);
+  nextRetryAt(now: number): number {
+    return now + this.#delayAt(now, RETRIES_PER_TTL);
   }
 
-  /** Milliseconds since a renewal should have been confirmed, or 0. */
+  /** By how many ms the confirmation of a renewal is overdue, or 0. */
   lagAt(now: number): number {
-    const confirmedAt = this.validUntil - leaseDeadline(0, this.ttl);
-    return Math.max(0, now - confirmedAt - this.ttl / RENEWALS_PER_TTL);
+    const lastRenewedAt = this.validUntil - leaseDeadline(0, this.ttl);
+    return Math.max(0, now - lastRenewedAt - this.ttl / RENEWALS_PER_TTL);
   }
 
   /** Sets the `ttl` of later renewals. */
-  useTtl(ttl: number): void {
+  setTtl(ttl: number): void {
     this.ttl = ttl;
-    this.shortens = this.longestTtl > ttl;
+    this.needsShortening = this.longestTtl > ttl;
   }
 
-  /**
-   * Notes that a renewal is sent. If it shortens the lease, that counts at once, because the reply may get lost. Otherwise
-   * it asks for no less than those before it. So its reply says that the lease lasts as long as the holder believes.
-   */
-  onSent(sentAt: number, least: number, shortens: boolean): Renewal {
-    const ttl = shortens ? least : Math.max(least, this.longestTtl);
+  /** Records a renewal that is about to be sent, and returns it with the `ttl` to send. */
+  onSent(sentAt: number, requestedTtl: number, mode: RenewalMode): Renewal {
+    const shortens = mode === 'exactly';
+    // A confirmation replaces the deadline. With a smaller `ttl` than an earlier renewal had, it would move it back.
+    const ttl = shortens ? requestedTtl : Math.max(requestedTtl, this.longestTtl);
+
     this.longestTtl = Math.max(ttl, this.longestTtl);
-    this.sent += 1;
-    const renewal = { sequence: this.sent, sentAt, ttl, shortens };
+    this.#lastSentSequence += 1;
+    const renewal = { sequence: this.#lastSentSequence, sentAt, ttl, shortens };
+
+    // The reply may get lost, so a shortening counts from now on.
     if (shortens) {
-      this.#shortenings = [...this.#shortenings, renewal];
+      this.#pendingShortenings = [...this.#pendingShortenings, renewal];
       this.validUntil = Math.min(this.validUntil, leaseDeadline(sentAt, ttl));
     }
     return renewal;
   }
 
-  /** Redis has executed the renewal, or never will. */
-  onSettled(renewal: Renewal): void {
-    if (this.#shortenings.length > 0) this.#shortenings = this.#shortenings.filter((other) => other !== renewal);
+  /** The renewal that comes with a request for the next quantum. It shares the sequence number of the last one. */
+  quantumRenewal(sentAt: number): Renewal {
+    return { sequence: this.#lastSentSequence, sentAt, ttl: this.ttl, shortens: false };
   }
 
-  /** The store did not confirm the renewal. */
+  /** Records that Redis has executed the renewal, or never will. */
+  onSettled(renewal: Renewal): void {
+    if (this.#pendingShortenings.length === 0) return;
+    this.#pendingShortenings = this.#pendingShortenings.filter((other) => other !== renewal);
+  }
+
   onFailed(renewal: Renewal, failure: StoreFailure): void {
-    this.#trouble = failure;
+    this.#lastFailure = failure;
     if (failure.applied === 'no') this.onSettled(renewal);
   }
 
   /**
-   * Redis has confirmed the renewal. Returns `false` if that changes nothing, because a newer one was confirmed.
-   * `isTooLong`: the lease lasts longer than this renewal asked for. That is right if a longer `ttl` is on its way.
+   * Sets the deadline from a renewal that Redis has confirmed. Returns `false` if a newer one was confirmed before.
    *
-   * An unanswered renewal that shortens the lease may be executed before this one or after it, so the lease then lasts
-   * that long from the later of the two. What was known before does not count: the clock of Redis may have been set.
+   * @param outcome Left out if the reply does not say whether Redis had a longer lease.
    */
-  tryConfirm({ sequence, sentAt, ttl, shortens }: Renewal, isTooLong = this.shortens): boolean {
-    if (sequence < this.#confirmed) return false;
-    this.#confirmed = sequence;
-    this.validUntil = this.#shortenings.reduce(
-      (least, other) => Math.min(least, leaseDeadline(Math.max(sentAt, other.sentAt), other.ttl)),
+  tryConfirm({ sequence, sentAt, ttl, shortens }: Renewal, outcome?: RenewOutcome): boolean {
+    if (sequence < this.#lastConfirmedSequence) return false;
+
+    this.#lastConfirmedSequence = sequence;
+    this.#lastFailure = undefined;
+    this.#initialTtl = undefined;
+
+    // The previous deadline is dropped even if it was later, because the clock of Redis may have been set since.
+    // Redis may execute a pending shortening before or after this renewal, so its `ttl` counts from the later one.
+    this.validUntil = this.#pendingShortenings.reduce(
+      (earliest, other) => Math.min(earliest, leaseDeadline(Math.max(sentAt, other.sentAt), other.ttl)),
       leaseDeadline(sentAt, ttl),
     );
-    this.#trouble = undefined;
-    this.#initialTtl = undefined;
-    if (shortens && sequence === this.sent) this.longestTtl = ttl;
-    if (this.longestTtl <= this.ttl) this.shortens = isTooLong;
+
+    if (shortens && sequence === this.#lastSentSequence) this.longestTtl = ttl;
+
+    // While the process has itself sent a longer `ttl`, a longer lease in Redis is expected.
+    const hasSentLongerTtl = this.longestTtl > this.ttl;
+    if (outcome !== undefined && !hasSentLongerTtl) this.needsShortening = outcome === 'longer';
     return true;
   }
 
-  /** Why the lease ended without an answer from Redis, as noticed at `now`. */
-  lossAt(now: number, isRenewed: boolean): Loss {
-    const trouble = this.#trouble;
-    const cause = trouble?.cause ?? trouble;
-    if (!isRenewed) return { reason: 'expired', detail: 'not renewed', cause };
-    if (!this.#isAwaited) return { reason: 'expired', detail: 'stood still', cause };
-    // The answer may have arrived while the event loop was blocked.
-    const isLate = now - this.validUntil > LATE_MS && trouble === undefined;
-    const detail = isLate ? 'unreachable or stood still' : undefined;
-    return { reason: 'unreachable', detail, cause, failure: trouble?.message };
+  /** Explains why the deadline has passed, which the process has noticed at `now`. */
+  lossAt(now: number, autoRenews: boolean): Loss {
+    const failure = this.#lastFailure;
+    const cause = failure?.cause ?? failure;
+    if (!autoRenews) return { reason: 'expired', detail: 'not renewed', cause };
+
+    // If every renewal was confirmed, the process did not get to send the next one.
+    const hasUnconfirmedRenewal = this.#lastSentSequence > this.#lastConfirmedSequence;
+    if (!hasUnconfirmedRenewal) return { reason: 'expired', detail: 'stood still', cause };
+
+    // If the event loop was blocked, the reply may have arrived in time without being read.
+    const mayHaveStalled = now - this.validUntil > STALL_MS && failure === undefined;
+    const detail = mayHaveStalled ? 'unreachable or stood still' : undefined;
+    return { reason: 'unreachable', detail, cause, failure: failure?.message };
   }
 
-  /** After a part of the lease, or sooner if less is left, but not in a tight loop. */
-  #after(now: number, partsPerTtl: number): number {
-    const shortest = this.#shortenings.reduce((least, other) => Math.min(least, other.ttl), this.#length);
-    const delay = Math.min(this.#length / partsPerTtl, (this.validUntil - now) / 2);
-    return now + Math.max(delay, shortest / RETRIES_PER_TTL, MIN_RETRY_MS);
+  /** A fraction of the `ttl`, or half of the time that is left if that is less. A minimum prevents a tight loop. */
+  #delayAt(now: number, renewalsPerTtl: number): number {
+    const ttl = this.#effectiveTtl;
+    const delay = Math.min(ttl / renewalsPerTtl, (this.validUntil - now) / 2);
+
+    const shortestTtl = this.#pendingShortenings.reduce((shortest, other) => Math.min(shortest, other.ttl), ttl);
+    return Math.max(delay, shortestTtl / RETRIES_PER_TTL, MIN_RETRY_MS);
   }
 
-  /** How long the lease lasts without a renewal, in ms. */
-  get #length(): number {
+  /** How long the lease lasts without another renewal, in ms. */
+  get #effectiveTtl(): number {
     return this.#initialTtl ?? this.ttl;
-  }
-
-  /** Whether the last renewal is not confirmed. */
-  get #isAwaited(): boolean {
-    return this.sent > this.#confirmed;
   }
 }
 
-/** The loss of a lease whose value Redis does not find in the key. */
+/** The loss to report when Redis replies that the key no longer holds the value. */
 export function lossOf(outcome: 'expired' | 'stolen'): Loss {
   return outcome === 'expired' ? { reason: outcome, detail: 'gone' } : { reason: outcome };
 }

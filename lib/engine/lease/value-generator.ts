@@ -1,101 +1,113 @@
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import { unescape } from 'node:querystring';
-import { permitsPrefixFor, permitsPrefixOf, permitsOf } from '../store/permits.js';
+import { EXCLUSIVE, permitsOf, permitsPrefixFor, permitsPrefixOf } from '../store/permits.js';
 
-const OWNER = /^([A-Za-z0-9._-]+:\d+:[a-z0-9]+#[a-z0-9]+)(?: (.*))?$/su;
-
-/**
- * Characters that are encoded in the value of a caller that shares the key. Few are, because each command reads the
- * value.
+/*
+ * The values that a lock key can hold. The parts in brackets are optional.
+ *
+ *   owner token        host:pid:instance#counter
+ *   exclusive holder   <owner token>[ <metadata>]
+ *   shared holder      <permits prefix><owner token>[/<encoded metadata>]
+ *   several holders    <shared holder> <expiry> <shared holder> <expiry> …
  */
+
+const EXCLUSIVE_VALUE = /^([A-Za-z0-9._-]+:\d+:[a-z0-9]+#[a-z0-9]+)(?: (.*))?$/su;
+
+/** Milliseconds since 1970, with spare digits for a server whose clock is wrong. */
+const EXPIRY = /^\d{1,15}$/u;
+
+/** What is percent-encoded in the metadata of a shared holder. Each command reads the value, so it is kept short. */
 // oxlint-disable-next-line no-control-regex -- Control characters too.
 const SEPARATORS = /[\u0000-\u0020\u007f%/]/gu;
 
-/** What the value of a key contains besides the token. */
+const MAX_HOST_LENGTH = 64;
+
+/** What a value contains besides the owner token. */
 export interface ValueOptions {
   readonly metadata?: string | undefined;
-  /** Default: 1. */
+  /** Default: `EXCLUSIVE`. */
   readonly permits?: number;
 }
 
 /**
- * Makes owner tokens, `host:pid:instance#counter`. Other processes recognise by this form that the holder will notify
- * them. A token is not a secret: anybody who can read it in Redis could also remove the key.
+ * Generates the values that one engine writes into lock keys. No value is ever generated twice.
+ *
+ * The form of the owner token shows other processes that the holder will wake them when it releases. The token is not a
+ * secret: anybody who can read it in Redis could also remove the key.
  */
 export class ValueGenerator {
   readonly #prefix: string;
   #counter = 0;
 
   constructor() {
-    const host =
-      hostname()
-        .replace(/[^A-Za-z0-9._-]/gu, '-')
-        .slice(0, 64) || 'localhost';
+    const safeHostname = hostname().replace(/[^A-Za-z0-9._-]/gu, '-');
+    const host = safeHostname.slice(0, MAX_HOST_LENGTH) || 'localhost';
     const instance = randomBytes(8).readBigUInt64BE().toString(36);
     this.#prefix = `${host}:${process.pid}:${instance}#`;
   }
 
-  /**
-   * A fresh owner token and, after a space, the metadata. A caller that shares the key says how many may hold it, and
-   * uses no spaces.
-   */
-  next({ metadata, permits = 1 }: ValueOptions = {}): string {
+  next({ metadata, permits = EXCLUSIVE }: ValueOptions = {}): string {
     this.#counter += 1;
     const token = this.#prefix + this.#counter.toString(36);
-    if (permits === 1) return metadata === undefined ? token : `${token} ${metadata}`;
+
+    if (permits === EXCLUSIVE) return metadata === undefined ? token : `${token} ${metadata}`;
     if (metadata === undefined) return permitsPrefixFor(permits) + token;
-    // Redis would return half of a surrogate pair as another character.
-    const text = Buffer.from(metadata).toString();
-    return `${permitsPrefixFor(permits)}${token}/${text.replace(SEPARATORS, encodeURIComponent)}`;
+
+    // Redis would return a lone surrogate as another character, and the value would no longer equal itself.
+    const wellFormed = Buffer.from(metadata).toString();
+    return `${permitsPrefixFor(permits)}${token}/${wellFormed.replace(SEPARATORS, encodeURIComponent)}`;
   }
 
-  /** Whether this process made the value. */
+  /** Whether the value came from this generator. */
   isOwn(value: string): boolean {
     return value.startsWith(this.#prefix, permitsPrefixOf(value).length);
   }
 }
 
-/** Whether a process with this package made the value. */
+/** Whether the value begins with an owner token, which means that a process with this package wrote it. */
 export function isOwner(value: string): boolean {
-  return OWNER.test(value);
+  return EXCLUSIVE_VALUE.test(value);
 }
 
-/** Parses the value of a plain lock. If another program made it, the whole value is the owner. */
+/** Parses the value of an exclusive lock. If another program wrote it, the whole value counts as the owner. */
 export function parseOwner(value: string): { owner: string; metadata: string | undefined } {
-  const match = OWNER.exec(value);
+  const match = EXCLUSIVE_VALUE.exec(value);
   return { owner: match?.[1] ?? value, metadata: match?.[2] };
 }
 
-/** One holder of a key. `end`: in milliseconds by the clock of Redis; `undefined` if the lease ends with the key. */
+/** One holder of a key, as Redis stores it. */
 export interface StoredHolder {
   readonly owner: string;
   readonly metadata: string | undefined;
   readonly permits: number;
+  /** When the lease expires, in ms on the clock of Redis. It is `undefined` if the lease expires with the key. */
   readonly end: number | undefined;
 }
 
-/** The end of a lease: milliseconds of the epoch, with room for a server whose clock is wrong. */
-const END = /^\d{1,15}$/u;
-
 /**
- * Parses the value of a key. Other programs may store anything: a value in another form counts as one holder, and the
- * whole value is its owner.
+ * Parses the value of a key. Other programs may store anything, so a value in an unknown form counts as one holder,
+ * whose owner is the whole value.
  */
 export function parseHolders(value: string): readonly StoredHolder[] {
-  if (permitsPrefixOf(value) === '') return [{ ...parseOwner(value), permits: 1, end: undefined }];
+  if (permitsPrefixOf(value) === '') return [{ ...parseOwner(value), permits: EXCLUSIVE, end: undefined }];
+
   const words = value.split(' ');
-  const isList =
-    words.length % 2 === 0 &&
-    words.every((word, index) => (index % 2 === 0 ? permitsPrefixOf(word) !== '' : END.test(word)));
-  if (!isList) return [parseSharer(value, undefined)];
-  return words.flatMap((word, index) => (index % 2 === 0 ? parseSharer(word, Number(words[index + 1])) : []));
+  if (!isHolderList(words)) return [parseSharedHolder(value, undefined)];
+
+  return words.flatMap((word, index) => (index % 2 === 0 ? parseSharedHolder(word, Number(words[index + 1])) : []));
 }
 
-/** Parses one holder that shares the key. */
-function parseSharer(text: string, end: number | undefined): StoredHolder {
+/** Whether the words are pairs of a shared holder and its expiry. */
+function isHolderList(words: readonly string[]): boolean {
+  if (words.length % 2 !== 0) return false;
+  return words.every((word, index) => (index % 2 === 0 ? permitsPrefixOf(word) !== '' : EXPIRY.test(word)));
+}
+
+function parseSharedHolder(text: string, end: number | undefined): StoredHolder {
   const [owner = '', metadata] = text.slice(permitsPrefixOf(text).length).split('/');
   const permits = permitsOf(text);
+
   if (!isOwner(owner)) return { owner: text, metadata: undefined, permits, end };
   return { owner, metadata: metadata === undefined ? undefined : unescape(metadata), permits, end };
 }

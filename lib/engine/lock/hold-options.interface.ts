@@ -1,14 +1,14 @@
-/** What a caller wants while it holds the lock. */
+/** The options of a caller that apply while it holds the lock. */
 export interface HoldOptions {
   readonly ttl: number;
   readonly maxHold?: number | undefined;
   readonly minHold: number;
-  /** What metrics and traces call the lock. */
+  /** The name of the lock in metrics and traces. */
   readonly label?: string | undefined;
-  /** The method under `@WithLock()` that runs under the lock. */
+  /** The decorated method that runs under the lock, if there is one. */
   readonly target?: string | undefined;
-  /** What `withLock()` waits for at its end. */
+  /** Whether `withLock()` waits for Redis to confirm the release, or only sends it. */
   readonly release: 'confirmed' | 'sent';
-  /** Where the lock was acquired. Only for locks that their callers have to release. */
+  /** Where the lock was acquired. Only set if the caller has to release the lock itself. */
   origin?: { readonly place: string | undefined } | undefined;
 }

@@ -1,39 +1,43 @@
 import type { HandOver } from '../context/lock-monitor.interface.js';
 import { steadyNow, type Clock, type Timer } from '../time/clock.js';
 
-/** How the first caller got the lock. */
+/** How and when a lock was acquired. */
 export interface HoldStart {
   readonly fencingToken: number;
-  /** When it asked, without jumps of the clock. */
+  /** When the caller requested the lock, in `steadyNow()` time. */
   readonly requestedAt: number;
-  /** When it got the lock, on the monotonic clock. */
+  /** When the caller got the lock, on the monotonic clock. */
   readonly heldAt: number;
   readonly handOver: HandOver;
 }
 
-/** How long the first caller waited for a lock, how long it has been held, and what `minHold` and `maxHold` demand. */
+/**
+ * Measures the wait for a lock and the time that it is held, and keeps track of `minHold` and `maxHold`.
+ *
+ * None of these count jumps of the clock, unlike the deadline of a lease. Each `now` that is passed in is a time of the
+ * monotonic clock, from which the jumps are subtracted here.
+ */
 export class HoldTimer {
   readonly #clock: Clock;
-  readonly #since: number;
+  readonly #requestedAt: number;
   readonly #heldAt: number;
-  /** `Clock.jumped` at that moment. */
-  readonly #jumped: number;
+  readonly #jumpedMsAtStart: number;
   #acquiredAt: number | undefined;
-  /** Until when `minHold` keeps the key taken, without jumps of the clock; 0 without. */
-  #keepUntil = 0;
-  /** When `maxHold` is over, without jumps of the clock. */
-  #end = Infinity;
-  #timer: Timer;
+  /** In `steadyNow()` time, or 0 without `minHold`. */
+  #minHoldEndsAt = 0;
+  /** In `steadyNow()` time. */
+  #maxHoldEndsAt = Infinity;
+  #maxHoldTimer: Timer;
 
   constructor(clock: Clock, { requestedAt, heldAt }: HoldStart) {
     this.#clock = clock;
-    this.#since = requestedAt;
+    this.#requestedAt = requestedAt;
     this.#heldAt = heldAt;
-    this.#jumped = clock.jumpedMs;
+    this.#jumpedMsAtStart = clock.jumpedMs;
   }
 
   get waitedMs(): number {
-    return Math.round(this.#heldAt - this.#jumped - this.#since);
+    return Math.round(this.#heldAt - this.#jumpedMsAtStart - this.#requestedAt);
   }
 
   /** In milliseconds since 1970. */
@@ -41,34 +45,32 @@ export class HoldTimer {
     return (this.#acquiredAt ??= Math.floor(this.#clock.epoch() - (this.#clock.now() - this.#heldAt)));
   }
 
-  /** Without jumps of the clock. `now`: on the monotonic clock. */
   heldMs(now: number): number {
-    return now - this.#heldAt - (this.#clock.jumpedMs - this.#jumped);
+    const jumpedMsSinceStart = this.#clock.jumpedMs - this.#jumpedMsAtStart;
+    return now - this.#heldAt - jumpedMsSinceStart;
   }
 
-  /** Keeps the key taken for at least `minHold` milliseconds from now. */
-  keepTaken(minHold: number): void {
-    this.#keepUntil = Math.max(this.#keepUntil, steadyNow(this.#clock) + minHold);
+  /** Starts a `minHold` from now. An earlier one that ends later stays in force. */
+  startMinHold(minHold: number): void {
+    this.#minHoldEndsAt = Math.max(this.#minHoldEndsAt, steadyNow(this.#clock) + minHold);
   }
 
-  /** Milliseconds for which `minHold` still keeps the key taken. */
   get minHoldLeft(): number {
-    return this.#keepUntil === 0 ? 0 : Math.max(0, Math.ceil(this.#keepUntil - steadyNow(this.#clock)));
+    if (this.#minHoldEndsAt === 0) return 0;
+    return Math.max(0, Math.ceil(this.#minHoldEndsAt - steadyNow(this.#clock)));
   }
 
-  /** Calls back after `maxHold` milliseconds, unless the hold ends earlier. */
-  limitTo(maxHold: number, onOver: () => void): void {
-    this.#end = steadyNow(this.#clock) + maxHold;
-    this.#timer = this.#clock.setTimer(maxHold, onOver, 'background', 'steady');
+  /** Calls `onOver` after `maxHold` ms, unless `stop()` comes first. */
+  startMaxHold(maxHold: number, onOver: () => void): void {
+    this.#maxHoldEndsAt = steadyNow(this.#clock) + maxHold;
+    this.#maxHoldTimer = this.#clock.setTimer(maxHold, onOver, 'background', 'steady');
   }
 
-  /** Whether `maxHold` is over, at a time of the monotonic clock. */
-  isOverAt(now: number): boolean {
-    return this.#end !== Infinity && now - this.#clock.jumpedMs >= this.#end;
+  isMaxHoldOverAt(now: number): boolean {
+    return this.#maxHoldEndsAt !== Infinity && now - this.#clock.jumpedMs >= this.#maxHoldEndsAt;
   }
 
-  /** The caller no longer holds the lock. */
   stop(): void {
-    this.#clock.clearTimer(this.#timer);
+    this.#clock.clearTimer(this.#maxHoldTimer);
   }
 }

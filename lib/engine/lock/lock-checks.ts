@@ -3,30 +3,32 @@ import { printValue } from '../../errors/print-value.js';
 import { MAX_TIMER_MS, MIN_TTL_MS } from '../../redis-lock.constants.js';
 import { durationHint, parseDuration } from '../time/duration.js';
 import type { LockStore } from '../store/lock-store.interface.js';
+import { EXCLUSIVE, READERS } from '../store/permits.js';
 import type { WaitOptions } from '../queue/wait-request.js';
 import type { HoldOptions } from './hold-options.interface.js';
 
 /**
- * Checks the length of a lease, and returns it in milliseconds.
+ * Checks a `ttl`, which may be a duration such as `'5s'`, and returns it in milliseconds.
  *
  * @throws {RedisLockOptionsError}
  */
 export function checkTtl(ttl: unknown): number {
   const ms = typeof ttl === 'string' ? parseDuration(ttl) : ttl;
-  if (isLeaseLength(ms)) return ms;
+  if (isValidTtl(ms)) return ms;
 
   const range = `pass an integer number of milliseconds from ${MIN_TTL_MS} to ${MAX_TIMER_MS}`;
   const remedy = typeof ttl === 'string' ? `${range}; ${durationHint(ttl)}` : range;
   throw new RedisLockOptionsError({ option: 'ttl', value: printValue(ttl), remedy });
 }
 
-function isLeaseLength(ms: unknown): ms is number {
-  return Number.isInteger(ms) && (ms as number) >= MIN_TTL_MS && (ms as number) <= MAX_TIMER_MS;
+function isValidTtl(ms: unknown): ms is number {
+  if (typeof ms !== 'number' || !Number.isInteger(ms)) return false;
+  return ms >= MIN_TTL_MS && ms <= MAX_TIMER_MS;
 }
 
 /**
- * Checks whether a caller may share its lock with others. Decorators also call this, with the terms that are known by
- * then.
+ * Checks that `permits` or `shared` can be used with these keys, options and store. Decorators call this too, with the
+ * options that are known before the first call.
  *
  * @throws {RedisLockOptionsError}
  */
@@ -35,15 +37,21 @@ export function checkSharing(
   { permits, minHold }: Pick<WaitOptions, 'permits'> & Pick<HoldOptions, 'minHold'>,
   store: Pick<LockStore, 'isShareable'>,
 ): void {
-  if (permits === 1) return;
-  const isReader = permits === Infinity;
-  const [option, value] = isReader ? ['shared', 'true'] : ['permits', String(permits)];
-  const refuse = (remedy: string): never => {
-    throw new RedisLockOptionsError({ option, value, remedy });
-  };
-  if (keys.length > 1) refuse('pass a single key, because several keys cannot be shared with other callers');
-  if (store.isShareable !== true) {
-    refuse('leave it out, because on independent servers a lock has one holder at a time');
+  if (permits === EXCLUSIVE) return;
+
+  if (keys.length > 1) {
+    throw sharingError(permits, 'pass a single key, because several keys cannot be shared with other callers');
   }
-  if (isReader && minHold > 0) refuse('pass minHold: 0 with it, because readers do not keep a lock after its release');
+  if (store.isShareable !== true) {
+    throw sharingError(permits, 'leave it out, because on independent servers a lock has one holder at a time');
+  }
+  if (permits === READERS && minHold > 0) {
+    throw sharingError(permits, 'pass minHold: 0 with it, because readers do not keep a lock after its release');
+  }
+}
+
+/** Names the option as the caller wrote it. */
+function sharingError(permits: number, remedy: string): RedisLockOptionsError {
+  const [option, value] = permits === READERS ? ['shared', 'true'] : ['permits', String(permits)];
+  return new RedisLockOptionsError({ option, value, remedy });
 }

@@ -1,46 +1,55 @@
 import { DEFAULT_TTL_MS } from '../../redis-lock.constants.js';
 import type { EngineContext } from '../context/engine-context.interface.js';
-import type { HeldLease } from '../lease/lease.interface.js';
 import { NO_MONITOR } from '../context/lock-monitor.interface.js';
-import { steadyNow } from '../time/clock.js';
+import type { HeldLease } from '../lease/lease.interface.js';
+import { steadyNow, type Clock } from '../time/clock.js';
 import { HeldLock } from './held-lock.js';
+import type { HoldOptions } from './hold-options.interface.js';
+import type { HoldStart } from './hold-timer.js';
 import { LockHandle } from './lock-handle.js';
 
-let lastToken = 0;
+const OPTIONS: HoldOptions = { ttl: DEFAULT_TTL_MS, minHold: 0, release: 'confirmed' };
 
-/** A lock for tests that do not care about locks. It is never lost, and does not exclude other callers. */
+let lastFencingToken = 0;
+
+/** A lock for tests that do not care about locking. It is never lost, and does not exclude other callers. */
 export function passThroughLock(context: EngineContext, key: string): LockHandle {
-  const lease: HeldLease = {
+  const { clock } = context;
+
+  lastFencingToken += 1;
+  const start: HoldStart = {
+    requestedAt: steadyNow(clock),
+    heldAt: clock.now(),
+    fencingToken: lastFencingToken,
+    handOver: 'local',
+  };
+
+  const lock = new HeldLock({ ...context, monitor: NO_MONITOR }, [endlessLease(clock, key)], OPTIONS, start);
+  return new LockHandle(lock, OPTIONS);
+}
+
+/** A lease that exists in no store. */
+function endlessLease(clock: Clock, key: string): HeldLease {
+  const value = 'stand-in';
+  const ttl = DEFAULT_TTL_MS;
+
+  return {
     key,
-    value: 'stand-in',
-    ttl: DEFAULT_TTL_MS,
-    longestTtl: DEFAULT_TTL_MS,
-    renewals: undefined,
+    value,
+    ttl,
+    longestTtl: ttl,
     validUntil: Number.MAX_SAFE_INTEGER / 2,
+    renewalsInFlight: undefined,
+    isHeldAt: () => true,
     addHolder: () => undefined,
     hasHolder: () => true,
-    toCleanupTask: (keepFor) => ({
-      key,
-      value: 'stand-in',
-      ttl: DEFAULT_TTL_MS,
-      keepUntil: steadyNow(context.clock) + keepFor,
-    }),
-    isHeldAt: () => true,
+    tryHandOver: () => true,
     renew: () => Promise.resolve(),
     setTtl: () => Promise.resolve(),
     expireIn: () => Promise.resolve(),
-    detach: () => undefined,
     stopRenewalFor: () => undefined,
-    tryHandOver: () => true,
     release: () => Promise.resolve('released'),
+    detach: () => undefined,
+    toCleanupTask: (keepFor) => ({ key, value, ttl, keepUntil: steadyNow(clock) + keepFor }),
   };
-  const terms = { ttl: DEFAULT_TTL_MS, minHold: 0, release: 'confirmed' } as const;
-  const { clock } = context;
-  const start = {
-    requestedAt: steadyNow(clock),
-    heldAt: clock.now(),
-    fencingToken: (lastToken += 1),
-    handOver: 'local',
-  } as const;
-  return new LockHandle(new HeldLock({ ...context, monitor: NO_MONITOR }, [lease], terms, start), terms);
 }

@@ -2,73 +2,87 @@ import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js'
 import { MAX_TICKET_LENGTH } from '../../redis-lock.constants.js';
 import type { HeldLeases } from '../lease/lease.interface.js';
 import type { LockStore } from '../store/lock-store.interface.js';
-import { permitsOf } from '../store/permits.js';
+import { EXCLUSIVE, permitsOf } from '../store/permits.js';
 
-/** The version of the format, with which each ticket begins. */
-const VERSION = '1.';
+const VERSION_PREFIX = '1.';
 
-/** What a ticket says. */
+/**
+ * What a caller needs to continue a lock that was handed off. As text, a ticket is `1.<value in base64url>`, followed
+ * by `.<minHoldMargin>` if there is one.
+ */
 export interface Ticket {
-  /** The value of the key. */
+  /** The value that the key holds until the ticket is redeemed. */
   readonly value: string;
   /**
-   * How long before the end of the lease in Redis `minHold` is over, in ms; `undefined` without `minHold`. The clocks
-   * of the two processes may differ, so the ticket contains no time of day.
+   * How many ms before the key's expiry `minHold` is over, or `undefined` without `minHold`. It is not a time of day,
+   * because the clocks of the two processes may differ.
    */
   readonly minHoldMargin: number | undefined;
 }
 
 export function ticketFor(value: string, minHoldMargin?: number): string {
-  return VERSION + Buffer.from(value).toString('base64url') + (minHoldMargin === undefined ? '' : `.${minHoldMargin}`);
+  const ticket = VERSION_PREFIX + Buffer.from(value).toString('base64url');
+  return minHoldMargin === undefined ? ticket : `${ticket}.${minHoldMargin}`;
 }
 
-/** Reads a ticket; `undefined` if it is not one. */
-export function readTicket(ticket: string): Ticket | undefined {
-  if (!ticket.startsWith(VERSION) || ticket.length > MAX_TICKET_LENGTH) return undefined;
-  const [encoded, digits] = ticket.slice(VERSION.length).split('.');
-  const value = Buffer.from(encoded ?? '', 'base64url').toString();
-  const minHoldMargin = digits === undefined ? undefined : Number(digits);
-  return ticketFor(value, minHoldMargin) === ticket && value !== '' && !Number.isNaN(minHoldMargin)
-    ? { value, minHoldMargin }
-    : undefined;
+/** Returns `undefined` if the text is not a ticket. */
+export function readTicket(text: string): Ticket | undefined {
+  if (!text.startsWith(VERSION_PREFIX) || text.length > MAX_TICKET_LENGTH) return undefined;
+
+  const [encodedValue = '', margin] = text.slice(VERSION_PREFIX.length).split('.');
+  const value = Buffer.from(encodedValue, 'base64url').toString();
+  const minHoldMargin = margin === undefined ? undefined : Number(margin);
+  if (value === '' || Number.isNaN(minHoldMargin)) return undefined;
+
+  // Decoding skips invalid characters, so only a text that encodes back to itself is accepted.
+  return ticketFor(value, minHoldMargin) === text ? { value, minHoldMargin } : undefined;
 }
 
 /**
- * Checks whether a caller can continue the lock of a ticket.
+ * Checks that a call with these keys and options can redeem a ticket.
  *
  * @throws {RedisLockOptionsError}
  */
 export function checkTicket(keys: readonly string[], { permits }: { readonly permits: number }): void {
-  const refuse = (message: string): never => {
-    throw new RedisLockOptionsError({ option: 'ticket', message });
-  };
   if (keys.length > 1) {
-    refuse('A ticket continues a lock on a single key. Pass the key of the lock that was handed off.');
+    throw ticketError('A ticket continues a lock on a single key. Pass the key of the lock that was handed off.');
   }
-  if (permits !== 1) refuse('A ticket continues a lock with a single holder. Leave out permits and shared.');
+  if (permits !== EXCLUSIVE) {
+    throw ticketError('A ticket continues a lock with a single holder. Leave out permits and shared.');
+  }
 }
 
 /**
- * Checks whether another caller could continue a lock with these leases.
+ * Checks that a lock with these leases can be handed off.
  *
  * @throws {RedisLockOptionsError}
  */
-export function checkHandOff({ replace }: Pick<LockStore, 'replace'>, leases: HeldLeases, holders: number): void {
-  const refuse = (message: string): never => {
-    throw new RedisLockOptionsError({ option: 'handOff()', message });
-  };
-  if (replace === undefined) {
-    refuse('handOff() does not work on independent servers. Release the lock, and acquire it where it is needed.');
-  }
-  if (leases.length > 1) {
-    refuse('handOff() works on a single key, but this lock has several. Acquire one lock per key.');
-  }
-  if (permitsOf(leases[0].value) !== 1) {
-    refuse('handOff() does not work with permits or shared. Release the lock, and acquire it where it is needed.');
-  }
-  if (holders > 1) {
-    refuse(
-      "handOff() does not work while an inner call shares the lock (reentry: 'share'). Call it when the inner call has ended.",
+export function checkHandOff(store: Pick<LockStore, 'replace'>, leases: HeldLeases, handleCount: number): void {
+  if (store.replace === undefined) {
+    throw handOffError(
+      'handOff() does not work on independent servers. Release the lock, and acquire it where it is needed.',
     );
   }
+  if (leases.length > 1) {
+    throw handOffError('handOff() works on a single key, but this lock has several. Acquire one lock per key.');
+  }
+  if (permitsOf(leases[0].value) !== EXCLUSIVE) {
+    throw handOffError(
+      'handOff() does not work with permits or shared. Release the lock, and acquire it where it is needed.',
+    );
+  }
+  if (handleCount > 1) {
+    throw handOffError(
+      "handOff() does not work while an inner call shares the lock (reentry: 'share'). " +
+        'Call it when the inner call has ended.',
+    );
+  }
+}
+
+function ticketError(message: string): RedisLockOptionsError {
+  return new RedisLockOptionsError({ option: 'ticket', message });
+}
+
+function handOffError(message: string): RedisLockOptionsError {
+  return new RedisLockOptionsError({ option: 'handOff()', message });
 }

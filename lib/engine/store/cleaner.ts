@@ -1,49 +1,54 @@
-import type { LockStore } from './lock-store.interface.js';
 import { steadyNow, type Clock } from '../time/clock.js';
-import { asStoreFailure } from './deadline.js';
 import { trace } from '../util/trace.js';
 import { WaitGroup } from '../util/wait-group.js';
+import { asStoreFailure } from './deadline.js';
+import type { LockStore } from './lock-store.interface.js';
 
-const RETRY_MS = 50;
-const RETRY_CAP_MS = 1_000;
+const FIRST_RETRY_MS = 50;
+const MAX_RETRY_MS = 1_000;
 
-/**
- * A removal is given up after this many times the `ttl`. A client may hold a command back beyond the end of the lease.
- */
+/** A client may hold a command back beyond the end of its lease, so retries go on for this many times the `ttl`. */
 const GIVE_UP_FACTOR = 2;
 
-/**
- * When to look again for a value whose command may still be under way on a lost connection: milliseconds after the
- * previous time.
- */
-const REVISITS_MS = [1_000, 4_000];
+/** The delays before a value that is in doubt is removed a second and a third time. */
+const IN_DOUBT_DELAYS_MS = [1_000, 4_000];
 
-/** How many values are removed at a time. Any others stay until their leases end. */
+/** Bounds the memory during an outage. Values beyond this number stay in Redis until they expire. */
 const MAX_REMOVALS = 10_000;
 
-/** What Redis may have of this process although no caller wants it. */
+/** Something that this process may have left in Redis, and that no caller wants. */
 export interface CleanupTask {
   readonly key: string;
   /** The value that may be in the key. */
   readonly value: string;
+  /** The longest time for which Redis keeps the value by itself, in ms. */
   readonly ttl: number;
-  /** Until when the key stays taken, without jumps of the clock. Default: 0, no longer. */
+  /** Until when the key stays taken, in `steadyNow()` time. By default it is freed at once. */
   readonly keepUntil?: number;
-  /** The value of a ticket, which the key gets back instead, and by how many ms the lease lasts longer than the ticket. */
-  readonly ticketToRestore?: { readonly value: string; readonly excess: number } | undefined;
-  /** Whether the process may be in the queue of the key. Default: `false`. */
+  /** Set if the value has replaced that of a ticket. The key then gets the ticket's value back, and stays taken. */
+  readonly ticketToRestore?: TicketToRestore | undefined;
+  /** Whether the process may have an entry in the key's queue. Default: `false`. */
   readonly isQueued?: boolean;
 }
 
+export interface TicketToRestore {
+  readonly value: string;
+  /** By how many ms redeeming the ticket has extended the key. */
+  readonly excess: number;
+}
+
 /**
- * Sees to it that nothing stays in Redis that no caller wants. Each removal is repeated until the store confirms it, or
- * until the lease must have ended. It compares the value before it changes the key, so repeating it is safe.
+ * Removes values and queue entries that no caller wants from one store, so that other processes need not wait for them
+ * to expire. Each removal is retried until the store confirms it, or until the value must have expired. A removal
+ * compares the value before it changes the key, so it is safe to repeat.
+ *
+ * A value is *in doubt* if a command that writes it got no reply. That command may reach Redis after the removal, so
+ * such a value is removed again during the next seconds.
  */
 export class Cleaner {
-  /** Values that may still get into their keys, by a command without an answer. */
-  readonly #inDoubt = new Set<string>();
-  /** What is left to remove. It stays under way while the store does not answer. */
+  /** The removals that are in flight, or waiting for a retry. */
   readonly removals = new WaitGroup();
+  readonly #inDoubt = new Set<string>();
   #isStopped = false;
 
   constructor(
@@ -51,7 +56,7 @@ export class Cleaner {
     private readonly clock: Clock,
   ) {}
 
-  /** Notes that a command may still put the value into its key. */
+  /** Records that a command may still write the value into its key. */
   markInDoubt(value: string): void {
     if (this.#inDoubt.size < MAX_REMOVALS) this.#inDoubt.add(value);
   }
@@ -60,56 +65,70 @@ export class Cleaner {
     return this.#inDoubt.has(value);
   }
 
-  /** Removes it now, or as soon as the store answers again. */
+  /** Carries out the task in the background: now, or as soon as the store works again. */
   remove(task: CleanupTask): void {
-    if (this.removals.count >= MAX_REMOVALS) return void this.#inDoubt.delete(task.value);
-    void this.removals.track(this.#remove(task)).then(() => {
-      this.removeAgainIfInDoubt(task);
-    });
+    if (this.removals.count >= MAX_REMOVALS) {
+      this.#inDoubt.delete(task.value);
+      return;
+    }
+
+    void this.removals.track(this.#removeWithRetries(task)).then(() => this.removeAgainIfInDoubt(task));
   }
 
-  /** Gives up on what is left. */
+  /** If the value is in doubt, removes it during the next seconds, in case that a delayed command writes it. */
+  removeAgainIfInDoubt(task: CleanupTask): void {
+    if (this.#inDoubt.has(task.value)) void this.#removeAgainLater(task);
+  }
+
+  /** Gives up all retries. */
   stop(): void {
     this.#isStopped = true;
   }
 
-  async #remove(task: CleanupTask): Promise<void> {
+  async #removeWithRetries(task: CleanupTask): Promise<void> {
     const giveUpAt = steadyNow(this.clock) + task.ttl * GIVE_UP_FACTOR;
-    for (let delay = RETRY_MS; !this.#isStopped; delay = Math.min(delay * 2, RETRY_CAP_MS)) {
+
+    for (let delay = FIRST_RETRY_MS; !this.#isStopped; delay = Math.min(delay * 2, MAX_RETRY_MS)) {
       try {
-        return void (await this.#ask(task));
+        await this.#send(task);
+        return;
       } catch (error) {
         const { transient, quarantine } = asStoreFailure(error);
-        // If the value of a ticket cannot be put back, the key is released.
+
+        // If the ticket cannot be restored, the key is released instead.
         if (!transient && task.ticketToRestore !== undefined) {
-          return this.#remove({ ...task, ticketToRestore: undefined });
+          return this.#removeWithRetries({ ...task, ticketToRestore: undefined });
         }
-        // A closed server of a quorum only refuses if the key is free.
-        if (!transient || quarantine || this.store.repeatsReleases || steadyNow(this.clock) >= giveUpAt) return;
+        if (!transient || this.store.repeatsReleases) return;
+        // A quarantined server only rejects a removal if the key is free.
+        if (quarantine !== undefined) return;
+        if (steadyNow(this.clock) >= giveUpAt) return;
       }
       await this.#sleep(delay);
     }
   }
 
-  /** Removes the value if it arrives in Redis within the next seconds. By then, the process may be in the queue again. */
-  removeAgainIfInDoubt(task: CleanupTask): void {
-    if (!this.#inDoubt.has(task.value)) return;
-    void (async () => {
-      for (const delay of REVISITS_MS) {
-        await this.#sleep(delay);
-        if (!this.#isStopped) await this.#ask({ ...task, isQueued: false }).catch(() => undefined);
-      }
-      this.#inDoubt.delete(task.value);
-    })();
+  async #removeAgainLater(task: CleanupTask): Promise<void> {
+    for (const delay of IN_DOUBT_DELAYS_MS) {
+      await this.#sleep(delay);
+      // By now the process may be in the queue for another caller, so its queue entry has to stay.
+      if (!this.#isStopped) await this.#send({ ...task, isQueued: false }).catch(() => undefined);
+    }
+    this.#inDoubt.delete(task.value);
   }
 
-  async #ask({ key, value, keepUntil = 0, isQueued = false, ticketToRestore }: CleanupTask): Promise<unknown> {
+  async #send({ key, value, keepUntil = 0, isQueued = false, ticketToRestore }: CleanupTask): Promise<unknown> {
     trace?.(key, `removed from Redis: ${value}${isQueued ? ', and the place in the queue' : ''}`);
     if (isQueued) return this.store.leaveQueue(key, value);
+
     if (ticketToRestore !== undefined) {
-      return this.store.replace?.(key, value, ticketToRestore.value, -ticketToRestore.excess);
+      // `replace()` takes a negative `ttl` as the time by which to shorten the key.
+      const shortenBy = ticketToRestore.excess;
+      return this.store.replace?.(key, value, ticketToRestore.value, -shortenBy);
     }
-    return this.store.release(key, value, Math.max(0, Math.ceil(keepUntil - steadyNow(this.clock))));
+
+    const keepFor = Math.max(0, Math.ceil(keepUntil - steadyNow(this.clock)));
+    return this.store.release(key, value, keepFor);
   }
 
   #sleep(ms: number): Promise<void> {
