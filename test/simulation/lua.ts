@@ -1,9 +1,9 @@
 import { compileFunction } from 'node:vm';
 
 /**
- * Translates the Lua scripts of the package into JavaScript, and runs them. Only knows the part of Lua that they use. An
- * interpreter such as fengari needs a hundred times as long for a script. Lua functions return several values, so here they
- * return arrays.
+ * Translates the Lua scripts of the package into JavaScript, and runs them. It only knows the part of Lua that they
+ * use. An interpreter such as fengari needs a hundred times as long for a script. Lua functions return several values,
+ * so here they return arrays.
  *
  * Versions of Lua differ in how they convert between text and numbers, so an implicit conversion is an error here.
  */
@@ -16,11 +16,12 @@ type Program = (keys: readonly string[], args: readonly string[], redis: object,
 /** The operators, from those that bind least. */
 const LEVELS = [['or'], ['and'], ['<', '>', '<=', '>=', '~=', '=='], ['..'], ['+', '-'], ['*', '/', '%']];
 const TOKEN = /(?:--.*|\s)*(?:([A-Za-z_]\w*|\d+|'[^']*'|\.\.|[=~<>]=|[-+*/%#<>=(){}[\].,])|$)/gy;
-const ENDS = [undefined, 'end', 'else', 'elseif', 'until'];
+const ENDS = [undefined, 'end', 'else', 'elseif'];
 
-/** `isList`: the code stands for an array, because it calls a function. */
+/** A translated expression. */
 interface Code {
   readonly text: string;
+  /** Whether it calls a function, and so stands for an array of results. */
   readonly isList?: boolean;
 }
 
@@ -34,11 +35,10 @@ class Translator {
     this.#tokens = [...lua.matchAll(TOKEN)].map(([, token]) => token);
   }
 
-  /** `end`: a last statement. */
-  block(end = ''): string {
+  block(lastStatement = ''): string {
     const statements: string[] = [];
     while (!ENDS.includes(this.#next)) statements.push(this.#statement());
-    return `{ ${[...statements, end].join(';\n')} }`;
+    return `{ ${[...statements, lastStatement].join(';\n')} }`;
   }
 
   get #next(): string | undefined {
@@ -70,8 +70,9 @@ class Translator {
     if (this.#accept('for')) return this.#for();
     if (this.#accept('return')) return `return [${ENDS.includes(this.#next) ? '' : this.#list()}]`;
     if (this.#accept('while')) return `while (is(${this.#condition('do')})) ${this.#blockUntil('end')}`;
-    if (this.#accept('repeat')) return `do ${this.#blockUntil('until')} while (!is(${this.#one()}))`;
     if (this.#accept('if')) return this.#if();
+    if (this.#accept('break')) return 'break';
+
     const targets = [this.#operand()];
     while (this.#accept(',')) targets.push(this.#operand());
     if (!this.#accept('=')) return targets.map(({ text }) => text).join();
@@ -81,7 +82,8 @@ class Translator {
   #local(): string {
     if (this.#accept('function')) {
       const name = this.#take() + this.#take('(');
-      return `function ${name}${this.#accept(')') ? '' : this.#closed(this.#names(), ')')}) ${this.#closed(this.block('return []'), 'end')}`;
+      const parameters = this.#accept(')') ? '' : this.#closed(this.#names(), ')');
+      return `function ${name}${parameters}) ${this.#closed(this.block('return []'), 'end')}`;
     }
     const names = this.#names();
     return `let ${this.#accept('=') ? assign(names, this.#list()) : names}`;
@@ -143,8 +145,9 @@ class Translator {
 
   #operand(): Code {
     const token = this.#take();
-    if (token === '{') return { text: `[${this.#accept('}') ? '' : this.#closed(this.#list(), '}')}]` };
-    if (token.startsWith("'")) return { text: JSON.stringify(token.slice(1, -1)) };
+    if (token === '{') return { text: this.#table() };
+    if (token.startsWith("'")) return { text: JSON.stringify(decodeEscapes(token.slice(1, -1))) };
+
     let code: Code = { text: token === '(' ? `(${this.#condition(')')})` : token === 'nil' ? 'undefined' : token };
     for (;;) {
       if (this.#accept('.')) code = { text: `${oneOf(code)}.${this.#take()}` };
@@ -155,6 +158,22 @@ class Translator {
     }
   }
 
+  /** A table is either a list, which becomes an array, or has named fields, and becomes an object. */
+  #table(): string {
+    if (this.#accept('}')) return '[]';
+
+    const hasFields = this.#tokens[this.#at + 1] === '=';
+    if (!hasFields) return `[${this.#closed(this.#list(), '}')}]`;
+
+    const fields: string[] = [];
+    while (!this.#accept('}')) {
+      const name = this.#closed(this.#take(), '=');
+      fields.push(`${name}: ${this.#one()}`);
+      this.#accept(',');
+    }
+    return `({ ${fields.join()} })`;
+  }
+
   #closed(text: string, end: string): string {
     this.#take(end);
     return text;
@@ -162,6 +181,11 @@ class Translator {
 }
 
 const assign = (names: string, values: string): string => `[${names}] = [${values}]`;
+
+/** The scripts write a control character as a backslash and three decimal digits. */
+function decodeEscapes(text: string): string {
+  return text.replaceAll(/\\(\d{3})/gu, (_, code: string) => String.fromCodePoint(Number(code)));
+}
 
 function combine(operator: string, left: string, right: string): string {
   if (operator === 'and') return `(is(it = ${left}) ? ${right} : it)`;
@@ -238,7 +262,8 @@ const programs = new Map<string, Program>();
 export function runLua(lua: string, keys: readonly string[], args: readonly string[], run: RunCommand): unknown {
   let program = programs.get(lua);
   if (program === undefined) {
-    const text = `const { ${Object.keys(LIBRARY).join()} } = library; let it; ${new Translator(lua).block('return []')}`;
+    const body = new Translator(lua).block('return []');
+    const text = `const { ${Object.keys(LIBRARY).join()} } = library; let it; ${body}`;
     program = compileFunction(text, ['KEYS', 'ARGV', 'redis', 'library']) as Program;
     programs.set(lua, program);
   }
