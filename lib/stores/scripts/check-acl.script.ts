@@ -1,31 +1,33 @@
 import { defineScript } from './define-script.js';
+import { lua } from './lua-template.js';
 
 /**
- * Runs each command that the other scripts need, except PUBLISH. So it fails with the first one that the Redis user may not
- * run. Each command has a line of its own, because some servers only name the line.
- *
- * `KEYS[1]`: a key that never exists. Needs Redis 6.2. O(1).
+ * Runs each command that the other scripts need, except PUBLISH. So it fails with the first one that the Redis user may
+ * not run. Each command has a line of its own, because some servers only name the line. Needs Redis 6.2. O(1).
  */
 export const CHECK_ACL = defineScript(
   'try-rights',
-  /* lua */ `
-local key = KEYS[1]
-redis.call('DEL', key)
-redis.call('GET', key)
-redis.call('PTTL', key)
-redis.call('PEXPIRE', key, 1)
-redis.call('TIME')
-redis.call('ZCARD', key)
-redis.call('ZRANGE', key, 0, 0)
-redis.call('ZSCORE', key, '')
-redis.call('ZREM', key, '')
-redis.call('HGET', key, '')
-redis.call('HDEL', key, '')
-redis.call('SET', key, '')
-redis.call('DEL', key)
-redis.call('ZADD', key, 0, '')
-redis.call('DEL', key)
-redis.call('HSET', key, '', '')
-redis.call('DEL', key)
-`,
+  lua`
+    -- Runs each command that the other scripts need, except PUBLISH, and fails if the Redis user may not run one.
+
+    local key = KEYS[1] -- a key that does not exist, before or afterwards
+
+    redis.call('DEL', key)
+    redis.call('GET', key)
+    redis.call('PTTL', key)
+    redis.call('PEXPIRE', key, 1)
+    redis.call('TIME')
+    redis.call('ZCARD', key)
+    redis.call('ZRANGE', key, 0, 0)
+    redis.call('ZSCORE', key, '')
+    redis.call('ZREM', key, '')
+    redis.call('HGET', key, '')
+    redis.call('HDEL', key, '')
+    redis.call('SET', key, '')
+    redis.call('DEL', key)
+    redis.call('ZADD', key, 0, '')
+    redis.call('DEL', key)
+    redis.call('HSET', key, '', '')
+    redis.call('DEL', key)
+  `,
 );

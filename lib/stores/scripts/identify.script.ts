@@ -1,36 +1,42 @@
 import type { IdentifyRequest, QuorumMember } from '../../engine/store/lock-store.interface.js';
 import { defineScript, type ScriptArgs } from './define-script.js';
-import { CLOCK_MS } from './fencing.lua.js';
+import { CLOCK_MS, READ_CLOCK } from './fencing.lua.js';
+import { lua } from './lua-template.js';
 
 /**
- * Asks a server of a quorum for its name, or gives it one. The server stores its marker as `<name> opens <ms> ttl
- * <ms>`: its name, the time by its clock from which it grants locks, and the longest lease of all processes.
+ * Reads the node ID of a server of a quorum, or assigns one. The server stores it in its marker, together with the time
+ * by its own clock at which its quarantine ends, and the longest lease of all processes. Needs Redis 5. O(1).
  *
- * `KEYS[1]`: the marker, a key without an expiry. `ARGV[1]`: the name for a server that has none, or `''` to only ask.
- * `ARGV[2]`: the ms for which a server that gets its name here grants no locks. `ARGV[3]`: the longest lease of the
- * process, in ms. Needs Redis 5. O(1).
- *
- * Replies nil if the server has no name, otherwise `{ name, ms }` with the longest lease of all processes.
+ * Replies nil if the server has no node ID, otherwise `{ node ID, longest lease in ms }`.
  */
 export const IDENTIFY = defineScript(
   'introduce',
-  /* lua */ `
-local marker = redis.call('GET', KEYS[1])
-local name, opens, longest
-if marker then
-  name, opens, longest = string.match(marker, '^(%S+) opens (%d+) ttl (%d+)')
-elseif ARGV[1] ~= '' then
-  local clock = redis.call('TIME')
-  name, longest = ARGV[1], '0'
-  opens = string.format('%.0f', ${CLOCK_MS} + tonumber(ARGV[2]))
-else
-  return false
-end
-if tonumber(longest) < tonumber(ARGV[3]) then longest = ARGV[3] end
-local now = name .. ' opens ' .. opens .. ' ttl ' .. longest
-if now ~= marker then redis.call('SET', KEYS[1], now) end
-return { name, longest }
-`,
+  lua`
+    -- Returns the node ID of a server of a quorum and the longest lease of all processes, or nil if it has no ID.
+
+    local marker = KEYS[1] -- never expires, and holds '<node ID> opens <end of the quarantine> ttl <longest lease>'
+
+    local newNodeId = ARGV[1] -- the ID for a server that has none, or '' to assign none
+    local quarantineMs = ARGV[2] -- for how long a server that gets its ID here grants no locks
+    local callerTtl = ARGV[3] -- the longest lease of the calling process, in ms
+
+    local identity = redis.call('GET', marker)
+    local nodeId, opensAt, longestTtl
+    if identity then
+      nodeId, opensAt, longestTtl = string.match(identity, '^(%S+) opens (%d+) ttl (%d+)')
+    elseif newNodeId ~= '' then
+      ${READ_CLOCK}
+      local now = ${CLOCK_MS}
+      nodeId, opensAt, longestTtl = newNodeId, string.format('%.0f', now + tonumber(quarantineMs)), '0'
+    else
+      return false
+    end
+
+    if tonumber(longestTtl) < tonumber(callerTtl) then longestTtl = callerTtl end
+    local newIdentity = nodeId .. ' opens ' .. opensAt .. ' ttl ' .. longestTtl
+    if newIdentity ~= identity then redis.call('SET', marker, newIdentity) end
+    return { nodeId, longestTtl }
+  `,
 );
 
 export function encodeIdentify({ nodeId = '', quarantineMs = 0, longestTtl }: IdentifyRequest): ScriptArgs {
@@ -39,6 +45,7 @@ export function encodeIdentify({ nodeId = '', quarantineMs = 0, longestTtl }: Id
 
 export function decodeIdentify(reply: unknown): QuorumMember | null {
   if (!Array.isArray(reply)) return null;
+
   const [nodeId, longestTtl] = reply as [string, string];
   return { nodeId, longestTtl: Number(longestTtl) };
 }

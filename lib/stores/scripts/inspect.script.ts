@@ -1,54 +1,65 @@
 import type { StoredLock } from '../../engine/store/lock-store.interface.js';
 import { wrongType } from '../connection/redis-failure.js';
-import { OTHER_DATA, READ_HOLDER } from './holder.lua.js';
-import { FENCE_RETENTION_MS } from './lock-format.js';
 import { defineScript, type LockScript } from './define-script.js';
+import { FENCE_RETENTION_MS } from './lock-format.js';
+import { lua, luaConstants } from './lua-template.js';
+import { READ_STORED } from './stored-value.lua.js';
+
+const WRONG_TYPE = 0;
+
+/** Some clients are set to return numbers as strings. */
+type Integer = number | string;
+
+/** The `ttl` of a key without an expiry is -1. */
+type LockReply = readonly [value: string, ttl: Integer, processes: Integer, lastToken: unknown, tokenTtl: Integer];
 
 /**
  * Reads a lock. Needs Redis 2.6. O(1).
  *
- * Replies nil if the lock is free, `0` if its key holds data of another type, otherwise `{ value, ms, processes, token,
- * tokenMs }`. `ms` is -1 without an expiry, `processes` is the length of the queue, and `token` is the last fencing token,
- * or nil. `tokenMs` is how long that is stored.
+ * Replies nil if the lock is free, `WRONG_TYPE` if its key holds data of another type, and otherwise a `LockReply`.
  */
 export const INSPECT: LockScript<StoredLock | null> = {
   ...defineScript(
     'inspect',
-    /* lua */ `
-local key, queue, fence = KEYS[1], KEYS[2], KEYS[3]
-${READ_HOLDER}
-if holder == '${OTHER_DATA}' then return 0 end
-return holder and { holder, redis.call('PTTL', key), redis.call('ZCARD', queue), redis.call('GET', fence), redis.call('PTTL', fence) }
-`,
+    lua`
+      -- Returns what Redis stores for a lock, or nil if the lock is free.
+
+      local key, queue, fence = KEYS[1], KEYS[2], KEYS[3]
+      ${luaConstants({ WRONG_TYPE })}
+
+      ${READ_STORED}
+      if not stored then return false end
+      if stored == OTHER_DATA then return WRONG_TYPE end
+
+      local leaseLeft = redis.call('PTTL', key)
+      local waitingProcesses = redis.call('ZCARD', queue)
+      local lastToken = redis.call('GET', fence)
+      local tokenTtl = redis.call('PTTL', fence)
+      return { stored, leaseLeft, waitingProcesses, lastToken, tokenTtl }
+    `,
   ),
   keys: ['key', 'queue', 'fence'],
-  decode: decodeInspect,
+  decode(reply) {
+    if (Number(reply ?? NaN) === WRONG_TYPE) throw wrongType();
+    return decodeInspected(reply);
+  },
 };
 
-/** Reads the reply for one lock; `null` if it is free or holds data of another type. */
+/** Reads the reply for one lock. Returns `null` if the lock is free, or if its key holds data of another type. */
 export function decodeInspected(reply: unknown): StoredLock | null {
   if (!Array.isArray(reply)) return null;
-  const [value, ttl, processes, token, tokenTtl] = reply as [
-    string,
-    number | string,
-    number | string,
-    unknown,
-    unknown,
-  ];
-  // Some clients are set to return numbers as strings.
-  const lastToken = Number(token);
+
+  const [value, storedTtl, processes, storedToken, tokenTtl] = reply as unknown as LockReply;
+  const ttl = Number(storedTtl);
+  const lastToken = Number(storedToken);
+  // If a key is only kept, the release script lets its fencing token outlast it. Redis may round both times.
+  const isOnlyKept = ttl >= 0 && Number(tokenTtl) - ttl >= FENCE_RETENTION_MS - 1;
+
   return {
     value,
-    ttl: Number(ttl) < 0 ? Infinity : Number(ttl),
+    ttl: ttl < 0 ? Infinity : ttl,
     processes: Number(processes),
     lastToken: Number.isSafeInteger(lastToken) && lastToken > 0 ? lastToken : undefined,
-    // As the release script marks it. Redis may round both times.
-    isReleased: (Number(ttl) >= 0 && Number(tokenTtl) - Number(ttl) >= FENCE_RETENTION_MS - 1) || undefined,
+    isReleased: isOnlyKept || undefined,
   };
-}
-
-/** As `decodeInspected()`, but throws if the key holds data of another type. */
-function decodeInspect(reply: unknown): StoredLock | null {
-  if (Number(reply ?? NaN) === 0) throw wrongType();
-  return decodeInspected(reply);
 }

@@ -1,9 +1,9 @@
-import { CLOCK_MS } from './fencing.lua.js';
+import { CLOCK_MS, READ_CLOCK } from './fencing.lua.js';
+import { lua } from './lua-template.js';
 
-/**
- * Lua that reads `key` into `stored`, and the server's time in milliseconds into `now`. A record is its version, a
- * space and its text. `stored` is empty if there is none.
- */
-export const READ_RECORD_TEXT = /* lua */ `local stored = redis.call('GET', key) or ''
-local clock = redis.call('TIME')
-local now = ${CLOCK_MS}`;
+/** Reads the record in the key `job` into `stored`, and the server's time in milliseconds into `now`. */
+export const READ_RECORD_TEXT = lua`
+  local stored = redis.call('GET', job) or '' -- the version, a space and the text; empty if there is no record
+  ${READ_CLOCK}
+  local now = ${CLOCK_MS}
+`;

@@ -1,12 +1,20 @@
 import { defineScript } from './define-script.js';
+import { lua } from './lua-template.js';
 
 /**
- * Sends an empty message, which wakes nobody. It shows whether the Redis user may publish, and whether a process
- * listens on this server.
+ * Publishes an empty message, which wakes nobody. It shows whether the Redis user may publish, and whether a process
+ * listens on this server. Needs Redis 2.6. O(1).
  *
- * `KEYS[1]`: any key, which stays as it is: some servers refuse a script without one. `ARGV[1]`: a channel. Needs Redis
- * 2.6. O(1).
+ * Some servers refuse a script without a key, so callers pass one. The script does not touch it.
  *
- * Replies how many processes listen. Fails as PUBLISH does.
+ * Replies with the number of receivers. Fails as PUBLISH does.
  */
-export const PING_CHANNEL = defineScript('try-to-wake', /* lua */ `return redis.call('PUBLISH', ARGV[1], '')`);
+export const PING_CHANNEL = defineScript(
+  'try-to-wake',
+  lua`
+    -- Publishes an empty message, which wakes nobody. Returns the number of receivers on this server.
+
+    local channel = ARGV[1]
+    return redis.call('PUBLISH', channel, '')
+  `,
+);

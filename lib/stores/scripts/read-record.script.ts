@@ -1,6 +1,7 @@
 import type { RecordReply, StoredRecord } from '../../engine/store/record-store.interface.js';
 import { defineScript, toInteger, type LockScript } from './define-script.js';
 import { READ_RECORD_TEXT } from './job-record.lua.js';
+import { lua } from './lua-template.js';
 
 const VERSION_AND_TEXT = /^(\d{1,16}) (.*)$/su;
 
@@ -12,11 +13,14 @@ const VERSION_AND_TEXT = /^(\d{1,16}) (.*)$/su;
 export const READ_RECORD: LockScript<RecordReply> = {
   ...defineScript(
     'read-record',
-    /* lua */ `
-local key = KEYS[1]
-${READ_RECORD_TEXT}
-return { now, stored }
-`,
+    lua`
+      -- Returns the server's time in ms, and the record of a job.
+
+      local job = KEYS[1]
+
+      ${READ_RECORD_TEXT}
+      return { now, stored }
+    `,
   ),
   keys: ['job'],
   decode(reply) {

@@ -1,22 +1,33 @@
 import { defineScript, type ScriptArgs } from './define-script.js';
 import { RESERVATION_MS } from './lock-format.js';
+import { lua, luaConstants } from './lua-template.js';
+
+const ALL_RESERVED = 0;
 
 /**
- * Reserves several locks for a caller, or none of them. The caller then acquires each of them with the same value. A lock
- * that it has acquired already stays as it is.
+ * Reserves several locks for a caller, or none of them. The caller then acquires each of them with the same value. A
+ * lock that it has acquired already stays as it is. Needs Redis 2.6.12. O(n) in the locks.
  *
- * `KEYS`: the locks. `ARGV[1]`: the value. Needs Redis 2.6.12. O(n) in the locks.
- *
- * Replies `0` if all are reserved, otherwise the number of a lock that is taken.
+ * Replies `ALL_RESERVED`, or the position of a lock that is taken, counted from 1.
  */
 export const RESERVE = defineScript(
   'reserve',
-  /* lua */ `
-for i, key in ipairs(KEYS) do
-  if (redis.call('GET', key) or ARGV[1]) ~= ARGV[1] then return i end
-end
-for _, key in ipairs(KEYS) do redis.call('SET', key, ARGV[1], 'NX', 'PX', '${RESERVATION_MS}') end
-return 0`,
+  lua`
+    -- Reserves all locks in KEYS, or none. If one is taken, returns its position.
+
+    local value = ARGV[1] -- the value with which the caller will acquire them
+    ${luaConstants({ ALL_RESERVED })}
+
+    for position, key in ipairs(KEYS) do
+      local stored = redis.call('GET', key)
+      if stored and stored ~= value then return position end
+    end
+
+    for _, key in ipairs(KEYS) do
+      redis.call('SET', key, value, 'NX', 'PX', '${RESERVATION_MS}')
+    end
+    return ALL_RESERVED
+  `,
 );
 
 export function encodeReserve(value: string): ScriptArgs {

@@ -1,0 +1,31 @@
+/**
+ * Tags a piece of Lua. It removes the indentation of the TypeScript around it, and indents each inserted fragment like
+ * the line that it is inserted into. So a script that is assembled from fragments reads as if it were written in one
+ * go.
+ */
+export function lua(parts: TemplateStringsArray, ...fragments: readonly (string | number)[]): string {
+  let text = parts[0] ?? '';
+  for (const [index, fragment] of fragments.entries()) {
+    const indentation = indentationOf(text.slice(text.lastIndexOf('\n') + 1));
+    text += String(fragment).replaceAll(/\n(?=.)/gu, `\n${indentation}`) + (parts[index + 1] ?? '');
+  }
+
+  const lines = text.replace(/^\n/u, '').trimEnd().split('\n');
+  const margin = indentationOf(lines[0] ?? '').length;
+  return lines.map((line) => line.slice(margin)).join('\n');
+}
+
+/** A Lua literal for a text without quotes or backslashes. It escapes control characters, which would not print. */
+export function luaString(text: string): string {
+  const escaped = text.replaceAll(/\p{Cc}/gu, (control) => `\\${String(control.codePointAt(0)).padStart(3, '0')}`);
+  return `'${escaped}'`;
+}
+
+/** Declares numbers as Lua locals, under the names that they have in TypeScript. */
+export function luaConstants(constants: Readonly<Record<string, number>>): string {
+  return `local ${Object.keys(constants).join(', ')} = ${Object.values(constants).join(', ')}`;
+}
+
+function indentationOf(line: string): string {
+  return line.slice(0, line.length - line.trimStart().length);
+}
