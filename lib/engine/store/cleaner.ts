@@ -118,7 +118,7 @@ export class Cleaner {
   }
 
   async #send({ key, value, keepUntil = 0, isQueued = false, ticketToRestore }: CleanupTask): Promise<unknown> {
-    trace?.(key, `removed from Redis: ${value}${isQueued ? ', and the place in the queue' : ''}`);
+    trace?.(key, `removed from Redis: ${value}${isQueued ? ', and the queue entry' : ''}`);
     if (isQueued) return this.store.leaveQueue(key, value);
 
     if (ticketToRestore !== undefined) {
