@@ -170,7 +170,7 @@ describe('an instance that Nest did not create', () => {
     const error: unknown = await rejection(new Reports().own());
     given.resolve({ connection: 'memory:' });
     await (await compiled).close();
-    expect(String(error)).toMatch(/Reports\.own has no lock service\. .*not in a constructor/u);
+    expect(String(error)).toMatch(/Reports\.own has no lock service\. .*do not call the method in a constructor/u);
   });
 
   it('N3a: is ignored if it has no locked method', async () => {
