@@ -67,6 +67,16 @@ function textOf(node: ts.Node): string {
 /** Types, Lua, and the lines of the trace. */
 function isForMaintainers(node: ts.Node): boolean {
   const isTrace = ts.isCallExpression(node) && node.expression.getText() === 'trace';
+  const isTagged = ts.isTaggedTemplateExpression(node) && node.tag.getText() === 'lua';
   const isLua = isText(node) && /redis\.p?call\(|\bKEYS\[|\blocal \w+.* = /u.test(textOf(node));
-  return ts.isTypeNode(node) || isTrace || isLua;
+  return ts.isTypeNode(node) || isTrace || isTagged || isLua || isLuaComment(node);
+}
+
+/** The definition of a script has these texts, which become comments in its Lua. */
+function isLuaComment(node: ts.Node): boolean {
+  if (ts.isVariableDeclaration(node)) return node.name.getText() === 'KEY_COMMENTS';
+  if (!ts.isPropertyAssignment(node) || !['summary', 'args'].includes(node.name.getText())) return false;
+
+  const call = node.parent.parent;
+  return ts.isCallExpression(call) && call.expression.getText() === 'defineLockScript';
 }

@@ -12,7 +12,13 @@ const FOLDER = new URL('../../lib/stores/scripts/', import.meta.url);
 /** Returns every script that the package sends to Redis, sorted by name. */
 export async function readLuaScripts(): Promise<readonly LuaScript[]> {
   const files = readdirSync(FOLDER).filter((file) => /\.scripts?\.ts$/u.test(file));
-  const modules = await Promise.all(files.map((file) => import(new URL(file, FOLDER).href) as Promise<object>));
+
+  // Jest fails to link modules that are imported at the same time and share a dependency, so each waits for the last.
+  const modules = await files.reduce<Promise<readonly object[]>>(
+    async (earlier, file) => [...(await earlier), (await import(new URL(file, FOLDER).href)) as object],
+    Promise.resolve([]),
+  );
+
   const scripts = modules.flatMap((module) => Object.values(module)).filter(isScript);
   return scripts.sort((one, other) => (one.name < other.name ? -1 : 1));
 }
