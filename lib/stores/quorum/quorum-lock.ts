@@ -95,7 +95,7 @@ export class QuorumLock {
     command: (store: LockStore, request: AcquireRequest) => Promise<AcquireOutcome>,
   ): Promise<AcquireOutcome> {
     const { quorum, key, value } = this;
-    const request = { key, value, ttl, tokens, floor: Math.max(minToken, quorum.floor.next()) };
+    const request: AcquireRequest = { key, value, ttl, tokens, minToken: Math.max(minToken, quorum.floor.next()) };
     this.#ttl = Math.max(this.#ttl, ttl);
 
     // A command may be held back until its server is identified. If the attempt has been rolled back by then, the
@@ -240,7 +240,8 @@ export class QuorumLock {
 
   /** Stores the value again on the servers where a renewal has found the key free, once for each such reply. */
   #repair(ttl: number): void {
-    const request = { key: this.key, value: this.value, ttl, tokens: 1, floor: this.quorum.floor.next() };
+    const { quorum, key, value } = this;
+    const request: AcquireRequest = { key, value, ttl, tokens: 1, minToken: quorum.floor.next() };
     this.#ttl = ttl;
 
     for (const [node, outcome] of this.#lastRenewals) {
