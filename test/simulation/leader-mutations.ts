@@ -1,6 +1,6 @@
 import { mutations } from './mutation.js';
 
-const LEADERS = 'leaders.ts';
+const LEADERS = 'leader-election.ts';
 
 /** Each mutation leaves out one rule of `lead()`. */
 export const LEADER_MUTATIONS = mutations(['--leaders', '1'], {
@@ -13,8 +13,8 @@ export const LEADER_MUTATIONS = mutations(['--leaders', '1'], {
   'a waiting candidate cannot be stopped': {
     invariant: 'patience',
     file: LEADERS,
-    find: 'terms: { ...terms, signal: stop }',
-    replace: 'terms: { ...terms, signal: undefined }',
+    find: 'options: { ...options, signal: stop }',
+    replace: 'options: { ...options, signal: undefined }',
   },
   'the next process leads before the leader has finished': {
     invariant: 'notified in time',
@@ -25,8 +25,8 @@ export const LEADER_MUTATIONS = mutations(['--leaders', '1'], {
   'a process leads again at once after a failure': {
     invariant: 'fairness',
     file: LEADERS,
-    find: 'await this.#rest(mayGoOn ? 0 : REST_MS, candidate.stop);',
-    replace: 'await this.#rest(mayGoOn ? 0 : REST_MS / 1_000, candidate.stop);',
+    find: '? RETRY_DELAY_MS : 0',
+    replace: '? RETRY_DELAY_MS / 1_000 : 0',
   },
   'a process that starts without Redis gives up leading': {
     invariant: 'no crash',
