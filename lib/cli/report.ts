@@ -1,5 +1,15 @@
 /** The exit codes, as docs/command-line.md describes them. */
-export const EXIT = { ok: 0, free: 1, problem: 1, usage: 2, failed: 3, notReleased: 4 } as const;
+export const EXIT = {
+  ok: 0,
+  /** The key is not locked. As with `grep`, 1 means that the command worked and the answer is no. */
+  free: 1,
+  /** `check` has found a problem on the server. */
+  problem: 1,
+  usage: 2,
+  /** The command itself could not be carried out. */
+  failed: 3,
+  notReleased: 4,
+} as const;
 
 /** The result of a command. Its texts are raw: they are escaped when they are printed. */
 export interface Report {

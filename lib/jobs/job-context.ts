@@ -10,6 +10,7 @@ export interface JobContext {
   readonly clock: Clock;
   readonly records: JobRecords;
   readonly reporter: JobReporter;
+  /** The ticks that have arrived in this process, and whose outcome is still open. */
   readonly pending: PendingTicks;
   /** The fencing token of each run in this process, by the name of its job. */
   readonly running: Map<string, number>;

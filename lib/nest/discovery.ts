@@ -42,6 +42,13 @@ export function providersOf(modules: ModulesContainer): InstanceWrapper[] {
   return [...modules.values()].flatMap(({ providers }) => [...providers.values()]);
 }
 
+/** For each module, the names of the classes that are the tokens of its providers. */
+export function providerNamesByModule(modules: ModulesContainer): string[][] {
+  return [...modules.values()].map(({ providers }) =>
+    [...providers.keys()].flatMap((token) => (typeof token === 'function' ? [token.name] : [])),
+  );
+}
+
 function controllersAndProvidersOf(modules: ModulesContainer): InstanceWrapper[] {
   return [...modules.values()].flatMap(({ controllers, providers }) => [
     ...controllers.values(),

@@ -1,7 +1,10 @@
 /** The options of a caller that apply while it holds the lock. */
 export interface HoldOptions {
+  /** The length of the lease, in milliseconds. */
   readonly ttl: number;
+  /** After this many milliseconds, the holder's signal is aborted and the lease is no longer renewed. */
   readonly maxHold?: number | undefined;
+  /** The key stays taken for this many milliseconds after it was acquired, even if it is released earlier. */
   readonly minHold: number;
   /** The name of the lock in metrics and traces. */
   readonly label?: string | undefined;
@@ -9,6 +12,9 @@ export interface HoldOptions {
   readonly target?: string | undefined;
   /** Whether `withLock()` waits for Redis to confirm the release, or only sends it. */
   readonly release: 'confirmed' | 'sent';
-  /** Where the lock was acquired. Only set if the caller has to release the lock itself. */
+  /**
+   * The call that acquired the lock. The service sets it if the caller has to release the lock itself, so that a
+   * forgotten release can be logged. `place` is a getter for the file and line, because few calls ever need them.
+   */
   origin?: { readonly place: string | undefined } | undefined;
 }

@@ -42,6 +42,7 @@ export function checkSharing(
   if (keys.length > 1) {
     throw sharingError(permits, 'pass a single key, because several keys cannot be shared with other callers');
   }
+  // Only the store of a quorum cannot share a lock.
   if (store.isShareable !== true) {
     throw sharingError(permits, 'leave it out, because on independent servers a lock has one holder at a time');
   }

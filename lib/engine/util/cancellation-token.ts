@@ -1,6 +1,9 @@
 import { setMaxListeners } from 'node:events';
 
-/** Called on an abort. An object needs no closure, but signals based on Node's EventEmitter only call functions. */
+/**
+ * Called on an abort. Pass an object to a `CancellationToken`, which saves a closure. Pass a function to a user's
+ * signal, which may be a polyfill that only calls functions.
+ */
 export type AbortListener = (() => void) | { handleEvent(): void };
 
 /** The part of `AbortSignal` that the engine uses. */

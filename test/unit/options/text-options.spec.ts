@@ -164,7 +164,7 @@ describe('text in a connection', () => {
     const endpoint = resolve({ connection }).endpoint as ClusterEndpoint;
     expect(endpoint.startNodes).toEqual([{ host: 'a', port: 7_000 }]);
     expect(endpoint.read()).toEqual({ tls, noDelay: false });
-    expect(endpoint.names?.useSRVRecords).toBe(false);
+    expect(endpoint.dnsOptions?.useSRVRecords).toBe(false);
   });
 
   it('is converted in the options of TLS, and in the query of a URL', () => {

@@ -17,8 +17,8 @@ export class ClusterClientFactory {
 
   /** The nodes in the options. Rejects if their names cannot be resolved. */
   async startNodes(): Promise<readonly CreateClient[]> {
-    const { startNodes, names } = this.endpoint;
-    const nodes = await Promise.all(startNodes.map((node) => resolveStartNode(node, names)));
+    const { startNodes, dnsOptions } = this.endpoint;
+    const nodes = await Promise.all(startNodes.map((node) => resolveStartNode(node, dnsOptions)));
     return nodes.flat().map((node) => this.#clientsFor(node).createClient);
   }
 
@@ -37,6 +37,7 @@ export class ClusterClientFactory {
   #clientsFor(node: ServerOptions): ClientFactory {
     const { isAppClient, read } = this.endpoint;
     const readForNode = (): ServerOptions => {
+      // A key has to have the same name on all nodes, so the options of one node cannot change these two.
       const { keyPrefix, db, ...shared } = read();
       return { ...shared, ...node, keyPrefix, db };
     };
@@ -50,7 +51,7 @@ export class ClusterClientFactory {
  */
 async function resolveStartNode(
   node: ServerOptions,
-  dnsOptions: ClusterEndpoint['names'] = {},
+  dnsOptions: ClusterEndpoint['dnsOptions'] = {},
 ): Promise<readonly ServerOptions[]> {
   const { host } = node;
   if (!host || isIP(host) !== 0) return [node];
@@ -62,10 +63,10 @@ async function resolveStartNode(
 
   // A tracer may have replaced `dns.lookup` since it was imported.
   const isSystemLookup = dnsLookup === lookup || dnsLookup === dns.lookup;
-  // `promisify()` would turn the results of some lookup functions into objects.
-  const lookUp = (name: string): Promise<string | undefined> =>
+  // Not `promisify()`: a wrapper of `dns.lookup` may carry its marker, and would then resolve with an object.
+  const resolveAddress = (name: string): Promise<string | undefined> =>
     new Promise((resolve, reject) => dnsLookup(name, (error, address) => (error ? reject(error) : resolve(address))));
-  const hostOf = isSystemLookup ? (name: string) => name : lookUp;
+  const hostOf = isSystemLookup ? (name: string) => name : resolveAddress;
 
   return Promise.all((records ?? []).map(async ({ name, port }) => ({ ...node, port, host: await hostOf(name) })));
 }
