@@ -8,7 +8,10 @@ const commonJs = createRequire(import.meta.url)('./node_modules/nestjs-redis-loc
 
 for (const { lockKey } of [await import('nestjs-redis-lock'), commonJs]) {
   const error = await (async () => lockKey`order:${null}`)().catch((reason) => reason);
-  const [, file, line] = /at refuse \((?:file:\/\/)?(.+):(\d+):\d+\)/u.exec(error.stack) ?? [];
+  const [, file, line] = /at makeError \((?:file:\/\/)?(.+):(\d+):\d+\)/u.exec(error.stack) ?? [];
   assert.match(file, hasMaps ? /\/lib\/with-lock\/key\/key-tag\.ts$/u : /\/dist\/(esm|cjs)\/(index|shared)\.js$/u);
-  assert.match(readFileSync(file, 'utf8').split('\n')[line - 1], /^\s+(const refuse = .*)?new [\w.]*LockKeyError\(/u);
+  assert.match(
+    readFileSync(file, 'utf8').split('\n')[line - 1],
+    /^\s+(const makeError = .*)?new [\w.]*LockKeyError\(/u,
+  );
 }
