@@ -78,7 +78,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     await page.getByRole('button', { name: `Force release of ${key}` }).waitFor();
   };
 
-  it('O8: is accessible according to axe, in light and in dark colours', async () => {
+  it('is accessible according to axe, in light and in dark colours', async () => {
     await hold('order:1', 'order:2');
     await app.locks.withLock('order:3', { label: 'order' }, () => app.locks.forceRelease('order:3'));
     await openWith('report:1');
@@ -92,7 +92,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     expect(complaints).toEqual([]);
   });
 
-  it('O8: shows all of a lock and its button on a phone, and says that its lease is renewed', async () => {
+  it('shows all of a lock and its button on a phone, and says that its lease is renewed', async () => {
     await page.setViewportSize({ width: 390, height: 800 });
     await openWith('phone:1');
 
@@ -103,7 +103,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     }
   });
 
-  it('O8: tells a screen reader what the charts show of each minute', async () => {
+  it('tells a screen reader what the charts show of each minute', async () => {
     await app.locks.withLock('report:2', async () => undefined);
     await open();
     for (const name of ['waited', 'held']) {
@@ -115,7 +115,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     }
   });
 
-  it('O8a: releases a lock by keyboard, after a confirmation whose default is no', async () => {
+  it('releases a lock by keyboard, after a confirmation whose default is no', async () => {
     await openWith('payment:1');
     const tabTo = async (name: string): Promise<void> => {
       const focused = page.locator(':focus');
@@ -140,7 +140,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     expect(complaints).toEqual([]);
   });
 
-  it('O8: shows keys and metadata as plain text', async () => {
+  it('shows keys and metadata as plain text', async () => {
     await hold(...HOSTILE);
     await open();
     await page.getByText('4 locks held').waitFor();
@@ -154,7 +154,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     expect(complaints).toEqual([]);
   });
 
-  it('O8: lists the holders of a shared lock, also on a phone, and warns that all of them would lose it', async () => {
+  it('lists the holders of a shared lock, also on a phone, and warns that all of them would lose it', async () => {
     for (let index = 0; index < 7; index += 1)
       held.push(await app.locks.acquire('export:1', { permits: 9, metadata: `${index}${'x'.repeat(200)}` }));
     await open();
@@ -173,7 +173,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     expect(complaints).toEqual([]);
   });
 
-  it('O8: shows that Redis is down, and recovers by itself', async () => {
+  it('shows that Redis is down, and recovers by itself', async () => {
     await openWith('invoice:1');
     redis.pause();
     await page.getByRole('status').getByText('Redis is unreachable').waitFor();
@@ -185,7 +185,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     expect(complaints).toEqual([]);
   });
 
-  it('O8: can show one process at a time behind a load balancer', async () => {
+  it('can show one process at a time behind a load balancer', async () => {
     let answers = 0;
     await page.route('**/data', async (route) => {
       const response = await route.fetch();
@@ -203,13 +203,13 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     await page.unrouteAll({ behavior: 'ignoreErrors' });
   });
 
-  it('O8: shows that the session of the operator has ended', async () => {
+  it('shows that the session of the operator has ended', async () => {
     await open();
     await context.clearCookies();
     await page.getByText('The app does not let you in any more. Reload the page.').waitFor();
   });
 
-  it('O8: sends no requests while it is hidden, and one as soon as it is visible', async () => {
+  it('sends no requests while it is hidden, and one as soon as it is visible', async () => {
     await page.clock.install();
     await open();
     let requests = 0;
@@ -236,7 +236,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
 
     afterEach(() => redis.command('FLUSHALL'));
 
-    it('O8: shows the last run and next tick of each job, and says in words that a tick is overdue', async () => {
+    it('shows the last run and next tick of each job, and says in words that a tick is overdue', async () => {
       await open();
       expect(await jobs().count()).toBe(0);
 
@@ -274,7 +274,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
       expect(complaints).toEqual([]);
     });
 
-    it('O8: shows names as plain text, and no owner that another program wrote', async () => {
+    it('shows names as plain text, and no owner that another program wrote', async () => {
       for (const name of HOSTILE) await leaveJobRecord(app.locks, name, { next: Date.now(), owner: name });
       await open();
       await jobs().getByText('4 jobs').waitFor();
@@ -290,7 +290,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
       expect(complaints).toEqual([]);
     });
 
-    it('O8: keeps the jobs while Redis is down, and while an older version responds', async () => {
+    it('keeps the jobs while Redis is down, and while an older version responds', async () => {
       await leaveJobRecord(app.locks, 'backup', { next: Date.now() + HOUR_MS });
       await open();
       await cellsOf('backup');
@@ -311,7 +311,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
       expect(complaints).toEqual([]);
     });
 
-    it('O8: says that it does not show all jobs', async () => {
+    it('says that it does not show all jobs', async () => {
       const next = Date.now() + HOUR_MS;
       await Promise.all(Array.from({ length: 5_001 }, (_, index) => leaveJobRecord(app.locks, `${index}`, { next })));
       await open();

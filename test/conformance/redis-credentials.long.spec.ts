@@ -117,7 +117,7 @@ describe('the login of a client', () => {
   });
 
   it.each(Object.entries(SETUPS))(
-    'T5 X2: may take seconds, fail, be refused and change, and leaves nothing behind, with %s',
+    'may take seconds, fail, be refused and change, and leaves nothing behind, with %s',
     async (_, connect) => {
       const tokens = new Tokens();
       tokens.beforeLogin = () => sleep(SLOW_MS);

@@ -82,7 +82,7 @@ describe.each(Object.entries(CLIENTS))('the database of the locks, with a client
         await server.command('CLIENT', 'KILL', 'TYPE', 'normal', 'SKIPME', 'yes');
       },
     ],
-  ])('C1: is the one that the client %s, even after a lost connection', async (_, prepare) => {
+  ])('is the one that the client %s, even after a lost connection', async (_, prepare) => {
     const { locks } = await start(`${server.url}/1`, prepare);
     const lock = await locks.acquire('a');
     expect([await keysIn(0), await keysIn(1), await keysIn(3)]).toEqual([[], [], ['lock:a']]);
@@ -95,7 +95,7 @@ describe.each(Object.entries(CLIENTS))('the database of the locks, with a client
     await eventually(() => appClient?.client.ping());
   });
 
-  it('T3b: is selected as soon as a slow script no longer blocks the server', async () => {
+  it('is selected as soon as a slow script no longer blocks the server', async () => {
     // Connected before the script runs, because the server refuses new clients meanwhile.
     const admin = new Redis(server.url);
     await admin.config('SET', 'lua-time-limit', 1);
@@ -130,7 +130,7 @@ describe('a database that the server does not have', () => {
     ['the server lacks it', startRedis],
     // Other processes, with another user, may have their locks there.
     ['the user may not select it, on a node of a Cluster', startBareCluster],
-  ])('D1: is refused by name if %s, and the locks are in no other', async (_, startServer) => {
+  ])('is refused by name if %s, and the locks are in no other', async (_, startServer) => {
     server = await startServer();
     await server.command('ACL', 'SETUSER', 'locks', 'on', '>hunter2', '~*', '&*', '+@all', '-select');
     await start(startServer === startRedis ? server.url : server.url.replace('//', '//locks:hunter2@'));
@@ -140,7 +140,7 @@ describe('a database that the server does not have', () => {
   });
 
   it.each(['SELECT is not allowed in cluster mode', 'DB index is out of range'])(
-    'T3b: is database 0 on a node of a Cluster, as for all other clients, also if its version says %j',
+    'is database 0 on a node of a Cluster, as for all other clients, also if its version says %j',
     async (words) => {
       server = await startBareCluster();
       const proxy = await startFaultProxy(server.port);
@@ -152,7 +152,7 @@ describe('a database that the server does not have', () => {
 });
 
 it.each([createClient, createClient5 as unknown as typeof createClient])(
-  'C1: if a client of node-redis waits for a job, the error says so, and what to pass instead',
+  'if a client of node-redis waits for a job, the error says so, and what to pass instead',
   async (create) => {
     const server = await startRedis();
     const client = create({ url: server.url });

@@ -63,7 +63,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     proxy = await startFaultProxy(() => behind.port);
   });
 
-  it('T3b: that its name still leads to the same server. No command is lost, and no message is missed', async () => {
+  it('that its name still leads to the same server. No command is lost, and no message is missed', async () => {
     const store = await open(clientsLike(proxy.url));
     const checks = count('\r\ndel\r\n');
     const woken: string[] = [];
@@ -90,7 +90,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     await eventually(async () => (await server.command('DBSIZE')) === 0);
   });
 
-  it('C1: that the name of all processes leads to another server', async () => {
+  it('that the name of all processes leads to another server', async () => {
     const next = await startRedis();
     for (let each = 0; each < 5; each += 1) await open(clientsLike(proxy.url));
     await Promise.all(
@@ -104,7 +104,7 @@ describe('while a RedisStore is connected, it finds out', () => {
   it.each([
     ['nothing has moved', 'same'],
     ['their server has moved', 'moved'],
-  ])('C1: that for itself, although processes of an older version note that %s', async (_, found) => {
+  ])('that for itself, although processes of an older version note that %s', async (_, found) => {
     await server.command('MSET', TURN, '', `${TURN}-note`, found);
     const checks = count('\r\ndel\r\n');
     await open(clientsLike(proxy.url));
@@ -116,7 +116,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     expect(await server.command('MGET', TURN, `${TURN}-note`)).toEqual(['', found]);
   });
 
-  it('C1: that for itself, while the processes of another app stay, and leaves them no note', async () => {
+  it('that for itself, while the processes of another app stay, and leaves them no note', async () => {
     const next = await startRedis();
     const staying = await open(clientsLike(server.url), RECHECK_AFTER / 5);
     const onReconnect = jest.fn();
@@ -138,7 +138,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     ['app{', ''],
     ['app{', '}'],
     ['{app}', ''],
-  ])('T1: on a Cluster that nothing has moved, with the prefixes %j and %j', async (clientPrefix, keyPrefix) => {
+  ])('on a Cluster that nothing has moved, with the prefixes %j and %j', async (clientPrefix, keyPrefix) => {
     behind = await startBareCluster();
     const address = { host: '127.0.0.1', port: Number(new URL(proxy.url).port) };
     const read = () => ({ keyPrefix: clientPrefix });
@@ -161,7 +161,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     expect(await behind.command('INFO', 'errorstats')).not.toContain('CROSSSLOT');
   });
 
-  it('C1: that its name leads to another server', async () => {
+  it('that its name leads to another server', async () => {
     const next = await startRedis();
     const store = await open(clientsLike(proxy.url));
     await acquire('a');
@@ -172,7 +172,7 @@ describe('while a RedisStore is connected, it finds out', () => {
   });
 
   it.each(['other addresses', 'the same addresses'])(
-    'C1: that the names of the start nodes lead to another Cluster with %s',
+    'that the names of the start nodes lead to another Cluster with %s',
     async (addresses) => {
       const [present, next] = [await startBareCluster(), await startBareCluster()];
       behind = present;
@@ -196,7 +196,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     },
   );
 
-  it('T5: that the app has changed the login', async () => {
+  it('that the app has changed the login', async () => {
     for (const user of ['app', 'next']) await grant(server, LEAST_ACL.server, user);
     // This process keeps its login, and checks more often.
     await open(clientsLike(urlFor(server, 'app')), RECHECK_AFTER / 5);
@@ -208,7 +208,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     expect(await store.acquire({ key: 'a', value: 'mine', ttl: TTL, tokens: 1 })).toMatchObject({ status: 'acquired' });
   });
 
-  it('T5c C14: what the user may do, and whether the server may evict locks', async () => {
+  it('what the user may do, and whether the server may evict locks', async () => {
     await grant(server, LEAST_ACL.server, 'app');
     await server.command('ACL', 'SETUSER', 'app', '+info');
     await open(clientsLike(urlFor(server, 'app')));
@@ -222,7 +222,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     expect(await acquire('c')).toMatchObject({ status: 'acquired' });
   });
 
-  it('W3b: that both connections have died silently', async () => {
+  it('that both connections have died silently', async () => {
     await open(clientsLike(proxy.url));
     proxy.halfOpen();
     await eventually(() => events.includes('reconnected') && events.at(-1) === 'open');

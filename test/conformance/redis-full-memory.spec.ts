@@ -15,7 +15,7 @@ beforeAll(async () => {
   await openInbox(waiter.store);
 });
 
-it('C14: while the memory of the server is full, a holder with permits keeps its lock, however often it renews', async () => {
+it('while the memory of the server is full, a holder with permits keeps its lock, however often it renews', async () => {
   const lock = { key: 'a', value: '.5.host:1:a#1', ttl: TTL, tokens: 1 };
   await holder.store.acquire(lock);
   await server.command('CONFIG', 'SET', 'maxmemory', 1);
@@ -29,7 +29,7 @@ it('C14: while the memory of the server is full, a holder with permits keeps its
 
 /** The simulation shows that holders can renew, extend and release their locks meanwhile. */
 it.each(['host:2:c#1', '.5.host:2:c#1'])(
-  'C14: while the memory of the server is full, a process can wait with the value %j, and gets the next free lock',
+  'while the memory of the server is full, a process can wait with the value %j, and gets the next free lock',
   async (value) => {
     const acquire = (key: string) => holder.store.acquire({ key, value: 'host:1:a#1', ttl: TTL, tokens: 1 });
     const acquireOrQueue = () =>

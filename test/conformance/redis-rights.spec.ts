@@ -14,7 +14,7 @@ const PERMISSIONS = grants(LEAST_ACL.server);
 /** Only other processes need these permissions once a lock is held. */
 const OF_OTHERS = PERMISSIONS.filter((permission) => /^\+(?:z|h|publish)/u.test(permission));
 
-describe('T5c: a permission that is missing takes no lock from its holder', () => {
+describe('a permission that is missing takes no lock from its holder', () => {
   let server: RedisServer;
   let other: TestRedisStore;
 

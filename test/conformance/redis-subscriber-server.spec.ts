@@ -34,7 +34,7 @@ describe('if one address leads to several servers, the subscriber of a RedisStor
   });
   const listen = () => store.subscribe({ onWake: () => undefined, onOpen: () => undefined, onClosed: () => undefined });
 
-  it('T3b: follows the commands to a new master', async () => {
+  it('follows the commands to a new master', async () => {
     await follow(other, one);
     listen();
     await acquireOrQueue(store);
@@ -48,7 +48,7 @@ describe('if one address leads to several servers, the subscriber of a RedisStor
     }, 20_000);
   });
 
-  it('T3b: does not listen on a replica', async () => {
+  it('does not listen on a replica', async () => {
     await follow(other, one);
     let refused = 0;
     leadsTo = (isSubscriber) => (isSubscriber && (refused += 1) < 3 ? other : one);
@@ -59,7 +59,7 @@ describe('if one address leads to several servers, the subscriber of a RedisStor
     expect(await listensOn(other)).toBe(false);
   });
 
-  it('T3b: does not stay on another master than the commands', async () => {
+  it('does not stay on another master than the commands', async () => {
     let dials = 0;
     leadsTo = (isSubscriber) => (isSubscriber && (dials += 1) === 1 ? other : one);
     listen();

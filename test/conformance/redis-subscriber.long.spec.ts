@@ -101,7 +101,7 @@ describe('the subscriber of a RedisStore', () => {
     await isWoken();
   });
 
-  it('W3b: replaces a connection on which SUBSCRIBE gets no reply', async () => {
+  it('replaces a connection on which SUBSCRIBE gets no reply', async () => {
     const stop = proxy.onCommand(SUBSCRIBE, () => {
       stop();
       proxy.halfOpen('subscribers');

@@ -101,7 +101,7 @@ describe.each([
   const rows = ROWS.map((row, index) => ({ ...row, index })).filter((row) => (row.driver ?? driver) === driver);
 
   it.each(rows.flatMap((row) => LOCK_CODES.map((errorCode) => ({ ...row, errorCode }))))(
-    'N8 D3: reaches a client of $title as $errorCode, without key and cause',
+    'reaches a client of $title as $errorCode, without key and cause',
     async ({ by, code, errorCode, index }) => {
       const answer = await hybrid.call[by](errorCode).answer.catch((error: unknown) => error);
       expect(at(withoutLeak(answer, 'order:'), code)).toBe(errorCode);
@@ -111,12 +111,12 @@ describe.each([
     },
   );
 
-  it.each(rows)('N8: reaches a client of $title as LOCK_LOST if work ended because of it', async ({ by, code }) => {
+  it.each(rows)('reaches a client of $title as LOCK_LOST if work ended because of it', async ({ by, code }) => {
     const answer = await hybrid.call[by](ABORTED).answer.catch((error: unknown) => error);
     expect(at(withoutLeak(answer, 'order:'), code)).toBe('LOCK_LOST');
   });
 
-  it('N8: is only logged as an error if it is a bug in the app', () => {
+  it('is only logged as an error if it is a bug in the app', () => {
     const bugs = Object.values(ERROR_RESPONSES).filter(({ status }) => status === HttpStatus.INTERNAL_SERVER_ERROR);
     expect(hybrid.log.at('error')).toHaveLength(bugs.length * rows.length);
     expect(hybrid.log.at('warn')).toEqual([]);
@@ -126,7 +126,7 @@ describe.each([
 describe('docs/errors.md', () => {
   const page = readExample('docs/errors.md');
 
-  it.each(LOCK_CODES)('N8: has the status of %s', (code) => {
+  it.each(LOCK_CODES)('has the status of %s', (code) => {
     const [, http, grpc] = new RegExp(`\\| \`${code}\` \\| ([^|]+) \\| ([^|]+) \\|`, 'u').exec(page) ?? [];
     for (const [index, { title, by, status }] of ROWS.entries()) {
       if (status === undefined) continue;
@@ -138,7 +138,7 @@ describe('docs/errors.md', () => {
     }
   });
 
-  it.each(ROWS)('N8: says where clients of $title find the code', ({ title, code }) => {
+  it.each(ROWS)('says where clients of $title find the code', ({ title, code }) => {
     expect(page).toContain(`| ${title} | \`${code}\` |`);
   });
 });

@@ -77,14 +77,14 @@ it.each<[string, () => Promise<INestApplicationContext>]>([
   ['a provider', () => compile({ providers: [Early] }).then((app) => app.init())],
   ['a factory', () => compile({ providers: [{ provide: 'feed', inject: [RedisLockService], useFactory: lead }] })],
   ['its root module', () => NestFactory.createApplicationContext(RootModule, { logger: log })],
-])('D7b: an app that awaits lead() at its start logs why it hangs (in %s)', async (_, start) => {
+])('an app that awaits lead() at its start logs why it hangs (in %s)', async (_, start) => {
   const started = start();
   expect(await warnings()).toEqual([expect.stringContaining('Do not await lead()')]);
   end.abort();
   await (await started).close();
 });
 
-it('D7b: an app that does not await lead() gets no warning, also with lazy-loaded modules', async () => {
+it('an app that does not await lead() gets no warning, also with lazy-loaded modules', async () => {
   const app = await compile({ providers: [Patient] });
   await app.init();
   await app.get(LazyModuleLoader).load(() => LazyModule);

@@ -40,7 +40,7 @@ describe('the jobs on the dashboard', () => {
     return (await response.json()) as DashboardData;
   };
 
-  it('O8: are those of other apps, with their last run and next tick, and without owner tokens', async () => {
+  it('are those of other apps, with their last run and next tick, and without owner tokens', async () => {
     const { locks } = await startContext({ lock, imports: [ScheduleModule.forRoot()], providers: [Reports] });
     const due = new Date();
     const [started, finish] = [deferred(), deferred()];
@@ -74,7 +74,7 @@ describe('the jobs on the dashboard', () => {
     await running;
   });
 
-  it('O8: begin with overdue ones, then those whose process died, and can be filtered', async () => {
+  it('begin with overdue ones, then those whose process died, and can be filtered', async () => {
     const now = Date.now();
     await leaveJobRecord(app.locks, 'a', { next: now + HOUR_MS, owner: 'a secret of another program' });
     await leaveJobRecord(app.locks, 'b', { next: now + HOUR_MS, state: 'running', endedAt: undefined });
@@ -98,7 +98,7 @@ describe('the jobs on the dashboard', () => {
   it.each([
     [MAX_JOBS, false],
     [MAX_JOBS + 1, true],
-  ])('O8: are read once for all pages, which learn whether the list is cut: %i jobs', async (count, isCut) => {
+  ])('are read once for all pages, which learn whether the list is cut: %i jobs', async (count, isCut) => {
     const next = Date.now() + HOUR_MS;
     await Promise.all(Array.from({ length: count }, (_, index) => leaveJobRecord(app.locks, `${index}`, { next })));
     await redis.command('CONFIG', 'RESETSTAT');
@@ -110,13 +110,13 @@ describe('the jobs on the dashboard', () => {
     expect(Number(scripts)).toBeLessThan(2 * count);
   });
 
-  it('O8: have a problem while Redis is down', async () => {
+  it('have a problem while Redis is down', async () => {
     await redis.stop('SIGKILL');
 
     expect((await look()).jobs).toMatchObject({ problem: expect.stringContaining('Could not list jobs'), jobs: [] });
   });
 
-  it('O8: count in the last hour if a tick was missed, or a run failed or was interrupted', async () => {
+  it('count in the last hour if a tick was missed, or a run failed or was interrupted', async () => {
     const { locks } = app;
     const due = new Date();
     await locks.runOnce('fine', { due }, () => undefined);

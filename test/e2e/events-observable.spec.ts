@@ -32,7 +32,7 @@ const nextEvent = (locks: RedisLockService, type: LockEventType): Promise<LockEv
   firstValueFrom(locks.events$.pipe(filter((event) => event.type === type)));
 
 describe('events$', () => {
-  it('O3a: emits each type of event, with the fields of its message', async () => {
+  it('emits each type of event, with the fields of its message', async () => {
     const redis = await startRedis();
     const lock = { connection: redis.url, keyPrefix: 'lock:', quantum: { handOvers: 0 } };
     const { app, locks } = await startContext({ lock, providers: [Reports] });
@@ -77,7 +77,7 @@ describe('events$', () => {
     } satisfies Record<Exclude<LockEventType, 'wake-ups-refused'>, object>);
   });
 
-  it('O3a: emits that the server refuses wake-ups', async () => {
+  it('emits that the server refuses wake-ups', async () => {
     const redis = await startRedis();
     await grant(redis, [...LEAST_ACL.server.filter((rule) => rule !== '+subscribe'), '+info']);
     const { locks } = await startContext({ lock: { connection: urlFor(redis), keyPrefix: 'lock:' } });
@@ -91,7 +91,7 @@ describe('events$', () => {
     await (await acquired).release();
   });
 
-  it('O3a: has only the events of its own service, beside another app and named services', async () => {
+  it('has only the events of its own service, beside another app and named services', async () => {
     const connection = process.env.TEST_REDIS_URL ?? '';
     const lock = { connection, keyPrefix: `${uniqueKey('app')}:` };
     const names = ['stock', 'billing'];
@@ -111,7 +111,7 @@ describe('events$', () => {
     );
   });
 
-  it('O3a: makes the engine monitor only while it has subscribers', async () => {
+  it('makes the engine monitor only while it has subscribers', async () => {
     const { locks } = await startContext({});
     const other = await startContext({});
     const spies = (['acquiring', 'held', 'released'] as const).map((method) => jest.spyOn(locks.publisher, method));
@@ -133,7 +133,7 @@ describe('events$', () => {
     expect(await reportsOfOneLock()).toEqual([0, 0, 0]);
   });
 
-  it('O3a: lets a subscriber acquire the lock whose release it receives', async () => {
+  it('lets a subscriber acquire the lock whose release it receives', async () => {
     const { locks } = await startContext({});
     const again = firstValueFrom(
       locks.events$.pipe(
@@ -146,7 +146,7 @@ describe('events$', () => {
     expect(await again).toBeGreaterThan(first);
   });
 
-  it('O3a: does not count a subscriber as a holder of the locks of the code that caused the event', async () => {
+  it('does not count a subscriber as a holder of the locks of the code that caused the event', async () => {
     const { locks } = await startContext({});
     const subscriberHasCalled = deferred();
     const order: string[] = [];
@@ -170,7 +170,7 @@ describe('events$', () => {
     expect(order).toEqual(['holder', 'subscriber']);
   });
 
-  it('O3a: completes at shutdown, after the events of the locks and jobs that the shutdown ends', async () => {
+  it('completes at shutdown, after the events of the locks and jobs that the shutdown ends', async () => {
     const { app, locks } = await startContext({ lock: { shutdownGrace: 0 } });
     const [started, closed] = [deferred(), deferred()];
     await locks.acquire('forgotten');
@@ -194,7 +194,7 @@ describe('events$', () => {
     await run;
   });
 
-  it('O3a: reports a failed job in the example of the documentation', async () => {
+  it('reports a failed job in the example of the documentation', async () => {
     const { locks, log } = await startContext({ providers: [JobAlarms] });
 
     await rejection(locks.runOnce('export', { due: new Date() }, () => Promise.reject(new Error('disk full'))));

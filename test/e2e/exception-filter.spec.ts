@@ -165,7 +165,7 @@ describe.each(PLATFORMS)('an error because a lock is taken or lost, on $platform
     return { http: response.status, ...withoutLeak((await response.json()) as object) };
   };
 
-  it('N8: gets the same answer from the service as from the decorator, unless the app answers on purpose', async () => {
+  it('gets the same answer from the service as from the decorator, unless the app answers on purpose', async () => {
     await start();
     expect(await ask('service')).toMatchObject({ http: 409, code: 'LOCK_NOT_ACQUIRED' });
     expect(await ask('service')).toEqual(await ask('decorator'));
@@ -180,7 +180,7 @@ describe.each(PLATFORMS)('an error because a lock is taken or lost, on $platform
   });
 
   it.each(PLACES)(
-    'N8: goes to a filter %s first, as an HTTP exception unless it is for the error itself',
+    'goes to a filter %s first, as an HTTP exception unless it is for the error itself',
     async (...row) => {
       const [, paths, withFilter] = row;
       for (const [filter, failure, answer] of CAUGHT) {
@@ -192,7 +192,7 @@ describe.each(PLATFORMS)('an error because a lock is taken or lost, on $platform
     },
   );
 
-  it('N8 D3: is an instance of HttpException and of its own class for filters, and its JSON has no key', async () => {
+  it('is an instance of HttpException and of its own class for filters, and its JSON has no key', async () => {
     await start({ controllers: [ordersWith(UseFilters(HttpFilter))] });
     await ask('service');
     const classes = [HttpException, LockNotAcquiredError, LockLostError];
@@ -201,7 +201,7 @@ describe.each(PLATFORMS)('an error because a lock is taken or lost, on $platform
     withoutLeak(JSON.stringify(caught), KEY);
   });
 
-  it('N8: is answered if only one of several lock modules has the filter', async () => {
+  it('is answered if only one of several lock modules has the filter', async () => {
     await start({
       imports: [RedisLockModule.forRoot({ name: 'a', connection: 'memory:', exceptionFilter: false })],
       controllers: [ordersWith(UseFilters(HttpFilter))],
@@ -209,7 +209,7 @@ describe.each(PLATFORMS)('an error because a lock is taken or lost, on $platform
     expect([await ask('guarded'), await ask('service')]).toMatchObject([{ http: 409 }, { by: 'HttpFilter' }]);
   });
 
-  it('N8: is left to Nest with `exceptionFilter: false`, except for that of the decorator', async () => {
+  it('is left to Nest with `exceptionFilter: false`, except for that of the decorator', async () => {
     const controllers = [ordersWith(UseFilters(HttpFilter))];
     // Another app of this process has the same classes, and the filter.
     await start({ controllers });

@@ -22,7 +22,7 @@ class OrderController {
   }
 }
 
-describe('D1: the message says what to do after', () => {
+describe('the message says what to do after', () => {
   // Before any app has started, as in a spec of its own.
   it('a service that a spec has made with new', async () => {
     await expect(new OrderService().pay('1')).rejects.toThrow(

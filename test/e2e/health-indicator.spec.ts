@@ -27,7 +27,7 @@ async function startBehindProxy(providers: Provider[] = []) {
 }
 
 describe('the health indicator', () => {
-  it('O7: is degraded while the connection for wake-ups does not open, and up once it does', async () => {
+  it('is degraded while the connection for wake-ups does not open, and up once it does', async () => {
     const { redis, proxy, health, locks } = await startBehindProxy();
     const check = async () => (await health.check('locks', { slow: PATIENCE_MS })).locks;
     await redis.command('SET', 'lock:a', 'a stranger', 'PX', PATIENCE_MS);
@@ -45,7 +45,7 @@ describe('the health indicator', () => {
     expect(await check()).toMatchObject({ status: 'up', reasons: [] });
   });
 
-  it('O7: names the round trip as the reason when Redis fails at once', async () => {
+  it('names the round trip as the reason when Redis fails at once', async () => {
     const module = await startModule({
       imports: [RedisLockTestingModule.forRoot()],
       providers: [RedisLockHealthIndicator],
@@ -56,14 +56,14 @@ describe('the health indicator', () => {
     expect(locks).toMatchObject({ status: 'down', reasons: ['roundTrip'], code: 'LOCK_BACKEND' });
   });
 
-  it('O7: refuses a call without its object or its service', async () => {
+  it('refuses a call without its object or its service', async () => {
     const health = new RedisLockHealthIndicator(undefined as never);
 
     await expect(health.check.call(undefined)).rejects.toThrow(RedisLockOptionsError);
     await expect(health.check()).rejects.toThrow(RedisLockOptionsError);
   });
 
-  it("O7: on Terminus 10, throws for a slow Redis only with degradedAs: 'down'", async () => {
+  it("on Terminus 10, throws for a slow Redis only with degradedAs: 'down'", async () => {
     const { proxy, health } = await startBehindProxy([HealthCheckService]);
     const slow = (status: string) => ({ locks: { status, reasons: ['roundTrip'] } });
     proxy.delay(30);

@@ -112,7 +112,7 @@ describe.each(PLATFORMS)('the response when a handler does not get or keep its l
     return response;
   }
 
-  it('N8: has status 409, and Retry-After if an earlier hold of the key was measured', async () => {
+  it('has status 409, and Retry-After if an earlier hold of the key was measured', async () => {
     const holder = await http.locks.acquire('known');
     const second = http.locks.acquire('known');
     await untilWaiting(http.locks, 'known');
@@ -124,12 +124,12 @@ describe.each(PLATFORMS)('the response when a handler does not get or keep its l
     expect([response.status, Number(response.headers.get('retry-after'))]).toEqual([409, expect.closeTo(1, -1)]);
   });
 
-  it('N8: has no Retry-After if no hold was measured', async () => {
+  it('has no Retry-After if no hold was measured', async () => {
     const response = await getTaken('plain');
     expect([response.status, response.headers.get('retry-after')]).toEqual([409, null]);
   });
 
-  it('D4: has the result of an onBusy function', async () => {
+  it('has the result of an onBusy function', async () => {
     const response = await getTaken('instead');
     expect(response.status).toBe(202);
     expect(await response.json()).toEqual({
@@ -142,16 +142,16 @@ describe.each(PLATFORMS)('the response when a handler does not get or keep its l
     expect(await (await get('busy/free/instead')).json()).toEqual({ ran: true });
   });
 
-  it('D4: has the value of an Observable that an onBusy function returns', async () => {
+  it('has the value of an Observable that an onBusy function returns', async () => {
     expect(await (await getTaken('stream')).json()).toEqual({ emitted: 1 });
   });
 
-  it('N8: has the error of an onBusy function', async () => {
+  it('has the error of an onBusy function', async () => {
     const response = await getTaken('forbid');
     expect([response.status, await response.json()]).toMatchObject([403, { message: 'not you' }]);
   });
 
-  it('C2c: has the error of the handler, although the lock was lost too', async () => {
+  it('has the error of the handler, although the lock was lost too', async () => {
     const answer = get('busy/1/lost');
     await stage.work.arrived();
     await http.locks.forceRelease('1');
@@ -160,7 +160,7 @@ describe.each(PLATFORMS)('the response when a handler does not get or keep its l
     stage.work = new Checkpoint();
   });
 
-  it('N8: is not 503 after work under another lock, because clients would repeat that work', async () => {
+  it('is not 503 after work under another lock, because clients would repeat that work', async () => {
     const statuses = ['first', 'decorated', 'with-lock', 'with-taken-lock'].map(
       async (path) => (await get(path)).status,
     );
@@ -204,7 +204,7 @@ function sendHeaders(_: IncomingMessage, response: ServerResponse, next: () => v
 describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
   let http: HttpApp;
 
-  it('O1 D2b N6: without Redis, onBackendError skips the handler or runs it without a lock, and requests can fail before', async () => {
+  it('without Redis, onBackendError skips the handler or runs it without a lock, and requests can fail before', async () => {
     http = await startHttpApp({
       adapter,
       controllers: [BrokenController],
@@ -218,7 +218,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     expect(http.log.at('warn').join('\n')).toMatch(/BrokenController\.run runs WITHOUT its lock/);
   });
 
-  it('C3: a response whose headers were already sent ends when the lock is taken or lost', async () => {
+  it('a response whose headers were already sent ends when the lock is taken or lost', async () => {
     http = await startHttpApp({ adapter, controllers: [BusyController], configure: (app) => app.use(sendHeaders) });
     const release = await http.takeAsStranger('taken');
     for (const path of ['taken/plain', 'free/lost-at-once']) {

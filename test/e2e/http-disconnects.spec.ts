@@ -111,7 +111,7 @@ describe.each(PLATFORMS)('a request that is given up, on $platform', ({ adapter 
   const get = (path: string, signal?: AbortSignal): Promise<Response> =>
     fetch(`${http.url}/${path}`, { signal: signal ?? null });
 
-  it('N5b: takes no lock if the client disconnects while a guard runs', async () => {
+  it('takes no lock if the client disconnects while a guard runs', async () => {
     const client = new AbortController();
     const response = get('slow-guard', client.signal).catch(() => 'aborted');
     await eventually(() => stage.guarded === 1);
@@ -123,7 +123,7 @@ describe.each(PLATFORMS)('a request that is given up, on $platform', ({ adapter 
     expect(stage.work.arrivals).toBe(1);
   });
 
-  it('W6 N5b: leaves the queue when the client disconnects, also if the decorator has a signal', async () => {
+  it('leaves the queue when the client disconnects, also if the decorator has a signal', async () => {
     const release = await http.takeAsStranger('it');
     const client = new AbortController();
     const [gone, patient] = [get('stoppable', client.signal).catch(() => 'aborted'), get('stoppable')];
@@ -137,7 +137,7 @@ describe.each(PLATFORMS)('a request that is given up, on $platform', ({ adapter 
     expect(stage.work.arrivals).toBe(1);
   });
 
-  it('N5b: leaves no key in Redis, whenever the client disconnects', async () => {
+  it('leaves no key in Redis, whenever the client disconnects', async () => {
     stage.work.open();
     const clients = Array.from({ length: 40 }, () => new AbortController());
     const responses = clients.map(({ signal }) => get('plain', signal).catch(() => 'aborted'));
@@ -151,7 +151,7 @@ describe.each(PLATFORMS)('a request that is given up, on $platform', ({ adapter 
     expect(stage.work.mostInside).toBeLessThanOrEqual(1);
   });
 
-  it('N5b: leaves the queue when an outer interceptor unsubscribes', async () => {
+  it('leaves the queue when an outer interceptor unsubscribes', async () => {
     const release = await http.takeAsStranger('it');
     const response = get('impatient');
     await untilWaiting(http.locks, 'it');
@@ -162,7 +162,7 @@ describe.each(PLATFORMS)('a request that is given up, on $platform', ({ adapter 
     expect(stage.work.arrivals).toBe(0);
   });
 
-  it('N5a: keeps the lock until the handler has finished, although an outer interceptor has unsubscribed', async () => {
+  it('keeps the lock until the handler has finished, although an outer interceptor has unsubscribed', async () => {
     const response = get('impatient');
     await stage.work.arrived();
     stage.timeUp.next();
@@ -178,7 +178,7 @@ describe.each(PLATFORMS)('a request that is given up, on $platform', ({ adapter 
     expect(stage.work.mostInside).toBe(1);
   });
 
-  it('N5a: does not start the handler after an outer interceptor has unsubscribed', async () => {
+  it('does not start the handler after an outer interceptor has unsubscribed', async () => {
     const response = get('slow-pipe/1');
     await stage.pipe.arrived();
     stage.timeUp.next();

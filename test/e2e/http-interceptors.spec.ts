@@ -139,7 +139,7 @@ describe('a handler with @WithLock() and interceptors', () => {
     { where: 'inside', locks: 1 },
     { where: 'piped', locks: 1 },
     { where: 'outside', locks: 3 },
-  ])('N3d: is locked each time an interceptor retries it ($where: $locks locks)', async ({ where, locks }) => {
+  ])('is locked each time an interceptor retries it ($where: $locks locks)', async ({ where, locks }) => {
     stage.failures = 2;
     const response = await get(`retried/${where}`);
     expect([response.status, await response.text()]).toEqual([200, 'done']);
@@ -148,7 +148,7 @@ describe('a handler with @WithLock() and interceptors', () => {
     expect(new Set(stage.tokens).size).toBe(locks);
   });
 
-  it('N5: takes another lock if an interceptor calls it again after the release', async () => {
+  it('takes another lock if an interceptor calls it again after the release', async () => {
     const [first = NaN, second = NaN] = (await (await get('repeated')).json()) as number[];
     expect(second).toBeGreaterThan(first);
   });
@@ -163,21 +163,21 @@ describe('a handler with @WithLock() and interceptors', () => {
         ['again', 'free'],
       ],
     },
-  ])('N5 C12: is locked for interceptors above @WithLock(), and released for those below it ($path)', async (row) => {
+  ])('is locked for interceptors above @WithLock(), and released for those below it ($path)', async (row) => {
     expect(await (await get(`asked/${row.path}`)).json()).toEqual(row.answer);
   });
 
-  it('N5: releases its lock if an interceptor answers without calling it', async () => {
+  it('releases its lock if an interceptor answers without calling it', async () => {
     expect(await (await get('cached')).text()).toBe('cached');
   });
 
-  it('N5: passes its value on at once, although an interceptor never completes', async () => {
+  it('passes its value on at once, although an interceptor never completes', async () => {
     const stream = await openEvents(`${http.url}/1/endless`);
     await eventually(() => stream.events.length === 1);
     stream.close();
   });
 
-  it('N5a: awaits its result once, because each then() of a lazy query runs the query', async () => {
+  it('awaits its result once, because each then() of a lazy query runs the query', async () => {
     expect(await (await get('lazy')).text()).toBe('done');
     expect(stage.runs).toBe(1);
   });

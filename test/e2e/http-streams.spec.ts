@@ -147,7 +147,7 @@ describe.each(PLATFORMS)('a handler with a long response, on $platform', ({ adap
     return { abort, response: await response };
   }
 
-  it.each(STREAMING)('N5c: is locked until the stream has ended (%s)', async (path) => {
+  it.each(STREAMING)('is locked until the stream has ended (%s)', async (path) => {
     const { response } = await download(path);
     expect(await http.takenKeys()).toEqual(['it']);
     source.end('last');
@@ -155,7 +155,7 @@ describe.each(PLATFORMS)('a handler with a long response, on $platform', ({ adap
     await untilFree();
   });
 
-  it.each(['file', 'piped'])('N5c: is locked until the client disconnects (%s)', async (path) => {
+  it.each(['file', 'piped'])('is locked until the client disconnects (%s)', async (path) => {
     const { abort, response } = await download(path);
     expect(await http.takenKeys()).toEqual(['it']);
     abort.abort();
@@ -163,7 +163,7 @@ describe.each(PLATFORMS)('a handler with a long response, on $platform', ({ adap
     await untilFree();
   });
 
-  it('N5: is locked until the function that it returned has finished', async () => {
+  it('is locked until the function that it returned has finished', async () => {
     const answer = download('function');
     await eventually(() => source.listenerCount('readable') > 0);
     expect(await http.takenKeys()).toEqual(['it']);
@@ -171,7 +171,7 @@ describe.each(PLATFORMS)('a handler with a long response, on $platform', ({ adap
     expect(await (await answer).response.text()).toBe('first,last');
   });
 
-  it('N5: is locked until it returns, although it has already sent the response', async () => {
+  it('is locked until it returns, although it has already sent the response', async () => {
     expect(await (await fetch(`${http.url}/answered-early`)).text()).toBe('early');
     expect(await http.takenKeys()).toEqual(['it']);
     source.end();
@@ -179,7 +179,7 @@ describe.each(PLATFORMS)('a handler with a long response, on $platform', ({ adap
   });
 
   it.each(['file-until-return', 'observable-until-return'])(
-    "N5c: is locked until it returns with until: 'return' (%s)",
+    "is locked until it returns with until: 'return' (%s)",
     async (path) => {
       const answer = download(path);
       await eventually(() => source.readableFlowing !== null || source.listenerCount('readable') > 0);
@@ -189,17 +189,17 @@ describe.each(PLATFORMS)('a handler with a long response, on $platform', ({ adap
     },
   );
 
-  it('N5: is unlocked before Nest sends the value that it returned', async () => {
+  it('is unlocked before Nest sends the value that it returned', async () => {
     expect(await (await fetch(`${http.url}/passed-through`)).text()).toBe('by Nest');
     expect(await http.takenKeys()).toEqual([]);
   });
 
-  it('N5c: is unlocked when an interceptor replaces the stream', async () => {
+  it('is unlocked when an interceptor replaces the stream', async () => {
     expect(await (await fetch(`${http.url}/replaced`)).text()).toBe('another');
     await untilFree();
   });
 
-  it('N5c: is locked as long as a client listens to its events', async () => {
+  it('is locked as long as a client listens to its events', async () => {
     const stream = await openEvents(`${http.url}/events`);
     await eventually(() => stream.events.length === 1);
     expect(await http.takenKeys()).toEqual(['it']);
@@ -208,7 +208,7 @@ describe.each(PLATFORMS)('a handler with a long response, on $platform', ({ adap
     await untilFree();
   });
 
-  it('N5c: is unlocked after an Observable that emits nothing', async () => {
+  it('is unlocked after an Observable that emits nothing', async () => {
     expect((await fetch(`${http.url}/empty`)).status).toBe(500); // from Nest
     expect(await http.takenKeys()).toEqual([]);
   });

@@ -136,7 +136,7 @@ afterEach(async () => expect([await isTaken(), await nest.locks.inspect('custome
 const isTaken = async (): Promise<boolean> => (await nest.locks.inspect('rows')) !== null;
 
 describe('an async generator with @WithLock()', () => {
-  it('N5c: holds the lock from the first value to the last, and passes values in and out', async () => {
+  it('holds the lock from the first value to the last, and passes values in and out', async () => {
     const iteration = rows.read();
     expect(await isTaken()).toBe(false);
     expect(await iteration.next('')).toEqual({ done: false, value: 'first under rows' });
@@ -146,18 +146,18 @@ describe('an async generator with @WithLock()', () => {
     expect(await iteration.next('')).toEqual({ done: true, value: 'the end' });
   });
 
-  it('N5c: releases the lock when the iteration stops early, after the method has cleaned up', async () => {
+  it('releases the lock when the iteration stops early, after the method has cleaned up', async () => {
     await readOne(rows.read());
     expect([cleanedUp, await isTaken()]).toEqual([1, false]);
   });
 
-  it('N5c: takes no lock if the iteration ends before the first value', async () => {
+  it('takes no lock if the iteration ends before the first value', async () => {
     const iteration = rows.read();
     expect(await iteration.return('early')).toEqual({ done: true, value: 'early' });
     expect(cleanedUp).toBe(0);
   });
 
-  it('N7: passes errors in and out unchanged', async () => {
+  it('passes errors in and out unchanged', async () => {
     expect(await rejection(all(rows.fail()))).toBe(failure);
     const iteration = rows.read();
     await iteration.next('');
@@ -165,14 +165,14 @@ describe('an async generator with @WithLock()', () => {
     await iteration.return('');
   });
 
-  it('D4: throws, yields nothing, or yields the values of onBusy if the lock is taken', async () => {
+  it('throws, yields nothing, or yields the values of onBusy if the lock is taken', async () => {
     const lock = await nest.locks.acquire('rows');
     expect(await rejection(all(rows.read()))).toMatchObject({ code: 'LOCK_NOT_ACQUIRED' });
     expect([await all(rows.skip()), await all(rows.instead())]).toEqual([[], ['instead']]);
     await lock.release();
   });
 
-  it("C2c: throws LockLostError instead of the next value after a loss, with onLost: 'reject'", async () => {
+  it("throws LockLostError instead of the next value after a loss, with onLost: 'reject'", async () => {
     const iteration = rows.read();
     await iteration.next('');
     await nest.locks.forceRelease('rows');
@@ -182,7 +182,7 @@ describe('an async generator with @WithLock()', () => {
 });
 
 describe('a method with @WithLock() that returns more than a promise', () => {
-  it('N5c: is locked while its result is iterated', async () => {
+  it('is locked while its result is iterated', async () => {
     expect(await all(customers.list())).toEqual(['customers', 'customers']);
     expect(await all(customers.bare())).toEqual(['customers', 'customers']);
     const iteration = customers.bare() as AsyncGenerator<Key>;
@@ -190,19 +190,19 @@ describe('a method with @WithLock() that returns more than a promise', () => {
     await expect(iteration.throw(failure)).rejects.toBe(failure);
   });
 
-  it('N7: returns a result that can be awaited and iterated', async () => {
+  it('returns a result that can be awaited and iterated', async () => {
     const list = customers.list();
     expect(await list).toBe('customers');
     expect(await all(list)).toEqual(['customers', 'customers']);
   });
 
-  it.each(['find', 'findLazily'] as const)('N3a: runs a lazy query once, under its lock (%s)', async (name) => {
+  it.each(['find', 'findLazily'] as const)('runs a lazy query once, under its lock (%s)', async (name) => {
     customers.query = new Query(() => nest.locks.current()?.key);
     expect(await customers[name]()).toBe('customers');
     expect(customers.query.runs).toBe(1);
   });
 
-  it('X1: works with fake timers', async () => {
+  it('works with fake timers', async () => {
     const module = await startModule({ imports: [RedisLockTestingModule.forRoot()], providers: [Customers] });
     jest.useFakeTimers();
     expect(await module.get(Customers).find()).toBe('customers');
@@ -227,7 +227,7 @@ describe('an async generator with @WithLock() that does not look like one', () =
   it.each([
     ['compiled for ES5', compiledForES5, []],
     ['wrapped by another decorator', async () => SOURCE, [naive]],
-  ])('N5c: is locked while it is iterated: %s', async (_, compile, decorators) => {
+  ])('is locked while it is iterated: %s', async (_, compile, decorators) => {
     // oxlint-disable-next-line no-eval -- runs the compiled class among the globals of the test
     const Source = (0, eval)(await compile()) as new () => { held(): unknown; read(): AsyncGenerator };
     applyDecorators(Source.prototype, 'read', [WithLock('rows') as MethodDecorator, ...decorators]);
@@ -243,7 +243,7 @@ describe('an async generator with @WithLock() that does not look like one', () =
     expect(await locks.inspect('rows')).toBeNull();
   });
 
-  it('D2: is refused if it is synchronous, because its values cannot wait for the lock', () => {
+  it('is refused if it is synchronous, because its values cannot wait for the lock', () => {
     class Synchronous {
       *read(): Generator<number> {
         yield 1;

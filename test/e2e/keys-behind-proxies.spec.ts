@@ -58,20 +58,17 @@ describe.each(PLATFORMS)('the address of a client as a key, on $platform', ({ pl
   const visit = async (path: string, headers = {}): Promise<string> =>
     (await fetch(`${http.url}/${path}`, { headers })).text();
 
-  it.each(['template', 'argument', 'function'])(
-    'O5: causes one warning if it is that of a proxy (%s)',
-    async (path) => {
-      http = await startHttpApp({ adapter, controllers: [Visits] });
-      expect(await visit(path)).toContain('127.0.0.1');
-      await visit('other', { 'x-forwarded-for': '192.0.2.7' });
-      expect(http.log.at('warn')).toEqual([]);
-      await visit(path, { forwarded: 'for=192.0.2.7' });
-      await visit(path, { 'x-forwarded-for': '192.0.2.7' });
-      expect(http.log.at('warn')).toEqual([expect.stringMatching(remedy)]);
-    },
-  );
+  it.each(['template', 'argument', 'function'])('causes one warning if it is that of a proxy (%s)', async (path) => {
+    http = await startHttpApp({ adapter, controllers: [Visits] });
+    expect(await visit(path)).toContain('127.0.0.1');
+    await visit('other', { 'x-forwarded-for': '192.0.2.7' });
+    expect(http.log.at('warn')).toEqual([]);
+    await visit(path, { forwarded: 'for=192.0.2.7' });
+    await visit(path, { 'x-forwarded-for': '192.0.2.7' });
+    expect(http.log.at('warn')).toEqual([expect.stringMatching(remedy)]);
+  });
 
-  it('D2a: is that of the client if the app trusts its proxy', async () => {
+  it('is that of the client if the app trusts its proxy', async () => {
     const adapter = await trusting();
     http = await startHttpApp({ adapter: () => adapter, controllers: [Visits] });
     expect(await visit('template', { 'x-forwarded-for': '192.0.2.7' })).toBe('visit:192.0.2.7');

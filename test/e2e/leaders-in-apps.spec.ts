@@ -51,14 +51,14 @@ describe.each<[string, () => DynamicModule]>([
     await eventually(() => Feed.led.length > 0);
   });
 
-  it('D7a: ends before the other hooks of a shutdown, so they can wait for it', async () => {
+  it('ends before the other hooks of a shutdown, so they can wait for it', async () => {
     await app.close();
     expect(Feed.led.map(({ signal }) => signal.reason as unknown)).toEqual([expect.any(LockClosedError)]);
     expect(log.at('error')).toEqual([]);
     expect(await rejection(locks.lead('feed', () => undefined))).toMatchObject({ code: 'LOCK_CLOSED' });
   });
 
-  it('D7a: stops by its signal, but a leader keeps the lock until its work has ended', async () => {
+  it('stops by its signal, but a leader keeps the lock until its work has ended', async () => {
     const [waits, leads] = [new AbortController(), new AbortController()];
     const [reason, go, begun] = [new Error('enough'), deferred(), deferred<Lock>()];
     const waiting = locks.lead('feed', { signal: waits.signal }, () => undefined);
@@ -79,7 +79,7 @@ describe.each<[string, () => DynamicModule]>([
     expect(await (await locks.tryAcquire('other'))?.release()).toBe('released');
   });
 
-  it('D7: lets the callers of one app take turns', async () => {
+  it('lets the callers of one app take turns', async () => {
     await locks.forceRelease('feed');
     await eventually(() => Feed.led.length > 1);
     const [first, second] = Feed.led;

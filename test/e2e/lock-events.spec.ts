@@ -76,7 +76,7 @@ describe('diagnostics channels', () => {
 
   const get = async (path: string): Promise<unknown> => (await fetch(`${http.url}/orders/7/${path}`)).json();
 
-  it('O3a: report a lock from the request to the release, by its label', async () => {
+  it('report a lock from the request to the release, by its label', async () => {
     const lock = await http.locks.acquire(['b', 'a'], { label: 'order' });
     await lock.release();
     const about = { service: undefined, label: 'order', keys: ['a', 'b'] };
@@ -96,12 +96,12 @@ describe('diagnostics channels', () => {
     ['template', 'order:{params.id}', 'raw 7'],
     ['function', 'OrderController.byFunction', 'number 7'],
     [`label?text=a%09b${'c'.repeat(300)}&text=d`, 'payment', `a b${'c'.repeat(253)}`],
-  ])('O3a D6a: have the label of a method, and operators see its metadata: %s', async (path, label, metadata) => {
+  ])('have the label of a method, and operators see its metadata: %s', async (path, label, metadata) => {
     expect(await get(path)).toEqual({ metadata });
     expect(events.on('held')).toMatchObject([{ label, keys: ['order:7'] }]);
   });
 
-  it('D6a: have no lock if its metadata is not a string, and the error names the method', async () => {
+  it('have no lock if its metadata is not a string, and the error names the method', async () => {
     expect(await get('wrong')).toMatchObject({ code: 'LOCK_OPTIONS' });
     expect(http.log.at('error')).toEqual([
       expect.stringMatching(/"metadata" is .*@WithLock\(\) on OrderController\.wrong/u),
@@ -109,7 +109,7 @@ describe('diagnostics channels', () => {
     expect(events.on('held')).toEqual([]);
   });
 
-  it('O3a: report how a caller got the lock, and that it went to another process first', async () => {
+  it('report how a caller got the lock, and that it went to another process first', async () => {
     const lock = { keyPrefix: `${uniqueKey('app')}:`, quantum: { handOvers: 0 } };
     const [one, two] = [await startContext({ lock }), await startContext({ lock })];
     const first = await one.locks.acquire('a');
@@ -124,7 +124,7 @@ describe('diagnostics channels', () => {
     expect(events.on('held').map(({ label }) => label as string)).toEqual([undefined, 'elsewhere', 'neighbour']);
   });
 
-  it('O3a: report a taken lock, and the methods that are skipped because of it', async () => {
+  it('report a taken lock, and the methods that are skipped because of it', async () => {
     const free = await http.takeAsStranger('job');
     await http.app.get(Jobs).skipped();
     await free();
@@ -135,7 +135,7 @@ describe('diagnostics channels', () => {
     expect(events.on('skipped')).toEqual([{ ...about, target: 'Jobs.skipped', reason: 'busy' }]);
   });
 
-  it('O3a: report refused callers, with the reason and the service', async () => {
+  it('report refused callers, with the reason and the service', async () => {
     const imports = [RedisLockModule.forRoot({ name: 'stock', connection: 'memory:', maxWaiters: 0 })];
     const { app } = await startContext({ imports });
     const locks = app.get<RedisLockService>(getRedisLockToken('stock'));
@@ -151,26 +151,23 @@ describe('diagnostics channels', () => {
     );
   });
 
-  it.each(KINDS)(
-    'O3a: report each holder once when it gets and when it loses its lock: %s',
-    async (_, options, count) => {
-      const held = await Promise.all(Array.from({ length: count }, () => http.locks.acquire('a', options)));
-      await http.locks.forceRelease('a');
-      await Promise.all(held.map((lock) => lock.release()));
-      const tokens = held.map(({ fencingToken }) => fencingToken).sort();
-      for (const channel of ['held', 'lost'])
-        expect(
-          events
-            .on(channel)
-            .map(({ fencingToken }) => fencingToken as number)
-            .sort(),
-        ).toEqual(tokens);
-      expect(events.on('lost')[0]).toMatchObject({ keys: ['a'], reason: 'forced', heldMs: expect.any(Number) });
-      expect(events.on('released')).toEqual([]);
-    },
-  );
+  it.each(KINDS)('report each holder once when it gets and when it loses its lock: %s', async (_, options, count) => {
+    const held = await Promise.all(Array.from({ length: count }, () => http.locks.acquire('a', options)));
+    await http.locks.forceRelease('a');
+    await Promise.all(held.map((lock) => lock.release()));
+    const tokens = held.map(({ fencingToken }) => fencingToken).sort();
+    for (const channel of ['held', 'lost'])
+      expect(
+        events
+          .on(channel)
+          .map(({ fencingToken }) => fencingToken as number)
+          .sort(),
+      ).toEqual(tokens);
+    expect(events.on('lost')[0]).toMatchObject({ keys: ['a'], reason: 'forced', heldMs: expect.any(Number) });
+    expect(events.on('released')).toEqual([]);
+  });
 
-  it('O3b: log a listener that fails once per channel, without harm to locks and process', async () => {
+  it('log a listener that fails once per channel, without harm to locks and process', async () => {
     const program = runProgram('e2e/programs/failing-listeners.ts');
     await program.printed(/end$/mu);
     expect(program.output()).toContain('held busy null released end');
@@ -189,7 +186,7 @@ describe('diagnostics channels, when Redis fails', () => {
     redis = await startRedis();
   });
 
-  it('O1 O3a: report when Redis is down and up again, as the log does, and the methods that got no lock meanwhile', async () => {
+  it('report when Redis is down and up again, as the log does, and the methods that got no lock meanwhile', async () => {
     const { port, url: connection } = redis;
     context = await startContext({ lock: { connection }, providers: [Jobs] });
     const jobs = context.app.get(Jobs);
@@ -209,7 +206,7 @@ describe('diagnostics channels, when Redis fails', () => {
     expect(events.on('unprotected')).toEqual([{ ...about, target: 'Jobs.unprotected', error }]);
   });
 
-  it('O3a: report that the server refuses wake-ups', async () => {
+  it('report that the server refuses wake-ups', async () => {
     await grant(redis, [...LEAST_ACL.server.filter((rule) => rule !== '+subscribe'), '+info']);
     context = await startContext({ lock: { connection: urlFor(redis), keyPrefix: 'lock:' } });
     await redis.command('SET', 'lock:a', 'a stranger');
@@ -220,7 +217,7 @@ describe('diagnostics channels, when Redis fails', () => {
   });
 });
 
-it('O3a: a lock says how long its caller waited, and when it was acquired', async () => {
+it('a lock says how long its caller waited, and when it was acquired', async () => {
   const { locks } = await startContext({});
   const first = await locks.acquire('a');
   const asked = performance.now();

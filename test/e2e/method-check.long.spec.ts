@@ -80,7 +80,7 @@ class FineController {
 }
 
 describe('the check of all methods at start-up', () => {
-  it.each(HANDLERS)('N3a: only accepts the parts that a method with %s has', async (_, decorators, parts) => {
+  it.each(HANDLERS)('only accepts the parts that a method with %s has', async (_, decorators, parts) => {
     for (const part of PARTS) {
       const started = startContext({ providers: [classWith(...decorators, lock(`orders:{${part}}`))] });
       if (parts.includes(part)) await (await started).app.close();
@@ -92,7 +92,7 @@ describe('the check of all methods at start-up', () => {
     }
   });
 
-  it('N3a N10: includes inherited methods, and providers with useValue, but no overridden methods', async () => {
+  it('includes inherited methods, and providers with useValue, but no overridden methods', async () => {
     class Derived extends classWith(lock('orders:{params.id}')) {}
     class Overriding extends Derived {
       async handle(): Promise<void> {}
@@ -103,7 +103,7 @@ describe('the check of all methods at start-up', () => {
     expect((await startContext({ providers: [Overriding] })).log.at('warn')).toEqual([]);
   });
 
-  it('N3a: stops the app if a subscription has a lock', async () => {
+  it('stops the app if a subscription has a lock', async () => {
     const type = classWith(
       Subscription(() => String),
       lock('orders'),
@@ -112,7 +112,7 @@ describe('the check of all methods at start-up', () => {
     expect(error.message).toMatch(/Orders\.handle.*subscription.*RedisLockService/);
   });
 
-  it('C12 N8: warns once if a decorator above hides the lock of a handler from Nest, also with two modules', async () => {
+  it('warns once if a decorator above hides the lock of a handler from Nest, also with two modules', async () => {
     @Controller('orders')
     class Orders {
       constructor(private readonly locks: RedisLockService) {}
@@ -133,14 +133,14 @@ describe('the check of all methods at start-up', () => {
     expect(await app.get(Orders).read('7')).toBe('orders');
   });
 
-  it('C12: stops the app if a decorator above hides the lock of a handler whose key needs the request', async () => {
+  it('stops the app if a decorator above hides the lock of a handler whose key needs the request', async () => {
     const error = await rejection(
       startContext({ controllers: [classWith(Get(':id'), naive, lock('orders:{params.id}'))] }),
     );
     expect(error.message).toMatch(/Orders\.handle.*put @WithLock\(\) above/);
   });
 
-  it('D2: warns if a key uses a raw value that the method gets through a pipe, and names the argument to use', async () => {
+  it('warns if a key uses a raw value that the method gets through a pipe, and names the argument to use', async () => {
     const { log } = await startContext({ controllers: [PipedController, FineController], providers: [PipedResolver] });
     expect(log.at('warn').sort()).toEqual(WARNINGS.map((warning) => expect.stringMatching(warning)));
   });

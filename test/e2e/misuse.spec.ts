@@ -24,29 +24,26 @@ async function remedyOf(work: () => unknown): Promise<string> {
 }
 
 describe('the error names the remedy for', () => {
-  it('D1: the service among the providers', async () => {
+  it('the service among the providers', async () => {
     expect(await remedyOf(() => Test.createTestingModule({ providers: [RedisLockService] }).compile())).toMatch(
       /import RedisLockModule\.forRoot\(\).*RedisLockTestingModule/,
     );
   });
 
-  it.each([null, 'redis://:secret@localhost', [], Promise.resolve({}), () => ({})])(
-    'D1: forRoot(%p)',
-    async (options) => {
-      for (const method of ['forRoot', 'forRootAsync'] as const) {
-        const message = await remedyOf(() => RedisLockModule[method](options as never));
-        expect(message).toContain('Write forRoot({');
-        expect(message).not.toContain('secret');
-      }
-    },
-  );
+  it.each([null, 'redis://:secret@localhost', [], Promise.resolve({}), () => ({})])('forRoot(%p)', async (options) => {
+    for (const method of ['forRoot', 'forRootAsync'] as const) {
+      const message = await remedyOf(() => RedisLockModule[method](options as never));
+      expect(message).toContain('Write forRoot({');
+      expect(message).not.toContain('secret');
+    }
+  });
 
-  it('D1: forRootAsync() with a factory or class that is none', async () => {
+  it('forRootAsync() with a factory or class that is none', async () => {
     expect(await remedyOf(() => RedisLockModule.forRootAsync({ useFactory: {} as never }))).toContain('a function');
     expect(await remedyOf(() => RedisLockModule.forRootAsync({ useClass: {} as never }))).toContain('exactly one of');
   });
 
-  it('D1 D5: a method of the service or of a lock, called without its object', async () => {
+  it('a method of the service or of a lock, called without its object', async () => {
     const module = await startModule({ imports: [RedisLockTestingModule.forRoot()] });
     const locks = module.get(RedisLockService);
     const { withLock } = locks;
@@ -59,16 +56,16 @@ describe('the error names the remedy for', () => {
   it.each([
     ['a provider in place of the options', { _meters: 1, getMeter: () => undefined }, 'Valid options: meterProvider'],
     ['a provider without getMeter()', { meterProvider: {} }, 'pass a provider with getMeter()'],
-  ])('O3c: %s of OpenTelemetry', async (_, options, remedy) => {
+  ])('%s of OpenTelemetry', async (_, options, remedy) => {
     expect(await remedyOf(() => RedisLockTelemetryModule.forRoot(options as object))).toContain(remedy);
   });
 
-  it('X1: an option that useLocksInMemory() does not know', async () => {
+  it('an option that useLocksInMemory() does not know', async () => {
     const builder = Test.createTestingModule({});
     expect(await remedyOf(() => useLocksInMemory(builder, { wait: 5 } as object))).toContain('defaults');
   });
 
-  it('O7: a health check without a name, or with a wrong option', async () => {
+  it('a health check without a name, or with a wrong option', async () => {
     const imports = [RedisLockTestingModule.forRoot()];
     const module = await startModule({ imports, providers: [RedisLockHealthIndicator] });
     const indicator = module.get(RedisLockHealthIndicator);
@@ -103,7 +100,7 @@ it.each<[form: string, options: RedisLockModuleAsyncOptions]>([
   ['a factory with a provider that depends on one', { imports, inject: [Settings], useFactory }],
   ['useExisting', { imports, useExisting: Settings }],
   ['useClass', { useClass: Tenant }],
-])('N9: request-scoped options stop the app, and the error says what to do: %s', async (_, form) => {
+])('request-scoped options stop the app, and the error says what to do: %s', async (_, form) => {
   const module = await Test.createTestingModule({ imports: [RedisLockModule.forRootAsync(form)] }).compile();
   expect(await remedyOf(() => module.init())).toMatch(/need a request-scoped provider.*Inject only singletons/u);
 });

@@ -25,7 +25,7 @@ const connections = async (): Promise<number> =>
 
 /** `connection-option.spec.ts` has the connections that are refused. */
 describe('the connection of RedisLockModule', () => {
-  it.each(Object.entries(OWNED))('N9: is opened from %s, and closed with the app', async (_, connection) => {
+  it.each(Object.entries(OWNED))('is opened from %s, and closed with the app', async (_, connection) => {
     const { app, locks } = await startContext({ lock: { connection } });
     expect(await locks.withLock('it', () => 'done')).toBe('done');
     expect(await connections()).toBe(1);
@@ -33,7 +33,7 @@ describe('the connection of RedisLockModule', () => {
     expect(await connections()).toBe(0);
   });
 
-  it('N9: is not opened before the app starts', async () => {
+  it('is not opened before the app starts', async () => {
     const imports = [RedisLockModule.forRoot({ connection: OWNED['a URL']! })];
     const module = await Test.createTestingModule({ imports }).compile();
     await new Promise((resolve) => setTimeout(resolve, 20));
@@ -41,7 +41,7 @@ describe('the connection of RedisLockModule', () => {
     await module.close();
   });
 
-  it('D1: forRoot() refuses a wrong option at once', () => {
+  it('forRoot() refuses a wrong option at once', () => {
     expect(() => RedisLockModule.forRoot({ isGlobal: 'maybe' })).toThrow('Option "isGlobal"');
   });
 });
@@ -58,7 +58,7 @@ describe('a client that is passed to RedisLockModule', () => {
     options: { ...client.options },
   });
 
-  it('N9: is neither closed nor changed, and several modules can share it', async () => {
+  it('is neither closed nor changed, and several modules can share it', async () => {
     await client.connect();
     const before = snapshot();
     const [first, second] = [
@@ -72,7 +72,7 @@ describe('a client that is passed to RedisLockModule', () => {
     expect(snapshot()).toEqual(before);
   });
 
-  it('N9: need not be connected, and stays disconnected', async () => {
+  it('need not be connected, and stays disconnected', async () => {
     const { locks } = await startContext({ lock: { connection: client } });
     expect(await locks.withLock('it', () => client.status)).toBe('wait');
   });
@@ -90,7 +90,7 @@ describe('RedisLockModule on three independent servers', () => {
   const held = async (key: string): Promise<unknown[]> =>
     Promise.all(servers.map((server) => server.command('EXISTS', `lock:${key}`)));
 
-  it('T4: locks several keys on all servers, with any kind of connection', async () => {
+  it('locks several keys on all servers, with any kind of connection', async () => {
     const [first, second, third] = servers;
     const client = lend(new Redis(third.url));
     const { app, locks } = await start([first.url, { port: second.port }, client]);
@@ -103,7 +103,7 @@ describe('RedisLockModule on three independent servers', () => {
     expect(client.status).toBe('ready');
   });
 
-  it('T4: refuses locks if two addresses lead to the same server, with the reason', async () => {
+  it('refuses locks if two addresses lead to the same server, with the reason', async () => {
     const [first, second] = servers;
     const proxy = await startFaultProxy(first.port);
     const { locks } = await start([first.url, proxy.url, second.url]);

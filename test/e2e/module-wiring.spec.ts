@@ -61,20 +61,20 @@ describe('RedisLockModule', () => {
     ],
     ['useClass', { useClass: Settings }],
     ['useExisting', { imports: [SettingsModule], useExisting: Settings }],
-  ])('N9: takes its options from %s', async (_, form) => {
+  ])('takes its options from %s', async (_, form) => {
     Settings.made = 0;
     const module = await startModule({ imports: [RedisLockModule.forRootAsync(form)], providers: [JobService] });
     expect(await module.get(JobService).nightly()).toBeGreaterThan(400_000);
     expect(Settings.made).toBe(1);
   });
 
-  it('N9: needs no options', async () => {
+  it('needs no options', async () => {
     const module = await Test.createTestingModule({ imports: [RedisLockModule.forRoot()] }).compile();
     expect(module.get(RedisLockService)).toBeInstanceOf(RedisLockService);
     await module.close();
   });
 
-  it('N9: is global, or can be imported in several places with isGlobal: false', async () => {
+  it('is global, or can be imported in several places with isGlobal: false', async () => {
     const feature = (imports: DynamicModule[] = []): DynamicModule => ({
       module: class FeatureModule {},
       imports,
@@ -101,14 +101,11 @@ describe('RedisLockModule', () => {
   it.each<[string, ModuleMetadata, RegExp]>([
     ['is missing', { providers: [Unserved] }, /Unserved\.work/],
     ['has another name', { imports: [valid({ name: 'orders' })], providers: [UnservedByName] }, /UnservedByName\.work/],
-  ])(
-    'N3b: the app does not start, and the error names class and method, if the module %s',
-    async (_, metadata, text) => {
-      await expect(Test.createTestingModule(metadata).compile()).rejects.toThrow(text);
-    },
-  );
+  ])('the app does not start, and the error names class and method, if the module %s', async (_, metadata, text) => {
+    await expect(Test.createTestingModule(metadata).compile()).rejects.toThrow(text);
+  });
 
-  it('N9: provides several services by their names, with separate locks', async () => {
+  it('provides several services by their names, with separate locks', async () => {
     @Injectable()
     class Shop {
       constructor(
@@ -139,13 +136,13 @@ describe('RedisLockModule', () => {
       [valid({ name: 'orders' }), RedisLockModule.forRootAsync({ name: 'orders', useFactory: () => ({ connection }) })],
       '"orders"',
     ],
-  ])('N9: is refused if the app has two %s', async (_, imports, name) => {
+  ])('is refused if the app has two %s', async (_, imports, name) => {
     const error = await rejection(Test.createTestingModule({ imports }).compile());
     expect(error).toBeInstanceOf(RedisLockOptionsError);
     expect(error.message).toContain(`Option "name" is ${name}`);
   });
 
-  it('N9: is refused if its name comes from the factory', async () => {
+  it('is refused if its name comes from the factory', async () => {
     const imports = [RedisLockModule.forRootAsync({ useFactory: () => ({ connection, name: 'orders' }) })];
     const error = await rejection(Test.createTestingModule({ imports }).compile());
     expect(error.message).toMatch(/"name" is "orders".*pass it to forRootAsync\(\) itself/u);
@@ -159,7 +156,7 @@ describe('a lazy-loaded lock module', () => {
     app = await startModule({});
   });
 
-  it('N9: lets holders finish when the app closes, and then refuses callers', async () => {
+  it('lets holders finish when the app closes, and then refuses callers', async () => {
     @Module({ imports: [valid()], providers: [JobService] })
     class LazyModule {}
     const jobs = (await app.get(LazyModuleLoader).load(() => LazyModule)).get(JobService);
@@ -170,7 +167,7 @@ describe('a lazy-loaded lock module', () => {
     await expect(jobs.nightly()).rejects.toThrow(LockClosedError);
   });
 
-  it('N9: is refused if the app already has one with this name', async () => {
+  it('is refused if the app already has one with this name', async () => {
     const loader = app.get(LazyModuleLoader);
     await loader.load(() => valid());
     expect(String(await rejection(loader.load(() => valid())))).toMatch(/two lock modules have this name/u);

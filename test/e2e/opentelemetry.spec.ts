@@ -82,7 +82,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     ...more,
   });
 
-  it('O3c: counts calls by outcome and reason, and measures in seconds how long they waited and held', async () => {
+  it('counts calls by outcome and reason, and measures in seconds how long they waited and held', async () => {
     const begin = performance.now();
     await nest.locks.withLock(key, { label: 'order' }, async () => {
       await nest.locks.tryAcquire(key, { label: 'order', reentry: 'wait' });
@@ -112,7 +112,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     ['plain', {}, 1],
     ['permits', { permits: 3 }, 3],
     ['shared', { shared: true }, 3],
-  ])('O3c O3d: counts current holders and waiters, and has a span for each holder: %s', async (_, options, count) => {
+  ])('counts current holders and waiters, and has a span for each holder: %s', async (_, options, count) => {
     const acquire = (): Promise<Lock> => nest.locks.acquire(key, { label: 'order', ...options });
     const held = await Promise.all(Array.from({ length: count }, acquire));
     const writer = nest.locks.acquire(key, { label: 'order' });
@@ -126,7 +126,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     expect([spans('acquire order'), spans('hold order')]).toMatchObject([{ length: count + 1 }, { length: count + 1 }]);
   });
 
-  it('O3c: counts the outcomes of jobs by label, and has their duration and last success in seconds', async () => {
+  it('counts the outcomes of jobs by label, and has their duration and last success in seconds', async () => {
     const begin = Date.now();
     const options = { due: new Date(begin), label: 'order' };
     await rejection(nest.locks.runOnce(`${key}:1`, options, () => Promise.reject(new Error('refused'))));
@@ -160,7 +160,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     expect(seconds).toBeLessThanOrEqual(Date.now() / 1_000);
   });
 
-  it('O3c: counts a lock once whose release finds another owner', async () => {
+  it('counts a lock once whose release finds another owner', async () => {
     const lock = await nest.locks.acquire(key, { label: 'order', ttl: 60_000 });
     await sendCommand(url, 'SET', `lock:${key}`, 'a stranger', 'PX', 1_000);
     expect(await lock.release()).toBe('stolen');
@@ -169,7 +169,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     expect(await pointsOf('hold.duration')).toEqual([[outcome('released'), 1]]);
   });
 
-  it('O3c O3d: tells locks apart that have the same key and token in the Redis of two services', async () => {
+  it('tells locks apart that have the same key and token in the Redis of two services', async () => {
     const other = await startContext({ lock: { keyPrefix: 'other:' } });
     const fence = Date.now() * 1_000 + 60_000_000;
     for (const prefix of ['lock:', 'other:'])
@@ -181,7 +181,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     expect(spans('hold order')).toHaveLength(2);
   });
 
-  it('O3d: makes the spans of a lock children of the span of its caller, also after a hand-over', async () => {
+  it('makes the spans of a lock children of the span of its caller, also after a hand-over', async () => {
     const tracer = tracerProvider.getTracer('test');
     const work = (name: string): Promise<string> =>
       tracer.startActiveSpan(name, async (span) => {
@@ -207,7 +207,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     expect(held?.startTime[0]).toBeGreaterThanOrEqual(acquired?.endTime[0] ?? Infinity);
   });
 
-  it('O3d: marks spans of refused callers and lost locks as errors, but not those of taken locks', async () => {
+  it('marks spans of refused callers and lost locks as errors, but not those of taken locks', async () => {
     const lock = await nest.locks.acquire(key, { label: 'order' });
     await nest.locks.tryAcquire(key, { label: 'order', reentry: 'wait' });
     await rejection(nest.locks.acquire(key, { signal: AbortSignal.abort(), label: 'order' }));
@@ -221,7 +221,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     ]);
   });
 
-  it('O5: puts no key into metrics and spans', async () => {
+  it('puts no key into metrics and spans', async () => {
     await nest.locks.withLock(key, { label: 'order' }, async () => {
       await nest.locks.tryAcquire(key, { reentry: 'wait' });
       await rejection(nest.locks.acquire(key));
@@ -234,7 +234,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     expect(all).not.toContain(key);
   });
 
-  it('O3c: stops when its app closes', async () => {
+  it('stops when its app closes', async () => {
     await nest.app.close();
     const other = await startContext({});
     await other.locks.withLock(key, async () => undefined);
@@ -244,14 +244,14 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     expect(spans('')).toEqual([]);
   });
 
-  it.each(['meterProvider', 'tracerProvider'] as const)('O3c: works without a %s', async (missing) => {
+  it.each(['meterProvider', 'tracerProvider'] as const)('works without a %s', async (missing) => {
     await nest.app.close();
     nest = await start({ meterProvider, tracerProvider, [missing]: false });
     await nest.locks.withLock(key, async () => undefined);
     expect([(await pointsOf('calls')).length, spans('').length]).toEqual(missing === 'meterProvider' ? [0, 2] : [1, 0]);
   });
 
-  it('O3c: reads booleans from text', async () => {
+  it('reads booleans from text', async () => {
     await nest.app.close();
     trace.setGlobalTracerProvider(tracerProvider);
     for (const text of ['false', '"TRUE"']) {
@@ -263,7 +263,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     expect(spans('').map(({ name }) => name)).toEqual(['acquire lock', 'hold lock']);
   });
 
-  it('O3c: uses the global providers by default', async () => {
+  it('uses the global providers by default', async () => {
     await nest.app.close();
     trace.setGlobalTracerProvider(tracerProvider);
     nest = await start({ meterProvider: false });

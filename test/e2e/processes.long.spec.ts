@@ -13,7 +13,7 @@ const SCENES = [
 ];
 
 it.each(SCENES)(
-  'X2: a process ends by itself, with nothing left that keeps it alive ($scene)',
+  'a process ends by itself, with nothing left that keeps it alive ($scene)',
   async ({ scene, prints }) => {
     const env = { SCENE: scene, KEY_PREFIX: `${uniqueKey('app')}:` };
     const { output, exited } = await runCompiled('e2e/programs/scenes.ts', env);

@@ -73,7 +73,7 @@ it.each<[string, Options, defaults: Options, replies: number]>([
   ["'sent' for all locks", {}, { release: 'sent' }, 1],
   // The method can only return after Redis has confirmed that the lock was held to the end.
   ["'sent' and `onLost: 'reject'`", { release: 'sent', onLost: 'reject' }, { release: 'sent' }, 2],
-])('C4e: with %s, calls of every kind wait for %j %j %i of the two replies', async (_, options, defaults, replies) => {
+])('with %s, calls of every kind wait for %j %j %i of the two replies', async (_, options, defaults, replies) => {
   proxy = await startFaultProxy(Number(new URL(process.env.TEST_REDIS_URL ?? '').port));
   const noteAnswer: NestInterceptor = {
     intercept: (_context, next) => next.handle().pipe(tap({ complete: () => (isAnswered = true) })),

@@ -93,7 +93,7 @@ describe.each(PLATFORMS)('the handlers that a decorator creates for several rout
     Object.entries(PLACES).flatMap(([place, order]) =>
       ['order:{params.id}', 'order:{0}'].map((key) => [place, key, order] as const),
     ),
-  )('N4: are locked by @WithLock() %s that decorator (%s)', async (_, key, order) => {
+  )('are locked by @WithLock() %s that decorator (%s)', async (_, key, order) => {
     const { url } = await start(order(WithLock(key) as MethodDecorator));
     for (const method of ['GET', 'POST']) {
       const response = await fetch(`${url}/pay/7`, { method });

@@ -30,7 +30,7 @@ class WorkController {
   }
 }
 
-it('N3: two apps in one process keep their locks apart', async () => {
+it('two apps in one process keep their locks apart', async () => {
   const [first, second] = [
     await startHttpApp({ controllers: [WorkController] }),
     await startHttpApp({ controllers: [WorkController] }),
@@ -84,30 +84,27 @@ describe('an instance that Nest did not create', () => {
       'a useValue that cannot be extended',
       () => ({ provide: Reports, useValue: Object.seal(Object.assign(useFactory(), { locks: undefined })) }),
     ],
-  ])(
-    'N3a X1: from %s is locked, also in a lazy-loaded module, and in a module that is only compiled',
-    async (_, provider) => {
-      const { app, locks } = await start(provider());
-      expect(await locksOf(app.get(Reports), locks)).toEqual(BOTH);
-      @Module({ providers: [provider()] })
-      class LazyModule {}
-      const lazy = await app.get(LazyModuleLoader).load(() => LazyModule);
-      expect(await locksOf(lazy.get(Reports), locks)).toEqual(BOTH);
-      await app.close();
-      const imports = [RedisLockModule.forRoot({ connection: 'memory:' })];
-      const module = await Test.createTestingModule({ imports, providers: [provider()] }).compile();
-      expect(await locksOf(module.get(Reports), module.get(RedisLockService))).toEqual(BOTH);
-      await module.close();
-    },
-  );
+  ])('from %s is locked, also in a lazy-loaded module, and in a module that is only compiled', async (_, provider) => {
+    const { app, locks } = await start(provider());
+    expect(await locksOf(app.get(Reports), locks)).toEqual(BOTH);
+    @Module({ providers: [provider()] })
+    class LazyModule {}
+    const lazy = await app.get(LazyModuleLoader).load(() => LazyModule);
+    expect(await locksOf(lazy.get(Reports), locks)).toEqual(BOTH);
+    await app.close();
+    const imports = [RedisLockModule.forRoot({ connection: 'memory:' })];
+    const module = await Test.createTestingModule({ imports, providers: [provider()] }).compile();
+    expect(await locksOf(module.get(Reports), module.get(RedisLockService))).toEqual(BOTH);
+    await module.close();
+  });
 
-  it('N3a: from a request-scoped factory, or without a module, is locked', async () => {
+  it('from a request-scoped factory, or without a module, is locked', async () => {
     const { app, locks } = await start({ provide: Reports, scope: Scope.REQUEST, useFactory });
     expect(await locksOf(await app.resolve(Reports), locks)).toEqual(BOTH);
     expect(await locksOf(new Reports(), locks)).toEqual(BOTH);
   });
 
-  it('N3a: is locked when it is called before the app is initialised', async () => {
+  it('is locked when it is called before the app is initialised', async () => {
     @Injectable()
     class Early {
       readonly outcome: Promise<unknown>;
@@ -120,7 +117,7 @@ describe('an instance that Nest did not create', () => {
     expect(await app.get(Early).outcome).toEqual(BOTH);
   });
 
-  it('N3: uses the locks of the app that provides it, even after that has closed', async () => {
+  it('uses the locks of the app that provides it, even after that has closed', async () => {
     const [first, second] = [
       await start({ provide: Reports, useFactory }),
       await start({ provide: Reports, useFactory }),
@@ -130,7 +127,7 @@ describe('an instance that Nest did not create', () => {
     await expect(first.app.get(Reports).own()).rejects.toThrow(LockClosedError);
   });
 
-  it('N3: is refused if two apps provide it, or none does, until one app closes', async () => {
+  it('is refused if two apps provide it, or none does, until one app closes', async () => {
     const [shared, strange] = [new Reports(), new Reports()];
     const [first, second] = [
       await start({ provide: Reports, useValue: shared }),
@@ -149,7 +146,7 @@ describe('an instance that Nest did not create', () => {
     async take(): Promise<void> {}
   }
 
-  it('N3a: gets an error that names method and remedy if its lock service is missing', async () => {
+  it('gets an error that names method and remedy if its lock service is missing', async () => {
     const remedy = /Elsewhere\.take has no lock service\. Import RedisLockModule\.forRoot\(\{ name: 'stock' \}\)/u;
     expect(String(await rejection(start({ provide: 'it', useValue: new Elsewhere() })))).toMatch(remedy);
     expect(String(await rejection(new Elsewhere().take()))).toMatch(remedy);
@@ -157,7 +154,7 @@ describe('an instance that Nest did not create', () => {
     expect(String(await rejection(new Elsewhere().take()))).toMatch(remedy);
   });
 
-  it('N3a: gets an error that names the remedy if it is called before its lock service is ready', async () => {
+  it('gets an error that names the remedy if it is called before its lock service is ready', async () => {
     const [asked, given] = [deferred(), deferred<RedisLockModuleOptions>()];
     const options = (): Promise<RedisLockModuleOptions> => {
       asked.resolve();
@@ -173,7 +170,7 @@ describe('an instance that Nest did not create', () => {
     expect(String(error)).toMatch(/Reports\.own has no lock service\. .*do not call the method in a constructor/u);
   });
 
-  it('N3a: is ignored if it has no locked method', async () => {
+  it('is ignored if it has no locked method', async () => {
     const values = [null, undefined, 'text', Object.create(null), () => undefined, Symbol('it')];
     const providers = values.map((useValue, index) => ({ provide: `value ${index}`, useValue: useValue as unknown }));
     expect((await start(...providers)).locks).toBeInstanceOf(RedisLockService);

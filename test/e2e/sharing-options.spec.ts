@@ -17,7 +17,7 @@ it.each<[key: string | string[], options: LockOptions, message: RegExp]>([
   ['a', { shared: true, minHold: 1_000 }, /"shared" is true: pass minHold: 0 with it/u],
   [['a', 'b'], { permits: 2 }, /"permits" is 2: pass a single key/u],
   [['a', 'b'], { shared: true }, /"shared" is true: pass a single key/u],
-])('D1: %j is refused with %j, at decoration and in each call', async (key, options, message) => {
+])('%j is refused with %j, at decoration and in each call', async (key, options, message) => {
   class Shop {
     async order(): Promise<void> {}
   }
@@ -30,7 +30,7 @@ it.each<[key: string | string[], options: LockOptions, message: RegExp]>([
 it.each([
   ['independent servers', { connection: [1, 2, 3].map((port) => `redis://127.0.0.1:${port}`) }, 'leave it out'],
   ['a default minHold', { connection: 'memory:', defaults: { minHold: 1_000 } }, 'pass minHold: 0 with it'],
-])('D1: a shared lock is refused with %s', async (_, lock, remedy) => {
+])('a shared lock is refused with %s', async (_, lock, remedy) => {
   const { app } = await startContext({ lock: { shutdownGrace: 0, ...lock }, providers: [Prices] });
   expect(await rejection(app.get(Prices).read())).toMatchObject({
     code: 'LOCK_OPTIONS',
@@ -38,10 +38,7 @@ it.each([
   });
 });
 
-it.each<LockOptions>([{ permits: 3 }, { shared: true }])(
-  'D1: %j cannot be a default of the module',
-  async (defaults) => {
-    const error = await rejection(startContext({ lock: { connection: 'memory:', defaults } }));
-    expect(error.message).toMatch(/: pass it to calls and decorators, because as a default it would let/u);
-  },
-);
+it.each<LockOptions>([{ permits: 3 }, { shared: true }])('%j cannot be a default of the module', async (defaults) => {
+  const error = await rejection(startContext({ lock: { connection: 'memory:', defaults } }));
+  expect(error.message).toMatch(/: pass it to calls and decorators, because as a default it would let/u);
+});

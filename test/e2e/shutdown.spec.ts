@@ -57,7 +57,7 @@ it.each<[string, () => ModuleMetadata]>([
   ['imported before the locks', () => ({ imports: [Jobs, locks()] })],
   ['imported after the locks', () => ({ imports: [locks(), Jobs] })],
   ['in the root module', () => ({ imports: [locks(false)], providers: [Worker] })],
-])('O2: jobs get their locks until the workers are closed (workers %s)', async (_, metadata) => {
+])('jobs get their locks until the workers are closed (workers %s)', async (_, metadata) => {
   const root = { module: class RootModule {}, ...metadata() };
   const app = await NestFactory.createApplicationContext(root, { logger: false });
   const { results } = app.get(Worker, { strict: false });
@@ -67,7 +67,7 @@ it.each<[string, () => ModuleMetadata]>([
   expect(await rejection(app.get(RedisLockService).acquire('job'))).toMatchObject({ code: 'LOCK_CLOSED' });
 });
 
-it('O2: a holder can take more locks during a shutdown, and finishes before its database closes', async () => {
+it('a holder can take more locks during a shutdown, and finishes before its database closes', async () => {
   class Database implements OnApplicationShutdown {
     isOpen = true;
 
@@ -89,7 +89,7 @@ it('O2: a holder can take more locks during a shutdown, and finishes before its 
   await closed;
 });
 
-it('O2: a holder that does not finish within the grace period loses its lock, and the next app gets it', async () => {
+it('a holder that does not finish within the grace period loses its lock, and the next app gets it', async () => {
   const lock = { connection: 'memory:', keyPrefix: uniqueKey('app'), shutdownGrace: 50 };
   const { app, locks } = await startContext({ lock });
   const held = await locks.acquire('it');
@@ -99,7 +99,7 @@ it('O2: a holder that does not finish within the grace period loses its lock, an
   expect(await next.locks.tryAcquire('it')).not.toBeNull();
 });
 
-it('O5: the log names the method that a shutdown cuts off, and says that minHold keeps the key', async () => {
+it('the log names the method that a shutdown cuts off, and says that minHold keeps the key', async () => {
   @Injectable()
   class Reports {
     @WithLock('report', { minHold: 60_000 })
@@ -116,7 +116,7 @@ it('O5: the log names the method that a shutdown cuts off, and says that minHold
   ]);
 });
 
-it('O2: a holder gets the locks of another module until it has finished', async () => {
+it('a holder gets the locks of another module until it has finished', async () => {
   let job: Promise<string> | undefined;
   @Injectable()
   class LateWorker implements OnApplicationShutdown {
@@ -188,7 +188,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     { order: 'before', imports: () => [DrainModule, locks()] },
     { order: 'after', imports: () => [locks(), DrainModule] },
   ])(
-    'O2: requests get locks as long as the app serves, but soon do not wait for them any more (imported $order the locks)',
+    'requests get locks as long as the app serves, but soon do not wait for them any more (imported $order the locks)',
     async ({ imports }) => {
       const root = { module: class RootModule {}, imports: imports(), controllers: [Orders] };
       const app = await NestFactory.create(root, adapter(), { logger: false });
@@ -217,7 +217,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
   const request = async ({ url }: HttpApp, path: string): Promise<number> =>
     (await fetch(`${url}/${path}`, { headers: { connection: 'close' } })).status;
 
-  it('O2: a request that holds a lock gets the next one too, while others are refused at once', async () => {
+  it('a request that holds a lock gets the next one too, while others are refused at once', async () => {
     const http = await startHttpApp({ adapter, controllers: [Orders] });
     const release = await http.takeAsStranger('work', Infinity);
     const [holder, other] = [request(http, 'both'), request(http, 'service')];
@@ -229,7 +229,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     await closed;
   });
 
-  it('N8: a request that holds a lock and gets no other one until the end is not repeated by its client', async () => {
+  it('a request that holds a lock and gets no other one until the end is not repeated by its client', async () => {
     const http = await startHttpApp({ adapter, controllers: [Orders], lock: { shutdownGrace: 0 } });
     const release = await http.takeAsStranger('work', Infinity);
     const answer = request(http, 'both');

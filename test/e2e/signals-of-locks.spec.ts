@@ -32,7 +32,7 @@ beforeAll(async () => {
   http = await startHttpApp({ controllers: [Orders] });
 });
 
-it('O6 W6: the signal of a decorator has one listener for all waiting requests, and ends their wait with its reason', async () => {
+it('the signal of a decorator has one listener for all waiting requests, and ends their wait with its reason', async () => {
   const listeners = (): number => getEventListeners(lasting.signal, 'abort').length;
   const get = (): Promise<Response> => fetch(http.url);
   const answers = Array.from({ length: REQUESTS }, get);

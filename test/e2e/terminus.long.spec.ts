@@ -64,7 +64,7 @@ describe('nestjs-redis-lock/terminus', () => {
 
   const up = { status: 'up', reasons: [], renewalLagMs: 0 };
 
-  it('O7: is up, and shows the round trip, wake-ups and renewals', async () => {
+  it('is up, and shows the round trip, wake-ups and renewals', async () => {
     app = await start(proxy.url);
     expect(await report()).toEqual({
       http: 200,
@@ -86,7 +86,7 @@ describe('nestjs-redis-lock/terminus', () => {
   it.each<[string, strike: () => unknown, end: () => unknown]>([
     ['freezes', () => redis.pause(), () => redis.resume()],
     ['is killed', () => redis.stop('SIGKILL'), async () => (redis = await startRedis({ port: redis.port }))],
-  ])('O7: is down without a key or an address when Redis %s, and up again afterwards', async (_, strike, end) => {
+  ])('is down without a key or an address when Redis %s, and up again afterwards', async (_, strike, end) => {
     app = await start(redis.url);
     expect((await report()).http).toBe(200);
     await strike();
@@ -101,7 +101,7 @@ describe('nestjs-redis-lock/terminus', () => {
     await eventually(async () => (await report()).http === 200);
   });
 
-  it('O7: is degraded while Redis is slow, or up or down as the options say', async () => {
+  it('is degraded while Redis is slow, or up or down as the options say', async () => {
     app = await start(proxy.url);
     await report();
     options.given = { slow: 20 };
@@ -115,7 +115,7 @@ describe('nestjs-redis-lock/terminus', () => {
     proxy.delay(0);
   });
 
-  it('O7: is degraded if the server refuses wake-ups', async () => {
+  it('is degraded if the server refuses wake-ups', async () => {
     const rules = LEAST_ACL.server.filter((rule) => rule !== '+subscribe');
     await grant(redis, [...rules, '+info']);
     app = await start(urlFor(redis));
@@ -127,7 +127,7 @@ describe('nestjs-redis-lock/terminus', () => {
     await (await waits).release();
   });
 
-  it('O7: is degraded when renewals are late, before the lock is lost', async () => {
+  it('is degraded when renewals are late, before the lock is lost', async () => {
     app = await start(proxy.url);
     await atAnySpeed(400, [redis.url], async (scale) => {
       const ttl = 1_500 * scale;
@@ -167,7 +167,7 @@ describe('the health of locks, while Redis is down', () => {
     { version: 10, providers: [HealthCheckService], isThrown: true },
     { version: 11, providers: [HealthCheckService, HealthIndicatorService], isThrown: false },
     { version: 'none', providers: [], isThrown: false },
-  ])('O7: is reported in the form that Terminus $version expects', async ({ providers, isThrown }) => {
+  ])('is reported in the form that Terminus $version expects', async ({ providers, isThrown }) => {
     class Terminus {}
     const module = await startModule({
       imports: [RedisLockTestingModule.forRoot(), { module: Terminus, providers }],

@@ -48,7 +48,7 @@ describe('LockTestControl', () => {
 
   afterEach(() => void jest.useRealTimers());
 
-  it('X1 D2b: refuses the keys that the service refuses', async () => {
+  it('refuses the keys that the service refuses', async () => {
     const key = `order:${undefined}`;
     expect(() => control.busy(key)).toThrow(LockKeyError);
     expect(() => control.free(key)).toThrow(LockKeyError);
@@ -61,7 +61,7 @@ describe('LockTestControl', () => {
   const reasons = (held: readonly Lock[]): unknown[] => held.map(({ signal }) => signal.reason?.reason as unknown);
 
   it.each(KINDS)(
-    'X1: busy() makes a lock taken, and free() lets in as many callers as can hold it: %s',
+    'busy() makes a lock taken, and free() lets in as many callers as can hold it: %s',
     async (_, options, count) => {
       control.busy('a');
       expect(await locks.tryAcquire('a', options)).toBeNull();
@@ -74,21 +74,18 @@ describe('LockTestControl', () => {
     },
   );
 
-  it.each(KINDS)(
-    'X1: holders lose a lock by lose(), and by busy() at the next renewal: %s',
-    async (_, options, count) => {
-      expect(await control.lose('a')).toBe(false);
-      const first = await hold(count, options);
-      expect(await control.lose('a')).toBe(true);
-      expect(reasons(first)).toEqual(times(count, () => 'forced'));
-      const second = await hold(count, options);
-      control.busy('a');
-      await jest.advanceTimersByTimeAsync(1_100);
-      expect(reasons(second)).toEqual(times(count, () => 'stolen'));
-    },
-  );
+  it.each(KINDS)('holders lose a lock by lose(), and by busy() at the next renewal: %s', async (_, options, count) => {
+    expect(await control.lose('a')).toBe(false);
+    const first = await hold(count, options);
+    expect(await control.lose('a')).toBe(true);
+    expect(reasons(first)).toEqual(times(count, () => 'forced'));
+    const second = await hold(count, options);
+    control.busy('a');
+    await jest.advanceTimersByTimeAsync(1_100);
+    expect(reasons(second)).toEqual(times(count, () => 'stolen'));
+  });
 
-  it.each(KINDS)('X1: free() leaves a lock with its real holders: %s', async (_, options, count) => {
+  it.each(KINDS)('free() leaves a lock with its real holders: %s', async (_, options, count) => {
     const held = await hold(count, options);
     control.free('a');
     await jest.advanceTimersByTimeAsync(1_100);
@@ -97,7 +94,7 @@ describe('LockTestControl', () => {
     expect(await locks.tryAcquire('a')).toBeNull();
   });
 
-  it('X1 W4: after fail(), callers are refused after two seconds, unless recover() comes in time', async () => {
+  it('after fail(), callers are refused after two seconds, unless recover() comes in time', async () => {
     const [held] = await hold(1, { ttl: 1_500 });
     control.fail();
     const refused = watch(locks.acquire('order:1'));
@@ -111,7 +108,7 @@ describe('LockTestControl', () => {
     expect([patient.value?.isHeld, held?.signal.aborted]).toEqual([true, true]);
   });
 
-  it('O1: a skipped method causes one warning per outage', async () => {
+  it('a skipped method causes one warning per outage', async () => {
     const orders = module.get(Orders);
     for (const outage of [1, 2]) {
       control.fail();
@@ -122,13 +119,13 @@ describe('LockTestControl', () => {
     }
   });
 
-  it('X1: each compiled module has its own state', async () => {
+  it('each compiled module has its own state', async () => {
     control.busy('a');
     const other = await startModule({ imports: [RedisLockTestingModule.forRoot()] });
     expect(await other.get(RedisLockService).tryAcquire('a')).not.toBeNull();
   });
 
-  it('X1: can be injected, and controls only the service with its name', async () => {
+  it('can be injected, and controls only the service with its name', async () => {
     const both = await startModule({
       imports: [RedisLockTestingModule.forRoot(), RedisLockTestingModule.forRoot({ name: 'stock' })],
       providers: [{ provide: 'control', inject: [LockTestControl.token('stock')], useFactory: (found) => found }],
@@ -139,12 +136,12 @@ describe('LockTestControl', () => {
     expect(await both.get(RedisLockService).tryAcquire('a')).not.toBeNull();
   });
 
-  it('X1: is not made for a server that is not a LockTestServer', () => {
+  it('is not made for a server that is not a LockTestServer', () => {
     const { message } = refusalOf(() => RedisLockTestingModule.forRoot({ server: {} as never }));
     expect(message).toMatch(/"server".*pass a new LockTestServer\(\)/u);
   });
 
-  it('X1: a forgotten lock does not delay the end of a test', async () => {
+  it('a forgotten lock does not delay the end of a test', async () => {
     await locks.acquire('forgotten');
     const closed = watch(module.close());
     await jest.advanceTimersByTimeAsync(0);
@@ -188,7 +185,7 @@ describe('passThrough', () => {
     module = await startModule({ imports, controllers: [OrderController] }, log);
   };
 
-  it('X1: runs handlers and nested calls without a key, and with a stand-in for the lock', async () => {
+  it('runs handlers and nested calls without a key, and with a stand-in for the lock', async () => {
     await compile();
     expect(await module.get(OrderController).nested()).toBe('ran');
     const app = module.createNestApplication();
@@ -199,7 +196,7 @@ describe('passThrough', () => {
     await app.close();
   });
 
-  it.each(['production', 'test'])('X1: logs a warning only in production (%s)', async (name) => {
+  it.each(['production', 'test'])('logs a warning only in production (%s)', async (name) => {
     const before = process.env.NODE_ENV;
     process.env.NODE_ENV = name;
     await compile();
@@ -208,7 +205,7 @@ describe('passThrough', () => {
     expect(warnings).toHaveLength(name === 'production' ? 1 : 0);
   });
 
-  it('X1: does not affect the service', async () => {
+  it('does not affect the service', async () => {
     await compile();
     const locks = module.get(RedisLockService);
     await locks.withLock('a', () => expect(locks.acquire('a')).rejects.toThrow(LockReentryError));

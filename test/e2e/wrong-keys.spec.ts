@@ -67,7 +67,7 @@ describe.each(PLATFORMS)('a request whose key cannot be made, on $platform', ({ 
   };
 
   it.each(Object.entries(BUGS))(
-    'D1 D2b N8: is a bug in the app, which the log names, if it uses %s',
+    'is a bug in the app, which the log names, if it uses %s',
     async (_, [key, ...parameters]) => {
       http = await startHttpApp({ adapter, controllers: [orders(key, parameters)] });
       expect([await send(), await send()]).toEqual([
@@ -98,20 +98,17 @@ describe.each(PLATFORMS)('a request whose key cannot be made, on $platform', ({ 
     ],
   };
 
-  it.each(Object.entries(MISTAKES))(
-    'D2b N8: is a mistake of the client if it lacks %s',
-    async (_, [key, ...parameters]) => {
-      http = await startHttpApp({ adapter, controllers: [orders(key, parameters)] });
-      expect([await send(), await send()]).toEqual([
-        [400, 'LOCK_KEY'],
-        [400, 'LOCK_KEY'],
-      ]);
-      expect(http.log.at('warn')).toEqual([expect.stringContaining('Orders.pay')]);
-      expect(http.log.at('error')).toEqual([]);
-    },
-  );
+  it.each(Object.entries(MISTAKES))('is a mistake of the client if it lacks %s', async (_, [key, ...parameters]) => {
+    http = await startHttpApp({ adapter, controllers: [orders(key, parameters)] });
+    expect([await send(), await send()]).toEqual([
+      [400, 'LOCK_KEY'],
+      [400, 'LOCK_KEY'],
+    ]);
+    expect(http.log.at('warn')).toEqual([expect.stringContaining('Orders.pay')]);
+    expect(http.log.at('error')).toEqual([]);
+  });
 
-  it('D1 N8: is a bug in the app if a service has the key', async () => {
+  it('is a bug in the app if a service has the key', async () => {
     @Injectable()
     class Customers {
       @WithLock('customer:{0.customerId}')
@@ -125,7 +122,7 @@ describe.each(PLATFORMS)('a request whose key cannot be made, on $platform', ({ 
     expect(http.log.at('error')).toEqual([expect.stringContaining('{0.customerId} of the key of Customers.note')]);
   });
 
-  it('D1 N8: is a bug in the app if its own code makes the key, unless it says that the client is wrong', async () => {
+  it('is a bug in the app if its own code makes the key, unless it says that the client is wrong', async () => {
     const id: unknown = undefined;
     const ways = [
       () => http.app.get(RedisLockService).acquire(`order:${id}`),

@@ -40,7 +40,7 @@ it.each<[string, (proxy: FaultProxy) => unknown]>([
       await start(proxy.url);
     },
   ],
-])('W4: acquire() rejects within wait + 50 ms if Redis %s, and a first try within a second', async (_, disturb) => {
+])('acquire() rejects within wait + 50 ms if Redis %s, and a first try within a second', async (_, disturb) => {
   server = await startRedis();
   const proxy = await startFaultProxy(server.port);
   await start(proxy.url);
@@ -63,7 +63,7 @@ it.each<[string, (proxy: FaultProxy) => unknown]>([
   });
 });
 
-it('O1 W3b: an app that started without Redis gives all waiting callers their free locks as soon as it reaches Redis', async () => {
+it('an app that started without Redis gives all waiting callers their free locks as soon as it reaches Redis', async () => {
   const port = await freePort();
   await start(`redis://127.0.0.1:${port}`);
   const terms = { wait: PATIENCE_MS, backendWait: PATIENCE_MS };

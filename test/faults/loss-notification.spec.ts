@@ -31,7 +31,7 @@ describe('a lock', () => {
     ['stolen', 'replaces', (key) => ['SET', key, 'thief', 'PX', 60_000]],
     ['expired', 'deletes', (key) => ['DEL', key]],
   ])(
-    'C2 O5: notifies its holder of a loss once, within a third of the ttl, with the reason "%s" if another program %s the key',
+    'notifies its holder of a loss once, within a third of the ttl, with the reason "%s" if another program %s the key',
     (reason, _, command) =>
       atAnySpeed(100, [server.url], async (scale, delay) => {
         const [ttl, key] = [1_500 * scale, `a-${scale}`];
@@ -48,7 +48,7 @@ describe('a lock', () => {
       }),
   );
 
-  it('C2b: notifies its holder before any other code runs if the event loop was blocked for longer than the ttl', async () => {
+  it('notifies its holder before any other code runs if the event loop was blocked for longer than the ttl', async () => {
     const lock = await context.locks.acquire('a', { ttl: 500 });
     const { signal } = lock;
     await new Promise<void>((resolve) => {
@@ -63,7 +63,7 @@ describe('a lock', () => {
     expect(warnings('a')).toHaveLength(1);
   });
 
-  it('O5: logs nothing above debug if it is taken', async () => {
+  it('logs nothing above debug if it is taken', async () => {
     const lock = await context.locks.acquire('a');
     const refused = [0, 100].map((wait) => context.locks.acquire('a', { wait }).catch((error) => error.code as string));
     expect(await Promise.all(refused)).toEqual(['LOCK_NOT_ACQUIRED', 'LOCK_NOT_ACQUIRED']);

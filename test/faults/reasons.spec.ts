@@ -175,7 +175,7 @@ beforeAll(async () => {
   await eventually(() => crowd.filter(({ status }) => status === 'ready').length === CROWD, PATIENCE_MS);
 });
 
-describe.each(Object.entries(WAYS))('T5b: a connection to %s that fails', (kind, ways) => {
+describe.each(Object.entries(WAYS))('a connection to %s that fails', (kind, ways) => {
   const scenes = Object.entries(SCENES).filter(([, { on = kind }]) => on === kind);
 
   it.each(scenes)('gives the reason in the words of the client if %s', async (_, { options, reason }) => {

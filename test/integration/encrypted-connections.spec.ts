@@ -79,7 +79,7 @@ const REFUSED: Ways = {
     lend(new Cluster([`rediss://127.0.0.1:${port}`], { lazyConnect: true })),
 };
 
-describe('T5b: if an app asks for TLS', () => {
+describe('if an app asks for TLS', () => {
   let place: Place;
   let sentinel: FakeSentinel;
   /** The first byte of each connection. */

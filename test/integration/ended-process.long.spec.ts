@@ -25,7 +25,7 @@ it.each([
   ['process.exit()', 'a quorum'],
   ['process.exit() while no command is under way', 'an encrypted connection'],
 ])(
-  'O2: a process that ends without a shutdown leaves no lock and no queue behind, and says nothing: %s, on %s',
+  'a process that ends without a shutdown leaves no lock and no queue behind, and says nothing: %s, on %s',
   async (END, where) => {
     const connection = await (PLACES[where] ?? encrypted)();
     const keyPrefix = `${uniqueKey('app')}:`;

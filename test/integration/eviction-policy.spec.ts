@@ -13,7 +13,7 @@ const EVICTING = ['allkeys-lru', 'volatile-ttl'];
 /** Without a limit, Redis evicts nothing. */
 const LIMITED = ['--maxmemory', '100mb'];
 
-describe('C14: a server that evicts keys', () => {
+describe('a server that evicts keys', () => {
   let server: RedisServer;
 
   const setPolicy = (policy: string): Promise<unknown> => server.command('CONFIG', 'SET', 'maxmemory-policy', policy);

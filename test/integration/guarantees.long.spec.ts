@@ -55,7 +55,7 @@ describe('a lock with one holder', () => {
     expect(remaining).toBeGreaterThanOrEqual(30_000 - Math.ceil(performance.now() - begin) - 1);
   });
 
-  it('C2: is reported as lost when its process is connected again, long before the next renewal', async () => {
+  it('is reported as lost when its process is connected again, long before the next renewal', async () => {
     const lock = await one.acquire('a', LONG);
     await server.command('DEL', 'lock:a');
     await server.command('CLIENT', 'KILL', 'TYPE', 'normal');
@@ -64,7 +64,7 @@ describe('a lock with one holder', () => {
     expect(lock.signal.reason).toMatchObject({ reason: 'expired' });
   });
 
-  it('C2: has a second holder if its lease ends early on the server, until the first one renews', async () => {
+  it('has a second holder if its lease ends early on the server, until the first one renews', async () => {
     const first = await one.acquire('a', LONG);
     await server.command('PEXPIRE', 'lock:a', 1);
     const second = await two.acquire('a', LONG);
@@ -74,13 +74,13 @@ describe('a lock with one holder', () => {
     expect([first.isHeld, second.isHeld]).toEqual([false, true]);
   });
 
-  it('C7: has a greater fencing token after a loss of all data', async () => {
+  it('has a greater fencing token after a loss of all data', async () => {
     const first = await one.acquire('a', LONG);
     await server.command('FLUSHALL');
     expect((await two.acquire('a', LONG)).fencingToken).toBeGreaterThan(first.fencingToken);
   });
 
-  it('W7: goes to the processes in the order in which they came', async () => {
+  it('goes to the processes in the order in which they came', async () => {
     const lock = await one.acquire('a', LONG);
     const order: number[] = [];
     const calls: Promise<unknown>[] = [];
@@ -94,7 +94,7 @@ describe('a lock with one holder', () => {
     expect(order).toEqual([0, 1, 2]);
   });
 
-  it('W7: goes to the callers of a process in the order in which they came', async () => {
+  it('goes to the callers of a process in the order in which they came', async () => {
     const lock = await one.acquire('a', LONG);
     const order: number[] = [];
     const calls = [0, 1, 2, 3].map((index) => two.withLock('a', LONG, () => order.push(index)));
@@ -105,7 +105,7 @@ describe('a lock with one holder', () => {
     expect(order).toEqual([0, 1, 2, 3]);
   });
 
-  it('W8: goes to exactly one of the callers that try once at the same moment', async () => {
+  it('goes to exactly one of the callers that try once at the same moment', async () => {
     const tries = [one, two, three, four].flatMap((locks) =>
       [0, 1].map(() => locks.tryAcquire('a', { ttl: LONG.ttl })),
     );
@@ -145,7 +145,7 @@ describe('a lock with several holders', () => {
     expect(await countHolders({}, [one, four])).toBe(0);
   });
 
-  it('W7 C7: goes to a waiting writer before later readers, and the tokens grow from readers to writer to readers', async () => {
+  it('goes to a waiting writer before later readers, and the tokens grow from readers to writer to readers', async () => {
     const reader = await one.acquire('a', { ...LONG, shared: true });
     const tokens = [reader.fencingToken];
     const order: string[] = [];
@@ -164,7 +164,7 @@ describe('a lock with several holders', () => {
     expect(tokens).toEqual([...new Set(tokens)].sort((first, second) => first - second));
   });
 
-  it('W3: gives a free place to the next process within 2 s if the first one is frozen', async () => {
+  it('gives a free place to the next process within 2 s if the first one is frozen', async () => {
     const options = { ...LONG, permits: 2 };
     const [leaving] = [await one.acquire('a', options), await two.acquire('a', options)];
     const plan = { options: { ...options, backendWait: 20_000 } };

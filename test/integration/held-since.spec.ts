@@ -21,7 +21,7 @@ interface Scene {
   readonly hold?: (lock: Lock) => Promise<unknown>;
 }
 
-describe.each([1, 3])('D6: for as long as a lock on %d servers is held, inspect() tells since when', (count) => {
+describe.each([1, 3])('for as long as a lock on %d servers is held, inspect() tells since when', (count) => {
   let servers: readonly RedisServer[];
   let context: NestContext;
   let locks: RedisLockService;
@@ -79,7 +79,7 @@ describe.each([1, 3])('D6: for as long as a lock on %d servers is held, inspect(
     },
   );
 
-  it('O6: and Redis forgets it a minute after the release', async () => {
+  it('and Redis forgets it a minute after the release', async () => {
     const ways = { released: (lock: Lock) => lock.release(), forced: () => locks.forceRelease('forced') };
     for (const [key, end] of Object.entries(ways)) {
       await end(await locks.acquire(key, { ttl: 2 * HOUR }));

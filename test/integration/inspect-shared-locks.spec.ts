@@ -17,7 +17,7 @@ const foreign = (value: string): Partial<LockInfo> => ({
   fencingToken: undefined,
 });
 
-describe('D6: for a lock with several holders, inspect() and list()', () => {
+describe('for a lock with several holders, inspect() and list()', () => {
   const url = process.env.TEST_REDIS_URL ?? '';
   const keyPrefix = `${uniqueKey('app')}:`;
   let contexts: NestContext[];

@@ -11,7 +11,7 @@ interface Report {
   readonly left: readonly string[];
 }
 
-it('O6 W3d: 60,000 keys and 10,000 callers that gave up leave no memory, timer, listener, connection, subscription or key', async () => {
+it('60,000 keys and 10,000 callers that gave up leave no memory, timer, listener, connection, subscription or key', async () => {
   const server = await startRedis();
   const program = runProgram('integration/programs/leaks.ts', { REDIS_URL: server.url });
   expect(await program.exited).toEqual({ code: 0, signal: null });

@@ -57,11 +57,11 @@ describe('the rights of a user of Redis', () => {
     server = await startRedis();
   });
 
-  it('T5c: that the documentation names are enough for everything, and cause no warning', async () => {
+  it('that the documentation names are enough for everything, and cause no warning', async () => {
     expect(await liveWithout()).toEqual({ failures: [], log: [] });
   });
 
-  it.each(OF_WAKING)('T5c W3e: without %s, waiting processes poll, and each logs one warning', async (right) => {
+  it.each(OF_WAKING)('without %s, waiting processes poll, and each logs one warning', async (right) => {
     const { failures, log } = await liveWithout(right);
     expect(failures).toEqual([]);
     expect(log).toHaveLength(2);
@@ -69,7 +69,7 @@ describe('the rights of a user of Redis', () => {
       expect(line).toMatch(/Redis refuses SUBSCRIBE or PUBLISH.*(?:publish|subscribe|channel).*\bpoll\b/iu);
   });
 
-  it('W3: a writer that died in the queue does not keep readers out', async () => {
+  it('a writer that died in the queue does not keep readers out', async () => {
     await grant(server, rules);
     const lock = { connection: urlFor(server), keyPrefix: 'lock:', shutdownGrace: 0 };
     const [{ locks: one }, { locks: two }] = [await startContext({ lock }), await startContext({ lock })];
@@ -103,12 +103,12 @@ describe('the rights of a user of a Redis Cluster', () => {
     server = await startBareCluster();
   });
 
-  it('T5c: that the documentation names are enough for everything, and cause no warning', async () => {
+  it('that the documentation names are enough for everything, and cause no warning', async () => {
     await grant(server, rules);
     expect(await live(server, { name: 'all', connection: connectionOf('locks') })).toEqual({ failures: [], log: [] });
   });
 
-  it.each(ofCluster)('T5c: without %s, the error names it', async (right) => {
+  it.each(ofCluster)('without %s, the error names it', async (right) => {
     await grant(
       server,
       rules.filter((rule) => rule !== right),

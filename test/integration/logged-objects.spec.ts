@@ -26,7 +26,7 @@ function nestLines(value: object): string {
   return lines.join('\n');
 }
 
-describe.each(Object.entries({ ...FORMS, "Nest's logger": nestLines }))('O5: in %s', (_, show) => {
+describe.each(Object.entries({ ...FORMS, "Nest's logger": nestLines }))('in %s', (_, show) => {
   it('a lock shows its keys and its state, and not the token of its owner', async () => {
     const { locks } = await startContext({});
     const lock = await locks.acquire(['order:7', 'order:8']);

@@ -7,7 +7,7 @@ import { startRedis } from '../support/redis-server.js';
 const LOCKS = ALL_COMBINATIONS ? 100_000 : 20_000;
 const TERMS = { ttl: 120_000, wait: 300_000 };
 
-it(`W4 C5: a process that acquires ${LOCKS} locks at once gets all of them, and leaves none behind`, async () => {
+it(`a process that acquires ${LOCKS} locks at once gets all of them, and leaves none behind`, async () => {
   const server = await startRedis();
   const { app, locks, log } = await startContext({ lock: { connection: server.url, keyPrefix: 'lock:' } });
   await locks.withLock('warm', () => undefined);

@@ -4,7 +4,7 @@ import { eventually } from '../support/eventually.js';
 import { startContext } from '../support/nest-context.js';
 import { startRedis } from '../support/redis-server.js';
 
-it('N2: a key that minHold keeps taken stays taken, even if the wall clock is set forward', async () => {
+it('a key that minHold keeps taken stays taken, even if the wall clock is set forward', async () => {
   const server = await startRedis();
   const lock = { connection: server.url, keyPrefix: 'lock:', shutdownGrace: 0 };
   const [one, two] = [await startContext({ lock }), await startContext({ lock })];

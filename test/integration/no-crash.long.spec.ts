@@ -14,7 +14,7 @@ const OUTCOMES = {
   operator: ['LockBackendError', 'LockBackendError'],
 };
 
-it('C3: a process whose Redis is killed ends by itself, without an unhandled rejection or a warning', async () => {
+it('a process whose Redis is killed ends by itself, without an unhandled rejection or a warning', async () => {
   const server = await startRedis();
   const program = runProgram('integration/programs/redis-killed.ts', { REDIS_URL: server.url });
   await program.printed(/ready/);
@@ -27,7 +27,7 @@ it('C3: a process whose Redis is killed ends by itself, without an unhandled rej
   expect(JSON.parse(outcomes)).toEqual(OUTCOMES);
 });
 
-it('C1g: a lock whose Lock object was dropped expires, and the log says where it was acquired', async () => {
+it('a lock whose Lock object was dropped expires, and the log says where it was acquired', async () => {
   const program = runProgram('integration/programs/dropped-locks.ts');
   expect(await program.exited).toEqual({ code: 0, signal: null });
   const { warnings, ...state } = JSON.parse(program.output()) as { warnings: string[] };

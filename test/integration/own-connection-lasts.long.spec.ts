@@ -55,7 +55,7 @@ async function loseServer(connections: readonly object[], start: () => Promise<R
   await untilLocking(true);
 }
 
-describe('T3b: a connection that the module makes recovers from an outage', () => {
+describe('a connection that the module makes recovers from an outage', () => {
   let port: number;
 
   beforeEach(async () => {

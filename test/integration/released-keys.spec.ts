@@ -9,7 +9,7 @@ it.each<[string, () => Promise<Connection | Connection[]>]>([
   ['one server', start],
   ['a quorum', () => Promise.all([start(), start(), start()])],
   ['the memory', async () => 'memory:'],
-])('D6: on %s, inspect() and list() say whether somebody works under a lock', async (_, connect) => {
+])('on %s, inspect() and list() say whether somebody works under a lock', async (_, connect) => {
   const { locks } = await startContext({ lock: { connection: await connect() } });
   const isReleased = async (key: string): Promise<unknown> => (await locks.inspect(key))?.isReleased;
   for (const ttl of [10_000, 60_000, 300_000]) {

@@ -13,7 +13,7 @@ import { rejection, watch } from '../support/watch.js';
 const USER = 'locks';
 const PATIENCE_MS = 20_000;
 
-it('T5b: if the user of an app is removed while the app runs, holders are notified, callers learn the reason, and locks work again afterwards', async () => {
+it('if the user of an app is removed while the app runs, holders are notified, callers learn the reason, and locks work again afterwards', async () => {
   const server = await startRedis();
   await grant(server, LEAST_ACL.server);
   const options = { retryStrategy: () => 50, disconnectTimeout: 100, enableReadyCheck: false };
@@ -41,7 +41,7 @@ it('T5b: if the user of an app is removed while the app runs, holders are notifi
   await lock.release();
 });
 
-it('T5b: on a Cluster, messages arrive as soon as the user may subscribe', async () => {
+it('on a Cluster, messages arrive as soon as the user may subscribe', async () => {
   const server = await startBareCluster();
   await grant(server, [...LEAST_ACL.cluster, '-subscribe']);
   const options = { redisOptions: { username: USER, password: PASSWORD } };
@@ -55,7 +55,7 @@ it('T5b: on a Cluster, messages arrive as soon as the user may subscribe', async
   await lock.release();
 });
 
-it('T5b: on a Cluster, each new connection uses the password that the client has by then, even if only the inbox reconnects', async () => {
+it('on a Cluster, each new connection uses the password that the client has by then, even if only the inbox reconnects', async () => {
   const server = await startBareCluster();
   await grant(server, LEAST_ACL.cluster);
   const nodes = [{ host: '127.0.0.1', port: server.port }];

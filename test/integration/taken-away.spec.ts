@@ -15,7 +15,7 @@ const KINDS: Record<string, LockOptions> = {
 };
 
 /** `liveness/cluster-resharding.spec.ts` tries it while a slot moves. Without a message, the holder would only notice at its next renewal, with the reason `expired` or `stolen`. */
-describe.each(Object.entries(PLACES))('C2a: forceRelease() on %s', (where, open) => {
+describe.each(Object.entries(PLACES))('forceRelease() on %s', (where, open) => {
   let contexts: NestContext[];
   let one: RedisLockService;
   let other: RedisLockService;

@@ -48,7 +48,7 @@ const urlOf = ({ host, port }: { host: string; port: number }): string => `redis
 /** Without TLS. */
 let sentinel: FakeSentinel;
 
-describe('T5b: TLS with a private CA and certificates of clients', () => {
+describe('TLS with a private CA and certificates of clients', () => {
   let certificates: Certificates;
   let tls: object;
   let alone: Strict;
@@ -102,7 +102,7 @@ describe('T5b: TLS with a private CA and certificates of clients', () => {
   );
 });
 
-it('T5b: locks work on a Cluster whose certificates are for host names, as those of managed services are', async () => {
+it('locks work on a Cluster whose certificates are for host names, as those of managed services are', async () => {
   const certificates = makeCertificates();
   const port = await freePort();
   const args = [...tlsArgs(port, certificates, certificates.elsewhere), '--tls-auth-clients', 'no'];

@@ -11,7 +11,7 @@ const CRON_PATIENCE_MS = 250;
 
 const delay = watchDelay();
 
-it('N1 N2: each start of a job runs once, although the clocks of the replicas differ and one of them dies', async () => {
+it('each start of a job runs once, although the clocks of the replicas differ and one of them dies', async () => {
   const replicas: RunningProgram[] = [];
   /** The starts that the replicas have run so far, in seconds. */
   const starts = (): number[] =>

@@ -58,7 +58,7 @@ async function stopAll(): Promise<void> {
   for (const app of apps.splice(0)) await app.close();
 }
 
-describe.each(Object.entries(BUILDERS))('X1: with %s and fake timers', (_, build) => {
+describe.each(Object.entries(BUILDERS))('with %s and fake timers', (_, build) => {
   async function start(count: number, Job: typeof Nightly, server?: LockTestServer): Promise<void> {
     for (let started = 0; started < count; started += 1) {
       apps.push(await (await build(Job, server).setLogger(log).compile()).init());

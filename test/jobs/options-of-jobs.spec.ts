@@ -13,7 +13,7 @@ const HOUR = 3_600_000;
 
 const start = (count: number, init?: FleetInit): Promise<Fleet> => new Fleet(testingModules(), init).start(count);
 
-describe('N1: the lease of a job', () => {
+describe('the lease of a job', () => {
   it.each<[string, FleetInit, number]>([
     ['5 s by default', {}, 5_000],
     ["30 s with 'repeat'", { options: { catchUp: HOUR, onInterrupted: 'repeat' } }, 30_000],
@@ -39,7 +39,7 @@ describe('N1: the lease of a job', () => {
   });
 });
 
-describe('N1: the options of @WithLock() apply to a job', () => {
+describe('the options of @WithLock() apply to a job', () => {
   it('metadata and label', async () => {
     const fleet = await start(1, { options: { metadata: ({ target }) => target, label: 'exports' } });
     fleet.work = (_, { locks }) => locks.inspect(NAME);
@@ -106,7 +106,7 @@ describe('N1: the options of @WithLock() apply to a job', () => {
   });
 });
 
-it('N11: the log says that a late run makes up for its tick', async () => {
+it('the log says that a late run makes up for its tick', async () => {
   const fleet = await start(1, { options: { catchUp: HOUR } });
   const due = lastTick() - 60_000;
   await fleet.fire(due);
@@ -114,14 +114,14 @@ it('N11: the log says that a late run makes up for its tick', async () => {
   expect(fleet.log.at('log')).toContain(`Job "${NAME}" makes up for its tick of ${new Date(due).toISOString()}.`);
 });
 
-it('X1: with passThrough, a job runs although its lock is taken', async () => {
+it('with passThrough, a job runs although its lock is taken', async () => {
   const fleet = await new Fleet(() => RedisLockTestingModule.forRoot({ passThrough: true })).start(1);
   fleet.replicas[0]!.app.get(LockTestControl).busy(NAME);
 
   expect(await fleet.replicas[0]!.call()).toBe('done');
 });
 
-describe('N11: while Redis is down', () => {
+describe('while Redis is down', () => {
   async function startWithoutRedis(options: FleetInit['options']) {
     const fleet = await start(1, { options: { backendWait: 0, ...options } });
     const control = fleet.replicas[0]!.app.get(LockTestControl);
@@ -182,7 +182,7 @@ describe('N11: while Redis is down', () => {
   });
 });
 
-describe('N1: under @Interval(), a call by hand', () => {
+describe('under @Interval(), a call by hand', () => {
   const schedule = Interval(HOUR);
 
   it('counts as a tick, unless its caller holds the lock of the job', async () => {
@@ -200,7 +200,7 @@ describe('N1: under @Interval(), a call by hand', () => {
   });
 });
 
-describe('N11: with waitForCompletion, a tick that cron withholds', () => {
+describe('with waitForCompletion, a tick that cron withholds', () => {
   it.each([
     ['is reported', {}, ['missed: overlap', 'succeeded']],
     ['runs with catchUp', { catchUp: HOUR }, ['succeeded', 'succeeded']],
@@ -220,7 +220,7 @@ describe('N11: with waitForCompletion, a tick that cron withholds', () => {
   });
 });
 
-it('N11: a replica that starts repeats an interrupted run, through the decorators above the job', async () => {
+it('a replica that starts repeats an interrupted run, through the decorators above the job', async () => {
   let wrapped = 0;
   const count = around((call) => call().finally(() => (wrapped += 1)));
   const options = { catchUp: HOUR, onInterrupted: 'repeat' } as const;
@@ -238,7 +238,7 @@ it('N11: a replica that starts repeats an interrupted run, through the decorator
   expect(fleet.log.at('error')).toEqual(['Job "export" threw an error while it made up for a tick: The disk is full.']);
 });
 
-it('N1: a run that blocks the only replica has the ticks reported for which the scheduler could not fire', async () => {
+it('a run that blocks the only replica has the ticks reported for which the scheduler could not fire', async () => {
   const fleet = await start(1, { schedule: Cron('* * * * * *') });
   fleet.work = () => {
     if (fleet.runs.length === 1) blockEventLoop(2_200);
@@ -248,7 +248,7 @@ it('N1: a run that blocks the only replica has the ticks reported for which the 
   expect(fleet.warnings).toContainEqual(expect.stringMatching(/"export" has missed its tick/u));
 });
 
-it('N1: a replica that shuts down leaves its ticks to the others', async () => {
+it('a replica that shuts down leaves its ticks to the others', async () => {
   const results: unknown[] = [];
   const fleet = await start(0);
   @Injectable()
@@ -262,7 +262,7 @@ it('N1: a replica that shuts down leaves its ticks to the others', async () => {
   expect(results).toEqual([{ ran: false, reason: 'closed' }]);
 });
 
-it('N1: a route that holds the lock of a job runs it, and answers 409 while it runs', async () => {
+it('a route that holds the lock of a job runs it, and answers 409 while it runs', async () => {
   const [started, finish] = [deferred(), deferred()];
   @Injectable()
   class Exports {
@@ -297,7 +297,7 @@ it('N1: a route that holds the lock of a job runs it, and answers 409 while it r
   expect(await (await first).text()).toBe('exported');
 });
 
-it('N7: runOnce() passes on the error of another lock that the job throws, and does not run the job again', async () => {
+it('runOnce() passes on the error of another lock that the job throws, and does not run the job again', async () => {
   const { locks } = (await start(1)).replicas[0]!;
   const error = new LockBackendError('Another Redis is down.', {});
   let runs = 0;
@@ -310,7 +310,7 @@ it('N7: runOnce() passes on the error of another lock that the job throws, and d
   expect(runs).toBe(1);
 });
 
-it('D1: withLock() and lead() take their options after the function too', async () => {
+it('withLock() and lead() take their options after the function too', async () => {
   const { locks } = (await start(1)).replicas[0]!;
   const abort = new AbortController();
   const seen: unknown[] = [];

@@ -22,7 +22,7 @@ async function scriptCalls(server: RedisServer): Promise<number> {
   return [...stats.matchAll(/cmdstat_eval(?:sha)?:calls=(\d+)/gu)].reduce((sum, [, calls]) => sum + Number(calls), 0);
 }
 
-it('O6: the record of a job expires a week after its next tick', async () => {
+it('the record of a job expires a week after its next tick', async () => {
   const next = Date.now() + 10 * HOUR;
   const { server } = await start(1, { schedule: Cron(new Date(next)) });
 
@@ -30,7 +30,7 @@ it('O6: the record of a job expires a week after its next tick', async () => {
   expect((Date.now() + ttl - next) / WEEK).toBeCloseTo(1, 3);
 });
 
-it('N11: a first deploy runs nothing, and a changed pattern owes no tick', async () => {
+it('a first deploy runs nothing, and a changed pattern owes no tick', async () => {
   const hourAt = (offset: number): string => `0 ${new Date(Date.now() + offset * HOUR).getUTCHours()} * * *`;
   const options = { catchUp: 24 * HOUR };
   const { server, fleet } = await start(1, { schedule: Cron(hourAt(-2), { timeZone: 'UTC' }), options });
@@ -41,7 +41,7 @@ it('N11: a first deploy runs nothing, and a changed pattern owes no tick', async
   expect([fleet.events, fleet.warnings]).toEqual([[], []]);
 });
 
-it('N11: a run whose process has died is interrupted, and the next tick reports that once', async () => {
+it('a run whose process has died is interrupted, and the next tick reports that once', async () => {
   const { server, fleet } = await start(2);
   const due = lastTick();
   const run = { due, startedAt: due, state: 'running', attempt: 1, owner: 'host:1:a#1' };
@@ -52,7 +52,7 @@ it('N11: a run whose process has died is interrupted, and the next tick reports 
   expect(fleet.warnings).toEqual([expect.stringMatching(/"export".* on host:1 was interrupted/u)]);
 });
 
-it('N11: the next tick reports ticks that no replica has run', async () => {
+it('the next tick reports ticks that no replica has run', async () => {
   const { fleet } = await start(1);
   const due = lastTick();
   for (const tick of [-5, -4, 0]) await fleet.fire(due + tick * 1_000);
@@ -62,7 +62,7 @@ it('N11: the next tick reports ticks that no replica has run', async () => {
 });
 
 it.each(['', 'text', '7 {', '7 null', '7 {"tick":1e99,"run":{"state":1}}', '9000000000000000 {}'])(
-  'N1: a job runs if its record is %j',
+  'a job runs if its record is %j',
   async (stored) => {
     const { server, fleet } = await start(1, { options: { catchUp: HOUR } });
     await server.command('SET', RECORD, stored);
@@ -73,7 +73,7 @@ it.each(['', 'text', '7 {', '7 null', '7 {"tick":1e99,"run":{"state":1}}', '9000
   },
 );
 
-it('N1: a job without catchUp runs if its record cannot be written, with one warning', async () => {
+it('a job without catchUp runs if its record cannot be written, with one warning', async () => {
   const { server, fleet } = await start(2, { options: { backendWait: 0 } });
   await server.command('HSET', RECORD, 'a', 'b');
   const due = lastTick();
@@ -83,7 +83,7 @@ it('N1: a job without catchUp runs if its record cannot be written, with one war
   expect(fleet.warnings).toEqual([expect.stringMatching(/A run of job "export" is not recorded/u)]);
 });
 
-it('N11: a job with catchUp runs once if the replies to the first write of its record are lost', async () => {
+it('a job with catchUp runs once if the replies to the first write of its record are lost', async () => {
   const { proxy, fleet } = await start(1, { options: { catchUp: HOUR } });
   const { locks } = fleet.replicas[0]!;
   await locks.runOnce('loads the scripts', { due: new Date() }, () => 1);
@@ -98,7 +98,7 @@ it('N11: a job with catchUp runs once if the replies to the first write of its r
 it.each<[string, FleetInit['options']]>([
   ["is not repeated with 'repeat'", { catchUp: HOUR, onInterrupted: 'repeat' }],
   ['is recorded by default', {}],
-])('N11: a run that ends during a short outage %s', async (_, options) => {
+])('a run that ends during a short outage %s', async (_, options) => {
   const { proxy, fleet } = await start(2, { options });
   let refused = 0;
   fleet.work = () => proxy.refuse('ERR unavailable', WRITE_RECORD.sha);
@@ -112,7 +112,7 @@ it.each<[string, FleetInit['options']]>([
   expect(fleet.outcomes).toEqual(['skipped: elsewhere', 'succeeded']);
 });
 
-it('N2: a tick that an old replica has claimed is skipped and recorded, so that it is not made up for', async () => {
+it('a tick that an old replica has claimed is skipped and recorded, so that it is not made up for', async () => {
   const { server, fleet } = await start(1, { options: { catchUp: HOUR } });
   const due = lastTick();
   const tickKey = `lock:${NAME}@${new Date(due).toISOString()}`;
@@ -125,7 +125,7 @@ it('N2: a tick that an old replica has claimed is skipped and recorded, so that 
   expect(fleet.outcomes).toEqual(['skipped: elsewhere', 'skipped: elsewhere']);
 });
 
-it('N11: a standby runs a tick whose claimant has died before it began', async () => {
+it('a standby runs a tick whose claimant has died before it began', async () => {
   const { server, fleet } = await start(2, { options: { catchUp: HOUR } });
   const due = lastTick();
   await server.command('SET', `lock:${NAME}@${new Date(due).toISOString()}`, `host:1:a#1 tick ${due}`, 'PX', 60_000);
@@ -134,7 +134,7 @@ it('N11: a standby runs a tick whose claimant has died before it began', async (
   expect(fleet.outcomes).toEqual(['skipped: elsewhere', 'succeeded']);
 });
 
-it('N1: a thousand jobs need about as many commands for each tick as one', async () => {
+it('a thousand jobs need about as many commands for each tick as one', async () => {
   const server = await startRedis();
   const { locks } = await new Fleet(modulesOn(server.url)).add();
   const commandsPerJob = async (count: number): Promise<number> => {

@@ -24,7 +24,7 @@ function jobsWith(...decorators: unknown[]): Type<{ run(): Promise<string> }> {
 
 const start = (...providers: Type[]) => startContext({ imports: [ScheduleModule.forRoot()], providers });
 
-describe('D1: @OnOneReplica() refuses', () => {
+describe('@OnOneReplica() refuses', () => {
   it.each<[string, object, RegExp]>([
     ['report:{0}', {}, /"report:\{0\}": it is not a template.*runOnce\(\)/u],
     ['', {}, /is "": pass a text/u],
@@ -49,7 +49,7 @@ describe('D1: @OnOneReplica() refuses', () => {
   });
 });
 
-describe('D1: runOnce() refuses', () => {
+describe('runOnce() refuses', () => {
   it.each<[unknown, RegExp]>([
     [undefined, /"options" is undefined: pass an object/u],
     [{}, /"due" is undefined: pass the time of the tick/u],
@@ -63,7 +63,7 @@ describe('D1: runOnce() refuses', () => {
   });
 });
 
-describe('N3a: an app does not start', () => {
+describe('an app does not start', () => {
   it.each([
     ['no schedule', [], /on Jobs\.run needs @Cron\(\), @Interval\(\) or @Timeout\(\) above it.*runOnce/u],
     ['@Cron(undefined)', [Cron(undefined as never)], /The pattern of @Cron\(\) on Jobs\.run is undefined.*\.env/u],
@@ -75,7 +75,7 @@ describe('N3a: an app does not start', () => {
   });
 });
 
-describe('N1: an app is warned at its start', () => {
+describe('an app is warned at its start', () => {
   const SCHEDULES = [
     ['@Cron()', Cron(NEW_YEAR)],
     ['@Interval()', Interval(3_600_000)],
@@ -112,7 +112,7 @@ describe('N1: an app is warned at its start', () => {
   });
 });
 
-describe('N1: a tick is recognised', () => {
+describe('a tick is recognised', () => {
   /** Resolves when a second replica has skipped a tick, which it never does for a call by hand. */
   const untilSkipped = (fleet: Fleet) => eventually(() => fleet.outcomes.includes('skipped: elsewhere'));
 

@@ -37,7 +37,7 @@ const WORLDS = process.env.TEST_ALL === undefined ? 100 : 450;
  * - no crash: nothing throws or rejects except the documented errors.
  */
 it(
-  `C1 C2 C7: every invariant holds in ${WORLDS} simulated worlds (SEED=${SEED})`,
+  `every invariant holds in ${WORLDS} simulated worlds (SEED=${SEED})`,
   async () => {
     // In a process of its own, because global objects are several times slower inside a test.
     const program = runProgram('simulation/run.ts', {}, '--seeds', String(WORLDS), '--from', String(SEED));

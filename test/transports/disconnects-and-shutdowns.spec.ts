@@ -41,7 +41,7 @@ describe.each([
 
   const TRANSPORTS = ['http', 'graphql', 'grpc', 'microservice', 'socket'] as const;
 
-  it.each(TRANSPORTS)('N5b: leaves the queue, and other clients stay in it (%s)', async (transport) => {
+  it.each(TRANSPORTS)('leaves the queue, and other clients stay in it (%s)', async (transport) => {
     const lock = await hybrid.locks.acquire('order');
     const gone = hybrid.call[transport]('gone');
     watch(gone.answer);
@@ -56,7 +56,7 @@ describe.each([
     expect(stage.seen).toEqual(['patient']);
   });
 
-  it.each(TRANSPORTS)('N5d: does not release the lock of its running handler (%s)', async (transport) => {
+  it.each(TRANSPORTS)('does not release the lock of its running handler (%s)', async (transport) => {
     const gone = hybrid.call[transport]('gone');
     watch(gone.answer);
     await stage.work.arrived();
@@ -80,7 +80,7 @@ it.each([
   { platform: 'Fastify', driver: 'Apollo', transport: 'http' },
   { platform: 'Fastify', driver: 'Mercurius', transport: 'graphql' },
 ] as const)(
-  'O2: a shutdown lets a running call finish, and refuses a waiting one ($transport on $platform, GraphQL: $driver)',
+  'a shutdown lets a running call finish, and refuses a waiting one ($transport on $platform, GraphQL: $driver)',
   async ({ platform, driver, transport }) => {
     hybrid = await startHybridApp({ platform, driver, ...options });
     // The answer may be lost, because Nest closes the connections of a microservice while handlers still run.
@@ -119,7 +119,7 @@ class EventController {
   }
 }
 
-it('O2: a shutdown lets events finish before databases close, including one that waits for its lock', async () => {
+it('a shutdown lets events finish before databases close, including one that waits for its lock', async () => {
   const tcp = { transport: Transport.TCP, options: { host: '127.0.0.1', port: await freePort() } } as const;
   const imports = [RedisLockModule.forRoot({ connection: 'memory:' })];
   const root = { module: class RootModule {}, imports, providers: [Database], controllers: [EventController] };

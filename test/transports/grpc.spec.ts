@@ -46,7 +46,7 @@ beforeAll(async () => {
 it.each([
   { method: 'Stream', free: [{ key: 'first' }, { key: 'second' }] },
   { method: 'Call', free: [] },
-])('N8 D3: a gRPC client gets the code of a taken lock, but no key ($method)', async ({ method, free }) => {
+])('a gRPC client gets the code of a taken lock, but no key ($method)', async ({ method, free }) => {
   const call = (): Promise<unknown> => client.stream(method, 'secret').answer;
   const lock = await http.locks.acquire('order:secret');
   const error = withoutLeak(await rejection(call()), 'order:');

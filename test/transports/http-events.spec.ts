@@ -90,7 +90,7 @@ describe.each(PLATFORMS)('an error in a stream of events, on $platform', ({ adap
   }
 
   it.each(['service', 'decorated', 'busy'])(
-    'N8 D3: is sent as an event without the key, if the stream has started (%s)',
+    'is sent as an event without the key, if the stream has started (%s)',
     async (path) => {
       const release = await http.takeAsStranger('order:secret');
       const text = withoutLeak(await read(`${path}/secret`), 'order:', 'list:');
@@ -99,7 +99,7 @@ describe.each(PLATFORMS)('an error in a stream of events, on $platform', ({ adap
     },
   );
 
-  it('N7: reaches the interceptors of the handler unchanged', async () => {
+  it('reaches the interceptors of the handler unchanged', async () => {
     const release = await http.takeAsStranger('order:secret');
     await read('service/secret');
     await release();
@@ -107,7 +107,7 @@ describe.each(PLATFORMS)('an error in a stream of events, on $platform', ({ adap
     expect(stage.seen).toMatchObject([{ key: 'order:secret', name: 'LockNotAcquiredError' }]);
   });
 
-  it('N8: is answered by the filter if nothing has been sent yet', async () => {
+  it('is answered by the filter if nothing has been sent yet', async () => {
     const response = await fetch(`${http.url}/early/secret`, { headers: { accept: 'text/event-stream' } });
     const body = withoutLeak(await response.json(), 'order:');
     expect([response.status, response.headers.get('retry-after'), body]).toMatchObject([
@@ -117,7 +117,7 @@ describe.each(PLATFORMS)('an error in a stream of events, on $platform', ({ adap
     ]);
   });
 
-  it('N7: is not changed if it is not an error of this package', async () => {
+  it('is not changed if it is not an error of this package', async () => {
     expect(await read('own')).toMatch(/event: error\n.*its own/s);
   });
 });

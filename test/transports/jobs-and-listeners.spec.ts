@@ -68,7 +68,7 @@ it.each<[string, () => unknown]>([
   ['@Interval()', () => registry().getInterval<{ _onTimeout(): Promise<unknown> }>('interval')._onTimeout()],
   ['@OnEvent()', () => nest.app.get(EventEmitter2).emitAsync('paid', { id: 7 })],
   ['@CommandHandler()', () => nest.app.get(CommandBus).execute(new Pay(7))],
-])('N3 N4 N1: a method with %s is locked, and skipped if its lock is taken', async (_, call) => {
+])('a method with %s is locked, and skipped if its lock is taken', async (_, call) => {
   const lock = await nest.locks.acquire('order:7');
   await call();
   await lock.release();

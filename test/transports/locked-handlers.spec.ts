@@ -32,7 +32,7 @@ describe.each([
   const errorOf = async (answer: Promise<unknown>): Promise<string> =>
     JSON.stringify(withoutLeak(await answer.catch((error: unknown) => error), 'order'));
 
-  it.each(TRANSPORTS)('N3 N4 N5: takes its lock once, and releases it before the answer (%s)', async (transport) => {
+  it.each(TRANSPORTS)('takes its lock once, and releases it before the answer (%s)', async (transport) => {
     const { answer } = hybrid.call[transport]('done');
     await work.arrived();
     expect(await hybrid.locks.inspect('order')).not.toBeNull();
@@ -42,14 +42,14 @@ describe.each([
     expect([events.on('held').length, events.on('released').length]).toEqual([1, 1]);
   });
 
-  it.each(TRANSPORTS)('D4 N8 D3: does not run if its lock is taken, and the client learns why (%s)', async (by) => {
+  it.each(TRANSPORTS)('does not run if its lock is taken, and the client learns why (%s)', async (by) => {
     const lock = await hybrid.locks.acquire('order');
     expect(await errorOf(hybrid.call[by]('done').answer)).toContain('LOCK_NOT_ACQUIRED');
     expect(work.arrivals).toBe(0);
     await lock.release();
   });
 
-  it.each(TRANSPORTS)("C2c N8 D3: returns an error after a loss, with onLost: 'reject' (%s)", async (transport) => {
+  it.each(TRANSPORTS)("returns an error after a loss, with onLost: 'reject' (%s)", async (transport) => {
     const { answer } = hybrid.call[transport]('done');
     await work.arrived();
     await hybrid.locks.forceRelease('order');

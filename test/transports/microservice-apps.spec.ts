@@ -81,7 +81,7 @@ describe('@WithLock() on a microservice by TCP', () => {
   it.each([
     ['refused-event', 'refusedEvent'],
     ['event-with-service', 'eventWithService'],
-  ])('N8a: logs the handler and key of an event that did not get its lock (%s)', async (pattern, method) => {
+  ])('logs the handler and key of an event that did not get its lock (%s)', async (pattern, method) => {
     const lock = await service.locks.acquire('order');
     const before = service.log.at('error').length;
     service.client.emit(pattern, {});
@@ -92,7 +92,7 @@ describe('@WithLock() on a microservice by TCP', () => {
     await lock.release();
   });
 
-  it('O6: adds one listener to a connection, however many of its messages wait', async () => {
+  it('adds one listener to a connection, however many of its messages wait', async () => {
     const lock = await service.locks.acquire('order');
     const answers = Array.from({ length: 30 }, () => lastValueFrom(service.client.send<number>('message', {})));
     await untilWaiting(service.locks, 'order', 30);
@@ -101,7 +101,7 @@ describe('@WithLock() on a microservice by TCP', () => {
     expect(Math.max(...(await Promise.all(answers)))).toBeLessThan(10);
   });
 
-  it('N5b: keeps an event in the queue when its client disconnects', async () => {
+  it('keeps an event in the queue when its client disconnects', async () => {
     const lock = await service.locks.acquire('order');
     watch(lastValueFrom(service.client.send('message', {})));
     service.client.emit('event', {});
@@ -137,11 +137,11 @@ describe('the filter of the module in a microservice that is connected to an app
     return error;
   }
 
-  it('N8 D3: only works with `inheritAppConfig`. Without it, Nest hides the error from the client', async () => {
+  it('only works with `inheritAppConfig`. Without it, Nest hides the error from the client', async () => {
     expect(await errorWith(false)).toEqual({ status: 'error', message: 'Internal server error' });
   });
 
-  it.each([BusyFilter, RpcFilter])('N8: is used after the filters of the app (case %#)', async (filter) => {
+  it.each([BusyFilter, RpcFilter])('is used after the filters of the app (case %#)', async (filter) => {
     expect(await errorWith(true, [filter])).toEqual({ by: filter.name });
   });
 });

@@ -3,7 +3,7 @@ import { filter, type Observable } from 'rxjs';
 
 /** The compiler checks these functions. Nothing calls them. */
 export const EVENT_TYPES = {
-  'O3a: type narrows an event'(locks: RedisLockService): void {
+  'type narrows an event'(locks: RedisLockService): void {
     locks.events$.subscribe((event) => {
       // @ts-expect-error -- only some events have keys
       void event.keys;
@@ -20,7 +20,7 @@ export const EVENT_TYPES = {
     });
   },
 
-  'O3a: LockEvent takes a type'(locks: RedisLockService): Observable<LockEvent<'lost'>> {
+  'LockEvent takes a type'(locks: RedisLockService): Observable<LockEvent<'lost'>> {
     // @ts-expect-error -- not each event is a loss
     void (locks.events$ satisfies Observable<LockEvent<'lost'>>);
     return locks.events$.pipe(filter((event): event is LockEvent<'lost'> => event.type === 'lost'));

@@ -47,7 +47,7 @@ declare const cluster: Cluster;
 
 /** Code as users write it. It is never called: the compiler finds the mistakes. */
 export const publicTypes = {
-  async 'P3: the service'(): Promise<void> {
+  async 'the service'(): Promise<void> {
     const tried = await service.tryAcquire(['a', 'b'] as const);
     typeOf(tried).is<Lock | null>(true);
     const text = await service.withLock('key', () => 'text');
@@ -67,7 +67,7 @@ export const publicTypes = {
     await service.acquire('key', { retries: 3 });
   },
 
-  async 'P3: a lock'(lock: Lock): Promise<void> {
+  async 'a lock'(lock: Lock): Promise<void> {
     await using held = lock;
     const outcome = await held.release();
     typeOf(outcome).is<ReleaseOutcome>(true);
@@ -75,7 +75,7 @@ export const publicTypes = {
     lock.key = 'another';
   },
 
-  'P3: connections'(): void {
+  connections(): void {
     const connections: Connection[] = [
       'redis://localhost',
       { host: 'a', db: 1 },
@@ -102,7 +102,7 @@ export const publicTypes = {
     void clients;
   },
 
-  'P3: options for a connection that the app declares itself'(): void {
+  'options for a connection that the app declares itself'(): void {
     const places = [{ host: 'a', port: 26_379 }] as const;
     const natMap = (address: string) => (address === 'a:1' ? { host: 'b', port: 2 } : undefined);
     const server: RedisConnectionOptions = { host: 'a', family: 4, tls: true, username: 'locks', password: 'secret' };
@@ -114,7 +114,7 @@ export const publicTypes = {
     void [tls, host];
   },
 
-  'P3: the options of a Cluster, which the app also passes to ioredis'(): void {
+  'the options of a Cluster, which the app also passes to ioredis'(): void {
     const connection: ClusterConnection = {
       cluster: [{ port: 1 }],
       options: { natMap: {}, redisOptions: { tls: {} } },
@@ -127,7 +127,7 @@ export const publicTypes = {
     RedisLockModule.forRoot({ connection: { cluster: forCluster[0] } });
   },
 
-  'P3: the decorator'(): void {
+  'the decorator'(): void {
     interface Order {
       id: string;
     }
@@ -269,7 +269,7 @@ export const publicTypes = {
     WithLock(async () => Promise.resolve('key'));
   },
 
-  'D2a P3: templates'(template: string): void {
+  templates(template: string): void {
     interface Report {
       customer: { id: string; tags: string[] };
       month?: number;
@@ -334,7 +334,7 @@ export const publicTypes = {
     void [Reports, Base];
   },
 
-  'P3: errors'(error: unknown): void {
+  errors(error: unknown): void {
     if (error instanceof LockNotAcquiredError)
       same<
         [typeof error.code, typeof error.waitedMs, typeof error.retryAfterMs],

@@ -24,7 +24,7 @@ const classesOf = (error: unknown): string[] =>
   ERRORS.map(({ name }) => name).filter((name) => error instanceof classOf(name));
 
 describe.each(ERRORS)('$name', ({ error, name }) => {
-  it('D1: is an instance of its class and of the base, and of no sibling, also if another copy has made it', () => {
+  it('is an instance of its class and of the base, and of no sibling, also if another copy has made it', () => {
     const { code } = classOf(name);
     expect(error).toMatchObject({ name, code, key: 'k' });
     // An error of another copy has another class, but the same mark.
@@ -37,7 +37,7 @@ describe.each(ERRORS)('$name', ({ error, name }) => {
       expect([other instanceof RedisLockError, classesOf(other)]).toEqual([false, []]);
   });
 
-  it('D3: reveals neither key nor cause when it is serialised', () => {
+  it('reveals neither key nor cause when it is serialised', () => {
     expect(Object.keys(error)).not.toEqual(
       expect.arrayContaining([expect.stringMatching(/^(?:key|cause|name|message|stack)$/)]),
     );
@@ -46,7 +46,7 @@ describe.each(ERRORS)('$name', ({ error, name }) => {
 });
 
 describe('errors', () => {
-  it('D1: this spec knows all of them', () => {
+  it('this spec knows all of them', () => {
     const exported = Object.keys(library).filter((name) => name.endsWith('Error'));
     expect(exported.sort()).toEqual(['RedisLockError', ...ERRORS.map(({ name }) => name)].sort());
   });
@@ -64,11 +64,11 @@ describe('errors', () => {
     }
   });
 
-  it('O5: show control characters of a key as escapes', () => {
+  it('show control characters of a key as escapes', () => {
     expect(new library.LockNotHeldError('a\u0085b\u202ec').message).toMatch(/^Lock "a\\u0085b\\u202ec" is not held/u);
   });
 
-  it('C2a D1: say why no lock is held, and why the key of a taken lock will not expire', () => {
+  it('say why no lock is held, and why the key of a taken lock will not expire', () => {
     expect(new library.LockNotHeldError().message).toMatch(/^No lock is held here: .* within withLock\(\) or /u);
     expect(library.LockNotHeldError.afterAnswer('Orders.pay').message).toMatch(/^Orders\.pay did not run: /u);
     const taken = { key: 'k', waitedMs: 5, retryAfterMs: 7 };
@@ -77,7 +77,7 @@ describe('errors', () => {
   });
 
   /** got, axios-retry, undici, Envoy and so Istio repeat calls after these answers. So do programs that wait for a lock. */
-  it('N8: of lost locks have a response after which no client repeats the call, because the handler has run', () => {
+  it('of lost locks have a response after which no client repeats the call, because the handler has run', () => {
     const { status, grpc } = ERROR_RESPONSES.LOCK_LOST;
     expect([408, 409, 413, 425, 429]).not.toContain(status);
     expect(status).toBeLessThan(500);

@@ -31,7 +31,7 @@ describe('the lock error as which an error counts', () => {
     ['a SuppressedError', Object.assign(new Error('disposal'), { error: new Error('other'), suppressed: loss })],
     ['one of a cycle', circle(loss)],
     ['beside a getter that throws', new AggregateError([throwing, loss])],
-  ])('N8: is the loss: %s', (_, error) => {
+  ])('is the loss: %s', (_, error) => {
     expect(lockErrorOf(error)).toBe(loss);
   });
 

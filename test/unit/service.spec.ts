@@ -33,7 +33,7 @@ describe('RedisLockService', () => {
     body.mockClear();
   });
 
-  it('C2c: after a loss, keeps the lock as the current one, throws from assertLocked(), and returns the result', async () => {
+  it('after a loss, keeps the lock as the current one, throws from assertLocked(), and returns the result', async () => {
     const result = await locks.withLock('a', async (lock) => {
       locks.assertLocked('a');
       await locks.forceRelease('a');
@@ -44,7 +44,7 @@ describe('RedisLockService', () => {
     expect(result).toBe('result');
   });
 
-  it('O2: inspect() and forceRelease() take the key of any lock that another program can hold', async () => {
+  it('inspect() and forceRelease() take the key of any lock that another program can hold', async () => {
     const key = `order:${undefined}`;
     const lock = await world.engine.acquire([key], DEFAULT_OPTIONS);
     expect(await locks.inspect(key)).toMatchObject({ key });
@@ -72,36 +72,33 @@ describe('RedisLockService', () => {
       expect(body).not.toHaveBeenCalled();
     });
 
-    it.each(Object.entries({ ...takes, ...looks }))('D1: a bad key for %s()', async (_, call) => {
+    it.each(Object.entries({ ...takes, ...looks }))('a bad key for %s()', async (_, call) => {
       for (const key of ['', 'a\nb']) expect(await rejection(call(key, {}))).toMatchObject({ code: 'LOCK_KEY' });
     });
 
-    it.each(Object.entries(takes))(
-      'D1 D2b: a missing value in the key, and bad options, for %s()',
-      async (name, call) => {
-        expect(await rejection(call(`a:${undefined}`, {}))).toMatchObject({ code: 'LOCK_KEY' });
-        for (const [option, options] of Object.entries({ ttl: { ttl: 5 }, timeout: { timeout: 5 }, options: null }))
-          expect(await rejection(call('a', options))).toMatchObject({
-            code: 'LOCK_OPTIONS',
-            option,
-            message: expect.stringContaining(` ${name}()`),
-          });
-      },
-    );
+    it.each(Object.entries(takes))('a missing value in the key, and bad options, for %s()', async (name, call) => {
+      expect(await rejection(call(`a:${undefined}`, {}))).toMatchObject({ code: 'LOCK_KEY' });
+      for (const [option, options] of Object.entries({ ttl: { ttl: 5 }, timeout: { timeout: 5 }, options: null }))
+        expect(await rejection(call('a', options))).toMatchObject({
+          code: 'LOCK_OPTIONS',
+          option,
+          message: expect.stringContaining(` ${name}()`),
+        });
+    });
 
-    it('D1: options that make no sense for lead()', async () => {
+    it('options that make no sense for lead()', async () => {
       const error = await rejection(locks.lead('a', { wait: 0 } as object, body));
       expect(error.message).toMatch(/"wait".*Valid options: ttl, signal, metadata, label/u);
     });
 
-    it('D1: anything but a function for withLock() and lead()', async () => {
+    it('anything but a function for withLock() and lead()', async () => {
       const options = {} as never;
       expect(await rejection(locks.withLock('a', options))).toBeInstanceOf(TypeError);
       expect(await rejection(locks.lead('a', options))).toBeInstanceOf(TypeError);
     });
   });
 
-  it('D1: extend() refuses a bad ttl, and the lock stays held', async () => {
+  it('extend() refuses a bad ttl, and the lock stays held', async () => {
     const lock = await locks.acquire('a');
     expect(await rejection(lock.extend(99))).toMatchObject({ code: 'LOCK_OPTIONS', option: 'ttl' });
     expect([lock.isHeld, world.store.of('renew')]).toEqual([true, []]);

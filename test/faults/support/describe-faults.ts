@@ -15,8 +15,8 @@ import { startOpener, type Opener } from './world.js';
  * - a holder still has its key, or was notified once and in time
  * - nothing is left in Redis, and the next caller gets the lock
  */
-export function describeFaults(requirements: string, topology: TopologyName): void {
-  describe(`${requirements}: ${topology}`, () => {
+export function describeFaults(topology: TopologyName): void {
+  describe(`faults on the topology "${topology}"`, () => {
     let open: Opener;
 
     beforeAll(async () => {

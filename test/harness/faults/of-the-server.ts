@@ -87,7 +87,7 @@ export const OF_THE_SERVER: readonly Fault[] = named({
       await server.command('ACL', 'SETUSER', FIRST_USER, 'reset');
     },
   },
-  'eviction (C14)': {
+  eviction: {
     lasts: SHORT,
     losesData: 'some',
     begin: (place) => configure(place, { 'maxmemory-policy': 'allkeys-random', maxmemory: 1 }),

@@ -16,7 +16,7 @@ const WOKEN_MS = 900 + 100;
 /** About twice the time in which a waiting process asks its inbox, asks the master, and tries a new connection. */
 const LOGGED_MS = 15_000;
 
-describe('W3b T2: if the Cluster node that would wake a process', () => {
+describe('if the Cluster node that would wake a process', () => {
   let cluster: TestCluster;
   let holder: NestContext;
   let waiter: NestContext;

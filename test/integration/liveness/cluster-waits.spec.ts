@@ -41,7 +41,7 @@ describe('a process that waits for a lock on a Cluster', () => {
   it.each([
     ['the next caller', TERMS.wait, 0],
     ['a caller without a time limit, after a long hold,', Infinity, 2_000],
-  ])(`T2: costs %s at most two seconds if it was killed, even with others (${KILLED})`, async (_, wait, holdFor) => {
+  ])(`costs %s at most two seconds if it was killed, even with others (${KILLED})`, async (_, wait, holdFor) => {
     const [holder, waiter] = [await start(options()), await start(options())];
     const lock = await holder.locks.acquire('a', TERMS);
     // A Cluster node cannot tell whether they still listen.
@@ -81,7 +81,7 @@ describe('a process that waits for a lock on a Cluster', () => {
         return { cluster: [place], options: { natMap: { [`${host}:${server.port}`]: place } } };
       },
     ],
-  ])('W2c: opens no further connections (%s)', async (_, connect) => {
+  ])('opens no further connections (%s)', async (_, connect) => {
     const [holder, waiter] = [await start(connect()), await start(connect())];
     const lock = await holder.locks.acquire('b', TERMS);
     const next = waiter.locks.acquire('b', TERMS);

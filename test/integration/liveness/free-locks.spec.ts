@@ -51,7 +51,7 @@ describe('a free lock that callers wait for', () => {
   const judge = (free: number, limit = FREE_MS): void =>
     expect(performance.now() - free).toBeLessThan(delay.limit(limit, free));
 
-  it('W3b: is taken within two seconds by a process whose inbox connection is half-open, which then replaces it', async () => {
+  it('is taken within two seconds by a process whose inbox connection is half-open, which then replaces it', async () => {
     const url = `${server.url}/1`;
     const client = redirectInbox(lend(new Redis(url)), proxy.url);
     const [holder, waiter] = [
@@ -81,7 +81,7 @@ describe('a free lock that callers wait for', () => {
   });
 
   it.each(['host:1:abc:1', 'host:4711:a1b2c3d4:17', 'reserved host:1:abc:1', 'a program'])(
-    'W1: is found by polling if another program held it with the value %j, because it wakes nobody',
+    'is found by polling if another program held it with the value %j, because it wakes nobody',
     async (token) => {
       const waiter = await open();
       await server.command('SET', 'lock:a', token, 'PX', TERMS.ttl);
@@ -94,7 +94,7 @@ describe('a free lock that callers wait for', () => {
     },
   );
 
-  it('W3: goes to the next process within two seconds if the first one is frozen, or killed while a program listens to all channels', async () => {
+  it('goes to the next process within two seconds if the first one is frozen, or killed while a program listens to all channels', async () => {
     const [one, two] = [await open(), await open()];
     const listener = lend(new Redis(server.url));
     /** Releases the lock after `act` has frozen or killed the worker, which is the first in the queue. */
@@ -122,7 +122,7 @@ describe('a free lock that callers wait for', () => {
     });
   });
 
-  it('W7: is not always taken by a crowd: a process that only tries now and then, like a cron job, gets it too', async () => {
+  it('is not always taken by a crowd: a process that only tries now and then, like a cron job, gets it too', async () => {
     const crowd = await workers.start(server.url, { callers: 5, wait: 10_000 });
     await server.command('ACL', 'SETUSER', 'shy', 'on', '>secret', '~*', 'resetchannels', '+@all', '-@pubsub');
     const { locks } = await open({ connection: server.url.replace('redis://', 'redis://shy:secret@') });
@@ -137,7 +137,7 @@ describe('a free lock that callers wait for', () => {
     expect(crowd.failures).toEqual([]);
   });
 
-  it('W2a: costs a waiting process one command per second, or ten if the lease is short', () =>
+  it('costs a waiting process one command per second, or ten if the lease is short', () =>
     atAnySpeed(100, [server.url], async (scale) => {
       const [holder, waiter] = [await open(), await open({ connection: proxy.url })];
       const locks = [
@@ -165,7 +165,7 @@ describe('a free lock that callers wait for', () => {
         expect(sent.filter((one) => one === key).length).toBeLessThanOrEqual(perSecond * seconds + 1);
     }));
 
-  it('W4: is acquired even if the event loop is blocked for longer than a command may take, because the reply has arrived', async () => {
+  it('is acquired even if the event loop is blocked for longer than a command may take, because the reply has arrived', async () => {
     const usual = { commandTimeout: COMMAND_MS };
     const [{ locks }, fresh] = [await open(usual), await open(usual)];
     const [one, two, three] = [await locks.acquire('1'), await locks.acquire('2'), await locks.acquire('3')];

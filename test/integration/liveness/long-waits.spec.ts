@@ -33,7 +33,7 @@ const leading: Caller = async (locks, key) => {
 
 const LONG_WAITS = [waitingFor(60_001), waitingFor(Infinity), leading];
 
-describe('W3b: a process that sleeps in the queue', () => {
+describe('a process that sleeps in the queue', () => {
   let server: RedisServer;
   let delay: Delay;
   let holder: RedisLockService;
@@ -129,7 +129,7 @@ describe('W3b: a process that sleeps in the queue', () => {
     await second;
   });
 
-  it('W3c: gets the lock when the lease of a killed holder ends, however long its callers wait', async () => {
+  it('gets the lock when the lease of a killed holder ends, however long its callers wait', async () => {
     const [key, ttl] = ['killed', 3_000];
     const worker = await new Workers().start(server.url, { key, ttl, holdMs: TTL });
     await eventually(() => holder.inspect(key));

@@ -7,7 +7,7 @@ import { startContext } from '../../support/nest-context.js';
 import { PATIENCE_MS } from '../../support/patience.mjs';
 
 /** A lock is on two of three servers if the third one was still taken when its holder asked. */
-describe('T4: a lock on a bare majority', () => {
+describe('a lock on a bare majority', () => {
   let servers: readonly RedisNode[];
   let locks: RedisLockService;
   let lock: Lock;

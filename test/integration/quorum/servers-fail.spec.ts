@@ -13,7 +13,7 @@ const FREE_MS = 2_000;
 const TTL = 1_500;
 
 /** `test/faults` shows that no fault of a single server is noticed. */
-describe('T4: three independent servers', () => {
+describe('three independent servers', () => {
   let topology: IndependentServers;
   let delay: Delay;
   let one: NestContext;
@@ -27,7 +27,7 @@ describe('T4: three independent servers', () => {
     await Promise.all([one, two].map(({ locks }) => locks.withLock('warm-up', () => undefined)));
   });
 
-  it('T5b: get a line in the log if one of them refuses locks, and another line when it grants them again', async () => {
+  it('get a line in the log if one of them refuses locks, and another line when it grants them again', async () => {
     // All apps of a process share the logger of Nest.
     const lines = (): string[] => two.log.at('warn', 'log').filter((line) => line.includes('Server 1 of 3'));
     const [first] = topology.nodes;
@@ -44,7 +44,7 @@ describe('T4: three independent servers', () => {
     ]);
   });
 
-  it('C2 O1: cause a clear error in time and notify the holder if two of them are frozen, and then recover', async () => {
+  it('cause a clear error in time and notify the holder if two of them are frozen, and then recover', async () => {
     const held = await one.locks.acquire('held', { ttl: TTL });
     const gone = topology.nodes.slice(0, 2);
     for (const server of gone) server.freeze();
@@ -70,7 +70,7 @@ describe('T4: three independent servers', () => {
       await eventually(async () => (await server.command('EXISTS', 'lock:held', 'lock:free')) === 0, PATIENCE_MS);
   });
 
-  it('C1: grant nothing while two of them may have forgotten a lock, and say for how long', async () => {
+  it('grant nothing while two of them may have forgotten a lock, and say for how long', async () => {
     for (const server of topology.nodes.slice(0, 2)) await server.command('FLUSHALL');
     const refusal = async (): Promise<string | undefined> => {
       const { message } = await rejection(two.locks.acquire('forgotten', { backendWait: 0 }));

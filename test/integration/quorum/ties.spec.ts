@@ -65,7 +65,7 @@ async function expectOneWinner(
 
 const tryOnce = (locks: RedisLockService, key: string): Promise<Lock> => locks.acquire(key, { wait: 0 });
 
-describe.each([3, 5])('T4: callers that try a lock once on %d independent servers', (size) => {
+describe.each([3, 5])('callers that try a lock once on %d independent servers', (size) => {
   const majority = Math.ceil(size / 2);
   let servers: IndependentServers;
 

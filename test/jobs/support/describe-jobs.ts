@@ -24,7 +24,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
   ])(`${store}: a job with %s`, (_, given) => {
     const options = given as FleetInit['options'];
 
-    it('N1: runs each tick once on replicas that fire at the same moment, and records it', async () => {
+    it('runs each tick once on replicas that fire at the same moment, and records it', async () => {
       const fleet = await start(3, { options });
       const { locks } = fleet.replicas[0]!;
       expect(await locks.lastRun(NAME)).toBeNull();
@@ -49,7 +49,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       });
     });
 
-    it('N1: never repeats a run that throws', async () => {
+    it('never repeats a run that throws', async () => {
       const fleet = await start(2, { options });
       fleet.work = () => Promise.reject(new Error('The database is down.'));
       await fleet.fire(nextTick());
@@ -70,7 +70,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       return { fleet, due, finish, running, other };
     }
 
-    it('N1: makes later ticks drop, with one warning', async () => {
+    it('makes later ticks drop, with one warning', async () => {
       const { fleet, due, finish, running, other } = await startLongRun();
       await Promise.all([other.fire(due + 1_000), other.fire(due + 2_000)]);
 
@@ -83,7 +83,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       ]);
     });
 
-    it('N11: is followed by the latest tick only, with catchUp', async () => {
+    it('is followed by the latest tick only, with catchUp', async () => {
       const { fleet, due, finish, running, other } = await startLongRun(CATCH_UP);
       const second = fleet.fire(due + 1_000);
       const third = fleet.fire(due + 2_000);
@@ -96,7 +96,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       expect(fleet.events.filter(({ outcome }) => outcome === 'missed')).toMatchObject([{ due: due + 1_000 }]);
     });
 
-    it('N11: makes a standby warn of a tick whose claimant is gone', async () => {
+    it('makes a standby warn of a tick whose claimant is gone', async () => {
       const { fleet, due, other } = await startLongRun(CATCH_UP);
       await eventually(() => fleet.outcomes.includes('skipped: elsewhere'));
       await other.locks.acquire(`${NAME}@${new Date(due + 1_000).toISOString()}`, { metadata: `tick ${due + 1_000}` });
@@ -110,7 +110,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       expect(fleet.warnings).toEqual([expect.stringMatching(/"export" has missed.*has not released/u)]);
     });
 
-    it('N1: keeps a call by hand out, with a warning', async () => {
+    it('keeps a call by hand out, with a warning', async () => {
       const { fleet, other } = await startLongRun();
 
       expect(await other.call()).toBeUndefined();
@@ -119,7 +119,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       expect(fleet.warnings).toEqual([expect.stringMatching(/A call of job "export" by your code has not run/u)]);
     });
 
-    it('N11: is reported once if its replica shuts down, and is not repeated by default', async () => {
+    it('is reported once if its replica shuts down, and is not repeated by default', async () => {
       const { fleet, due, other } = await startLongRun(CATCH_UP);
       await eventually(() => fleet.outcomes.includes('skipped: elsewhere'));
       await fleet.runs[0]!.app.close();
@@ -130,7 +130,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       expect(fleet.warnings).toEqual([expect.stringMatching(/"export".*was interrupted.*onInterrupted: 'repeat'/u)]);
     });
 
-    it("N11: runs once more on another replica with 'repeat', and not a third time", async () => {
+    it("runs once more on another replica with 'repeat', and not a third time", async () => {
       const { fleet, due, other } = await startLongRun(REPEAT);
       const third = await fleet.add();
       const standby = third.fire(due);
@@ -148,7 +148,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       expect(await survivor.locks.lastRun(NAME)).toMatchObject({ due, state: 'interrupted', attempt: 2 });
     });
 
-    it("N11: fails at its maxHold, and is not repeated with 'repeat'", async () => {
+    it("fails at its maxHold, and is not repeated with 'repeat'", async () => {
       const fleet = await start(2, { options: { ...REPEAT, maxHold: 200, ttl: 1_500 } });
       fleet.blockNextRun();
       void fleet.fire(lastTick());
@@ -161,7 +161,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
   });
 
   describe(`${store}: a call by hand`, () => {
-    it('N1: runs after a tick, from within a run, and under the lock of the job', async () => {
+    it('runs after a tick, from within a run, and under the lock of the job', async () => {
       const fleet = await start(1);
       const replica = fleet.replicas[0]!;
       fleet.work = () => (fleet.runs.length === 1 ? replica.call() : 'done');
@@ -173,7 +173,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       expect(fleet.warnings).toEqual([]);
     });
 
-    it('N1: retries a tick on the replica that ran it', async () => {
+    it('retries a tick on the replica that ran it', async () => {
       const fleet = await start(3, { between: [Retry] });
       fleet.work = () => (fleet.runs.length < 3 ? Promise.reject(new Error('Not yet.')) : 'done');
       await fleet.fire(lastTick());
@@ -184,7 +184,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
   });
 
   describe(`${store}: a tick at the wrong time`, () => {
-    it('N2: is refused if the clock of its replica is an hour ahead, with one warning', async () => {
+    it('is refused if the clock of its replica is an hour ahead, with one warning', async () => {
       const fleet = await start(1);
       await fleet.fire(lastTick() + HOUR);
       await fleet.fire(lastTick() + HOUR + 5_000);
@@ -193,7 +193,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       expect(fleet.warnings).toEqual([expect.stringMatching(/ahead of the clock of Redis.*minHold/u)]);
     });
 
-    it('N2: runs after a later one, if the clocks differ by less than minHold', async () => {
+    it('runs after a later one, if the clocks differ by less than minHold', async () => {
       const fleet = await start(2);
       const due = lastTick();
       await fleet.replicas[0]!.fire(due + 5_000);
@@ -202,7 +202,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       expect(fleet.outcomes).toEqual(['succeeded', 'succeeded']);
     });
 
-    it('N11: is late after minHold, and still runs within catchUp', async () => {
+    it('is late after minHold, and still runs within catchUp', async () => {
       const { locks } = (await start(1)).replicas[0]!;
       const due = new Date(Date.now() - HOUR / 2);
 
@@ -213,7 +213,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
   });
 
   describe(`${store}: with the real scheduler`, () => {
-    it('N1: each tick of @Cron() runs once', async () => {
+    it('each tick of @Cron() runs once', async () => {
       const fleet = await start(3, { schedule: Cron(EVERY_SECOND) });
       await eventually(() => fleet.outcomes.filter((outcome) => outcome === 'succeeded').length >= 2);
 
@@ -223,7 +223,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       await eventually(() => fleet.outcomes.includes('skipped: elsewhere'));
     });
 
-    it('N1: @Interval() leaves at least 90 % of its period between two ticks that run', async () => {
+    it('@Interval() leaves at least 90 % of its period between two ticks that run', async () => {
       const fleet = await start(3, { schedule: Interval(400) });
       const since = performance.now();
       const before = fleet.runs.length;
@@ -234,7 +234,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       expect(fleet.outcomes.filter((outcome) => outcome === 'skipped: elsewhere').length).toBeGreaterThan(3);
     });
 
-    it('N1: @Timeout() runs once on replicas that start together, and again when it is called by hand', async () => {
+    it('@Timeout() runs once on replicas that start together, and again when it is called by hand', async () => {
       const fleet = await start(3, { schedule: Timeout(10) });
       await eventually(() => fleet.events.length === 3);
       expect(fleet.outcomes).toEqual(ONE_OF_THREE);
@@ -245,7 +245,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
     it.each([
       ['@Timeout()', Timeout(10)],
       ['@Interval()', Interval(1_500)],
-    ])("N11: an interrupted run of %s is repeated with 'repeat'", async (_, schedule) => {
+    ])("an interrupted run of %s is repeated with 'repeat'", async (_, schedule) => {
       const fleet = new Fleet(newModules(), { schedule, options: { ...REPEAT, minHold: HOUR } });
       fleet.blockNextRun();
       await fleet.add();
@@ -257,7 +257,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       expect(fleet.events.find(({ outcome }) => outcome === 'succeeded')).toMatchObject({ attempt: 2 });
     });
 
-    it('N1: runOnce() runs each tick of a CronJob once for each name', async () => {
+    it('runOnce() runs each tick of a CronJob once for each name', async () => {
       const fleet = await start(3);
       const results: unknown[] = [];
       const due = new Date(Date.now() + 300);
@@ -302,7 +302,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       }
     }
 
-    it('N11: the tick runs once with catchUp', async () => {
+    it('the tick runs once with catchUp', async () => {
       const { fleet, due } = await missTick(CATCH_UP);
       await Promise.all([fleet.add(), fleet.add()]);
       await eventually(() => fleet.outcomes.includes('succeeded'));
@@ -313,7 +313,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       expect(fleet.warnings).toEqual([]);
     });
 
-    it('N11: the tick is reported once without catchUp', async () => {
+    it('the tick is reported once without catchUp', async () => {
       const { fleet, due } = await missTick({});
       const [{ locks }] = await Promise.all([fleet.add(), fleet.add()]);
       await eventually(async () => (await locks.jobs.records.list(1))[0]?.nextTick === due + 24 * HOUR);

@@ -28,7 +28,7 @@ const MOST: Readonly<Record<string, readonly [most: number, title: string]>> = {
   longestBeyond: [1_000, 'ms that a caller waited beyond what it had asked'],
   // Each command may take a second. A single try has up to three keys, with a command for each, and one for the fencing token.
   longestTry: [4_500, 'ms that a single try took'],
-  // The promise of W3b: running processes take a free lock within two seconds, whatever was lost.
+  // The manual promises that running processes take a free lock within two seconds, whatever was lost.
   longestFree: [FREE_MS, 'ms that a lock was free while a caller with a wait of up to 60 s waited'],
   longestWithout: [2_000, 'ms that a process got no lock after a plain client could write again'],
 };

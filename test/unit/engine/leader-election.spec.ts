@@ -55,7 +55,7 @@ describe('LeaderElection: candidates', () => {
     expect(led.state).toBe('fulfilled');
   });
 
-  it('D7a: report an error after the abort as an interruption, not as a failure', async () => {
+  it('report an error after the abort as an interruption, not as a failure', async () => {
     const led = lead(async ({ signal }) => {
       await new Promise((resolve) => signal.addEventListener('abort', resolve));
       throw new Error('could not save');
@@ -67,7 +67,7 @@ describe('LeaderElection: candidates', () => {
     expect(log.leaderInterrupted.mock.calls).toEqual([['a', new Error('could not save')]]);
   });
 
-  it('D7: report an error as a failure, even if the release finds the lock gone', async () => {
+  it('report an error as a failure, even if the release finds the lock gone', async () => {
     lead(async () => {
       await world.store.inner.forceRelease('a');
       throw new Error('could not save');
@@ -80,7 +80,7 @@ describe('LeaderElection: candidates', () => {
     ['at once', 0, 1_000],
     ['after 300 ms', 300, 1_300],
     ['after a second', 1_000, 1_000],
-  ])('D7: call a function that returns %s at most once a second', async (_, length, period) => {
+  ])('call a function that returns %s at most once a second', async (_, length, period) => {
     const fn = jest.fn(() => new Promise<void>((resolve) => world.clock.setTimer(length, resolve)));
     lead(fn);
     await world.clock.advance(10 * period + 100);
@@ -89,7 +89,7 @@ describe('LeaderElection: candidates', () => {
     expect(log.leaderReturned.mock.calls).toEqual(length < 1_000 ? [['a']] : []);
   });
 
-  it('D7: call a function that loses its lock at once at most once a second', async () => {
+  it('call a function that loses its lock at once at most once a second', async () => {
     const fn = jest.fn(() => world.engine.forceRelease('a'));
     lead(fn);
     await world.clock.advance(10_100);

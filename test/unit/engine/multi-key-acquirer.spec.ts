@@ -21,7 +21,7 @@ describe('a lock on several keys', () => {
     world = testEngine();
   });
 
-  it.each([0, 5_000])('C10: holds none of them if one stays taken, and the error names it (wait: %d)', async (wait) => {
+  it.each([0, 5_000])('holds none of them if one stays taken, and the error names it (wait: %d)', async (wait) => {
     await world.occupy('b');
     const lock = watch(world.acquire(['a', 'b', 'c'], { wait }));
     await time(wait || 100);
@@ -30,7 +30,7 @@ describe('a lock on several keys', () => {
     expect(world.clock.pending).toBe(0);
   });
 
-  it('C2a: is lost as soon as one of them is, and the error names that one', async () => {
+  it('is lost as soon as one of them is, and the error names that one', async () => {
     const lock = await world.acquire(['a', 'b', 'c'], { ttl: TTL });
     await world.store.inner.forceRelease('b');
     await world.clock.advance(TTL / 3);
@@ -49,7 +49,7 @@ describe('a lock on several keys', () => {
     expect(await rejection(lock.release())).toMatchObject({ ...aboutB, code: 'LOCK_BACKEND' });
   });
 
-  it('C10: holds no key while it waits for another one, and gets all as soon as that is free', async () => {
+  it('holds no key while it waits for another one, and gets all as soon as that is free', async () => {
     const b = await world.acquire('b');
     const set = watch(world.acquire(['a', 'b']));
     for (let times = 0; times < 50; times += 1) {
@@ -62,7 +62,7 @@ describe('a lock on several keys', () => {
     expect(set.value?.keys).toEqual(['a', 'b']);
   });
 
-  it('W1: stays in front of later callers when it moves on to the next key', async () => {
+  it('stays in front of later callers when it moves on to the next key', async () => {
     const [a, b] = [await world.acquire('a'), await world.acquire('b')];
     const order: string[] = [];
     const join = (name: string, keys: readonly [string, ...string[]]): void =>
@@ -82,7 +82,7 @@ describe('a lock on several keys', () => {
     expect(order).toEqual(['first', 'set', 'second', 'third']);
   });
 
-  it('W5: fails with LockNotAcquiredError, not LockBackendError, if its time ends while it moves on to the taken key', async () => {
+  it('fails with LockNotAcquiredError, not LockBackendError, if its time ends while it moves on to the taken key', async () => {
     await world.occupy('b');
     world.store.answer('acquire', async (_, run) => {
       await sleep(60);
@@ -94,7 +94,7 @@ describe('a lock on several keys', () => {
   });
 });
 
-it('W6: a signal ends the wait for several keys, even during the last step', async () => {
+it('a signal ends the wait for several keys, even during the last step', async () => {
   const { clock, store, acquire } = testEngine();
   // All keys are taken by then.
   store.answer('renewQuantum', silence);
@@ -107,7 +107,7 @@ it('W6: a signal ends the wait for several keys, even during the last step', asy
   expect(lock.error).toBe('given up');
 });
 
-it('W4: a failure during the last step costs an attempt, not the lock', async () => {
+it('a failure during the last step costs an attempt, not the lock', async () => {
   const { store, acquire } = testEngine();
   let failures = 0;
   store.answer('renewQuantum', (_, run) => ((failures += 1) === 1 ? Promise.reject(broken()) : run()));
@@ -118,7 +118,7 @@ it('W4: a failure during the last step costs an attempt, not the lock', async ()
 it.each([
   [0, 'LOCK_BACKEND', 'Redis has the time for a command'],
   [100, 'LOCK_NOT_ACQUIRED', 'its first try has that time too'],
-])('W4 W5: if the last step gets no reply, a caller with wait: %d gets %s: %s', async (wait, code) => {
+])('if the last step gets no reply, a caller with wait: %d gets %s: %s', async (wait, code) => {
   const { clock, store, acquire } = testEngine();
   store.answer('renewQuantum', silence);
   const lock = watch(acquire(['a', 'b'], { wait }));
@@ -130,7 +130,7 @@ it.each([
 it.each([
   ['one server', true],
   ['several servers', false],
-])('C10: of two callers that try once at the same moment, one gets all keys: %s', async (_, isOneServer) => {
+])('of two callers that try once at the same moment, one gets all keys: %s', async (_, isOneServer) => {
   const [one, other] = twoProcesses();
   const refuse = () => Promise.reject(broken({ transient: false }));
   if (!isOneServer) for (const { store } of [one, other]) store.answer('reserve', refuse);
@@ -151,7 +151,7 @@ it.each([
   expect(locks.map(({ state }) => state).sort()).toEqual(['fulfilled', 'rejected']);
 });
 
-it.each([0, 10_000])('C10 W8: a failed attempt keeps nobody from a free key, with wait: %d', async (wait) => {
+it.each([0, 10_000])('a failed attempt keeps nobody from a free key, with wait: %d', async (wait) => {
   const [one, other] = twoProcesses();
   const { clock } = one;
   await one.occupy('b');

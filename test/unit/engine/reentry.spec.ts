@@ -23,7 +23,7 @@ describe('a nested acquire', () => {
   });
 
   describe("with reentry: 'fail'", () => {
-    it('C9: is rejected at once, without a command, and explains that a queue or pool may have mixed up its callers', async () => {
+    it('is rejected at once, without a command, and explains that a queue or pool may have mixed up its callers', async () => {
       await holding('a', async () => {
         world.store.calls.length = 0;
         expect(await rejection(holding('a', () => undefined))).toMatchObject({
@@ -36,7 +36,7 @@ describe('a nested acquire', () => {
       });
     });
 
-    it('C9: knows the context of a query that only starts when it is awaited', async () => {
+    it('knows the context of a query that only starts when it is awaited', async () => {
       const key = await holding('a', () => {
         const query = { then: (resolve: (key?: string) => void) => resolve(world.engine.current()?.key) };
         return query as unknown as Promise<string | undefined>;
@@ -44,14 +44,14 @@ describe('a nested acquire', () => {
       expect(key).toBe('a');
     });
 
-    it('C9: names the held key, if it is one of several', async () => {
+    it('names the held key, if it is one of several', async () => {
       await holding('b', async () => {
         expect(await rejection(world.acquire(['a', 'b']))).toMatchObject({ code: 'LOCK_REENTRY', key: 'b' });
       });
       expect(await isFree('a')).toBe(true);
     });
 
-    it('C9: is recognised across other locks and awaits', async () => {
+    it('is recognised across other locks and awaits', async () => {
       await holding('a', () =>
         holding('b', async () => {
           await Promise.resolve();
@@ -61,7 +61,7 @@ describe('a nested acquire', () => {
       );
     });
 
-    it('C8: is allowed for another key, and for the same key of another service', async () => {
+    it('is allowed for another key, and for the same key of another service', async () => {
       const other = testEngine({ clock: world.clock });
       await holding('a', async () => {
         await (await world.acquire('b')).release();
@@ -69,7 +69,7 @@ describe('a nested acquire', () => {
       });
     });
 
-    it('C8: waits if its key is held by a sibling, not by the context itself', async () => {
+    it('waits if its key is held by a sibling, not by the context itself', async () => {
       let inside = 0;
       const body = async (): Promise<void> => {
         inside += 1;
@@ -85,7 +85,7 @@ describe('a nested acquire', () => {
   describe("with reentry: 'share'", () => {
     const share = { reentry: 'share' } as const;
 
-    it('C9: shares the lock, and the key is free after the last release', async () => {
+    it('shares the lock, and the key is free after the last release', async () => {
       await holding('a', async (outer) => {
         world.store.calls.length = 0;
         await holding(
@@ -104,7 +104,7 @@ describe('a nested acquire', () => {
       expect(world.store.of('release')).toHaveLength(1);
     });
 
-    it('N2: keeps the key taken for the longer minHold of the two', async () => {
+    it('keeps the key taken for the longer minHold of the two', async () => {
       for (const [outer, inner] of [
         [0, 1_000],
         [1_000, 500],
@@ -117,7 +117,7 @@ describe('a nested acquire', () => {
       }
     });
 
-    it('C9: ends with its own release, while the other one keeps the lock', async () => {
+    it('ends with its own release, while the other one keeps the lock', async () => {
       await holding('a', async (outer) => {
         const inner = await world.acquire('a', share);
         await inner.release();
@@ -132,7 +132,7 @@ describe('a nested acquire', () => {
       });
     });
 
-    it('C2a: is lost together with the outer one, and both are notified', async () => {
+    it('is lost together with the outer one, and both are notified', async () => {
       await holding('a', async (outer) => {
         const inner = await world.acquire('a', share);
         const signals = [outer.signal, inner.signal];
@@ -144,7 +144,7 @@ describe('a nested acquire', () => {
       });
     });
 
-    it('C9: shares a lock on several keys if it needs some of them, and is rejected if it needs more', async () => {
+    it('shares a lock on several keys if it needs some of them, and is rejected if it needs more', async () => {
       await holding(['a', 'b'], async (outer) => {
         const inner = await world.acquire('b', share);
         expect(inner.fencingToken).toBe(outer.fencingToken);
@@ -167,7 +167,7 @@ describe('a nested acquire', () => {
       [Infinity, 3, false],
     ])(
       // The nested call may rely on its own limit of holders.
-      'C9: with %d permits, shares the lock with a nested call with %d permits: %s',
+      'with %d permits, shares the lock with a nested call with %d permits: %s',
       async (outer, inner, isServed) => {
         const nested = holding('a', () => holding('a', () => 'shared', { ...share, permits: inner }), {
           permits: outer,
@@ -176,7 +176,7 @@ describe('a nested acquire', () => {
       },
     );
 
-    it('C9: does not share a lock that its context has released meanwhile', async () => {
+    it('does not share a lock that its context has released meanwhile', async () => {
       const go = deferred();
       let left: Promise<number> | undefined;
       const outer = await holding('a', (lock) => {
@@ -192,7 +192,7 @@ describe('a nested acquire', () => {
     });
   });
 
-  it("C9: with reentry: 'wait', waits like any other caller", async () => {
+  it("with reentry: 'wait', waits like any other caller", async () => {
     let nested: Promise<string> | undefined;
     await holding('a', async () => {
       nested = holding('a', () => 'in', { reentry: 'wait' });

@@ -13,7 +13,7 @@ describe('after the store has reconnected', () => {
     world = testEngine();
   });
 
-  it('W4: a caller that waits for Redis tries again at once', async () => {
+  it('a caller that waits for Redis tries again at once', async () => {
     world.store.answer('acquire', () => Promise.reject(broken()));
     const waiter = watch(world.acquire('a'));
     await world.clock.advance(1_000);
@@ -26,7 +26,7 @@ describe('after the store has reconnected', () => {
     expect(waiter.state).toBe('fulfilled');
   });
 
-  it('T4: a holder is notified that its lock is gone before the rest of it is removed from a quorum', async () => {
+  it('a holder is notified that its lock is gone before the rest of it is removed from a quorum', async () => {
     const lock = await world.acquire('a');
     let removals = NaN;
     lock.signal.addEventListener('abort', () => (removals = world.store.of('release').length));
@@ -36,7 +36,7 @@ describe('after the store has reconnected', () => {
     expect([removals, world.store.of('release').length]).toEqual([0, 1]);
   });
 
-  it('W4: a caller whose attempt was in flight and failed tries again at once', async () => {
+  it('a caller whose attempt was in flight and failed tries again at once', async () => {
     world.store.answer('acquire', () => Promise.reject(broken()));
     const waiter = watch(world.acquire('a'));
     await world.clock.advance(100);
@@ -51,7 +51,7 @@ describe('after the store has reconnected', () => {
     expect(waiter.state).toBe('fulfilled');
   });
 
-  it('W3a: a caller that waits for a holder sends one attempt, because its queue entry or the lock may be lost', async () => {
+  it('a caller that waits for a holder sends one attempt, because its queue entry or the lock may be lost', async () => {
     await world.occupy();
     const waiter = watch(world.acquire('a', { wait: 60_000 }));
     await world.clock.advance(5_000);
@@ -65,7 +65,7 @@ describe('after the store has reconnected', () => {
     expect(waiter.state).toBe('fulfilled');
   });
 
-  it('C2: each holder renews its lease', async () => {
+  it('each holder renews its lease', async () => {
     const lock = await world.acquire('a', { ttl: 30_000 });
     await world.clock.advance(100);
     world.store.reconnects();
@@ -74,7 +74,7 @@ describe('after the store has reconnected', () => {
     expect(lock.expiresAt).toBeGreaterThan(world.clock.epoch() + 29_000);
   });
 
-  it('C1: a lease with renew: false is not renewed', async () => {
+  it('a lease with renew: false is not renewed', async () => {
     const lock = await world.acquire('a', { ttl: 30_000, renew: false });
     world.store.reconnects();
     await settle();
@@ -84,7 +84,7 @@ describe('after the store has reconnected', () => {
   it.each([
     ['one key', 'a'],
     ['several keys', ['a', 'b']],
-  ] as const)('C2: the holder of %s is notified at once if the data was lost', async (_, key) => {
+  ] as const)('the holder of %s is notified at once if the data was lost', async (_, key) => {
     const lock = await world.acquire(key, { ttl: 30_000 });
     await vacate();
     world.store.reconnects();
@@ -92,7 +92,7 @@ describe('after the store has reconnected', () => {
     expect(lock.signal.reason).toMatchObject({ code: 'LOCK_LOST', reason: 'expired' });
   });
 
-  it('W3a: a released lock is released again, because Redis may have restored older data', async () => {
+  it('a released lock is released again, because Redis may have restored older data', async () => {
     const { value } = (await world.store.inner.inspect((await world.acquire('b')).key)) ?? { value: '' };
     const lock = await world.acquire('a');
     const old = (await world.store.inner.inspect('a'))?.value ?? '';
@@ -110,22 +110,19 @@ describe('after the store has reconnected', () => {
     ['is over', 1_000, undefined],
     ['ends before the old lease', 5_000, 3_000],
     ['ends after the old lease', 60_000, 58_000],
-  ])(
-    'W3a: a released lock is only kept for its minHold, which %s, if Redis has restored it',
-    async (_, minHold, ttl) => {
-      const lock = await world.acquire('a', { minHold });
-      const value = (await world.store.inner.inspect('a'))?.value ?? '';
-      await lock.release();
-      await world.clock.advance(2_000);
-      await vacate();
-      await world.store.inner.acquire({ key: 'a', value, ttl: 30_000, tokens: 1 });
-      world.store.reconnects();
-      await settle();
-      expect((await world.store.inner.inspect('a'))?.ttl).toBe(ttl);
-    },
-  );
+  ])('a released lock is only kept for its minHold, which %s, if Redis has restored it', async (_, minHold, ttl) => {
+    const lock = await world.acquire('a', { minHold });
+    const value = (await world.store.inner.inspect('a'))?.value ?? '';
+    await lock.release();
+    await world.clock.advance(2_000);
+    await vacate();
+    await world.store.inner.acquire({ key: 'a', value, ttl: 30_000, tokens: 1 });
+    world.store.reconnects();
+    await settle();
+    expect((await world.store.inner.inspect('a'))?.ttl).toBe(ttl);
+  });
 
-  it('W3a: a lock that was released long ago is not released again', async () => {
+  it('a lock that was released long ago is not released again', async () => {
     const lock = await world.acquire('a');
     await lock.release();
     await world.clock.advance(10_000);

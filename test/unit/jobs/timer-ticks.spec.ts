@@ -8,11 +8,11 @@ describe('the ticks of timers', () => {
     { now: 1_000, last: 1_000 },
     { now: 1_299, last: 1_000 },
     { now: 1_950, last: 1_900 },
-  ])('N11: the last tick of @Interval(300) from 1000 to $now is $last', ({ now, last }) => {
+  ])('the last tick of @Interval(300) from 1000 to $now is $last', ({ now, last }) => {
     expect(new IntervalTicks([], 300).lastBetween(1_000, now)).toBe(last);
   });
 
-  it('N1: only the first call after the delay is the tick of @Timeout()', () => {
+  it('only the first call after the delay is the tick of @Timeout()', () => {
     jest.useFakeTimers();
     cleanUp(() => void jest.useRealTimers());
     const ticks = new TimeoutTicks([], 10_000);

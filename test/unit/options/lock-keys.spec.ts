@@ -26,7 +26,7 @@ describe('keys', () => {
     ['€'.repeat(171), /513 bytes long; the limit is 512/],
   ])('may not be %p', expectRefusal);
 
-  it('D1: must not be an array if the method takes a single key', () => {
+  it('must not be an array if the method takes a single key', () => {
     expect(() => toKey(['a', 'b'])).toThrow(/an array of 2\. Pass one string/u);
   });
 
@@ -46,7 +46,7 @@ describe('keys', () => {
     `${NaN}`,
     'order:[object Object]:items',
     'order:[object Map]',
-  ])('D2b: may not contain a missing value or an object: %j', (key) => {
+  ])('may not contain a missing value or an object: %j', (key) => {
     expectRefusal(key, /comes from a missing value or an object\. .*lockKey/u);
   });
 
@@ -58,7 +58,7 @@ describe('keys', () => {
     'a:null@b.de',
     'what is null',
     '_null_',
-  ])('D2b: may contain such a word: %j', (key) => expect(toKeys(key)).toEqual([key]));
+  ])('may contain such a word: %j', (key) => expect(toKeys(key)).toEqual([key]));
 
   function expectRefusal(key: unknown, message: RegExp): void {
     for (const run of [() => toKey(key), () => toKeys(key), () => toKeys(['fine', key])]) {
@@ -67,7 +67,7 @@ describe('keys', () => {
     }
   }
 
-  it('C10: are sorted and without duplicates, in a new array', () => {
+  it('are sorted and without duplicates, in a new array', () => {
     const given = ['b', 'a', 'c', 'a'];
     expect(toKeys(given)).toEqual(['a', 'b', 'c']);
     expect(given).toEqual(['b', 'a', 'c', 'a']);
@@ -81,7 +81,7 @@ describe('keys', () => {
     expect(() => toKeys(Object.assign(['a'], { length: 2 }))).toThrow(LockKeyError);
   });
 
-  it('C10: are at most a hundred', () => {
+  it('are at most a hundred', () => {
     const keys = Array.from({ length: 101 }, (_, index) => `key ${index}`);
     expect(toKeys(keys.slice(1))).toHaveLength(100);
     expect(() => toKeys(keys)).toThrow(LockKeyError);

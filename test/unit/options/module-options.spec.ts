@@ -10,7 +10,7 @@ const resolve = (options: object) => resolveOptions(options);
 const errorFor = (options: unknown) => refusalOf(() => resolve(options as object));
 const SECRET = 'hunter2';
 
-it('X2: a version of Node.js that is too old causes an error with the required version', () => {
+it('a version of Node.js that is too old causes an error with the required version', () => {
   const original = Object.getOwnPropertyDescriptor(String.prototype, 'isWellFormed') as PropertyDescriptor;
   cleanUp(() => Object.defineProperty(String.prototype, 'isWellFormed', original));
   Reflect.deleteProperty(String.prototype, 'isWellFormed');
@@ -45,7 +45,7 @@ describe('the options of the module', () => {
     }
   });
 
-  it('T3c: minReplicas is rejected on a Cluster, unless it is 0', () => {
+  it('minReplicas is rejected on a Cluster, unless it is 0', () => {
     const cluster = new Cluster([{ port: 1 }], { lazyConnect: true });
     for (const connection of [cluster, { cluster: [{ port: 1 }] }]) {
       expect(errorFor({ connection, minReplicas: 1 })).toMatchObject({

@@ -10,14 +10,14 @@ describe('the servers of a quorum', () => {
     ['masters with different names behind one Sentinel', [master('a', 1), master('b', 1), master('c', 1)]],
     ['masters with one name behind different Sentinels', [master('a', 1), master('a', 2), master('a', 3)]],
     ['different sockets', [{ path: '/a.sock' }, { path: '/b.sock' }, { path: '/c.sock' }]],
-  ])('T4: may be %s', (_, connection) => {
+  ])('may be %s', (_, connection) => {
     expect(resolve(connection).kind).toBe('quorum');
   });
 
   it.each([
     ['socket', { path: '/a.sock' }, { path: '/a.sock', db: 1 }],
     ['IPv6 address in two spellings', { host: '2001:db8::1' }, 'redis://[2001:db8:0:0:0:0:0:1]'],
-  ])('T4: must not include one %s twice', (_, first, second) => {
+  ])('must not include one %s twice', (_, first, second) => {
     const { message } = refusalOf(() => resolve([first, second, 'redis://c.example']));
     expect(message).toContain('connections 0 and 1 lead to the same server');
   });

@@ -28,7 +28,7 @@ describe('the options for TLS', () => {
       'a Cluster by rediss:// that uses TLS',
       () => new Cluster([ENCRYPTED], { redisOptions: { tls: {} }, lazyConnect: true }),
     ],
-  ])('T5b: accept %s', (_, make) => {
+  ])('accept %s', (_, make) => {
     expect(() => resolve(make())).not.toThrow();
   });
 
@@ -43,7 +43,7 @@ describe('the options for TLS', () => {
       () => createSentinel({ name: 'main', sentinelRootNodes: [NODE], [option]: { socket: { tls: {} } } }),
       /socket\.tls is not true/u,
     ]),
-  ])('T5b: reject %s', (_, make, reason) => {
+  ])('reject %s', (_, make, reason) => {
     expect(refusalOf(() => resolve(make())).message).toMatch(reason);
   });
 });

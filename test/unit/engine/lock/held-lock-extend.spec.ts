@@ -67,7 +67,7 @@ describe('extend()', () => {
       ['a shorter lease of readers', 'a', Infinity, 200],
       ['a longer lease for one of several keys', ['a', 'b'], 1, 60_000],
       ['a shorter lease for one of several keys', ['a', 'b'], 1, 200],
-    ])('C1: leaves lock and key as they were: %s', async (_, key, permits, ttl) => {
+    ])('leaves lock and key as they were: %s', async (_, key, permits, ttl) => {
       const lock = await world.acquire(key, { ttl: TTL, permits });
       loseReplies('a');
       expect(await rejection(lock.extend(ttl))).toMatchObject({ code: 'LOCK_BACKEND', key: 'a' });
@@ -88,7 +88,7 @@ describe('extend()', () => {
     it.each<[string, (lock: LockHandle) => Promise<unknown>]>([
       ['extended', (lock) => lock.extend(60_000)],
       ['handed off', (lock) => lock.handOff(60_000)],
-    ])('C1: reports that the lock could not be %s, and renews it soon', async (what, call) => {
+    ])('reports that the lock could not be %s, and renews it soon', async (what, call) => {
       const lock = await world.acquire('a', { ttl: TTL });
       loseReplies();
       const error = await rejection(call(lock));

@@ -22,7 +22,7 @@ describe('the error of a lost lock', () => {
       (store) => store.answer('renew', () => Promise.reject(broken())),
       /^Lock "a" was lost: Redis did not renew it in time: the store is broken\.$/u,
     ],
-  ])('C2: names its cause and no other: %s', async (_, act, cause, renew = true) => {
+  ])('names its cause and no other: %s', async (_, act, cause, renew = true) => {
     const { signal } = await world.acquire('a', { ttl: TTL, renew });
     await act(world.store);
     await world.clock.advance(2 * TTL);
@@ -31,7 +31,7 @@ describe('the error of a lost lock', () => {
     expect(message.match(/gone from|renew is false|was blocked|did not renew/gu)).toHaveLength(1);
   });
 
-  it('C2: names the release if its holder has released it', async () => {
+  it('names the release if its holder has released it', async () => {
     const lock = await world.acquire('a');
     await lock.release();
     const message = expect.stringMatching(/holder released it/u);

@@ -67,7 +67,7 @@ describe('backendWait', () => {
       ],
       'fulfilled',
     ],
-  ])('W4: %s', async (_, options, isTaken, phases, state) => {
+  ])('%s', async (_, options, isTaken, phases, state) => {
     if (isTaken) await world.occupy();
     become(phases[0]?.[0] ?? 'works');
     const waiter = watch(world.acquire('a', options));
@@ -78,7 +78,7 @@ describe('backendWait', () => {
     expect(waiter.error?.code ?? waiter.state).toBe(state);
   });
 
-  it('W4: does not end if a reply arrives at the last moment', async () => {
+  it('does not end if a reply arrives at the last moment', async () => {
     become('fails');
     const waiter = watch(world.acquire('a', { wait: 60_000, backendWait: 100 }));
     await world.clock.advance(1);

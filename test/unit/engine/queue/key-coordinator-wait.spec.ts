@@ -14,7 +14,7 @@ describe('a caller that waits for a key', () => {
   });
 
   describe('wait', () => {
-    it('W5: may be longer than the ttl, because the lease only begins with the lock', async () => {
+    it('may be longer than the ttl, because the lease only begins with the lock', async () => {
       await world.occupy('a', 3_000);
       const lock = watch(world.acquire('a', { ttl: 1_000, wait: 3_500 }));
       await world.clock.advance(3_100);
@@ -22,7 +22,7 @@ describe('a caller that waits for a key', () => {
       expect(lock.value?.expiresAt).toBeGreaterThan(world.clock.epoch() + 800);
     });
 
-    it.each([1, 50, 777, 10_000])('W5: ends to the millisecond: %d', async (wait) => {
+    it.each([1, 50, 777, 10_000])('ends to the millisecond: %d', async (wait) => {
       await world.occupy();
       const waiter = watch(world.acquire('a', { wait }));
       await world.clock.advance(wait - 1);
@@ -36,7 +36,7 @@ describe('a caller that waits for a key', () => {
       expect(await leftBehind()).toMatchObject([{ value: 'foreign' }, 0]);
     });
 
-    it('W5: ends with LockNotAcquiredError even between two holders, because the key was taken all the time', async () => {
+    it('ends with LockNotAcquiredError even between two holders, because the key was taken all the time', async () => {
       const lock = await world.acquire('a');
       const waiter = watch(world.acquire('a', { wait: 300, ttl: 5_000 }));
       await world.clock.advance(200);
@@ -46,7 +46,7 @@ describe('a caller that waits for a key', () => {
       expect(waiter.error).toMatchObject({ code: 'LOCK_NOT_ACQUIRED', waitedMs: 300, retryAfterMs: 200 });
     });
 
-    it('W4: is cut short by a permanent failure', async () => {
+    it('is cut short by a permanent failure', async () => {
       world.store.answer('acquire', () => Promise.reject(broken({ transient: false })));
       const waiters = [1, 2, 3].map(() => watch(world.acquire('a', { wait: 60_000 })));
       await world.clock.advance(10);
@@ -57,12 +57,12 @@ describe('a caller that waits for a key', () => {
 
   const reason = new Error('the client is gone');
 
-  it('W6: sends no command if its signal has already aborted', async () => {
+  it('sends no command if its signal has already aborted', async () => {
     expect(await rejection(world.acquire('a', { signal: AbortSignal.abort(reason) }))).toBe(reason);
     expect(world.store.calls).toEqual([]);
   });
 
-  it('W3: leaves the queue when it gives up, although a caller with a ticket has got the key for its process', async () => {
+  it('leaves the queue when it gives up, although a caller with a ticket has got the key for its process', async () => {
     const [holder, other] = twoProcesses();
     const ticket = await (await holder.acquire('a')).handOff();
     const waiter = watch(other.acquire('a', { wait: 150 }));
@@ -78,7 +78,7 @@ describe('a caller that waits for a key', () => {
     expect(await other.store.inner.inspect('a')).toMatchObject({ processes: 0 });
   });
 
-  it('W3: leaves a queue in which it no longer waits when it is woken, because a late command may have put it there', async () => {
+  it('leaves a queue in which it no longer waits when it is woken, because a late command may have put it there', async () => {
     await world.occupy();
     const waiter = watch(world.acquire('a', { wait: 100 }));
     await world.clock.advance(100);
@@ -89,7 +89,7 @@ describe('a caller that waits for a key', () => {
   });
 
   describe('the sleep between two attempts', () => {
-    it('W2b: differs from process to process', async () => {
+    it('differs from process to process', async () => {
       const firstRest = async (random: number): Promise<number> => {
         world = testEngine({ random: () => random });
         await world.occupy();
@@ -118,7 +118,7 @@ describe('a caller that waits for a key', () => {
       expect(other.store.of('acquireOrQueue').length > 0).toBe(isShort);
     });
 
-    it('W2b: is no shorter while the store is down', async () => {
+    it('is no shorter while the store is down', async () => {
       world.store.answer('acquire', () => Promise.reject(broken()));
       void world.acquire('a', { wait: Infinity, backendWait: Infinity });
       await world.clock.advance(10_000);

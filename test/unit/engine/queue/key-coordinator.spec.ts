@@ -13,7 +13,7 @@ describe('callers of one process that want the same key', () => {
     world = testEngine();
   });
 
-  it('W2a: cost one command per attempt, not one per caller', async () => {
+  it('cost one command per attempt, not one per caller', async () => {
     await world.occupy();
     const crowd = Array.from({ length: 1_000 }, () => watch(world.acquire('a', { wait: Infinity })));
     await world.clock.settle();
@@ -24,7 +24,7 @@ describe('callers of one process that want the same key', () => {
     expect(await waiting()).toBe(1_000);
   });
 
-  it('D1: all get the same error if they try once at the same time', async () => {
+  it('all get the same error if they try once at the same time', async () => {
     const codes = async (): Promise<unknown[]> => {
       const tries = [1, 2].map(() => watch(world.acquire('a', { wait: 0 })));
       await world.clock.advance(1_000);

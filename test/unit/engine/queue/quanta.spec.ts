@@ -77,7 +77,7 @@ describe('sharing a key with other processes', () => {
 });
 
 it.each([100, 500, 1_500, 2_500])(
-  'W3c W7: if holders never release their lease of %d ms, processes follow each other in order and without delay',
+  'if holders never release their lease of %d ms, processes follow each other in order and without delay',
   async (ttl) => {
     const PROCESSES = 12;
     const clock = new FakeClock();
@@ -113,11 +113,11 @@ describe('the number of fencing tokens that a process reserves', () => {
     expect(tokenCountFor(QUANTUM, 5, 800)).toBe(1_001);
   });
 
-  it('C7: does not grow with a crowd whose callers do not return', () => {
+  it('does not grow with a crowd whose callers do not return', () => {
     expect(tokenCountFor(QUANTUM, 5_000, 10)).toBeLessThanOrEqual(128);
   });
 
-  it('C7: is small for a single caller, so the tokens never get ahead of the clock of the server', () => {
+  it('is small for a single caller, so the tokens never get ahead of the clock of the server', () => {
     // Two round trips take more microseconds than this, even on the fastest loopback.
     expect(tokenCountFor({ handOvers: 10_000, ms: 20 }, 1, 1)).toBeLessThan(20);
   });

@@ -26,13 +26,13 @@ describe('the estimate when to try again', () => {
     permits = 1;
   });
 
-  it('D4: is undefined while the first caller holds the key', async () => {
+  it('is undefined while the first caller holds the key', async () => {
     await world.acquire('a');
     await world.clock.advance(5_000);
     expect(await estimate()).toBeUndefined();
   });
 
-  it('D4: is how long callers have held the key, not the rest of the lease', async () => {
+  it('is how long callers have held the key, not the rest of the lease', async () => {
     const last = await holds(300, 300, 300);
     expect(await estimate()).toBe(300);
     await world.clock.advance(8_000);
@@ -40,21 +40,21 @@ describe('the estimate when to try again', () => {
     await last.release();
   });
 
-  it('D4: is how long callers have held a permit if the key has several', async () => {
+  it('is how long callers have held a permit if the key has several', async () => {
     permits = 2;
     await world.acquire('a', { permits });
     await holds(300, 300);
     expect(await estimate()).toBe(300);
   });
 
-  it('D4: follows the latest holds', async () => {
+  it('follows the latest holds', async () => {
     await holds(1_000, 100, 100, 100, 100, 100, 100, 100, 100);
     const ms = await estimate();
     expect(ms).toBeGreaterThan(100);
     expect(ms).toBeLessThan(250);
   });
 
-  it('D4: is no longer than the rest of the lease', async () => {
+  it('is no longer than the rest of the lease', async () => {
     await holds(20_000);
     await world.clock.advance(100);
     world.store.answer('renew', () => new Promise(() => undefined));
@@ -64,14 +64,14 @@ describe('the estimate when to try again', () => {
     expect(ms).toBeLessThan(15_000);
   });
 
-  it('D4: is forgotten when no caller is left', async () => {
+  it('is forgotten when no caller is left', async () => {
     await (await holds(300, 300)).release();
     await world.clock.settle();
     await world.acquire('a');
     expect(await estimate()).toBeUndefined();
   });
 
-  it('D4: is Infinity if the key has no expiry', async () => {
+  it('is Infinity if the key has no expiry', async () => {
     await world.store.inner.acquire({ key: 'a', value: 'data', ttl: Infinity, tokens: 1 });
     expect(await estimate()).toBe(Infinity);
   });

@@ -85,7 +85,7 @@ describe('SingleTimerClock', () => {
     }
   });
 
-  it('C2: fires a timer that was due while the machine was suspended within a second after that', () => {
+  it('fires a timer that was due while the machine was suspended within a second after that', () => {
     const callback = jest.fn();
     timerIn(8_000, callback);
     jest.advanceTimersByTime(500);

@@ -21,7 +21,7 @@ describe('SuspendAwareTime', () => {
     expect(passed()).toBe(1_234);
   });
 
-  it('C2: includes the time for which the machine was suspended', () => {
+  it('includes the time for which the machine was suspended', () => {
     jest.advanceTimersByTime(100);
     setWallClock(8_400);
     expect(passed()).toBe(8_500);
@@ -61,7 +61,7 @@ describe('SuspendAwareTime', () => {
     expect(time.jumpedMs).toBe(60_070);
   });
 
-  it('C2: never goes back, even if the wall clock does', () => {
+  it('never goes back, even if the wall clock does', () => {
     setWallClock(-3_600_000);
     jest.advanceTimersByTime(5);
     expect(passed()).toBe(5);

@@ -32,18 +32,18 @@ it.each<[string, string, Pick<ClusterOptions, 'dnsLookup' | 'resolveSrv' | 'useS
     ['node-7001:7001', 'node-7002:7002'],
   ],
   ['an address', '::1', { useSRVRecords: true }, ['::1:7000']],
-])('T1: a start node of a Cluster is reached by %s', async (_, host, options, expected) => {
+])('a start node of a Cluster is reached by %s', async (_, host, options, expected) => {
   const clients = await startClients(new Cluster([{ host, port: 7_000 }], { ...options, lazyConnect: true }));
   expect(clients.map((each) => `${each.options.host}:${each.options.port}`)).toEqual([...expected, '127.0.0.9:7009']);
 });
 
-it('T5c: all nodes of a Cluster client of the app get the password that its clients have by now', async () => {
+it('all nodes of a Cluster client of the app get the password that its clients have by now', async () => {
   const client = new Cluster([{ host: '127.0.0.1', port: 7_000, password: 'old' } as object], { lazyConnect: true });
   const clients = await startClients(client, 'new');
   expect(clients.map((each) => each.options.password)).toEqual(['new', 'new']);
 });
 
-it('T3b: the nodes that a Cluster client of node-redis has found by now are queried too', async () => {
+it('the nodes that a Cluster client of node-redis has found by now are queried too', async () => {
   const client = createCluster({ rootNodes: [{ url: 'redis://127.0.0.1:7000' }] });
   const nodes = new ClusterClientFactory(toNodeRedisEndpoint(client) as ClusterEndpoint);
   for (const host of ['127.0.0.9', 'fd00::2', null])
