@@ -6,7 +6,7 @@ import { IS_IT_SET } from './text-values.js';
 
 /*
  * Validates the parts of a server's address. Most mistakes come from an environment variable that is not set or not
- * expanded. A misplaced password can end up in any part, so an error only prints values that cannot be one.
+ * expanded. A misplaced password can end up in the host or the port, so those are only printed if they cannot be one.
  */
 
 /** The address of one server, its database, and the login. */
@@ -26,7 +26,10 @@ const PLACEHOLDER_HOST = /[$%{}<>]/u;
 /** The same for any text. A password may contain those characters, so only whole references match. */
 const PLACEHOLDER = /\$\{\w+\}|\{\{\s*\w+\s*\}\}|^\$[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+$/u;
 
-/** Wrong ports that are safe to print: empty text, a number with a typo or a comment, or Kubernetes' `REDIS_PORT`. */
+/**
+ * Wrong ports that are safe to print: empty text, a number with a typo or a comment such as `"6379";` or
+ * `6379 # cache`, or `tcp://10.0.0.1:6379`, which Kubernetes puts into `REDIS_PORT` if a service is called `redis`.
+ */
 const NEARLY_A_PORT = /^[\s"'-]*(?:\d{1,5}(?:[.,]\d{1,3})?)?[\s"',;]*(?: #.*)?$|^tcp:\/\/[^@]*$/u;
 
 const HOST_NAME = /^[\p{L}\p{N}._-]+$/u;
@@ -124,7 +127,12 @@ function isIntegerInRange(value: unknown, min: number, max: number): boolean {
 /** Options that say where Redis is. One of them is enough. */
 const ADDRESS_OPTIONS = ['host', 'path', 'sentinels', 'Connector'];
 
-/** @throws {RedisLockOptionsError} when options that should say where Redis is are all `undefined`. */
+/**
+ * Catches `{ host: process.env.REDIS_HOST }` with a variable that is not set. Options without such a key mean
+ * localhost.
+ *
+ * @throws {RedisLockOptionsError} when an option for the address is present but `undefined`, and no other one is set.
+ */
 export function assertAddressIsSet(option: string, options: object): void {
   const unset = ADDRESS_OPTIONS.find((name) => name in options && !isSet(options, name));
   if (unset === undefined || ADDRESS_OPTIONS.some((name) => isSet(options, name))) return;
@@ -141,7 +149,8 @@ function isGiven(value: unknown): boolean {
 }
 
 /**
- * Returns the options with their text converted, and with a host that can be looked up.
+ * Returns the options with text such as `'6379'` converted to numbers and booleans, and with a host that can be looked
+ * up.
  *
  * @throws {RedisLockOptionsError} when a part is wrong, such as a host that comes from a variable that is not set.
  */

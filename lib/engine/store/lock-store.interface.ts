@@ -16,7 +16,20 @@ import type {
 export { StoreFailure, type StoreFailureInit } from './store-failure.js';
 export * from './store-messages.interface.js';
 
-/** As the `keepFor` of a release: the key expires at once, and no waiting process is woken. */
+/*
+ * The terms of this file:
+ *
+ * - The queue of a key lists the processes that wait for it. A process is woken by a message, or it polls.
+ * - A reservation keeps a free key for one process, until that process has had time to send an attempt.
+ * - An offer is a value that a waiting process leaves with its queue entry. The store may put it into the key as soon
+ *   as that is free. This is a grant, and saves the process a round trip.
+ * - A quantum is the time, and the range of fencing tokens, within which a process passes a key among its own callers.
+ */
+
+/**
+ * A `keepFor` so short that the key is simply left to expire. No waiting process is woken, so programs that do not
+ * queue get a chance.
+ */
 export const SILENT_RELEASE_MS = 1;
 
 /** As the `lookaheadMs` of `renewQuantum()`: the lease is renewed even if other processes wait. */
@@ -26,7 +39,7 @@ export const IGNORE_WAITERS = -1;
 export interface WakeListener {
   /** The key may be free for this process, which should send an attempt. */
   onWake(key: string): void;
-  /** This process has got the key. Only stores that use offers call it. */
+  /** This process has got the key. Only stores that make grants call it. */
   onGranted?(grant: Grant): void;
   /** The holders with this value were force-released. At least their own processes get this call. */
   onForceReleased?(key: string, value: string): void;
@@ -46,7 +59,7 @@ export interface WakeListener {
  *
  * - If it does not work, its methods reject with a `StoreFailure`, and never with another error.
  * - Each method settles at most `commandTimeout` after its command was sent.
- * - A command only waits to be sent while the store connects, or while replies to other commands keep arriving.
+ * - A command only waits to be sent while the store connects, or behind a backlog that the server is working off.
  * - As long as the connection lasts, commands for one key take effect in the order of the calls.
  */
 export interface LockStore {
@@ -92,7 +105,10 @@ export interface LockStore {
    */
   acquireOrQueue(request: QueueingRequest): Promise<AcquireOutcome>;
 
-  /** Renews the lease for `ttl` and reserves new fencing tokens, unless another process waits for the key. */
+  /**
+   * Begins a new quantum: renews the lease for `ttl` and issues new fencing tokens, unless another process waits for
+   * the key.
+   */
   renewQuantum(request: RenewQuantumRequest): Promise<RenewQuantumOutcome>;
 
   /**
@@ -118,8 +134,10 @@ export interface LockStore {
 
   /**
    * Replaces `from` with `value` in the key. It also succeeds if the key holds `value` already, so it may be repeated
-   * after an unknown outcome. The lease lasts at least `ttl` milliseconds from now; a negative `ttl` shortens it by
-   * that much. Without this method, no lock can be handed off.
+   * after an unknown outcome. Without this method, no lock can be handed off.
+   *
+   * @param ttl The lease lasts at least this many milliseconds from now. To undo a replacement, pass the time that it
+   * has added as a negative number, and the lease gets shorter by that much.
    */
   replace?(key: string, from: string, value: string, ttl: number): Promise<ReplaceOutcome>;
 
@@ -128,8 +146,8 @@ export interface LockStore {
    *
    * @param keepFor If above 0, the key expires after this many milliseconds instead, and the first waiting process is
    * woken to learn that. The exception is `SILENT_RELEASE_MS`, which wakes nobody.
-   * @param heldFor How long the next holder will probably keep the key, in ms; default: 0. A process that polls stays
-   * in the queue if its next poll is due within that time.
+   * @param heldFor How long the next holder will probably keep the key, in ms; default: 0. The key is reserved for a
+   * process that polls if its next poll is due within that time. Otherwise the process behind it goes first.
    */
   release(key: string, value: string, keepFor: number, heldFor?: number): Promise<ReleaseOutcome>;
 
@@ -152,9 +170,11 @@ export interface LockStore {
   forceRelease(key: string, value?: string): Promise<boolean>;
 
   /**
-   * Reads the node ID of a server of a quorum. Resolves with `null` if the server has none, in which case it grants
-   * nothing. A server without an ID takes the one that is passed, and is quarantined for `quarantineMs`. Each server
-   * remembers the greatest `longestTtl` that it was sent.
+   * Reads the node ID of a server of a quorum. A server without one is new or has lost its data, and grants nothing. If
+   * the request has an ID, such a server takes it. Otherwise the result is `null`.
+   *
+   * A server that takes an ID is quarantined for `quarantineMs`, so that the leases that it has forgotten can end. To
+   * know how long that takes, each server remembers the greatest `longestTtl` that it was sent.
    */
   identify?(request: IdentifyRequest): Promise<QuorumMember | null>;
 

@@ -65,7 +65,7 @@ export function unlessAborted<T>(signal: AbortSignalLike | undefined, work: Prom
     // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- what the caller aborted with
     const handler = { handleEvent: (): void => reject(signal.reason) };
     if (signal.aborted) handler.handleEvent();
-    listenForAbort(signal, handler);
+    else listenForAbort(signal, handler);
     work.finally(() => stopListening(signal, handler)).then(resolve, reject);
   });
 }

@@ -23,7 +23,7 @@ export function transportOf(host: ArgumentsHost): Transport | undefined {
 
 /** The transports that call this method as a handler, and so run its interceptors. A plain method has none. */
 export function transportsOf(method: object): readonly Transport[] {
-  // The app decides whether interceptors run for field resolvers.
+  // Interceptors only run for field resolvers if the app has turned that on, so those count as plain methods.
   if (isFieldResolver(method)) return [];
   return TRANSPORTS.filter(({ handlerMarks }) => handlerMarks.every((key) => Reflect.hasMetadata(key, method)));
 }
@@ -38,12 +38,14 @@ export async function toTransportError(host: ArgumentsHost, error: unknown): Pro
   if (lockError === undefined) return error;
 
   try {
+    // Nest treats an `HttpException` as the common case, so that is the form for an unknown transport.
     const exception = await (transportOf(host) ?? http).toException(lockError, host);
     // Nest logs the errors of events itself, and the exception filter logs those that were not converted.
     const needsLog = exception !== lockError && !handlesEvents((host as ExecutionContext).getHandler());
     if (needsLog) logErrorResponse(lockError);
     return exception;
   } catch {
+    // The transport's package could not be loaded, or the host lacks a method. That must not hide the lock error.
     return error;
   }
 }
@@ -60,7 +62,8 @@ export function onClientClose(execution: ExecutionContext, callback: () => void)
 
   if (connection.destroyed) callback();
   if (transport === http) {
-    // Performance: a response serves only one call, and adding a property would slow down all code that uses it.
+    // Performance: a response serves only one call, so it needs no shared listener. The property for one would change
+    // its shape, and slow down all code that uses it.
     connection.once('close', callback);
     return () => connection.off?.('close', callback);
   }

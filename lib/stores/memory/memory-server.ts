@@ -25,7 +25,7 @@ interface Holder {
   readonly value: string;
   /** When its lease ends, on the monotonic clock. */
   readonly end: number;
-  /** Whether it has released the lock, and only keeps the key taken until `end`. */
+  /** Whether it has released the lock before its `minHold` was over, so that the key stays taken until `end`. */
   readonly isReleased?: boolean;
 }
 
@@ -42,6 +42,7 @@ export class MemoryLock {
   get value(): string {
     const [first] = this.holders;
     if (first === undefined) return '';
+    // The value of a holder that shares the lock begins with the number of permits.
     if (permitsOf(first.value) === EXCLUSIVE) return first.value;
 
     return this.holders.map(({ value, end }) => `${value} ${Math.ceil(end)}`).join(' ');
@@ -56,8 +57,9 @@ export class MemoryLock {
   isFreeFor(value: string, subscriber: MemorySubscriber | undefined): boolean {
     if (this.endOf(value) !== undefined) return true;
 
-    const [next = subscriber] = this.queue.keys();
-    return next === subscriber && this.hasRoomFor(permitsOf(value));
+    const [first] = this.queue.keys();
+    const isNext = first === undefined || first === subscriber;
+    return isNext && this.hasRoomFor(permitsOf(value));
   }
 
   /** When the lease with this value ends. */
@@ -137,7 +139,7 @@ export class MemoryServer {
     return reply;
   }
 
-  /** Reserves fencing tokens, and returns the first. It is the time in microseconds, or the last token plus one. */
+  /** Issues fencing tokens, and returns the first: the time in microseconds, unless that is too small. */
   mint(tokens: number, minToken = 0): number {
     const first = Math.max(this.#lastToken + 1, minToken, Math.floor(this.clock.epoch() * 1_000));
     this.#lastToken = first + tokens - 1;
