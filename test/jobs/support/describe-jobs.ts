@@ -61,9 +61,9 @@ export function describeJobs(store: string, newModules: () => LockModules): void
   });
 
   describe(`${store}: a long job`, () => {
-    async function startLongRun(options?: FleetInit['options']) {
+    async function startLongRun(options?: FleetInit['options'], firstTick = lastTick) {
       const fleet = await start(2, { options });
-      const [due, finish] = [lastTick(), fleet.blockNextRun()];
+      const [due, finish] = [firstTick(), fleet.blockNextRun()];
       const running = fleet.fire(due);
       await eventually(() => fleet.runs.length === 1);
       const other = fleet.replicas.find((replica) => replica !== fleet.runs[0])!;
@@ -84,10 +84,12 @@ export function describeJobs(store: string, newModules: () => LockModules): void
     });
 
     it('is followed by the latest tick only, with catchUp', async () => {
-      const { fleet, due, finish, running, other } = await startLongRun(CATCH_UP);
+      const { fleet, due, finish, running, other } = await startLongRun(CATCH_UP, nextTick);
       const second = fleet.fire(due + 1_000);
       const third = fleet.fire(due + 2_000);
       await second;
+      // These ticks fire early. By the clock, the dropped one has to fall into the run, as it does with a scheduler.
+      await eventually(() => Date.now() > due + 1_000);
       finish();
       await Promise.all([running, third]);
 
