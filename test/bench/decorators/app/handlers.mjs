@@ -41,11 +41,12 @@ function losing({ lossOf }, lock) {
 /** Each check has its own controller. The lock is below `@Get()`, where it works with every library. */
 export function controllersOf(contestant, wait) {
   const lock = (name, options) => contestant.lock(keyOf(name), { ttl: LONG_LEASE, wait, ...options });
-  const answer = async () => ({ answered: true });
+  // Nest keeps routes and guards on the function, so each handler needs its own.
+  const newHandler = () => async () => ({ answered: true });
   return [
-    controller(answer, [lock('above'), Get('above')]),
-    controller(answer, [Get('below'), lock('below')]),
-    controller(answer, [UseGuards(guard), Get('guarded'), lock('guarded'), SetMetadata('roles', ['admin'])]),
+    controller(newHandler(), [lock('above'), Get('above')]),
+    controller(newHandler(), [Get('below'), lock('below')]),
+    controller(newHandler(), [UseGuards(guard), Get('guarded'), lock('guarded'), SetMetadata('roles', ['admin'])]),
     controller(async () => {
       throw new NotFoundException();
     }, [Get('missing'), lock('missing')]),
