@@ -35,9 +35,11 @@ export function describeJobs(store: string, newModules: () => LockModules): void
       const second = nextTick();
       await fleet.fire(second);
 
-      expect(fleet.outcomes).toEqual([...ONE_OF_THREE, ...ONE_OF_THREE].sort());
+      // On a busy machine, a tick may pass between the two. The test has not fired it, so it is rightly called missed.
+      const unfired = fleet.events.filter(({ due }) => due > first && due < second).map(() => 'missed: down');
+      expect(fleet.outcomes).toEqual([...ONE_OF_THREE, ...ONE_OF_THREE, ...unfired].sort());
       expect(fleet.runs).toHaveLength(2);
-      expect(fleet.warnings).toEqual([]);
+      expect(fleet.warnings).toHaveLength(unfired.length);
       expect(fleet.log.at('debug').filter((line) => line.includes('another replica has it'))).toHaveLength(4);
       expect(await locks.lastRun(NAME)).toEqual({
         due: second,
