@@ -11,7 +11,8 @@ export function excerpt({ seed, seconds, processes, keys, figures, faults }) {
     ['stale writes that the fencing token kept out', figures.staleRefused],
     ['locks left behind', figures.orphans],
     ['longest wait beyond what was asked, ms', figures.longestBeyond],
-    ['longest time that a lock was free while somebody waited, ms', figures.longestFree],
+    ['longest time that a lock was free while a caller with a `wait` of up to 60 s waited, ms', figures.freeAsMeasured],
+    ['the same while `lead()` waited, ms', figures.freeAsMeasuredForLongWaits],
     ['unhandled rejections', figures.troubles],
   ];
   return [
