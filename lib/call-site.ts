@@ -15,7 +15,13 @@ export class CallSite {
 
     recordedAt = now;
     const site = new CallSite();
+
+    // Performance: only the first frame is needed, and capturing it takes less than half as long as capturing ten.
+    const { stackTraceLimit } = Error;
+    Error.stackTraceLimit = 1;
     Error.captureStackTrace(site, method as () => unknown);
+    Error.stackTraceLimit = stackTraceLimit;
+
     return site;
   }
 
