@@ -8,7 +8,7 @@ const PRUNE_EVERY = 64;
  * Marks the code that runs while a client waits for its response. A shutdown treats the waiters of such code
  * differently, depending on whether the request holds a lock.
  */
-class RequestMarker implements ScopeMarker {
+export class RequestMarker implements ScopeMarker {
   isOver = false;
   readonly lock = undefined;
   scope: Scope | undefined;
@@ -48,5 +48,9 @@ export function runForRequest<T>(body: () => T, onEnd?: (end: () => void) => unk
 
 /** The request for which the code runs. */
 export function currentRequest(): RequestMarker | undefined {
-  return findMarker((marker): marker is RequestMarker => marker instanceof RequestMarker && !marker.isOver);
+  return findMarker(isOpenRequest);
+}
+
+function isOpenRequest(marker: ScopeMarker): marker is RequestMarker {
+  return marker instanceof RequestMarker && !marker.isOver;
 }
