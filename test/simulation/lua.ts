@@ -5,7 +5,8 @@ import { compileFunction } from 'node:vm';
  * use. An interpreter such as fengari needs a hundred times as long for a script. Lua functions return several values,
  * so here they return arrays.
  *
- * Versions of Lua differ in how they convert between text and numbers, so an implicit conversion is an error here.
+ * Versions of Lua differ in how they convert between text and numbers, so an implicit conversion is an error here. The
+ * exception is arithmetic with a text of digits, on which Lua 5.1 and 5.4 agree.
  */
 
 /** Runs a command of Redis. Throws if Redis refuses it. */
@@ -193,6 +194,7 @@ function combine(operator: string, left: string, right: string): string {
   if (operator === '..') return `(onlyText(${left}) + onlyText(${right}))`;
   if (operator === '%') return `modulo(${left}, ${right})`;
   if (operator === '==' || operator === '~=') return `(${left} ${operator === '==' ? '===' : '!=='} ${right})`;
+  if ('+-*/'.includes(operator)) return `(operand(${left}) ${operator} operand(${right}))`;
   return `(number(${left}) ${operator} number(${right}))`;
 }
 
@@ -200,6 +202,7 @@ function combine(operator: string, left: string, right: string): string {
 const LIBRARY = {
   is: (value: unknown): boolean => value !== undefined && value !== null && value !== false,
   number,
+  operand: (value: unknown): number => number(typeof value === 'string' && /^\d+$/u.test(value) ? +value : value),
   onlyText,
   modulo: (value: unknown, by: unknown): number => number(value) - Math.floor(number(value) / number(by)) * number(by),
   tonumber: (text: unknown) => [text === undefined || Number.isNaN(Number(text)) ? undefined : Number(text)],

@@ -34,10 +34,8 @@ const PLAIN = ['host:1:a#1', 'host:2:b#1', 'host:3:c#1'];
 const SHARED = ['.2.host:1:a#2', '.2.host:2:b#2', '.3.host:3:c#2', '.0.host:1:a#3', '.0.host:2:b#3', 'host:1:a#1'];
 const INBOXES = ['inbox:1', 'inbox:2', 'inbox:3', 'inbox:ended'];
 
-/** Prints each command and result. Text is not a number here, and a float prints with its fraction, such as `3.0`. */
+/** Prints each command and result. A float prints with its fraction, such as `3.0`. */
 const HARNESS = /* lua */ `
-for _, operator in ipairs({ 'add', 'sub', 'mul', 'div', 'mod', 'unm' }) do getmetatable('')['__' .. operator] = nil end
-
 local function show(value)
   if type(value) ~= 'table' then return tostring(value or false) end
   local parts = {}
