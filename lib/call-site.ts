@@ -1,4 +1,4 @@
-/** Performance: capturing a stack costs more than the rest of a free lock. So at most one is captured in this time. */
+/** Performance: capturing a stack costs more than acquiring a free lock. So at most one is captured per interval. */
 const MIN_INTERVAL_MS = 1;
 
 let recordedAt = -Infinity;

@@ -28,8 +28,8 @@ export function noteModule(service: object): void {
 }
 
 /**
- * The service classes of copies whose module was never imported. A provider that asks for one of them loaded the wrong
- * copy.
+ * The service classes of copies whose module was never imported. A provider that injects one of them has loaded the
+ * wrong copy.
  */
 export function foreignServices(): readonly object[] {
   return copies.flatMap(({ service, hasModule }) => (hasModule ? [] : (service.deref() ?? [])));

@@ -21,7 +21,7 @@ const OPTIONS = {
   version: { type: 'boolean' },
 } as const;
 
-/** Whether each command takes a key, and the option that not all commands have. */
+/** For each command: whether it takes a key, and whether it accepts `--limit` or `--yes`. */
 const COMMANDS = {
   list: { key: 'optional', option: 'limit' },
   inspect: { key: 'required', option: undefined },

@@ -28,7 +28,7 @@ interface RunView extends ProcessView, Pick<JobRun, 'state' | 'attempt'> {
 
 /** The command `jobs`. */
 export async function listJobs(store: OperatorStore, limit: number): Promise<Report> {
-  // A job goes on ticking after its record was read. By the time at the end of a long scan, it would look overdue.
+  // Jobs go on ticking during a long scan. Compared with the time at its end, a record read early would look overdue.
   const now = Date.now();
   const found = await store.jobs.list(limit + 1);
 

@@ -5,7 +5,7 @@ import { RESERVED } from '../stores/scripts/lock-format.js';
 import type { Line } from './report.js';
 import { formatDuration, formatTime } from './terminal-text.js';
 
-/** The key of a tick ends with its time, or with `timer`. A long key is shortened, but its metadata still tells. */
+/** The key of a tick ends with its time, or with `timer`. A long key loses that end, so the metadata is checked too. */
 const TICK_KEY = /@(?:timer|\d{4}-\d\d-\d\dT[\d:.]+Z)$/u;
 const TICK_METADATA = /^tick -?\d+$/u;
 

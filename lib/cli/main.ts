@@ -53,7 +53,7 @@ function write(stream: NodeJS.WriteStream, text: string): Promise<NodeJS.ErrnoEx
 }
 
 async function main(args: readonly string[]): Promise<number> {
-  // Errors in the arguments are also printed as JSON, so this does not depend on parsing them.
+  // With `--json`, even an error in the arguments is printed as JSON. So the flag is found without parsing them.
   const flags = args.includes('--') ? args.slice(0, args.indexOf('--')) : args;
   const { exitCode, json, lines, notes = [] } = await run(args);
 
@@ -70,7 +70,7 @@ async function main(args: readonly string[]): Promise<number> {
 process.stdout.on('error', () => undefined);
 process.stderr.on('error', () => undefined);
 
-// Some connections of the stores do not keep a process alive.
+// Some connections of the stores do not keep a process alive, so without this timer it could end before a reply.
 setInterval(() => undefined, MAX_TIMER_MS);
 
 // No lock is held by now. Closing the connections one by one would wait for servers that hang.

@@ -3,7 +3,7 @@ import type { RedisLockService } from '../redis-lock.service.js';
 import { holderOf, type ProcessId } from './lock-table.js';
 import { ListCache } from './list-cache.js';
 
-/** The most jobs that are looked at. Each costs one command, or more while it runs. */
+/** The most jobs that are read. Each costs one command, or more while it runs. */
 export const MAX_JOBS = 5_000;
 
 /** A replica needs time to record that it has begun a tick, and its clock may differ a little from this one. */
@@ -13,7 +13,7 @@ const OVERDUE_AFTER_MS = 5_000;
 export interface FoundJobs {
   /** Those that need attention first. */
   readonly jobs: readonly JobRow[];
-  /** Whether Redis has more jobs than were looked at. */
+  /** Whether Redis has more jobs than were read. */
   readonly isCut: boolean;
 }
 
@@ -40,7 +40,7 @@ export class JobListCache extends ListCache<FoundJobs> {
   }
 
   protected async find(): Promise<FoundJobs> {
-    // A job goes on ticking after its record was read. By the time at the end of a long walk, it would look overdue.
+    // Jobs go on ticking during a long scan. Compared with the time at its end, a record read early would look overdue.
     const now = Date.now();
     const found = await this.locks.jobs.records.list(MAX_JOBS + 1);
 
@@ -71,7 +71,7 @@ function cellsOf({ due, startedAt, endedAt, state, attempt, owner }: JobRun, now
   return { due, startedAt, state, attempt, durationMs, replica: holderOf(owner) ?? null };
 }
 
-/** Jobs of the same urgency are sorted by name, so that they keep their places. */
+/** Jobs of the same urgency are sorted by name, so that rows do not move between two polls. */
 function byUrgency(one: JobRow, other: JobRow): number {
   return urgencyOf(other) - urgencyOf(one) || (one.name < other.name ? -1 : 1);
 }

@@ -22,7 +22,7 @@ export abstract class ListCache<Found extends object> {
   /** Never rejects. */
   snapshot(): Promise<Found & ListReport> {
     if (this.#last === undefined || performance.now() >= this.#cachedUntil) {
-      // The duration of the scan decides how long its result is cached.
+      // All callers share a scan in flight. `#scan()` sets the real expiry when it knows how long the scan took.
       this.#cachedUntil = Infinity;
       this.#last = this.#scan();
     }

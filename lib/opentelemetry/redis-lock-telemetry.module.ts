@@ -35,9 +35,9 @@ const OPTIONS = Symbol.for('nestjs-redis-lock:telemetry-options');
 
 /** A provider, or a boolean that may be text. */
 const providerWith = (method: string): OptionRule => {
-  const isRight = (value: unknown): boolean =>
+  const isValid = (value: unknown): boolean =>
     typeof value === 'boolean' || typeof (value as Record<string, unknown> | null)?.[method] === 'function';
-  return withText(rule(isRight, `pass a provider with ${method}(), or false, or true for the global one`), flag.parse);
+  return withText(rule(isValid, `pass a provider with ${method}(), or false, or true for the global one`), flag.parse);
 };
 const RULES = { meterProvider: providerWith('getMeter'), tracerProvider: providerWith('getTracer') };
 

@@ -48,7 +48,7 @@ class ServerCheck {
     const roundTrip = await server.checkRoundTrip(probe);
     findings.push(server.checkVersion(facts), roundTrip);
 
-    // 2. Try what locks need. The trial lock needs all permissions, or its keys could not be deleted.
+    // 2. Try what locks need. If a permission is missing, the trial lock is skipped: it might leave its keys behind.
     this.#step = 'scripts';
     const scripts = await checkScripts(probe);
     findings.push(...scripts);

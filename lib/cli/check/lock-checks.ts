@@ -23,7 +23,7 @@ const TRIAL_TTL_MS = '10000';
  * `CHECK_ACL`, but it goes on after an error, so that one run finds all missing permissions. It creates no key unless
  * it can delete it. Replies `{ command, error }` for each command that failed.
  */
-const TRY_ALL_RIGHTS = defineScript(
+const CHECK_ALL_PERMISSIONS = defineScript(
   'try-all-rights',
   /* lua */ `
 local errors, failed = {}, {}
@@ -49,8 +49,8 @@ export async function checkScripts(probe: Probe): Promise<Finding[]> {
   let failed: readonly FailedCommand[];
   try {
     // The first run uses EVAL, and the second EVALSHA.
-    await probe.run(TRY_ALL_RIGHTS, keys);
-    failed = (await probe.run(TRY_ALL_RIGHTS, keys)) as FailedCommand[];
+    await probe.run(CHECK_ALL_PERMISSIONS, keys);
+    failed = (await probe.run(CHECK_ALL_PERMISSIONS, keys)) as FailedCommand[];
   } catch (failure) {
     return [explainRefusedScript(probe, failure)];
   }
@@ -74,14 +74,14 @@ function explainRefusedScript({ server }: Probe, failure: unknown): Finding {
   return problem('scripts', `The server does not run the Lua scripts that locks need: ${reason}.`, remedy);
 }
 
-/** `failed`: the commands that failed although the user may run them. */
+/** @param failed - the commands that failed although the user may run them. */
 function explainCommands(failed: readonly FailedCommand[]): Finding {
   const [first] = failed;
   if (first === undefined) return ok('scripts', 'The server runs Lua scripts.');
 
   const error = new Error(first[1]);
-  const isOfState = /\b(?:READONLY|OOM|NOREPLICAS|MISCONF|CLUSTERDOWN)\b/u.test(error.message);
-  if (isOfState) return explainFailure('scripts', error);
+  const isCausedByServerState = /\b(?:READONLY|OOM|NOREPLICAS|MISCONF|CLUSTERDOWN)\b/u.test(error.message);
+  if (isCausedByServerState) return explainFailure('scripts', error);
 
   const names = failed.map(([name]) => name).join(', ');
   const remedy = `Let scripts call ${names}, or use another server. Locks do not work without that.`;

@@ -55,7 +55,8 @@ async function toException(error: RedisLockError, host: ArgumentsHost): Promise<
   const handler = (host as Partial<ExecutionContext>).getHandler?.();
   if (handler && handlesEvents(handler)) return unhandledEventError(error, host as ExecutionContext);
 
-  // Nest would throw an exception where nothing catches it. The exception filter responds through the call instead.
+  // Under `@GrpcStreamCall()`, Nest would rethrow an `RpcException` where nothing catches it. So the lock error is left
+  // to the exception filter, which responds through the call.
   if (rawCallOf(host) !== undefined) return error;
 
   try {
