@@ -135,7 +135,10 @@ export class LeaseReleaser {
     }
   }
 
-  /** A release is only recorded now. A replay that overtook it would make it report a lost lock. */
+  /**
+   * A replay that overtook the release would remove the key first, and the release would report a lost lock. So a
+   * release is only recorded for replays once it has settled.
+   */
   #onSettled(task: CleanupTask): void {
     this.#inFlight.done();
     this.#recent[this.#nextRecentIndex] = { task, settledAt: this.clock.now() };

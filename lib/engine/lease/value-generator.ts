@@ -17,7 +17,7 @@ const EXCLUSIVE_VALUE = /^([A-Za-z0-9._-]+:\d+:[a-z0-9]+#[a-z0-9]+)(?: (.*))?$/s
 /** Milliseconds since 1970, with spare digits for a server whose clock is wrong. */
 const EXPIRY = /^\d{1,15}$/u;
 
-/** What is percent-encoded in the metadata of a shared holder. Each command reads the value, so it is kept short. */
+/** Only these are percent-encoded in a shared holder's metadata. Each command reads the value, so it stays short. */
 // oxlint-disable-next-line no-control-regex -- Control characters too.
 const SEPARATORS = /[\u0000-\u0020\u007f%/]/gu;
 

@@ -75,7 +75,7 @@ export class Cleaner {
     void this.removals.track(this.#removeWithRetries(task)).then(() => this.removeAgainIfInDoubt(task));
   }
 
-  /** If the value is in doubt, removes it during the next seconds, in case that a delayed command writes it. */
+  /** If the value is in doubt, removes it during the next seconds, in case a delayed command writes it. */
   removeAgainIfInDoubt(task: CleanupTask): void {
     if (this.#inDoubt.has(task.value)) void this.#removeAgainLater(task);
   }

@@ -45,7 +45,7 @@ export interface WakeListener {
   onForceReleased?(key: string, value: string): void;
   /** Wake-ups arrive from now on. Earlier ones are lost. */
   onOpen(): void;
-  /** No wake-ups arrive for a while. With a `refusal`, the server forbids subscriptions, and none will ever arrive. */
+  /** No wake-ups arrive until the next `onOpen()`. With a `refusal`, the server forbids subscriptions for now. */
   onClosed(refusal?: Error): void;
   /**
    * Subscribing has failed several times, although Redis replies to commands. The store keeps trying, and does not call

@@ -52,7 +52,7 @@ const CONNECTOR_OPTIONS = {
   enableTLSForSentinelMode: true,
   // Leaves the old master as soon as a Sentinel names another one.
   failoverDetector: true,
-  // ioredis would wait forever for a Sentinel that does not answer.
+  // ioredis would wait forever for a Sentinel that does not reply.
   sentinelCommandTimeout: 1_000,
   sentinelRetryStrategy: null,
   sentinelReconnectStrategy: undefined,

@@ -10,7 +10,7 @@ import { startStallTolerantTimer } from './stall-tolerant-timer.js';
 /** The channel on which a Sentinel announces a new master. */
 const FAILOVER_CHANNEL = '+switch-master';
 
-/** Sentinels spread the news of a failover within two seconds. Until then, some still report the old master. */
+/** For how long some Sentinels may still report the old master. The news takes two seconds; the rest is a margin. */
 const FAILOVER_GOSSIP_MS = 5_000;
 
 /** How often this process checks whether it has stalled. No Sentinel replaces a master after a shorter absence. */

@@ -42,7 +42,6 @@ export class MemoryLock {
   get value(): string {
     const [first] = this.holders;
     if (first === undefined) return '';
-    // The value of a holder that shares the lock begins with the number of permits.
     if (permitsOf(first.value) === EXCLUSIVE) return first.value;
 
     return this.holders.map(({ value, end }) => `${value} ${Math.ceil(end)}`).join(' ');

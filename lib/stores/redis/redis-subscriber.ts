@@ -25,7 +25,7 @@ const GRANT = new RegExp(`^${GRANTED}(\\S+) (\\d+\\.\\d+\\.\\d+) (\\d+) ([^]+)$`
 const PING = '';
 
 /** The offer of a process that wants an exclusive lock, and is to be woken instead of getting a grant. */
-const NO_OFFER = '-';
+const EXCLUSIVE_OFFER = '-';
 
 export interface RedisSubscriberInit extends Pick<TopologyInit, 'keySpace' | 'commandTimeout'> {
   readonly topology: Topology;
@@ -73,7 +73,7 @@ export class RedisSubscriber {
   offerOf({ key, value, offer }: QueueingRequest): string {
     // On a Cluster, the subscriber's master may get no other commands, so only this probe would notice a freeze.
     this.#connection?.probe((client) => client.subscribe(this.channel), this.check);
-    if (offer === undefined) return permitsPrefixOf(value) || NO_OFFER;
+    if (offer === undefined) return permitsPrefixOf(value) || EXCLUSIVE_OFFER;
 
     this.init.topology.subscribeToGrants?.(key, this.channel, (message) => this.#onGrant(message));
     return `${offer.tokens} ${offer.value} ${this.#attemptId(offer.attempt)}`;
@@ -170,7 +170,7 @@ export class RedisSubscriber {
 
   #onGrant(message: string): void {
     const [, value, attemptId = '', token, key = ''] = GRANT.exec(message) ?? [];
-    // The message does not come from one of our scripts.
+    // An empty grant only tests whether this process listens. Any other mismatch does not come from our scripts.
     if (value === undefined) return;
 
     const { topology, keySpace } = this.init;

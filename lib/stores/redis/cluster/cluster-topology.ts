@@ -71,7 +71,8 @@ export class ClusterTopology implements Topology {
 
   /**
    * Sends a command to the master of a lock, and retries it after a redirection. While a slot moves, the lock's keys
-   * may be on two nodes, and neither can run a script on all of them. So the command is retried until the move ends.
+   * may be on two nodes, and neither can run a script on all of them. So the command is retried until the move ends,
+   * but for half of `effectiveTimeout` at most.
    */
   async runOn<T>(key: string, send: (master: Connection) => Promise<T>): Promise<T> {
     const slot = this.#slotOf(key);
