@@ -8,7 +8,7 @@ import { eventually } from '../support/eventually.js';
 import { startHttpApp, type HttpApp } from '../support/http-app.js';
 import { leaveJobRecord } from '../support/job-records.js';
 import { openBrowser } from '../support/open-browser.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 
 /** Knows the operator by a cookie, as most apps do. */
@@ -42,7 +42,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
       lock: { connection: redis.url, keyPrefix: 'lock:', defaults: {} },
     });
     context = await browser.newContext({ reducedMotion: 'reduce' });
-    context.setDefaultTimeout(PATIENCE_MS);
+    context.setDefaultTimeout(HANG_TIMEOUT_MS);
   });
   afterAll(async () => {
     await app.close();

@@ -4,7 +4,7 @@ import { violationsInBothColours } from '../support/accessibility.js';
 import { eventually } from '../support/eventually.js';
 import { isAlive } from '../support/is-alive.js';
 import { openBrowser } from '../support/open-browser.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { startSample, type SampleProcess } from '../support/sample-process.js';
 import { postTo } from '../support/sample-sales.js';
 
@@ -51,7 +51,7 @@ describe('the job of the sample, on two processes', () => {
     expect(sample.shopPids.map(isAlive)).toEqual([survivor === 'shop-1', survivor === 'shop-2']);
 
     await page.locator('#parts').getByText(`${killed?.shop} is up`).waitFor();
-    await eventually(() => page.getByRole('button', KILL).isEnabled(), PATIENCE_MS);
+    await eventually(() => page.getByRole('button', KILL).isEnabled(), HANG_TIMEOUT_MS);
   });
 
   it('shows the same runs after a reload, and is accessible', async () => {
@@ -100,7 +100,7 @@ describe('the job of the sample, without Redis', () => {
 
 async function open({ url }: SampleProcess): Promise<Page> {
   const context = await browser.newContext({ reducedMotion: 'reduce' });
-  context.setDefaultTimeout(PATIENCE_MS);
+  context.setDefaultTimeout(HANG_TIMEOUT_MS);
 
   const page = await context.newPage();
   await page.goto(url);

@@ -3,7 +3,7 @@ import { freePort } from '../../sample/demo/redis/free-port.js';
 import { ALL_COMBINATIONS } from '../support/combinations.js';
 import { eventually } from '../support/eventually.js';
 import { isAlive } from '../support/is-alive.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { startSample, type SampleProcess } from '../support/sample-process.js';
 
 describe('npm start', () => {
@@ -22,7 +22,7 @@ describe('npm start', () => {
         `The sample did not start:\nPort ${port}, which PORT names, is in use.\n`,
       );
       const sale = fetch(`${sample.url}/sales/locked`, { method: 'POST' }).catch(() => undefined);
-      await eventually(async () => (await ledger()).sold > 0, PATIENCE_MS);
+      await eventually(async () => (await ledger()).sold > 0, HANG_TIMEOUT_MS);
       expect(await sample.stop(signal)).toBe(0);
       await sale;
       expect(pids.filter(isAlive)).toEqual([]);

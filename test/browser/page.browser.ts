@@ -5,7 +5,7 @@ import { violations, violationsInBothColours } from '../support/accessibility.js
 import { eventually } from '../support/eventually.js';
 import { isAlive } from '../support/is-alive.js';
 import { openBrowser } from '../support/open-browser.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { startSample, type SampleProcess } from '../support/sample-process.js';
 
 const SHOPS = ['shop-1', 'shop-2'];
@@ -21,7 +21,7 @@ describe('the page', () => {
   beforeAll(async () => {
     [browser, sample] = await Promise.all([openBrowser(), startSample()]);
     context = await browser.newContext({ reducedMotion: 'reduce' });
-    context.setDefaultTimeout(PATIENCE_MS);
+    context.setDefaultTimeout(HANG_TIMEOUT_MS);
     page = await open();
   });
 
@@ -207,7 +207,7 @@ describe('the page', () => {
     await page.getByRole('button', { name: 'Freeze a shop' }).click();
     await page.locator('#parts').getByText('is frozen').waitFor();
     await sample.stop('SIGKILL');
-    await eventually(() => !pids.some(isAlive), PATIENCE_MS);
+    await eventually(() => !pids.some(isAlive), HANG_TIMEOUT_MS);
     await page.getByRole('alert').getByText('The sample does not respond.').waitFor();
     expect(await page.getByRole('button', { name: 'Kill a shop' }).isDisabled()).toBe(true);
     sample = await startSample({ PORT: port });

@@ -79,10 +79,10 @@ it('finds one server behind two addresses of a quorum', async () => {
 
 it('finds an old version, a slow network, and wake-ups that get lost', async () => {
   const proxy = await startFaultProxy((await startRedis()).port);
-  proxy.answer(['server', 'redis', 'version', '6.0.16'], 'HELLO');
+  proxy.replyWith(['server', 'redis', 'version', '6.0.16'], 'HELLO');
   expect(await check(proxy.url)).toMatch(/^code 1\nproblem version: .*6\.0\.16.*6\.2 or later/u);
 
-  proxy.answer(['subscribe', 'elsewhere', 1], 'subscribe');
+  proxy.replyWith(['subscribe', 'elsewhere', 1], 'subscribe');
   proxy.delay(40);
   expect(await check(proxy.url)).toMatch(/^code 0\nwarning round trip: .*\nwarning wake-ups: .*did not reach/u);
 });

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { RedisLockModule, RedisLockService, type RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
-import { PATIENCE_MS, PATIENT } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS, LONG_TIMEOUTS } from '../support/timeouts.mjs';
 import { compileOnce } from '../support/run-compiled.js';
 import { startModule } from '../support/start-module.js';
 
@@ -54,7 +54,7 @@ export async function untilAsked(
 
   let screen = '';
   child.stdout.on('data', (text: string) => (screen += text));
-  await eventually(() => screen.includes('[y/N]') || child.exitCode !== null, PATIENCE_MS);
+  await eventually(() => screen.includes('[y/N]') || child.exitCode !== null, HANG_TIMEOUT_MS);
   if (!screen.includes('[y/N]')) throw new Error(`The command ended without asking:\n${screen}`);
 
   return (keys) => {
@@ -66,7 +66,7 @@ export async function untilAsked(
 /** The lock service of an app. */
 export async function startLocks(options: RedisLockModuleOptions): Promise<RedisLockService> {
   const module = await startModule({
-    imports: [RedisLockModule.forRoot({ ...PATIENT, shutdownGrace: 0, ...options })],
+    imports: [RedisLockModule.forRoot({ ...LONG_TIMEOUTS, shutdownGrace: 0, ...options })],
   });
   return module.get(RedisLockService);
 }

@@ -9,7 +9,7 @@ import { startBareCluster } from '../support/bare-cluster.js';
 import { eventually } from '../support/eventually.js';
 import { startFakeSentinel, type FakeSentinel } from '../support/fake-sentinel.js';
 import { startContext, type NestContext } from '../support/nest-context.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import type { RedisServer } from '../support/redis-server.js';
 import { rejection } from '../support/watch.js';
 
@@ -105,7 +105,7 @@ describe('the login of a client', () => {
     context = await startContext({ lock: { connection, commandTimeout: COMMAND_TIMEOUT, keyPrefix: 'lock:' } });
   };
   const lock = (): Promise<unknown> =>
-    eventually(() => context.locks.withLock('a', { backendWait: 100 }, () => true), PATIENCE_MS);
+    eventually(() => context.locks.withLock('a', { backendWait: 100 }, () => true), HANG_TIMEOUT_MS);
   const logins = async (): Promise<number> =>
     Number(/cmdstat_auth:calls=(\d+)/.exec(String(await server.command('INFO', 'commandstats')))?.[1]);
 
@@ -130,23 +130,23 @@ describe('the login of a client', () => {
       };
       await setPassword('second');
       await server.command('CLIENT', 'KILL', 'USER', USER);
-      await eventually(() => hasFailed, PATIENCE_MS);
+      await eventually(() => hasFailed, HANG_TIMEOUT_MS);
       tokens.beforeLogin = () => Promise.resolve();
       await eventually(async () => {
         const { message } = await rejection(context.locks.acquire('a', { backendWait: 100 }));
         return message.includes('WRONGPASS');
-      }, PATIENCE_MS);
+      }, HANG_TIMEOUT_MS);
       tokens.renew('second');
       await lock();
       if (tokens.listeners.size > 0) {
         const before = await logins();
         tokens.renew('second');
-        await eventually(async () => (await logins()) > before, PATIENCE_MS);
+        await eventually(async () => (await logins()) > before, HANG_TIMEOUT_MS);
       }
       await context.app.close();
       await eventually(
         async () => !String(await server.command('CLIENT', 'LIST')).includes(` user=${USER} `),
-        PATIENCE_MS,
+        HANG_TIMEOUT_MS,
       );
       expect(tokens.listeners.size).toBe(0);
     },

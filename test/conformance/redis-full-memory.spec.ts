@@ -1,7 +1,7 @@
 import { beforeAll, expect, it } from '@jest/globals';
 import { openRedisStore, type TestRedisStore } from '../support/redis-store.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
-import { openInbox } from './open-inbox.js';
+import { openSubscriber } from './open-subscriber.js';
 
 const TTL = 60_000;
 
@@ -12,7 +12,7 @@ let waiter: TestRedisStore;
 beforeAll(async () => {
   server = await startRedis();
   [holder, waiter] = [await openRedisStore(server.url), await openRedisStore(server.url)];
-  await openInbox(waiter.store);
+  await openSubscriber(waiter.store);
 });
 
 it('while the memory of the server is full, a holder with permits keeps its lock, however often it renews', async () => {

@@ -1,12 +1,12 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
-import { clientsLike } from '../support/lent-clients.js';
+import { clientsLike } from '../support/app-clients.js';
 import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
 import { eventually } from '../support/eventually.js';
 import { grant, grants, LEAST_ACL, urlFor } from '../support/least-acl.js';
 import { Redis } from 'ioredis';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore, openRedisStore, type TestRedisStore } from '../support/redis-store.js';
-import { openInbox } from './open-inbox.js';
+import { openSubscriber } from './open-subscriber.js';
 
 const TTL = 60_000;
 const KINDS = { plain: 'host:1:a#1', permits: '.2.host:1:a#1', shared: '.0.host:1:a#1' };
@@ -29,7 +29,7 @@ describe('a permission that is missing takes no lock from its holder', () => {
   beforeAll(async () => {
     server = await startRedis();
     other = await openRedisStore(server.url);
-    await openInbox(other.store);
+    await openSubscriber(other.store);
   });
 
   const cases = Object.entries(KINDS).flatMap(([kind, value]) =>

@@ -5,8 +5,8 @@ import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
 import { watchDelay } from '../support/delay.js';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
-import { lend } from '../support/lend.js';
-import { clientsLike } from '../support/lent-clients.js';
+import { useAppClient } from '../support/use-app-client.js';
+import { clientsLike } from '../support/app-clients.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore } from '../support/redis-store.js';
 
@@ -147,7 +147,7 @@ describe('the subscriber of a RedisStore', () => {
     await server.command('CONFIG', 'SET', 'requirepass', SECRET);
     listen(clientsLike(proxy.url.replace('//', `//:${SECRET}@`)));
     await untilEvent('open');
-    const admin = lend(new Redis(server.url, { password: SECRET }));
+    const admin = useAppClient(new Redis(server.url, { password: SECRET }));
     proxy.refuse('NOPERM not today', 'auth');
     await admin.call('CLIENT', 'KILL', 'TYPE', 'pubsub');
     await eventually(() => events.length > 2, 20_000);

@@ -150,7 +150,7 @@ const CAUGHT: readonly [Type<ExceptionFilter>, failure: string, answer: object][
   [PaymentFilter, 'itself', { http: 424, code: 'LOCK_LOST' }],
 ];
 
-/** `docs/answers.long.spec.ts` has the answers for each error and transport. */
+/** `docs/error-responses.long.spec.ts` has the answers for each error and transport. */
 describe.each(PLATFORMS)('an error because a lock is taken or lost, on $platform', ({ adapter }) => {
   let http: HttpApp;
 

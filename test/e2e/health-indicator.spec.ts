@@ -5,7 +5,7 @@ import { RedisLockHealthIndicator } from 'nestjs-redis-lock/terminus';
 import { LockTestControl, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy } from '../support/fault-proxy.js';
-import { PATIENCE_MS, PATIENT } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS, LONG_TIMEOUTS } from '../support/timeouts.mjs';
 import { startRedis } from '../support/redis-server.js';
 import { startModule } from '../support/start-module.js';
 import { rejection, watch } from '../support/watch.js';
@@ -17,11 +17,11 @@ async function startBehindProxy(providers: Provider[] = []) {
   const redis = await startRedis();
   const proxy = await startFaultProxy(redis.port);
   const module = await startModule({
-    imports: [RedisLockModule.forRoot({ ...PATIENT, connection: proxy.url, keyPrefix: 'lock:' })],
+    imports: [RedisLockModule.forRoot({ ...LONG_TIMEOUTS, connection: proxy.url, keyPrefix: 'lock:' })],
     providers: [RedisLockHealthIndicator, ...providers],
   });
   const health = module.get(RedisLockHealthIndicator);
-  await eventually(async () => (await health.check('locks', { slow: PATIENCE_MS })).locks.status === 'up');
+  await eventually(async () => (await health.check('locks', { slow: HANG_TIMEOUT_MS })).locks.status === 'up');
 
   return { redis, proxy, health, locks: module.get(RedisLockService) };
 }
@@ -29,8 +29,8 @@ async function startBehindProxy(providers: Provider[] = []) {
 describe('the health indicator', () => {
   it('is degraded while the connection for wake-ups does not open, and up once it does', async () => {
     const { redis, proxy, health, locks } = await startBehindProxy();
-    const check = async () => (await health.check('locks', { slow: PATIENCE_MS })).locks;
-    await redis.command('SET', 'lock:a', 'a stranger', 'PX', PATIENCE_MS);
+    const check = async () => (await health.check('locks', { slow: HANG_TIMEOUT_MS })).locks;
+    await redis.command('SET', 'lock:a', 'a stranger', 'PX', HANG_TIMEOUT_MS);
 
     const blackHole = await startFaultProxy(redis.port);
     blackHole.set('black-hole');
@@ -52,7 +52,7 @@ describe('the health indicator', () => {
     });
     module.get(LockTestControl).fail();
 
-    const { locks } = await module.get(RedisLockHealthIndicator).check('locks', { slow: PATIENCE_MS });
+    const { locks } = await module.get(RedisLockHealthIndicator).check('locks', { slow: HANG_TIMEOUT_MS });
     expect(locks).toMatchObject({ status: 'down', reasons: ['roundTrip'], code: 'LOCK_BACKEND' });
   });
 

@@ -4,7 +4,7 @@ import { Redis } from 'ioredis';
 import { RedisLockModule, type Connection } from 'nestjs-redis-lock';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy } from '../support/fault-proxy.js';
-import { lend } from '../support/lend.js';
+import { useAppClient } from '../support/use-app-client.js';
 import { startContext, type NestContext } from '../support/nest-context.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { sendCommand } from '../support/send-command.js';
@@ -50,7 +50,7 @@ describe('a client that is passed to RedisLockModule', () => {
   let client: Redis;
 
   beforeEach(() => {
-    client = lend(new Redis(url, { lazyConnect: true }));
+    client = useAppClient(new Redis(url, { lazyConnect: true }));
   });
 
   const snapshot = (): object => ({
@@ -92,7 +92,7 @@ describe('RedisLockModule on three independent servers', () => {
 
   it('locks several keys on all servers, with any kind of connection', async () => {
     const [first, second, third] = servers;
-    const client = lend(new Redis(third.url));
+    const client = useAppClient(new Redis(third.url));
     const { app, locks } = await start([first.url, { port: second.port }, client]);
     await locks.withLock(['a', 'b'], async (lock) => {
       expect(lock.fencingToken).toBeGreaterThan(0);

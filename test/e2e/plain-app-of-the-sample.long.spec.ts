@@ -10,7 +10,7 @@ import { RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
 import { freePort } from '../../sample/demo/redis/free-port.js';
 import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { startRedis } from '../support/redis-server.js';
 
 const ROOT = new URL('../../', import.meta.url);
@@ -46,7 +46,7 @@ describe('a copy of sample/src, without the demo', () => {
   });
 
   it('runs its job, and records the run in the Redis of REDIS_URL', async () => {
-    await eventually(() => shop.output().includes('Printed the sales report.'), PATIENCE_MS);
+    await eventually(() => shop.output().includes('Printed the sales report.'), HANG_TIMEOUT_MS);
 
     expect(await locks.lastRun('sales-report')).toMatchObject({ attempt: 1 });
   });
@@ -54,7 +54,7 @@ describe('a copy of sample/src, without the demo', () => {
   it('waits for the lock of another process, and answers the waiting order when SIGTERM ends it', async () => {
     const lock = await locks.acquire('item:1');
     const order = post(shop, 'items/1/orders/locked', { buyer: 5 });
-    await eventually(async () => (await locks.inspect('item:1'))?.waitingProcesses === 1, PATIENCE_MS);
+    await eventually(async () => (await locks.inspect('item:1'))?.waitingProcesses === 1, HANG_TIMEOUT_MS);
 
     const exited = once(shop.child, 'exit');
     shop.child.kill('SIGTERM');
@@ -81,7 +81,7 @@ async function startCopy(redisUrl: string): Promise<Shop> {
   }
 
   const url = `http://127.0.0.1:${port}`;
-  await eventually(async () => child.exitCode !== null || (await (await fetch(url)).text()), PATIENCE_MS);
+  await eventually(async () => child.exitCode !== null || (await (await fetch(url)).text()), HANG_TIMEOUT_MS);
   if (child.exitCode !== null) throw new Error(`The app did not start:\n${text}`);
   return { child, url, output: () => text };
 }

@@ -5,7 +5,7 @@ import { of, tap } from 'rxjs';
 import { Checkpoint } from '../support/checkpoint.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
 import { startHttpApp, type HttpApp } from '../support/http-app.js';
-import { WARM_UP } from '../support/patience.mjs';
+import { WARM_UP } from '../support/timeouts.mjs';
 
 type Options = Pick<WithLockOptions, 'release' | 'onLost'>;
 

@@ -6,7 +6,7 @@ import { atAnySpeed } from '../support/at-any-speed.js';
 import { watchDelay } from '../support/delay.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
 import { startContext, type NestContext } from '../support/nest-context.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { warmUp } from '../support/warm-up.js';
 import { rejection } from '../support/watch.js';
@@ -66,7 +66,7 @@ it.each<[string, (proxy: FaultProxy) => unknown]>([
 it('an app that started without Redis gives all waiting callers their free locks as soon as it reaches Redis', async () => {
   const port = await freePort();
   await start(`redis://127.0.0.1:${port}`);
-  const terms = { wait: PATIENCE_MS, backendWait: PATIENCE_MS };
+  const terms = { wait: HANG_TIMEOUT_MS, backendWait: HANG_TIMEOUT_MS };
   const calls = Array.from({ length: 50 }, (_, index) =>
     context.locks.withLock(`a-${index}`, terms, () => performance.now()),
   );

@@ -14,9 +14,9 @@ import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
 import { grant, LEAST_ACL, PASSWORD } from '../support/least-acl.js';
 import { startContext } from '../support/nest-context.js';
-import { lend } from '../support/lend.js';
+import { useAppClient } from '../support/use-app-client.js';
 import { isRelay } from '../support/leak-watch.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { rejection } from '../support/watch.js';
 
@@ -171,8 +171,8 @@ beforeAll(async () => {
   await grant(cluster, LEAST_ACL.cluster);
   await grant(cluster, LEAST_ACL.server, 'some');
   // There are more clients than places. Those that were refused connect again, so no place stays free.
-  crowd = Array.from({ length: CROWD + 2 }, () => lend(new Redis(full.port, { retryStrategy: () => 50 })));
-  await eventually(() => crowd.filter(({ status }) => status === 'ready').length === CROWD, PATIENCE_MS);
+  crowd = Array.from({ length: CROWD + 2 }, () => useAppClient(new Redis(full.port, { retryStrategy: () => 50 })));
+  await eventually(() => crowd.filter(({ status }) => status === 'ready').length === CROWD, HANG_TIMEOUT_MS);
 });
 
 describe.each(Object.entries(WAYS))('a connection to %s that fails', (kind, ways) => {
@@ -185,7 +185,7 @@ describe.each(Object.entries(WAYS))('a connection to %s that fails', (kind, ways
       const error = await eventually(async () => {
         const refusal = await rejection(locks.acquire('a', { backendWait: 100 }));
         return reason.test(refusal.message) ? refusal : Promise.reject(new Error(refusal.message));
-      }, PATIENCE_MS);
+      }, HANG_TIMEOUT_MS);
       expect(error).toMatchObject({ code: 'LOCK_BACKEND' });
       const logged = log.at('warn', 'error');
       expect(logged).toEqual([expect.stringMatching(reason)]);

@@ -8,7 +8,7 @@ import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
 import { startFakeSentinel, type FakeSentinel } from '../support/fake-sentinel.js';
 import { isRelay } from '../support/leak-watch.js';
-import { lend } from '../support/lend.js';
+import { useAppClient } from '../support/use-app-client.js';
 import { startContext } from '../support/nest-context.js';
 import { rejection } from '../support/watch.js';
 
@@ -72,11 +72,11 @@ const REFUSED: Ways = {
   'rediss:// with tls=false': ({ port }) => `rediss://127.0.0.1:${port}?tls=false`,
   'tls beside a Cluster': (place) => ({ cluster: [place], tls: {} }),
   'a client whose tls ioredis ignores': (_, sentinel) =>
-    lend(new Redis({ sentinels: [sentinel], name: 'main', tls: {}, lazyConnect: true })),
+    useAppClient(new Redis({ sentinels: [sentinel], name: 'main', tls: {}, lazyConnect: true })),
   'a Cluster of node-redis with one node by rediss://': ({ port }) =>
     createCluster({ rootNodes: [{ url: `rediss://127.0.0.1:${port}` }] }),
   'a Cluster whose rediss:// ioredis ignores': ({ port }) =>
-    lend(new Cluster([`rediss://127.0.0.1:${port}`], { lazyConnect: true })),
+    useAppClient(new Cluster([`rediss://127.0.0.1:${port}`], { lazyConnect: true })),
 };
 
 describe('if an app asks for TLS', () => {

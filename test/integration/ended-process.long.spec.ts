@@ -4,7 +4,7 @@ import { freePort } from '../../sample/demo/redis/free-port.js';
 import { makeCertificates, tlsArgs } from '../support/certificates.js';
 import { eventually } from '../support/eventually.js';
 import { startContext } from '../support/nest-context.js';
-import { PLACES } from '../support/places.js';
+import { BACKENDS } from '../support/backends.js';
 import { startRedis } from '../support/redis-server.js';
 import { runCompiled } from '../support/run-compiled.js';
 import { uniqueKey } from '../support/unique-key.js';
@@ -27,7 +27,7 @@ it.each([
 ])(
   'a process that ends without a shutdown leaves no lock and no queue behind, and says nothing: %s, on %s',
   async (END, where) => {
-    const connection = await (PLACES[where] ?? encrypted)();
+    const connection = await (BACKENDS[where] ?? encrypted)();
     const keyPrefix = `${uniqueKey('app')}:`;
     const lock = { connection, keyPrefix } as RedisLockModuleOptions;
     const { locks } = await startContext({ lock });

@@ -3,7 +3,7 @@ import type { Connection } from 'nestjs-redis-lock';
 import { keyOf } from '../../lib/stores/redis/redis-keys.js';
 import { Workers } from '../harness/workers/workers.js';
 import { eventually } from '../support/eventually.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { grant, grants, LEAST_ACL, PASSWORD, urlFor } from '../support/least-acl.js';
 import { liveThrough } from '../support/life-of-locks.js';
 import { startContext, type NestContext } from '../support/nest-context.js';
@@ -13,7 +13,7 @@ import { rejection, watch } from '../support/watch.js';
 
 /** Without these rights, waiting processes poll. */
 const OF_WAKING = ['&lock:inbox:*', '+publish', '+subscribe'];
-const PATIENT = { ttl: 30_000, wait: 60_000 };
+const LONG_WAIT = { ttl: 30_000, wait: 60_000 };
 
 /** Runs two processes with this user. Returns what went wrong, and all warnings. */
 async function live(
@@ -22,7 +22,7 @@ async function live(
 ): Promise<{ failures: string[]; log: string[] }> {
   const lock = { connection, keyPrefix: 'lock:', shutdownGrace: 0, quantum: { handOvers: 1 } };
   const processes: [NestContext, NestContext] = [await startContext({ lock }), await startContext({ lock })];
-  const failures = await liveThrough({ processes, server, name, terms: PATIENT });
+  const failures = await liveThrough({ processes, server, name, lockOptions: LONG_WAIT });
   await Promise.all(processes.map(({ app }) => app.close()));
   // Two apps in one process share the logger of the second one.
   const log = processes.flatMap(({ log }) => log.at('warn', 'error'));
@@ -81,7 +81,7 @@ describe('the rights of a user of Redis', () => {
       const queue = keyOf({ clientPrefix: '', prefix: 'lock:' }, 'a', 'queue');
       const [place = ''] = (await server.command('ZRANGE', queue, 0, 0)) as string[];
       return place !== '' && !place.startsWith('poll ');
-    }, PATIENCE_MS);
+    }, HANG_TIMEOUT_MS);
     await workers.kill();
     const next = watch(two.acquire('a', { shared: true, wait: Infinity }));
     await eventually(() => next.value?.isHeld);

@@ -4,7 +4,7 @@ import { startBareCluster } from '../support/bare-cluster.js';
 import { eventually } from '../support/eventually.js';
 import { startFakeSentinel } from '../support/fake-sentinel.js';
 import { startContext } from '../support/nest-context.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 
 const throws = (): never => {
@@ -45,7 +45,7 @@ async function loseServer(connections: readonly object[], start: () => Promise<R
         eventually(async () => {
           const attempt = locks.withLock('a', { wait: 1_000, backendWait: 0 }, () => true);
           return (await attempt.catch(() => false)) === isWanted;
-        }, PATIENCE_MS),
+        }, HANG_TIMEOUT_MS),
       ),
     );
   await untilLocking(true);

@@ -6,7 +6,7 @@ import { createClient, createCluster, createSentinel } from 'redis';
 import { freePort } from '../../sample/demo/redis/free-port.js';
 import { contentOf, makeCertificates, tlsArgs, type Certificates } from '../support/certificates.js';
 import { startFakeSentinel, type FakeSentinel } from '../support/fake-sentinel.js';
-import { lend } from '../support/lend.js';
+import { useAppClient } from '../support/use-app-client.js';
 import { liveThrough } from '../support/life-of-locks.js';
 import { startContext, type NestContext } from '../support/nest-context.js';
 import { startBareCluster } from '../support/bare-cluster.js';
@@ -33,7 +33,7 @@ const KINDS: Record<string, (place: { host: string; port: number }, tls: object)
       sentinelRootNodes: [{ host: sentinel.host, port: sentinel.port }],
       nodeClientOptions: { socket: { ...tls, tls: true } },
     }),
-  'a client of ioredis by its URL': (place, tls) => lend(new Redis(urlOf(place), { tls })),
+  'a client of ioredis by its URL': (place, tls) => useAppClient(new Redis(urlOf(place), { tls })),
 };
 /** `cluster-option.spec.ts` has the other places in which an app may write `tls`. */
 const CLUSTER_KINDS: typeof KINDS = {
@@ -41,7 +41,8 @@ const CLUSTER_KINDS: typeof KINDS = {
   'a Cluster of node-redis': (place, tls) =>
     createCluster({ rootNodes: [{ socket: place }], defaults: { socket: { ...tls, tls: true } } }),
   // Without a `socketTimeout`, the module logs a warning.
-  'a Cluster of ioredis': (place, tls) => lend(new Cluster([place], { redisOptions: { tls, socketTimeout: 5_000 } })),
+  'a Cluster of ioredis': (place, tls) =>
+    useAppClient(new Cluster([place], { redisOptions: { tls, socketTimeout: 5_000 } })),
 };
 
 const urlOf = ({ host, port }: { host: string; port: number }): string => `rediss://${host}:${port}`;
@@ -73,8 +74,8 @@ describe('TLS with a private CA and certificates of clients', () => {
       return startContext({ lock: { connection, keyPrefix: 'lock:', shutdownGrace: 0, quantum: { handOvers: 1 } } });
     };
     const processes: [NestContext, NestContext] = [await open(), await open()];
-    const terms = { ttl: 30_000, wait: 60_000 };
-    const failures = await liveThrough({ processes, server: strict.server, name, terms });
+    const lockOptions = { ttl: 30_000, wait: 60_000 };
+    const failures = await liveThrough({ processes, server: strict.server, name, lockOptions });
     const connections = await connectionsTo(strict);
     await Promise.all(processes.map(({ app }) => app.close()));
     expect(failures).toEqual([]);

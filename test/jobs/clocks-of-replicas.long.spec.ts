@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { watchDelay } from '../support/delay.js';
 import { eventually } from '../support/eventually.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { runProgram, type RunningProgram } from '../support/run-program.js';
 import { sendCommand } from '../support/send-command.js';
 import { uniqueKey } from '../support/unique-key.js';
@@ -27,7 +27,7 @@ it('each start of a job runs once, although the clocks of the replicas differ an
   await Promise.all(replicas.map(({ printed }) => printed(/started/)));
   const more = (count: number): Promise<unknown> => {
     const wanted = starts().length + count;
-    return eventually(() => starts().length >= wanted, PATIENCE_MS);
+    return eventually(() => starts().length >= wanted, HANG_TIMEOUT_MS);
   };
   await more(3);
   // In the middle of a run, the others would have to wait until its lease ends.

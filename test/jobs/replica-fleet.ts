@@ -5,7 +5,7 @@ import type { LockJobMessage, OnOneReplicaOptions, RedisLockModuleOptions } from
 import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
 import { LEAST_ACL, urlFor } from '../support/least-acl.js';
-import { PATIENCE_MS, PATIENT } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS, LONG_TIMEOUTS } from '../support/timeouts.mjs';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { runCompiled } from '../support/run-compiled.js';
 import type { RunningProgram } from '../support/run-program.js';
@@ -111,7 +111,7 @@ export class Fleet {
   }
 
   async add(plan: Partial<Omit<ReplicaPlan, 'module'>> = {}): Promise<Replica> {
-    const module = { connection: urlFor(this.server), commandTimeout: PATIENT.commandTimeout, ...this.options };
+    const module = { connection: urlFor(this.server), commandTimeout: LONG_TIMEOUTS.commandTimeout, ...this.options };
     const whole = { ...plan, jobs: [...(plan.jobs ?? this.jobs), PULSE], module };
     const replica = new Replica(await runCompiled('jobs/job-replica.ts', { PLAN: JSON.stringify(whole) }), whole);
     this.replicas.push(replica);
@@ -137,7 +137,7 @@ export class Fleet {
   async untilRecorded(): Promise<void> {
     for (const { name } of this.jobs) {
       const keys = async (): Promise<unknown[]> => (await this.server.command('KEYS', `*${name}*`)) as unknown[];
-      await eventually(async () => (await keys()).length > 0, PATIENCE_MS);
+      await eventually(async () => (await keys()).length > 0, HANG_TIMEOUT_MS);
     }
   }
 
@@ -211,7 +211,7 @@ export async function startBeforeTick(
 
     startTime = 1.5 * (Date.now() - begin);
     if (Date.now() + HEAD_START_MS < due) {
-      await eventually(() => Date.now() > due, PATIENCE_MS);
+      await eventually(() => Date.now() > due, HANG_TIMEOUT_MS);
       return { fleet, due };
     }
     await fleet.stopAll('SIGKILL');

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { connect } from 'node:net';
 import { ROOT } from '../simulation/mutant.js';
 import { eventually } from '../support/eventually.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { runBounded, WITH_TYPESCRIPT } from '../support/run-bounded.js';
 import { summarize } from './part.js';
 
@@ -29,12 +29,12 @@ describe('test:long', () => {
       port = Number(output);
     }
 
-    await eventually(() => isRefused(port), PATIENCE_MS);
+    await eventually(() => isRefused(port), HANG_TIMEOUT_MS);
   });
 
   it('fails if its parts have no time to do anything', async () => {
     const program = [...WITH_TYPESCRIPT, 'test/long/run.ts', '--minutes', '0.01', '--only', 'mutations,simulation'];
-    const { code, output } = await runBounded(program, { cwd: ROOT, timeoutMs: PATIENCE_MS });
+    const { code, output } = await runBounded(program, { cwd: ROOT, timeoutMs: HANG_TIMEOUT_MS });
 
     expect(output).toMatch(/DID NOTHING +mutations[^]+DID NOTHING +simulation, quorum[^]+0 passed, 7 failed/u);
     expect(code).toBe(1);

@@ -1,5 +1,5 @@
 import { spawn } from 'node:child_process';
-import { HEAVY_WORK_LIMIT_MS } from '../support/patience.mjs';
+import { HEAVY_WORK_LIMIT_MS } from '../support/timeouts.mjs';
 
 /** Runs a program to its end, and kills it if it hangs. Does not throw if the program fails. */
 export function run(command, args, { cwd, env = {} } = {}) {

@@ -3,7 +3,7 @@ import { Redis } from 'ioredis';
 import Redlock from 'redlock';
 import { countOverlaps } from '../../sample/recipes/count-overlaps.js';
 import { startIndependentServers } from '../harness/servers/independent-servers.js';
-import { lend } from '../support/lend.js';
+import { useAppClient } from '../support/use-app-client.js';
 import { startContext, type NestContext } from '../support/nest-context.js';
 import { uniqueKey } from '../support/unique-key.js';
 import { runProgram } from '../support/run-program.js';
@@ -12,7 +12,7 @@ const url = process.env.TEST_REDIS_URL ?? '';
 
 describe('the move from redlock', () => {
   const startBoth = async (urls: readonly string[]): Promise<[Redlock, NestContext]> => {
-    const clients = urls.map((each) => lend(new Redis(each)));
+    const clients = urls.map((each) => useAppClient(new Redis(each)));
     const context = await startContext({ lock: { connection: urls.length > 1 ? urls : url, keyPrefix: '' } });
     return [new Redlock(clients, { retryCount: -1, retryDelay: 5, retryJitter: 5 }), context];
   };

@@ -3,7 +3,7 @@ import { dirname, join } from 'node:path';
 import { freePort } from '../../sample/demo/redis/free-port.js';
 import { eventually } from '../support/eventually.js';
 import { findExecutable } from '../support/find-executable.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { requireProgram, type Program } from '../support/require-program.js';
 import { startInFolder } from '../support/start-in-folder.js';
 
@@ -43,7 +43,7 @@ export async function startPrometheus(target: string): Promise<Query> {
     if (data === undefined) throw new Error(`${error}: ${expression}`);
     return data.result.map(({ value: [, value] }) => value);
   };
-  await eventually(async () => (await query('up')).includes('1'), PATIENCE_MS);
+  await eventually(async () => (await query('up')).includes('1'), HANG_TIMEOUT_MS);
   return query;
 }
 

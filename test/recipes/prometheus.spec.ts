@@ -16,7 +16,7 @@ import { freePort } from '../../sample/demo/redis/free-port.js';
 import { readExample, ROOT } from '../docs/readme-code.js';
 import { eventually } from '../support/eventually.js';
 import { startContext, type NestContext } from '../support/nest-context.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { untilWaiting } from '../support/until-waiting.js';
 import { promtool, startPrometheus, type Query } from './prometheus-server.js';
@@ -125,7 +125,7 @@ describe('prometheus', () => {
 
     it.each(panels)('the panel "$title" has data', async ({ queries }) => {
       expect(queries.length).toBeGreaterThan(0);
-      for (const each of queries) await eventually(async () => (await query(each)).length > 0, PATIENCE_MS);
+      for (const each of queries) await eventually(async () => (await query(each)).length > 0, HANG_TIMEOUT_MS);
     });
   });
 });

@@ -7,7 +7,7 @@ import { eventually } from '../support/eventually.js';
 import { startContext } from '../support/nest-context.js';
 import { uniqueKey } from '../support/unique-key.js';
 import { Bank, Payments, type Payment } from '../../sample/recipes/one-job-per-customer/payments.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { runProgram } from '../support/run-program.js';
 
 const url = process.env.TEST_REDIS_URL ?? '';
@@ -59,6 +59,6 @@ describe('one job per customer', () => {
     program.kill('SIGKILL');
     await program.exited;
     await startWorker();
-    await eventually(() => bank.arrivals === 1, PATIENCE_MS);
+    await eventually(() => bank.arrivals === 1, HANG_TIMEOUT_MS);
   });
 });

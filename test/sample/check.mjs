@@ -13,7 +13,7 @@ import { requireRedisServer } from '../../sample/demo/redis/provide-redis-server
 import { Report } from '../package/report.mjs';
 import { eventually } from '../support/eventually.ts';
 import { isAlive } from '../support/is-alive.ts';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { startSample } from '../support/sample-process.ts';
 
 const ROOT = join(import.meta.dirname, '../..');
@@ -71,7 +71,7 @@ async function checkSample(variables, shops, ...texts) {
     assert.equal(sample.shopPids.length, shops, `The shop does not run as ${shops} processes.`);
     await answers(sample.url);
     void sample.stop('SIGTERM');
-    await eventually(() => hasEnded(sample), PATIENCE_MS).catch(() => assert.fail('It did not end after SIGTERM.'));
+    await eventually(() => hasEnded(sample), HANG_TIMEOUT_MS).catch(() => assert.fail('It did not end after SIGTERM.'));
     await assert.rejects(fetch(sample.url), 'It has ended, but something still answers at its address.');
   } finally {
     await sample.stop('SIGKILL');
@@ -84,7 +84,7 @@ function hasEnded(sample) {
 }
 
 async function answers(url) {
-  const reply = await fetch(url, { signal: AbortSignal.timeout(PATIENCE_MS) });
+  const reply = await fetch(url, { signal: AbortSignal.timeout(HANG_TIMEOUT_MS) });
   console.log(`${url} answers ${reply.status} ${reply.headers.get('content-type')}`);
   assert.ok(reply.ok, `It answers ${reply.status}.`);
 }

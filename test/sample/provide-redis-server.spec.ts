@@ -8,7 +8,7 @@ import { provideRedisServer, type ProvidedServer } from '../../sample/demo/redis
 import { ServerCache } from '../../sample/demo/redis/server-cache.js';
 import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { runProgram, type RunningProgram } from '../support/run-program.js';
 
 let home: string;
@@ -142,7 +142,7 @@ describe('a download', () => {
     writeFileSync(gate, '');
     addConda('mamba', { atTheEnd: `touch '${home}/waits'; while [ -e '${gate}' ]; do sleep 0.05; done` });
     const slow = provideInProcess();
-    await eventually(() => existsSync(join(home, 'waits')), PATIENCE_MS);
+    await eventually(() => existsSync(join(home, 'waits')), HANG_TIMEOUT_MS);
 
     addConda('micromamba', { version: '9.1.0' });
     expect(provide()).toEqual({ binary: downloaded });

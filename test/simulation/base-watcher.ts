@@ -64,7 +64,7 @@ export abstract class BaseWatcher {
   /** The wait is over. */
   arrives(waiting: Waiting): void {
     this.waitings.delete(waiting);
-    this.#checkPatience(waiting);
+    this.#checkTimeout(waiting);
   }
 
   /** The caller does not get the lock. */
@@ -140,7 +140,7 @@ export abstract class BaseWatcher {
     }
     for (const waiting of this.waitings) {
       if (waiting.process.isDead) this.waitings.delete(waiting);
-      else if (waiting.process.isAtRest) this.#checkPatience(waiting);
+      else if (waiting.process.isAtRest) this.#checkTimeout(waiting);
     }
     for (const key of this.#init.keys) this.judgeKey(key);
   }
@@ -168,7 +168,7 @@ export abstract class BaseWatcher {
   /** Checks the data of the servers for this key. */
   protected abstract judgeKey(key: string): void;
 
-  #checkPatience({ process, what, since, limit, blockedBefore, invariant = 'patience' }: Waiting): void {
+  #checkTimeout({ process, what, since, limit, blockedBefore, invariant = 'timeout' }: Waiting): void {
     const waited = process.clock.now() - since - (process.blockedMs - blockedBefore);
     if (waited > limit + TOLERANCE_MS)
       this.report(invariant, `${process.name} ${what} takes ${waited.toFixed(0)} ms, not ${limit}`);

@@ -11,7 +11,7 @@ export const LEADER_MUTATIONS = mutations(['--leaders', '1'], {
     replace: '',
   },
   'a waiting candidate cannot be stopped': {
-    invariant: 'patience',
+    invariant: 'timeout',
     file: LEADERS,
     find: 'options: { ...options, signal: stop }',
     replace: 'options: { ...options, signal: undefined }',

@@ -37,12 +37,12 @@ export class RefusalWatch {
   }
 
   #check(waiting: Waiting, error: unknown): void {
-    if (error instanceof LockBackendError) return this.#checkPatience(waiting);
+    if (error instanceof LockBackendError) return this.#checkBackendWait(waiting);
     if (!(error instanceof RedisLockError) || !NO_ROOM.has(error.code)) return;
     this.#look(waiting);
-    const { process, what, begin, permits = 1, patience = 0 } = waiting;
+    const { process, what, begin, permits = 1, wait = 0 } = waiting;
     if (this.#blocked.has(waiting) || this.init.goodSince(process) >= begin) return;
-    if (patience > 0 && !this.#couldBeWoken(waiting)) return;
+    if (wait > 0 && !this.#couldBeWoken(waiting)) return;
     const { ledger } = this.init.server;
     // Its process may wrongly believe that it still has the key.
     if (waiting.keys?.some((key) => ledger.isUnawareOfLoss(key, process, begin)) === true) return;
@@ -66,10 +66,10 @@ export class RefusalWatch {
   }
 
   /** A waiting caller gives up a failing store only after `backendWait`, unless the failure is permanent. */
-  #checkPatience({ process, what, since, keys = [], patience = 0 }: Waiting): void {
+  #checkBackendWait({ process, what, since, keys = [], wait = 0 }: Waiting): void {
     const { weather, report } = this.init;
     const waited = process.clock.now() - since + TOLERANCE_MS;
-    if (keys.length === 1 && weather.poison === 0 && waited < Math.min(patience, DEFAULT_BACKEND_WAIT_MS))
+    if (keys.length === 1 && weather.poison === 0 && waited < Math.min(wait, DEFAULT_BACKEND_WAIT_MS))
       report('no false refusal', `${process.name} ${what} gives up Redis after only ${waited.toFixed(0)} ms`);
   }
 

@@ -1,12 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { runBounded, WITH_TYPESCRIPT, type Ending } from '../support/run-bounded.js';
 import { MutantCompiler } from './mutant-compiler.js';
 import { ROOT, searchFor } from './mutant.js';
 import { SCRIPTS, type SimulatedMutation } from './mutation.js';
 import { MUTATIONS } from './mutations.js';
 
-const timeoutMs = PATIENCE_MS;
+const timeoutMs = HANG_TIMEOUT_MS;
 const run = (program: string, ...options: string[]): Promise<Ending> =>
   runBounded([...WITH_TYPESCRIPT, `test/simulation/${program}`, ...options], { cwd: ROOT, timeoutMs });
 

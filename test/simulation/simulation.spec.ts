@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { HEAVY_WORK_LIMIT_MS } from '../support/patience.mjs';
+import { HEAVY_WORK_LIMIT_MS } from '../support/timeouts.mjs';
 import { runProgram } from '../support/run-program.js';
 import { SEED } from '../support/seed.js';
 
@@ -16,7 +16,7 @@ const WORLDS = process.env.TEST_ALL === undefined ? 100 : 450;
  *   readers. At most one caller continues a lock with its ticket, and no other caller had the key in between.
  * - fencing: tokens increase from holder to holder, even if data is lost. No token is used twice. Callers that share a key
  *   get their tokens in any order.
- * - patience: no caller waits longer than it asked for, apart from the time in which its process was blocked. `lead()`
+ * - timeout: no caller waits longer than it asked for, apart from the time in which its process was blocked. `lead()`
  *   ends when it is asked to.
  * - fairness: if other processes want the key all the time, each waiting process still gets its turn. This includes
  *   processes that poll, programs without this package, and writers beside steady readers. A process whose leader failed

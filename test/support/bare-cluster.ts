@@ -1,5 +1,5 @@
 import { eventually } from './eventually.js';
-import { PATIENCE_MS } from './patience.mjs';
+import { HANG_TIMEOUT_MS } from './timeouts.mjs';
 import { startRedis, type RedisServer } from './redis-server.js';
 
 const SLOTS = Array.from({ length: 16_384 }, (_, slot) => slot);
@@ -15,7 +15,7 @@ export async function startBareCluster(args: readonly string[] = [], port?: numb
   await server.command('CLUSTER', 'ADDSLOTS', ...SLOTS);
   await eventually(
     async () => String(await server.command('CLUSTER', 'INFO')).includes('cluster_state:ok'),
-    PATIENCE_MS,
+    HANG_TIMEOUT_MS,
   );
   return server;
 }

@@ -5,18 +5,18 @@ import { watchDelay } from './delay.js';
 const LIMIT_MS = 20_000;
 
 /**
- * Calls `ask` until it returns a truthy value, and returns that value. Fails after `timeoutMs` plus the time that the
- * machine has lost, with the last error of `ask` as its cause.
+ * Calls `check` until it returns a truthy value, and returns that value. Fails after `timeoutMs` plus the time that the
+ * machine has lost, with the last error of `check` as its cause.
  */
-export async function eventually<T>(ask: () => T | Promise<T>, timeoutMs = LIMIT_MS): Promise<T> {
+export async function eventually<T>(check: () => T | Promise<T>, timeoutMs = LIMIT_MS): Promise<T> {
   const begin = performance.now();
   const delay = watchDelay();
   let cause: unknown;
   try {
     do {
       try {
-        const answer = await ask();
-        if (answer) return answer;
+        const result = await check();
+        if (result) return result;
         cause = undefined;
       } catch (error) {
         cause = error;
@@ -26,5 +26,5 @@ export async function eventually<T>(ask: () => T | Promise<T>, timeoutMs = LIMIT
   } finally {
     delay.stop();
   }
-  throw new Error(`Not within ${timeoutMs} ms: ${ask.toString()}`, { cause });
+  throw new Error(`Not within ${timeoutMs} ms: ${check.toString()}`, { cause });
 }

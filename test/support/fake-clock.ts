@@ -3,20 +3,20 @@ import type { Clock } from '../../lib/engine/time/clock.js';
 /** Code that reads the time this often without letting it pass has an endless loop, which would block the test for good. */
 const MOST_READS = 200_000;
 
-interface Alarm {
+interface TimerEntry {
   readonly at: number;
-  /** `undefined` after the alarm has rung or was cleared. */
+  /** `undefined` after the timer has fired or was cleared. */
   callback: (() => void) | undefined;
 }
 
 /**
- * A clock that only moves when the test moves it. Alarms ring in the order of their times. The work that one of them
+ * A clock that only moves when the test moves it. Timers fire in the order of their times. The work that one of them
  * causes is done before the next one rings.
  */
 export class FakeClock implements Clock {
   jumpedMs = 0;
-  /** The last one rings first. Cleared alarms stay until they are the next. */
-  readonly #alarms: Alarm[] = [];
+  /** The last one fires first. Cleared timers stay until they are the next. */
+  readonly #entries: TimerEntry[] = [];
   #pending = 0;
   #now = 5_000;
   #reads = { at: 0, count: 0 };
@@ -32,21 +32,21 @@ export class FakeClock implements Clock {
     return 1_800_000_000_000 + this.#now;
   }
 
-  setTimer(delay: number, callback: () => void): Alarm {
+  setTimer(delay: number, callback: () => void): TimerEntry {
     return this.setTimerAt(this.#now + delay, callback);
   }
 
-  setTimerAt(at: number, callback: () => void): Alarm {
-    const alarm: Alarm = { at: Math.max(at, this.#now), callback };
+  setTimerAt(at: number, callback: () => void): TimerEntry {
+    const entry: TimerEntry = { at: Math.max(at, this.#now), callback };
     this.#pending += 1;
-    let [low, high] = [0, this.#alarms.length];
+    let [low, high] = [0, this.#entries.length];
     while (low < high) {
       const middle = (low + high) >> 1;
-      if ((this.#alarms[middle] as Alarm).at > alarm.at) low = middle + 1;
+      if ((this.#entries[middle] as TimerEntry).at > entry.at) low = middle + 1;
       else high = middle;
     }
-    this.#alarms.splice(low, 0, alarm);
-    return alarm;
+    this.#entries.splice(low, 0, entry);
+    return entry;
   }
 
   afterReads(callback: () => void): void {
@@ -54,18 +54,18 @@ export class FakeClock implements Clock {
   }
 
   clearTimer(timer: unknown): void {
-    const alarm = timer as Alarm | undefined;
-    if (alarm?.callback === undefined) return;
-    alarm.callback = undefined;
+    const entry = timer as TimerEntry | undefined;
+    if (entry?.callback === undefined) return;
+    entry.callback = undefined;
     this.#pending -= 1;
   }
 
-  /** How many alarms are set. */
+  /** How many timers are set. */
   get pending(): number {
     return this.#pending;
   }
 
-  /** Lets time pass. Alarms ring, and the work that they cause is done. */
+  /** Lets time pass. Timers fire, and the work that they cause is done. */
   async advance(ms: number): Promise<void> {
     const end = this.#now + ms;
     await this.settle();
@@ -74,21 +74,21 @@ export class FakeClock implements Clock {
   }
 
   /**
-   * Rings the next alarm, if there is one up to `end`. Returns whether there was one. `settle()` does the work that it
+   * Fires the next timer, if there is one up to `end`. Returns whether there was one. `settle()` does the work that it
    * causes.
    */
   ring(end: number): boolean {
-    while (this.#alarms.length > 0 && this.#alarms.at(-1)?.callback === undefined) this.#alarms.pop();
-    const alarm = this.#alarms.at(-1);
-    if (alarm === undefined || alarm.at > end) return false;
-    this.#now = Math.max(this.#now, alarm.at);
-    const { callback } = alarm;
-    this.clearTimer(alarm);
+    while (this.#entries.length > 0 && this.#entries.at(-1)?.callback === undefined) this.#entries.pop();
+    const entry = this.#entries.at(-1);
+    if (entry === undefined || entry.at > end) return false;
+    this.#now = Math.max(this.#now, entry.at);
+    const { callback } = entry;
+    this.clearTimer(entry);
     callback?.();
     return true;
   }
 
-  /** Lets time pass while the event loop is blocked, so no alarm rings. */
+  /** Lets time pass while the event loop is blocked, so no timer fires. */
   block(ms: number): void {
     this.#now += ms;
   }

@@ -4,7 +4,7 @@ import type { Checkpoint } from './checkpoint.js';
 import { cleanUp } from './clean-up.js';
 import { isRelay } from './leak-watch.js';
 import { encodeReply } from './resp-frames.js';
-import { FaultyLink, type Faults } from './faulty-link.js';
+import { FaultySession, type Faults } from './faulty-session.js';
 
 /**
  * - `forward`: everything passes.
@@ -28,27 +28,27 @@ export interface FaultProxy {
   /** Delays all data by `ms` milliseconds in each direction. 0 ends that. */
   delay(ms: number): void;
   /** Lets each new connection wait this many ms for its first reply. 0 ends that. */
-  greetAfter(ms: number): void;
+  delayHandshake(ms: number): void;
   /** Lets new connections lead to another server, and with `undefined` to the first one again. Open ones stay. */
   leadTo(port: number | undefined): void;
   /** Lets each reply wait at the checkpoint before it passes. */
   holdReplies(at: Checkpoint): void;
   /**
    * Breaks the server's end of all open connections, or only of those with subscriptions. The clients' ends stay open,
-   * but get no answers.
+   * but get no replies.
    */
   halfOpen(whose?: 'all' | 'subscribers'): void;
   /** The server executes the next `count` commands that contain `text`, but the connection breaks before the reply. */
   loseReplies(count: number, text: string): void;
   /** The server executes the next `count` commands that contain `text` twice. The client gets one reply. */
   duplicate(count: number, text: string): void;
-  /** Answers commands that contain `text` with this error, without executing them. `undefined` ends that. */
+  /** Replies to commands that contain `text` with this error, without executing them. `undefined` ends that. */
   refuse(error: string | undefined, text?: string): void;
-  /** Answers commands that contain `text` with this reply, without executing them. */
-  answer(reply: unknown, text: string): void;
+  /** Replies to commands that contain `text` with this reply, without executing them. */
+  replyWith(reply: unknown, text: string): void;
   /**
    * Lets the address lead to another server with the same data. On the connections that are open now, the old server
-   * stays, and answers each script with this error.
+   * stays, and replies to each script with this error.
    */
   replaceServer(error: string): void;
   /**
@@ -67,27 +67,27 @@ export async function startFaultProxy(port: number | (() => number)): Promise<Fa
   const faults: Faults = {
     mode: 'forward',
     delay: 0,
-    greeting: 0,
+    handshakeDelay: 0,
     replies: undefined,
     lost: { count: 0, text: '' },
     doubled: { count: 0, text: '' },
-    answer: undefined,
+    fakeReply: undefined,
     listeners: new Set(),
   };
-  const links = new Set<FaultyLink>();
+  const sessions = new Set<FaultySession>();
   let other: number | undefined;
   const server = createServer((client) => {
-    const link = new FaultyLink(client, other ?? (typeof port === 'number' ? port : port()), faults, () =>
-      links.delete(link),
+    const session = new FaultySession(client, other ?? (typeof port === 'number' ? port : port()), faults, () =>
+      sessions.delete(session),
     );
-    links.add(link);
+    sessions.add(session);
   });
   isRelay(server);
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
-  const cut = (): void => links.forEach((link) => link.cut());
-  const onCommand: FaultProxy['onCommand'] = (text, tell) => {
-    const listener = { text, tell };
+  const cut = (): void => sessions.forEach((session) => session.cut());
+  const onCommand: FaultProxy['onCommand'] = (text, notify) => {
+    const listener = { text, notify };
     faults.listeners.add(listener);
     return () => void faults.listeners.delete(listener);
   };
@@ -101,19 +101,20 @@ export async function startFaultProxy(port: number | (() => number)): Promise<Fa
     set: (mode) => void (faults.mode = mode),
     cut,
     delay: (ms) => void (faults.delay = ms),
-    greetAfter: (ms) => void (faults.greeting = ms),
+    delayHandshake: (ms) => void (faults.handshakeDelay = ms),
     leadTo: (next) => void (other = next),
     holdReplies: (at) => void (faults.replies = at),
     halfOpen: (whose = 'all') =>
-      links.forEach((link) => {
-        if (whose === 'all' || link.hasSubscribed) link.halfOpen();
+      sessions.forEach((session) => {
+        if (whose === 'all' || session.hasSubscribed) session.halfOpen();
       }),
     loseReplies: (count, text) => void (faults.lost = { count, text }),
     duplicate: (count, text) => void (faults.doubled = { count, text }),
     refuse: (error, text = 'eval') =>
-      void (faults.answer = error === undefined ? undefined : { reply: `-${error}\r\n`, text }),
-    answer: (reply, text) => void (faults.answer = { reply: encodeReply(reply), text }),
-    replaceServer: (error) => links.forEach((link) => (link.answer ??= { reply: `-${error}\r\n`, text: 'eval' })),
+      void (faults.fakeReply = error === undefined ? undefined : { reply: `-${error}\r\n`, text }),
+    replyWith: (reply, text) => void (faults.fakeReply = { reply: encodeReply(reply), text }),
+    replaceServer: (error) =>
+      sessions.forEach((session) => (session.fakeReply ??= { reply: `-${error}\r\n`, text: 'eval' })),
     onCommand,
     passed: (text) =>
       new Promise((resolve) => {
@@ -123,7 +124,7 @@ export async function startFaultProxy(port: number | (() => number)): Promise<Fa
         });
       }),
     get connections() {
-      return links.size;
+      return sessions.size;
     },
   };
 }

@@ -1,12 +1,12 @@
 import { accessSync, constants } from 'node:fs';
 import { delimiter, join } from 'node:path';
 
-/** Finds a program: first by the environment variable, then in `places`, then on the PATH. */
-export function findExecutable(variable: string, name: string, places: readonly string[] = []): string | undefined {
+/** Finds a program: first by the environment variable, then in `paths`, then on the PATH. */
+export function findExecutable(variable: string, name: string, paths: readonly string[] = []): string | undefined {
   const named = process.env[variable];
   if (named) return [named].find(isExecutable);
   const folders = (process.env.PATH ?? '').split(delimiter).filter((folder) => folder !== '');
-  return [...places, ...folders.map((folder) => join(folder, name))].find(isExecutable);
+  return [...paths, ...folders.map((folder) => join(folder, name))].find(isExecutable);
 }
 
 function isExecutable(path: string): boolean {

@@ -10,7 +10,7 @@ import { loadSync } from '@grpc/proto-loader';
 
 export const PROTO = { package: 'orders', protoPath: join(import.meta.dirname, 'orders.proto') };
 
-/** The error that a gRPC client got instead of an answer. */
+/** The error that a gRPC client got instead of a response. */
 export interface GrpcRefusal {
   readonly status: number;
   readonly message: string;
@@ -18,7 +18,7 @@ export interface GrpcRefusal {
 }
 
 export interface GrpcCall<T> {
-  readonly answer: Promise<T>;
+  readonly response: Promise<T>;
   cancel(): void;
 }
 
@@ -29,7 +29,7 @@ export interface GrpcClient {
   close(): void;
 }
 
-type Callback = (error: ServiceError | null, answer: { readonly key: string }) => void;
+type Callback = (error: ServiceError | null, response: { readonly key: string }) => void;
 
 /** A client of Google's gRPC library, which does not use Nest. */
 export function grpcClient(url: string): GrpcClient {
@@ -38,12 +38,12 @@ export function grpcClient(url: string): GrpcClient {
   return {
     call: (method, id) => {
       let cancel = (): void => undefined;
-      const answer = new Promise<{ readonly key: string }>((resolve, reject) => {
+      const response = new Promise<{ readonly key: string }>((resolve, reject) => {
         const done: Callback = (error, value) => (error === null ? resolve(value) : reject(refusal(error)));
         const call = client[method]({ id }, done);
         cancel = () => call.cancel();
       });
-      return { answer, cancel };
+      return { response, cancel };
     },
     stream: (method, id) => {
       const isTwoWay = client[method].requestStream as boolean;
@@ -52,13 +52,13 @@ export function grpcClient(url: string): GrpcClient {
         : client[method]({ id });
       call.write?.({ id });
       call.end?.();
-      const answer = new Promise<unknown[]>((resolve, reject) => {
+      const response = new Promise<unknown[]>((resolve, reject) => {
         const values: unknown[] = [];
         call.on('data', (value) => void values.push(value));
         call.on('error', (error: ServiceError) => reject(refusal(error)));
         call.on('end', () => resolve(values));
       });
-      return { answer, cancel: () => call.cancel() };
+      return { response, cancel: () => call.cancel() };
     },
     close: () => client.close(),
   };

@@ -21,7 +21,7 @@ import { uniqueKey } from './unique-key.js';
 /** A call, for which a new client connects. */
 export interface ClientCall {
   /** What the client receives. Rejects if its library throws the error. */
-  readonly answer: Promise<unknown>;
+  readonly response: Promise<unknown>;
   /** Disconnects the client. */
   leave(): unknown;
 }
@@ -89,44 +89,44 @@ export async function startHybridApp(options: HybridOptions): Promise<HybridApp>
     call: {
       http: (text) => request(`${url}/${text}`),
       graphql: (text) => {
-        const { answer, leave } = request(`${url}/graphql`, { query: `{ run(text: "${text}") }` });
-        return { answer: answer.then(({ body: { errors, data } }) => (errors?.[0] ?? data) as unknown), leave };
+        const { response, leave } = request(`${url}/graphql`, { query: `{ run(text: "${text}") }` });
+        return { response: response.then(({ body: { errors, data } }) => (errors?.[0] ?? data) as unknown), leave };
       },
       grpc: (text) => {
-        const { answer, cancel } = caller.call('Pay', text);
-        return { answer, leave: cancel };
+        const { response, cancel } = caller.call('Pay', text);
+        return { response, leave: cancel };
       },
       microservice: (text) => {
         const client = ClientProxyFactory.create(tcp);
-        const answer = lastValueFrom(client.send<unknown>('run', text)).finally(() => client.close());
-        return { answer, leave: () => client.close() };
+        const response = lastValueFrom(client.send<unknown>('run', text)).finally(() => client.close());
+        return { response, leave: () => client.close() };
       },
       socket: (text) => {
         const connected = sockets.connect(url);
         let hasLeft = false;
-        const answer = connected.then(async (client) => {
+        const response = connected.then(async (client) => {
           client.send('run', text);
           await eventually(() => hasLeft || client.events.length > 0);
           client.close();
           return client.events[0];
         });
-        return { answer, leave: () => (hasLeft = true) };
+        return { response, leave: () => (hasLeft = true) };
       },
     },
   };
 }
 
-function request(url: string, sent?: object): ClientCall & { answer: Promise<{ body: any }> } {
+function request(url: string, sent?: object): ClientCall & { response: Promise<{ body: any }> } {
   const client = new AbortController();
   // Otherwise, an app that closes would wait until the client closes the connection.
   const headers = { connection: 'close', 'content-type': 'application/json' };
   const init = sent === undefined ? {} : { method: 'POST', body: JSON.stringify(sent) };
-  const answer = fetch(url, { ...init, headers, signal: client.signal }).then(async (response) => {
-    const text = await response.text();
+  const response = fetch(url, { ...init, headers, signal: client.signal }).then(async (received) => {
+    const text = await received.text();
     const body: unknown = text.startsWith('{') ? JSON.parse(text) : text;
-    return { status: response.status, 'Retry-After': response.headers.get('retry-after') ?? undefined, body };
+    return { status: received.status, 'Retry-After': received.headers.get('retry-after') ?? undefined, body };
   });
-  return { answer, leave: () => client.abort() };
+  return { response, leave: () => client.abort() };
 }
 
 const NOTHING: MethodDecorator = () => undefined;

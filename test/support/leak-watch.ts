@@ -1,6 +1,6 @@
 import { Socket, type Server } from 'node:net';
 
-export type Channel = 'answers' | 'log lines' | 'errors';
+export type Channel = 'responses' | 'log lines' | 'errors';
 
 /** Secrets that no channel may contain: tokens of holders, and the passwords of tests. */
 const NOWHERE: readonly (readonly [what: string, form: RegExp])[] = [
@@ -14,13 +14,13 @@ const NOWHERE: readonly (readonly [what: string, form: RegExp])[] = [
  */
 const NOT_TO_CLIENTS: typeof NOWHERE = [['a key', /\bapp-[0-9a-f]{8}-[0-9a-f-]{27}:/]];
 
-/** Finds fields that our errors must not have in answers to clients. */
+/** Finds fields that our errors must not have in responses to clients. */
 const FIELDS_OF_ERRORS = /"code":"LOCK_.*"(key|keys|cause)":|"(key|keys|cause)":.*"code":"LOCK_/s;
 
-/** Longer texts are cut, because hostile clients may get long answers. */
+/** Longer texts are cut, because hostile clients may get long responses. */
 const MAX_LENGTH = 100_000;
 
-/** Proxies between a client and Redis. They send no answers of their own. */
+/** Proxies between a client and Redis. They send no responses of their own. */
 const relays = new WeakSet<Server>();
 
 export function isRelay(server: Server): void {
@@ -29,7 +29,7 @@ export function isRelay(server: Server): void {
 
 /** Checks everything that one spec file sends and logs, and collects the leaks. */
 export class LeakWatch {
-  readonly counts: Record<Channel, number> = { answers: 0, 'log lines': 0, errors: 0 };
+  readonly counts: Record<Channel, number> = { responses: 0, 'log lines': 0, errors: 0 };
   readonly #found: string[] = [];
 
   look(channel: Channel, whole: string): void {
@@ -52,11 +52,11 @@ export function watchServers(watch: LeakWatch): () => void {
   const sockets = Socket.prototype as unknown as SocketWrites;
   const { _write, _writev } = sockets;
   sockets._write = function (chunk, ...rest) {
-    if (answers(this)) watch.look('answers', textOf(chunk));
+    if (sendsResponses(this)) watch.look('responses', textOf(chunk));
     return _write.call(this, chunk, ...rest);
   };
   sockets._writev = function (chunks, ...rest) {
-    if (answers(this)) watch.look('answers', chunks.map(({ chunk }) => textOf(chunk)).join(''));
+    if (sendsResponses(this)) watch.look('responses', chunks.map(({ chunk }) => textOf(chunk)).join(''));
     return _writev.call(this, chunks, ...rest);
   };
   return () => void Object.assign(sockets, { _write, _writev });
@@ -69,7 +69,7 @@ interface SocketWrites {
   _writev(this: SocketWrites, chunks: readonly { readonly chunk: unknown }[], ...rest: readonly unknown[]): void;
 }
 
-function answers({ server }: SocketWrites): boolean {
+function sendsResponses({ server }: SocketWrites): boolean {
   return server !== undefined && server !== null && !relays.has(server);
 }
 

@@ -1,7 +1,7 @@
 import type { INestApplicationContext, ModuleMetadata } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { RedisLockModule, RedisLockService, type RedisLockModuleOptions } from 'nestjs-redis-lock';
-import { PATIENT } from './patience.mjs';
+import { LONG_TIMEOUTS } from './timeouts.mjs';
 import { RecordingLogger } from './recording-logger.js';
 import { closeLater, RootModule } from './root-module.js';
 import { uniqueKey } from './unique-key.js';
@@ -21,7 +21,7 @@ export async function startContext({ lock, imports = [], ...metadata }: NestCont
   const options = {
     connection: process.env.TEST_REDIS_URL ?? '',
     keyPrefix: `${uniqueKey('app')}:`,
-    ...PATIENT,
+    ...LONG_TIMEOUTS,
     ...lock,
   };
   const root = { module: RootModule, imports: [RedisLockModule.forRoot(options), ...imports], ...metadata };

@@ -10,14 +10,14 @@ import { sendCommand } from './send-command.js';
 
 /** A real Redis server for one test or one suite. */
 export interface RedisServer extends RedisProcess {
-  /** Freezes the process. Its connections stay open, but it does not answer. */
+  /** Freezes the process. Its connections stay open, but it does not reply. */
   pause(): void;
   resume(): void;
   /** Sends one command over its own connection. */
   command(...args: [string, ...(string | number)[]]): Promise<unknown>;
 }
 
-/** Starts a server on a free port of loopback and waits until it answers. */
+/** Starts a server on a free port of loopback and waits until it replies. */
 export async function startRedis(options: RedisProcessOptions = {}): Promise<RedisServer> {
   const binary = options.binary ?? requireRedisServer();
   const server = await startRedisProcess({ ...options, binary });

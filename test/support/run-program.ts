@@ -2,7 +2,7 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { cleanUp } from './clean-up.js';
 import { eventually } from './eventually.js';
-import { PATIENCE_MS } from './patience.mjs';
+import { HANG_TIMEOUT_MS } from './timeouts.mjs';
 
 /** A TypeScript program of the tests in a separate process. */
 export interface RunningProgram {
@@ -43,7 +43,7 @@ export function startProgram(path: string, args: readonly string[], env: Record<
   return {
     output: () => text,
     printed: async (wanted) => {
-      await eventually(() => wanted.test(text) || hasEnded(), PATIENCE_MS);
+      await eventually(() => wanted.test(text) || hasEnded(), HANG_TIMEOUT_MS);
       const found = wanted.exec(text)?.[0];
       if (found === undefined) throw new Error(`${path} ended without ${wanted}:\n${text}`);
       return found;

@@ -1,7 +1,7 @@
 import { spawn, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { eventually } from './eventually.js';
-import { PATIENCE_MS } from './patience.mjs';
+import { HANG_TIMEOUT_MS } from './timeouts.mjs';
 import { sendCommand } from './send-command.js';
 
 /** The running sample. */
@@ -39,7 +39,7 @@ export async function startSample(
   const exited = once(child, 'exit').then(([code]) => code as number | null);
   if (isGroup) endWithThisProcess(child, exited);
   const isSilent = (): boolean => child.exitCode === null && !text.includes('ctrl-c ends it.');
-  await eventually(() => !isSilent(), PATIENCE_MS).catch(() => send('SIGKILL'));
+  await eventually(() => !isSilent(), HANG_TIMEOUT_MS).catch(() => send('SIGKILL'));
   const url = /http:\/\/localhost:\d+/.exec(text)?.[0];
   if (url === undefined) throw new Error(`The sample did not start:\n${text}`);
   return {

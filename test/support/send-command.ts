@@ -1,9 +1,9 @@
 import { Redis } from 'ioredis';
-import { PATIENCE_MS } from './patience.mjs';
+import { HANG_TIMEOUT_MS } from './timeouts.mjs';
 
 /** Sends one command to the server at `url` over its own connection, without the clients of a test. */
 export async function sendCommand(url: string, ...[name, ...args]: [string, ...(string | number)[]]): Promise<unknown> {
-  const client: Redis = new Redis(url, { retryStrategy: () => null, commandTimeout: PATIENCE_MS });
+  const client: Redis = new Redis(url, { retryStrategy: () => null, commandTimeout: HANG_TIMEOUT_MS });
   client.on('error', () => undefined);
   try {
     return await client.call(name, ...args);

@@ -8,17 +8,17 @@ export interface EventStream<T> {
 /** Opens the stream at `url`. Resolves when the headers arrive, before the first event. */
 export async function openEvents<T>(url: string): Promise<EventStream<T>> {
   const abort = new AbortController();
-  const answer = await fetch(url, { headers: { accept: 'text/event-stream' }, signal: abort.signal });
+  const response = await fetch(url, { headers: { accept: 'text/event-stream' }, signal: abort.signal });
   const events: T[] = [];
-  collect(answer, events).catch((error: unknown) => {
+  collect(response, events).catch((error: unknown) => {
     if (!abort.signal.aborted) throw error;
   });
   return { events, close: () => abort.abort() };
 }
 
-async function collect<T>(answer: Response, events: T[]): Promise<void> {
+async function collect<T>(response: Response, events: T[]): Promise<void> {
   let rest = '';
-  for await (const text of answer.body?.pipeThrough(new TextDecoderStream()) ?? []) {
+  for await (const text of response.body?.pipeThrough(new TextDecoderStream()) ?? []) {
     const blocks = (rest + text).split('\n\n');
     rest = blocks.pop() ?? '';
     for (const block of blocks) {

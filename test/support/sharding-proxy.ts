@@ -26,7 +26,7 @@ export async function startShardingProxy(shards: readonly [Redis, Redis]): Promi
       for (const frame of frames.push(chunk)) {
         const words = wordsOf(frame);
         if (UNSUPPORTED.test((words[0] ?? '').toLowerCase())) return void socket.destroy();
-        const reply = answer(shards, words).then(encodeReply, (error: Error) => `-${error.message}\r\n`);
+        const reply = replyTo(shards, words).then(encodeReply, (error: Error) => `-${error.message}\r\n`);
         last = last.then(async () => void (socket.writable && socket.write(await reply)));
       }
     });
@@ -40,7 +40,7 @@ export async function startShardingProxy(shards: readonly [Redis, Redis]): Promi
   return (server.address() as AddressInfo).port;
 }
 
-async function answer(shards: readonly [Redis, Redis], [name = '', ...args]: readonly string[]): Promise<unknown> {
+async function replyTo(shards: readonly [Redis, Redis], [name = '', ...args]: readonly string[]): Promise<unknown> {
   const command = name.toLowerCase();
   const key = (command.startsWith('eval') ? args[2] : args[0]) ?? '';
   return shards[shardOf(key)].call(command, ...args);

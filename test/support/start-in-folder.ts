@@ -5,7 +5,7 @@ import { guard } from '../../sample/demo/redis/guardian.js';
 import { spawnServer } from '../../sample/demo/redis/spawn-server.js';
 import { cleanUp } from './clean-up.js';
 import { eventually } from './eventually.js';
-import { PATIENCE_MS } from './patience.mjs';
+import { HANG_TIMEOUT_MS } from './timeouts.mjs';
 
 /**
  * Starts a server program with a temporary folder as its `HOME`, and waits until it is ready. It ends with this process at
@@ -29,5 +29,5 @@ export async function startInFolder(
     guardian.kill('SIGKILL');
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
   });
-  await Promise.race([eventually(() => readFileSync(log, 'utf8').includes(ready), PATIENCE_MS), failed]);
+  await Promise.race([eventually(() => readFileSync(log, 'utf8').includes(ready), HANG_TIMEOUT_MS), failed]);
 }

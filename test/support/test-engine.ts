@@ -15,7 +15,7 @@ export interface TestEngine {
   /** The logged losses. */
   readonly losses: LockLostError[];
   readonly unconfirmed: unknown[];
-  acquire(key: string | readonly [string, ...string[]], terms?: Partial<AcquireOptions>): Promise<LockHandle>;
+  acquire(key: string | readonly [string, ...string[]], options?: Partial<AcquireOptions>): Promise<LockHandle>;
 }
 
 /**
@@ -43,8 +43,8 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
     wakeUpsFail: () => undefined,
   };
   const engine = new LockEngine({ store, clock, random, maxWaiters, quantum, shutdownGrace, log });
-  const acquire: TestEngine['acquire'] = async (key, terms = {}) =>
-    engine.acquire(typeof key === 'string' ? [key] : key, { ...DEFAULT_OPTIONS, ...terms });
+  const acquire: TestEngine['acquire'] = async (key, options = {}) =>
+    engine.acquire(typeof key === 'string' ? [key] : key, { ...DEFAULT_OPTIONS, ...options });
   const occupy: TestEngine['occupy'] = (key = 'a', ttl = 600_000) =>
     store.inner.acquire({ key, value: 'foreign', ttl, tokens: 1 });
   return { clock, store, engine, losses, unconfirmed, acquire, occupy };

@@ -1,5 +1,5 @@
 import { eventually } from './eventually.js';
-import { PATIENCE_MS } from './patience.mjs';
+import { HANG_TIMEOUT_MS } from './timeouts.mjs';
 import type { RedisServer } from './redis-server.js';
 
 type Server = Pick<RedisServer, 'command'>;
@@ -9,9 +9,9 @@ const MARK = 'followed';
 
 /** Waits until the replicas receive new data. The master may report a replica as online up to a second earlier. */
 export async function untilFollowed(master: Server, replicas: readonly Server[]): Promise<void> {
-  await eventually(() => master.command('SET', MARK, '1'), PATIENCE_MS);
+  await eventually(() => master.command('SET', MARK, '1'), HANG_TIMEOUT_MS);
   const hasIt = async (replica: Server): Promise<boolean> => (await replica.command('EXISTS', MARK)) === 1;
-  await eventually(async () => (await Promise.all(replicas.map(hasIt))).every(Boolean), PATIENCE_MS);
+  await eventually(async () => (await Promise.all(replicas.map(hasIt))).every(Boolean), HANG_TIMEOUT_MS);
   await master.command('DEL', MARK);
 }
 

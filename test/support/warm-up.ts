@@ -1,6 +1,6 @@
 import type { RedisLockService } from 'nestjs-redis-lock';
 import { eventually } from './eventually.js';
-import { WARM_UP } from './patience.mjs';
+import { WARM_UP } from './timeouts.mjs';
 
 /**
  * Connects, and loads the scripts of a lock, so the test does not have to wait for either. On a busy machine, a client

@@ -4,16 +4,16 @@ import type { Message } from '../harness/checker/history.js';
 import { startNode } from '../harness/servers/redis-node.js';
 import { Workers } from '../harness/workers/workers.js';
 import { eventually } from '../support/eventually.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 
 it('a lease that ends with its own deadline, while a hand-off has no answer, is not gone before its time', async () => {
   const [server, workers] = [await startNode(), new Workers()];
-  const options = { ttl: PATIENCE_MS, wait: PATIENCE_MS, renew: false };
+  const options = { ttl: HANG_TIMEOUT_MS, wait: HANG_TIMEOUT_MS, renew: false };
   const worker = await workers.start(server.url, { plan: { options, isQuick: false, handOffFor: 600 } });
   // The worker hands its lock off when its last write is accepted.
   worker.child.prependListener('message', ({ phase }: Message) => phase === 'end' && server.freeze());
   const sections = () => [...workers.history.sections.values()];
-  await eventually(() => sections().some(({ end }) => end?.lost?.reason === 'expired'), PATIENCE_MS);
+  await eventually(() => sections().some(({ end }) => end?.lost?.reason === 'expired'), HANG_TIMEOUT_MS);
   expect(check(workers.history).goneEarly.map(({ what }) => what)).toEqual([]);
   server.resume();
 });

@@ -44,7 +44,7 @@ describe.each([
   it.each(TRANSPORTS)('leaves the queue, and other clients stay in it (%s)', async (transport) => {
     const lock = await hybrid.locks.acquire('order');
     const gone = hybrid.call[transport]('gone');
-    watch(gone.answer);
+    watch(gone.response);
     await untilWaiting(hybrid.locks, 'order');
     const patient = hybrid.call[transport]('patient');
     await untilWaiting(hybrid.locks, 'order', 2);
@@ -52,20 +52,20 @@ describe.each([
     await untilWaiting(hybrid.locks, 'order');
     stage.work.open();
     await lock.release();
-    await patient.answer;
+    await patient.response;
     expect(stage.seen).toEqual(['patient']);
   });
 
   it.each(TRANSPORTS)('does not release the lock of its running handler (%s)', async (transport) => {
     const gone = hybrid.call[transport]('gone');
-    watch(gone.answer);
+    watch(gone.response);
     await stage.work.arrived();
     gone.leave();
     const patient = hybrid.call[transport]('patient');
     await untilWaiting(hybrid.locks, 'order');
     expect(stage.seen).toEqual(['gone']);
     stage.work.open();
-    await patient.answer;
+    await patient.response;
     expect(stage.work.mostInside).toBe(1);
   });
 });
@@ -83,10 +83,10 @@ it.each([
   'a shutdown lets a running call finish, and refuses a waiting one ($transport on $platform, GraphQL: $driver)',
   async ({ platform, driver, transport }) => {
     hybrid = await startHybridApp({ platform, driver, ...options });
-    // The answer may be lost, because Nest closes the connections of a microservice while handlers still run.
-    watch(hybrid.call[transport]('running').answer);
+    // The response may be lost, because Nest closes the connections of a microservice while handlers still run.
+    watch(hybrid.call[transport]('running').response);
     await stage.work.arrived();
-    const waiting = hybrid.call[transport]('waiting').answer;
+    const waiting = hybrid.call[transport]('waiting').response;
     await untilWaiting(hybrid.locks, 'order');
     const closed = watch(hybrid.app.close());
     const refusal: unknown = await waiting.catch((error: unknown) => error);

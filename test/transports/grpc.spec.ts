@@ -42,12 +42,12 @@ beforeAll(async () => {
   cleanUp(() => client.close());
 });
 
-/** `locked-handlers.spec.ts` has the call with one answer. */
+/** `locked-handlers.spec.ts` has the call with one response. */
 it.each([
   { method: 'Stream', free: [{ key: 'first' }, { key: 'second' }] },
   { method: 'Call', free: [] },
 ])('a gRPC client gets the code of a taken lock, but no key ($method)', async ({ method, free }) => {
-  const call = (): Promise<unknown> => client.stream(method, 'secret').answer;
+  const call = (): Promise<unknown> => client.stream(method, 'secret').response;
   const lock = await http.locks.acquire('order:secret');
   const error = withoutLeak(await rejection(call()), 'order:');
   await lock.release();

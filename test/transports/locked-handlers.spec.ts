@@ -29,31 +29,31 @@ describe.each([
     events = new Listening();
   });
 
-  const errorOf = async (answer: Promise<unknown>): Promise<string> =>
-    JSON.stringify(withoutLeak(await answer.catch((error: unknown) => error), 'order'));
+  const errorOf = async (response: Promise<unknown>): Promise<string> =>
+    JSON.stringify(withoutLeak(await response.catch((error: unknown) => error), 'order'));
 
-  it.each(TRANSPORTS)('takes its lock once, and releases it before the answer (%s)', async (transport) => {
-    const { answer } = hybrid.call[transport]('done');
+  it.each(TRANSPORTS)('takes its lock once, and releases it before the response (%s)', async (transport) => {
+    const { response } = hybrid.call[transport]('done');
     await work.arrived();
     expect(await hybrid.locks.inspect('order')).not.toBeNull();
     work.open();
-    expect(JSON.stringify(await answer)).toContain('done');
+    expect(JSON.stringify(await response)).toContain('done');
     expect(await hybrid.locks.inspect('order')).toBeNull();
     expect([events.on('held').length, events.on('released').length]).toEqual([1, 1]);
   });
 
   it.each(TRANSPORTS)('does not run if its lock is taken, and the client learns why (%s)', async (by) => {
     const lock = await hybrid.locks.acquire('order');
-    expect(await errorOf(hybrid.call[by]('done').answer)).toContain('LOCK_NOT_ACQUIRED');
+    expect(await errorOf(hybrid.call[by]('done').response)).toContain('LOCK_NOT_ACQUIRED');
     expect(work.arrivals).toBe(0);
     await lock.release();
   });
 
   it.each(TRANSPORTS)("returns an error after a loss, with onLost: 'reject' (%s)", async (transport) => {
-    const { answer } = hybrid.call[transport]('done');
+    const { response } = hybrid.call[transport]('done');
     await work.arrived();
     await hybrid.locks.forceRelease('order');
     work.open();
-    expect(await errorOf(answer)).toContain('LOCK_LOST');
+    expect(await errorOf(response)).toContain('LOCK_LOST');
   });
 });

@@ -20,10 +20,10 @@ describe.each([
     const decorator = WithLock(key) as MethodDecorator;
     const hybrid = await startHybridApp({ ...kind, run: async (text) => text, decorator });
     for (const transport of TRANSPORTS) {
-      const answer = JSON.stringify(await hybrid.call[transport]('text').answer.catch((error: unknown) => error));
-      expect([transport, answer]).toEqual([transport, expect.stringContaining('LOCK_KEY')]);
+      const response = JSON.stringify(await hybrid.call[transport]('text').response.catch((error: unknown) => error));
+      expect([transport, response]).toEqual([transport, expect.stringContaining('LOCK_KEY')]);
       // A GraphQL client cannot send an argument that the schema does not have.
-      expect([transport, BUG.test(answer)]).toEqual([transport, isBug || transport === 'graphql']);
+      expect([transport, BUG.test(response)]).toEqual([transport, isBug || transport === 'graphql']);
     }
     expect(hybrid.log.at('error')).toHaveLength(isBug ? TRANSPORTS.length : 1);
   });

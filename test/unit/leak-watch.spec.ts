@@ -15,10 +15,10 @@ describe('the search for leaks', () => {
   it.each<[string, Channel, string]>([
     ['a token', 'log lines', `held by ${TOKEN}`],
     ['a password', 'log lines', 'redis://:anything@redis.example'],
-    ['a key', 'answers', `"${PREFIXED}" is taken`],
+    ['a key', 'responses', `"${PREFIXED}" is taken`],
     ['a field of an error', 'errors', '{"cause":{},"code":"LOCK_BACKEND"}'],
     ['nothing', 'log lines', `The lock ${PREFIXED} is taken.`],
-    ['nothing', 'answers', '{"key":"order:1"}'],
+    ['nothing', 'responses', '{"key":"order:1"}'],
   ])('finds %s among the %s: %s', (what, channel, text) => {
     const watch = new LeakWatch();
     watch.look(channel, text);
@@ -30,13 +30,13 @@ describe('the search for leaks', () => {
 
     afterEach(() => expect(found()).toEqual([]));
 
-    it('for HTTP answers', async () => {
+    it('for HTTP responses', async () => {
       const server = createHttpServer((_, response) => response.end(TOKEN)).listen(0, '127.0.0.1');
       await once(server, 'listening');
       await (await fetch(`http://127.0.0.1:${(server.address() as AddressInfo).port}`)).text();
       server.closeAllConnections();
       server.close();
-      expect(found().join()).toContain('a token among the answers');
+      expect(found().join()).toContain('a token among the responses');
     });
 
     it('for all data that servers send, except for relays of Redis', async () => {

@@ -24,7 +24,7 @@ const throwing = Object.defineProperty(new Error('other'), 'cause', {
   },
 });
 
-/** `docs/answers.long.spec.ts` has an `AbortError` of Node. */
+/** `docs/error-responses.long.spec.ts` has an `AbortError` of Node. */
 describe('the lock error as which an error counts', () => {
   it.each<[string, unknown]>([
     ['the cause of a cause', because(because(loss))],

@@ -2,7 +2,7 @@ import { Redis } from 'ioredis';
 import { Redis as Redis5 } from 'ioredis5';
 import type { Connection } from 'nestjs-redis-lock';
 import { createCluster, createSentinel } from 'redis';
-import { lend } from '../../support/lend.js';
+import { useAppClient } from '../../support/use-app-client.js';
 import type { TopologyName, TopologyOf } from '../../harness/servers/start-topology.js';
 
 /** A way to pass a connection to an app. */
@@ -32,11 +32,11 @@ const OPTIONS: Kind = { name: 'options', open: (connection) => connection };
  */
 export const KINDS: { readonly [Name in TopologyName]: readonly Kind<TopologyOf<Name>['connection']>[] } = {
   single: [
-    { name: 'ioredis 6', open: (url) => lend(new Redis(url, { disconnectTimeout: 100 })) },
+    { name: 'ioredis 6', open: (url) => useAppClient(new Redis(url, { disconnectTimeout: 100 })) },
     {
       name: 'ioredis 5, settings that do not suit locks',
       keyPrefix: UNSUITABLE.keyPrefix,
-      open: (url) => lend(new Redis5(url, { disconnectTimeout: 100, ...UNSUITABLE })),
+      open: (url) => useAppClient(new Redis5(url, { disconnectTimeout: 100, ...UNSUITABLE })),
     },
   ],
   sentinel: [OPTIONS, { name: 'node-redis', open: sentinelOfNodeRedis }],
@@ -48,7 +48,7 @@ export const KINDS: { readonly [Name in TopologyName]: readonly Kind<TopologyOf<
         createCluster({ rootNodes: cluster.map((socket) => ({ socket })), nodeAddressMap: natMap }),
     },
   ],
-  quorum: [OPTIONS, { name: 'ioredis 5', open: (urls) => urls.map((url) => lend(new Redis5(url))) }],
+  quorum: [OPTIONS, { name: 'ioredis 5', open: (urls) => urls.map((url) => useAppClient(new Redis5(url))) }],
 };
 
 export function sentinelOfNodeRedis(connection: TopologyOf<'sentinel'>['connection']): Connection {

@@ -83,9 +83,9 @@ async function openWorld(
   scale: number,
 ): Promise<World> {
   const contexts: NestContext[] = [];
-  const lent: Redis[] = [];
+  const appClients: Redis[] = [];
   const logIn = (username: string): void =>
-    lent.forEach(({ options }) => Object.assign(options, { username, password: 'any' }));
+    appClients.forEach(({ options }) => Object.assign(options, { username, password: 'any' }));
   const commandTimeout = COMMAND_TIMEOUT * scale;
   const open = async (connection: Connection | readonly Connection[], shutdownGrace: number): Promise<NestContext> => {
     const context = await startContext({ lock: { connection, keyPrefix: PREFIX, shutdownGrace, commandTimeout } });
@@ -95,7 +95,7 @@ async function openWorld(
   };
   const openApp = async (kind: Kind, index: number): Promise<App> => {
     const connection = kind.open(throughProxies(topology.connection, proxies));
-    lent.push(connection as Redis);
+    appClients.push(connection as Redis);
     if (user !== undefined) logIn(user);
     const [{ locks }, leaving] = [await open(connection, CLOSE_GRACE), await open(connection, LEAVE_GRACE)];
     return { kind, locks, leaving, outside: (outside[index] as NestContext).locks };

@@ -88,9 +88,9 @@ const FAULTS: readonly NetworkFault[] = named({
   'slow greetings': {
     ...slow,
     begin: (proxy, { scaled }) => {
-      proxy.greetAfter(scaled(SLOW));
+      proxy.delayHandshake(scaled(SLOW));
       proxy.cut();
-      return () => proxy.greetAfter(0);
+      return () => proxy.delayHandshake(0);
     },
   },
   'slow names': {

@@ -9,7 +9,7 @@ import { spawnServer } from '../../../sample/demo/redis/spawn-server.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { eventually } from '../../support/eventually.js';
 import { noteStart } from '../../support/note-start.js';
-import { PATIENCE_MS } from '../../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 import { sendCommand } from '../../support/send-command.js';
 
 const ATTEMPTS = 5;
@@ -32,7 +32,7 @@ export const untilServers = <T>(ask: () => T | Promise<T>): Promise<T> =>
   eventually(async () => {
     await sleep(REST_MS);
     return ask();
-  }, PATIENCE_MS);
+  }, HANG_TIMEOUT_MS);
 
 interface Running {
   readonly pid: number;
@@ -79,7 +79,7 @@ async function launchProcess(binary: string, args: readonly string[], folder: st
     await exited;
   };
   try {
-    await Promise.race([failed, eventually(isOurs, PATIENCE_MS)]);
+    await Promise.race([failed, eventually(isOurs, HANG_TIMEOUT_MS)]);
   } catch (error) {
     await kill();
     throw error;

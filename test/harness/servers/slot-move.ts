@@ -1,5 +1,5 @@
 import { eventually } from '../../support/eventually.js';
-import { PATIENCE_MS } from '../../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 import type { ClusterNode } from './redis-cluster.js';
 import type { RedisNode } from './redis-node.js';
 
@@ -34,7 +34,7 @@ export class SlotMove {
       // On a busy machine, the target may not answer in time. Then the keys may be on both servers.
       await eventually(
         () => source.node.command('MIGRATE', host, port, '', 0, MIGRATE_MS, 'REPLACE', 'KEYS', ...keys),
-        PATIENCE_MS,
+        HANG_TIMEOUT_MS,
       );
       moved.push(...keys);
     }

@@ -1,6 +1,6 @@
 import { eventually } from '../../support/eventually.js';
 import { cleanUp } from '../../support/clean-up.js';
-import { PATIENCE_MS } from '../../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 import { compileOnce } from '../../support/run-compiled.js';
 import { History } from '../checker/history.js';
 import { Register } from '../checker/tokens.js';
@@ -44,7 +44,7 @@ export class Workers {
       register: this.#register,
     });
     this.#started.push(worker);
-    await Promise.race([worker.exited, eventually(() => worker.isReady, PATIENCE_MS)]);
+    await Promise.race([worker.exited, eventually(() => worker.isReady, HANG_TIMEOUT_MS)]);
     if (!worker.isReady) throw new Error('The worker ended before it was ready.');
     return worker;
   }

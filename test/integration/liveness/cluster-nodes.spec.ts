@@ -5,10 +5,10 @@ import type { RedisNode } from '../../harness/servers/redis-node.js';
 import { watchDelay } from '../../support/delay.js';
 import { eventually } from '../../support/eventually.js';
 import { startContext, type NestContext } from '../../support/nest-context.js';
-import { PATIENCE_MS } from '../../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 
 /** The lease outlasts every limit, so the test fails if a caller has to wait for its end. */
-const TERMS = { ttl: 30_000, wait: PATIENCE_MS, backendWait: PATIENCE_MS };
+const TERMS = { ttl: 30_000, wait: HANG_TIMEOUT_MS, backendWait: HANG_TIMEOUT_MS };
 /** What a lost wake-up may cost, plus a wake-up and a try. */
 const FREE_MS = 2_000 + 100;
 /** Less than the shortest time after which a process looks by itself, which is a second. */
@@ -72,14 +72,14 @@ describe('if the Cluster node that would wake a process', () => {
     const found = await eventually(async () => {
       const inboxes = await Promise.all(nodes.map((node) => node.command('PUBSUB', 'CHANNELS', channels)));
       return nodes.find((_, index) => (inboxes[index] as string[]).length > 0);
-    }, PATIENCE_MS);
+    }, HANG_TIMEOUT_MS);
     return found as RedisNode;
   };
   /** Releases a lock after `meanwhile`. The waiting process has to get it within `limit`. */
   const handOver = async (key: string, limit: number, meanwhile: () => unknown): Promise<void> => {
     const lock = await holder.locks.acquire(key, TERMS);
     const next = waiter.locks.acquire(key, TERMS);
-    await eventually(async () => (await holder.locks.inspect(key))?.waitingProcesses === 1, PATIENCE_MS);
+    await eventually(async () => (await holder.locks.inspect(key))?.waitingProcesses === 1, HANG_TIMEOUT_MS);
     await meanwhile();
     const delay = watchDelay(...cluster.nodes.flatMap(({ state, url }) => (state === 'running' ? [url] : [])));
     await lock.release();
@@ -97,18 +97,18 @@ describe('if the Cluster node that would wake a process', () => {
       await waiter.locks.acquire(key, { ...TERMS, wait: 200 }).catch(() => undefined);
     expect(waiter.log.at('warn')).toContainEqual(expect.stringContaining(text));
   };
-  const openInbox = async (): Promise<RedisNode> => {
+  const openSubscriber = async (): Promise<RedisNode> => {
     let node: RedisNode | undefined;
     // Connections that only receive grants do not subscribe to the news.
     const find = async (): Promise<unknown> => (node = await inboxBeside(undefined, '*inbox*news'));
-    await handOver(await keyOf(() => true), PATIENCE_MS, find);
+    await handOver(await keyOf(() => true), HANG_TIMEOUT_MS, find);
     return node as RedisNode;
   };
 
   it.each(['killed', 'frozen'])(
     'is %s, the lock is taken within two seconds, another node sends the next wake-ups, and the log names the node',
     async (name) => {
-      const struck = await openInbox();
+      const struck = await openSubscriber();
       const key = await keyOf((master) => master !== struck);
       // Otherwise all masters refuse all commands while one of them is replaced.
       for (const node of cluster.nodes) await node.command('CONFIG', 'SET', 'cluster-require-full-coverage', 'no');
@@ -134,7 +134,7 @@ describe('if the Cluster node that would wake a process', () => {
     const takenKeys = new Map<RedisNode, string>();
     for (const tag of ['{a}', '{b}', '{c}']) {
       const master = await cluster.ownerOf(`lock:${tag}`);
-      await master.command('SET', `lock:${tag}`, 'a program', 'PX', PATIENCE_MS);
+      await master.command('SET', `lock:${tag}`, 'a program', 'PX', HANG_TIMEOUT_MS);
       await expect(waiter.locks.acquire(tag, { ...TERMS, wait: 200 })).rejects.toThrow();
       takenKeys.set(master, tag);
     }
@@ -154,7 +154,7 @@ describe('if the Cluster node that would wake a process', () => {
   });
 
   it('becomes a replica that still answers, the new master sends the wake-ups', async () => {
-    const struck = await openInbox();
+    const struck = await openSubscriber();
     const key = await keyOf((master) => master === struck);
     await handOver(key, WOKEN_MS, () => cluster.replace(struck));
     await handOver(key, WOKEN_MS, () => inboxBeside(struck));

@@ -7,9 +7,9 @@ import { startBareCluster } from '../../support/bare-cluster.js';
 import { watchDelay, type Delay } from '../../support/delay.js';
 import { eventually } from '../../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../../support/fault-proxy.js';
-import { lend } from '../../support/lend.js';
+import { useAppClient } from '../../support/use-app-client.js';
 import { startContext, type NestContext } from '../../support/nest-context.js';
-import { PATIENCE_MS } from '../../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 import type { RedisServer } from '../../support/redis-server.js';
 
 const TERMS = { ttl: 60_000, wait: 60_000 };
@@ -31,7 +31,7 @@ describe('a process that waits for a lock on a Cluster', () => {
     server = await startBareCluster();
     proxy = await startFaultProxy(server.port);
     delay = watchDelay(server.url);
-    observer = lend(new Redis(server.port));
+    observer = useAppClient(new Redis(server.port));
   });
 
   const start = (connection: Connection): Promise<NestContext> =>
@@ -54,7 +54,7 @@ describe('a process that waits for a lock on a Cluster', () => {
     await eventually(async () => {
       const queued = ((await server.command('ZRANGE', queue, 0, -1)) as string[]).filter(isQueued);
       return queued.length === KILLED + 1 && Date.now() >= lock.acquiredAt + holdFor;
-    }, PATIENCE_MS);
+    }, HANG_TIMEOUT_MS);
     await lock.release();
     const free = performance.now();
     await (await next).release();
@@ -67,7 +67,7 @@ describe('a process that waits for a lock on a Cluster', () => {
   const asked = (): Promise<number> => count('commandstats', /cmdstat_evalsha:calls=(\d+)/u);
   const untilAsked = async (times: number): Promise<void> => {
     const before = await asked();
-    await eventually(async () => (await asked()) >= before + times, PATIENCE_MS);
+    await eventually(async () => (await asked()) >= before + times, HANG_TIMEOUT_MS);
   };
 
   it.each<[string, () => Connection]>([
@@ -85,7 +85,7 @@ describe('a process that waits for a lock on a Cluster', () => {
     const [holder, waiter] = [await start(connect()), await start(connect())];
     const lock = await holder.locks.acquire('b', TERMS);
     const next = waiter.locks.acquire('b', TERMS);
-    await eventually(async () => (await holder.locks.inspect('b'))?.waitingProcesses === 1, PATIENCE_MS);
+    await eventually(async () => (await holder.locks.inspect('b'))?.waitingProcesses === 1, HANG_TIMEOUT_MS);
     // By then, it has all of its connections.
     await untilAsked(2);
     // If the server stands still for a moment, the module tries another connection.

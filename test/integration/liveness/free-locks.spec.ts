@@ -8,10 +8,10 @@ import { blockEventLoop } from '../../support/block-event-loop.js';
 import { watchDelay, type Delay } from '../../support/delay.js';
 import { eventually } from '../../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../../support/fault-proxy.js';
-import { lend } from '../../support/lend.js';
+import { useAppClient } from '../../support/use-app-client.js';
 import { startContext, type NestContext } from '../../support/nest-context.js';
-import { PATIENCE_MS } from '../../support/patience.mjs';
-import { redirectInbox } from '../../support/redirect-inbox.js';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
+import { redirectSubscriber } from '../../support/redirect-subscriber.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
 
 /**
@@ -46,14 +46,14 @@ describe('a free lock that callers wait for', () => {
   const open = (lock: RedisLockModuleOptions = {}): Promise<NestContext> =>
     startContext({ lock: { connection: server.url, keyPrefix: 'lock:', shutdownGrace: 0, ...lock } });
   const queued = async ({ locks }: NestContext, count: number, key = 'a'): Promise<void> =>
-    void (await eventually(async () => (await locks.inspect(key))?.waitingProcesses === count, PATIENCE_MS));
+    void (await eventually(async () => (await locks.inspect(key))?.waitingProcesses === count, HANG_TIMEOUT_MS));
   /** Checks that a lock which was released at `free` was taken in time. */
   const judge = (free: number, limit = FREE_MS): void =>
     expect(performance.now() - free).toBeLessThan(delay.limit(limit, free));
 
   it('is taken within two seconds by a process whose inbox connection is half-open, which then replaces it', async () => {
     const url = `${server.url}/1`;
-    const client = redirectInbox(lend(new Redis(url)), proxy.url);
+    const client = redirectSubscriber(useAppClient(new Redis(url)), proxy.url);
     const [holder, waiter] = [
       await open({ connection: url }),
       await open({ connection: client, commandTimeout: COMMAND_MS }),
@@ -96,14 +96,14 @@ describe('a free lock that callers wait for', () => {
 
   it('goes to the next process within two seconds if the first one is frozen, or killed while a program listens to all channels', async () => {
     const [one, two] = [await open(), await open()];
-    const listener = lend(new Redis(server.url));
+    const listener = useAppClient(new Redis(server.url));
     /** Releases the lock after `act` has frozen or killed the worker, which is the first in the queue. */
     const passOver = async (lock: Lock, act: () => unknown, wait = TERMS.wait): Promise<void> => {
       await queued(one, 1);
       const next = two.locks.acquire('a', { ...TERMS, wait });
       await queued(one, 2);
       // Only after a long hold are callers without a time limit woken too.
-      await eventually(() => wait < Infinity || Date.now() >= lock.acquiredAt + 2_000, PATIENCE_MS);
+      await eventually(() => wait < Infinity || Date.now() >= lock.acquiredAt + 2_000, HANG_TIMEOUT_MS);
       await act();
       await lock.release();
       const free = performance.now();
@@ -114,7 +114,7 @@ describe('a free lock that callers wait for', () => {
     const worker = await workers.start(server.url);
     await passOver(lock, () => worker.kill('SIGSTOP'), Infinity);
     worker.kill('SIGCONT');
-    await eventually(() => worker.got > 0, PATIENCE_MS);
+    await eventually(() => worker.got > 0, HANG_TIMEOUT_MS);
     await listener.psubscribe('*');
     await passOver(await one.locks.acquire('a', TERMS), () => {
       worker.kill('SIGKILL');
@@ -132,7 +132,7 @@ describe('a free lock that callers wait for', () => {
       await sleep(5);
       got += lock === null ? 0 : 1;
       return got === 3;
-    }, PATIENCE_MS);
+    }, HANG_TIMEOUT_MS);
     expect(crowd.got).toBeGreaterThan(got);
     expect(crowd.failures).toEqual([]);
   });

@@ -5,7 +5,7 @@ import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { RedisLockModule, RedisLockService, type LockOptions } from 'nestjs-redis-lock';
 import { eventually } from '../../support/eventually.js';
-import { PATIENCE_MS } from '../../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage = runInNewContext('gc') as () => void;
@@ -61,9 +61,9 @@ await locks.withLock('shared with its caller', { ttl: TTL }, () =>
 await eventually(() => {
   collectGarbage();
   return warnings.length === 5;
-}, PATIENCE_MS);
+}, HANG_TIMEOUT_MS);
 // Without the clean-up, the process would renew these leases for as long as it lives.
 for (const key of ['acquired', 'tried', 'read by nobody else', 'shared with its caller'])
-  await (await locks.acquire(key, { wait: PATIENCE_MS })).release();
+  await (await locks.acquire(key, { wait: HANG_TIMEOUT_MS })).release();
 console.log(JSON.stringify({ warnings, ofNode, isHeld: held.isHeld && reader.isHeld, reason: String(signal.reason) }));
 await app.close();

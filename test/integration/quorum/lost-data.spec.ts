@@ -4,7 +4,7 @@ import { startIndependentServers } from '../../harness/servers/independent-serve
 import type { RedisNode } from '../../harness/servers/redis-node.js';
 import { eventually } from '../../support/eventually.js';
 import { startContext } from '../../support/nest-context.js';
-import { PATIENCE_MS } from '../../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 
 /** A lock is on two of three servers if the third one was still taken when its holder asked. */
 describe('a lock on a bare majority', () => {
@@ -20,7 +20,7 @@ describe('a lock on a bare majority', () => {
     const { nodes, connection } = await startIndependentServers();
     servers = nodes;
     ({ locks } = await startContext({ lock: { connection, keyPrefix: 'lock:', shutdownGrace: 0 } }));
-    lock = await locks.acquire('k', { ttl: PATIENCE_MS });
+    lock = await locks.acquire('k', { ttl: HANG_TIMEOUT_MS });
     // The process renews its leases when its inbox opens. That must not put the lock back on the third server.
     for (const server of servers)
       await eventually(async () => ((await server.command('PUBSUB', 'CHANNELS')) as string[]).length > 0);

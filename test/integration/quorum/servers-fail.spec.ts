@@ -3,7 +3,7 @@ import { startIndependentServers, type IndependentServers } from '../../harness/
 import { watchDelay, type Delay } from '../../support/delay.js';
 import { eventually } from '../../support/eventually.js';
 import { startContext, type NestContext } from '../../support/nest-context.js';
-import { PATIENCE_MS } from '../../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 import { rejection, watch } from '../../support/watch.js';
 
 /** What a wake-up and a try take on an idle machine. */
@@ -59,15 +59,15 @@ describe('three independent servers', () => {
     });
     // The last try may begin right before `backendWait` is over, and has its own time limit.
     expect(performance.now() - begin).toBeLessThan(delay.limit(2_000 + 1_000 + ROUND_TRIPS_MS, begin));
-    const again = watch(two.locks.acquire('free', { wait: PATIENCE_MS, backendWait: PATIENCE_MS }));
+    const again = watch(two.locks.acquire('free', { wait: HANG_TIMEOUT_MS, backendWait: HANG_TIMEOUT_MS }));
     for (const server of gone) server.resume();
     const back = performance.now();
     const recovery = watchDelay(...topology.connection);
-    await eventually(() => again.state === 'fulfilled', PATIENCE_MS);
+    await eventually(() => again.state === 'fulfilled', HANG_TIMEOUT_MS);
     expect(performance.now() - back).toBeLessThan(recovery.limit(FREE_MS + 1_000 + ROUND_TRIPS_MS, back));
     await again.value?.release();
     for (const server of topology.nodes)
-      await eventually(async () => (await server.command('EXISTS', 'lock:held', 'lock:free')) === 0, PATIENCE_MS);
+      await eventually(async () => (await server.command('EXISTS', 'lock:held', 'lock:free')) === 0, HANG_TIMEOUT_MS);
   });
 
   it('grant nothing while two of them may have forgotten a lock, and say for how long', async () => {
@@ -77,7 +77,7 @@ describe('three independent servers', () => {
       return /may have forgotten locks for another (\d+) ms/u.exec(message)?.[1];
     };
     // First, they check for five seconds whether another process is about to set up new servers.
-    const ms = Number(await eventually(refusal, PATIENCE_MS));
+    const ms = Number(await eventually(refusal, HANG_TIMEOUT_MS));
     expect(ms).toBeGreaterThan(0);
     expect(ms).toBeLessThanOrEqual(30_000);
   });

@@ -8,7 +8,7 @@ import { LockTestServer, RedisLockTestingModule } from 'nestjs-redis-lock/testin
 import { applyDecorators } from '../../support/apply-decorators.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { deferred } from '../../support/deferred.js';
-import { PATIENT } from '../../support/patience.mjs';
+import { LONG_TIMEOUTS } from '../../support/timeouts.mjs';
 import { RecordingLogger } from '../../support/recording-logger.js';
 import { closeLater, RootModule } from '../../support/root-module.js';
 import { uniqueKey } from '../../support/unique-key.js';
@@ -21,7 +21,7 @@ export type DecoratorOptions = Parameters<typeof OnOneReplica>[1];
 export type LockModules = (options: RedisLockModuleOptions) => DynamicModule;
 
 export function modulesOn(connection: RedisLockModuleOptions['connection']): LockModules {
-  const shared = { connection, keyPrefix: `${uniqueKey('app')}:`, shutdownGrace: 0, ...PATIENT };
+  const shared = { connection, keyPrefix: `${uniqueKey('app')}:`, shutdownGrace: 0, ...LONG_TIMEOUTS };
   return (options) => RedisLockModule.forRoot({ ...shared, ...options });
 }
 

@@ -49,9 +49,9 @@ export class QuorumRefusalWatch {
   }
 
   /** Whether the error rests on a reply to an attempt that was made for this caller. */
-  #hasOwnReply({ keys = [], patience = 0, begin }: Waiting): boolean {
+  #hasOwnReply({ keys = [], wait = 0, begin }: Waiting): boolean {
     const { now, weather } = this.init;
-    if (patience === 0) return true;
+    if (wait === 0) return true;
     // A caller that waits for several keys gives way in a tie, and counts that key as taken from then on.
     if (keys.length > 1) return false;
     // The servers have to reply twice: for an earlier caller of the process, and for this one.
@@ -66,7 +66,7 @@ export class QuorumRefusalWatch {
   #isBehindWaiter(waiting: Waiting, key: string): boolean {
     for (const other of this.init.waitings) {
       if (other === waiting || other.process !== waiting.process || other.keys?.includes(key) !== true) continue;
-      if (other.patience !== 0 || (waiting.patience !== 0 && this.#blocked.has(other))) return true;
+      if (other.wait !== 0 || (waiting.wait !== 0 && this.#blocked.has(other))) return true;
     }
     return false;
   }

@@ -9,7 +9,7 @@ import { useClient } from './use-client.mjs';
  * handle the errors of its own commands.
  */
 const READER = { slotsRefreshInterval: 200, retryDelayOnFailover: 20, redisOptions: { disconnectTimeout: 20 } };
-const PATIENCE_MS = 400;
+const READ_TIMEOUT_MS = 400;
 const LOOK_MS = 500;
 
 /** Three masters with a replica each. */
@@ -28,7 +28,7 @@ export async function openCluster({ servers, topology, history, keys }) {
     eval: (script, count, key, ...args) => at(key, (client) => client.eval(script, count, key, ...args)),
   };
 
-  const read = (key) => Promise.race([reader.get(STORED_PREFIX + key).catch(() => undefined), sleep(PATIENCE_MS)]);
+  const read = (key) => Promise.race([reader.get(STORED_PREFIX + key).catch(() => undefined), sleep(READ_TIMEOUT_MS)]);
 
   const keysIn = (ranges) =>
     keys.filter((key) => ranges.some(([from, to]) => from <= slots.get(key) && slots.get(key) <= to));

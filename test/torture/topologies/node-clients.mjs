@@ -1,6 +1,6 @@
 import { Redis } from 'ioredis';
 
-const PATIENCE_MS = 400;
+const COMMAND_TIMEOUT_MS = 400;
 const RETRY_MS = 20;
 
 /** A permanent connection to each node. Its commands fail soon if the node does not answer, and are not sent again. */
@@ -13,7 +13,7 @@ export class NodeClients {
         enableReadyCheck: false,
         enableOfflineQueue: false,
         maxRetriesPerRequest: 0,
-        commandTimeout: PATIENCE_MS,
+        commandTimeout: COMMAND_TIMEOUT_MS,
         retryStrategy: () => RETRY_MS,
         disconnectTimeout: RETRY_MS,
       });

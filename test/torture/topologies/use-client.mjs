@@ -1,7 +1,7 @@
 import { Redis } from 'ioredis';
 
 /** A frozen node accepts the connection and does not answer. */
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 
 /** Runs `action` with its own connection. No command is sent twice. */
 export async function useClient(url, action) {
@@ -13,12 +13,12 @@ export async function useClient(url, action) {
   });
   client.on('error', () => undefined); // Commands fail too.
   // Commands under way fail with their connection.
-  const patience = setTimeout(() => client.disconnect(), PATIENCE_MS);
+  const hangTimer = setTimeout(() => client.disconnect(), TIMEOUT_MS);
   try {
     await client.connect();
     return await action(client);
   } finally {
-    clearTimeout(patience);
+    clearTimeout(hangTimer);
     client.disconnect();
   }
 }

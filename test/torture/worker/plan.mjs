@@ -47,7 +47,7 @@ export function makePlan(random, keyCount) {
 }
 
 /** The next call of a caller that wants a lock with a long lease. It waits longer, and comes less often. */
-export function makePatientPlan(random, keys, longTtl) {
+export function makeLongWaitPlan(random, keys, longTtl) {
   const isMinHeld = random.chance(0.2);
   return {
     way: random.weighted(WAYS),

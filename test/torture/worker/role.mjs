@@ -3,13 +3,13 @@ import { Caller } from '../../harness/workers/caller.mjs';
 import { LEADS } from '../keys.mjs';
 import { randomFrom } from '../random.mjs';
 import { runForLead } from './candidate.mjs';
-import { makePatientPlan, makePlan } from './plan.mjs';
+import { makeLongWaitPlan, makePlan } from './plan.mjs';
 import { planSharing } from './sharing-plan.mjs';
 import { makeTicketPlan, planHandOff } from './ticket-plan.mjs';
 
 /** Starts callers that use all options of the package at random. */
 export async function begin({ locks, pulse, worker, startCaller }, settings) {
-  const { callers, patientCallers, keyCount, longKeys, longTtl, shortTtl, handsOff, permits } = settings;
+  const { callers, longWaitCallers, keyCount, longKeys, longTtl, shortTtl, handsOff, permits } = settings;
   const random = randomFrom(settings.seed);
   const fork = () => randomFrom(random.below(2 ** 31));
   /** An older version refuses options that it does not know. Its callers do without them. */
@@ -31,8 +31,8 @@ export async function begin({ locks, pulse, worker, startCaller }, settings) {
   };
   startCallers(callers, handOff(share((own) => makePlan(own, keyCount))));
   startCallers(
-    patientCallers,
-    share((own) => makePatientPlan(own, longKeys, longTtl)),
+    longWaitCallers,
+    share((own) => makeLongWaitPlan(own, longKeys, longTtl)),
   );
 
   const ofTickets = fork();

@@ -30,7 +30,7 @@ describe('LeaderElection: candidates', () => {
 
   it('report a permanent failure once, and again only after they have led', async () => {
     const refuse = (reason: string): void =>
-      world.store.answer('acquire', () => Promise.reject(broken({ transient: false, cause: new Error(reason) })));
+      world.store.intercept('acquire', () => Promise.reject(broken({ transient: false, cause: new Error(reason) })));
     const stage = new Checkpoint();
     const led = lead(() => stage.pass());
     const reported = (): string[] => log.leadRefused.mock.calls.map(([, error]) => (error as Error).message);
@@ -42,7 +42,7 @@ describe('LeaderElection: candidates', () => {
     refuse('NOPERM other');
     await world.clock.advance(10_000);
     expect(reported()).toHaveLength(2);
-    world.store.answer('acquire');
+    world.store.intercept('acquire');
     await world.clock.advance(1_000);
     expect(stage.inside).toBe(1);
     refuse('NOPERM other');

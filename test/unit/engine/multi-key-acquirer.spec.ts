@@ -44,7 +44,7 @@ describe('a lock on several keys', () => {
   it('names the key that could not be extended or released', async () => {
     const lock = await world.acquire(['a', 'b', 'c'], { ttl: TTL });
     for (const method of ['renew', 'release'] as const)
-      world.store.answer(method, ({ key }, run) => (key === 'b' ? Promise.reject(broken()) : run()));
+      world.store.intercept(method, ({ key }, run) => (key === 'b' ? Promise.reject(broken()) : run()));
     expect(await rejection(lock.extend())).toMatchObject({ ...aboutB, code: 'LOCK_BACKEND' });
     expect(await rejection(lock.release())).toMatchObject({ ...aboutB, code: 'LOCK_BACKEND' });
   });
@@ -84,7 +84,7 @@ describe('a lock on several keys', () => {
 
   it('fails with LockNotAcquiredError, not LockBackendError, if its time ends while it moves on to the taken key', async () => {
     await world.occupy('b');
-    world.store.answer('acquire', async (_, run) => {
+    world.store.intercept('acquire', async (_, run) => {
       await sleep(60);
       return run();
     });
@@ -97,7 +97,7 @@ describe('a lock on several keys', () => {
 it('a signal ends the wait for several keys, even during the last step', async () => {
   const { clock, store, acquire } = testEngine();
   // All keys are taken by then.
-  store.answer('renewQuantum', silence);
+  store.intercept('renewQuantum', silence);
   const controller = new AbortController();
   const lock = watch(acquire(['a', 'b'], { wait: 5_000, signal: controller.signal }));
   await clock.advance(100);
@@ -110,7 +110,7 @@ it('a signal ends the wait for several keys, even during the last step', async (
 it('a failure during the last step costs an attempt, not the lock', async () => {
   const { store, acquire } = testEngine();
   let failures = 0;
-  store.answer('renewQuantum', (_, run) => ((failures += 1) === 1 ? Promise.reject(broken()) : run()));
+  store.intercept('renewQuantum', (_, run) => ((failures += 1) === 1 ? Promise.reject(broken()) : run()));
   expect(await acquire(['a', 'b'])).toMatchObject({ isHeld: true });
   expect(failures).toBe(2);
 });
@@ -120,7 +120,7 @@ it.each([
   [100, 'LOCK_NOT_ACQUIRED', 'its first try has that time too'],
 ])('if the last step gets no reply, a caller with wait: %d gets %s: %s', async (wait, code) => {
   const { clock, store, acquire } = testEngine();
-  store.answer('renewQuantum', silence);
+  store.intercept('renewQuantum', silence);
   const lock = watch(acquire(['a', 'b'], { wait }));
   await clock.advance(store.commandTimeout);
   await clock.settle();
@@ -133,12 +133,12 @@ it.each([
 ])('of two callers that try once at the same moment, one gets all keys: %s', async (_, isOneServer) => {
   const [one, other] = twoProcesses();
   const refuse = () => Promise.reject(broken({ transient: false }));
-  if (!isOneServer) for (const { store } of [one, other]) store.answer('reserve', refuse);
+  if (!isOneServer) for (const { store } of [one, other]) store.intercept('reserve', refuse);
   const { clock } = one;
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => clock.setTimer(ms, resolve));
   /** Redis executes the commands of a process after these delays, in ms. The replies take longer. */
   const delay = ({ store }: TestEngine, delays: Readonly<Record<string, number>>): void =>
-    store.answer('acquire', async ({ key }, run) => {
+    store.intercept('acquire', async ({ key }, run) => {
       await sleep(delays[key] ?? 0);
       const reply = await run();
       await sleep(10);
@@ -156,7 +156,7 @@ it.each([0, 10_000])('a failed attempt keeps nobody from a free key, with wait: 
   const { clock } = one;
   await one.occupy('b');
   for (const method of ['acquire', 'acquireOrQueue'] as const)
-    one.store.answer(method, async (_, run) => {
+    one.store.intercept(method, async (_, run) => {
       const reply = await run();
       await new Promise<void>((resolve) => clock.setTimer(10, resolve));
       return reply;

@@ -14,10 +14,10 @@ describe('after the store has reconnected', () => {
   });
 
   it('a caller that waits for Redis tries again at once', async () => {
-    world.store.answer('acquire', () => Promise.reject(broken()));
+    world.store.intercept('acquire', () => Promise.reject(broken()));
     const waiter = watch(world.acquire('a'));
     await world.clock.advance(1_000);
-    world.store.answer('acquire');
+    world.store.intercept('acquire');
     const before = world.store.of('acquire').length;
     await settle();
     expect([waiter.state, world.store.of('acquire').length]).toEqual(['pending', before]);
@@ -37,15 +37,15 @@ describe('after the store has reconnected', () => {
   });
 
   it('a caller whose attempt was in flight and failed tries again at once', async () => {
-    world.store.answer('acquire', () => Promise.reject(broken()));
+    world.store.intercept('acquire', () => Promise.reject(broken()));
     const waiter = watch(world.acquire('a'));
     await world.clock.advance(100);
     let fail: (error: Error) => void = () => undefined;
-    world.store.answer('acquire', () => new Promise((_, reject) => (fail = reject)));
+    world.store.intercept('acquire', () => new Promise((_, reject) => (fail = reject)));
     const before = world.store.of('acquire').length;
     while (world.store.of('acquire').length === before) await world.clock.advance(10);
     world.store.reconnects();
-    world.store.answer('acquire');
+    world.store.intercept('acquire');
     fail(broken());
     await settle();
     expect(waiter.state).toBe('fulfilled');

@@ -54,7 +54,7 @@ describe('extend()', () => {
   describe('that fails', () => {
     /** Loses the replies to renewals: of all keys, or of `only` one. */
     const loseReplies = (only?: string): void =>
-      world.store.answer('renew', async ({ key }, run) => {
+      world.store.intercept('renew', async ({ key }, run) => {
         const outcome = await run();
         if (only !== undefined && key !== only) return outcome;
         throw broken({ applied: 'unknown' });
@@ -74,7 +74,7 @@ describe('extend()', () => {
       // Less than the rest of the lease.
       await world.clock.advance(TTL / 2);
       expect(lock.isHeld).toBe(true);
-      world.store.answer('renew');
+      world.store.intercept('renew');
       await world.clock.advance(TTL / 2);
       for (const each of lock.keys) {
         const left = (await world.store.inner.inspect(each))?.ttl;
@@ -93,7 +93,7 @@ describe('extend()', () => {
       loseReplies();
       const error = await rejection(call(lock));
       expect(error).toMatchObject({ message: expect.stringContaining(`Lock "a" could not be ${what}: `) });
-      world.store.answer('renew');
+      world.store.intercept('renew');
       await world.clock.advance(TTL / 10);
       expect((await stored())?.ttl).toBeLessThanOrEqual(TTL);
       expect(lock.isHeld).toBe(true);
@@ -103,7 +103,7 @@ describe('extend()', () => {
       const lock = await world.acquire('a', { ttl: TTL });
       const next = world.acquire('a', { ttl: TTL });
       const arrival = deferred();
-      world.store.answer('renew', (_, run) => arrival.promise.then(run));
+      world.store.intercept('renew', (_, run) => arrival.promise.then(run));
       const extended = rejection(lock.extend(60_000));
       await lock.release();
       const held = await next;

@@ -22,7 +22,7 @@ describe('backendWait', () => {
   let world: TestEngine;
 
   const become = (state: Phase[0]): void => {
-    for (const method of ['acquire', 'acquireOrQueue'] as const) world.store.answer(method, RULES[state]);
+    for (const method of ['acquire', 'acquireOrQueue'] as const) world.store.intercept(method, RULES[state]);
   };
 
   beforeEach(() => {
@@ -83,7 +83,7 @@ describe('backendWait', () => {
     const waiter = watch(world.acquire('a', { wait: 60_000, backendWait: 100 }));
     await world.clock.advance(1);
     let reply: (outcome: AcquireOutcome) => void = () => undefined;
-    world.store.answer('acquire', () => new Promise((resolve) => (reply = resolve)));
+    world.store.intercept('acquire', () => new Promise((resolve) => (reply = resolve)));
     await world.clock.advance(98);
     world.clock.ring(Infinity);
     reply({ status: 'taken', remaining: 600_000, holderWakesQueue: false });

@@ -40,14 +40,14 @@ describe('a caller that waits for a key', () => {
       const lock = await world.acquire('a');
       const waiter = watch(world.acquire('a', { wait: 300, ttl: 5_000 }));
       await world.clock.advance(200);
-      world.store.answer('acquireOrQueue', silence);
+      world.store.intercept('acquireOrQueue', silence);
       await lock.release();
       await world.clock.advance(100);
       expect(waiter.error).toMatchObject({ code: 'LOCK_NOT_ACQUIRED', waitedMs: 300, retryAfterMs: 200 });
     });
 
     it('is cut short by a permanent failure', async () => {
-      world.store.answer('acquire', () => Promise.reject(broken({ transient: false })));
+      world.store.intercept('acquire', () => Promise.reject(broken({ transient: false })));
       const waiters = [1, 2, 3].map(() => watch(world.acquire('a', { wait: 60_000 })));
       await world.clock.advance(10);
       expect(waiters.map(({ error }) => error?.code)).toEqual(Array(3).fill('LOCK_BACKEND'));
@@ -68,7 +68,7 @@ describe('a caller that waits for a key', () => {
     const waiter = watch(other.acquire('a', { wait: 150 }));
     await other.clock.advance(100);
     // The reply to its next attempt arrives after it has given up.
-    other.store.answer('acquireOrQueue', (_, run) =>
+    other.store.intercept('acquireOrQueue', (_, run) =>
       run().then((outcome) => new Promise((resolve) => other.clock.setTimer(100, () => resolve(outcome)))),
     );
     other.store.reconnects();
@@ -108,10 +108,10 @@ describe('a caller that waits for a key', () => {
       await holder.acquire('a', { ttl: 600_000 });
       void other.acquire('a', { wait: Infinity });
       await other.clock.advance(100);
-      other.store.answer('acquireOrQueue', () => Promise.reject(broken({ applied })));
+      other.store.intercept('acquireOrQueue', () => Promise.reject(broken({ applied })));
       other.store.reconnects();
       await other.clock.settle();
-      other.store.answer('acquireOrQueue');
+      other.store.intercept('acquireOrQueue');
       await other.clock.advance(500);
       other.store.calls.length = 0;
       await other.clock.advance(10_000);
@@ -119,7 +119,7 @@ describe('a caller that waits for a key', () => {
     });
 
     it('is no shorter while the store is down', async () => {
-      world.store.answer('acquire', () => Promise.reject(broken()));
+      world.store.intercept('acquire', () => Promise.reject(broken()));
       void world.acquire('a', { wait: Infinity, backendWait: Infinity });
       await world.clock.advance(10_000);
       world.store.calls.length = 0;

@@ -30,11 +30,11 @@ describe('callers of one process that want the same key', () => {
       await world.clock.advance(1_000);
       return tries.map(({ error }) => error?.code);
     };
-    world.store.answer('acquire', silence);
+    world.store.intercept('acquire', silence);
     expect(await codes()).toEqual(['LOCK_BACKEND', 'LOCK_BACKEND']);
-    world.store.answer('acquire', () => Promise.reject(broken()));
+    world.store.intercept('acquire', () => Promise.reject(broken()));
     expect(await codes()).toEqual(['LOCK_BACKEND', 'LOCK_BACKEND']);
-    world.store.answer('acquire');
+    world.store.intercept('acquire');
     await world.occupy();
     expect(await codes()).toEqual(['LOCK_NOT_ACQUIRED', 'LOCK_NOT_ACQUIRED']);
     // The engine removes values that the silent store may have received some more times.

@@ -16,7 +16,7 @@ describe('sharing a key with other processes', () => {
 
   it('no caller waits for Redis if the time of a quantum ends before its tokens do', async () => {
     const sleep = (ms: number) => new Promise<void>((resolve) => world.clock.setTimer(ms, resolve));
-    world.store.answer('renewQuantum', (_, run) => sleep(3).then(run));
+    world.store.intercept('renewQuantum', (_, run) => sleep(3).then(run));
 
     const first = await world.acquire('a');
     const servedAt: number[] = [];

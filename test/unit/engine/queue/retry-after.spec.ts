@@ -57,7 +57,7 @@ describe('the estimate when to try again', () => {
   it('is no longer than the rest of the lease', async () => {
     await holds(20_000);
     await world.clock.advance(100);
-    world.store.answer('renew', () => new Promise(() => undefined));
+    world.store.intercept('renew', () => new Promise(() => undefined));
     await world.clock.advance(25_000);
     const ms = await estimate();
     expect(ms).toBeGreaterThan(0);

@@ -10,7 +10,7 @@ describe.each([0, 1, 49, 70])('a caller with wait: %d, and a round trip of 50 ms
 
   const answerAll = (rule: Rule): void => {
     for (const method of ['acquire', 'acquireOrQueue', 'reserve', 'replace', 'renewQuantum'] as const) {
-      world.store.answer(method, rule);
+      world.store.intercept(method, rule);
     }
   };
 

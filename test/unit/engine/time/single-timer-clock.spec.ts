@@ -155,12 +155,12 @@ describe('SingleTimerClock', () => {
 });
 
 it('a cleared timer does not keep its caller in memory until the next full garbage collection', async () => {
-  const [hooks, program] = ['../../../support/register-ts.mjs', '../../../support/cleared-alarms.ts'].map(
+  const [hooks, program] = ['../../../support/register-ts.mjs', '../../../support/cleared-timers.ts'].map(
     (path) => new URL(path, import.meta.url).pathname,
   ) as [string, string];
   // With little room for young objects, V8 soon moves those that survive to the old ones.
   const args = ['--max-semi-space-size=1', '--min-semi-space-size=1', '--import', hooks, program];
-  const { printed } = startProgram('cleared-alarms.ts', args, {});
+  const { printed } = startProgram('cleared-timers.ts', args, {});
   expect(Number(await printed(/(?<=kept )\d+(?= bytes)/u))).toBeLessThan(50);
 });
 

@@ -1,11 +1,11 @@
 import type { Grant, LockStore } from '../../lib/engine/store/lock-store.interface.js';
 import { eventually } from '../support/eventually.js';
 
-/** What the inbox of a store has received: the keys for which it was woken, and grants. */
+/** What the subscriber of a store has received: the keys for which it was woken, and grants. */
 export type Received = (string | Grant)[];
 
-/** Opens the inbox of a store. Messages are added to the returned list. */
-export async function openInbox(store: LockStore): Promise<Received> {
+/** Opens the subscriber of a store. Messages are added to the returned list. */
+export async function openSubscriber(store: LockStore): Promise<Received> {
   const received: Received = [];
   let isOpen = false;
   store.subscribe({

@@ -78,8 +78,8 @@ const ROWS: readonly Row[] = [
   { title: 'WebSockets (event `exception`)', by: 'socket', code: 'data.code' },
 ];
 
-const at = (answer: unknown, path: string): any =>
-  path.split('.').reduce<any>((value, name) => value?.[name] as unknown, answer);
+const at = (response: unknown, path: string): any =>
+  path.split('.').reduce<any>((value, name) => value?.[name] as unknown, response);
 
 /** For each row, the errors that clients received, by code. */
 const received = ROWS.map((): Record<string, unknown> => ({}));
@@ -103,17 +103,17 @@ describe.each([
   it.each(rows.flatMap((row) => LOCK_CODES.map((errorCode) => ({ ...row, errorCode }))))(
     'reaches a client of $title as $errorCode, without key and cause',
     async ({ by, code, errorCode, index }) => {
-      const answer = await hybrid.call[by](errorCode).answer.catch((error: unknown) => error);
-      expect(at(withoutLeak(answer, 'order:'), code)).toBe(errorCode);
+      const response = await hybrid.call[by](errorCode).response.catch((error: unknown) => error);
+      expect(at(withoutLeak(response, 'order:'), code)).toBe(errorCode);
       const row = received[index]!;
-      expect(answer).toEqual(row[errorCode] ?? answer);
-      row[errorCode] = answer;
+      expect(response).toEqual(row[errorCode] ?? response);
+      row[errorCode] = response;
     },
   );
 
   it.each(rows)('reaches a client of $title as LOCK_LOST if work ended because of it', async ({ by, code }) => {
-    const answer = await hybrid.call[by](ABORTED).answer.catch((error: unknown) => error);
-    expect(at(withoutLeak(answer, 'order:'), code)).toBe('LOCK_LOST');
+    const response = await hybrid.call[by](ABORTED).response.catch((error: unknown) => error);
+    expect(at(withoutLeak(response, 'order:'), code)).toBe('LOCK_LOST');
   });
 
   it('is only logged as an error if it is a bug in the app', () => {

@@ -8,17 +8,17 @@ export interface Faults {
   /** Milliseconds, in each direction. */
   delay: number;
   /** Milliseconds from the begin of a connection to its first reply. */
-  greeting: number;
+  handshakeDelay: number;
   /** Replies wait here before they pass. */
   replies: Checkpoint | undefined;
   lost: Count;
   doubled: Count;
-  answer: Answer | undefined;
-  readonly listeners: Set<{ readonly text: string; readonly tell: (command: string) => void }>;
+  fakeReply: FakeReply | undefined;
+  readonly listeners: Set<{ readonly text: string; readonly notify: (command: string) => void }>;
 }
 
 /** What commands with this text get instead of their reply. */
-interface Answer {
+interface FakeReply {
   readonly reply: string;
   readonly text: string;
 }
@@ -32,17 +32,17 @@ interface Count {
 /** What happens to a reply. `lose`: the connection breaks instead. */
 type Fate = 'pass' | 'lose' | { readonly replacement: string };
 
-/** Sent in place of a command that the proxy answers. Its reply is replaced, so replies stay in the order of the commands. */
+/** Sent in place of a command to which the proxy replies. Its reply is replaced, so replies stay in the order of the commands. */
 const PING = '*1\r\n$4\r\nPING\r\n';
 
 /** One connection of a client through the proxy. */
-export class FaultyLink {
+export class FaultySession {
   /** Only of this connection, until its end. */
-  answer: Answer | undefined;
+  fakeReply: FakeReply | undefined;
   readonly #client: Socket;
   readonly #upstream: Socket;
   readonly #faults: Faults;
-  /** What will happen to the replies of the commands that are under way. */
+  /** What will happen to the replies of the commands that are in flight. */
   readonly #fates: Fate[] = [];
   #isHalfOpen = false;
   #hasSubscribed = false;
@@ -54,7 +54,7 @@ export class FaultyLink {
     const [requests, replies] = [new RespFrames(), new RespFrames()];
     const [toServer, toClient] = [
       new Lane(this.#upstream, faults),
-      new Lane(client, faults, performance.now() + faults.greeting),
+      new Lane(client, faults, performance.now() + faults.handshakeDelay),
     ];
     client.on('data', (chunk) =>
       inOnePiece(this.#upstream, () => requests.push(chunk).forEach((frame) => this.#onRequest(frame, toServer))),
@@ -93,12 +93,12 @@ export class FaultyLink {
     const { listeners } = this.#faults;
     const command = frame.toLowerCase();
     if (command.includes('\r\nsubscribe\r\n')) this.#hasSubscribed = true;
-    for (const { text, tell } of [...listeners]) if (command.includes(text.toLowerCase())) tell(frame);
+    for (const { text, notify } of [...listeners]) if (command.includes(text.toLowerCase())) notify(frame);
     const { mode, lost, doubled } = this.#faults;
-    const answer = this.answer ?? this.#faults.answer;
+    const fakeReply = this.fakeReply ?? this.#faults.fakeReply;
     if (mode === 'black-hole' || this.#isHalfOpen) return;
-    if (answer !== undefined && command.includes(answer.text.toLowerCase())) {
-      this.#fates.push({ replacement: answer.reply });
+    if (fakeReply !== undefined && command.includes(fakeReply.text.toLowerCase())) {
+      this.#fates.push({ replacement: fakeReply.reply });
       return toServer.send(PING);
     }
     this.#fates.push(meets(lost, command) ? 'lose' : 'pass');

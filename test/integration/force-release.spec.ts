@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import type { Lock, LockLostError, LockOptions, RedisLockModuleOptions, RedisLockService } from 'nestjs-redis-lock';
 import { eventually } from '../support/eventually.js';
 import { startContext, type NestContext } from '../support/nest-context.js';
-import { PLACES } from '../support/places.js';
+import { BACKENDS } from '../support/backends.js';
 import { uniqueKey } from '../support/unique-key.js';
 
 const KINDS: Record<string, LockOptions> = {
@@ -15,7 +15,7 @@ const KINDS: Record<string, LockOptions> = {
 };
 
 /** `liveness/cluster-resharding.spec.ts` tries it while a slot moves. Without a message, the holder would only notice at its next renewal, with the reason `expired` or `stolen`. */
-describe.each(Object.entries(PLACES))('forceRelease() on %s', (where, open) => {
+describe.each(Object.entries(BACKENDS))('forceRelease() on %s', (where, open) => {
   let contexts: NestContext[];
   let one: RedisLockService;
   let other: RedisLockService;

@@ -6,7 +6,7 @@ import { SingleTimerClock } from '../../lib/engine/time/single-timer-clock.js';
 const WAITING = 500;
 const CALLERS = 200_000;
 
-/** A caller whose alarm is cleared when its turn comes. */
+/** A caller whose timer is cleared when its turn comes. */
 class Caller {
   readonly data = new Map<string, string>();
   readonly timer: Timer;
@@ -28,10 +28,10 @@ function pass(): number {
   let kept = 0;
   let last = oldBytes();
   for (let count = 0; count < CALLERS; count += 1) {
-    const place = count % WAITING;
-    waiting[place]?.leave();
-    waiting[place] = new Caller(clock);
-    if (place > 0) continue;
+    const index = count % WAITING;
+    waiting[index]?.leave();
+    waiting[index] = new Caller(clock);
+    if (index > 0) continue;
     const now = oldBytes();
     // A full collection makes the space smaller.
     kept += Math.max(0, now - last);

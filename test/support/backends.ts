@@ -3,7 +3,7 @@ import { startIndependentServers } from '../harness/servers/independent-servers.
 import { startBareCluster } from './bare-cluster.js';
 
 /** Where an app can have its locks. Each starts what it needs, and returns the connection. */
-export const PLACES: Record<string, () => Promise<NonNullable<RedisLockModuleOptions['connection']>>> = {
+export const BACKENDS: Record<string, () => Promise<NonNullable<RedisLockModuleOptions['connection']>>> = {
   'one server': async () => process.env.TEST_REDIS_URL ?? '',
   'a quorum': async () => (await startIndependentServers()).connection,
   'a Cluster': async () => ({ cluster: [{ host: '127.0.0.1', port: (await startBareCluster()).port }] }),

@@ -14,7 +14,7 @@ import {
 import { of } from 'rxjs';
 import { Checkpoint } from '../support/checkpoint.js';
 import { PLATFORMS, startHttpApp, type HttpApp } from '../support/http-app.js';
-import { PATIENCE_MS } from '../support/patience.mjs';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { untilWaiting } from '../support/until-waiting.js';
 
 const stage = { work: new Checkpoint() };
@@ -223,7 +223,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     const release = await http.takeAsStranger('taken');
     for (const path of ['taken/plain', 'free/lost-at-once']) {
       const answer = fetch(`${http.url}/busy/${path}`).then((response) => response.text());
-      const timeUp = sleep(PATIENCE_MS, 'still open', { ref: false });
+      const timeUp = sleep(HANG_TIMEOUT_MS, 'still open', { ref: false });
       expect([path, await Promise.race([answer.catch(() => 'cut off'), timeUp])]).not.toEqual([path, 'still open']);
     }
     await release();

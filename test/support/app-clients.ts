@@ -12,7 +12,7 @@ export const clientsLike = (connection: unknown): ClientFactory =>
   clientFactoryWith(endpointOf({ connection: connection as Connection }) as ServerEndpoint);
 
 /** The clients that a store derives from an app's client, by library and version. The app's client never connects. */
-export const LENT_CLIENTS: Record<string, (url: string) => ClientFactory> = {
+export const APP_CLIENTS: Record<string, (url: string) => ClientFactory> = {
   'ioredis 6': (url) => clientsLike(new Redis(url, { lazyConnect: true })),
   'ioredis 5': (url) => clientsLike(new Redis5(url, { lazyConnect: true })),
   'node-redis 6': (url) => clientsLike(createClient({ url })),

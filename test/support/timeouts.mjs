@@ -2,9 +2,9 @@
 // within minutes. Limits that prove something are in their tests, and grow with the delay that delay.ts measures.
 
 /** For another process to start, to end or to print something. */
-export const PATIENCE_MS = 120_000;
+export const HANG_TIMEOUT_MS = 120_000;
 
-/** For a whole test or hook. Longer than `PATIENCE_MS`, whose error says what the test was waiting for. */
+/** For a whole test or hook. Longer than `HANG_TIMEOUT_MS`, whose error says what the test was waiting for. */
 export const TEST_LIMIT_MS = 300_000;
 
 /** For a test or program that computes for more than a minute on an idle machine. */
@@ -15,5 +15,5 @@ export const HEAVY_WORK_LIMIT_MS = 900_000;
  */
 export const WARM_UP = { backendWait: 10_000 };
 
-/** Options of the module in tests. On a busy machine, Redis may take longer than the default to answer a command. */
-export const PATIENT = { commandTimeout: 10_000, defaults: WARM_UP };
+/** Options of the module in tests. On a busy machine, Redis may take longer than the default to reply to a command. */
+export const LONG_TIMEOUTS = { commandTimeout: 10_000, defaults: WARM_UP };
