@@ -103,7 +103,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     }
   });
 
-  it('tells a screen reader what the charts show of each minute', async () => {
+  it('describes each minute of the charts to a screen reader', async () => {
     await app.locks.withLock('report:2', async () => undefined);
     await open();
     for (const name of ['waited', 'held']) {

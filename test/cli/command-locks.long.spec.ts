@@ -20,7 +20,7 @@ beforeEach(async () => {
 });
 
 describe('list', () => {
-  it('tells held locks from released keys and ticks, hides foreign values, and says when it is cut', async () => {
+  it('distinguishes held locks from released keys and ticks, hides foreign values, and says when the list is truncated', async () => {
     await locks.acquire('held', LONG);
     await (await locks.acquire('kept', { ...LONG, minHold: 600_000 })).release();
     await (await locks.acquire('job@timer', { ...LONG, minHold: 600_000, metadata: 'tick 5' })).release();
@@ -114,7 +114,7 @@ describe('release', () => {
     expect(await server.command('EXISTS', 'lock:a')).toBe(1);
   });
 
-  it('releases a shared lock that was renewed while it was asking', async () => {
+  it('releases a shared lock that was renewed during the confirmation prompt', async () => {
     const lock = await locks.acquire('a', { ...LONG, permits: 2 });
     const answer = await untilAsked(['release', 'a'], env);
     const before = await server.command('GET', 'lock:a');

@@ -71,7 +71,7 @@ describe.each(TOPOLOGIES)('the command on the topology %s, with the least ACL an
     expect(await runJson(['inspect', 'order:1', ...flags], env)).toEqual({ code: 1, lock: null });
   });
 
-  it('does not release a holder that came while it was asking', async () => {
+  it('does not release a holder that acquired the lock during the confirmation prompt', async () => {
     const first = await locks.acquire('order:3', LONG);
     const answer = await untilAsked(['release', 'order:3', ...flags], env);
     await first.release();

@@ -20,7 +20,7 @@ const RECHECK_AFTER = 100;
 /** Processes of older versions take turns with this key, and believe the note beside it. */
 const TURN = `${keyOf({ clientPrefix: '', prefix: 'lock:' }, '', 'offers')}-turn`;
 
-describe('while a RedisStore is connected, it finds out', () => {
+describe('the endpoint watcher of a connected RedisStore', () => {
   let server: RedisServer;
   /** The name of the server. */
   let proxy: FaultProxy;
@@ -63,7 +63,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     proxy = await startFaultProxy(() => behind.port);
   });
 
-  it('that its name still leads to the same server. No command is lost, and no message is missed', async () => {
+  it('loses no command and no message while the host name leads to the same server', async () => {
     const store = await open(clientsLike(proxy.url));
     const checks = count('\r\ndel\r\n');
     const woken: string[] = [];
@@ -81,7 +81,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     expect(events).toEqual(woken);
   });
 
-  it('that, with three commands for each check, and leaves no key behind', async () => {
+  it('sends three commands for each check, and leaves no key behind', async () => {
     await open(clientsLike(proxy.url));
     const [commands, checks] = [count('\r\n'), count('\r\ndel\r\n')];
     await eventually(() => checks.times >= 10);
@@ -90,7 +90,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     await eventually(async () => (await server.command('DBSIZE')) === 0);
   });
 
-  it('that the name of all processes leads to another server', async () => {
+  it('moves all processes when their host name leads to another server', async () => {
     const next = await startRedis();
     for (let each = 0; each < 5; each += 1) await open(clientsLike(proxy.url));
     await Promise.all(
@@ -104,7 +104,7 @@ describe('while a RedisStore is connected, it finds out', () => {
   it.each([
     ['nothing has moved', 'same'],
     ['their server has moved', 'moved'],
-  ])('that for itself, although processes of an older version note that %s', async (_, found) => {
+  ])('runs its own check, although processes of an older version note that %s', async (_, found) => {
     await server.command('MSET', TURN, '', `${TURN}-note`, found);
     const checks = count('\r\ndel\r\n');
     await open(clientsLike(proxy.url));
@@ -116,7 +116,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     expect(await server.command('MGET', TURN, `${TURN}-note`)).toEqual(['', found]);
   });
 
-  it('that for itself, while the processes of another app stay, and leaves them no note', async () => {
+  it('moves its own process while those of another app stay, and leaves them no note', async () => {
     const next = await startRedis();
     const staying = await open(clientsLike(server.url), RECHECK_AFTER / 5);
     const onReconnect = jest.fn();
@@ -138,30 +138,33 @@ describe('while a RedisStore is connected, it finds out', () => {
     ['app{', ''],
     ['app{', '}'],
     ['{app}', ''],
-  ])('on a Cluster that nothing has moved, with the prefixes %j and %j', async (clientPrefix, keyPrefix) => {
-    behind = await startBareCluster();
-    const address = { host: '127.0.0.1', port: Number(new URL(proxy.url).port) };
-    const read = () => ({ keyPrefix: clientPrefix });
-    const clients = new ClusterClientFactory({
-      kind: 'cluster',
-      isAppClient: false,
-      read,
-      startNodes: [address],
-      addressMap: () => address,
-    });
-    const store = new RedisStore({ clients, keyPrefix, recheckAfter: RECHECK_AFTER });
-    cleanUp(() => store.close());
-    await store.acquire({ key: 'a', value: 'mine', ttl: TTL, tokens: 1 });
-    const onReconnect = jest.fn();
-    store.onReconnect(onReconnect);
+  ])(
+    'does not reconnect to a Cluster that has not moved, with the prefixes %j and %j',
+    async (clientPrefix, keyPrefix) => {
+      behind = await startBareCluster();
+      const address = { host: '127.0.0.1', port: Number(new URL(proxy.url).port) };
+      const read = () => ({ keyPrefix: clientPrefix });
+      const clients = new ClusterClientFactory({
+        kind: 'cluster',
+        isAppClient: false,
+        read,
+        startNodes: [address],
+        addressMap: () => address,
+      });
+      const store = new RedisStore({ clients, keyPrefix, recheckAfter: RECHECK_AFTER });
+      cleanUp(() => store.close());
+      await store.acquire({ key: 'a', value: 'mine', ttl: TTL, tokens: 1 });
+      const onReconnect = jest.fn();
+      store.onReconnect(onReconnect);
 
-    const checks = count('\r\ndel\r\n');
-    await eventually(() => checks.times >= 3);
-    expect(onReconnect).not.toHaveBeenCalled();
-    expect(await behind.command('INFO', 'errorstats')).not.toContain('CROSSSLOT');
-  });
+      const checks = count('\r\ndel\r\n');
+      await eventually(() => checks.times >= 3);
+      expect(onReconnect).not.toHaveBeenCalled();
+      expect(await behind.command('INFO', 'errorstats')).not.toContain('CROSSSLOT');
+    },
+  );
 
-  it('that its name leads to another server', async () => {
+  it('notices that the host name leads to another server', async () => {
     const next = await startRedis();
     const store = await open(clientsLike(proxy.url));
     await acquire('a');
@@ -172,7 +175,7 @@ describe('while a RedisStore is connected, it finds out', () => {
   });
 
   it.each(['other addresses', 'the same addresses'])(
-    'that the names of the start nodes lead to another Cluster with %s',
+    'notices that the names of the start nodes lead to another Cluster with %s',
     async (addresses) => {
       const [present, next] = [await startBareCluster(), await startBareCluster()];
       behind = present;
@@ -196,7 +199,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     },
   );
 
-  it('that the app has changed the login', async () => {
+  it('notices that the app has changed the login', async () => {
     for (const user of ['app', 'next']) await grant(server, LEAST_ACL.server, user);
     // This process keeps its login, and checks more often.
     await open(clientsLike(urlFor(server, 'app')), RECHECK_AFTER / 5);
@@ -208,7 +211,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     expect(await store.acquire({ key: 'a', value: 'mine', ttl: TTL, tokens: 1 })).toMatchObject({ status: 'acquired' });
   });
 
-  it('what the user may do, and whether the server may evict locks', async () => {
+  it('rechecks the ACL permissions of the user, and whether the server may evict locks', async () => {
     await grant(server, LEAST_ACL.server, 'app');
     await server.command('ACL', 'SETUSER', 'app', '+info');
     await open(clientsLike(urlFor(server, 'app')));
@@ -222,14 +225,14 @@ describe('while a RedisStore is connected, it finds out', () => {
     expect(await acquire('c')).toMatchObject({ status: 'acquired' });
   });
 
-  it('that both connections have died silently', async () => {
+  it('notices that both connections have died silently', async () => {
     await open(clientsLike(proxy.url));
     proxy.halfOpen();
     await eventually(() => events.includes('reconnected') && events.at(-1) === 'open');
     await isHeard(server);
   });
 
-  it('nothing about a Cluster after it was closed, although a check may be due', async () => {
+  it('sends nothing to a Cluster after the store was closed, although a check may be due', async () => {
     behind = await startBareCluster();
     const startNodes = [{ host: '127.0.0.1', port: Number(new URL(proxy.url).port) }];
     const store = makeRedisStore({
@@ -241,7 +244,7 @@ describe('while a RedisStore is connected, it finds out', () => {
     expect(commands.times).toBe(0);
   });
 
-  it('nothing from a connection that is refused', async () => {
+  it('keeps the present connection if the server refuses a new one', async () => {
     await grant(server, LEAST_ACL.server, 'app');
     await open(clientsLike(urlFor(server, 'app')));
     await server.command('ACL', 'SETUSER', 'app', 'resetpass', '>other');

@@ -62,7 +62,7 @@ export const GUARANTEES: readonly Guarantee[] = [
       [LONG_WAITS, 'within 2 s after DEL or a lost wake-up with a wait of 60,000 ms'],
       LONG_SLEEP,
       [FREE_LOCKS, 'goes to the next process within two seconds if the first one is frozen, or killed'],
-      [FREE_LOCKS, 'is taken within two seconds by a process whose inbox connection is half-open'],
+      [FREE_LOCKS, 'is taken within two seconds by a process whose subscriber connection is half-open'],
       SIMULATION,
     ],
   },
@@ -118,7 +118,7 @@ export const GUARANTEES: readonly Guarantee[] = [
   {
     line: 'A free permit goes to a waiting caller within 2 s',
     proofs: [
-      [GUARANTEES_SPEC, 'gives a free place to the next process within 2 s if the first one is frozen'],
+      [GUARANTEES_SPEC, 'gives a free permit to the next process within 2 s if the first one is frozen'],
       ['simulation/queue-in-redis.spec.ts', 'keeps readers out for a second on a Cluster'],
       SIMULATION,
     ],

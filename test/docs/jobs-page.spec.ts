@@ -66,7 +66,7 @@ describe('the nightly export', () => {
     expect(log.at('warn')).toContainEqual(expect.stringMatching(/has missed its tick .* Redis does not work/u));
   });
 
-  it('is not made up for after all replicas were down, and the log has the line of the page', async () => {
+  it('is not caught up on after all replicas were down, and the log has the line that the page quotes', async () => {
     const exportOrders = jest.fn(async () => {});
     await stop(await start(NightlyExport, { exportOrders }));
 

@@ -165,7 +165,7 @@ describe.each(PLATFORMS)('an error because a lock is taken or lost, on $platform
     return { http: response.status, ...withoutLeak((await response.json()) as object) };
   };
 
-  it('gets the same answer from the service as from the decorator, unless the app answers on purpose', async () => {
+  it('gets the same response from the service as from the decorator, unless the app sends its own', async () => {
     await start();
     expect(await ask('service')).toMatchObject({ http: 409, code: 'LOCK_NOT_ACQUIRED' });
     expect(await ask('service')).toEqual(await ask('decorator'));
@@ -201,7 +201,7 @@ describe.each(PLATFORMS)('an error because a lock is taken or lost, on $platform
     withoutLeak(JSON.stringify(caught), KEY);
   });
 
-  it('is answered if only one of several lock modules has the filter', async () => {
+  it('gets its response even if only one of several lock modules has the filter', async () => {
     await start({
       imports: [RedisLockModule.forRoot({ name: 'a', connection: 'memory:', exceptionFilter: false })],
       controllers: [ordersWith(UseFilters(HttpFilter))],

@@ -167,7 +167,7 @@ describe('a handler with @WithLock() and interceptors', () => {
     expect(await (await get(`asked/${row.path}`)).json()).toEqual(row.answer);
   });
 
-  it('releases its lock if an interceptor answers without calling it', async () => {
+  it('releases its lock if an interceptor responds without calling it', async () => {
     expect(await (await get('cached')).text()).toBe('cached');
   });
 

@@ -38,7 +38,7 @@ describe('the error names the remedy for', () => {
     }
   });
 
-  it('forRootAsync() with a factory or class that is none', async () => {
+  it('forRootAsync() with an object as useFactory or useClass', async () => {
     expect(await remedyOf(() => RedisLockModule.forRootAsync({ useFactory: {} as never }))).toContain('a function');
     expect(await remedyOf(() => RedisLockModule.forRootAsync({ useClass: {} as never }))).toContain('exactly one of');
   });

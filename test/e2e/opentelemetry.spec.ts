@@ -169,7 +169,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     expect(await pointsOf('hold.duration')).toEqual([[outcome('released'), 1]]);
   });
 
-  it('tells locks apart that have the same key and token in the Redis of two services', async () => {
+  it('distinguishes locks that have the same key and token in the Redis of two services', async () => {
     const other = await startContext({ lock: { keyPrefix: 'other:' } });
     const fence = Date.now() * 1_000 + 60_000_000;
     for (const prefix of ['lock:', 'other:'])

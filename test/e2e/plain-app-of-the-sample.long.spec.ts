@@ -51,7 +51,7 @@ describe('a copy of sample/src, without the demo', () => {
     expect(await locks.lastRun('sales-report')).toMatchObject({ attempt: 1 });
   });
 
-  it('waits for the lock of another process, and answers the waiting order when SIGTERM ends it', async () => {
+  it('waits for the lock of another process, and responds to the waiting order when SIGTERM ends it', async () => {
     const lock = await locks.acquire('item:1');
     const order = post(shop, 'items/1/orders/locked', { buyer: 5 });
     await eventually(async () => (await locks.inspect('item:1'))?.waitingProcesses === 1, HANG_TIMEOUT_MS);

@@ -229,7 +229,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     await closed;
   });
 
-  it('a request that holds a lock and gets no other one until the end is not repeated by its client', async () => {
+  it('a request that holds a lock and is refused a second one gets a status that its client does not retry', async () => {
     const http = await startHttpApp({ adapter, controllers: [Orders], lock: { shutdownGrace: 0 } });
     const release = await http.takeAsStranger('work', Infinity);
     const answer = request(http, 'both');

@@ -31,9 +31,9 @@ const start = async (connection: string): Promise<void> => {
 
 it.each<[string, (proxy: FaultProxy) => unknown]>([
   ['refuses connections', () => server.stop('SIGKILL')],
-  ['does not answer', (proxy) => proxy.set('black-hole')],
+  ['does not reply', (proxy) => proxy.set('black-hole')],
   [
-    'has never answered',
+    'has never replied',
     async (proxy) => {
       await context.app.close();
       proxy.set('black-hole');

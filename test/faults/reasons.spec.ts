@@ -124,7 +124,7 @@ const SCENES: Record<string, Scene> = {
     options: () => ({ sentinels: [{ port: sentinel.port }], name: 'mine', sentinelPassword: `not ${PASSWORD}` }),
     reason: /WRONGPASS/,
   },
-  'no Sentinel answers': {
+  'no Sentinel replies': {
     on: 'one server',
     options: () => ({ sentinels: [{ port: ports.closed }], name: 'mine' }),
     reason: /ECONNREFUSED/,

@@ -79,7 +79,7 @@ const REFUSED: Ways = {
     useAppClient(new Cluster([`rediss://127.0.0.1:${port}`], { lazyConnect: true })),
 };
 
-describe('if an app asks for TLS', () => {
+describe('if an app configures TLS', () => {
   let place: Place;
   let sentinel: FakeSentinel;
   /** The first byte of each connection. */

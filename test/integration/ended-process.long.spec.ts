@@ -23,7 +23,7 @@ it.each([
   ['the end of a worker thread', 'one server'],
   ['process.exit()', 'a Cluster'],
   ['process.exit()', 'a quorum'],
-  ['process.exit() while no command is under way', 'an encrypted connection'],
+  ['process.exit() while no command is in flight', 'an encrypted connection'],
 ])(
   'a process that ends without a shutdown leaves no lock and no queue behind, and says nothing: %s, on %s',
   async (END, where) => {

@@ -59,7 +59,7 @@ describe('a server that evicts keys', () => {
     await server.command('CONFIG', 'SET', 'maxmemory', '100mb');
   });
 
-  it('is asked as soon as it is up, if it was down when the app started', async () => {
+  it('is checked as soon as it is up, if it was down when the app started', async () => {
     const port = await freePort();
     const { log } = await start({ ...options(), port, retryStrategy: () => 20 });
     await startRedis({ port, args: [...LIMITED, '--maxmemory-policy', 'allkeys-lru'] });

@@ -44,7 +44,7 @@ describe.each(Object.entries(BACKENDS))('forceRelease() on %s', (where, open) =>
 
   if (where !== 'one server') return;
 
-  it("notifies a holder with the reason 'forced' even if its lock is taken away before it has read the reply", async () => {
+  it("notifies a holder with the reason 'forced' even if its lock is force-released before it has read the reply", async () => {
     const held = await one.acquire('first');
     await eventually(async () => {
       await other.forceRelease('first');

@@ -164,7 +164,7 @@ describe('a lock with several holders', () => {
     expect(tokens).toEqual([...new Set(tokens)].sort((first, second) => first - second));
   });
 
-  it('gives a free place to the next process within 2 s if the first one is frozen', async () => {
+  it('gives a free permit to the next process within 2 s if the first one is frozen', async () => {
     const options = { ...LONG, permits: 2 };
     const [leaving] = [await one.acquire('a', options), await two.acquire('a', options)];
     const plan = { options: { ...options, backendWait: 20_000 } };

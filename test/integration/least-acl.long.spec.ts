@@ -37,7 +37,7 @@ afterAll(() => {
   jest.restoreAllMocks();
 });
 
-describe('the rights of a user of Redis', () => {
+describe('the ACL permissions of a Redis user', () => {
   const rules = LEAST_ACL.server;
   let server: RedisServer;
 
@@ -89,7 +89,7 @@ describe('the rights of a user of Redis', () => {
   });
 });
 
-describe('the rights of a user of a Redis Cluster', () => {
+describe('the ACL permissions of a Redis Cluster user', () => {
   const rules = LEAST_ACL.cluster;
   const ofCluster = grants(rules).filter((right) => !LEAST_ACL.server.includes(right));
   let server: RedisServer;

@@ -55,7 +55,7 @@ it('on a Cluster, messages arrive as soon as the user may subscribe', async () =
   await lock.release();
 });
 
-it('on a Cluster, each new connection uses the password that the client has by then, even if only the inbox reconnects', async () => {
+it('on a Cluster, each new connection uses the password that the client has by then, even if only the subscriber reconnects', async () => {
   const server = await startBareCluster();
   await grant(server, LEAST_ACL.cluster);
   const nodes = [{ host: '127.0.0.1', port: server.port }];

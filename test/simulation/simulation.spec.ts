@@ -26,7 +26,7 @@ const WORLDS = process.env.TEST_ALL === undefined ? 100 : 450;
  * - nothing left: at the end, there are no values, queues and timers. A process that was shut down leaves nothing behind.
  * - kept: no key becomes free before its `minHold` or the time of its ticket is over, unless it is taken away by force.
  *   No lease lasts much longer than its holder wants, even if the server's clock was set.
- * - liveness: while callers wait, a free key or a free place is taken within two seconds, whatever was lost, or within 25 s
+ * - liveness: while callers wait, a free key or a free permit is taken within two seconds, whatever was lost, or within 25 s
  *   if all their waits are above 60 s. If a process is ready to lead, there is a new leader after one lease and that time,
  *   and 0.3 s more for each process that hangs in the queue. A caller whose ticket is still valid continues the lock.
  * - no false alarm: callers get an error about Redis only if Redis failed.

@@ -56,7 +56,7 @@ describe('the checker of the torture', () => {
     ['a writer beside a reader', ['overlaps'], together(READER, 1)],
     ['a caller with permits beside a reader', ['overlaps'], together(5, READER)],
     [
-      'a second holder until the renewal of the first one, whose key was taken away',
+      'a second holder until the renewal of the first one, whose key was removed from outside',
       [],
       [section('a', 0, renewal), section('b', 120, 900)],
       { losses: [loss] },
@@ -68,7 +68,7 @@ describe('the checker of the torture', () => {
       { losses: [loss] },
     ],
     [
-      'a holder that believes in its lost lock after its deadline, if the server did not answer',
+      'a holder that believes in its lost lock after its deadline, if the server did not reply',
       ['overlaps'],
       [section('a', 0, 111 + TTL), section('b', 120, 900)],
       { losses: [loss], outages },
@@ -204,7 +204,7 @@ describe('the checker of the torture: how long a lock was free while somebody wa
       [READER],
       [want(READER), want(1, { worker: 'b', to: 1_000 })],
     ],
-    ['all places were taken', NaN, [3, 3, 3], [want(3)]],
+    ['all permits were taken', NaN, [3, 3, 3], [want(3)]],
     ['nobody waited', NaN, [], []],
   ])('%s: %d ms', (_what, ms, ...record) => {
     expect(longest(...record)).toBe(ms);

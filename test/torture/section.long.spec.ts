@@ -6,7 +6,7 @@ import { Workers } from '../harness/workers/workers.js';
 import { eventually } from '../support/eventually.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 
-it('a lease that ends with its own deadline, while a hand-off has no answer, is not gone before its time', async () => {
+it('a lease that reaches its own deadline while a hand-off has no reply does not count as lost early', async () => {
   const [server, workers] = [await startNode(), new Workers()];
   const options = { ttl: HANG_TIMEOUT_MS, wait: HANG_TIMEOUT_MS, renew: false };
   const worker = await workers.start(server.url, { plan: { options, isQuick: false, handOffFor: 600 } });

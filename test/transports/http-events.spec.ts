@@ -107,7 +107,7 @@ describe.each(PLATFORMS)('an error in a stream of events, on $platform', ({ adap
     expect(stage.seen).toMatchObject([{ key: 'order:secret', name: 'LockNotAcquiredError' }]);
   });
 
-  it('is answered by the filter if nothing has been sent yet', async () => {
+  it('gets its response from the filter if nothing has been sent yet', async () => {
     const response = await fetch(`${http.url}/early/secret`, { headers: { accept: 'text/event-stream' } });
     const body = withoutLeak(await response.json(), 'order:');
     expect([response.status, response.headers.get('retry-after'), body]).toMatchObject([

@@ -16,7 +16,7 @@ describe.each([
     ['an argument that the method does not have', '{7}', true],
     ['nothing', () => undefined as unknown as string, true],
     ['a field that the client left out', ({ data }) => lockKey`order:${data.customer?.id}`, false],
-  ])('a client learns whether it can help it that the key needs %s', async (...[, key, isBug]) => {
+  ])('the response says whether the app or the client is at fault if the key needs %s', async (...[, key, isBug]) => {
     const decorator = WithLock(key) as MethodDecorator;
     const hybrid = await startHybridApp({ ...kind, run: async (text) => text, decorator });
     for (const transport of TRANSPORTS) {

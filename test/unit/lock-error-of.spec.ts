@@ -25,13 +25,13 @@ const throwing = Object.defineProperty(new Error('other'), 'cause', {
 });
 
 /** `docs/error-responses.long.spec.ts` has an `AbortError` of Node. */
-describe('the lock error as which an error counts', () => {
+describe('lockErrorOf()', () => {
   it.each<[string, unknown]>([
     ['the cause of a cause', because(because(loss))],
     ['a SuppressedError', Object.assign(new Error('disposal'), { error: new Error('other'), suppressed: loss })],
     ['one of a cycle', circle(loss)],
     ['beside a getter that throws', new AggregateError([throwing, loss])],
-  ])('is the loss: %s', (_, error) => {
+  ])('finds the loss: %s', (_, error) => {
     expect(lockErrorOf(error)).toBe(loss);
   });
 
@@ -43,7 +43,7 @@ describe('the lock error as which an error counts', () => {
     ],
     ['a cycle', circle()],
     ['causes without end', new Endless()],
-  ])('is none for %s', (_, error) => {
+  ])('finds no lock error in %s', (_, error) => {
     expect(lockErrorOf(error)).toBeUndefined();
   });
 });

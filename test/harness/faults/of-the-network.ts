@@ -85,7 +85,7 @@ const FAULTS: readonly NetworkFault[] = named({
       return () => proxy.duplicate(0, '');
     },
   },
-  'slow greetings': {
+  'slow handshakes': {
     ...slow,
     begin: (proxy, { scaled }) => {
       proxy.delayHandshake(scaled(SLOW));
@@ -117,7 +117,7 @@ const FAULTS: readonly NetworkFault[] = named({
   ...Object.fromEntries(
     REFUSALS.map((refusal) => [`replaced, and the old server answers ${refusal}`, replaced(refusal)]),
   ),
-  'replaced, and the old server answers MOVED to itself': {
+  'replaced, and the old server replies MOVED to itself': {
     ...replaced(''),
     on: ['cluster'],
     begin: (proxy, { server: { host, port } }) => proxy.replaceServer(`MOVED 1 ${host}:${port}`),

@@ -63,7 +63,7 @@ export const OF_THE_SERVER: readonly Fault[] = named({
   },
   BUSY: { on: WITHOUT_REPLICAS, lasts: SHORT, keepsLocks: true, haltsServer: true, begin: keepBusy },
   OOM: { lasts: SHORT, keepsLocks: true, begin: (place) => configure(place, { maxmemory: 1 }) },
-  'a right that is taken away': {
+  'an ACL permission that is revoked': {
     lasts: SHORT,
     isSilent: true,
     refuses: 'all',

@@ -126,7 +126,7 @@ describe('if the Cluster node that would wake a process', () => {
     },
   );
 
-  it('is frozen and gets no commands, a waiting process notices that through its inbox', async () => {
+  it('is frozen and gets no commands, a waiting process notices that through its subscriber', async () => {
     // All apps of a process share the logger of Nest, so no other app may find the node either.
     await Promise.all([holder.app.close(), waiter.app.close()]);
     waiter = await openWithoutPeriodicChecks();
@@ -153,7 +153,7 @@ describe('if the Cluster node that would wake a process', () => {
     }
   });
 
-  it('becomes a replica that still answers, the new master sends the wake-ups', async () => {
+  it('becomes a replica that still replies, the new master sends the wake-ups', async () => {
     const struck = await openSubscriber();
     const key = await keyOf((master) => master === struck);
     await handOver(key, WOKEN_MS, () => cluster.replace(struck));

@@ -51,7 +51,7 @@ describe('a free lock that callers wait for', () => {
   const judge = (free: number, limit = FREE_MS): void =>
     expect(performance.now() - free).toBeLessThan(delay.limit(limit, free));
 
-  it('is taken within two seconds by a process whose inbox connection is half-open, which then replaces it', async () => {
+  it('is taken within two seconds by a process whose subscriber connection is half-open, which then replaces it', async () => {
     const url = `${server.url}/1`;
     const client = redirectSubscriber(useAppClient(new Redis(url)), proxy.url);
     const [holder, waiter] = [

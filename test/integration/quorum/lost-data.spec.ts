@@ -44,7 +44,7 @@ describe('a lock on a bare majority', () => {
     expect(await exists()).toEqual([0, 1, 1]);
   });
 
-  it('does not wait until the server that has lost its data has a name again', async () => {
+  it('is released without waiting for the server that has lost its data to get a new node ID', async () => {
     await flush(0);
     await servers[0]?.command('CONFIG', 'RESETSTAT');
     // The process learns here that the server has no name. Naming it takes five seconds.

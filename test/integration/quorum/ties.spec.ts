@@ -140,17 +140,20 @@ describe.each([3, 5])('callers that try a lock once on %d independent servers', 
   it.each([
     [{ wait: 0 }, {}],
     [{ wait: Infinity }, { maxWaiters: 0 }],
-  ])('are not told "taken" if the attempts of dead processes block the key: %j %j', async (options, moduleOptions) => {
-    const [{ locks }] = (await startReplicas(servers, 1, { commandTimeout: 1_000, ...moduleOptions })) as [Replica];
-    const key = uniqueKey('blocked');
-    await store(
-      key,
-      Array.from({ length: size }, (_, index) => `dead ${index}`),
-    );
+  ])(
+    'are not rejected as "taken" if the attempts of dead processes block the key: %j %j',
+    async (options, moduleOptions) => {
+      const [{ locks }] = (await startReplicas(servers, 1, { commandTimeout: 1_000, ...moduleOptions })) as [Replica];
+      const key = uniqueKey('blocked');
+      await store(
+        key,
+        Array.from({ length: size }, (_, index) => `dead ${index}`),
+      );
 
-    const error: unknown = await rejection(locks.acquire(key, options));
+      const error: unknown = await rejection(locks.acquire(key, options));
 
-    expect(error).toBeInstanceOf(LockBackendError);
-    expect(error).toMatchObject({ message: expect.stringContaining('none of them got a majority') });
-  });
+      expect(error).toBeInstanceOf(LockBackendError);
+      expect(error).toMatchObject({ message: expect.stringContaining('none of them got a majority') });
+    },
+  );
 });

@@ -31,7 +31,7 @@ describe('a process behind Sentinel that is paused', () => {
     keyPrefix = `paused-${(count += 1)}:`;
   });
 
-  it.each(['close', 'vanish'] as const)('keeps and gets locks if the Sentinel does not answer: %s', async (fault) => {
+  it.each(['close', 'vanish'] as const)('keeps and gets locks if the Sentinel does not reply: %s', async (fault) => {
     const locks = await start();
     const lock = await locks.acquire('a');
     sentinel[fault]();
@@ -68,14 +68,17 @@ describe('a process behind Sentinel that is paused', () => {
     expect(held.value).toBe('held');
   });
 
-  it.each(['before', 'after'])('gets no lock from a former master, if it asks %s the pause', async (when) => {
-    const [locks, other] = [await start(), await start(next.url)];
-    const lock = await other.acquire('a');
-    sentinel.learn(next.port);
+  it.each(['before', 'after'])(
+    'gets no lock from a former master, if it sends its attempt %s the pause',
+    async (when) => {
+      const [locks, other] = [await start(), await start(next.url)];
+      const lock = await other.acquire('a');
+      sentinel.learn(next.port);
 
-    const early = when === 'before' ? locks.tryAcquire('a') : undefined;
-    blockEventLoop(PAUSE_MS);
-    expect(await (early ?? locks.tryAcquire('a'))).toBeNull();
-    await lock.release();
-  });
+      const early = when === 'before' ? locks.tryAcquire('a') : undefined;
+      blockEventLoop(PAUSE_MS);
+      expect(await (early ?? locks.tryAcquire('a'))).toBeNull();
+      await lock.release();
+    },
+  );
 });

@@ -105,7 +105,7 @@ export const QUORUM_WEATHERS: readonly QuorumWeather[] = named({
     ttls: LONG_LEASES,
     crowds: (nth) => (nth === 1 ? BUSY : SELDOM),
   },
-  'quorum: locks are taken away': { ...CALM, spikes: 0.1, everyForce: 500, everyCut: 400, ttls: LONG_LEASES },
+  'quorum: locks are force-released': { ...CALM, spikes: 0.1, everyForce: 500, everyCut: 400, ttls: LONG_LEASES },
   'quorum: all try at the same moment': AT_ONCE,
   'quorum: all try at the same moment, and one is frozen': { ...AT_ONCE, everyNodeFreeze: 200, freezes: 'one' },
   'quorum: everything at once': {

@@ -10,7 +10,7 @@ const lockOf = (key: string, ...owners: string[]): Partial<LockInfo> => ({
   holders: owners.map((owner) => ({ owner, metadata: undefined, ttl: 1 })),
 });
 
-describe('LockWalk', () => {
+describe('LockListCache', () => {
   let found: Partial<LockInfo>[];
   let walks: number;
   let gate: Deferred | undefined;
@@ -28,7 +28,7 @@ describe('LockWalk', () => {
   });
   afterEach(() => void jest.useRealTimers());
 
-  it('lists the locks once for all requests until its pause is over', async () => {
+  it('lists the locks once for all requests until its delay is over', async () => {
     await Promise.all([walk.snapshot(), walk.snapshot()]);
     await walk.snapshot();
     expect(walks).toBe(1);
@@ -37,7 +37,7 @@ describe('LockWalk', () => {
     expect(walks).toBe(2);
   });
 
-  it('pauses ten times as long as it took, and reports the pause', async () => {
+  it('waits ten times as long as the listing took, and reports that delay', async () => {
     gate = deferred();
     const look = walk.snapshot();
     jest.advanceTimersByTime(5_000);

@@ -26,7 +26,7 @@ describe('after the store has reconnected', () => {
     expect(waiter.state).toBe('fulfilled');
   });
 
-  it('a holder is notified that its lock is gone before the rest of it is removed from a quorum', async () => {
+  it('a holder is notified that its lock is gone before the remaining values are removed from a quorum', async () => {
     const lock = await world.acquire('a');
     let removals = NaN;
     lock.signal.addEventListener('abort', () => (removals = world.store.of('release').length));

@@ -122,7 +122,7 @@ describe('the due time of a firing is the time that cron has planned', () => {
   });
 });
 
-it('a timer that is a whole period late stands for the latest tick, for which cron does not fire again', () => {
+it('a timer that is a whole period late counts as the latest tick, for which cron does not fire again', () => {
   const watched = new WatchedJob('0 * * * *', { timeZone: 'UTC' }, NOON + 1);
 
   watched.fireLate(HOUR);

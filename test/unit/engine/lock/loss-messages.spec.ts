@@ -16,7 +16,7 @@ describe('the error of a lost lock', () => {
     ['a key that is gone although it was renewed', ({ inner }) => inner.forceRelease('a'), /gone from Redis/u],
     ['a lease that is not renewed', () => undefined, /renew is false/u, false],
     ['a blocked event loop', () => world.clock.block(2 * TTL), /event loop was blocked/u],
-    ['a server that does not answer', (store) => store.intercept('renew', silence), /Redis did not renew it in time/u],
+    ['a server that does not reply', (store) => store.intercept('renew', silence), /Redis did not renew it in time/u],
     [
       'a server that refuses, with its reply',
       (store) => store.intercept('renew', () => Promise.reject(broken())),

@@ -32,7 +32,7 @@ describe('the estimate when to try again', () => {
     expect(await estimate()).toBeUndefined();
   });
 
-  it('is how long callers have held the key, not the rest of the lease', async () => {
+  it('is how long callers have held the key, not the time left of the lease', async () => {
     const last = await holds(300, 300, 300);
     expect(await estimate()).toBe(300);
     await world.clock.advance(8_000);
@@ -54,7 +54,7 @@ describe('the estimate when to try again', () => {
     expect(ms).toBeLessThan(250);
   });
 
-  it('is no longer than the rest of the lease', async () => {
+  it('is no longer than the time left of the lease', async () => {
     await holds(20_000);
     await world.clock.advance(100);
     world.store.intercept('renew', () => new Promise(() => undefined));

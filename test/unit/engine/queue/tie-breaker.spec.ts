@@ -18,7 +18,7 @@ describe('TieBreaker', () => {
     return breaker.delay(tie([], isFavourite), ROUND, Infinity);
   }
 
-  it('takes a suspect for a holder once it has outlasted a rollback', () => {
+  it('treats a suspect value as a holder once it has outlasted a rollback', () => {
     expect(verdictsFor(['a'], ['a', 'b'], ['a'])).toEqual(['tie', 'tie', 'held']);
   });
 
