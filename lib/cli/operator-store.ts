@@ -26,10 +26,11 @@ export class OperatorStore {
     const open = (node: RedisEndpoint): LockStore => {
       const clients = node.kind === 'cluster' ? new ClusterClientFactory(node) : clientFactoryFor(node);
       const isOfQuorum = endpoint.kind === 'quorum';
-      const store = new RedisStore({ clients, keyPrefix, commandTimeout: OPERATOR_TIMEOUT_MS, isOfQuorum });
+      const store: LockStore = new RedisStore({ clients, keyPrefix, commandTimeout: OPERATOR_TIMEOUT_MS, isOfQuorum });
       // A quorum writes a node ID to each server that has none. Only processes that acquire locks need that, and with a
       // mistyped prefix it would leave keys that never expire.
-      return Object.assign<object, object>(store, { introduce: undefined }) as LockStore;
+      Object.defineProperty(store, 'identify' satisfies keyof LockStore, { value: undefined });
+      return store;
     };
 
     if (endpoint.kind === 'quorum') {

@@ -94,3 +94,16 @@ it('the command lists and releases on a quorum of which one server hangs', async
   await eventually(() => lock.signal.aborted);
   nodes[0]?.resume();
 });
+
+it('the command writes nothing to the servers of a quorum that no app has used with its prefix', async () => {
+  const { connection, nodes } = await STARTS.quorum();
+  const env = { REDIS_URL: connection.join(' ') };
+
+  for (const command of [['list'], ['inspect', 'a'], ['jobs'], ['release', 'a', '--yes']]) {
+    await run([...command, '--quorum', '--prefix', 'typo:'], env);
+
+    const keys = await Promise.all(nodes.map((node) => node.command('KEYS', '*')));
+    expect({ command, keys }).toEqual({ command, keys: [[], [], []] });
+  }
+  expect(await runJson(['inspect', 'a', '--quorum', '--prefix', 'typo:'], env)).toEqual({ code: 1, lock: null });
+});
