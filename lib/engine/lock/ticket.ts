@@ -71,12 +71,14 @@ export function checkHandOff(store: Pick<LockStore, 'replace'>, leases: HeldLeas
       'handOff() does not work with permits or shared. Release the lock, and acquire it where it is needed.',
     );
   }
-  if (handleCount > 1) {
-    throw handOffError(
-      "handOff() does not work while an inner call shares the lock (reentry: 'share'). " +
-        'Call it when the inner call has ended.',
-    );
-  }
+  if (handleCount > 1) throw sharedWithInnerCallError();
+}
+
+export function sharedWithInnerCallError(): RedisLockOptionsError {
+  return handOffError(
+    "handOff() does not work while an inner call shares the lock (reentry: 'share'). " +
+      'Call it when the inner call has ended.',
+  );
 }
 
 function ticketError(message: string): RedisLockOptionsError {
