@@ -129,8 +129,10 @@ export class LeaderElection {
       }
     };
 
+    // The candidate may have been stopped since it got the lock, and a listener that comes late is never called.
     const onStop = (): void => lock.stop(stop.reason);
-    stop.addEventListener('abort', onStop);
+    if (stop.aborted) onStop();
+    else stop.addEventListener('abort', onStop);
 
     try {
       await engine.hold(lock, run);

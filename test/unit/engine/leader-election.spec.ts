@@ -96,6 +96,24 @@ describe('LeaderElection: candidates', () => {
     expect([fn.mock.calls.length, log.leaderReturned.mock.calls]).toEqual([11, []]);
   });
 
+  it('do not warn of a function that they never called, at whichever step they are stopped', async () => {
+    const calls: number[] = [];
+    for (let steps = 0; steps < 30; steps += 1) {
+      const stop = new AbortController();
+      const fn = jest.fn(({ signal }: Lock) => new Promise((resolve) => signal.addEventListener('abort', resolve)));
+      const led = lead(fn, { signal: stop.signal });
+
+      for (let step = 0; step < steps; step += 1) await Promise.resolve();
+      stop.abort();
+      await world.clock.settle();
+      expect([steps, led.state, log.leaderReturned.mock.calls]).toEqual([steps, 'fulfilled', []]);
+      calls.push(fn.mock.calls.length);
+    }
+
+    // The steps cover the time from before the function is called until after that.
+    expect([calls.at(0), calls.at(-1)]).toEqual([0, 1]);
+  });
+
   it('end without an error if a foreign signal aborts without a reason', async () => {
     const signal = new EventTarget() as AbortSignal;
     Object.assign(signal, { aborted: false });
