@@ -91,6 +91,16 @@ class Payments {
     });
   }
 
+  @Get('iterated')
+  async iterated(): Promise<void> {
+    await this.steps().next();
+  }
+
+  @WithLock('payment')
+  async *steps(): AsyncGenerator<void> {
+    yield await this.#second();
+  }
+
   #second(): Promise<never> {
     return Promise.reject(new LockClosedError('stock'));
   }
@@ -161,10 +171,10 @@ describe.each(PLATFORMS)('the response when a handler does not get or keep its l
   });
 
   it('is not 503 after work under another lock, because clients would repeat that work', async () => {
-    const statuses = ['first', 'decorated', 'with-lock', 'with-taken-lock'].map(
+    const statuses = ['first', 'decorated', 'with-lock', 'iterated', 'with-taken-lock'].map(
       async (path) => (await get(path)).status,
     );
-    expect(await Promise.all(statuses)).toEqual([503, 424, 424, 409]);
+    expect(await Promise.all(statuses)).toEqual([503, 424, 424, 424, 409]);
   });
 });
 
