@@ -199,7 +199,10 @@ export class SentinelResolver {
     if (name !== this.options.name) return;
 
     const master = this.#mapAddress(newHostAndPort.join(':'));
-    this.#onMasterReported(sentinel, master, this.#mapAddress(`${oldHost}:${oldPort}`));
+    const previousMaster = this.#mapAddress(`${oldHost}:${oldPort}`);
+
+    // `natMap` may give both masters one address. Such a message says nothing about where to connect.
+    if (master !== previousMaster) this.#onMasterReported(sentinel, master, previousMaster);
   }
 
   // Stalls of this process
