@@ -109,7 +109,8 @@ export class JobMethod implements PlainCaller {
 
     const context = callContext(method.target, args);
     const state = { ...method.state, isInOutage: true };
-    const decision = await applyFailurePolicy({ ...method, policy, state }, service, context, error);
+    const failedCall = { method: { ...method, policy, state }, service, context, key: this.name };
+    const decision = await applyFailurePolicy(failedCall, error);
     return 'fallback' in decision ? decision.fallback : awaitable(method, call.body(undefined));
   }
 }

@@ -4,7 +4,6 @@ import { LockClosedError } from '../errors/lock-closed.error.js';
 import { LockKeyError } from '../errors/lock-key.error.js';
 import { LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
 import { withCallContext, RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
-import type { RedisLockError } from '../errors/redis-lock.error.js';
 import type { EventPublisher } from '../events/event-publisher.js';
 import type { LockSkippedMessage } from '../interfaces/lock-events.interface.js';
 import type { LockOptions } from '../interfaces/lock-options.interface.js';
@@ -37,6 +36,14 @@ export interface DecoratorLockService {
  */
 export type CallDecision = { readonly lock: Lock | undefined } | { readonly fallback: unknown };
 
+/** A call that did not get its lock. */
+interface FailedCall {
+  readonly method: LockedMethod;
+  readonly service: DecoratorLockService;
+  readonly context: LockKeyContext;
+  readonly key: string | readonly string[];
+}
+
 /** Acquires the lock for one call. If that fails, the decorator's `onBusy` and `onBackendError` decide. */
 export function acquireForCall(
   method: LockedMethod,
@@ -48,7 +55,8 @@ export function acquireForCall(
   try {
     if (service.isPassThrough === true) return Promise.resolve({ lock: service.passThroughLock(method.target) });
 
-    const acquired = service.acquire?.(keyOf(method, context), optionsOf(method, context), cancellation);
+    const key = keyOf(method, context);
+    const acquired = service.acquire?.(key, optionsOf(method, context), cancellation);
     if (!isThenable(acquired)) throw mockedServiceError(method);
 
     return acquired.then(
@@ -59,7 +67,7 @@ export function acquireForCall(
         method.state.isInOutage = false;
         return { lock: lock as Lock };
       },
-      (error: unknown) => applyFailurePolicy(method, service, context, error),
+      (error: unknown) => applyFailurePolicy({ method, service, context, key }, error),
     );
   } catch (error) {
     // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- thrown by the key function
@@ -133,53 +141,46 @@ function sanitize(name: string, result: unknown): unknown {
 }
 
 /** Applies `onBusy` and `onBackendError` to a call that did not get its lock. Rethrows all other errors. */
-export function applyFailurePolicy(
-  method: LockedMethod,
-  service: DecoratorLockService,
-  context: LockKeyContext,
-  error: unknown,
-): CallDecision | Promise<CallDecision> {
+export function applyFailurePolicy(call: FailedCall, error: unknown): CallDecision | Promise<CallDecision> {
+  const { method, context } = call;
   const { onBusy } = method.policy;
 
   if (error instanceof LockNotAcquiredError) {
     method.state.isInOutage = false;
     if (onBusy === 'throw') throw error;
-    if (onBusy === 'skip') return skip(method, service, error, 'busy');
+    if (onBusy === 'skip') return skip(call, 'busy');
     return Promise.resolve(onBusy({ ...withRequest(context), error })).then((fallback) => ({ fallback }));
   }
 
-  if (error instanceof LockBackendError) return onBackendError(method, service, error);
+  if (error instanceof LockBackendError) return onBackendError(call, error);
 
   // A method that skips a taken lock also skips during shutdown: the timer or emitter that calls it cannot catch.
-  if (error instanceof LockClosedError && onBusy === 'skip') return skip(method, service, error, 'closed');
+  if (error instanceof LockClosedError && onBusy === 'skip') return skip(call, 'closed');
   throw error;
 }
 
-function onBackendError(method: LockedMethod, service: DecoratorLockService, error: LockBackendError): CallDecision {
+function onBackendError(call: FailedCall, error: LockBackendError): CallDecision {
+  const { method, service } = call;
   const { policy, target } = method;
   if (policy.onBackendError === 'throw') throw error;
 
   if (policy.onBackendError === 'skip') {
     if (!method.state.isInOutage) lockLog.skipped(target, error);
     method.state.isInOutage = true;
-    return skip(method, service, error, 'backend');
+    return skip(call, 'backend');
   }
 
   lockLog.unprotected(target, error);
-  service.publisher?.publish('unprotected', { ...eventFieldsOf(method, error), error });
+  service.publisher?.publish('unprotected', { ...eventFieldsOf(call), error });
   return { lock: undefined };
 }
 
-function skip(
-  method: LockedMethod,
-  service: DecoratorLockService,
-  error: RedisLockError,
-  reason: LockSkippedMessage['reason'],
-): CallDecision {
-  service.publisher?.publish('skipped', { ...eventFieldsOf(method, error), reason });
+function skip(call: FailedCall, reason: LockSkippedMessage['reason']): CallDecision {
+  call.service.publisher?.publish('skipped', { ...eventFieldsOf(call), reason });
   return { fallback: undefined };
 }
 
-function eventFieldsOf({ target, lockOptions }: LockedMethod, { key }: RedisLockError) {
-  return { label: lockOptions.label, keys: key === undefined ? [] : [key], target };
+function eventFieldsOf({ method, key }: FailedCall) {
+  const keys = typeof key === 'string' ? [key] : [...new Set(key)].sort();
+  return { label: method.lockOptions.label, keys, target: method.target };
 }

@@ -17,6 +17,9 @@ class Jobs {
   @WithLock('job', { wait: 0, onBusy: 'skip' })
   async skipped(): Promise<void> {}
 
+  @WithLock(['report', 'job', 'report'], { label: 'both', wait: 0, onBusy: 'skip' })
+  async skippedWithTwoKeys(): Promise<void> {}
+
   @WithLock('job', { wait: 0, onBackendError: 'skip' })
   async withoutRedis(): Promise<void> {}
 
@@ -133,6 +136,13 @@ describe('diagnostics channels', () => {
       { ...about, waitedMs: expect.any(Number), error: expect.objectContaining({ code: 'LOCK_NOT_ACQUIRED' }) },
     ]);
     expect(events.on('skipped')).toEqual([{ ...about, target: 'Jobs.skipped', reason: 'busy' }]);
+  });
+
+  it('report all keys of a method that is skipped, although only one is taken', async () => {
+    const free = await http.takeAsStranger('job');
+    await http.app.get(Jobs).skippedWithTwoKeys();
+    await free();
+    expect(events.on('skipped')).toMatchObject([{ label: 'both', keys: ['job', 'report'] }]);
   });
 
   it('report refused callers, with the reason and the service', async () => {
