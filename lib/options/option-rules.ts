@@ -82,6 +82,11 @@ export function withInherited<Options extends object>(options: Options, rules: o
   return copy;
 }
 
+/** Leaves out the options that are `undefined`, so that they do not override a default in a spread. */
+export function withoutUndefined<Options extends object>(options: Options): Options {
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as Options;
+}
+
 export function assertObject(options: unknown, path: string): asserts options is object {
   const isObject = typeof options === 'object' && options !== null;
   if (isObject && !Array.isArray(options)) return;

@@ -1,9 +1,12 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
 import { Controller, Get } from '@nestjs/common';
 import { HealthCheck, HealthCheckService, TerminusModule, type HealthCheckResult } from '@nestjs/terminus';
+import { Test } from '@nestjs/testing';
+import { RedisLockModule } from 'nestjs-redis-lock';
 import { RedisLockHealthIndicator, type RedisLockHealth } from 'nestjs-redis-lock/terminus';
-import { LockTestControl, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
+import { LockTestControl, RedisLockTestingModule, useLocksInMemory } from 'nestjs-redis-lock/testing';
 import { atAnySpeed } from '../support/at-any-speed.js';
+import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
 import { startHttpApp, type HttpApp } from '../support/http-app.js';
@@ -177,5 +180,20 @@ describe('the health of locks, while Redis is down', () => {
     const report = module.get(RedisLockHealthIndicator).check();
     if (isThrown) expect(await rejection(report)).toMatchObject({ isHealthCheckError: true, causes: down });
     else expect(await report).toEqual(down);
+  });
+
+  it('is thrown for Terminus 10 with useLocksInMemory() too', async () => {
+    class Terminus {}
+    const builder = Test.createTestingModule({
+      imports: [RedisLockModule.forRoot(), { module: Terminus, providers: [HealthCheckService] }],
+      providers: [RedisLockHealthIndicator],
+    });
+    const control = useLocksInMemory(builder);
+    const module = await builder.compile();
+    cleanUp(() => module.close());
+
+    control.fail();
+    const report = module.get(RedisLockHealthIndicator).check();
+    expect(await rejection(report)).toMatchObject({ isHealthCheckError: true, causes: down });
   });
 });
