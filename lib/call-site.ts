@@ -26,7 +26,7 @@ export class CallSite {
   }
 
   /** The line of code, such as `Jobs.run (/app/jobs.js:7:20)`; `undefined` if it was not recorded. */
-  get place(): string | undefined {
+  get location(): string | undefined {
     return /^ +at (?:async )?(.+)$/mu.exec(this.stack ?? '')?.[1];
   }
 }

@@ -38,7 +38,7 @@ body:
     id: options
     attributes:
       label: Options
-      description: What forRoot() got, without passwords, and the options of the lock. Is the client lent, and with which options?
+      description: What forRoot() got, without passwords, and the options of the lock. If you pass your own client, which options does it have?
     validations: { required: true }
   - type: input
     id: seed

@@ -1,4 +1,5 @@
 import { isOwner } from '../engine/lease/value-generator.js';
+import { EXCLUSIVE } from '../engine/store/permits.js';
 import type { LockInfo } from '../interfaces/lock-info.interface.js';
 import { MAX_METADATA_LENGTH } from '../redis-lock.constants.js';
 import { RESERVED } from '../stores/scripts/lock-format.js';
@@ -87,7 +88,9 @@ export function describeLock(lock: LockView): Line[] {
     ['Key', lock.key],
     ['State', STATES[lock.state]],
   ];
-  if (lock.permits !== 1) rows.push(['Permits', lock.permits === null ? 'any number of readers' : `${lock.permits}`]);
+  if (lock.permits !== EXCLUSIVE) {
+    rows.push(['Permits', lock.permits === null ? 'any number of readers' : `${lock.permits}`]);
+  }
 
   for (const holder of lock.holders) {
     rows.push([lock.state === 'held' ? 'Holder' : 'Last holder', formatProcess(holder)]);

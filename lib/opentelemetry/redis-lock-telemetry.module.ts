@@ -71,7 +71,7 @@ export class RedisLockTelemetryModule implements OnApplicationShutdown {
     return { module: RedisLockTelemetryModule, providers: [{ provide: OPTIONS, useValue }] };
   }
 
-  /** Called by Nest, when the last lock is released. */
+  /** Called by Nest at the end of a shutdown. Later events are not recorded. */
   onApplicationShutdown(): void {
     this.#stops.forEach((stop) => stop());
   }

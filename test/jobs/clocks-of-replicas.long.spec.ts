@@ -7,7 +7,7 @@ import { sendCommand } from '../support/send-command.js';
 import { uniqueKey } from '../support/unique-key.js';
 
 /** The default `threshold` of a `CronJob`. */
-const CRON_PATIENCE_MS = 250;
+const CRON_TOLERANCE_MS = 250;
 
 const delay = watchDelay();
 
@@ -39,7 +39,7 @@ it('each start of a job runs once, although the clocks of the replicas differ an
   const [begin, end] = [Math.min(...starts()), Math.max(...starts())];
   const due = Array.from({ length: end - begin }, (_, index) => begin + index);
   // The package cron skips a start for which the process is late.
-  const mayMiss = (): number => delay.lost(since) / CRON_PATIENCE_MS;
+  const mayMiss = (): number => delay.lost(since) / CRON_TOLERANCE_MS;
   await eventually(() => due.filter((start) => !starts().includes(start)).length <= mayMiss());
   expect(new Set(starts()).size).toBe(starts().length);
 });

@@ -3,7 +3,7 @@ import { readLuaScripts } from './lua-scripts.js';
 
 const wanted = process.argv.slice(2).join(' ');
 const scripts = await readLuaScripts();
-const names = scripts.map(({ name }) => name);
+const names = [...new Set(scripts.map(({ name }) => name))];
 const script = scripts.find(({ name }) => name === wanted);
 
 if (wanted === '') {

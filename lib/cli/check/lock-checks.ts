@@ -5,11 +5,11 @@ import { ValueGenerator } from '../../engine/lease/value-generator.js';
 import { Connection } from '../../stores/connection/connection.js';
 import { isAclRefusal } from '../../stores/connection/acl-refusal.js';
 import { runCommand } from '../../stores/connection/script-command.js';
-import { ACQUIRE } from '../../stores/scripts/acquire.script.js';
+import { ACQUIRE, encodeAcquire } from '../../stores/scripts/acquire.script.js';
 import { defineScript } from '../../stores/scripts/define-script.js';
 import { CLUSTER_INBOX } from '../../stores/scripts/queue.lua.js';
-import { RELEASE } from '../../stores/scripts/release.script.js';
-import { RENEW } from '../../stores/scripts/renew.script.js';
+import { encodeRelease, RELEASE } from '../../stores/scripts/release.script.js';
+import { encodeRenew, RENEW } from '../../stores/scripts/renew.script.js';
 import { CHECK_ACL } from '../../stores/scripts/check-acl.script.js';
 import { PING_CHANNEL } from '../../stores/scripts/ping-channel.script.js';
 import { OPERATOR_TIMEOUT_MS } from '../operator-store.js';
@@ -17,7 +17,7 @@ import { explainFailure, reasonOf } from './explain-failure.js';
 import { ok, problem, warning, type Finding } from './finding.js';
 import { isRejection, type Probe } from './probe.js';
 
-const TRIAL_TTL_MS = '10000';
+const TRIAL_TTL_MS = 10_000;
 
 /**
  * `CHECK_ACL`, but it goes on after an error, so that one run finds all missing permissions. It creates no key unless
@@ -102,10 +102,14 @@ function explainPermissions(forbidden: readonly FailedCommand[]): Finding {
  */
 export async function checkLocking(probe: Probe): Promise<Finding> {
   const value = new ValueGenerator().next();
+  const shortens = false;
+  const keepFor = 0;
+  const heldFor = 0;
+
   const steps = [
-    probe.runOnLock(ACQUIRE, [value, TRIAL_TTL_MS, '1']),
-    probe.runOnLock(RENEW, [value, TRIAL_TTL_MS, '0', '0', '0', '']),
-    probe.runOnLock(RELEASE, [value, '0', '0', '']),
+    probe.runOnLock(ACQUIRE, encodeAcquire({ value, ttl: TRIAL_TTL_MS, tokens: 1 })),
+    probe.runOnLock(RENEW, encodeRenew(value, TRIAL_TTL_MS, shortens)),
+    probe.runOnLock(RELEASE, encodeRelease(value, keepFor, heldFor)),
     probe.send((client) => client.del(...probe.keys('key', 'fence'))),
   ] as const;
   await Promise.allSettled(steps);

@@ -78,7 +78,7 @@ function describeJobTotal({ jobs, total, overdue, isCut }, isFiltered) {
 
 /** Returns one section, or none. */
 function makeJobs({ jobs, redis, process }) {
-  // Behind a load balancer, an older version may have sent all answers so far.
+  // Behind a load balancer, an older version may have sent all responses so far.
   if (jobs === undefined) return [];
 
   const { problem, total } = jobs;

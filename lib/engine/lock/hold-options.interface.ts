@@ -14,7 +14,7 @@ export interface HoldOptions {
   readonly release: 'confirmed' | 'sent';
   /**
    * The call that acquired the lock. The service sets it if the caller has to release the lock itself, so that a
-   * forgotten release can be logged. `place` is a getter for the file and line, because few calls ever need them.
+   * forgotten release can be logged. `location` is a getter for the file and line, because few calls ever need them.
    */
-  origin?: { readonly place: string | undefined } | undefined;
+  origin?: { readonly location: string | undefined } | undefined;
 }

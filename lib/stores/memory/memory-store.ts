@@ -149,7 +149,8 @@ export class MemoryStore implements LockStore {
     return this.#executeOnKey(key, value, (lock, end, now) => {
       if (end === undefined) return lossOf(lock, value);
 
-      if (keepFor > 0) lock.hold(value, now + keepFor, true);
+      const isReleased = true;
+      if (keepFor > 0) lock.hold(value, now + keepFor, isReleased);
       else lock.remove(value);
       if (keepFor > SILENT_RELEASE_MS) lock.wakeFirst();
       return 'released';

@@ -70,8 +70,8 @@ export class ShopChild {
     const { child, exited } = this.running;
     child.kill('SIGTERM');
     child.kill('SIGCONT'); // A paused process does not handle SIGTERM.
-    const patience = setTimeout(() => child.kill('SIGKILL'), STOP_MS);
-    await exited.finally(() => clearTimeout(patience));
+    const killTimer = setTimeout(() => child.kill('SIGKILL'), STOP_MS);
+    await exited.finally(() => clearTimeout(killTimer));
   }
 
   private async revive(): Promise<void> {

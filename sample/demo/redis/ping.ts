@@ -1,13 +1,13 @@
 import { Redis } from 'ioredis';
 
-const PATIENCE_MS = 10_000;
+const TIMEOUT_MS = 10_000;
 
 /** @throws when no Redis responds at `url`. */
 export async function ping(url: string): Promise<void> {
   const client: Redis = new Redis(url, {
     retryStrategy: () => null,
-    connectTimeout: PATIENCE_MS,
-    commandTimeout: PATIENCE_MS,
+    connectTimeout: TIMEOUT_MS,
+    commandTimeout: TIMEOUT_MS,
   });
   let cause: unknown;
   client.on('error', (error) => (cause = error));

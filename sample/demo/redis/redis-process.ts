@@ -64,8 +64,8 @@ async function launch(binary: string, port: number, args: readonly string[]): Pr
   const stop = async (signal: NodeJS.Signals = 'SIGTERM'): Promise<void> => {
     child.kill(signal);
     child.kill('SIGCONT'); // A paused process does not handle SIGTERM.
-    const patience = setTimeout(() => child.kill('SIGKILL'), STOP_MS);
-    await exited.finally(() => clearTimeout(patience));
+    const killTimer = setTimeout(() => child.kill('SIGKILL'), STOP_MS);
+    await exited.finally(() => clearTimeout(killTimer));
   };
   try {
     await untilAnsweredBy(pid, port, failed);

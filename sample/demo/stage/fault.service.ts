@@ -8,7 +8,7 @@ import { Parts } from './parts.js';
 
 /** Longer than a lease lasts. */
 const FROZEN_MS = 5_000;
-const PATIENCE_MS = 20_000;
+const EVENT_TIMEOUT_MS = 20_000;
 /** Long enough to open the dashboard and force the release. */
 const SLOW_MS = 60_000;
 /** The fault happens after this many items are sold: in the middle of the sale. */
@@ -108,8 +108,8 @@ export class FaultService {
     resume();
   }
 
-  private async until(isIt: (event: NewsItem) => boolean, patienceMs = PATIENCE_MS): Promise<void> {
-    await firstValueFrom(this.news.live.pipe(filter(isIt), timeout({ first: patienceMs }))).catch(() => undefined);
+  private async until(isIt: (event: NewsItem) => boolean, timeoutMs = EVENT_TIMEOUT_MS): Promise<void> {
+    await firstValueFrom(this.news.live.pipe(filter(isIt), timeout({ first: timeoutMs }))).catch(() => undefined);
   }
 
   private get redis(): NonNullable<Parts['redis']> {

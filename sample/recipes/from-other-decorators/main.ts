@@ -10,9 +10,9 @@ import { OrderService as OldOrders } from './before.js';
 
 /** An old and a new app work on the same order, as during a roll-out. */
 export async function show(redisUrl: string, say: (line: string) => void): Promise<void> {
-  const patience = { wait: 1, maxAttempts: 1_000 };
+  const retries = { wait: 1, maxAttempts: 1_000 };
   const oldApp = await start(OldOrders, [
-    MurLockModule.forRoot({ redisOptions: { url: redisUrl }, logLevel: 'error', ...patience }),
+    MurLockModule.forRoot({ redisOptions: { url: redisUrl }, logLevel: 'error', ...retries }),
     RedlockModule.forRoot({ nodes: [new IoredisAdapter(new Redis(redisUrl))], retryAttempts: 1_000, retryDelay: 5 }),
   ]);
   const newApp = await start(NewOrders, [RedisLockModule.forRoot({ connection: redisUrl, keyPrefix: '' })]);

@@ -4,7 +4,7 @@ import { SHORT_LEASE } from './terms.mjs';
 /** How long the callers of most apps wait for a lock. */
 const WAIT_MS = 1_000;
 /** Longer than anything in this benchmark takes. */
-const PATIENCE_MS = 5_000;
+const TIMEOUT_MS = 5_000;
 
 /** The apps of a contestant. All have the same handlers. */
 export const APPS = {
@@ -12,7 +12,7 @@ export const APPS = {
   'other replica': { wait: WAIT_MS },
   cron: { wait: 0, hasCronJobs: true },
   'other cron': { wait: 0, hasCronJobs: true },
-  patient: { wait: PATIENCE_MS },
+  patient: { wait: TIMEOUT_MS },
 };
 
 /** One replica holds the lock for longer than another one waits for it. Afterwards, the other replica has to get it. */
