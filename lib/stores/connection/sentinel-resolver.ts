@@ -133,15 +133,17 @@ export class SentinelResolver {
     this.#reconcile();
 
     const master = this.#mapAddress(hostAndPort.join(':'));
-    this.#onMasterReported(sentinel, master, this.#masterBySentinel.get(sentinel) ?? master);
+    const report = this.#onMasterReported(sentinel, master, this.#masterBySentinel.get(sentinel) ?? master);
+    if (report === 'outdated') throw notSentFailure('the Sentinel does not know of the failover yet');
+
     return master;
   }
 
   /**
    * A Sentinel that reports another master than before has seen a failover, so all sessions to other servers are
-   * closed. Throws if a Sentinel still reports the master that has just been replaced.
+   * closed. The report is outdated if the Sentinel still names the master that has just been replaced.
    */
-  #onMasterReported(sentinel: string, master: string, previousMaster: string): void {
+  #onMasterReported(sentinel: string, master: string, previousMaster: string): 'accepted' | 'outdated' {
     this.#masterBySentinel.set(sentinel, master);
     const now = performance.now();
 
@@ -149,10 +151,11 @@ export class SentinelResolver {
       this.#lastReplaced = { master: previousMaster, at: now };
       failSessionsNotAt(master, [...this.#masterBySession]);
     } else if (master === this.#lastReplaced.master && now - this.#lastReplaced.at < FAILOVER_GOSSIP_MS) {
-      throw notSentFailure('the Sentinel does not know of the failover yet');
+      return 'outdated';
     }
 
     this.#lastReported = { master, at: now };
+    return 'accepted';
   }
 
   #mapAddress(announced: string): string {
@@ -199,10 +202,7 @@ export class SentinelResolver {
     if (name !== this.options.name) return;
 
     const master = this.#mapAddress(newHostAndPort.join(':'));
-    const previousMaster = this.#mapAddress(`${oldHost}:${oldPort}`);
-
-    // `natMap` may give both masters one address. Such a message says nothing about where to connect.
-    if (master !== previousMaster) this.#onMasterReported(sentinel, master, previousMaster);
+    this.#onMasterReported(sentinel, master, this.#mapAddress(`${oldHost}:${oldPort}`));
   }
 
   // Stalls of this process
