@@ -23,7 +23,7 @@ class Jobs {
   @WithLock('job', { wait: 0, onBackendError: 'skip' })
   async withoutRedis(): Promise<void> {}
 
-  @WithLock('job', { wait: 0, onBackendError: 'run' })
+  @WithLock(['report', 'job'], { label: 'job', wait: 0, onBackendError: 'run' })
   async unprotected(): Promise<void> {}
 }
 
@@ -213,7 +213,9 @@ describe('diagnostics channels, when Redis fails', () => {
     expect(events.on('backend-down')).toEqual([{ service: undefined, server: undefined, error: expect.any(Error) }]);
     expect(events.on('skipped')).toEqual([{ ...about, target: 'Jobs.withoutRedis', reason: 'backend' }]);
     const error = expect.objectContaining({ code: 'LOCK_BACKEND' });
-    expect(events.on('unprotected')).toEqual([{ ...about, target: 'Jobs.unprotected', error }]);
+    expect(events.on('unprotected')).toEqual([
+      { ...about, keys: ['job', 'report'], target: 'Jobs.unprotected', error },
+    ]);
   });
 
   it('report that the server refuses wake-ups', async () => {

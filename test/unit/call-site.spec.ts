@@ -1,0 +1,17 @@
+import { expect, it } from '@jest/globals';
+import { CallSite } from '../../lib/call-site.js';
+import { eventually } from '../support/eventually.js';
+
+function acquire(): CallSite {
+  return CallSite.of(acquire);
+}
+
+/** test/integration/no-crash.long.spec.ts shows that the warning names the right function. */
+it('recording a call site leaves the length of other stack traces as it was', async () => {
+  const { stackTraceLimit } = Error;
+
+  // At most one call site is recorded per millisecond.
+  await eventually(() => acquire().location?.includes('call-site.spec.ts') === true);
+
+  expect(Error.stackTraceLimit).toBe(stackTraceLimit);
+});
