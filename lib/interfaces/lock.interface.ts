@@ -69,8 +69,8 @@ export interface Lock extends AsyncDisposable {
   extend<Text extends string = never>(ttl?: number | DurationArgument<Text>): Promise<void>;
 
   /**
-   * Gives the lock away, to a caller in any process that passes the ticket as the option `ticket`. The lock is not held
-   * here any more, and its key stays taken until that caller has come, or for `ttl`.
+   * Hands the lock off to a caller in any process, which passes the ticket as the option `ticket`. The lock is no longer
+   * held here. Its key stays taken until that caller continues the lock, but for `ttl` at most.
    *
    * @param ttl - how long the key stays taken at most, as a `Duration`. Default: the option `ttl` of the lock.
    * @returns the ticket, a string without spaces. Whoever has it can continue the lock, so treat it like a password.
@@ -79,7 +79,7 @@ export interface Lock extends AsyncDisposable {
    *   until `expiresAt`, which is at most `ttl` after the call. It is lost then, unless Redis has confirmed a renewal.
    *   With a short `ttl`, that may happen before the call rejects, so check `isHeld`.
    * @throws {RedisLockOptionsError} when `ttl` is out of range, or for a lock that has several keys or holders, or is
-   *   on a quorum.
+   *   on a quorum. Also while an inner call shares the lock with `reentry: 'share'`. The lock is still held then.
    */
   handOff<Text extends string = never>(ttl?: number | DurationArgument<Text>): Promise<string>;
 

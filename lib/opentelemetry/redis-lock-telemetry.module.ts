@@ -71,7 +71,7 @@ export class RedisLockTelemetryModule implements OnApplicationShutdown {
     return { module: RedisLockTelemetryModule, providers: [{ provide: OPTIONS, useValue }] };
   }
 
-  /** Called by Nest at the end of a shutdown. Later events are not recorded. */
+  /** Called by Nest. Later events are not recorded. */
   onApplicationShutdown(): void {
     this.#stops.forEach((stop) => stop());
   }
