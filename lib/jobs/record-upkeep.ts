@@ -72,11 +72,13 @@ function unfinishedTickOf({ run, tick }: JobRecord): number | undefined {
 }
 
 /** `now` is the time of Redis, so that a replica with a wrong clock does not move the next tick. */
-function nextTickOf(schedule: KnownSchedule, { next }: JobRecord, now: number): number {
-  if (next === undefined) return schedule.nextAfter(now);
+function nextTickOf(schedule: KnownSchedule, { tick = -Infinity, next }: JobRecord, now: number): number {
+  // A replica whose clock is ahead of Redis may have run a tick that is still in the future. That one is not owed.
+  const settledUntil = Math.max(now, tick);
+  if (next === undefined) return schedule.nextAfter(settledUntil);
 
   // The timer of a replica that has just started says nothing about the timers of the others.
-  return schedule.kind === 'timer' ? next : schedule.nextAfter(Math.min(now, next - 1));
+  return schedule.kind === 'timer' ? next : schedule.nextAfter(Math.min(settledUntil, next - 1));
 }
 
 /**
