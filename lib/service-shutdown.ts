@@ -35,7 +35,9 @@ const openEngines = new Set<WeakRef<LockEngine>>();
  * uncaught exception, and in workers of `node:cluster` that have lost their primary.
  */
 function onExit(): void {
-  for (const engine of openEngines) engine.deref()?.shutdown.abandon();
+  // All batches are written before the first wait, so the timeouts of several servers do not add up.
+  const batches = [...openEngines].flatMap((engine) => engine.deref()?.shutdown.abandon() ?? []);
+  for (const batch of batches) batch.waitUntilExecuted();
 }
 
 /**

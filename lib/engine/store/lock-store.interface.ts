@@ -55,6 +55,17 @@ export interface WakeListener {
 }
 
 /**
+ * The last commands that an exiting process sends to one server. The event loop does not run again, so both methods are
+ * synchronous. Neither throws.
+ */
+export interface ExitBatch {
+  /** Writes the commands that were collected. */
+  write(): void;
+  /** Blocks until the server has executed the commands, but no longer than the command timeout after `write()`. */
+  waitUntilExecuted(): void;
+}
+
+/**
  * Stores the locks: on one Redis, a Cluster, a quorum of servers, or in memory. Every store guarantees:
  *
  * - If it does not work, its methods reject with a `StoreFailure`, and never with another error.
@@ -184,10 +195,10 @@ export interface LockStore {
   open(): void;
 
   /**
-   * Writes the backlog, and the commands that `send` issues, to the socket at once, because the process exits after
-   * this turn of the event loop. A store without this method keeps nothing beyond its process.
+   * Collects the backlog and all further commands, because the process exits. Returns one batch for each server that is
+   * connected. A store without this method keeps nothing beyond its process.
    */
-  flushOnExit?(send: () => void): void;
+  beginExit?(): readonly ExitBatch[];
 
   /** Sends the backlog, waits for the replies, and closes the connections of the store. Never rejects. */
   close(): Promise<void>;

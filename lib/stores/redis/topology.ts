@@ -1,4 +1,5 @@
 import type { Redis } from 'ioredis';
+import type { ExitBatch } from '../../engine/store/lock-store.interface.js';
 import type { ClientFactory } from '../connection/client-factory.js';
 import { Connection } from '../connection/connection.js';
 import type { ConnectionInit } from '../connection/connection.interface.js';
@@ -13,7 +14,7 @@ import { WHOLE_STORE, type ServerMonitor } from './server-monitor.js';
  */
 export interface Topology extends Pick<
   Connection,
-  'isOpen' | 'disconnects' | 'effectiveTimeout' | 'open' | 'flushOnExit' | 'close'
+  'isOpen' | 'disconnects' | 'effectiveTimeout' | 'open' | 'beginExit' | 'close'
 > {
   /** Calls `send` with the connection to the server of this lock. On a Cluster, a redirection calls it again. */
   runOn<T>(key: string, send: (connection: Connection) => Promise<T>): Promise<T>;
@@ -83,8 +84,8 @@ export class SingleServerTopology implements Topology {
     this.#connection.reconnect();
   }
 
-  flushOnExit(sendMore: () => void): void {
-    this.#connection.flushOnExit(sendMore);
+  beginExit(): readonly ExitBatch[] {
+    return this.#connection.beginExit();
   }
 
   close(): Promise<void> {

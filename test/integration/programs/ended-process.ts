@@ -3,6 +3,7 @@ import { isMainThread, Worker } from 'node:worker_threads';
 import { NestFactory } from '@nestjs/core';
 import { RedisLockModule, RedisLockService, type Lock, type RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { eventually } from '../../support/eventually.js';
+import { LONG_TIMEOUTS } from '../../support/timeouts.mjs';
 
 /** More than the listeners of one event that Node allows without a warning. */
 const APPS = 12;
@@ -13,7 +14,8 @@ const held: Lock[] = [];
 const { CONNECTION = '', KEY_PREFIX = '', END = '' } = process.env;
 
 async function startLocks(): Promise<RedisLockService> {
-  const options = { connection: JSON.parse(CONNECTION) as unknown, keyPrefix: KEY_PREFIX } as RedisLockModuleOptions;
+  const connection = JSON.parse(CONNECTION) as unknown;
+  const options = { ...LONG_TIMEOUTS, connection, keyPrefix: KEY_PREFIX } as RedisLockModuleOptions;
   const root = { module: class RootModule {}, imports: [RedisLockModule.forRoot(options)] };
   return (await NestFactory.createApplicationContext(root, { logger: ['warn', 'error'] })).get(RedisLockService);
 }

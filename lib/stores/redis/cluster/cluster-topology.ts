@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Redis } from 'ioredis';
-import { StoreFailure } from '../../../engine/store/lock-store.interface.js';
+import { StoreFailure, type ExitBatch } from '../../../engine/store/lock-store.interface.js';
 import { printValue } from '../../../errors/print-value.js';
 import { RedisLockOptionsError } from '../../../errors/redis-lock-options.error.js';
 import { COMMAND_TIMEOUT_MS } from '../../../redis-lock.constants.js';
@@ -141,10 +141,8 @@ export class ClusterTopology implements Topology {
     this.#dropFormerMasters();
   }
 
-  /** `sendMore` may send to any master, so it runs inside the `flushOnExit()` of all connections, nested. */
-  flushOnExit(sendMore: () => void): void {
-    const flushAll = this.#masters.reduce((flushInner, master) => () => master.flushOnExit(flushInner), sendMore);
-    flushAll();
+  beginExit(): readonly ExitBatch[] {
+    return this.#masters.flatMap((master) => master.beginExit());
   }
 
   async close(): Promise<void> {

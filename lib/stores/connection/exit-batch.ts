@@ -1,0 +1,84 @@
+import { readSync } from 'node:fs';
+import type { Socket } from 'node:net';
+import type { ExitBatch } from '../../engine/store/lock-store.interface.js';
+import type { Command } from './command.interface.js';
+import type { Session } from './session.js';
+
+const POLL_INTERVAL_MS = 1;
+const READ_BUFFER_BYTES = 65_536;
+
+/** The real function, taken before a test's fake timers replace it. */
+const now = performance.now.bind(performance);
+
+/**
+ * The last commands of a session, in a process that exits.
+ *
+ * The commands have to leave in a single write. With TLS, a second write would wait for the event loop, which does not
+ * run again.
+ *
+ * Writing them is not enough. Redis reads 16 KB at a time, and replies before it reads on. If the process is gone by
+ * then, that reply fails, and Redis drops the connection with all unread commands. So the batch ends with `QUIT`, and
+ * the process blocks until Redis closes the socket. `QUIT` needs no ACL permission.
+ */
+export class SessionExitBatch implements ExitBatch {
+  readonly #socket: Socket;
+  #deadline = -Infinity;
+
+  /** From now on, the socket collects what the session sends. */
+  constructor(
+    private readonly session: Session,
+    private readonly takeBacklog: () => readonly Command[],
+    private readonly timeoutMs: number,
+  ) {
+    this.#socket = session.client.stream;
+    this.#socket.cork();
+  }
+
+  write(): void {
+    const { session } = this;
+    for (const command of this.takeBacklog()) session.send(command);
+
+    // An idle session must not delay the exit.
+    if (session.inFlight > 0) {
+      session.client.quit().catch(() => undefined);
+      this.#deadline = now() + this.timeoutMs;
+    }
+
+    while (this.#socket.writableCorked > 0) this.#socket.uncork();
+  }
+
+  waitUntilExecuted(): void {
+    const descriptor = descriptorOf(this.#socket);
+    if (descriptor === undefined) return;
+
+    const buffer = Buffer.allocUnsafe(READ_BUFFER_BYTES);
+    while (now() < this.#deadline) {
+      const outcome = discardReplies(descriptor, buffer);
+      if (outcome === 'closed') return;
+      if (outcome === 'nothing yet') sleepSync(POLL_INTERVAL_MS);
+    }
+  }
+}
+
+/**
+ * Node has no public way to read from a socket synchronously, so this takes the file descriptor from its handle. On
+ * Windows, a socket has none. Checked against Node 20, 22 and 24. The tests of an exit fail if it stops working.
+ */
+function descriptorOf(socket: Socket): number | undefined {
+  const { _handle: handle } = socket as { readonly _handle?: { readonly fd?: number } | null };
+  const descriptor = handle?.fd ?? -1;
+  return descriptor >= 0 ? descriptor : undefined;
+}
+
+/** Reads what has arrived, without waiting. Only the end of the stream matters, so TLS need not be decrypted. */
+function discardReplies(descriptor: number, buffer: Buffer): 'discarded' | 'nothing yet' | 'closed' {
+  try {
+    return readSync(descriptor, buffer) > 0 ? 'discarded' : 'closed';
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EAGAIN' ? 'nothing yet' : 'closed';
+  }
+}
+
+function sleepSync(ms: number): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT)), 0, 0, ms);
+}
