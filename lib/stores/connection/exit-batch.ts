@@ -55,7 +55,7 @@ export class SessionExitBatch implements ExitBatch {
     while (now() < this.#deadline) {
       const outcome = discardReplies(descriptor, buffer);
       if (outcome === 'closed') return;
-      if (outcome === 'nothing yet') sleepSync(POLL_INTERVAL_MS);
+      if (outcome === 'empty') sleepSync(POLL_INTERVAL_MS);
     }
   }
 }
@@ -71,11 +71,11 @@ function descriptorOf(socket: Socket): number | undefined {
 }
 
 /** Reads what has arrived, without waiting. Only the end of the stream matters, so TLS need not be decrypted. */
-function discardReplies(descriptor: number, buffer: Buffer): 'discarded' | 'nothing yet' | 'closed' {
+function discardReplies(descriptor: number, buffer: Buffer): 'discarded' | 'empty' | 'closed' {
   try {
     return readSync(descriptor, buffer) > 0 ? 'discarded' : 'closed';
   } catch (error) {
-    return (error as NodeJS.ErrnoException).code === 'EAGAIN' ? 'nothing yet' : 'closed';
+    return (error as NodeJS.ErrnoException).code === 'EAGAIN' ? 'empty' : 'closed';
   }
 }
 
