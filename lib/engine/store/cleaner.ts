@@ -122,9 +122,7 @@ export class Cleaner {
     if (isQueued) return this.store.leaveQueue(key, value);
 
     if (ticketToRestore !== undefined) {
-      // `replace()` takes a negative `ttl` as the time by which to shorten the key.
-      const shortenBy = ticketToRestore.excess;
-      return this.store.replace?.(key, value, ticketToRestore.value, -shortenBy);
+      return this.store.replace?.(key, value, ticketToRestore.value, { shortenBy: ticketToRestore.excess });
     }
 
     const keepFor = Math.max(0, Math.ceil(keepUntil - steadyNow(this.clock)));

@@ -5,6 +5,7 @@ import type {
   AcquireRequest,
   Grant,
   IdentifyRequest,
+  LeaseChange,
   QueueingRequest,
   QuorumMember,
   RenewOutcome,
@@ -148,11 +149,8 @@ export interface LockStore {
   /**
    * Replaces `from` with `value` in the key. It also succeeds if the key holds `value` already, so it may be repeated
    * after an unknown outcome. Without this method, no lock can be handed off.
-   *
-   * @param ttl The lease lasts at least this many milliseconds from now. To undo a replacement, pass the time that it
-   * has added as a negative number, and the lease gets shorter by that much.
    */
-  replace?(key: string, from: string, value: string, ttl: number): Promise<ReplaceOutcome>;
+  replace?(key: string, from: string, value: string, change: LeaseChange): Promise<ReplaceOutcome>;
 
   /**
    * Releases the key if it holds `value`. The process that has waited longest gets it, or else the next attempt.

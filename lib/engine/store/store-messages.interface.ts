@@ -93,6 +93,13 @@ interface AcquiredOutcome extends MaybeResent {
 
 export type AcquireOutcome = AcquiredOutcome | TakenOutcome;
 
+/** What becomes of the lease when its value is replaced, in milliseconds. */
+export type LeaseChange =
+  /** The lease lasts at least this long from now. */
+  | { readonly minTtl: number }
+  /** The lease gets shorter by this much, to undo an earlier replacement. A resent command does not shorten it again. */
+  | { readonly shortenBy: number };
+
 export type ReplaceOutcome =
   | {
       readonly status: 'replaced';

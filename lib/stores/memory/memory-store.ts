@@ -7,6 +7,7 @@ import {
   StoreFailure,
   type AcquireOutcome,
   type AcquireRequest,
+  type LeaseChange,
   type LockStore,
   type RenewQuantumOutcome,
   type RenewQuantumRequest,
@@ -132,15 +133,15 @@ export class MemoryStore implements LockStore {
     });
   }
 
-  replace(key: string, from: string, value: string, ttl: number): Promise<ReplaceOutcome> {
+  replace(key: string, from: string, value: string, change: LeaseChange): Promise<ReplaceOutcome> {
     return this.#executeOnKey<ReplaceOutcome>(key, value, (lock, newValueEnd, now) => {
       // If the key holds the new value already, this command is a repetition, and must not shorten the lease again.
       const end = newValueEnd ?? lock.endOf(from);
       if (end === undefined) return lock.holders.length === 0 ? { status: 'free' } : this.#takenOutcome(lock, now);
 
-      const shortenBy = Math.max(0, -ttl);
+      const { minTtl, shortenBy } = { minTtl: 0, shortenBy: 0, ...change };
       lock.remove(from);
-      lock.hold(value, Math.max(newValueEnd ?? end - shortenBy, now + ttl));
+      lock.hold(value, Math.max(newValueEnd ?? end - shortenBy, now + minTtl));
       return { status: 'replaced', fencingToken: this.#reserveTokens(lock, 1), left: end - now };
     });
   }
