@@ -218,6 +218,10 @@ export class JobCall<T> {
       return { ...ELSEWHERE, retryUntil: Infinity, delay: PREVIOUS_RUN_WAIT_MS };
     }
 
+    // A replica whose tick is refused must not audit the record. It cannot write what it has reported, and a replica
+    // with the right clock may be about to run the tick that looks missed.
+    if (attempt !== undefined && now < this.#earliestStart) return { ran: false, reason: 'clock' };
+
     const version = versionFor(lock, stored);
     let record = reportInterruptedRun(context, job, stored);
     if (attempt === undefined) {
@@ -266,11 +270,8 @@ export class JobCall<T> {
 
   /** Returns why the job must not run, if Redis refuses the record. */
   async #writeStart(started: StartedRecord, replaced: JobRecord): Promise<Skip | undefined> {
-    const job = this.#job;
-    const notBefore = this.#tick?.kind === 'calendar' ? this.#tick.due - clockToleranceOf(job) : 0;
-
     try {
-      const outcome = await this.#context.records.write(job.name, started, notBefore);
+      const outcome = await this.#context.records.write(this.#job.name, started, this.#earliestStart);
       if (outcome !== 'written') return { ran: false, reason: outcome === 'early' ? 'clock' : 'overlap' };
       return undefined;
     } catch (error) {
@@ -341,6 +342,11 @@ export class JobCall<T> {
     const latestStart = this.#tick?.kind === 'calendar' ? this.#latestStart(this.#tick) : Infinity;
     const backendWaitUntil = Math.min(this.#calledAt + this.#job.lock.backendWait, latestStart);
     return { ran: false, reason: 'backend', error, retryUntil: Math.max(backendWaitUntil, this.#catchUpUntil) };
+  }
+
+  /** By the clock of Redis. A replica that calls the job earlier has a wrong clock. */
+  get #earliestStart(): number {
+    return this.#tick?.kind === 'calendar' ? this.#tick.due - clockToleranceOf(this.#job) : 0;
   }
 
   #latestStart({ due }: Tick): number {

@@ -3,7 +3,7 @@ import { Cron, Interval, Timeout } from '@nestjs/schedule';
 import { CronJob } from 'cron';
 import { LockLostError, LockNotAcquiredError } from 'nestjs-redis-lock';
 import { eventually } from '../../support/eventually.js';
-import { Fleet, lastTick, NAME, nextTick, Retry, type FleetInit, type LockModules } from './fleet.js';
+import { Fleet, lastTick, NAME, nextTick, Retry, type FleetInit, type LockModules, type Replica } from './fleet.js';
 
 const HOUR = 3_600_000;
 const EVERY_SECOND = '* * * * * *';
@@ -195,6 +195,19 @@ export function describeJobs(store: string, newModules: () => LockModules): void
 
       expect(fleet.outcomes).toEqual(['missed: clock', 'missed: clock']);
       expect(fleet.warnings).toEqual([expect.stringMatching(/ahead of the clock of Redis.*minHold/u)]);
+    });
+
+    it('is refused without reporting the tick that a replica with the right clock is about to run', async () => {
+      const fleet = await start(2);
+      const [exact, ahead] = fleet.replicas as [Replica, Replica];
+      const due = lastTick();
+      await exact.fire(due - 1_000);
+
+      await ahead.fire(due + HOUR);
+      await exact.fire(due);
+
+      expect(fleet.outcomes).toEqual(['missed: clock', 'succeeded', 'succeeded']);
+      expect(fleet.warnings).toEqual([expect.stringMatching(/ahead of the clock of Redis/u)]);
     });
 
     it('runs after a later one, if the clocks differ by less than minHold', async () => {
