@@ -7,12 +7,26 @@ type Server = Pick<RedisServer, 'command'>;
 /** Written to see whether it is replicated. */
 const MARK = 'followed';
 
-/** Waits until the replicas receive new data. The master may report a replica as online up to a second earlier. */
+/** Waits until the replicas receive new data. */
 export async function untilFollowed(master: Server, replicas: readonly Server[]): Promise<void> {
-  await eventually(() => master.command('SET', MARK, '1'), HANG_TIMEOUT_MS);
-  const hasIt = async (replica: Server): Promise<boolean> => (await replica.command('EXISTS', MARK)) === 1;
-  await eventually(async () => (await Promise.all(replicas.map(hasIt))).every(Boolean), HANG_TIMEOUT_MS);
-  await master.command('DEL', MARK);
+  await eventually(() => tryReplicate(master, replicas), HANG_TIMEOUT_MS);
+}
+
+/**
+ * Writes to the master, and returns whether all replicas have got that write. After a full synchronisation, master and
+ * replica both report a working link up to a second before the first write arrives.
+ *
+ * @param key - on a Cluster, a key in a slot of this master.
+ */
+export async function tryReplicate(master: Server, replicas: readonly Server[], key = MARK): Promise<boolean> {
+  await master.command('EVAL', "redis.call('SET', KEYS[1], 1) redis.call('DEL', KEYS[1])", 1, key);
+  const [, written] = (await master.command('ROLE')) as [role: string, offset: number];
+
+  const hasIt = async (replica: Server): Promise<boolean> => {
+    const [role, , , , offset] = (await replica.command('ROLE')) as [string, string, number, string, number];
+    return role === 'slave' && offset >= written;
+  };
+  return (await Promise.all(replicas.map(hasIt))).every(Boolean);
 }
 
 /** Makes a server a replica of another one, and waits until it receives new data. */

@@ -1,5 +1,6 @@
 import { canListen } from '../../../sample/demo/launcher/choose-port.js';
 import { freePort } from '../../../sample/demo/redis/free-port.js';
+import { tryReplicate } from '../../support/until-followed.js';
 import { startNode, untilServers, type RedisNode } from './redis-node.js';
 import { SlotMove } from './slot-move.js';
 import type { NatMap, Topology } from './topology.js';
@@ -195,9 +196,29 @@ export class TestCluster implements Topology {
         states.every((state) => String(state).includes('cluster_state:ok')) &&
         new Set(views.map((view) => ownersIn(view))).size === 1 &&
         views.flat().every(({ isSuspected }) => !isSuspected) &&
-        links.every((link) => !String(link).includes('master_link_status:down'))
+        links.every((link) => !String(link).includes('master_link_status:down')) &&
+        this.#tryReplicate(views[0] ?? [])
       );
     });
+  }
+
+  /** Whether a write to each master reaches all its replicas. */
+  async #tryReplicate(view: readonly ClusterNode[]): Promise<boolean> {
+    for (const master of view.filter(({ slots }) => slots.length > 0)) {
+      const replicas = view.filter(({ masterId }) => masterId === master.id).map(({ node }) => node);
+      if (replicas.length === 0) continue;
+
+      if (!(await tryReplicate(master.node, replicas, await this.#keyIn(master)))) return false;
+    }
+    return true;
+  }
+
+  /** A key in one of the slots of this master. */
+  async #keyIn(master: ClusterNode): Promise<string> {
+    for (let number = 0; ; number += 1) {
+      const key = `followed ${number}`;
+      if (ownerIn([master], await this.slotOf(key)) !== undefined) return key;
+    }
   }
 
   #running(): RedisNode[] {

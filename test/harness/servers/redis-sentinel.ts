@@ -1,6 +1,6 @@
 import { startNode, untilServers, type RedisNode } from './redis-node.js';
 import type { NatMap, Topology } from './topology.js';
-import { untilFollowed } from '../../support/until-followed.js';
+import { tryReplicate } from '../../support/until-followed.js';
 
 const MASTER_NAME = 'mymaster';
 const SENTINELS = 3;
@@ -44,7 +44,6 @@ export async function startSentinels(downAfterMs = 1_000): Promise<Sentinels> {
   const start = () => startNode({ settings, password: SENTINEL_PASSWORD, isSentinel: true });
   sentinels.push(...(await Promise.all(Array.from({ length: SENTINELS }, start))));
   await topology.untilSettled();
-  await untilFollowed(first, nodes.slice(1));
   return topology;
 }
 
@@ -118,7 +117,11 @@ export class Sentinels implements Topology {
         (row) => field(row, 'num-other-sentinels') === String(SENTINELS - 1) && field(row, 'flags') === 'master',
       );
       const areKnown = rows.every((row) => row.filter((replica) => isSound(replica)).length === REPLICAS);
-      return areAcquainted && areKnown && (await hasReplicas(await this.master()));
+      if (!areAcquainted || !areKnown) return false;
+
+      const master = await this.master();
+      const replicas = this.nodes.filter((node) => node !== master);
+      return (await hasReplicas(master)) && tryReplicate(master, replicas);
     });
     await this.#remind(USUALLY);
   }
