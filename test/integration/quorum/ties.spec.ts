@@ -122,8 +122,10 @@ describe.each([3, 5])('callers that try a lock once on %d independent servers', 
     expect(commands).toBe(1);
   });
 
-  it('are refused soon if the bare majority of the holder includes a silent server', async () => {
-    const [{ locks, proxies }] = (await startReplicas(servers, 1, { commandTimeout: 3_000 })) as [Replica];
+  it('do not wait for a silent server if the bare majority of the holder includes it', async () => {
+    // Far above the sleeps between two attempts, which are random, and last up to a second if the servers are slow.
+    const commandTimeout = 12_000;
+    const [{ locks, proxies }] = (await startReplicas(servers, 1, { commandTimeout })) as [Replica];
     const key = uniqueKey('held');
     await store(
       key,
@@ -134,7 +136,7 @@ describe.each([3, 5])('callers that try a lock once on %d independent servers', 
     const begin = performance.now();
 
     expect(await locks.tryAcquire(key)).toBeNull();
-    expect(performance.now() - begin).toBeLessThan(delay.limit(1_000, begin));
+    expect(performance.now() - begin).toBeLessThan(delay.limit(commandTimeout / 3, begin));
   });
 
   it.each([
