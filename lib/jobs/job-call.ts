@@ -218,8 +218,8 @@ export class JobCall<T> {
       return { ...ELSEWHERE, retryUntil: Infinity, delay: PREVIOUS_RUN_WAIT_MS };
     }
 
-    // A replica whose tick is refused must not audit the record. It cannot write what it has reported, and a replica
-    // with the right clock may be about to run the tick that looks missed.
+    // A replica whose clock is too far ahead stops before it reports missed ticks. Redis would refuse its record, and a
+    // replica with the right clock may be about to run the tick that looks missed.
     if (attempt !== undefined && now < this.#earliestStart) return { ran: false, reason: 'clock' };
 
     const version = versionFor(lock, stored);
@@ -344,7 +344,7 @@ export class JobCall<T> {
     return { ran: false, reason: 'backend', error, retryUntil: Math.max(backendWaitUntil, this.#catchUpUntil) };
   }
 
-  /** By the clock of Redis. A replica that calls the job earlier has a wrong clock. */
+  /** The earliest time at which the tick may run, by the clock of Redis. An earlier call comes from a wrong clock. */
   get #earliestStart(): number {
     return this.#tick?.kind === 'calendar' ? this.#tick.due - clockToleranceOf(this.#job) : 0;
   }
