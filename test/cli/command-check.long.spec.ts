@@ -3,6 +3,7 @@ import { freePort } from '../../sample/demo/redis/free-port.js';
 import { startBareCluster } from '../support/bare-cluster.js';
 import { makeCertificates, tlsArgs } from '../support/certificates.js';
 import { eventually } from '../support/eventually.js';
+import { startFakeSentinel } from '../support/fake-sentinel.js';
 import { startFaultProxy } from '../support/fault-proxy.js';
 import { grant, LEAST_ACL, urlFor } from '../support/least-acl.js';
 import { startRedis } from '../support/redis-server.js';
@@ -23,6 +24,15 @@ it('the least ACL passes, with warnings about INFO and SCAN', async () => {
   await grant(server, LEAST_ACL.server);
 
   expect(await check(urlFor(server))).toMatch(/^code 0\nwarning eviction: .*\+info.*\nwarning listing: .*\+scan.*$/u);
+});
+
+it('recommends the permission to read epochs only to a user of the Sentinels who lacks it', async () => {
+  const sentinel = await startFakeSentinel((await startRedis()).port);
+  const checkSentinel = (): Promise<string> => check(`redis://127.0.0.1:${sentinel.port}`, '--sentinel', 'main');
+  expect(await checkSentinel()).not.toContain('sentinels');
+
+  sentinel.hideEpoch();
+  expect(await checkSentinel()).toMatch(/^code 0\nwarning sentinels: .*Allow \+sentinel\|master/u);
 });
 
 it.each<[string, RegExp]>([

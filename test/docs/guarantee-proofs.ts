@@ -10,6 +10,7 @@ interface Guarantee {
 const GUARANTEES_SPEC = 'integration/guarantees.long.spec.ts';
 const LONG_WAITS = 'integration/liveness/long-waits.spec.ts';
 const FREE_LOCKS = 'integration/liveness/free-locks.spec.ts';
+const FORMER_MASTER = 'integration/sentinel/former-master.long.spec.ts';
 const LOSS = 'faults/loss-notification.spec.ts';
 const SEVERAL_KEYS = 'unit/engine/multi-key-acquirer.spec.ts';
 const BACKOFF = 'unit/engine/queue/backoff.spec.ts';
@@ -40,6 +41,14 @@ export const GUARANTEES: readonly Guarantee[] = [
     proofs: [['integration/exclusion.spec.ts', 'under tokens that increase'], TOKENS],
   },
   { line: 'The work takes long', proofs: [['faults/lost-replies.spec.ts', 'a holder keeps its key for six ttls']] },
+  {
+    line: 'The Sentinels name a new master',
+    proofs: [
+      [FORMER_MASTER, 'a second after a failover that was never announced'],
+      [FORMER_MASTER, 'after a pause during its first dial'],
+      [FORMER_MASTER, 'waits for the slowest Sentinel'],
+    ],
+  },
   {
     line: 'Redis loses the key',
     proofs: [

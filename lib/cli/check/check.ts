@@ -43,6 +43,7 @@ class ServerCheck {
     const role = server.checkRole(facts, probe);
     findings.push(role);
     if (role.level === 'problem') return;
+    findings.push(...server.checkSentinels(probe));
 
     this.#step = 'round trip';
     const roundTrip = await server.checkRoundTrip(probe);

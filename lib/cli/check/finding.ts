@@ -3,6 +3,7 @@ export interface Finding {
   readonly check:
     | 'connection'
     | 'role'
+    | 'sentinels'
     | 'version'
     | 'round trip'
     | 'scripts'

@@ -57,6 +57,19 @@ export function checkRole({ mode, role }: ServerFacts, { server }: Probe): Findi
   return ok('role', role === undefined ? 'The server does not say that it is a replica.' : 'The server is a master.');
 }
 
+/** Finds nothing without Sentinels. The probe has to be connected, because it queries them when it dials. */
+export function checkSentinels({ server }: Probe): Finding[] {
+  const reports = server.clients.sentinelReports?.();
+  if (reports === undefined) return [];
+
+  const refusals = reports.filter(({ epoch }) => epoch === undefined).length;
+  if (refusals === 0) return [ok('sentinels', 'The user may run SENTINEL MASTER.')];
+
+  const refusal = `${refusals} of ${reports.length} Sentinels refuse SENTINEL MASTER.`;
+  const message = `${refusal} After a failover, a process may believe an outdated one, and use the old master.`;
+  return [warning('sentinels', message, 'Allow +sentinel|master to the user of the Sentinels.')];
+}
+
 export function checkVersion({ product, version }: ServerFacts): Finding {
   const [, major, minor] = /^(\d+)\.(\d+)/u.exec(version ?? '') ?? [];
   if (version === undefined || major === undefined) {

@@ -2,6 +2,7 @@ import { Redis } from 'ioredis';
 import { databaseOfNodeRedis, rejectAfterTimeout } from './client-database.js';
 import { loginOf } from './credentials.js';
 import type { ServerEndpoint, ServerOptions } from './endpoint.js';
+import type { SentinelReport } from './sentinel-report.js';
 import { SentinelResolver } from './sentinel-resolver.js';
 import type { CreateClient } from './session.js';
 import { SocketConnector } from './socket-connector.js';
@@ -13,6 +14,8 @@ export interface ClientFactory {
   /** Whether the process may exit while the connections are idle. If the app passed a client, that client decides. */
   readonly isBackground: boolean;
   readonly createClient: CreateClient;
+  /** What each Sentinel has last reported. Only set if this package queries the Sentinels itself. */
+  readonly sentinelReports?: () => readonly SentinelReport[];
 }
 
 /**
@@ -99,7 +102,11 @@ export function clientFactoryWith(
   const createMasterClient = withOptions(() => ({ sentinels: null }));
   const createSentinelClient = withOptions(() => sentinelOptionsOf(read()));
   const resolver = new SentinelResolver(read(), createSentinelClient, createMasterClient);
-  return { ...factory, createClient: (session, overrides) => resolver.createClient(session, overrides) };
+  return {
+    ...factory,
+    createClient: (session, overrides) => resolver.createClient(session, overrides),
+    sentinelReports: () => resolver.reports,
+  };
 }
 
 /** The options in which a connection to a Sentinel differs from one to the master. */

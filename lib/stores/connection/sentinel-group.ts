@@ -1,0 +1,113 @@
+import { formatAddress, parseAddress } from './address.js';
+import type { ServerOptions } from './endpoint.js';
+import { mostInformative } from './hedged-query.js';
+import { sentinelsToAsk, type SentinelReport } from './sentinel-report.js';
+import { Sentinel, type SentinelInit } from './sentinel.js';
+import type { CreateClient } from './session.js';
+import { startStallTolerantTimer } from './stall-tolerant-timer.js';
+
+/** How long a poll waits for its first report. */
+const FIRST_REPORT_TIMEOUT_MS = 1_500;
+
+/** How long a poll then waits for the other Sentinels. The slowest may be the only one that knows of a failover. */
+export const OTHER_REPORTS_TIMEOUT_MS = 400;
+
+const DEFAULT_SENTINEL_PORT = 26_379;
+
+/** The Sentinels of one master. It owns the set of Sentinels, which is always what `sentinelsToAsk()` returns. */
+export class SentinelGroup {
+  readonly #seeds: readonly string[];
+  #sentinels: readonly Sentinel[];
+  #isConnected = false;
+
+  constructor(private readonly init: SentinelInit) {
+    this.#seeds = seedsOf(init.options);
+    this.#sentinels = this.#seeds.map((address) => this.#create(address));
+  }
+
+  get reports(): readonly SentinelReport[] {
+    return this.#sentinels.flatMap(({ report }) => report ?? []);
+  }
+
+  /** Why Sentinels are down. Undefined if none is. */
+  get error(): Error | undefined {
+    return mostInformative(this.#sentinels.flatMap(({ error }) => error ?? []));
+  }
+
+  /** Allows polls. Seeds that are connected are dialed again, because their addresses may lead elsewhere by now. */
+  connect(): void {
+    this.#isConnected = true;
+    for (const sentinel of this.#sentinels) {
+      if (this.#seeds.includes(sentinel.address)) sentinel.reconnect();
+    }
+  }
+
+  /** Keeps the reports. */
+  disconnect(): void {
+    this.#isConnected = false;
+    for (const sentinel of this.#sentinels) sentinel.disconnect();
+  }
+
+  /** Queries each Sentinel once. Never rejects. A report that arrives after the poll has ended still counts. */
+  async poll(): Promise<void> {
+    const queries = new Map<Sentinel, Promise<void>>();
+
+    this.#queryNewSentinels(queries);
+    await waitAtMost(FIRST_REPORT_TIMEOUT_MS, Promise.any(queries.values()));
+    await waitAtMost(OTHER_REPORTS_TIMEOUT_MS, this.#untilAllReplied(queries));
+  }
+
+  /** Each report may name further Sentinels. Those that are down are not waited for, or they would delay each poll. */
+  async #untilAllReplied(queries: Map<Sentinel, Promise<void>>): Promise<void> {
+    this.#queryNewSentinels(queries);
+    const expected = [...queries].flatMap(([{ isDown }, query]) => (isDown ? [] : query));
+    await Promise.allSettled(expected);
+
+    const hasDiscoveredMore = this.#sentinels.some((sentinel) => !queries.has(sentinel));
+    if (hasDiscoveredMore && this.#isConnected) await this.#untilAllReplied(queries);
+  }
+
+  #queryNewSentinels(queries: Map<Sentinel, Promise<void>>): void {
+    if (!this.#isConnected) return;
+
+    for (const sentinel of this.#sentinels) {
+      if (!queries.has(sentinel)) queries.set(sentinel, sentinel.query());
+    }
+  }
+
+  #onChange(): void {
+    const before = this.#sentinels;
+    this.#sentinels = sentinelsToAsk(this.#seeds, before).map(
+      (address) => before.find((sentinel) => sentinel.address === address) ?? this.#create(address),
+    );
+    for (const sentinel of before) {
+      if (!this.#sentinels.includes(sentinel)) sentinel.disconnect();
+    }
+
+    this.init.onChange();
+  }
+
+  #create(address: string): Sentinel {
+    const createClient: CreateClient = (session) => this.init.createClient(session, parseAddress(address));
+    return new Sentinel(address, { ...this.init, createClient, onChange: () => this.#onChange() });
+  }
+}
+
+function seedsOf({ sentinels }: ServerOptions): readonly string[] {
+  const addresses = (sentinels ?? []).map(({ host = '127.0.0.1', port = DEFAULT_SENTINEL_PORT }) =>
+    formatAddress({ host, port }),
+  );
+  return [...new Set(addresses)];
+}
+
+/** Resolves when the promise settles, or when the time is up. */
+function waitAtMost(ms: number, promise: Promise<unknown>): Promise<void> {
+  return new Promise((resolve) => {
+    const cancelTimer = startStallTolerantTimer(ms, resolve, { keepsAlive: false });
+    const end = (): void => {
+      cancelTimer();
+      resolve();
+    };
+    promise.then(end, end);
+  });
+}
