@@ -84,7 +84,7 @@ export class RedisData {
     GET: (key: string) => this.text(key) ?? false,
     SET: (key: string, value: string, ...options: readonly string[]) => {
       const before = this.text(key) ?? false;
-      if (options.includes('NX') && before !== false) return false;
+      if (options.includes(before === false ? 'XX' : 'NX')) return false;
       this.put(key, value, options.includes('PX') ? Number(options[options.indexOf('PX') + 1]) : Infinity);
       return options.includes('GET') ? before : { ok: 'OK' };
     },

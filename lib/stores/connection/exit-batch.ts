@@ -19,19 +19,24 @@ const now = performance.now.bind(performance);
  * Writing them is not enough. Redis reads 16 KB at a time, and replies before it reads on. If the process is gone by
  * then, that reply fails, and Redis drops the connection with all unread commands. So the batch ends with `QUIT`, and
  * the process blocks until Redis closes the socket. `QUIT` needs no ACL permission.
+ *
+ * The process cannot react to `NOSCRIPT`, so the batch brings the text of each script that it uses. It does so only
+ * once for each script, because whatever does not fit into the socket's buffer is lost.
  */
 export class SessionExitBatch implements ExitBatch {
   readonly #socket: Socket;
+  readonly #writeCollected: () => void;
   #deadline = -Infinity;
 
-  /** From now on, the socket collects what the session sends. */
+  /** From now on, the batch collects what the session sends. */
   constructor(
     private readonly session: Session,
     private readonly takeBacklog: () => readonly Command[],
     private readonly timeoutMs: number,
   ) {
     this.#socket = session.client.stream;
-    this.#socket.cork();
+    this.#writeCollected = collectWrites(this.#socket);
+    session.beginExit();
   }
 
   write(): void {
@@ -44,7 +49,7 @@ export class SessionExitBatch implements ExitBatch {
       this.#deadline = now() + this.timeoutMs;
     }
 
-    while (this.#socket.writableCorked > 0) this.#socket.uncork();
+    this.#writeCollected();
   }
 
   waitUntilExecuted(): void {
@@ -58,6 +63,25 @@ export class SessionExitBatch implements ExitBatch {
       if (outcome === 'empty') sleepSync(POLL_INTERVAL_MS);
     }
   }
+}
+
+/**
+ * Holds back what is written to the socket, and returns a function that writes it as one chunk. Corking alone keeps a
+ * chunk for each command, and Node writes only 2,048 chunks (twice `IOV_MAX`) before it waits for the event loop.
+ */
+function collectWrites(socket: Socket): () => void {
+  const chunks: Uint8Array[] = [];
+  const write = socket.write.bind(socket);
+  socket.write = (chunk: Uint8Array | string): boolean => {
+    chunks.push(typeof chunk === 'string' ? Buffer.from(chunk) : chunk);
+    return true;
+  };
+
+  return () => {
+    socket.write = write;
+    if (chunks.length > 0) socket.write(Buffer.concat(chunks));
+    while (socket.writableCorked > 0) socket.uncork();
+  };
 }
 
 /**

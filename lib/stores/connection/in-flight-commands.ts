@@ -40,6 +40,11 @@ export class InFlightCommands {
     return this.#commands.length;
   }
 
+  /** The oldest comes first. */
+  get all(): readonly Command[] {
+    return this.#commands;
+  }
+
   /** To be called before the command is sent. */
   add(command: Command): void {
     command.sentAtTick = this.#ticks;

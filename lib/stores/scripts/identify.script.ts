@@ -2,6 +2,7 @@ import type { IdentifyRequest, QuorumMember } from '../../engine/store/lock-stor
 import { defineScript, type ScriptArgs } from './define-script.js';
 import { CLOCK_MS, READ_CLOCK } from './fencing.lua.js';
 import { lua } from './lua-template.js';
+import { refuseOnReplica } from './replica.lua.js';
 
 /**
  * Reads the node ID of a server of a quorum, or assigns one. The server stores it in its marker, together with the time
@@ -21,6 +22,9 @@ export const IDENTIFY = defineScript(
     local callerTtl = ARGV[3] -- the longest lease of the calling process, in ms
 
     local identity = redis.call('GET', marker)
+
+    ${refuseOnReplica('marker', 'identity')}
+
     local nodeId, opensAt, longestTtl
     if identity then
       nodeId, opensAt, longestTtl = string.match(identity, '^(%S+) opens (%d+) ttl (%d+)')

@@ -3,6 +3,7 @@ import { wrongType } from '../connection/redis-failure.js';
 import { defineScript, type LockScript } from './define-script.js';
 import { FENCE_RETENTION_MS } from './lock-format.js';
 import { lua, luaConstants } from './lua-template.js';
+import { refuseOnReplica } from './replica.lua.js';
 import { READ_STORED } from './stored-value.lua.js';
 
 const WRONG_TYPE = 0;
@@ -14,7 +15,7 @@ type Integer = number | string;
 type LockReply = readonly [value: string, ttl: Integer, processes: Integer, lastToken: unknown, tokenTtl: Integer];
 
 /**
- * Reads a lock. Needs Redis 2.6. O(1).
+ * Reads a lock. Needs Redis 2.6.12. O(1).
  *
  * Replies nil if the lock is free, `WRONG_TYPE` if its key holds data of another type, and otherwise a `LockReply`.
  */
@@ -28,6 +29,9 @@ export const INSPECT: LockScript<StoredLock | null> = {
       ${luaConstants({ WRONG_TYPE })}
 
       ${READ_STORED}
+
+      ${refuseOnReplica('key', 'stored')}
+
       if not stored then return false end
       if stored == OTHER_DATA then return WRONG_TYPE end
 

@@ -6,7 +6,7 @@ import { lua } from './lua-template.js';
 const VERSION_AND_TEXT = /^(\d{1,16}) (.*)$/su;
 
 /**
- * Reads the record of a job. Needs Redis 2.6. O(1).
+ * Reads the record of a job. Needs Redis 2.6.12. O(1).
  *
  * Replies `{ now, stored }`: the server's time in milliseconds, and the value of the key or an empty text.
  */

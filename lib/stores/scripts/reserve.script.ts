@@ -1,6 +1,7 @@
 import { defineScript, type ScriptArgs } from './define-script.js';
 import { RESERVATION_MS } from './lock-format.js';
 import { lua, luaConstants } from './lua-template.js';
+import { refuseOnReplica } from './replica.lua.js';
 
 const ALL_RESERVED = 0;
 
@@ -20,7 +21,10 @@ export const RESERVE = defineScript(
 
     for position, key in ipairs(KEYS) do
       local stored = redis.call('GET', key)
-      if stored and stored ~= value then return position end
+      if stored and stored ~= value then
+        ${refuseOnReplica('key', 'stored')}
+        return position
+      end
     end
 
     for _, key in ipairs(KEYS) do

@@ -1,0 +1,35 @@
+import { lua } from './lua-template.js';
+
+/*
+ * After a failover, a process may still be connected to the former master. That server is now a replica, and its data
+ * may be stale. It only shows its role by refusing a write, so no script may reply without having tried one. The error
+ * makes the session end, and the process reconnect.
+ */
+
+/**
+ * Fails the script if a replica has refused a write. Other refusals pass, such as that of a server with full memory.
+ *
+ * @param reply The Lua variable with what `redis.pcall()` has returned for `SET`.
+ */
+export function failIfReadOnly(reply: string): string {
+  return lua`
+    if ${reply} and ${reply}.err and string.find(${reply}.err, 'READONLY', 1, true) then return ${reply} end
+  `;
+}
+
+/**
+ * Fails the script on a replica, with a write that changes nothing on a master.
+ *
+ * The write is a `SET`, because a server with full memory refuses that. After a write such as `DEL`, the server would
+ * accept all further writes of the script, and so grant new locks.
+ *
+ * @param key A Lua expression for a key of the script.
+ * @param exists A Lua condition that is true if this key exists, with data of any type.
+ */
+export function refuseOnReplica(key: string, exists: string): string {
+  return lua`
+    -- A replica may have stale data, and must not answer. It refuses this SET, whose condition is never met.
+    local probeReply = redis.pcall('SET', ${key}, '', ${exists} and 'NX' or 'XX', 'PX', '1')
+    ${failIfReadOnly('probeReply')}
+  `;
+}
