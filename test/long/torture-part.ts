@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { ROOT } from '../simulation/mutant.js';
 import { npmCommand } from '../support/command-line.js';
 import { runBounded, WITH_TYPESCRIPT, type Ending } from '../support/run-bounded.js';
+import { LONGEST_OPENING_S, RUN_WITH_ALL_FAULTS_S } from '../torture/report/verdict.js';
 import { TOPOLOGIES } from '../torture/topologies/index.mjs';
 import { count, countsOf, timeUntil, type Part, type Plan } from './part.js';
 
@@ -16,6 +17,9 @@ const SHARE = 0.3;
 const BUILD_TIMEOUT_MS = 180_000;
 /** How long a run may need to build the earlier version, start its servers and wait for the last leases. */
 const OVERHEAD_MS = 240_000;
+
+/** Read before the long run changes to a temporary folder of its own, which it removes at its end. */
+const HISTORY_FOLDER = tmpdir();
 
 interface Results {
   readonly figures: { readonly locks: number };
@@ -45,12 +49,14 @@ export async function runTorture(plan: Plan): Promise<void> {
   }
 
   const seconds = Math.ceil((SHARE * plan.totalMs) / runs.length / 1_000);
+  // A run that is long enough goes on until each kind of fault has struck.
+  const longestMs = 1_000 * (seconds < RUN_WITH_ALL_FAULTS_S ? seconds : Math.max(seconds, LONGEST_OPENING_S));
   for (const { part, options } of runs) {
-    if (timeUntil(plan.deadline) < seconds * 1_000) return;
+    if (timeUntil(plan.deadline) < longestMs) return;
 
     plan.log(`${part.name}: ${seconds} s of faults`);
     const allOptions = [...options, '--seconds', String(seconds), '--seed', String(plan.seed)];
-    await runOnce(part, allOptions, Math.min(seconds * 1_000 + OVERHEAD_MS, timeUntil(plan.deadline)));
+    await runOnce(part, allOptions, Math.min(longestMs + OVERHEAD_MS, timeUntil(plan.deadline)));
     plan.log(`${part.name}: ${countsOf(part)}, ${part.problems.length} findings`);
   }
 }
@@ -58,7 +64,15 @@ export async function runTorture(plan: Plan): Promise<void> {
 async function runOnce(part: Part, options: readonly string[], timeoutMs: number): Promise<void> {
   const file = join(tmpdir(), 'torture.json');
   rmSync(file, { force: true });
-  const program = [...WITH_TYPESCRIPT, 'test/torture/run.mjs', '--no-build', '--json', file];
+  const program = [
+    ...WITH_TYPESCRIPT,
+    'test/torture/run.mjs',
+    '--no-build',
+    '--json',
+    file,
+    '--history',
+    HISTORY_FOLDER,
+  ];
   const ending = await runBounded([...program, ...options], { cwd: ROOT, timeoutMs });
 
   const results = existsSync(file) ? (JSON.parse(readFileSync(file, 'utf8')) as Results) : undefined;

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { check } from '../harness/checker/check.js';
 import { measureFailOvers } from '../harness/checker/fail-overs.js';
 import { findLongestFree, findLongestWait } from '../harness/checker/free-time.js';
-import { History, type Section, type Want } from '../harness/checker/history.js';
+import { History, type Refusal, type Section, type Want } from '../harness/checker/history.js';
 import { Register } from '../harness/checker/tokens.js';
 import { judge, type Figures } from './report/verdict.js';
 
@@ -34,7 +34,8 @@ describe('the checker of the torture', () => {
   const renewal = 110 + TTL / 3 + 150;
   const outages = [{ from: 150, to: 160 }];
   const early = { isHeldAtEnd: false, validUntil: 500, settledAt: 210 };
-  const refused = section('a', 0, 100);
+  const [refused, newer] = [section('a', 0, 200), section('b', 1, 1, { isHeldAtBegin: false })];
+  const refusalAt = (at: number): Refusal => ({ section: refused.id, phase: 'end', at, key: 'k', causedBy: newer.id });
   /** A caller hands its lock off after 100 ms, and another one continues it after 200 ms. */
   const former = section('a', 0, 100);
   const handOffs = new Map([['ticket', { section: former.id, key: 'k', until: 700 }]]);
@@ -107,7 +108,19 @@ describe('the checker of the torture', () => {
       ['tokenDisorder'],
       [section('a', 0, 10, { token: 8, permits: READER }), section('b', 20, 30, { token: 7 })],
     ],
-    ['a refused write under a kept lease', ['refusedWhileHeld'], [refused], { refusedWhileHeld: [refused.id] }],
+    [
+      'a refused write under a kept lease',
+      ['refusedWhileHeld'],
+      [refused, newer],
+      { refusedWhileHeld: [refusalAt(50)] },
+    ],
+    [
+      'a refused write before a loss',
+      ['refusedWhileHeld'],
+      [refused, newer],
+      { refusedWhileHeld: [refusalAt(50)], losses: [loss] },
+    ],
+    ['a refused write after a loss', [], [refused, newer], { refusedWhileHeld: [refusalAt(150)], losses: [loss] }],
     [
       'a holder whose renewal finds another owner before its deadline',
       ['goneEarly'],
@@ -144,17 +157,48 @@ describe('the checker of the torture', () => {
     expect(found.map(([kind]) => kind)).toEqual(kinds);
   });
 
-  it('counts two holders separately if a failover explains them', () => {
-    const two = [section('a', 0, 250), section('b', 200, 280)];
-    const losses = [{ keys: undefined, from: 100, to: 300, isFailOver: true }];
-    expect(check(historyOf(two, { losses }))).toMatchObject({ overlaps: [], overlapsOfFailOvers: 1 });
+  it('names the time of a refused write, and the holder that caused it', () => {
+    const [finding] = check(historyOf([refused, newer], { refusedWhileHeld: [refusalAt(50)] })).refusedWhileHeld;
+    expect(finding).toMatchObject({
+      key: 'k',
+      first: refused,
+      second: newer,
+      what: expect.stringContaining('at 50.0'),
+    });
+  });
+
+  it.each([
+    ['the test took the key away', [loss], [1, 0, 0]],
+    ['a master was replaced', [{ ...loss, isFailOver: true }], [0, 1, 0]],
+    ['both happened', [loss, { ...loss, isFailOver: true }], [1, 0, 0]],
+    ['nothing happened', [], [0, 0, 1]],
+  ])('counts two holders once if %s', (_what, losses, counts) => {
+    const found = check(historyOf([section('a', 0, 250), section('b', 200, 280)], { losses }));
+    expect([found.overlapsOfLosses, found.overlapsOfFailOvers, found.overlaps.length]).toEqual(counts);
+  });
+
+  it.each([
+    ['Sentinels, within a second after they named the new master', 0, true, 1_990],
+    ['Sentinels, later', 1, true, 2_010],
+    ['Sentinels, when the frozen master has resumed', 1, true, 6_010],
+    ['a Cluster, within three seconds after it accepted writes', 0, false, 4_490],
+    ['a Cluster, later', 1, false, 4_510],
+    ['a Cluster, when the frozen master has resumed', 0, false, 6_010],
+  ])('a failover with %s: finds %d overlaps', (_what, overlaps, hasSentinels, at) => {
+    const history = historyOf([section('a', at, at + 50), section('b', at + 1, at + 50)]);
+    const record = history.failOver({ kind: 'frozen', from: 0, losesWrites: true, hasSentinels });
+    record.isNamed(1_000);
+    record.isWritable(1_500);
+    record.comesBack(6_000);
+    expect(check(history).overlaps).toHaveLength(overlaps);
   });
 
   it('lets the register refuse older tokens, except among readers', () => {
     const register = new Register();
-    const write = (token: number, permits: number): boolean => register.write(['k'], token, permits);
-    expect([write(5, READER), write(4, READER), write(6, 1)]).toEqual([true, true, true]);
-    expect([write(5, READER), write(4, 1), write(7, READER)]).toEqual([false, false, true]);
+    const write = (token: number, permits: number): string =>
+      register.tryWrite(section('a', 0, 1, { id: `holder of ${token}`, token, permits }))?.causedBy ?? 'accepted';
+    expect([write(5, READER), write(4, READER), write(6, 1)]).toEqual(['accepted', 'accepted', 'accepted']);
+    expect([write(5, READER), write(4, 1), write(7, READER)]).toEqual(['holder of 6', 'holder of 6', 'accepted']);
   });
 
   it('measures how long callers wait after a failover', () => {
@@ -258,6 +302,11 @@ describe('the verdict of the torture', () => {
 
   it.each(Object.keys(fine))('rejects a run with a wrong figure of %s', (name) => {
     expect(judge({ ...fine, [name]: name in needed ? 0 : (fine[name] ?? 0) + 1 }, run)).toHaveLength(1);
+  });
+
+  it('rejects a run of 40 s in which a fault never struck', () => {
+    expect(judge(fine, { ...run, seconds: 40, missing: ['killed'] })).toEqual(['this fault never struck: killed']);
+    expect(judge(fine, { ...run, seconds: 20, missing: ['killed'] })).toEqual([]);
   });
 
   it('rejects a run in which free locks were not watched, or no master was replaced', () => {

@@ -20,24 +20,24 @@ function buildCommit(commit, folder) {
 
 /**
  * Copies the built package, because workers start during the whole run and another build must not change them. The
- * package in `other`, a folder or a commit, is copied too, so it uses the same Nest and the same client.
+ * versions in `package` and `other`, each a folder or a commit, are copied too, so they use the same Nest and the same client.
  */
-export function prepare({ 'no-build': isBuilt, other }) {
-  if (!isBuilt) run(ROOT, 'npm', 'run', 'build');
-  if (!existsSync(join(ROOT, PART))) throw new Error(`${PART} is missing: leave out --no-build`);
+export function prepare({ 'no-build': isBuilt, package: version, other }) {
+  if (!isBuilt && version === undefined) run(ROOT, 'npm', 'run', 'build');
   const folder = mkdtempSync(join(tmpdir(), 'torture-'));
-  for (const part of ['package.json', PART]) cpSync(join(ROOT, part), join(folder, part), { recursive: true });
-  const another = join(folder, 'other');
-  if (other !== undefined) {
-    const from = existsSync(other) ? other : join(folder, 'commit');
-    if (from !== other) buildCommit(other, from);
-    if (!existsSync(join(from, PART))) throw new Error(`No package was built in ${other}`);
-    for (const part of ['package.json', PART]) cpSync(join(from, part), join(another, part), { recursive: true });
-  }
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
+
+  const copy = (source, name) => {
+    const from = existsSync(source) ? source : join(folder, `${name}-commit`);
+    if (from !== source) buildCommit(source, from);
+    if (!existsSync(join(from, PART))) throw new Error(`No package was built in ${source}`);
+    for (const part of ['package.json', PART]) cpSync(join(from, part), join(folder, name, part), { recursive: true });
+    return join(folder, name, PART, 'index.js');
+  };
+  const library = copy(version ?? ROOT, 'package');
   return {
-    library: join(folder, PART, 'index.js'),
-    otherLibrary: join(other === undefined ? folder : another, PART, 'index.js'),
+    library,
+    otherLibrary: other === undefined ? library : copy(other, 'other'),
     remove: () => rmSync(folder, { recursive: true, force: true }),
   };
 }

@@ -9,6 +9,11 @@ export function randomFrom(seed) {
     chance: (probability) => next() < probability,
     between: (least, most) => least + below(most - least + 1),
     pick: (items) => items[below(items.length)],
+    shuffled: (items) =>
+      items
+        .map((item) => [next(), item])
+        .sort(([one], [other]) => one - other)
+        .map(([, item]) => item),
     /** Picks a name. Those with a greater weight are picked more often. */
     weighted(weights) {
       const entries = Object.entries(weights);

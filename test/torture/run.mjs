@@ -4,6 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { check } from '../harness/checker/check.ts';
 import { measureFailOvers } from '../harness/checker/fail-overs.ts';
 import { findLongestFree, findLongestWait } from '../harness/checker/free-time.ts';
+import { now } from '../harness/clock.mjs';
 import { measureCost } from './cost.mjs';
 import { Crew } from './crew.mjs';
 import { Faults } from './faults/index.mjs';
@@ -15,8 +16,9 @@ import { watchPlaces } from './place-watch.mjs';
 import { prepare } from './prepare.mjs';
 import { Register } from '../harness/checker/tokens.ts';
 import { explain } from './report/findings.mjs';
+import { saveHistory } from './report/save-history.mjs';
 import { toMarkdown } from './report/table.mjs';
-import { judge } from './report/verdict.ts';
+import { judge, LONGEST_OPENING_S, RUN_WITH_ALL_FAULTS_S } from './report/verdict.ts';
 import { watchStalls } from './stalls.mjs';
 import { startServers } from './topologies/index.mjs';
 
@@ -29,14 +31,30 @@ const history = new History();
 const register = new Register();
 const keys = allKeys(options.keys, options.processes);
 const isShared = options.permits !== undefined;
-const server = await startServers(options.topology, { history, keys });
+const server = await startServers(options.topology, { history, keys, processes: options.processes });
 const libraries = [built.library, built.otherLibrary];
-const { connection, proxy } = server;
-const crew = new Crew({ connection, proxy, libraries, options, history, register });
+const { connectionOf, proxy } = server;
+const crew = new Crew({ connectionOf, proxy, libraries, options, history, register });
 const faults = new Faults({ crew, server, history, keyCount: options.keys, processes: options.processes });
 // Workers and servers end with this process.
 process.once('exit', built.remove);
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
+
+/** Resolves with the seconds that it took. */
+async function untilTimeIsUp() {
+  const start = now();
+  for (let second = 1; ; second += 1) {
+    await sleep(Math.max(0, start + second * 1_000 - now()));
+    if (second % PROGRESS_SECONDS === 0) {
+      console.error(
+        `${String(second).padStart(4)} s  ${history.sections.size} locks, ${faults.total} faults, ${history.refusals.length} stale writes refused`,
+      );
+    }
+
+    const awaitsFaults = options.seconds >= RUN_WITH_ALL_FAULTS_S && faults.missing.length > 0;
+    if (second >= options.seconds && !(awaitsFaults && second < LONGEST_OPENING_S)) return second;
+  }
+}
 
 async function play() {
   const commandsPerLock = await measureCost({ library: built.library, server });
@@ -45,20 +63,13 @@ async function play() {
   crew.start();
   await crew.untilReady();
   faults.start(options.seed);
-  for (let second = 0; second < options.seconds;) {
-    const step = Math.min(PROGRESS_SECONDS, options.seconds - second);
-    await sleep(step * 1_000);
-    second += step;
-    console.error(
-      `${String(second).padStart(4)} s  ${history.sections.size} locks, ${faults.total} faults, ${register.refused} stale writes refused`,
-    );
-  }
+  const seconds = await untilTimeIsUp();
   await faults.stop();
   await server.topology.untilSettled();
   await crew.close();
   await stopLooking();
   stopWatchingStalls();
-  return { left: await findLeftovers(server, crew, options, history), commandsPerLock };
+  return { left: await findLeftovers(server, crew, options, history), commandsPerLock, seconds };
 }
 
 /** Includes the times in which the waiting process was stopped, so it has no limit. */
@@ -80,12 +91,13 @@ function summarize(found, { longestFree, longestFreeForLongWaits, waits, failOve
     secondsExcused: Number(((found.belief.believed - found.belief.checked) / 1_000).toFixed(1)),
     started: crew.started,
     overlaps: found.overlaps.length,
+    overlapsOfLosses: found.overlapsOfLosses,
     overlapsOfFailOvers: found.overlapsOfFailOvers,
     tokenDisorder: found.tokenDisorder.length,
     goneEarly: found.goneEarly.length,
     refusedWhileHeld: found.refusedWhileHeld.length,
     wronglyContinued: found.wronglyContinued.length,
-    staleRefused: register.refused,
+    staleRefused: history.refusals.length,
     orphans: left.orphans.length,
     queues: left.queues.length,
     queuesAtFirst: left.queuesAtFirst,
@@ -104,14 +116,19 @@ function summarize(found, { longestFree, longestFreeForLongWaits, waits, failOve
   };
 }
 
-const { left, commandsPerLock } = await play();
+// Also if the run itself breaks. A seed does not repeat the timing, so the history may be the only evidence.
+process.once('exit', (code) => {
+  if (code !== 0) console.error(`The history is in ${saveHistory(history, options)}`);
+});
+
+const { left, commandsPerLock, seconds } = await play();
 const found = check(history);
 const longestFree = findLongestFree(history, 'short waits');
 const longestFreeForLongWaits = findLongestFree(history, 'long waits');
 const waits = { beyond: findLongestWait(history, false), tries: findLongestWait(history, true) };
 const failOvers = measureFailOvers(history);
 const figures = summarize(found, { longestFree, longestFreeForLongWaits, waits, failOvers, left, commandsPerLock });
-const { topology, permits, seed, seconds, processes } = options;
+const { topology, permits, seed, processes } = options;
 const outcomes = Object.fromEntries(Object.entries(history.counts).sort(([, one], [, other]) => other - one));
 const results = {
   ...(topology !== 'single' && { topology }),
@@ -127,7 +144,7 @@ const results = {
   })),
   faults: faults.injected,
   outcomes,
-  wrong: judge(figures, options),
+  wrong: judge(figures, { ...options, missing: faults.missing }),
 };
 console.log(toMarkdown(results));
 if (options.json) writeFileSync(options.json, `${JSON.stringify(results, undefined, 2)}\n`);

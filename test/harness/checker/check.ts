@@ -1,7 +1,7 @@
 import { findWronglyContinued } from './continued.js';
 import { excusesOf, isLossExcused, notifiedBy } from './excuses.js';
 import type { Finding, History, Section } from './history.js';
-import { countLastPlaces, findOverlaps, piecesOf } from './overlaps.js';
+import { causesOfOverlaps, countLastPlaces, findOverlaps, piecesOf } from './overlaps.js';
 import { findTokenDisorder } from './tokens.js';
 
 const BY_REDIS = ['expired', 'stolen'];
@@ -11,14 +11,15 @@ export function check(history: History) {
   const sections = [...history.sections.values()];
   const keys = [...new Set(sections.flatMap((section) => section.keys))];
   const byKey = keys.map((key) => [key, sections.filter((section) => section.keys.includes(key))] as const);
-  const ofEachKey = <T>(find: (key: string, ofKey: readonly Section[], about: History) => T, about = history): T[] =>
-    byKey.map(([key, ofKey]) => find(key, ofKey, about));
-  const overlaps = ofEachKey(findOverlaps).flat();
-  const withoutFailOvers = { ...history, losses: history.losses.filter(({ isFailOver }) => !isFailOver) } as History;
+  const ofEachKey = <T>(find: (key: string, ofKey: readonly Section[], about: History) => T): T[] =>
+    byKey.map(([key, ofKey]) => find(key, ofKey, history));
+  const causes = ofEachKey(causesOfOverlaps).flat();
   return {
-    overlaps,
+    overlaps: ofEachKey(findOverlaps).flat(),
+    /** Two holders because the test took the key away from one of them. */
+    overlapsOfLosses: causes.filter((cause) => cause === 'loss').length,
     /** Two holders because a failover lost the lock of one of them, or because there were two masters for a while. */
-    overlapsOfFailOvers: ofEachKey(findOverlaps, withoutFailOvers).flat().length - overlaps.length,
+    overlapsOfFailOvers: causes.filter((cause) => cause === 'failover').length,
     tokenDisorder: ofEachKey(findTokenDisorder).flat(),
     goneEarly: findGoneEarly(sections, history),
     refusedWhileHeld: findRefusedWhileHeld(history),
@@ -53,12 +54,16 @@ function goneAt({ end }: Section): number | undefined {
   return isHeldAtEnd && BY_REDIS.includes(outcome) && settledAt < validUntil ? settledAt : undefined;
 }
 
-/** Writes that were refused while their lease was kept, without an excuse. */
+/** Writes that were refused while their lease was kept. Only a loss that began before the refusal excuses it. */
 function findRefusedWhileHeld(history: History): Finding[] {
-  return history.refusedWhileHeld
-    .map((id) => history.sections.get(id) as Section)
-    .filter((section) => section.keys.every((key) => excusesOf(section, key, history).length === 0))
-    .map((section) => ({ first: section, what: 'refused while it was held' }));
+  return history.refusedWhileHeld.flatMap(({ section, phase, at, key, causedBy }) => {
+    const [first, second] = [section, causedBy].map((id) => history.sections.get(id)) as [Section, Section];
+    const excuses = first.keys.flatMap((each) => excusesOf(first, each, history));
+    if (excuses.some(([from]) => from <= at)) return [];
+
+    const what = `the write of ${section} at its ${phase} was refused at ${at.toFixed(1)}, because ${causedBy} had written a greater token`;
+    return [{ key, first, second, what }];
+  });
 }
 
 /** Callers whose lease was certainly lost, and that still believed in it after they had to be notified. */

@@ -3,8 +3,10 @@ import { permitsOf } from './sharing.js';
 
 /** How late a server may still execute a command whose sender has died or given up. The server never halts for longer. */
 const LATEST_EXECUTION_MS = 3_000;
-/** How long a process may still use the old master after a failover, or after a frozen master has come back. */
-const LEAVES_WITHIN_MS = 3_000;
+/** How long a process may still use the old master of a Cluster after a failover, or after that master has resumed. */
+const LEAVES_CLUSTER_MASTER_WITHIN_MS = 3_000;
+/** The manual promises that a process only takes a lock from the master that the Sentinels named at most this long ago. */
+const LEAVES_SENTINEL_MASTER_WITHIN_MS = 1_000;
 
 /** All times are milliseconds of the machine's monotonic clock. */
 export type Time = readonly [from: number, to: number];
@@ -73,6 +75,17 @@ export interface FailOver {
   writable: number | undefined;
 }
 
+/** A write that the register refused, because another holder had written a greater fencing token. */
+export interface Refusal {
+  /** The id of the section that wrote. */
+  readonly section: string;
+  readonly phase: 'begin' | 'end';
+  readonly at: number;
+  readonly key: string;
+  /** The id of the section with the greater token. */
+  readonly causedBy: string;
+}
+
 export interface Finding {
   readonly key?: string;
   readonly first: Section;
@@ -96,8 +109,9 @@ export class History {
   strikes: (Span & { readonly name: string })[] = [];
   /** When each worker did not run. */
   pauses = new Map<string, Time[]>();
-  /** Sections whose write was refused although they kept their lease all the time. */
-  refusedWhileHeld: string[] = [];
+  refusals: Refusal[] = [];
+  /** The refusals of sections that kept their lease from before the write until after its refusal. */
+  refusedWhileHeld: Refusal[] = [];
   wants = new Map<string, Want>();
   /** The permits of all holders of each key, at several moments. `undefined` if the holders are not known. */
   looks = new Map<string, { readonly at: number; readonly permits: readonly number[] | undefined }[]>();
@@ -163,8 +177,9 @@ export class History {
    */
   failOver({
     losesWrites,
+    hasSentinels = false,
     ...replaced
-  }: Omit<FailOver, 'writable' | 'keys'> & { keys?: readonly string[]; losesWrites: boolean }) {
+  }: Omit<FailOver, 'writable' | 'keys'> & { keys?: readonly string[]; losesWrites: boolean; hasSentinels?: boolean }) {
     const { keys, from } = replaced;
     const entry: FailOver = { ...replaced, keys, writable: undefined };
     const endOutage = this.outageFrom(from);
@@ -172,15 +187,20 @@ export class History {
     this.failOvers.push(entry);
     if (losesWrites) this.losses.push(loss);
     return {
+      /** All running Sentinels name the new master. */
+      isNamed: (at: number): void => {
+        if (hasSentinels) loss.to = at + LEAVES_SENTINEL_MASTER_WITHIN_MS;
+      },
       /** A plain client can write to the new master. */
       isWritable: (at: number): void => {
         entry.writable = at;
         endOutage(at);
-        loss.to = at + LEAVES_WITHIN_MS;
+        if (!hasSentinels) loss.to = at + LEAVES_CLUSTER_MASTER_WITHIN_MS;
       },
-      /** The old master was frozen, and resumes with its old data. */
+      /** The old master was frozen, and resumes with its old data. That excuses nothing if Sentinels name the master. */
       comesBack: (at: number): void => {
-        loss = { ...loss, from: at, to: at + LEAVES_WITHIN_MS };
+        if (hasSentinels) return;
+        loss = { ...loss, from: at, to: at + LEAVES_CLUSTER_MASTER_WITHIN_MS };
         if (losesWrites) this.losses.push(loss);
       },
       /** The old master has died or lost its role. */
@@ -190,8 +210,8 @@ export class History {
 
   /** Records any message of a worker, except its writes. */
   note(worker: string, message: Message): void {
-    const { type, section, text } = message;
-    if (type === 'refusedWhileHeld') this.refusedWhileHeld.push(section);
+    const { type, text } = message;
+    if (type === 'refusedWhileHeld') this.#refusedWhileHeld(message);
     else if (type === 'trouble') this.trouble(`worker ${worker}: ${text}`);
     else this[type as 'beat'](worker, message);
   }
@@ -273,6 +293,10 @@ export class History {
 
   trouble(text: string): void {
     this.troubles.push(text);
+  }
+
+  #refusedWhileHeld({ section, phase }: Message): void {
+    this.refusedWhileHeld.push(...this.refusals.filter((one) => one.section === section && one.phase === phase));
   }
 
   #held(id: string, at: number): void {

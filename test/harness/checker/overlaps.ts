@@ -45,6 +45,32 @@ export function findOverlaps(key: string, sections: readonly Section[], history:
   return found;
 }
 
+/**
+ * Returns the cause of each overlap that is excused: the test took the key away, or a failover lost the lock or left two
+ * masters. An overlap is a caller that got the key beside more holders than it may have.
+ */
+export function causesOfOverlaps(
+  key: string,
+  sections: readonly Section[],
+  history: Circumstances,
+): ('loss' | 'failover')[] {
+  const withoutFailOvers = { ...history, losses: history.losses.filter(({ isFailOver }) => !isFailOver) };
+  const believed = piecesOf(key, sections, { ...history, losses: [] });
+
+  return [...holdersAtBegins(believed)].flatMap((together) => {
+    if (mayHoldTogether(permitsIn(together))) return [];
+
+    const at = together[0].from;
+    const isExplainedBy = (circumstances: Circumstances): boolean => {
+      const isExcused = ({ section }: Piece): boolean =>
+        excusesOf(section, key, circumstances).some(([from, to]) => from <= at && at < to);
+      return mayHoldTogether(permitsIn(together.filter((piece) => !isExcused(piece))));
+    };
+    if (isExplainedBy(withoutFailOvers)) return 'loss';
+    return isExplainedBy(history) ? 'failover' : [];
+  });
+}
+
 /** How many callers took the last place of a key that several may hold. */
 export function countLastPlaces(key: string, sections: readonly Section[], history: Circumstances): number {
   const taken = [...holdersAtBegins(piecesOf(key, sections, history))].map(permitsIn);

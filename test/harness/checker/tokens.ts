@@ -1,11 +1,11 @@
 import { excusesOf, type Circumstances } from './excuses.js';
-import type { Finding, Section } from './history.js';
+import type { Finding, Refusal, Section } from './history.js';
 import { mayHoldTogether } from './sharing.js';
 
 interface Entry {
   readonly token: number;
   readonly permits: number;
-  readonly section?: Section;
+  readonly section: Section;
 }
 
 /** The order of the fencing tokens of one key. Callers that may hold the key together get theirs in any order. */
@@ -25,20 +25,24 @@ class TokenOrder {
 
 /** The resource that the locks protect. It remembers the greatest fencing token of each key, and refuses smaller ones. */
 export class Register {
-  refused = 0;
   readonly #orders = new Map<string, TokenOrder>();
 
-  /** Accepts or refuses a write for all keys. Callers that may hold a key together may write in any order. */
-  write(keys: readonly string[], token: number, permits = 1): boolean {
-    if (keys.some((key) => token < (this.#orders.get(key)?.before(permits)?.token ?? 0))) {
-      this.refused += 1;
-      return false;
+  /**
+   * Writes the token of a section for all its keys, or returns the reason to refuse that. Callers that may hold a key
+   * together may write in any order.
+   */
+  tryWrite(section: Section): Pick<Refusal, 'key' | 'causedBy'> | undefined {
+    const { keys, token = 0, permits = 1 } = section;
+    for (const key of keys) {
+      const greatest = this.#orders.get(key)?.before(permits);
+      if (greatest !== undefined && token < greatest.token) return { key, causedBy: greatest.section.id };
     }
+
     for (const key of keys) {
       if (!this.#orders.has(key)) this.#orders.set(key, new TokenOrder());
-      this.#orders.get(key)?.add({ token, permits });
+      this.#orders.get(key)?.add({ token, permits, section });
     }
-    return true;
+    return undefined;
   }
 }
 

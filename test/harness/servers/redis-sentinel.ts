@@ -126,6 +126,21 @@ export class Sentinels implements Topology {
     await this.#remind(USUALLY);
   }
 
+  /**
+   * Starts a fourth Sentinel that names this master for ever. It lacks the password of the servers, so it finds no other
+   * Sentinel and hears of no failover, as if it were cut off from them.
+   */
+  startOutdatedSentinel({ host, port }: RedisNode): Promise<RedisNode> {
+    const settings = [`sentinel monitor ${MASTER_NAME} ${host} ${port} ${QUORUM}`];
+    return startNode({ settings, password: SENTINEL_PASSWORD, isSentinel: true });
+  }
+
+  /** A Sentinel that resumes stays passive for 30 s (TILT), which would delay the next failover. This one does for 1 s. */
+  async freezeSentinel(sentinel: RedisNode): Promise<void> {
+    await this.#remind({ 'tilt-period': 1_000 });
+    sentinel.freeze();
+  }
+
   #running(): RedisNode[] {
     return this.sentinels.filter(({ state }) => state === 'running');
   }

@@ -45,7 +45,7 @@ export class Section {
     this.#look();
     // A leader stops when it is asked to. All other holders go on, so some of them write too late.
     await sleep(work, undefined, way === 'lead' ? { signal: this.#lock.signal } : {}).catch(() => undefined);
-    if (!isQuick) await this.#write('end', { keys, token });
+    if (!isQuick) await this.#write('end');
     if (handOffFor > 0) await this.#changeTtl(handOffFor, (ttl) => this.#handOff(ttl));
     this.#close();
   }

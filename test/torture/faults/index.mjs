@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { randomFrom } from '../random.mjs';
 import { isConnectionLost } from './connection-lost.mjs';
 import { FROM_OUTSIDE } from './from-outside.mjs';
+import { onSentinels } from './on-sentinels.mjs';
 import { onServers } from './on-servers.mjs';
 import { onTheWay } from './on-the-way.mjs';
 import { onWorkers } from './on-workers.mjs';
@@ -13,7 +14,7 @@ import { onWorkers } from './on-workers.mjs';
 const sourcesOf = (server) => [
   { faults: onWorkers(server), rest: 700 },
   { faults: onWorkers(server), rest: 1_500 },
-  { faults: onServers(server), rest: 3_000, calm: 8_000 },
+  { faults: { ...onServers(server), ...onSentinels(server) }, rest: 3_000, calm: 8_000 },
   { faults: onTheWay(server), rest: 3_000, calm: 8_000 },
   // Programs that use `SET NX PX` cannot take locks on a quorum.
   server.isQuorum
@@ -22,7 +23,10 @@ const sourcesOf = (server) => [
 ];
 
 const CALM_SHARE = 0.3;
+/** The longest pause between two faults of the opening, in ms. */
+const OPENING_REST_MS = 400;
 
+/** Each source begins with an opening, in which each of its faults strikes once. Then it picks faults at random. */
 export class Faults {
   injected = {};
   #isOver = false;
@@ -51,10 +55,34 @@ export class Faults {
     return Object.values(this.injected).reduce((total, count) => total + count, 0);
   }
 
-  async #run({ faults, rest, calm = rest }, random) {
+  /** The names of the faults that have not struck yet. */
+  get missing() {
+    return Object.keys(this.injected).filter((name) => this.injected[name] === 0);
+  }
+
+  async #run(source, random) {
+    await this.#playOpening(source, random);
+    await this.#playAtRandom(source, random);
+  }
+
+  async #playOpening({ faults, rest }, random) {
+    const shuffled = random.shuffled(Object.keys(faults));
+    const isLast = (name) => faults[name].isLast === true;
+    for (const name of [...shuffled.filter((one) => !isLast(one)), ...shuffled.filter(isLast)]) {
+      // A fault may find nothing to strike. Another source may have the same fault.
+      while (this.injected[name] === 0 && !this.#isOver) {
+        await sleep(random.between(0, Math.min(rest, OPENING_REST_MS)));
+        if (await this.#inject(faults[name], random)) this.injected[name] += 1;
+      }
+    }
+  }
+
+  async #playAtRandom({ faults, rest, calm = rest }, random) {
     const weights = Object.fromEntries(Object.entries(faults).map(([name, { weight }]) => [name, weight]));
     while (!this.#isOver) {
       await sleep(random.between(0, random.chance(CALM_SHARE) ? calm : rest));
+      if (this.#isOver) return;
+
       const name = random.weighted(weights);
       if (await this.#inject(faults[name], random)) this.injected[name] += 1;
     }

@@ -14,12 +14,16 @@ export const onServers = ({ name }) =>
   Object.fromEntries(
     faultsOn(name)
       .filter(({ needs, isSilent }) => needs === undefined && !isSilent)
-      .map((fault) => [fault.name, { weight: weightOf(fault, name), inject: (context) => play(fault, context) }]),
+      .map((fault) => [
+        fault.name,
+        { weight: weightOf(fault, name), isLast: quarantines(fault, name), inject: (context) => play(fault, context) },
+      ]),
   );
 
-/** After a server of a quorum has lost its data, the others are spared for a long time. So this is rare. */
-const weightOf = (fault, name) =>
-  OF_THE_SERVER.includes(fault) || (name === 'quorum' && fault.losesData !== undefined) ? 1 : 3;
+/** After a server of a quorum has lost its data, the others are spared for a long time. So this comes last, and is rare. */
+const quarantines = (fault, name) => name === 'quorum' && fault.losesData !== undefined;
+
+const weightOf = (fault, name) => (OF_THE_SERVER.includes(fault) || quarantines(fault, name) ? 1 : 3);
 
 async function play(fault, context) {
   const { server, random } = context;

@@ -15,9 +15,7 @@ const ON_WORKERS = {
     async inject({ crew, server, random, processes }) {
       const worker = crew.pick(random);
       if (worker === undefined) return false;
-      worker.isKilled = true;
-      worker.child.kill('SIGKILL');
-      await worker.exited;
+      await crew.kill(worker);
       await sleep(random.between(0, UNSEEN_MS));
       await clearAfter(worker.pid, server, processes);
       return true;

@@ -60,6 +60,8 @@ function ofFree({ ms, from, to, want }, history) {
 
 const NEAR_MS = 2_000;
 const NEXT_TO_MS = 100;
+/** A busy machine causes many shorter pauses. The saved history has all of them. */
+const NOTEWORTHY_PAUSE_MS = 200;
 
 function around({ id, keys, begin, heldUntil, worker }, { sections, losses, outages, strikes, pauses }) {
   const isWithin = (ms) => (other) => other.from < heldUntil + ms && other.to > begin - ms;
@@ -67,7 +69,9 @@ function around({ id, keys, begin, heldUntil, worker }, { sections, losses, outa
   const neighbours = [...sections.values()].filter(
     (other) => other.id !== id && other.keys.some((key) => keys.includes(key)),
   );
-  const own = (pauses.get(worker) ?? []).map(([from, to]) => ({ from, to }));
+  const own = (pauses.get(worker) ?? [])
+    .filter(([from, to]) => to - from >= NOTEWORTHY_PAUSE_MS)
+    .map(([from, to]) => ({ from, to }));
   return [
     ...neighbours
       .filter((other) => isWithin(NEXT_TO_MS)({ from: other.begin, to: other.heldUntil }))

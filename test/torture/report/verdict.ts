@@ -8,6 +8,8 @@ interface Run {
   readonly permits?: number | undefined;
   /** The longest lease of a leader, in ms. */
   readonly shortTtl?: number;
+  /** The faults that never struck. */
+  readonly missing?: readonly string[];
 }
 
 /** How long a lock may be free while a caller waits for it: with a `wait` of up to a minute, and with a longer one. */
@@ -16,7 +18,7 @@ const FREE_FOR_LONG_WAITS_MS = 25_000;
 
 /** The greatest allowed value of each figure. If a figure is `NaN`, it was not measured, and the run fails. */
 const MOST: Readonly<Record<string, readonly [most: number, title: string]>> = {
-  overlaps: [0, 'overlaps inside a kept lease'],
+  overlaps: [0, 'two holders at once, without an excuse'],
   tokenDisorder: [0, 'fencing tokens out of order'],
   wronglyContinued: [0, 'locks wrongly continued with a ticket'],
   goneEarly: [0, 'leases gone before their time'],
@@ -46,16 +48,22 @@ export function limitsOf(permits?: number, leaderTtl = Infinity): typeof MOST {
 
 /** Only runs of this length have to contain every kind of event. */
 const LONG_RUN_S = 60;
-const LONG_RUN_WITH_MASTERS_S = 40;
+/** A run of this length goes on until each kind of fault has struck. */
+export const RUN_WITH_ALL_FAULTS_S = 40;
+/** How long such a run waits for the last kind of fault. On a quorum, the next fault waits 30 s after each loss of data. */
+export const LONGEST_OPENING_S = 150;
 
 /** Returns what is wrong with a run. */
-export function judge(figures: Figures, { seconds, topology = 'single', permits, shortTtl }: Run): string[] {
+export function judge(
+  figures: Figures,
+  { seconds, topology = 'single', permits, shortTtl, missing = [] }: Run,
+): string[] {
   const isLong = seconds >= LONG_RUN_S;
   const hasMasters = topology === 'sentinel' || topology === 'cluster';
   /** Without these events, a run proves nothing. */
   const needed: readonly (readonly [isNeeded: boolean, name: string, title: string])[] = [
     [true, 'locks', 'no lock was taken'],
-    [hasMasters && seconds >= LONG_RUN_WITH_MASTERS_S, 'failOvers', 'no master was replaced'],
+    [hasMasters && seconds >= RUN_WITH_ALL_FAULTS_S, 'failOvers', 'no master was replaced'],
     [isLong && topology === 'single', 'staleRefused', 'no stale write had to be refused'],
     [isLong, 'leaders', 'nobody took a lead'],
     [isLong && topology !== 'quorum', 'continued', 'nobody continued a lock with a ticket'],
@@ -66,5 +74,6 @@ export function judge(figures: Figures, { seconds, topology = 'single', permits,
       .filter(([name, [most]]) => !((figures[name] ?? NaN) <= most))
       .map(([name, [, title]]) => `${title}: ${figures[name]}`),
     ...needed.filter(([isNeeded, name]) => isNeeded && !((figures[name] ?? 0) > 0)).map(([, , title]) => title),
+    ...(seconds >= RUN_WITH_ALL_FAULTS_S ? missing.map((name) => `this fault never struck: ${name}`) : []),
   ];
 }

@@ -14,16 +14,18 @@ const OPENERS = { single: openSingle, sentinel: openSentinel, cluster: openClust
  * Starts the servers of a run. On each topology, `read()` returns the values of all keys, and `use()` lets another
  * program change them.
  */
-export async function startServers(name, { history, keys }) {
+export async function startServers(name, { history, keys, processes }) {
   const topology = await STARTS[name]();
   const clients = new NodeClients(topology.nodes);
   const servers = {
     ...{ name, topology, clients, connection: topology.connection },
+    /** The option `connection` of the worker with this index. */
+    connectionOf: () => topology.connection,
     isFailingOver: false,
     isWhole: async () => true,
     isTakenOverBy: () => undefined,
     /** Runs `action` on each master, and returns all answers. */
     everywhere: async (action) => Promise.all((await topology.masters()).map(({ url }) => useClient(url, action))),
   };
-  return Object.assign(servers, await OPENERS[name]({ servers, topology, clients, history, keys }));
+  return Object.assign(servers, await OPENERS[name]({ servers, topology, clients, history, keys, processes }));
 }

@@ -1,0 +1,137 @@
+// Planned failovers of which a process may not learn. The old master stays writable, so a process that stays with it
+// becomes a second holder. Every process that runs can always query a Sentinel that knows of the failover. The promise
+// of the manual therefore applies, and these faults excuse no more than any other failover.
+import { faultNamed } from '../../harness/faults/faults.ts';
+import { now } from '../../harness/clock.mjs';
+import { until } from '../topologies/until.mjs';
+import { clearAfter } from './clear-after.mjs';
+import { failOver } from './fail-over.mjs';
+import { RECONNECT_MS } from './site.mjs';
+
+const PLANNED = faultNamed('replaced as planned');
+const CLIENT_KILL = faultNamed('CLIENT KILL');
+
+/** How long the old master stays writable after the takeover, in ms. A failover only excuses the first second. */
+const TWO_MASTERS_MS = [2_000, 3_000];
+
+/**
+ * Each function prepares a failover. It returns `repair()`, and maybe `onTakeover()`, which runs as soon as the Sentinels
+ * name the new master. `proxies` are between `victim` and the Sentinels.
+ */
+const SCENES = {
+  async 'failover while a Sentinel is frozen'({ server: { topology }, random }) {
+    const sentinel = random.pick(topology.sentinels);
+    await topology.freezeSentinel(sentinel);
+    return { repair: () => sentinel.resume() };
+  },
+
+  'failover while a worker is cut off from two Sentinels'({ proxies, random }) {
+    const [, ...cutOff] = random.shuffled(proxies);
+    for (const proxy of cutOff) proxy.set('black-hole');
+    return { repair: () => mend(cutOff) };
+  },
+
+  'failover whose announcements a worker misses'({ proxies }) {
+    for (const proxy of proxies) proxy.halfOpen('subscribers');
+    return { repair: () => mend(proxies) };
+  },
+
+  async 'failover while a worker is halted in a dial'({ history, master, victim, proxies }) {
+    const resume = () => void victim.child.kill('SIGCONT');
+
+    // The worker is halted while it loses its connections, so its next query is that of a dial.
+    victim.child.kill('SIGSTOP');
+    const endOutage = history.outageFrom(now());
+    try {
+      await CLIENT_KILL.begin({ server: master });
+    } finally {
+      endOutage(now() + RECONNECT_MS);
+      resume();
+    }
+
+    // The reply names the old master, and the worker reads it after the failover.
+    await haltAtNextQuery(victim, proxies);
+    return { onTakeover: resume, repair: resume };
+  },
+
+  async 'failover after which a worker starts beside an outdated Sentinel'(context) {
+    const { server, crew, master, victim, proxies, processes } = context;
+    const outdated = await server.topology.startOutdatedSentinel(master);
+    // A process that asks the Sentinels in turn begins with this one.
+    const [first] = proxies;
+    first.leadTo(outdated.port);
+    first.cut();
+
+    let successor;
+    return {
+      async onTakeover() {
+        await crew.kill(victim);
+        successor = crew.successorOf(victim);
+        successor.isReserved = true;
+        await clearAfter(victim.pid, server, processes);
+        await until(() => successor.isReady);
+      },
+      async repair() {
+        if (successor !== undefined) successor.isReserved = false;
+        first.leadTo(undefined);
+        first.cut();
+        await outdated.stop();
+      },
+    };
+  },
+};
+
+/** The faults that need Sentinels. */
+export const onSentinels = ({ name: topology }) =>
+  Object.fromEntries(
+    Object.keys(topology === 'sentinel' ? SCENES : {}).map((name) => [
+      name,
+      { weight: 2, inject: (context) => play(name, context) },
+    ]),
+  );
+
+async function play(name, context) {
+  const { server, crew, history, random } = context;
+  if (!(await server.isWhole())) return false;
+  const master = await server.topology.master();
+  const victim = crew.pick(random);
+  if (victim === undefined) return false;
+
+  // A restart or a long pause would make the worker query the Sentinels again, which could hide a fault.
+  victim.isReserved = true;
+  const from = now();
+  let scene;
+  let repaired;
+  const repair = () => (repaired ??= Promise.resolve(scene?.repair()));
+  try {
+    scene = await SCENES[name]({ ...context, master, victim, proxies: server.sentinelProxiesOf(victim) });
+    const fault = { ...PLANNED, begin: (place) => PLANNED.begin(place).then(() => repair) };
+    const place = { topology: server.topology, server: master };
+    const away = random.between(...TWO_MASTERS_MS);
+    return await failOver({ server, history, fault, place, away, onTakeover: scene.onTakeover, isHurried: true });
+  } finally {
+    await repair();
+    victim.isReserved = false;
+    history.strikes.push({ name: `${name} (worker ${victim.name})`, from, to: now() });
+  }
+}
+
+/** Also cuts the connections, because those that have lost data cannot be used again. */
+function mend(proxies) {
+  for (const proxy of proxies) {
+    proxy.set('forward');
+    proxy.cut();
+  }
+}
+
+/** Halts the worker before its next query for the master reaches a Sentinel. */
+async function haltAtNextQuery(worker, proxies) {
+  let isHalted = false;
+  const halt = () => (isHalted = worker.child.kill('SIGSTOP'));
+  const stops = proxies.map((proxy) => proxy.onCommand('get-master-addr-by-name', halt));
+  try {
+    await until(() => isHalted);
+  } finally {
+    for (const stop of stops) stop();
+  }
+}
