@@ -6,10 +6,8 @@ import { now } from '../../harness/clock.mjs';
 import { until } from '../topologies/until.mjs';
 import { clearAfter } from './clear-after.mjs';
 import { failOver } from './fail-over.mjs';
-import { RECONNECT_MS } from './site.mjs';
 
 const PLANNED = faultNamed('replaced as planned');
-const CLIENT_KILL = faultNamed('CLIENT KILL');
 
 /** How long the old master stays writable after the takeover, in ms. A failover only excuses the first second. */
 const TWO_MASTERS_MS = [2_000, 3_000];
@@ -36,22 +34,24 @@ const SCENES = {
     return { repair: () => mend(proxies) };
   },
 
-  async 'failover while a worker is halted in a dial'({ history, master, victim, proxies }) {
-    const resume = () => void victim.child.kill('SIGCONT');
-
-    // The worker is halted while it loses its connections, so its next query is that of a dial.
-    victim.child.kill('SIGSTOP');
-    const endOutage = history.outageFrom(now());
-    try {
-      await CLIENT_KILL.begin({ server: master });
-    } finally {
-      endOutage(now() + RECONNECT_MS);
-      resume();
-    }
+  async 'failover while a worker is halted in a dial'({ server, crew, victim, proxies, processes }) {
+    // A new process has no subscriptions yet, so no announcement waits for it when it resumes.
+    await crew.kill(victim);
+    const successor = crew.successorOf(victim);
+    successor.isReserved = true;
 
     // The reply names the old master, and the worker reads it after the failover.
-    await haltAtNextQuery(victim, proxies);
-    return { onTakeover: resume, repair: resume };
+    await haltAtNextQuery(successor, proxies);
+    await clearAfter(victim.pid, server, processes);
+
+    const resume = () => void successor.child.kill('SIGCONT');
+    return {
+      onTakeover: resume,
+      repair() {
+        resume();
+        successor.isReserved = false;
+      },
+    };
   },
 
   async 'failover after which a worker starts beside an outdated Sentinel'(context) {
@@ -112,7 +112,7 @@ async function play(name, context) {
   } finally {
     await repair();
     victim.isReserved = false;
-    history.strikes.push({ name: `${name} (worker ${victim.name})`, from, to: now() });
+    history.strikes.push({ name: `${name} (worker ${victim.name} or its successor)`, from, to: now() });
   }
 }
 
