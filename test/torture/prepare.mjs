@@ -22,7 +22,8 @@ function buildCommit(commit, folder) {
  * Copies the built package, because workers start during the whole run and another build must not change them. The
  * versions in `package` and `other`, each a folder or a commit, are copied too, so they use the same Nest and the same client.
  */
-export function prepare({ 'no-build': isBuilt, package: version, other }) {
+export function prepare(options) {
+  const { 'no-build': isBuilt, package: version, other } = options;
   if (!isBuilt && version === undefined) run(ROOT, 'npm', 'run', 'build');
   const folder = mkdtempSync(join(tmpdir(), 'torture-'));
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));

@@ -9,6 +9,7 @@ import { until, untilWritable } from '../topologies/until.mjs';
  */
 export async function failOver({
   server,
+  crew,
   history,
   fault,
   place,
@@ -37,6 +38,7 @@ export async function failOver({
     record.isNamed(now());
     record.isWritable(await untilWritable(clients.of(next), keys?.[0]));
     server.isTakenOverBy(next);
+    const haveAllGotLocks = crew?.watchForLocks() ?? (() => true);
     const isDead = old.state === 'dead';
     if (isDead) record.isOver(now());
     await onTakeover?.();
@@ -46,6 +48,9 @@ export async function failOver({
     if (isHurried) await topology.untilSettled();
     if (!isDead) record.isOver(await until(async () => (await clients.of(old).role())[0] !== 'master'));
     if (!isHurried) await topology.untilSettled();
+
+    // A worker may have been halted since the takeover. The next outage would count as its wait after this failover.
+    await until(haveAllGotLocks);
     return true;
   } finally {
     server.isFailingOver = false;

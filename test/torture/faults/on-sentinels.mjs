@@ -108,7 +108,7 @@ async function play(name, context) {
     const fault = { ...PLANNED, begin: (place) => PLANNED.begin(place).then(() => repair) };
     const place = { topology: server.topology, server: master };
     const away = random.between(...TWO_MASTERS_MS);
-    return await failOver({ server, history, fault, place, away, onTakeover: scene.onTakeover, isHurried: true });
+    return await failOver({ server, crew, history, fault, place, away, onTakeover: scene.onTakeover, isHurried: true });
   } finally {
     await repair();
     victim.isReserved = false;
