@@ -6,13 +6,14 @@ export function excerpt({ seed, seconds, processes, keys, figures, faults }) {
   const rows = [
     ['locks taken', figures.locks],
     ['faults injected', injected],
-    ['overlaps inside a kept lease', figures.overlaps],
+    ['two holders at once, after the test took the key away', figures.overlapsOfLosses],
+    ['two holders at once, otherwise', figures.overlaps + figures.overlapsOfFailOvers],
     ['fencing tokens out of order', figures.tokenDisorder],
     ['stale writes that the fencing token kept out', figures.staleRefused],
     ['locks left behind', figures.orphans],
     ['longest wait beyond what was asked, ms', figures.longestBeyond],
     ['longest time that a lock was free while a caller with a `wait` of up to 60 s waited, ms', figures.freeAsMeasured],
-    ['the same while `lead()` waited, ms', figures.freeAsMeasuredForLongWaits],
+    ['longest time that a lock was free while `lead()` waited, ms', figures.freeAsMeasuredForLongWaits],
     ['unhandled rejections', figures.troubles],
   ];
   return [
