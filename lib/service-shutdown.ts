@@ -3,7 +3,7 @@ import type { LeaderElection } from './engine/leader-election.js';
 import type { AcquireOptions, LockEngine } from './engine/lock-engine.js';
 import type { LockStore } from './engine/store/lock-store.interface.js';
 import type { EventPublisher } from './events/event-publisher.js';
-import type { JobRunner } from './jobs/job-runner.js';
+import type { AppJobs } from './jobs/app-jobs.js';
 
 /** What the module passes to the lock service. The internal types do not appear in the published declarations. */
 export interface RedisLockServiceInit {
@@ -12,7 +12,7 @@ export interface RedisLockServiceInit {
   /** @internal */
   readonly leaders: LeaderElection;
   /** @internal */
-  readonly jobs: JobRunner;
+  readonly jobs: AppJobs;
   /** @internal */
   readonly events: EventPublisher;
   /** @internal */
@@ -63,7 +63,7 @@ export class ServiceShutdown {
     const { leaders, jobs, engine } = this.#parts;
 
     leaders.close();
-    jobs.close();
+    jobs.runner.startDraining();
     engine.shutdown.startDraining();
   }
 
@@ -89,8 +89,9 @@ export class ServiceShutdown {
     const { leaders, jobs, engine, store, events } = this.#parts;
 
     leaders.close();
-    jobs.close();
+    jobs.runner.startDraining();
     await engine.shutdown.close();
+    await jobs.runner.close();
     await store.close();
     events.complete();
 

@@ -1,5 +1,5 @@
 import type { JobRun } from '../interfaces/job.interface.js';
-import type { JobInfo } from '../jobs/job-records.js';
+import type { JobInfo } from '../jobs/core/stored-records.js';
 import { prefixHint } from './list-locks.js';
 import { formatProcess, processOf, type ProcessView } from './lock-view.js';
 import type { OperatorStore } from './operator-store.js';

@@ -1,3 +1,4 @@
+import { withBackendError } from '../engine/store/deadline.js';
 import type { ListQuery } from '../engine/lock-inspector.js';
 import { printValue } from '../errors/print-value.js';
 import { describeLock, formatExpiry, formatProcess, viewOf, type LockView } from './lock-view.js';
@@ -28,7 +29,7 @@ export async function listLocks(store: OperatorStore, { prefix, limit }: ListQue
 
 /** The command `inspect`. */
 export async function inspectLock(store: OperatorStore, key: string): Promise<Report> {
-  const stored = await store.inspection.withBackendError(store.locks.inspect(key), 'inspect the lock');
+  const stored = await withBackendError(store.locks.inspect(key), 'inspect the lock');
   if (stored === null) return { exitCode: EXIT.free, json: { lock: null }, lines: [describeFree(store, key)] };
 
   const lock = viewOf(store.inspection.infoOf(key, stored));

@@ -1,7 +1,7 @@
 import { LockInspector } from '../engine/lock-inspector.js';
 import type { LockStore } from '../engine/store/lock-store.interface.js';
 import { SingleTimerClock } from '../engine/time/single-timer-clock.js';
-import { JobRecords } from '../jobs/job-records.js';
+import { StoredRecords } from '../jobs/core/stored-records.js';
 import { ClusterClientFactory } from '../stores/redis/cluster/cluster-client-factory.js';
 import { clientFactoryFor } from '../stores/connection/client-factory.js';
 import type { RedisEndpoint } from '../stores/connection/endpoint.js';
@@ -16,7 +16,7 @@ export const OPERATOR_TIMEOUT_MS = 2_500;
 export class OperatorStore {
   readonly locks: LockStore;
   readonly inspection: LockInspector;
-  readonly jobs: JobRecords;
+  readonly jobs: StoredRecords;
   readonly keyPrefix: string;
   /** The servers of a quorum, or the only store. */
   readonly #nodes: readonly LockStore[];
@@ -41,7 +41,7 @@ export class OperatorStore {
       this.#nodes = [this.locks];
     }
     this.inspection = new LockInspector(this.locks, () => 0);
-    this.jobs = new JobRecords(this.locks.records, this.inspection, clock);
+    this.jobs = new StoredRecords(this.locks.records, this.inspection, clock);
     this.keyPrefix = keyPrefix;
   }
 

@@ -1,4 +1,5 @@
 import { createInterface } from 'node:readline';
+import { withBackendError } from '../engine/store/deadline.js';
 import { parseHolders } from '../engine/lease/value-generator.js';
 import type { StoredLock } from '../engine/store/lock-store.interface.js';
 import { describeFree } from './list-locks.js';
@@ -66,7 +67,7 @@ export async function releaseLock(
 async function takeSnapshot(store: OperatorStore, key: string): Promise<Snapshot> {
   const [tokens, stored] = await Promise.all([
     store.lastTokens(key),
-    store.inspection.withBackendError(store.locks.inspect(key), 'inspect the lock'),
+    withBackendError(store.locks.inspect(key), 'inspect the lock'),
   ]);
   return { stored, tokens };
 }
@@ -100,8 +101,10 @@ async function releaseShown(store: OperatorStore, key: string, shown: Snapshot):
     const { value } = present.stored;
     if (value === '') return 'unidentified';
 
+    await store.jobs.stopRun(key);
+
     // Redis compares the value, so a process that acquires the lock at this moment keeps it.
-    if (await store.inspection.withBackendError(store.locks.forceRelease(key, value), 'confirm the release')) {
+    if (await withBackendError(store.locks.forceRelease(key, value), 'confirm the release')) {
       return 'released';
     }
     // Bytes that are not UTF-8 were read as this character, and never match.

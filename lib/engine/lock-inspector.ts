@@ -1,8 +1,7 @@
 import type { LockHolder, LockInfo } from '../interfaces/lock-info.interface.js';
 import { isOwner, parseHolders } from './lease/value-generator.js';
-import { asStoreFailure } from './store/deadline.js';
+import { withBackendError } from './store/deadline.js';
 import type { LockStore, StoredLock } from './store/lock-store.interface.js';
-import { backendError } from './store/store-failure.js';
 
 const LOCKS_PER_COMMAND = 128;
 
@@ -23,7 +22,7 @@ export class LockInspector {
   ) {}
 
   async inspect(key: string): Promise<LockInfo | null> {
-    const stored = await this.withBackendError(this.store.inspect(key), `inspect lock "${key}"`, key);
+    const stored = await withBackendError(this.store.inspect(key), `inspect lock "${key}"`, key);
     return stored === null ? null : this.infoOf(key, stored);
   }
 
@@ -43,7 +42,7 @@ export class LockInspector {
     const listed = new Set<string>();
 
     while (true) {
-      const page = await this.withBackendError(scan.next(), LIST_ACTION);
+      const page = await withBackendError(scan.next(), LIST_ACTION);
       if (page.done === true) return;
 
       const unread = [...new Set(page.value)];
@@ -62,17 +61,8 @@ export class LockInspector {
 
   /** Leaves out the keys that have become free since the scan, or hold other data. */
   async #readBatch(keys: readonly string[]): Promise<LockInfo[]> {
-    const locks = await this.withBackendError(this.store.inspectAll(keys), LIST_ACTION);
+    const locks = await withBackendError(this.store.inspectAll(keys), LIST_ACTION);
     return locks.flatMap((stored, index) => (stored === null ? [] : this.infoOf(keys[index] ?? '', stored)));
-  }
-
-  /** Turns a failure of the store into a `LockBackendError` that says "Could not" and the `action`. */
-  async withBackendError<T>(reply: Promise<T>, action: string, key?: string): Promise<T> {
-    try {
-      return await reply;
-    } catch (error) {
-      throw backendError(`Could not ${action}`, asStoreFailure(error), key);
-    }
   }
 
   /** Describes what the store has returned for a key. */

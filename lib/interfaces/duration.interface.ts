@@ -38,6 +38,7 @@ type DurationName =
   | 'maxHold'
   | 'minHold'
   | 'catchUp'
+  | 'catchUpDelay'
   | 'shutdownGrace'
   | 'commandTimeout'
   | 'ms'

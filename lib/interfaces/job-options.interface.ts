@@ -18,8 +18,9 @@ export interface JobOptions {
   catchUp?: number;
 
   /**
-   * What to do with a run whose process died or was shut down. With `'repeat'`, another replica runs it once more,
-   * within `catchUp`, which is required then. A run that throws is never repeated.
+   * What to do with a run whose process died or was shut down. With `'repeat'`, it begins again within `catchUp`,
+   * which is required then: after each shutdown, and after one crash. A run that throws before the shutdown is not
+   * repeated, and neither is one whose lock an operator has released.
    *
    * A frozen run and its repetition can both finish. So the job has to be idempotent, or use its fencing token.
    *
@@ -40,7 +41,7 @@ export interface JobOptions {
    * The lease of the job's lock, which is renewed while the job runs. After a crash, the job cannot run for this long.
    *
    * Milliseconds, minimum: 100
-   * @default the `ttl` in the module's `defaults` if the app has set one; otherwise 5_000, or 30_000 with `'repeat'`
+   * @default 5_000, or 30_000 with `'repeat'`; the `ttl` in the module's `defaults` if the app has set a longer one
    */
   ttl?: number;
 }

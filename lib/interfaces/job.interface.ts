@@ -1,11 +1,11 @@
 /**
  * Why a call did not run its job:
  *
- * - `elsewhere`: another replica has the tick, or has run it.
+ * - `elsewhere`: another replica has the tick, has run it, or has reported it as missed.
  * - `overlap`: an earlier run, or other code, holds the lock of the job.
  * - `backend`: Redis did not work.
- * - `late`: the call came later than `minHold` and `catchUp` allow.
- * - `clock`: the tick is ahead of the clock of Redis by more than `minHold`.
+ * - `late`: the call came later than `minHold` and `catchUp` allow, or after that of a later `Date`.
+ * - `clock`: the clock of this replica, or the `Date` of the tick, is ahead by more than `minHold`.
  * - `closed`: the app shuts down.
  *
  * @publicApi
@@ -45,10 +45,10 @@ export interface JobRun {
   readonly endedAt: number | undefined;
   /**
    * `failed`: the job threw an error, or reached its `maxHold`. `interrupted`: it lost its lock in another way, usually
-   * because its process died or was shut down.
+   * because its process died or was shut down. An error during a shutdown is an interruption too.
    */
   readonly state: 'running' | 'succeeded' | 'failed' | 'interrupted';
-  /** 1, or 2 if the run repeats an interrupted one. */
+  /** 1 for the first run of a tick, and one more for each repetition. */
   readonly attempt: number;
   /** The replica, as in `LockInfo.owner`: `host:pid:instance#counter`. */
   readonly owner: string;

@@ -200,7 +200,7 @@ export interface LockJobMessage extends LockServiceMessage {
   readonly due: number;
   /** For `skipped` and `missed`: why. `down`: the job's record shows that no replica ran the ticks from `due` on. */
   readonly reason?: JobSkipReason | 'down' | undefined;
-  /** For a run: 1, or 2 if it repeats an interrupted one. */
+  /** For a run: 1 for the first run of a tick, and one more for each repetition. */
   readonly attempt?: number | undefined;
   /** For a run whose end is known: how long it took, in milliseconds. */
   readonly durationMs?: number | undefined;

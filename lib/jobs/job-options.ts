@@ -8,9 +8,9 @@ import type { LockOptions } from '../interfaces/lock-options.interface.js';
 import type { WithLockOptions } from '../interfaces/with-lock-options.interface.js';
 import { CALL_OPTION_RULES, mergeOptions } from '../options/lock-options.js';
 import * as rules from '../options/option-rules.js';
-import { DEFAULT_TTL_MS } from '../redis-lock.constants.js';
-import { RECORD_RETENTION_MS } from './job-records.js';
-import type { Job } from './job.js';
+import { DEFAULT_TTL_MS, MAX_LABEL_LENGTH } from '../redis-lock.constants.js';
+import { PREVIOUS_RUN_WAIT_MS, type Job } from './core/job.js';
+import { RECORD_RETENTION_MS } from './core/stored-records.js';
 import { isCronJob } from './schedules/cron-schedule.js';
 
 /** How far the clocks of the replicas may differ by default. */
@@ -18,9 +18,6 @@ const DEFAULT_MIN_HOLD_MS = 60_000;
 
 /** After a crash, the next ticks are dropped for this long. So it is shorter than the lease of other locks. */
 const JOB_TTL_MS = 5_000;
-
-/** How long a call waits for the previous run. Replicas whose clocks differ may begin two ticks at the same moment. */
-export const PREVIOUS_RUN_WAIT_MS = 500;
 
 export const JOB_RULES = {
   catchUp: rules.withText(catchUpRule, parseDuration, durationHint),
@@ -39,7 +36,10 @@ const RUN_ONCE_RULES = {
   metadata: CALL_OPTION_RULES.metadata,
 } satisfies rules.OptionRules;
 
-export type CheckedJobOptions = JobOptions & LockOptions & Pick<WithLockOptions, 'onBackendError'>;
+export type CheckedJobOptions = JobOptions &
+  LockOptions &
+  Pick<WithLockOptions, 'onBackendError'> &
+  Pick<AcquireOptions, 'target'>;
 
 /** What the module's options mean for jobs. */
 export interface JobDefaults {
@@ -82,7 +82,9 @@ export function resolveJob(name: string, options: CheckedJobOptions, defaults: J
   const { minHold, ...lock } = mergeOptions(
     {
       ...defaults.lock,
-      ttl: defaults.hasOwnTtl ? defaults.lock.ttl : ownTtl,
+      // The app may have chosen a short lease for its requests, which a job that computes would lose.
+      ttl: defaults.hasOwnTtl ? Math.max(defaults.lock.ttl, ownTtl) : ownTtl,
+      label: name.slice(0, MAX_LABEL_LENGTH),
       minHold: DEFAULT_MIN_HOLD_MS,
       renew: true,
       reentry: 'share',

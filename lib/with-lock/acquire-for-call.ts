@@ -37,7 +37,7 @@ export interface DecoratorLockService {
 export type CallDecision = { readonly lock: Lock | undefined } | { readonly fallback: unknown };
 
 /** A call that did not get its lock. */
-interface FailedCall {
+export interface FailedCall {
   readonly method: LockedMethod;
   readonly service: DecoratorLockService;
   readonly context: LockKeyContext;
@@ -141,41 +141,46 @@ function sanitize(name: string, result: unknown): unknown {
 }
 
 /** Applies `onBusy` and `onBackendError` to a call that did not get its lock. Rethrows all other errors. */
-export function applyFailurePolicy(call: FailedCall, error: unknown): CallDecision | Promise<CallDecision> {
-  const { method, context } = call;
-  const { onBusy } = method.policy;
+function applyFailurePolicy(call: FailedCall, error: unknown): CallDecision | Promise<CallDecision> {
+  const { method } = call;
 
   if (error instanceof LockNotAcquiredError) {
     method.state.isInOutage = false;
-    if (onBusy === 'throw') throw error;
-    if (onBusy === 'skip') return skip(call, 'busy');
-    return Promise.resolve(onBusy({ ...withRequest(context), error })).then((fallback) => ({ fallback }));
+    return applyOnBusy(call, error);
   }
 
-  if (error instanceof LockBackendError) return onBackendError(call, error);
+  if (error instanceof LockBackendError) return applyOnBackendError(call, error);
 
   // A method that skips a taken lock also skips during shutdown: the timer or emitter that calls it cannot catch.
-  if (error instanceof LockClosedError && onBusy === 'skip') return skip(call, 'closed');
+  if (error instanceof LockClosedError && method.policy.onBusy === 'skip') return skipCall(call, 'closed');
   throw error;
 }
 
-function onBackendError(call: FailedCall, error: LockBackendError): CallDecision {
-  const { method, service } = call;
-  const { policy, target } = method;
+export function applyOnBusy(call: FailedCall, error: LockNotAcquiredError): CallDecision | Promise<CallDecision> {
+  const { onBusy } = call.method.policy;
+  if (onBusy === 'throw') throw error;
+  if (onBusy === 'skip') return skipCall(call, 'busy');
+
+  return Promise.resolve(onBusy({ ...withRequest(call.context), error })).then((fallback) => ({ fallback }));
+}
+
+function applyOnBackendError(call: FailedCall, error: LockBackendError): CallDecision {
+  const { policy, state, target } = call.method;
   if (policy.onBackendError === 'throw') throw error;
+  if (policy.onBackendError === 'run') return runUnprotected(call, error);
 
-  if (policy.onBackendError === 'skip') {
-    if (!method.state.isInOutage) lockLog.skipped(target, error);
-    method.state.isInOutage = true;
-    return skip(call, 'backend');
-  }
+  if (!state.isInOutage) lockLog.skipped(target, error);
+  state.isInOutage = true;
+  return skipCall(call, 'backend');
+}
 
-  lockLog.unprotected(target, error);
-  service.publisher?.publish('unprotected', { ...eventFieldsOf(call), error });
+export function runUnprotected(call: FailedCall, error: LockBackendError): CallDecision {
+  lockLog.unprotected(call.method.target, error);
+  call.service.publisher?.publish('unprotected', { ...eventFieldsOf(call), error });
   return { lock: undefined };
 }
 
-function skip(call: FailedCall, reason: LockSkippedMessage['reason']): CallDecision {
+export function skipCall(call: FailedCall, reason: LockSkippedMessage['reason']): CallDecision {
   call.service.publisher?.publish('skipped', { ...eventFieldsOf(call), reason });
   return { fallback: undefined };
 }

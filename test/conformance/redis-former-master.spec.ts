@@ -11,7 +11,7 @@ const TTL = 60_000;
 type Call = (store: RedisStore) => Promise<unknown> | undefined;
 
 const attempt = (key: string, value: string) => ({ key, value, ttl: TTL, tokens: 1 });
-const record = (version: number) => ({ key: 'job', version, text: '{}', ttl: TTL, notBefore: 0 });
+const record = (version: number) => ({ key: 'job', version, text: '{}', ttl: TTL, base: version });
 const ACQUIRED = expect.objectContaining({ status: 'acquired' });
 
 /** The keys `stale…` only exist on the former master, and the key `fresh` only on the new one. */

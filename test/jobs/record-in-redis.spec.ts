@@ -73,14 +73,14 @@ it.each(['', 'text', '7 {', '7 null', '7 {"tick":1e99,"run":{"state":1}}', '9000
   },
 );
 
-it('a job without catchUp runs if its record cannot be written, with one warning', async () => {
+it('a job does not run if its record cannot be read, with one warning', async () => {
   const { server, fleet } = await start(2, { options: { backendWait: 0 } });
   await server.command('HSET', RECORD, 'a', 'b');
   const due = lastTick();
   for (const tick of [0, 1]) await fleet.replicas[0]!.fire(due + tick * 1_000);
 
-  expect(fleet.outcomes).toEqual(['succeeded', 'succeeded']);
-  expect(fleet.warnings).toEqual([expect.stringMatching(/A run of job "export" is not recorded/u)]);
+  expect(fleet.outcomes).toEqual(['missed: backend', 'missed: backend']);
+  expect(fleet.warnings).toEqual([expect.stringMatching(/"export" has missed its tick.*WRONGTYPE/u)]);
 });
 
 it('a job with catchUp runs once if the replies to the first write of its record are lost', async () => {

@@ -2,7 +2,9 @@ import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals
 import { LeaderElection } from '../../lib/engine/leader-election.js';
 import { RedisLockService } from '../../lib/redis-lock.service.js';
 import { EventPublisher } from '../../lib/events/event-publisher.js';
-import { JobRunner } from '../../lib/jobs/job-runner.js';
+import { AppJobs } from '../../lib/jobs/app-jobs.js';
+import { JobRunner } from '../../lib/jobs/core/runner.js';
+import { lockLog } from '../../lib/redis-lock.logger.js';
 import { DEFAULT_OPTIONS } from '../../lib/options/lock-options.js';
 import { testEngine, type TestEngine } from '../support/test-engine.js';
 import { rejection } from '../support/watch.js';
@@ -22,9 +24,11 @@ describe('RedisLockService', () => {
     };
     const events = new EventPublisher(undefined);
     const defaults = { lock: DEFAULT_OPTIONS, hasOwnTtl: false };
+    const { engine, store, clock } = world;
+    const runner = new JobRunner({ engine, store: store.records, clock, log: lockLog, publish: jest.fn() });
     locks = new RedisLockService({
       events,
-      jobs: new JobRunner({ engine: world.engine, store: world.store.records, clock: world.clock, events, defaults }),
+      jobs: new AppJobs({ runner, clock, defaults, catchUpDelay: 0 }),
       engine: world.engine,
       leaders: new LeaderElection({ engine: world.engine, clock: world.clock, log }),
       store: world.store,

@@ -1,4 +1,4 @@
-import { StoreFailure } from './store-failure.js';
+import { backendError, StoreFailure } from './store-failure.js';
 import type { Clock } from '../time/clock.js';
 
 /**
@@ -27,4 +27,13 @@ export function asStoreFailure(error: unknown): StoreFailure {
 
   const message = error instanceof Error ? error.message : String(error);
   return new StoreFailure(message, { transient: false, applied: 'unknown', cause: error });
+}
+
+/** Turns a failure of the store into a `LockBackendError` that says "Could not" and the `action`. */
+export async function withBackendError<T>(reply: Promise<T>, action: string, key?: string): Promise<T> {
+  try {
+    return await reply;
+  } catch (error) {
+    throw backendError(`Could not ${action}`, asStoreFailure(error), key);
+  }
 }

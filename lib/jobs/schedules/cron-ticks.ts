@@ -1,7 +1,7 @@
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import type { CronJobLike } from '../../interfaces/job-options.interface.js';
 import type { CronOptions } from '../../nest/schedule-metadata.js';
-import type { Tick } from '../job.js';
+import type { Tick } from '../core/job.js';
 import { CronFirings } from './cron-firings.js';
 import { CronSchedule, isCronJob } from './cron-schedule.js';
 import type { Caller, SchedulerRegistry, TickSource } from './tick-source.js';

@@ -1,14 +1,11 @@
-import { CLOCK_MS, READ_CLOCK } from './fencing.lua.js';
 import { lua } from './lua-template.js';
 import { refuseOnReplica } from './replica.lua.js';
 
-/** Reads the record in the key `job` into `stored`, and the server's time in milliseconds into `now`. */
+/** Reads the record in the key `job` into `stored`. */
 export const READ_RECORD_TEXT = lua`
   local record = redis.call('GET', job)
 
   ${refuseOnReplica('job', 'record')}
 
   local stored = record or '' -- the version, a space and the text; empty if there is no record
-  ${READ_CLOCK}
-  local now = ${CLOCK_MS}
 `;

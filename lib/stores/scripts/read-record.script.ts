@@ -1,9 +1,11 @@
 import type { RecordReply, StoredRecord } from '../../engine/store/record-store.interface.js';
 import { defineScript, toInteger, type LockScript } from './define-script.js';
+import { CLOCK_MS, READ_CLOCK } from './fencing.lua.js';
 import { READ_RECORD_TEXT } from './job-record.lua.js';
 import { lua } from './lua-template.js';
 
-const VERSION_AND_TEXT = /^(\d{1,16}) (.*)$/su;
+/** It has to find each version that `WRITE_RECORD` finds. Otherwise, no write would ever succeed. */
+const VERSION_AND_TEXT = /^(\d+) (.*)$/su;
 
 /**
  * Reads the record of a job. Needs Redis 2.6.12. O(1).
@@ -19,7 +21,8 @@ export const READ_RECORD: LockScript<RecordReply> = {
       local job = KEYS[1]
 
       ${READ_RECORD_TEXT}
-      return { now, stored }
+      ${READ_CLOCK}
+      return { ${CLOCK_MS}, stored }
     `,
   ),
   keys: ['job'],

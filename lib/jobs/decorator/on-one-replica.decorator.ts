@@ -1,13 +1,19 @@
-import { printValue } from '../errors/print-value.js';
-import { withCallContext, RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
-import type { OnOneReplicaOptions, OnOneReplicaOptionsInput } from '../interfaces/job-options.interface.js';
-import { readOptions, type OptionRule } from '../options/option-rules.js';
-import { MAX_LABEL_LENGTH } from '../redis-lock.constants.js';
-import { fitKey, keyPattern } from '../with-lock/key/key-parts.js';
-import type { WithLockDecoratorFor } from '../with-lock/with-lock-decorator.type.js';
-import { lockDecorator, methodOf, nameOf, WITH_LOCK_RULES } from '../with-lock/with-lock.decorator.js';
-import { JobMethod } from './job-method.js';
-import { checkRepeat, JOB_RULES, PREVIOUS_RUN_WAIT_MS } from './job-options.js';
+import { printValue } from '../../errors/print-value.js';
+import { withCallContext, RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import type { OnOneReplicaOptions, OnOneReplicaOptionsInput } from '../../interfaces/job-options.interface.js';
+import { fitKey } from '../../options/fit-key.js';
+import { readOptions, withoutUndefined, type OptionRule } from '../../options/option-rules.js';
+import { describeLock, methodOf, nameOf, replaceWithLocked } from '../../with-lock/decoration.js';
+import { keyPattern } from '../../with-lock/key/key-parts.js';
+import { compileKey } from '../../with-lock/key/key-template.js';
+import type { WithLockDecoratorFor } from '../../with-lock/with-lock-decorator.type.js';
+import { WITH_LOCK_RULES } from '../../with-lock/with-lock.decorator.js';
+import { PREVIOUS_RUN_WAIT_MS } from '../core/job.js';
+import { checkRepeat, JOB_RULES } from '../job-options.js';
+import { DecoratedJob } from './decorated-job.js';
+
+/** If the method is a route too, a request only takes the lock of the job, as under `@WithLock()` with these options. */
+const AS_HANDLER = { onBusy: 'skip', reentry: 'share', renew: true } as const;
 
 const refuse: OptionRule = () => 'leave it out of @OnOneReplica(), because a second replica could run the job';
 const RULES = { ...WITH_LOCK_RULES, ...JOB_RULES, wait: refuse, permits: refuse, shared: refuse, ticket: refuse };
@@ -31,19 +37,18 @@ const RULES = { ...WITH_LOCK_RULES, ...JOB_RULES, wait: refuse, permits: refuse,
  */
 export function OnOneReplica(name: string, options: OnOneReplicaOptionsInput = {}): WithLockDecoratorFor<[]> {
   return (target, propertyKey, descriptor) => {
-    const methodName = nameOf(target, propertyKey);
-    methodOf(target, descriptor, methodName, '@OnOneReplica()');
-    const read = withCallContext(`@OnOneReplica() on ${methodName}`, () => {
+    const place = { decorator: '@OnOneReplica()', target, propertyKey, descriptor, declaredAs: propertyKey };
+    methodOf(place);
+    const read = withCallContext(`@OnOneReplica() on ${nameOf(target, propertyKey)}`, () => {
       checkName(name);
       return readJobOptions(options);
     });
 
-    const { catchUp: _catchUp, onInterrupted: _onInterrupted, ...others } = read;
-    const { onBusy = 'skip', label = name.slice(0, MAX_LABEL_LENGTH), reentry = 'share', renew = true } = read;
-    const lockOptions = { ...others, onBusy, label, reentry, renew, wait: PREVIOUS_RUN_WAIT_MS, minHold: 0 };
+    const lockOptions = { ...AS_HANDLER, ...withoutUndefined(read), wait: PREVIOUS_RUN_WAIT_MS, minHold: 0 };
+    const method = { ...describeLock(place, compileKey(name), lockOptions), isJob: true };
+    const job = new DecoratedJob(fitKey(name), read, method, target);
 
-    const job = new JobMethod(fitKey(name), read, () => Reflect.get(target, propertyKey) as object);
-    lockDecorator(name, lockOptions, job)(target, propertyKey, descriptor);
+    replaceWithLocked(place, method, (call) => job.call(call));
     return descriptor;
   };
 }

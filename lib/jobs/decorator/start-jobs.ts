@@ -1,22 +1,22 @@
-import { printValue } from '../errors/print-value.js';
-import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
-import { lockLog } from '../redis-lock.logger.js';
-import { RedisLockService } from '../redis-lock.service.js';
-import { lockedMethodsOfClass, type LockedMethod } from '../with-lock/locked-method.js';
-import type { AppLifecycle } from '../nest/app-lifecycle.js';
-import { providersWithMethods, singletonsOf } from '../nest/discovery.js';
-import { scheduleOf, type MethodSchedule } from '../nest/schedule-metadata.js';
-import { decoratedMethods } from '../with-lock/startup/decorated-methods.js';
-import { JobMethod, noSchedule } from './job-method.js';
-import { CronTicks } from './schedules/cron-ticks.js';
-import type { SchedulerRegistry, TickSource } from './schedules/tick-source.js';
-import { IntervalTicks, TimeoutTicks } from './schedules/timer-ticks.js';
+import { printValue } from '../../errors/print-value.js';
+import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import { lockLog } from '../../redis-lock.logger.js';
+import { RedisLockService } from '../../redis-lock.service.js';
+import { lockedMethodsOfClass, type LockedMethod } from '../../with-lock/locked-method.js';
+import type { AppLifecycle } from '../../nest/app-lifecycle.js';
+import { providersWithMethods, singletonsOf } from '../../nest/discovery.js';
+import { scheduleOf, type MethodSchedule } from '../../nest/schedule-metadata.js';
+import { decoratedMethods } from '../../with-lock/startup/decorated-methods.js';
+import { DecoratedJob, noSchedule } from './decorated-job.js';
+import { CronTicks } from '../schedules/cron-ticks.js';
+import type { SchedulerRegistry, TickSource } from '../schedules/tick-source.js';
+import { IntervalTicks, TimeoutTicks } from '../schedules/timer-ticks.js';
 
 /** A method under `@OnOneReplica()` on an instance that the scheduler calls. */
 interface ScheduledJob {
   readonly instance: object;
   readonly method: LockedMethod;
-  readonly job: JobMethod;
+  readonly job: DecoratedJob;
   readonly service: RedisLockService;
   readonly schedule: MethodSchedule;
   /** The scheduler calls a method of a subclass, which may or may not call this one. */
@@ -31,7 +31,8 @@ interface ScheduledJob {
  */
 export function startJobs(app: AppLifecycle): void {
   for (const { method, called } of decoratedMethods(app.modules)) {
-    if (method.job instanceof JobMethod) checkSchedule(scheduleOf(called), method.target, method.job.name);
+    const job = DecoratedJob.of(method);
+    if (job !== undefined) checkSchedule(scheduleOf(called), method.target, job.name);
   }
 
   const jobs = [...scheduledJobsOf(app)];
@@ -39,7 +40,7 @@ export function startJobs(app: AppLifecycle): void {
 
   const registries = registriesOf(app);
   for (const scheduled of jobs) {
-    const { sources } = scheduled.job.schedulesIn(scheduled.service);
+    const sources = scheduled.job.sourcesIn(scheduled.service);
     // Subclasses that inherit a method share its schedule.
     if (sources.has(scheduled.schedule.options)) continue;
 
@@ -75,8 +76,9 @@ function* jobsOfInstance(app: AppLifecycle, instance: object): Iterable<Schedule
 
   for (let owner = Reflect.getPrototypeOf(instance); owner !== null; owner = Reflect.getPrototypeOf(owner)) {
     for (const method of lockedMethodsOfClass(owner)) {
-      const { job, propertyKey, policy } = method;
-      if (!(job instanceof JobMethod)) continue;
+      const { propertyKey, policy } = method;
+      const job = DecoratedJob.of(method);
+      if (job === undefined) continue;
 
       const called: unknown = Reflect.get(instance, propertyKey);
       const schedule = typeof called === 'function' ? scheduleOf(called) : undefined;
@@ -116,7 +118,7 @@ function tickSourceOf({ schedule, method }: ScheduledJob, registries: readonly S
     case '@Cron()':
       return new CronTicks(registries, schedule.options, method.target);
     case '@Interval()':
-      return new IntervalTicks(registries, Math.max(1, Math.floor(Number(schedule.options.timeout))));
+      return new IntervalTicks(registries, Math.max(1, Math.floor(Number(schedule.options.timeout))), schedule.name);
     case '@Timeout()':
       return new TimeoutTicks(registries, Number(schedule.options.timeout));
   }
@@ -128,7 +130,7 @@ function attach(scheduled: ScheduledJob, source: TickSource): void {
   if (!source.tryAttach()) {
     lockLog.jobNotScheduled(method.target, schedule.decorator);
     // An app may still add a cron job with the name of this one. Without a timer, each call is a call by hand.
-    if (schedule.decorator !== '@Cron()') job.schedulesIn(service).sources.delete(schedule.options);
+    if (schedule.decorator !== '@Cron()') job.sourcesIn(service).delete(schedule.options);
     return;
   }
   if (isOverridden) return;
@@ -143,19 +145,10 @@ function attach(scheduled: ScheduledJob, source: TickSource): void {
 
 /** Calls the method as the scheduler would, so that the decorators above `@OnOneReplica()` apply too. */
 async function catchUp({ instance, method, job, service }: ScheduledJob, source: TickSource): Promise<void> {
-  const schedule = source.activeSchedule();
-  if (schedule === undefined) return;
-
-  // A function for `metadata` needs a call of the method.
-  const { metadata: _metadata, ...lockOptions } = method.lockOptions;
-  const tick = await service.jobs.findOwedTick(job.jobIn(service, lockOptions), schedule);
+  const tick = await service.jobs.findOwedTick(job.jobIn(service), () => source.activeSchedule());
   if (tick === undefined) return;
 
-  const schedules = job.schedulesIn(service);
-  schedules.owed = tick;
-  try {
-    await Reflect.apply(Reflect.get(instance, method.propertyKey) as () => unknown, instance, []);
-  } finally {
-    schedules.owed = undefined;
-  }
+  const callMethod = (): unknown =>
+    Reflect.apply(Reflect.get(instance, method.propertyKey) as () => unknown, instance, []);
+  await job.callFor(service, tick, callMethod);
 }

@@ -1,0 +1,142 @@
+import { randomBytes } from 'node:crypto';
+import type { LockEngine } from '../../engine/lock-engine.js';
+import type { Clock } from '../../engine/time/clock.js';
+import { CancellationToken } from '../../engine/util/cancellation-token.js';
+import { WaitGroup } from '../../engine/util/wait-group.js';
+import type { JobRun } from '../../interfaces/job.interface.js';
+import type { Lock } from '../../interfaces/lock.interface.js';
+import { toleranceOf, type Job } from './job.js';
+import { crashOf, endRun, type Entry, type Report, type RunEnd, type View } from './ledger.js';
+import { withoutTicksOfOldReplicas } from './old-replicas.js';
+import { idOf, type JobRecord } from './record-format.js';
+import type { JobReporter } from './reporter.js';
+import { retryUntil } from './retry.js';
+import type { StoredRecords } from './stored-records.js';
+
+/** How many receipts a record keeps. */
+const KEPT_RECEIPTS = 8;
+
+/** How long work goes on in the background at least. There is a limit, because such work could pile up for ever. */
+const BACKGROUND_MS = 3_600_000;
+
+export interface BookkeeperInit {
+  readonly records: StoredRecords;
+  readonly reporter: JobReporter;
+  readonly engine: LockEngine;
+  readonly clock: Clock;
+}
+
+/**
+ * Writes entries to the ledgers of jobs, and makes the reports of each entry that Redis has accepted. Each method
+ * rejects with a `LockBackendError` if Redis does not work.
+ *
+ * A write without a reply may still have been accepted. So an entry with reports leaves a random **receipt** in the
+ * record, and the bookkeeper looks for that receipt in the background.
+ */
+export class Bookkeeper {
+  /** How runs of this process have ended, by their IDs, for as long as the record may not show it. */
+  readonly #unenteredEnds = new Map<string, RunEnd>();
+  readonly #unfinished = new WaitGroup();
+  readonly #closed = new CancellationToken();
+
+  constructor(private readonly init: BookkeeperInit) {}
+
+  async read(job: Job): Promise<View> {
+    const { clock, records, reporter } = this.init;
+
+    const sentAt = clock.epoch();
+    const { record, now } = await records.read(job.name);
+    return { record, redisNow: now, lead: sentAt - now, reportedHere: reporter.reportedWithoutRedis(job) };
+  }
+
+  /**
+   * Returns the record that is stored now, or `undefined` if it has changed since it was read.
+   *
+   * @param lock - the lock of the job, if the writer has it.
+   */
+  async tryWrite(job: Job, entry: Entry, lock?: Lock): Promise<JobRecord | undefined> {
+    const { records, reporter, engine } = this.init;
+    if (entry.reports.length === 0) return records.tryReplace(job.name, entry.record, lock?.fencingToken);
+
+    const reports = await withoutTicksOfOldReplicas(engine, job, entry.reports);
+    const receipt = randomBytes(6).toString('base64url');
+    const receipts = [receipt, ...(entry.record.receipts ?? [])].slice(0, KEPT_RECEIPTS);
+
+    let written: JobRecord | undefined;
+    try {
+      written = await records.tryReplace(job.name, { ...entry.record, receipts }, lock?.fencingToken);
+      return written;
+    } finally {
+      // Even a refused write may have been accepted before: the connection resends a command whose reply it has lost.
+      if (written !== undefined) reporter.reportAll(job, reports);
+      else void this.#inBackground(job, () => this.#findReceipt(job, receipt, entry.record.version, reports));
+    }
+  }
+
+  /** Enters the end of a run that has lost its lock. The caller holds that lock now. */
+  async closeRun(job: Job, { record }: View, run: JobRun, lock: Lock): Promise<void> {
+    const end = this.#unenteredEnds.get(idOf(run)) ?? crashOf(run);
+    await this.tryWrite(job, endRun(record, end), lock);
+  }
+
+  /**
+   * Enters the end of a run of this process. Without that entry, the run would look crashed. Resolves when it is
+   * entered, or when the caller should not wait any longer, and then goes on in the background. Never rejects.
+   *
+   * @param known - the record that the run has written at its start, if Redis has confirmed that.
+   */
+  async enterEnd(job: Job, end: RunEnd, lock: Lock, known: JobRecord | undefined): Promise<void> {
+    const { clock, reporter } = this.init;
+    const { ttl, backendWait } = job.lock;
+    const runId = idOf(end.run);
+    const enter = (): Promise<void> => this.#writeEnd(job, end, lock, known);
+
+    // While the caller waits, the lock keeps other replicas from repeating the run.
+    const until = clock.epoch() + (job.repeatsInterrupted ? ttl : Math.min(ttl, backendWait));
+    this.#unenteredEnds.set(runId, end);
+    try {
+      await this.#unfinished.track(retryUntil(until, { clock, stop: lock.signal, keepAlive: 'process' }, enter));
+      this.#unenteredEnds.delete(runId);
+    } catch (error) {
+      reporter.recordFailed(job, error);
+      void this.#inBackground(job, enter).then(() => this.#unenteredEnds.delete(runId));
+    }
+  }
+
+  /** Ends all retries, and resolves when the commands in flight have ended. */
+  close(): Promise<void> {
+    this.#closed.cancel(undefined);
+    return this.#unfinished.wait();
+  }
+
+  async #writeEnd(job: Job, end: RunEnd, lock: Lock, known: JobRecord | undefined): Promise<void> {
+    let record = known ?? (await this.read(job)).record;
+    while ((await this.tryWrite(job, endRun(record, end), lock)) === undefined) ({ record } = await this.read(job));
+
+    this.init.reporter.recordWritten(job);
+  }
+
+  /** @param base - the version that the entry was to replace. */
+  async #findReceipt(job: Job, receipt: string, base: number, reports: readonly Report[]): Promise<void> {
+    const { records, reporter } = this.init;
+
+    for (;;) {
+      const { record } = await records.read(job.name);
+      if (record.receipts?.includes(receipt) === true) return reporter.reportAll(job, reports);
+      if (record.version > base) return;
+
+      // The entry may still be on its way. After any other write, Redis refuses it.
+      if ((await records.tryReplace(job.name, record)) !== undefined) return;
+    }
+  }
+
+  /** Never rejects. The ticks themselves report an outage. */
+  #inBackground(job: Job, work: () => Promise<void>): Promise<void> {
+    const { clock } = this.init;
+    if (this.#closed.aborted) return Promise.resolve();
+
+    const until = clock.epoch() + Math.max(BACKGROUND_MS, job.catchUp, toleranceOf(job));
+    const retrying = retryUntil(until, { clock, stop: this.#closed, keepAlive: 'background' }, work);
+    return this.#unfinished.track(retrying).catch(() => undefined);
+  }
+}

@@ -1,0 +1,284 @@
+import type { LockHandle } from '../../engine/lock/lock-handle.js';
+import type { CancellationToken } from '../../engine/util/cancellation-token.js';
+import { LockBackendError } from '../../errors/lock-backend.error.js';
+import { LockClosedError } from '../../errors/lock-closed.error.js';
+import { LockNotAcquiredError } from '../../errors/lock-not-acquired.error.js';
+import { LockQueueFullError } from '../../errors/lock-queue-full.error.js';
+import type { JobContext } from './context.js';
+import { closedSkip, decide, isAheadOfRedis, latestStartOf, waitsForRedisUntil, type CallState } from './decide.js';
+import { ELSEWHERE, PREVIOUS_RUN_WAIT_MS, type Job, type Skip, type Tick } from './job.js';
+import { positionOf, type View } from './ledger.js';
+import { entryForOldReplica } from './old-replicas.js';
+import { isOvertaken } from './pending-calls.js';
+import { idOf } from './record-format.js';
+import { retryUntil, sleep } from './retry.js';
+import { Run } from './run.js';
+import { claimTick, type TickClaim } from './tick-key.js';
+
+export type Decision =
+  /** The start is entered, and the run has the lock of the job. */
+  | { readonly is: 'run'; readonly run: Run }
+  /** The call comes from within a run, and is part of that run. It shares its lock. */
+  | { readonly is: 'nested'; readonly lock: LockHandle }
+  /** The miss is entered, and so it has been reported. */
+  | { readonly is: 'missed'; readonly skip: Skip }
+  /** The call has left without an entry. */
+  | { readonly is: 'left'; readonly skip: Skip; readonly tick: Tick | undefined };
+
+export interface CallInit {
+  readonly job: Job;
+  /** `undefined` for a call by hand. */
+  readonly tick: Tick | undefined;
+  /** Whether this replica has just run the tick, and was interrupted. The tick then needs no claim. */
+  readonly isRepetition: boolean;
+  /** Cancelled by a later tick, by a shutdown, and by the caller's signal. */
+  readonly stop: CancellationToken;
+}
+
+/** The lock of the job, while the call holds it. */
+interface Holding {
+  readonly lock: LockHandle;
+  readonly since: number;
+  /** The run whose start the call has tried to enter under this lock. */
+  run?: Run;
+}
+
+/**
+ * One call of a job on this replica, until it is decided whether the job runs here. The rules are in `decide()`. This
+ * class collects what they need to know, and does what they say.
+ *
+ * It owns the key of the tick and the lock of the job. It releases both, unless its decision hands the lock on.
+ */
+export class Call {
+  readonly #context: JobContext;
+  readonly #job: Job;
+  readonly #stop: CancellationToken;
+  readonly #isRepetition: boolean;
+  readonly #calledAt: number;
+  /** The fake timers of a test may jump before the first promise of a call settles. That does not make it late. */
+  readonly #jumpedMs: number;
+  /** The claim replaces the tick of a timer by that of its claimant. */
+  #tick: Tick | undefined;
+  #claim: TickClaim | undefined;
+  #holding: Holding | undefined;
+  #lockTimeout: Error | undefined;
+  /** Whether another call is known to have the tick. An outage is then no reason to report it as missed. */
+  #isElsewhere = false;
+
+  constructor(context: JobContext, { job, tick, stop, isRepetition }: CallInit) {
+    const now = context.clock.epoch();
+    this.#context = context;
+    this.#job = job;
+    this.#tick = tick;
+    this.#stop = stop;
+    this.#isRepetition = isRepetition;
+    this.#calledAt = isRepetition || tick === undefined ? now : Math.min(tick.calledAt, now);
+    this.#jumpedMs = now - this.#calledAt;
+  }
+
+  /** @throws the reason of the caller's signal. */
+  async decide(): Promise<Decision> {
+    let decision: Decision | undefined;
+    try {
+      decision = await this.#reachDecision().catch((error: unknown) => this.#leave(this.#skipFor(error)));
+      return decision;
+    } finally {
+      if (this.#claim?.holder === 'this replica') void this.#claim.lock[Symbol.asyncDispose]();
+      if (decision?.is !== 'run') await this.#unlock();
+    }
+  }
+
+  async #reachDecision(): Promise<Decision> {
+    const job = this.#job;
+    const tick = this.#tick;
+
+    // A run that begins now would probably be cut off. Another replica can do better.
+    if (tick !== undefined && this.#context.calls.isClosing) return this.#leave(closedSkip(job));
+
+    // 1. Claim the tick. Without `catchUp`, the other replicas rely on the claimant, which saves them some commands.
+    if (tick !== undefined && !this.#isRepetition) {
+      const claim = await this.#retry(() => this.#claimTick(tick));
+      if (claim.holder === 'an old replica') return this.#retry(() => this.#enterForOldReplica(claim.tick));
+      if (claim.holder === 'another replica' && job.catchUp === 0) return this.#leave(ELSEWHERE);
+    }
+
+    // 2. A call that will most likely run takes the lock first, and then has to read the record only once.
+    let decision = tick === undefined || this.#isClaimant ? await this.#retry(() => this.#lock(this.#now)) : undefined;
+
+    // 3. Read the record, take the step that follows from it, and begin again.
+    while (decision === undefined) decision = await this.#retry(() => this.#takeStep());
+    return decision;
+  }
+
+  /** Resolves with `undefined` if the call is not decided yet. */
+  async #takeStep(): Promise<Decision | undefined> {
+    const { books, clock } = this.#context;
+    const job = this.#job;
+
+    const view = await this.#read();
+    const holding = this.#holding;
+    if (holding?.lock.isHeld === false) return this.#unlock();
+
+    const step = decide(job, view, this.#stateAt(view));
+    switch (step.do) {
+      case 'lock':
+        return this.#lock(step.until);
+      case 'begin':
+        return this.#begin(view, holding as Holding);
+      case 'close':
+        await books.closeRun(job, view, step.run, (holding as Holding).lock);
+        return undefined;
+      case 'wait':
+        await sleep(step.until - this.#now, { clock, keepAlive: 'process' });
+        return undefined;
+      case 'miss': {
+        const written = await books.tryWrite(job, step.entry, holding?.lock);
+        return written === undefined ? undefined : { is: 'missed', skip: step.skip };
+      }
+      case 'leave':
+        return this.#leave(step.skip);
+    }
+  }
+
+  // What the call knows
+
+  #stateAt({ record }: View): CallState {
+    const { calls, runs } = this.#context;
+
+    return {
+      tick: this.#tick,
+      now: this.#now,
+      isClaimant: this.#isClaimant,
+      lockedAt: this.#holding?.since,
+      lockTimeout: this.#lockTimeout,
+      ownRunId: this.#holding?.run?.id,
+      isRunningHere: record.tick !== undefined && runs.hasTick(this.#job.name, record.tick),
+      isOvertaken: isOvertaken(this.#stop),
+      isClosing: calls.isClosing,
+    };
+  }
+
+  get #now(): number {
+    return this.#context.clock.epoch() - this.#jumpedMs;
+  }
+
+  get #isClaimant(): boolean {
+    return this.#claim?.holder === 'this replica';
+  }
+
+  async #read(): Promise<View> {
+    const view = await this.#context.books.read(this.#job);
+    const { run } = view.record;
+
+    const isOwnRun = run !== undefined && idOf(run) === this.#holding?.run?.id;
+    const isOwed = this.#tick === undefined || positionOf(this.#job, view, this.#tick) === 'after the mark';
+    this.#isElsewhere = !isOwed && !isOwnRun;
+    return view;
+  }
+
+  // The key of the tick
+
+  /** A call that is too late to run takes no key, because that would keep out a replica which is still in time. */
+  async #claimTick(tick: Tick): Promise<TickClaim> {
+    const isTooLate = this.#now > latestStartOf(this.#job, tick);
+    const claim: TickClaim = isTooLate
+      ? { holder: 'nobody', tick }
+      : await claimTick(this.#context.engine, this.#job, tick, () => this.#now);
+
+    this.#claim = claim;
+    this.#tick = claim.tick;
+    return claim;
+  }
+
+  async #enterForOldReplica(tick: Tick): Promise<Decision> {
+    const { books } = this.#context;
+    this.#isElsewhere = true;
+
+    for (;;) {
+      const entry = entryForOldReplica(this.#job, await books.read(this.#job), tick);
+      if (entry === undefined || (await books.tryWrite(this.#job, entry)) !== undefined) return this.#leave(ELSEWHERE);
+    }
+  }
+
+  // The lock of the job
+
+  /** Waits for the lock, but only for a while, so that the record is read again. */
+  async #lock(until: number): Promise<Decision | undefined> {
+    const { engine, clock, runs } = this.#context;
+    const job = this.#job;
+    const stop = this.#stop;
+
+    // Each wait is as long as all before it. A release wakes the queue at once, so longer waits cost no time.
+    const wait = Math.max(PREVIOUS_RUN_WAIT_MS, Math.min(this.#now - this.#calledAt, until - this.#now));
+    // Other replicas may rely on this call, so only the caller can cut the first wait short.
+    const signal = this.#lockTimeout === undefined ? job.lock.signal : stop;
+
+    try {
+      const lock = await engine.acquire([job.name], { ...job.lock, wait, signal });
+      if (runs.isOfRun(job.name, lock)) return { is: 'nested', lock };
+      this.#holding = { lock, since: this.#now };
+    } catch (error) {
+      const isTaken = error instanceof LockNotAcquiredError || error instanceof LockQueueFullError;
+      const isStopped = stop.aborted && error === stop.reason;
+      if (!isTaken && !isStopped) throw error;
+
+      if (isTaken) this.#lockTimeout = error;
+      // A full queue rejects the call at once, and the next step must not follow at once.
+      if (error instanceof LockQueueFullError) await sleep(wait, { clock, stop, keepAlive: 'process' });
+    }
+    return undefined;
+  }
+
+  async #unlock(): Promise<undefined> {
+    const holding = this.#holding;
+    this.#holding = undefined;
+
+    await holding?.run?.takeBack();
+    await holding?.lock.releaseAfterCall();
+  }
+
+  async #begin(view: View, holding: Holding): Promise<Decision | undefined> {
+    const job = this.#job;
+    const tick = this.#tick;
+    const { lock } = holding;
+
+    holding.run ??= new Run(this.#context, { job, tick, lock, due: tick?.due ?? this.#calledAt });
+    if (!(await holding.run.tryEnterStart(view))) return undefined;
+
+    // The process may have been paused since the decision.
+    const isInTime = tick === undefined || this.#now <= latestStartOf(job, tick);
+    if (!lock.isHeld || !isInTime) return this.#unlock();
+
+    if (tick !== undefined && isAheadOfRedis(job, view, tick)) this.#context.reporter.redisIsBehind(job, view.lead);
+    return { is: 'run', run: holding.run };
+  }
+
+  // Failures
+
+  /** Repeats a step while Redis does not work, for as long as `backendWait` and `catchUp` allow. */
+  #retry<T>(step: () => Promise<T>): Promise<T> {
+    this.#throwIfCallerAborted();
+
+    const until = waitsForRedisUntil(this.#job, this.#tick, this.#calledAt) + this.#jumpedMs;
+    return retryUntil(until, { clock: this.#context.clock, stop: this.#stop, keepAlive: 'process' }, step);
+  }
+
+  /** Rethrows errors that are not about Redis or a shutdown. */
+  #skipFor(error: unknown): Skip {
+    this.#throwIfCallerAborted();
+    if (error instanceof LockClosedError) return closedSkip(this.#job);
+    if (!(error instanceof LockBackendError)) throw error;
+
+    if (this.#isElsewhere) return ELSEWHERE;
+    return this.#context.calls.isClosing ? closedSkip(this.#job) : { ran: false, reason: 'backend', error };
+  }
+
+  #throwIfCallerAborted(): void {
+    const { signal } = this.#job.lock;
+    if (signal?.aborted === true) throw signal.reason;
+  }
+
+  #leave(skip: Skip): Decision {
+    return { is: 'left', skip, tick: this.#tick };
+  }
+}

@@ -1,0 +1,16 @@
+import type { LockEngine } from '../../engine/lock-engine.js';
+import type { Clock } from '../../engine/time/clock.js';
+import type { ActiveRuns } from './active-runs.js';
+import type { Bookkeeper } from './bookkeeper.js';
+import type { PendingCalls } from './pending-calls.js';
+import type { JobReporter } from './reporter.js';
+
+/** What all jobs of one lock service share. */
+export interface JobContext {
+  readonly engine: LockEngine;
+  readonly clock: Clock;
+  readonly books: Bookkeeper;
+  readonly reporter: JobReporter;
+  readonly calls: PendingCalls;
+  readonly runs: ActiveRuns;
+}

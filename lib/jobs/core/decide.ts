@@ -1,0 +1,194 @@
+// What a call of a job does next. These are pure functions. Times are by the clock of this replica, except for
+// `redisNow` and the record's `calledAt`.
+import { LockClosedError } from '../../errors/lock-closed.error.js';
+import type { JobRun } from '../../interfaces/job.interface.js';
+import { DATES, ELSEWHERE, isTimer, toleranceOf, type Job, type Schedule, type Skip, type Tick } from './job.js';
+import { mayRunAgain, missTick, positionOf, type Entry, type View } from './ledger.js';
+import { idOf } from './record-format.js';
+
+/** How long the owner of a run that has lost its lock has to enter why, before the run counts as crashed. */
+const LAST_WORD_MS = 500;
+
+/** What a call knows besides the record. */
+export interface CallState {
+  /** `undefined` for a call by hand. */
+  readonly tick: Tick | undefined;
+  readonly now: number;
+  /** Whether this call has taken the key of its tick. */
+  readonly isClaimant: boolean;
+  /** Since when the call holds the lock of the job. `undefined` if it does not. */
+  readonly lockedAt: number | undefined;
+  /** The error of the last wait for that lock that has timed out. */
+  readonly lockTimeout: Error | undefined;
+  /** The run whose start this call has tried to enter. */
+  readonly ownRunId: string | undefined;
+  /** Whether a run of the tick at the mark has not returned yet in this process. */
+  readonly isRunningHere: boolean;
+  /** Whether this replica has been called for a later tick. */
+  readonly isOvertaken: boolean;
+  /** Whether the app is shutting down. */
+  readonly isClosing: boolean;
+}
+
+export type Step =
+  /** Wait for the lock of the job. After `until`, the tick cannot run any more. */
+  | { readonly do: 'lock'; readonly until: number }
+  | { readonly do: 'begin' }
+  /** Enter the end of a run that has lost its lock. */
+  | { readonly do: 'close'; readonly run: JobRun }
+  | { readonly do: 'wait'; readonly until: number }
+  /** Write the entry, which reports the miss, and end the call. */
+  | { readonly do: 'miss'; readonly entry: Entry; readonly skip: Skip }
+  /** End the call without an entry. */
+  | { readonly do: 'leave'; readonly skip: Skip };
+
+type TickCall = CallState & { readonly tick: Tick };
+
+export function decide(job: Job, view: View, call: CallState): Step {
+  const { tick, now, lockedAt } = call;
+  const { run } = view.record;
+
+  // This call holds the lock, so a run in the record is either its own, or has lost the lock.
+  if (lockedAt !== undefined && run?.state === 'running') {
+    if (idOf(run) === call.ownRunId) return { do: 'begin' };
+
+    // Whether a run is repeated depends on how it has ended, and only its owner knows that.
+    const until = job.repeatsInterrupted ? lockedAt + LAST_WORD_MS : now;
+    return now < until ? { do: 'wait', until } : { do: 'close', run };
+  }
+
+  if (tick === undefined) return runUnlessTaken(view, call);
+
+  switch (positionOf(job, view, tick)) {
+    case 'after the mark':
+      return decideOwedTick(job, view, { ...call, tick });
+    case 'at the mark':
+      return decideRepetition(job, view, { ...call, tick });
+    case 'before the mark':
+      return decideOvertakenTick(job, view, { ...call, tick });
+  }
+}
+
+/** No replica has begun the tick or reported it. */
+function decideOwedTick(job: Job, view: View, call: TickCall): Step {
+  const { tick, now } = call;
+  const miss = (skip: Skip): Step => ({ do: 'miss', entry: missTick(job, view, tick, skip), skip });
+  const waitsUntil = call.isOvertaken ? now : catchUpUntil(job, tick);
+
+  if (isClockOfReplicaWrong(job, view, tick)) return leave({ ran: false, reason: 'clock' });
+  if (isLockTaken(call) && now >= waitsUntil) return miss(overlapOf(view, call));
+  if (now > latestStartOf(job, tick)) return miss({ ran: false, reason: 'late' });
+
+  // The other replicas may have left the tick to its claimant, so a shutdown does not cancel the first try.
+  const isFirstTryOfClaimant = call.isClaimant && call.lockTimeout === undefined;
+  if (call.isClosing && !isFirstTryOfClaimant) return leave(closedSkip(job));
+
+  return lockOrBegin(call, waitsUntil);
+}
+
+/** The tick has begun, or was reported. If it may be repeated, the call waits for the end of its run. */
+function decideRepetition(job: Job, view: View, call: TickCall): Step {
+  const waitsUntil = repeatableUntil(job, view, call.tick.schedule);
+
+  if (call.now >= waitsUntil || call.isOvertaken) return leave(ELSEWHERE);
+  // The call that makes that run repeats it, once the job has returned.
+  if (call.isRunningHere) return leave(ELSEWHERE);
+  if (call.isClosing) return leave(closedSkip(job));
+
+  return lockOrBegin(call, waitsUntil);
+}
+
+/**
+ * The mark has passed the tick. Normally, it has then run or was reported. That is not known in two cases: the ticks
+ * between two `Date`s are unknown, and a replica with a wrong clock may have left the mark in the future.
+ */
+function decideOvertakenTick(job: Job, view: View, call: TickCall): Step {
+  const { tick: mark = 0, begun = [] } = view.record;
+  const { due, schedule } = call.tick;
+  if (begun.includes(due)) return leave(ELSEWHERE);
+
+  const now = Math.max(call.now, view.redisNow);
+  const isMarkInFuture = mark > now + toleranceOf(job);
+  const mayRunOutOfOrder = isMarkInFuture || (schedule === DATES && job.catchUp === 0);
+  // An earlier claim of this tick would not have expired yet.
+  const isNewByKey = call.isClaimant && now <= due + toleranceOf(job);
+  if (mayRunOutOfOrder && isNewByKey) return runUnlessTaken(view, call);
+
+  return leave(schedule === DATES ? { ran: false, reason: 'late', overtakenBy: mark } : ELSEWHERE);
+}
+
+// Steps
+
+function leave(skip: Skip): Step {
+  return { do: 'leave', skip };
+}
+
+function lockOrBegin({ lockedAt }: CallState, waitsUntil: number): Step {
+  return lockedAt === undefined ? { do: 'lock', until: waitsUntil } : { do: 'begin' };
+}
+
+/** For a run that the ledger does not owe. It only waits once for the lock. */
+function runUnlessTaken(view: View, call: CallState): Step {
+  return isLockTaken(call) ? leave(overlapOf(view, call)) : lockOrBegin(call, call.now);
+}
+
+function isLockTaken({ lockedAt, lockTimeout }: CallState): boolean {
+  return lockedAt === undefined && lockTimeout !== undefined;
+}
+
+function overlapOf({ record }: View, { lockTimeout }: CallState): Skip {
+  return { ran: false, reason: 'overlap', error: lockTimeout, lastRun: record.run };
+}
+
+export function closedSkip({ name }: Job): Skip {
+  return { ran: false, reason: 'closed', error: new LockClosedError(name) };
+}
+
+// Times
+
+/** A tick does not begin after this time. The tick of a timer is due when it is claimed, so it is never late. */
+export function latestStartOf(job: Job, tick: Tick): number {
+  return isTimer(tick) ? Infinity : tick.due + Math.max(toleranceOf(job), job.catchUp);
+}
+
+/** Until when a call keeps trying while Redis does not work. */
+export function waitsForRedisUntil(job: Job, tick: Tick | undefined, calledAt: number): number {
+  const until = calledAt + job.lock.backendWait;
+  return tick === undefined ? until : Math.max(Math.min(until, latestStartOf(job, tick)), catchUpUntil(job, tick));
+}
+
+/** Until when the tick at the mark may begin again, if its run does not finish. */
+export function repeatableUntil(job: Job, { record, lead }: View, schedule: Schedule): number {
+  const { tick: mark, calledAt, progress } = record;
+  if (mark === undefined || progress === undefined || !mayRunAgain(job, progress)) return -Infinity;
+
+  const dueAt = schedule.kind === 'timer' ? (calledAt ?? mark) + lead : mark;
+  return dueAt + (progress.ending === 'not begun' ? Math.max(toleranceOf(job), job.catchUp) : job.catchUp);
+}
+
+/** The `due` of a timer may be by the clock of another replica, so its time counts from the call. */
+function catchUpUntil(job: Job, tick: Tick): number {
+  return (isTimer(tick) ? tick.calledAt : tick.due) + job.catchUp;
+}
+
+/** Whether the tick is so far ahead of Redis that one of the two clocks is wrong. */
+export function isAheadOfRedis(job: Job, { redisNow }: View, tick: Tick): boolean {
+  return !isTimer(tick) && tick.due > redisNow + toleranceOf(job);
+}
+
+/** Redis is taken to be wrong, unless the job is kept up to date by replicas that agree with Redis. */
+function isClockOfReplicaWrong(job: Job, view: View, tick: Tick): boolean {
+  if (!isAheadOfRedis(job, view, tick)) return false;
+
+  const tolerance = toleranceOf(job);
+  const isAheadOfOwnClock = tick.due > tick.calledAt + tolerance;
+  if (isAheadOfOwnClock) return true;
+
+  const { tick: mark } = view.record;
+  if (mark === undefined) return false;
+
+  const { calledAt = mark, next = mark } = view.record;
+  const lastWriterAgreedWithRedis = mark <= calledAt + tolerance;
+  const isUpToDate = view.redisNow <= next + tolerance;
+  return lastWriterAgreedWithRedis && isUpToDate;
+}

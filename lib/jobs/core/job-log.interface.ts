@@ -1,0 +1,32 @@
+import type { JobRun, JobSkipReason } from '../../interfaces/job.interface.js';
+import type { Skip } from './job.js';
+
+/**
+ * What follows an interruption.
+ *
+ * - `repeated`: the tick begins again, if there is still time.
+ * - `not asked for`: the job does not have `onInterrupted: 'repeat'`.
+ * - `stopped`: an operator has released its lock.
+ * - `crashed twice`: the tick has used up its repetition.
+ * - `not owed`: the run was a call by hand, or a later tick has come.
+ */
+export type Outlook = 'repeated' | 'not asked for' | 'stopped' | 'crashed twice' | 'not owed';
+
+/** The lines that jobs write to the log. No method may throw. `due` is a tick, in milliseconds since 1970. */
+export interface JobLog {
+  jobCatchesUp(name: string, due: number): void;
+  jobRepeats(name: string, due: number): void;
+  jobLeftToOthers(name: string, due: number, isClosing: boolean): void;
+  jobMissed(name: string, due: number, skip: Skip): void;
+  /** As `jobMissed()`, for a cause that has had its warning. */
+  jobMissedAgain(name: string, due: number): void;
+  /** No replica has run the ticks from `due` on. */
+  jobFoundMissed(name: string, due: number, hasCatchUp: boolean): void;
+  jobInterrupted(name: string, run: JobRun, outlook: Outlook): void;
+  jobCallSkipped(name: string, reason: JobSkipReason, error: Error | undefined): void;
+  /** The end of a run is not in the record yet. */
+  jobRecordFailed(name: string, error: unknown): void;
+  jobClockOfRedisBehind(name: string, ms: number): void;
+  /** A run has thrown an error that no caller gets. */
+  jobFailed(name: string, error: unknown): void;
+}

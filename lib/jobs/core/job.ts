@@ -1,0 +1,81 @@
+import type { AcquireOptions } from '../../engine/lock-engine.js';
+import type { JobRun, JobSkipReason } from '../../interfaces/job.interface.js';
+
+/** How long a call waits for the previous run. Replicas whose clocks differ may begin two ticks at the same moment. */
+export const PREVIOUS_RUN_WAIT_MS = 500;
+
+/** A timer is never exact, and Redis has a clock of its own. So a smaller tolerance would drop ordinary ticks. */
+export const MIN_TOLERANCE_MS = 1_000;
+
+/** A job, with checked options and all defaults. Times are in milliseconds. */
+export interface Job {
+  /** Also the key of its lock and of its record. */
+  readonly name: string;
+  /** The options of the lock that each run holds. */
+  readonly lock: AcquireOptions;
+  readonly catchUp: number;
+  readonly repeatsInterrupted: boolean;
+  /** Whether the decorator runs the job without its lock if Redis does not work. */
+  readonly runsWithoutRedis: boolean;
+  /** How long the key of a tick stays taken. */
+  readonly minHold: number;
+}
+
+/** When a job is due. All times are milliseconds since 1970. */
+export interface Schedule {
+  /**
+   * - `calendar`: all replicas agree on the ticks, as with a cron pattern or a `Date`.
+   * - `timer`: each replica counts from its own start. All calls within `minHold` count as one tick.
+   */
+  readonly kind: 'calendar' | 'timer';
+  /** The first tick after `time`, or `Infinity` if none is known. */
+  nextAfter(time: number): number;
+}
+
+/** A schedule that a replica knows when it starts, so that it can tell which ticks were missed. */
+export interface KnownSchedule extends Schedule {
+  /** The last tick from `from` to `to`, both included. `from` is a tick. */
+  lastBetween(from: number, to: number): number | undefined;
+}
+
+/** The schedule of a tick that `runOnce()` got as a `Date`. The ticks between two of them are unknown. */
+export const DATES: Schedule = { kind: 'calendar', nextAfter: () => Infinity };
+
+/** The schedule of `@Timeout()`. */
+export const ONE_TIMEOUT: Schedule = { kind: 'timer', nextAfter: () => Infinity };
+
+/** One moment at which a job is due. */
+export interface Tick {
+  /** Identifies the tick. For a timer, it is the time of the call on the replica that has claimed the tick. */
+  readonly due: number;
+  /** When the scheduler called the job. For a timer, the claim of the tick moves this to the time of the claim. */
+  readonly calledAt: number;
+  readonly schedule: Schedule;
+  /** Returns the last tick for which the scheduler has not called the job, because this call had not returned yet. */
+  readonly takeWithheld?: (() => Tick | undefined) | undefined;
+}
+
+/** Why a call did not run its job. */
+export interface Skip {
+  readonly ran: false;
+  readonly reason: JobSkipReason;
+  /** The error of the lock or of Redis, if there was one. */
+  readonly error?: Error | undefined;
+  /** With `overlap`: the last run, which holds the lock if its state is `running`. */
+  readonly lastRun?: JobRun | undefined;
+  /** With `late`: the later tick that has overtaken this one, if that is the cause. */
+  readonly overtakenBy?: number | undefined;
+}
+
+export const ELSEWHERE: Skip = { ran: false, reason: 'elsewhere' };
+
+export type JobOutcome<T> = { readonly ran: true; readonly result: T } | Skip;
+
+/** How far the clocks of the replicas and of Redis may differ, and how late a scheduler may call the job. */
+export function toleranceOf({ minHold }: Job): number {
+  return Math.max(minHold, MIN_TOLERANCE_MS);
+}
+
+export function isTimer({ schedule }: Tick): boolean {
+  return schedule.kind === 'timer';
+}

@@ -1,0 +1,234 @@
+// The record of a job is a ledger. These pure functions read it, and make all the entries that it can get.
+// An entry is the next record, and what its writer has to report once Redis has accepted it.
+import type { JobRun } from '../../interfaces/job.interface.js';
+import { DATES, isTimer, type Job, type Schedule, type Skip, type Tick } from './job.js';
+import { idOf, type Ending, type JobRecord, type Progress } from './record-format.js';
+
+/** A job that kills its process must not kill all replicas, one after the other. */
+const MAX_CRASHES = 2;
+
+/** How many ticks `JobRecord.begun` has. */
+const REMEMBERED_TICKS = 8;
+
+/** The record, as one replica has read it. */
+export interface View {
+  readonly record: JobRecord;
+  /** The time of Redis at that moment. */
+  readonly redisNow: number;
+  /** How far the clock of this replica is ahead of that of Redis. */
+  readonly lead: number;
+  /** The ticks that this process has reported without an entry, because Redis did not work. */
+  readonly reportedHere?: TickRange | undefined;
+}
+
+/** Consecutive ticks, both ends included. */
+export interface TickRange {
+  readonly from: number;
+  readonly to: number;
+}
+
+export interface Entry {
+  /** It still has the version that was read. */
+  readonly record: JobRecord;
+  readonly reports: readonly Report[];
+}
+
+export type Report =
+  /** A call for this tick could not run it. */
+  | { readonly kind: 'missed'; readonly due: number; readonly skip: Skip }
+  /** The mark has passed this tick, and perhaps later ones. No replica has run them. */
+  | { readonly kind: 'down'; readonly due: number }
+  /** `progress` is `undefined` unless the run is that of the tick at the mark. */
+  | { readonly kind: 'interrupted'; readonly end: RunEnd; readonly progress: Progress | undefined };
+
+/** A run that is over. */
+export interface RunEnd {
+  readonly run: JobRun;
+  readonly ending: Ending;
+  /** What the job has thrown, or the error of its lock. */
+  readonly error?: unknown;
+}
+
+// Reading the ledger
+
+export function positionOf(job: Job, view: View, tick: Tick): 'after the mark' | 'at the mark' | 'before the mark' {
+  const { tick: mark } = view.record;
+  if (mark === undefined) return 'after the mark';
+  if (mark === tick.due) return 'at the mark';
+  if (!isTimer(tick)) return tick.due > mark ? 'after the mark' : 'before the mark';
+
+  // Timers have no tick in common, so the times of their calls are compared, by the clock of Redis.
+  const { calledAt: lastCall = mark } = view.record;
+  const isNewTick = tick.calledAt - view.lead >= lastCall + job.minHold;
+  const wasClockSetBack = lastCall > view.redisNow + job.minHold;
+  return isNewTick || wasClockSetBack ? 'after the mark' : 'at the mark';
+}
+
+/** The first tick that is owed, by this schedule and the clock of this replica. `Infinity` if none is known. */
+export function firstOwedTick(job: Job, { record, lead }: View, schedule: Schedule): number {
+  const { tick: mark = -Infinity, calledAt = mark, next } = record;
+  if (schedule.kind === 'timer') return Math.max(next ?? Infinity, tickAfter(job, schedule, calledAt)) + lead;
+  if (schedule === DATES) return plannedTick(record);
+
+  // The schedule may have changed. A new one owes nothing from before the next tick of the old one.
+  const settledUntil = Math.max(mark, (next ?? -Infinity) - 1);
+  return settledUntil === -Infinity ? Infinity : schedule.nextAfter(settledUntil);
+}
+
+/** The next tick of a calendar, by the schedule of the replica that wrote the record. */
+export function plannedTick({ tick: mark = -Infinity, next = Infinity }: JobRecord): number {
+  return next > mark ? next : Infinity;
+}
+
+/** The tick that follows the one at `time`. A timer cannot run sooner than `minHold`, however short its period is. */
+export function tickAfter({ minHold }: Job, schedule: Schedule, time: number): number {
+  const next = schedule.nextAfter(time);
+  return schedule.kind === 'timer' ? Math.max(next, time + minHold) : next;
+}
+
+/** Whether the tick at the mark gets another attempt. During a run: whether it would after a shutdown. */
+export function mayRunAgain({ repeatsInterrupted }: Job, progress: Progress): boolean {
+  switch (progress.ending) {
+    case 'not begun':
+      return true;
+    case undefined:
+    case 'crashed':
+    case 'shut down':
+      return repeatsInterrupted && crashesOf(progress) < MAX_CRASHES;
+    case 'stopped':
+    case 'succeeded':
+    case 'failed':
+      return false;
+  }
+}
+
+function crashesOf({ crashes, ending }: Progress): number {
+  return ending === 'crashed' ? crashes + 1 : crashes;
+}
+
+// Entries about ticks
+
+/** Moves the mark forward to `tick`. The ticks that the mark passes on its way are missed. */
+export function moveMark(job: Job, view: View, tick: Tick): Entry {
+  const { due, schedule } = tick;
+  const calledAt = tick.calledAt - view.lead;
+  const next = tickAfter(job, schedule, isTimer(tick) ? calledAt : due);
+  const record = { ...view.record, tick: due, calledAt, next, progress: undefined };
+
+  // The timers of the replicas are out of step, so their tick may be up to a period late without being missed.
+  const first = firstUnreportedTick(job, view, schedule);
+  const hasPassedTicks = isTimer(tick) ? tickAfter(job, schedule, first) <= tick.calledAt : first < due;
+  return { record, reports: hasPassedTicks ? [{ kind: 'down', due: first }] : [] };
+}
+
+function firstUnreportedTick(job: Job, view: View, schedule: Schedule): number {
+  const first = firstOwedTick(job, view, schedule);
+  const { reportedHere } = view;
+  if (reportedHere === undefined || first > reportedHere.to) return first;
+
+  // The calls of a timer do not coincide with the ticks that the record expects, so this compares the following tick.
+  const isReported = schedule.nextAfter(first) > reportedHere.from;
+  return isReported ? schedule.nextAfter(reportedHere.to) : first;
+}
+
+/** Gives up a tick after the mark, for which the job was called. */
+export function missTick(job: Job, view: View, tick: Tick, skip: Skip): Entry {
+  const { record, reports } = moveMark(job, view, tick);
+  return { record, reports: [...reports, { kind: 'missed', due: tick.due, skip }] };
+}
+
+/** Gives up the ticks from `first` to `last`, for which no replica was called. */
+export function missTicks(job: Job, view: View, first: number, last: Tick): Entry {
+  const moved = moveMark(job, view, last).record;
+  // The mark of a timer stays. Otherwise, its next call would count as the missed tick, and would not run either.
+  const record = isTimer(last) ? { ...view.record, next: moved.next } : moved;
+  return { record, reports: [{ kind: 'down', due: first }] };
+}
+
+export function planNextTick({ record }: View, next: number): Entry {
+  return { record: { ...record, next }, reports: [] };
+}
+
+// Entries about runs
+
+/** What a replica knows about its run before it has seen the record. */
+export type NewRun = Pick<JobRun, 'due' | 'owner' | 'startedAt'>;
+
+/** @param tick - `undefined` for a call by hand. */
+export function beginRun(job: Job, view: View, tick: Tick | undefined, newRun: NewRun): Entry & { run: JobRun } {
+  const first: JobRun = { ...newRun, endedAt: undefined, state: 'running', attempt: 1 };
+  if (tick === undefined) return withRun({ record: view.record, reports: [] }, first, view.record.progress);
+
+  const { begun = [], progress } = view.record;
+  const withTick = (record: JobRecord): JobRecord => ({
+    ...record,
+    begun: [tick.due, ...begun].slice(0, REMEMBERED_TICKS),
+  });
+
+  switch (positionOf(job, view, tick)) {
+    case 'after the mark': {
+      const { record, reports } = moveMark(job, view, tick);
+      return withRun({ record: withTick(record), reports }, first, { runId: idOf(first), attempt: 1, crashes: 0 });
+    }
+    case 'at the mark': {
+      const attempt = (progress?.attempt ?? 0) + 1;
+      const crashes = progress === undefined ? 0 : crashesOf(progress);
+      const again = { ...first, due: view.record.tick ?? tick.due, attempt };
+      return withRun({ record: view.record, reports: [] }, again, { runId: idOf(again), attempt, crashes });
+    }
+    case 'before the mark':
+      return withRun({ record: withTick(view.record), reports: [] }, first, progress);
+  }
+}
+
+function withRun({ record, reports }: Entry, run: JobRun, progress: Progress | undefined): Entry & { run: JobRun } {
+  return { record: { ...record, progress, run, runFormat: 4 }, reports, run };
+}
+
+/**
+ * Enters how a run has ended. Its owner has the last word, and may correct a replica that has taken the run for
+ * crashed. An interruption is reported by the replica that enters it first.
+ */
+export function endRun(record: JobRecord, end: RunEnd): Entry {
+  const runId = idOf(end.run);
+  const isLastRun = record.run !== undefined && idOf(record.run) === runId;
+  const isNewInterruption = isLastRun && record.run.state === 'running' && end.run.state === 'interrupted';
+
+  // An owner that has missed the message of a forced release believes that its lease has expired.
+  const ending = record.progress?.ending === 'stopped' ? 'stopped' : end.ending;
+  const progress = record.progress?.runId === runId ? { ...record.progress, ending } : undefined;
+
+  return {
+    record: { ...record, run: isLastRun ? end.run : record.run, progress: progress ?? record.progress },
+    reports: isNewInterruption ? [{ kind: 'interrupted', end, progress }] : [],
+  };
+}
+
+/** The end of a run that has lost its lock, and whose owner has not said why. */
+export function crashOf(run: JobRun): RunEnd {
+  return { run: { ...run, state: 'interrupted' }, ending: 'crashed' };
+}
+
+/**
+ * Keeps the running tick from being repeated, because an operator is about to release its lock. The run itself goes on
+ * until it has lost that lock. Returns `undefined` if no tick is running.
+ */
+export function stopRun(record: JobRecord): Entry | undefined {
+  const { progress } = record;
+  if (progress === undefined || progress.ending !== undefined) return undefined;
+
+  return { record: { ...record, progress: { ...progress, ending: 'stopped' } }, reports: [] };
+}
+
+/**
+ * The version of the record that replaces this one.
+ *
+ * - A holder of the job's lock outranks all other writers. That matters on a quorum, where a write that has lost can
+ *   stay on a minority, and against version 0.3.0, which accepts any version that is not smaller than the stored one.
+ * - A run of version 0.3.0 ends with the version that follows its start. While it runs, the version has to stay.
+ */
+export function nextVersion({ version, run, runFormat }: JobRecord, fencingToken: number | undefined): number {
+  if (run?.state === 'running' && runFormat === undefined) return version;
+
+  return fencingToken === undefined ? version + 1 : Math.max(fencingToken, version + 2);
+}

@@ -1,0 +1,58 @@
+import { CancellationToken } from '../../engine/util/cancellation-token.js';
+
+/** The reasons of a cancellation never reach a caller. */
+const OVERTAKEN = Symbol('a later tick has arrived');
+const CLOSING = Symbol('the app is shutting down');
+
+interface PendingCall {
+  readonly due: number | undefined;
+  readonly stop: CancellationToken;
+}
+
+/**
+ * The calls of this process that are not decided yet. It ends their waits when the app shuts down, and when a later
+ * tick of the same job arrives, because only the latest tick is made up for.
+ */
+export class PendingCalls {
+  readonly #byJob = new Map<string, Set<PendingCall>>();
+  #isClosing = false;
+
+  get isClosing(): boolean {
+    return this.#isClosing;
+  }
+
+  /** @param due - `undefined` for a call by hand, which neither overtakes nor is overtaken. */
+  async track<T>(name: string, due: number | undefined, work: (stop: CancellationToken) => Promise<T>): Promise<T> {
+    const calls = this.#byJob.get(name) ?? new Set();
+    const call = { due, stop: new CancellationToken() };
+
+    if (this.#isClosing) call.stop.cancel(CLOSING);
+    for (const other of calls) {
+      if (isEarlier(other, call)) other.stop.cancel(OVERTAKEN);
+      if (isEarlier(call, other)) call.stop.cancel(OVERTAKEN);
+    }
+
+    this.#byJob.set(name, calls.add(call));
+    try {
+      return await work(call.stop);
+    } finally {
+      calls.delete(call);
+      if (calls.size === 0) this.#byJob.delete(name);
+    }
+  }
+
+  close(): void {
+    this.#isClosing = true;
+    for (const calls of this.#byJob.values()) {
+      for (const { stop } of calls) stop.cancel(CLOSING);
+    }
+  }
+}
+
+export function isOvertaken(stop: CancellationToken): boolean {
+  return stop.reason === OVERTAKEN;
+}
+
+function isEarlier(one: PendingCall, other: PendingCall): boolean {
+  return one.due !== undefined && other.due !== undefined && one.due < other.due;
+}

@@ -1,0 +1,130 @@
+// The record of a job, and its text in Redis. docs/design.md describes the formats. This version writes format 4.
+// Version 0.3.0 writes format 3, which only has `tick`, `next` and `run`, and drops all other fields. So each of those
+// has a default.
+import type { StoredRecord } from '../../engine/store/record-store.interface.js';
+import type { JobRun } from '../../interfaces/job.interface.js';
+
+/**
+ * How a run has ended.
+ *
+ * - `succeeded`, `failed`: the job has returned, or has thrown an error or reached its `maxHold`.
+ * - `crashed`: its process has died, or its lease has ended.
+ * - `shut down`: a shutdown has cut it off.
+ * - `stopped`: an operator has released its lock by force.
+ * - `not begun`: its start was entered, but the job was never called.
+ */
+export type Ending = (typeof ENDINGS)[number];
+
+const ENDINGS = ['succeeded', 'failed', 'crashed', 'shut down', 'stopped', 'not begun'] as const;
+
+/** Format 3 only has the state of a run, so each of its interruptions counts as a crash. */
+const ENDING_BY_STATE: Record<JobRun['state'], Ending | undefined> = {
+  running: undefined,
+  succeeded: 'succeeded',
+  failed: 'failed',
+  interrupted: 'crashed',
+};
+
+/** What has become of the tick at the mark. A call by hand does not change it. */
+export interface Progress {
+  /** The latest run of the tick. See `idOf()`. */
+  readonly runId: string;
+  readonly attempt: number;
+  /** How many of the earlier attempts have crashed. */
+  readonly crashes: number;
+  /** `undefined` during the run. */
+  readonly ending?: Ending | undefined;
+}
+
+/** What Redis knows about a job. Times are milliseconds since 1970. */
+export interface JobRecord {
+  /** Orders the writes. 0 if there is no record. */
+  readonly version: number;
+  /** The **mark**: each tick up to this one has begun, or has been reported as missed. */
+  readonly tick?: number | undefined;
+  /** When the job was called for that tick, by the clock of Redis. Intervals count from this time. */
+  readonly calledAt?: number | undefined;
+  /** `undefined` if that tick was missed. */
+  readonly progress?: Progress | undefined;
+  /** The first tick that is owed, by the schedule of the last writer. For a timer, by the clock of Redis. */
+  readonly next?: number | undefined;
+  /** The last few ticks that have begun, the most recent first. They show whether a tick before the mark has run. */
+  readonly begun?: readonly number[] | undefined;
+  /** The last run, of a tick or of a call by hand. `lastRun()` returns it. */
+  readonly run?: JobRun | undefined;
+  /** Absent if version 0.3.0 may have begun that run. */
+  readonly runFormat?: 4 | undefined;
+  /** Identify the last few entries that had something to report. */
+  readonly receipts?: readonly string[] | undefined;
+}
+
+export const NO_RECORD: JobRecord = { version: 0 };
+
+export function idOf({ owner, startedAt }: Pick<JobRun, 'owner' | 'startedAt'>): string {
+  return `${owner}@${startedAt}`;
+}
+
+export function encodeRecord({ version, next, ...fields }: JobRecord): StoredRecord {
+  return { version, text: JSON.stringify({ ...fields, next: timeOf(next) }) };
+}
+
+/** Anybody with access to Redis can change a record. Fields that make no sense are dropped. */
+export function decodeRecord({ version, text }: StoredRecord): JobRecord {
+  const fields = parseObject(text);
+  const tick = timeOf(fields.tick);
+  const run = decodeRun(fields.run);
+  const runFormat = fields.runFormat === 4 ? 4 : undefined;
+  const isOldRunOfMark = runFormat === undefined && run !== undefined && run.due === tick;
+
+  return {
+    version,
+    tick,
+    calledAt: timeOf(fields.calledAt),
+    progress: decodeProgress(fields.progress) ?? (isOldRunOfMark ? progressOfOldRun(run) : undefined),
+    next: timeOf(fields.next),
+    begun: listOf(fields.begun ?? [tick]).flatMap((due) => timeOf(due) ?? []),
+    run,
+    runFormat,
+    receipts: listOf(fields.receipts).filter((receipt) => typeof receipt === 'string'),
+  };
+}
+
+function decodeRun(stored: unknown): JobRun | undefined {
+  const { due, startedAt, endedAt, state, attempt, owner } = fieldsOf(stored);
+  const hasTimes = timeOf(due) !== undefined && timeOf(startedAt) !== undefined;
+  const hasState = typeof state === 'string' && Object.hasOwn(ENDING_BY_STATE, state);
+  if (!hasTimes || !hasState || typeof attempt !== 'number' || typeof owner !== 'string') return undefined;
+
+  return { due, startedAt, endedAt: timeOf(endedAt), state, attempt, owner } as JobRun;
+}
+
+function decodeProgress(stored: unknown): Progress | undefined {
+  const { runId, attempt, crashes, ending } = fieldsOf(stored);
+  if (typeof runId !== 'string' || typeof attempt !== 'number' || typeof crashes !== 'number') return undefined;
+
+  return { runId, attempt, crashes, ending: ENDINGS.find((known) => known === ending) };
+}
+
+function progressOfOldRun(run: JobRun): Progress {
+  return { runId: idOf(run), attempt: run.attempt, crashes: run.attempt - 1, ending: ENDING_BY_STATE[run.state] };
+}
+
+function parseObject(text: string): Record<string, unknown> {
+  try {
+    return fieldsOf(JSON.parse(text));
+  } catch {
+    return {};
+  }
+}
+
+function fieldsOf(value: unknown): Record<string, unknown> {
+  return (value ?? {}) as Record<string, unknown>;
+}
+
+function listOf(value: unknown): readonly unknown[] {
+  return Array.isArray(value) ? value : [];
+}
+
+function timeOf(value: unknown): number | undefined {
+  return typeof value === 'number' && !Number.isNaN(new Date(value).getTime()) ? value : undefined;
+}

@@ -1,0 +1,174 @@
+import type { JobRun, JobSkipReason } from '../../interfaces/job.interface.js';
+import type { LockJobMessage } from '../../interfaces/lock-events.interface.js';
+import type { JobLog, Outlook } from './job-log.interface.js';
+import { isTimer, PREVIOUS_RUN_WAIT_MS, type Job, type Skip, type Tick } from './job.js';
+import { mayRunAgain, type Report, type RunEnd, type TickRange } from './ledger.js';
+import type { Progress } from './record-format.js';
+
+/** Names may be made at run time. Beyond this many jobs with problems, the oldest ones may be warned of again. */
+const MAX_REMEMBERED_JOBS = 20_000;
+
+export type JobEvent = Omit<LockJobMessage, 'service'>;
+
+/** What this process has reported about one job. */
+interface Reported {
+  /** The cause of the last warning of each kind. */
+  readonly causes: Map<JobSkipReason | 'record', number>;
+  /** The last consecutive ticks for which Redis did not work. */
+  withoutRedis?: TickRange;
+}
+
+/**
+ * Turns the outcomes of jobs into events and log lines. Each outcome is an event. A problem is a warning once for each
+ * cause, such as one outage or one long run, and a debug line after that.
+ */
+export class JobReporter {
+  readonly #reported = new Map<string, Reported>();
+  #hasWarnedOfClock = false;
+
+  constructor(
+    private readonly log: JobLog,
+    private readonly publish: (event: JobEvent) => void,
+  ) {}
+
+  // What the ledger has settled. Only the writer of the entry reports it.
+
+  reportAll(job: Job, reports: readonly Report[]): void {
+    for (const report of reports) {
+      switch (report.kind) {
+        case 'missed':
+          this.#missed(job, report.due, report.skip);
+          break;
+        case 'down':
+          this.log.jobFoundMissed(job.name, report.due, job.catchUp > 0);
+          this.#publish(job, { outcome: 'missed', due: report.due, reason: 'down' });
+          break;
+        case 'interrupted':
+          this.log.jobInterrupted(job.name, report.end.run, outlookOf(job, report.end, report.progress));
+          this.#publishEnd(job, report.end);
+          break;
+      }
+    }
+  }
+
+  // What only this replica knows
+
+  /** A run of a tick begins. */
+  began({ name, catchUp }: Job, { due, startedAt, attempt }: JobRun): void {
+    if (attempt > 1) this.log.jobRepeats(name, due);
+    else if (catchUp > 0 && startedAt - due > PREVIOUS_RUN_WAIT_MS) this.log.jobCatchesUp(name, due);
+  }
+
+  /** A run has succeeded or failed. */
+  completed(job: Job, end: RunEnd): void {
+    this.#onRecovered(job);
+    this.#publishEnd(job, end);
+  }
+
+  /** The call for a tick has ended without a run, and without an entry. */
+  leftTick(job: Job, tick: Tick, skip: Skip): void {
+    const { reason } = skip;
+    if (reason === 'elsewhere' || reason === 'closed') {
+      this.#onRecovered(job);
+      this.log.jobLeftToOthers(job.name, tick.due, reason === 'closed');
+      this.#publish(job, { outcome: 'skipped', due: tick.due, reason });
+      return;
+    }
+
+    if (reason === 'backend') this.#noteWithoutRedis(job, tick);
+    if (!runsAnyway(job, skip)) this.#missed(job, tick.due, skip);
+  }
+
+  /** A call by hand has not run. That is one cause each time, so it is always a warning. */
+  leftCallByHand(job: Job, calledAt: number, skip: Skip): void {
+    if (runsAnyway(job, skip)) return;
+
+    this.log.jobCallSkipped(job.name, skip.reason, skip.error);
+    this.#publish(job, { outcome: 'skipped', due: calledAt, reason: skip.reason, error: skip.error });
+  }
+
+  /** The record does not show that these ticks are reported. */
+  reportedWithoutRedis({ name }: Job): TickRange | undefined {
+    return this.#reported.get(name)?.withoutRedis;
+  }
+
+  recordFailed(job: Job, error: unknown): void {
+    if (this.#tryNoteCause(job, 'record', 0)) this.log.jobRecordFailed(job.name, error);
+  }
+
+  recordWritten({ name }: Job): void {
+    this.#reported.get(name)?.causes.delete('record');
+  }
+
+  /** A tick runs although it is far ahead of the clock of Redis. That concerns all jobs, so it is one warning. */
+  redisIsBehind({ name }: Job, ms: number): void {
+    if (!this.#hasWarnedOfClock) this.log.jobClockOfRedisBehind(name, ms);
+    this.#hasWarnedOfClock = true;
+  }
+
+  #missed(job: Job, due: number, skip: Skip): void {
+    const cause = skip.lastRun?.startedAt ?? skip.overtakenBy ?? 0;
+    if (this.#tryNoteCause(job, skip.reason, cause)) this.log.jobMissed(job.name, due, skip);
+    else this.log.jobMissedAgain(job.name, due);
+
+    this.#publish(job, { outcome: 'missed', due, reason: skip.reason, error: skip.error });
+  }
+
+  #noteWithoutRedis(job: Job, tick: Tick): void {
+    const { due, schedule } = tick;
+    const reported = this.#reportedOf(job);
+    const { from = due, to = due } = reported.withoutRedis ?? {};
+
+    const expected = schedule.nextAfter(to);
+    const isConsecutive = isTimer(tick) ? due < schedule.nextAfter(expected) : due <= expected;
+    reported.withoutRedis = { from: isConsecutive ? from : due, to: Math.max(to, due) };
+  }
+
+  /** Returns whether the cause is new. */
+  #tryNoteCause(job: Job, kind: JobSkipReason | 'record', cause: number): boolean {
+    const { causes } = this.#reportedOf(job);
+    if (causes.get(kind) === cause) return false;
+
+    causes.set(kind, cause);
+    return true;
+  }
+
+  /** A tick went well, so the next outage or wrong clock is a new cause. */
+  #onRecovered({ name }: Job): void {
+    const causes = this.#reported.get(name)?.causes;
+    for (const kind of ['backend', 'late', 'clock'] as const) causes?.delete(kind);
+  }
+
+  #reportedOf({ name }: Job): Reported {
+    const reported: Reported = this.#reported.get(name) ?? { causes: new Map() };
+    this.#reported.set(name, reported);
+
+    if (this.#reported.size > MAX_REMEMBERED_JOBS) {
+      const [oldest = name] = this.#reported.keys();
+      this.#reported.delete(oldest);
+    }
+    return reported;
+  }
+
+  #publishEnd(job: Job, { run, error }: RunEnd): void {
+    const { due, attempt, startedAt, endedAt, state } = run;
+    const durationMs = endedAt === undefined ? undefined : Math.max(0, endedAt - startedAt);
+    this.#publish(job, { outcome: state as JobEvent['outcome'], due, attempt, durationMs, error });
+  }
+
+  #publish({ name, lock }: Job, fields: Omit<JobEvent, 'job' | 'label'>): void {
+    this.publish({ job: name, label: lock.label ?? name, ...fields });
+  }
+}
+
+/** The decorator logs that it runs the job without its lock. */
+function runsAnyway({ runsWithoutRedis }: Job, { reason }: Skip): boolean {
+  return reason === 'backend' && runsWithoutRedis;
+}
+
+function outlookOf(job: Job, end: RunEnd, progress: Progress | undefined): Outlook {
+  if ((progress ?? end).ending === 'stopped') return 'stopped';
+  if (progress === undefined) return 'not owed';
+  if (mayRunAgain(job, progress)) return 'repeated';
+  return job.repeatsInterrupted ? 'crashed twice' : 'not asked for';
+}

@@ -1,0 +1,142 @@
+import type { LockHandle } from '../../engine/lock/lock-handle.js';
+import type { LockLostReason } from '../../errors/lock-lost.error.js';
+import type { JobRun } from '../../interfaces/job.interface.js';
+import type { Lock } from '../../interfaces/lock.interface.js';
+import type { JobContext } from './context.js';
+import type { Job, Tick } from './job.js';
+import { beginRun, type View } from './ledger.js';
+import { idOf, type Ending, type JobRecord } from './record-format.js';
+
+/** The work of a job. `tick` is `undefined` in a call by hand. */
+export type JobBody<T> = (lock: Lock, tick: Tick | undefined) => T | PromiseLike<T>;
+
+const ENDING_BY_LOSS: Record<LockLostReason, Ending> = {
+  maxHold: 'failed',
+  forced: 'stopped',
+  shutdown: 'shut down',
+  expired: 'crashed',
+  stolen: 'crashed',
+  unreachable: 'crashed',
+};
+
+export interface RunInit {
+  readonly job: Job;
+  /** `undefined` for a call by hand. */
+  readonly tick: Tick | undefined;
+  /** That of the tick, or the time of the call by hand. */
+  readonly due: number;
+  /** The lock of the job. */
+  readonly lock: LockHandle;
+}
+
+/**
+ * One run of a job, and its two entries in the ledger: the start and the end. Once `tryEnterStart()` has been called,
+ * the start may be in the record. So either `execute()` or `takeBack()` has to follow, and each of them enters an end.
+ */
+export class Run {
+  #run: JobRun;
+  /** The record with the start, once Redis has confirmed it. */
+  #startedRecord: JobRecord | undefined;
+  #end: { readonly ending: Ending; readonly entered: Promise<void> } | undefined;
+
+  constructor(
+    private readonly context: JobContext,
+    private readonly init: RunInit,
+  ) {
+    const { due, lock } = init;
+    const startedAt = context.clock.epoch();
+    this.#run = { due, startedAt, endedAt: undefined, state: 'running', attempt: 1, owner: lock.owner };
+  }
+
+  get id(): string {
+    return idOf(this.#run);
+  }
+
+  /** The tick as the record knows it. A timer that repeats a run takes over the `due` of that run. */
+  get tick(): Tick | undefined {
+    return this.init.tick && { ...this.init.tick, due: this.#run.due };
+  }
+
+  /** `undefined` until the run has ended. */
+  get ending(): Ending | undefined {
+    return this.#end?.ending;
+  }
+
+  /** Returns `false` if the record has changed since it was read. */
+  async tryEnterStart(view: View): Promise<boolean> {
+    const { job, tick, lock } = this.init;
+    const { run } = view.record;
+
+    // An earlier write got no reply, but has arrived. It is repeated, because it may only be on a minority of a quorum.
+    const hasArrived = run?.state === 'running' && idOf(run) === this.id;
+    const entry = hasArrived ? { record: view.record, reports: [], run } : beginRun(job, view, tick, this.#run);
+
+    this.#run = entry.run;
+    this.#startedRecord = await this.context.books.tryWrite(job, entry, lock);
+    return this.#startedRecord !== undefined;
+  }
+
+  /** Ends the run without calling the job. Never rejects. */
+  takeBack(): Promise<void> {
+    return this.#finish('not begun');
+  }
+
+  /** Calls the job, enters its end, and releases the lock. What `body` returns or throws passes through. */
+  execute<T>(body: JobBody<T>): Promise<T> {
+    const { engine, runs, reporter } = this.context;
+    const { job, lock } = this.init;
+    const { tick } = this;
+
+    if (tick !== undefined) reporter.began(job, this.#run);
+    return runs.track(job.name, { tick: tick?.due, lock }, () => engine.hold(lock, () => this.#callJob(body)));
+  }
+
+  async #callJob<T>(body: JobBody<T>): Promise<T> {
+    const { clock, calls } = this.context;
+    const { job, lock } = this.init;
+
+    // The lock may be shared with the caller, and then has no `maxHold` of its own.
+    const { maxHold } = job.lock;
+    const onMaxHold = (): void => lock.onMaxHold();
+    const maxHoldTimer = maxHold === undefined ? undefined : clock.setTimer(maxHold, onMaxHold, 'background', 'steady');
+
+    // A job that has lost its lock may hang, or its process may be about to exit. So the loss is entered at once.
+    const finishIfLost = (): void => {
+      const { loss } = lock;
+      if (loss !== undefined) void this.#finish(ENDING_BY_LOSS[loss.reason], loss);
+    };
+    lock.signal.addEventListener('abort', finishIfLost);
+
+    try {
+      const result = await body(lock, this.tick);
+      finishIfLost();
+      await this.#finish('succeeded');
+      return result;
+    } catch (error) {
+      finishIfLost();
+      // During a shutdown, the app may have closed what the job needs.
+      await this.#finish(calls.isClosing ? 'shut down' : 'failed', error);
+      throw error;
+    } finally {
+      clock.clearTimer(maxHoldTimer);
+      lock.signal.removeEventListener('abort', finishIfLost);
+    }
+  }
+
+  /** Only the first call counts. Never rejects. */
+  #finish(ending: Ending, error?: unknown): Promise<void> {
+    if (this.#end !== undefined) return this.#end.entered;
+
+    const { books, clock, reporter } = this.context;
+    const { job, lock } = this.init;
+    const state = ending === 'succeeded' || ending === 'failed' ? ending : 'interrupted';
+    this.#run = { ...this.#run, state, endedAt: clock.epoch() };
+
+    const end = { run: this.#run, ending, error };
+    this.#end = { ending, entered: books.enterEnd(job, end, lock, this.#startedRecord) };
+
+    // Another replica may notice an interruption too, so the ledger decides which of them reports it.
+    if (state !== 'interrupted') reporter.completed(job, end);
+    return this.#end.entered;
+  }
+}

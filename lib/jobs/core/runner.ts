@@ -1,0 +1,160 @@
+/**
+ * Jobs: each tick runs once across all replicas. If it does not, the app says so. If the job asks for it, the tick is
+ * made up for. This folder depends on neither Nest nor a scheduler, so the simulation runs this very code.
+ *
+ * ## The model
+ *
+ * A *tick* is a moment at which a job is due. Each replica gets a *call* for it, and at most one call makes a *run*.
+ * Redis has three things for a job:
+ *
+ * - **The lock of the job** keeps runs apart.
+ * - **The record** is a ledger, and says what is owed. Its *mark* only moves forward: each tick up to the mark has
+ *   begun, or has been reported as missed. Each entry is a compare-and-set, and carries what has to be reported. Only
+ *   its writer reports that, so a miss or an interruption is counted once.
+ * - **The key of a tick** makes one call the *claimant*. Without `catchUp`, the other calls end there. With it, all
+ *   calls compete, so that a tick outlives its claimant.
+ *
+ * A call decides from the record alone, and reads it again after each wait. So nothing depends on a message that could
+ * be missed. A job only runs under its lock, after Redis has confirmed the entry of its start.
+ *
+ * ## Clocks
+ *
+ * - The clocks of the replicas and of Redis are assumed to differ by less than `minHold`, the *tolerance*.
+ * - Whether a tick is late is decided by the clock of the replica. The times of timers are compared by that of Redis.
+ * - If a tick is far ahead of Redis, the record shows which of the two clocks the other replicas agree with.
+ * - A process may be paused at any moment, for any time.
+ *
+ * docs/guarantees.md has the exact promises and their limits.
+ *
+ * ## The way of a tick
+ *
+ * 1. `run()` below gets the tick from a scheduler, and makes a call.
+ * 2. call.ts claims the tick (tick-key.ts), takes the lock, and reads the record.
+ * 3. decide.ts says what to do, and ledger.ts makes the entry. Both are pure.
+ * 4. bookkeeper.ts writes the entry, and passes its reports to reporter.ts.
+ * 5. run.ts calls the job, and enters how it has ended.
+ *
+ * A replica that starts looks for missed ticks in catch-up.ts, by the rules in decide-at-start.ts.
+ */
+import type { LockEngine } from '../../engine/lock-engine.js';
+import type { RecordStore } from '../../engine/store/record-store.interface.js';
+import type { Clock } from '../../engine/time/clock.js';
+import { cancelWith } from '../../engine/util/abort-listeners.js';
+import { ActiveRuns } from './active-runs.js';
+import { Bookkeeper } from './bookkeeper.js';
+import { Call, type CallInit, type Decision } from './call.js';
+import { findOwedTick, type CatchUpInit } from './catch-up.js';
+import type { JobContext } from './context.js';
+import type { JobLog } from './job-log.interface.js';
+import type { Job, JobOutcome, Tick } from './job.js';
+import { PendingCalls } from './pending-calls.js';
+import { JobReporter, type JobEvent } from './reporter.js';
+import type { JobBody, Run } from './run.js';
+import { StoredRecords } from './stored-records.js';
+import { watchWithheldTicks } from './withheld-ticks.js';
+
+export interface JobRunnerInit {
+  readonly engine: LockEngine;
+  readonly store: RecordStore;
+  readonly clock: Clock;
+  readonly log: JobLog;
+  readonly publish: (event: JobEvent) => void;
+}
+
+/** Runs the jobs of one lock service in one process. */
+export class JobRunner {
+  readonly records: StoredRecords;
+  readonly #context: JobContext;
+  readonly #log: JobLog;
+
+  constructor({ engine, store, clock, log, publish }: JobRunnerInit) {
+    const records = new StoredRecords(store, engine, clock);
+    const reporter = new JobReporter(log, publish);
+    const books = new Bookkeeper({ records, reporter, engine, clock });
+
+    this.records = records;
+    this.#log = log;
+    this.#context = { engine, clock, books, reporter, calls: new PendingCalls(), runs: new ActiveRuns() };
+  }
+
+  /**
+   * Runs `body` if this replica is the one to run the tick.
+   *
+   * @param tick - `undefined` for a call by hand, which runs unless the job is running.
+   * @throws what `body` throws, and the reason of the caller's signal.
+   */
+  async run<T>(job: Job, tick: Tick | undefined, body: JobBody<T>): Promise<JobOutcome<T>> {
+    const { engine, clock, reporter } = this.#context;
+    const calledAt = clock.epoch();
+    const stopWatching = watchWithheldTicks(clock, tick, (withheld) => this.#runWithheld(job, withheld, body));
+
+    try {
+      const decision = await this.#decide({ job, tick, isRepetition: false });
+      switch (decision.is) {
+        case 'run':
+          return { ran: true, result: await this.#executeAndRepeat(job, decision.run, body) };
+        case 'nested':
+          return { ran: true, result: await engine.hold(decision.lock, (lock) => body(lock, tick)) };
+        case 'missed':
+          return decision.skip;
+        case 'left':
+          if (decision.tick === undefined) reporter.leftCallByHand(job, calledAt, decision.skip);
+          else reporter.leftTick(job, decision.tick, decision.skip);
+          return decision.skip;
+      }
+    } finally {
+      stopWatching();
+    }
+  }
+
+  /** Whether the running code holds the lock of the job. */
+  isHeldByCaller(name: string): boolean {
+    return this.#context.engine.current(name) !== undefined;
+  }
+
+  /** The tick that a replica which has just started has to make up for. Never rejects. */
+  findOwedTick(init: CatchUpInit): Promise<Tick | undefined> {
+    return findOwedTick(this.#context, init);
+  }
+
+  /** The app begins to shut down. Runs go on, but no further tick begins in this process. */
+  startDraining(): void {
+    this.#context.calls.close();
+  }
+
+  /** Call this after the engine has revoked its locks. Resolves when the interrupted runs have tried to enter that. */
+  close(): Promise<void> {
+    this.startDraining();
+    return this.#context.books.close();
+  }
+
+  #decide(init: Omit<CallInit, 'stop'>): Promise<Decision> {
+    const { job, tick } = init;
+    const { signal } = job.lock;
+
+    return this.#context.calls.track(job.name, tick?.due, (stop) => {
+      const decide = (): Promise<Decision> => new Call(this.#context, { ...init, stop }).decide();
+      return signal === undefined ? decide() : cancelWith(signal, stop, decide);
+    });
+  }
+
+  /** This may be the only replica, so it competes for the repetition of its own run, once the job has returned. */
+  async #executeAndRepeat<T>(job: Job, run: Run, body: JobBody<T>): Promise<T> {
+    const result = run.execute(body);
+    await result.catch(() => undefined);
+
+    const { tick, ending } = run;
+    const mayRepeat = job.repeatsInterrupted && tick !== undefined && ending === 'crashed';
+    if (!mayRepeat) return result;
+
+    // The caller's signal may end the wait. The caller then gets the result of the run that it has had.
+    const decision = await this.#decide({ job, tick, isRepetition: true }).catch(() => undefined);
+    return decision?.is === 'run' ? this.#executeAndRepeat(job, decision.run, body) : result;
+  }
+
+  /** No caller gets the error of this run. It must not share a lock that the caller of the earlier tick holds. */
+  #runWithheld(job: Job, tick: Tick, body: JobBody<unknown>): void {
+    const unshared: Job = { ...job, lock: { ...job.lock, reentry: 'wait' } };
+    this.run(unshared, tick, body).catch((error: unknown) => this.#log.jobFailed(job.name, error));
+  }
+}

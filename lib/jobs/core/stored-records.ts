@@ -1,0 +1,108 @@
+import type { LockEngine } from '../../engine/lock-engine.js';
+import { withBackendError } from '../../engine/store/deadline.js';
+import type { RecordStore } from '../../engine/store/record-store.interface.js';
+import type { Clock } from '../../engine/time/clock.js';
+import { LockBackendError } from '../../errors/lock-backend.error.js';
+import type { JobRun } from '../../interfaces/job.interface.js';
+import { crashOf, nextVersion, stopRun } from './ledger.js';
+import { decodeRecord, encodeRecord, idOf, NO_RECORD, type JobRecord } from './record-format.js';
+
+/** A record expires this long after the next tick, so a job that was removed leaves nothing behind. */
+export const RECORD_RETENTION_MS = 7 * 24 * 3_600_000;
+
+/** How many records `list()` reads at once. */
+const LIST_BATCH = 100;
+
+/** A job as operators see it. */
+export interface JobInfo {
+  readonly name: string;
+  /** Milliseconds since 1970; `undefined` if no further tick is known. In the past if that tick is overdue. */
+  readonly nextTick: number | undefined;
+  readonly lastRun: JobRun | null;
+}
+
+/**
+ * The records of jobs in the store, for replicas and for operators. Unless it says otherwise, each method rejects with
+ * a `LockBackendError` if Redis does not work.
+ */
+export class StoredRecords {
+  constructor(
+    private readonly store: RecordStore,
+    private readonly engine: Pick<LockEngine, 'inspect'>,
+    private readonly clock: Clock,
+  ) {}
+
+  /** Also returns the time of Redis. */
+  async read(name: string): Promise<{ readonly record: JobRecord; readonly now: number }> {
+    const { record, now } = await withBackendError(this.store.read(name), `read the record of job "${name}"`, name);
+    return { record: record === null ? NO_RECORD : decodeRecord(record), now };
+  }
+
+  /**
+   * Compare-and-set. Returns the record that is stored now, or `undefined` if another writer was faster.
+   *
+   * @param changed - has the version that was read.
+   * @param fencingToken - that of the job's lock, if the writer has it.
+   */
+  async tryReplace(name: string, changed: JobRecord, fencingToken?: number): Promise<JobRecord | undefined> {
+    const record = { ...changed, version: nextVersion(changed, fencingToken) };
+    const { next = Infinity } = record;
+    const ttl = RECORD_RETENTION_MS + (next === Infinity ? 0 : Math.max(0, next - this.clock.epoch()));
+
+    const writing = this.store.write({ ...encodeRecord(record), key: name, ttl, base: changed.version });
+    const outcome = await withBackendError(writing, `write the record of job "${name}"`, name);
+    return outcome === 'written' ? record : undefined;
+  }
+
+  /**
+   * Call this before the lock with this key is released by force. If a tick of a job runs under that lock, it is not
+   * repeated. Never rejects for Redis, because an operator has to be able to release a lock on a server that is full.
+   */
+  async stopRun(key: string): Promise<void> {
+    try {
+      for (;;) {
+        const entry = stopRun((await this.read(key)).record);
+        if (entry === undefined || (await this.tryReplace(key, entry.record)) !== undefined) return;
+      }
+    } catch (error) {
+      if (!(error instanceof LockBackendError)) throw error;
+    }
+  }
+
+  /** A process that dies cannot record that. So a run that no longer holds its lock counts as interrupted. */
+  async describe(name: string): Promise<JobInfo> {
+    const { record } = await this.read(name);
+    const { run } = record;
+    if (run?.state !== 'running' || (await this.engine.inspect(name))?.owner === run.owner) return infoOf(name, record);
+
+    // The run may have ended between the two commands.
+    const { record: again } = await this.read(name);
+    const isStillOpen = again.run?.state === 'running' && idOf(again.run) === idOf(run);
+    return infoOf(name, isStillOpen ? { ...again, run: crashOf(run).run } : again);
+  }
+
+  /** The jobs of all apps with this key prefix, in no order, and at most `limit` of them. */
+  async list(limit: number): Promise<JobInfo[]> {
+    const names = [...(await withBackendError(this.#findNames(limit), 'list jobs'))].slice(0, limit);
+
+    const jobs: JobInfo[] = [];
+    while (names.length > 0) {
+      const batch = names.splice(0, LIST_BATCH);
+      jobs.push(...(await Promise.all(batch.map((name) => this.describe(name)))));
+    }
+    return jobs;
+  }
+
+  async #findNames(limit: number): Promise<Set<string>> {
+    const names = new Set<string>();
+    for await (const found of this.store.scan()) {
+      for (const name of found) names.add(name);
+      if (names.size >= limit) break;
+    }
+    return names;
+  }
+}
+
+function infoOf(name: string, { next, run }: JobRecord): JobInfo {
+  return { name, nextTick: next, lastRun: run ?? null };
+}

@@ -1,0 +1,38 @@
+import type { Clock, Timer } from '../../engine/time/clock.js';
+import type { Tick } from './job.js';
+
+/** How long after a tick the scheduler has certainly fired for it. */
+const FIRING_MS = 100;
+
+/**
+ * With `waitForCompletion`, `cron` silently drops the ticks that are due before the present call has returned. This
+ * passes each of them to `onTick`, so that it is run or reported like any other.
+ *
+ * @returns a function to call when the present call returns.
+ */
+export function watchWithheldTicks(clock: Clock, tick: Tick | undefined, onTick: (tick: Tick) => void): () => void {
+  if (tick?.takeWithheld === undefined) return () => undefined;
+
+  const { takeWithheld, schedule } = tick;
+  const passOn = (): void => {
+    const withheld = takeWithheld();
+    // No scheduler waits for the call of that tick, so that call withholds nothing.
+    if (withheld !== undefined) onTick({ ...withheld, takeWithheld: undefined });
+  };
+
+  let timer: Timer;
+  const lookAfterNextTick = (): void => {
+    const delay = schedule.nextAfter(clock.epoch() - FIRING_MS) + FIRING_MS - clock.epoch();
+    if (delay !== Infinity) timer = clock.setTimer(delay, look, 'background');
+  };
+  const look = (): void => {
+    lookAfterNextTick();
+    passOn();
+  };
+
+  lookAfterNextTick();
+  return () => {
+    clock.clearTimer(timer);
+    passOn();
+  };
+}

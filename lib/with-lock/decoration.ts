@@ -1,0 +1,121 @@
+// What `@WithLock()` and `@OnOneReplica()` do to a method when its class is defined.
+import { Inject, UseInterceptors } from '@nestjs/common';
+import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
+import type { WithLockOptions } from '../interfaces/with-lock-options.interface.js';
+import { replacementOf } from '../nest/discovery.js';
+import { freezeChecked } from '../options/lock-options.js';
+import { withoutUndefined } from '../options/option-rules.js';
+import { MAX_LABEL_LENGTH } from '../redis-lock.constants.js';
+import { getRedisLockToken } from '../redis-lock.tokens.js';
+import { lockFiller } from './current-lock.decorator.js';
+import { InterceptedCall } from './handler/intercepted-call.js';
+import { WithLockInterceptor } from './handler/with-lock.interceptor.js';
+import type { KeySource } from './key/key-template.js';
+import { addLockedMethod, isLocked, type LockedMethod, type MethodBody, type PlainCall } from './locked-method.js';
+
+const DEFAULT_POLICY = { onBusy: 'throw', onBackendError: 'throw', onLost: 'continue', until: 'complete' } as const;
+
+/** Where a decorator is applied. */
+export interface Place {
+  /** The name of the decorator, for errors. */
+  readonly decorator: string;
+  readonly target: object;
+  readonly propertyKey: string | symbol;
+  readonly descriptor: PropertyDescriptor;
+  /** The method in the class, which has the metadata of the parameters. Differs for a generated handler. */
+  readonly declaredAs: string | symbol;
+}
+
+/** Describes the lock of a method, from checked options. Nest injects its service into each instance of the class. */
+export function describeLock(
+  { decorator, target, propertyKey }: Place,
+  keys: KeySource,
+  options: WithLockOptions,
+): LockedMethod {
+  const name = nameOf(target, propertyKey);
+  // An explicit `undefined` must not override a default.
+  const policy = { ...DEFAULT_POLICY, ...withoutUndefined(options) };
+
+  // If the app has no service, Nest's error quotes the name of the property. So that name contains the remedy.
+  const serviceProperty = Symbol(
+    `${decorator} on ${name}: import RedisLockModule.forRoot(), or in a unit test RedisLockTestingModule.forRoot()`,
+  );
+  Inject(getRedisLockToken(policy.name))(target, serviceProperty);
+
+  return {
+    target: name,
+    propertyKey,
+    serviceProperty,
+    keys,
+    policy,
+    lockOptions: freezeChecked({
+      ...policy,
+      target: name,
+      // Only a confirmed release shows whether the lock was held to the end.
+      ...(policy.onLost === 'reject' ? { release: 'confirmed' } : {}),
+      label: policy.label ?? (keys.text ?? name).slice(0, MAX_LABEL_LENGTH),
+    }),
+    state: { isKeyKnown: false, isInOutage: false, sender: undefined },
+  };
+}
+
+/**
+ * Replaces the method, and adds an interceptor. When Nest calls the method as a handler, the interceptor manages the
+ * lock. In any other call, `callPlain` does.
+ */
+export function replaceWithLocked(
+  place: Place,
+  method: LockedMethod,
+  callPlain: (call: PlainCall) => unknown,
+): PropertyDescriptor {
+  const { target, propertyKey, descriptor, declaredAs } = place;
+  const original = methodOf(place);
+  // One interceptor serves all decorators of the method.
+  const needsInterceptor = !isLocked(original);
+
+  const fill = lockFiller(target, declaredAs);
+  const locked = replacementOf(original, (fn, self, args) => {
+    const body: MethodBody = (lock) => Reflect.apply(fn, self, fill(args, lock));
+    const intercepted = InterceptedCall.match(method, args);
+    return intercepted === undefined ? callPlain({ method, self, args, body }) : intercepted.run(args, body);
+  });
+  addLockedMethod(target, locked, method);
+  descriptor.value = locked;
+  // Decorators above this one may read the method from its prototype.
+  Object.defineProperty(target, propertyKey, descriptor);
+
+  if (needsInterceptor) UseInterceptors(WithLockInterceptor)(target, propertyKey, descriptor);
+  return descriptor;
+}
+
+/** The name of the decorated method or, if a class is decorated, of the class. */
+export function nameOf(target: object, propertyKey: string | symbol | undefined): string {
+  const owner = typeof target === 'function' ? target : target.constructor;
+  // A standard (TC39) decorator receives a context object with the name instead of the key.
+  const { name = propertyKey } = (propertyKey ?? {}) as { readonly name?: string | symbol };
+  return name === undefined ? owner.name : `${owner.name}.${String(name)}`;
+}
+
+/**
+ * Returns the decorated method.
+ *
+ * @throws {RedisLockOptionsError} unless it is an instance method whose callers can wait for a lock. The callers of a
+ *   synchronous generator cannot.
+ */
+export function methodOf({ decorator, target, propertyKey, descriptor }: Place): (...args: any[]) => unknown {
+  const method = (descriptor as PropertyDescriptor | undefined)?.value as unknown;
+  const isInstanceMethod = typeof target === 'object' && typeof method === 'function';
+  if (isInstanceMethod && kindOf(method) !== 'GeneratorFunction') return method as (...args: any[]) => unknown;
+
+  const message =
+    `${decorator} cannot lock ${nameOf(target, propertyKey)}. ` +
+    'Put it on an instance method that returns a promise, an Observable or a stream: ' +
+    'not on a class, a property, an accessor, a parameter, a static method or a generator without "async". ' +
+    `Nest's decorators also need "experimentalDecorators": true in tsconfig.json.`;
+  throw new RedisLockOptionsError({ option: decorator, message });
+}
+
+/** Such as `AsyncFunction`. */
+export function kindOf(original: object): string {
+  return String((original as { [Symbol.toStringTag]?: unknown })[Symbol.toStringTag]);
+}

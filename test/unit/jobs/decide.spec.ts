@@ -1,0 +1,219 @@
+import { describe, expect, it } from '@jest/globals';
+import { decideAtStart, type StartStep } from '../../../lib/jobs/core/decide-at-start.js';
+import { decide, type CallState, type Step } from '../../../lib/jobs/core/decide.js';
+import { DATES, type Job, type KnownSchedule, type Tick } from '../../../lib/jobs/core/job.js';
+import type { View } from '../../../lib/jobs/core/ledger.js';
+import { idOf, type Ending, type JobRecord } from '../../../lib/jobs/core/record-format.js';
+import { afterRun, CATCH_UP, HOUR, HOURLY, jobWith, MINUTE, REPEAT, RUN, T, tickAt, TIMER, viewOf } from './ledgers.js';
+
+const TAKEN = new Error('The lock is taken.');
+const OWED = afterRun(T - HOUR, 'succeeded');
+
+/** By default, the claimant of the tick `T` at that very time, without the lock of the job. */
+const CALL: CallState = {
+  tick: tickAt(T),
+  now: T,
+  isClaimant: true,
+  lockedAt: undefined,
+  lockTimeout: undefined,
+  ownRunId: undefined,
+  isRunningHere: false,
+  isOvertaken: false,
+  isClosing: false,
+};
+
+const LOCKED = { lockedAt: T };
+const TIMED_OUT = { lockTimeout: TAKEN };
+const dateAt = (due: number): Tick => tickAt(due, DATES);
+const endedBy = (ending: Ending | undefined, crashes = 0): JobRecord => afterRun(T, ending, crashes);
+
+type Case = [
+  title: string,
+  job: Partial<Job>,
+  record: JobRecord,
+  call: Partial<CallState>,
+  step: string,
+  lead?: number,
+];
+
+function stepOf([, job, record, call, , lead = 0]: Case): string {
+  const state = { ...CALL, ...call };
+  const step: Step = decide(jobWith(job), viewOf(record, state.now, lead), state);
+  return 'skip' in step ? `${step.do}: ${step.skip.reason}` : step.do;
+}
+
+const check = (...row: Case): void => expect(stepOf(row)).toBe(row[4]);
+const table = (rows: Case[]): (readonly [string, Case])[] => rows.map((row) => [row[0], row]);
+
+describe('a tick after the mark', () => {
+  it.each(
+    table([
+      ['needs the lock', {}, OWED, {}, 'lock'],
+      ['begins under the lock', {}, OWED, LOCKED, 'begin'],
+      ['begins without a record', {}, { version: 0 }, LOCKED, 'begin'],
+      ['is missed if the lock stays taken', {}, OWED, TIMED_OUT, 'miss: overlap'],
+      ['waits for the lock within catchUp', CATCH_UP, OWED, TIMED_OUT, 'lock'],
+      ['begins if it gets the lock after a wait', CATCH_UP, OWED, { ...TIMED_OUT, ...LOCKED }, 'begin'],
+      ['stops waiting for a later tick', CATCH_UP, OWED, { ...TIMED_OUT, isOvertaken: true }, 'miss: overlap'],
+      ['tries the lock once even if a later tick is here', CATCH_UP, OWED, { isOvertaken: true }, 'lock'],
+      ['is in time at the end of minHold', {}, OWED, { ...LOCKED, now: T + MINUTE }, 'begin'],
+      ['is late after minHold', {}, OWED, { ...LOCKED, now: T + MINUTE + 1 }, 'miss: late'],
+      ['is not late within catchUp', CATCH_UP, OWED, { ...LOCKED, now: T + 20 * MINUTE }, 'begin'],
+      ['is tried by its claimant during a shutdown', {}, OWED, { ...LOCKED, isClosing: true }, 'begin'],
+      [
+        'is left by another replica during one',
+        CATCH_UP,
+        OWED,
+        { isClosing: true, isClaimant: false },
+        'leave: closed',
+      ],
+      ['is left by a claimant that has to wait', CATCH_UP, OWED, { ...TIMED_OUT, isClosing: true }, 'leave: closed'],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('a tick that is far ahead of Redis', () => {
+  const byWrongClock = { ...OWED, calledAt: T - HOUR - 5 * MINUTE };
+
+  it.each(
+    table([
+      ['is refused if the last run agreed with Redis', {}, OWED, LOCKED, 'leave: clock', 5 * MINUTE],
+      ['runs if the last run was ahead too', {}, byWrongClock, LOCKED, 'begin', 5 * MINUTE],
+      ['runs if there was no run', {}, { version: 0 }, LOCKED, 'begin', 5 * MINUTE],
+      ['runs once the others have stopped', {}, afterRun(T - 2 * HOUR, 'succeeded'), LOCKED, 'begin', 5 * MINUTE],
+      [
+        'is refused if it is ahead of its own clock too',
+        {},
+        { version: 0 },
+        { tick: { ...dateAt(T + HOUR), calledAt: T } },
+        'leave: clock',
+      ],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('the tick at the mark', () => {
+  it.each(
+    table([
+      ['does not run again', REPEAT, endedBy('succeeded'), LOCKED, 'leave: elsewhere'],
+      ['does not run after it has failed', REPEAT, endedBy('failed'), LOCKED, 'leave: elsewhere'],
+      ['does not run after it was missed', REPEAT, { version: 1, tick: T }, LOCKED, 'leave: elsewhere'],
+      ['does not run after a forced release', REPEAT, endedBy('stopped'), LOCKED, 'leave: elsewhere'],
+      ['is not repeated by default', CATCH_UP, endedBy('crashed'), LOCKED, 'leave: elsewhere'],
+      ['is watched while it runs', REPEAT, endedBy(undefined), {}, 'lock'],
+      ['is repeated after a crash', REPEAT, endedBy('crashed'), LOCKED, 'begin'],
+      ['is not repeated after two crashes', REPEAT, endedBy('crashed', 1), LOCKED, 'leave: elsewhere'],
+      ['is repeated after a crash and a shutdown', REPEAT, endedBy('shut down', 1), LOCKED, 'begin'],
+      ['is not repeated after catchUp', REPEAT, endedBy('crashed'), { now: T + HOUR }, 'leave: elsewhere'],
+      ['is not repeated beside its own run', REPEAT, endedBy('crashed'), { isRunningHere: true }, 'leave: elsewhere'],
+      [
+        'is not repeated if a later tick is here',
+        REPEAT,
+        endedBy('crashed'),
+        { isOvertaken: true },
+        'leave: elsewhere',
+      ],
+      ['is not repeated during a shutdown', REPEAT, endedBy('crashed'), { isClosing: true }, 'leave: closed'],
+      ['begins within minHold if its run never began', {}, endedBy('not begun'), LOCKED, 'begin'],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('a tick before the mark', () => {
+  const later = afterRun(T + 1_000, 'succeeded');
+  const date = { tick: dateAt(T) };
+
+  it.each(
+    table([
+      ['does not run', {}, later, LOCKED, 'leave: elsewhere'],
+      ['runs if the mark is in the future', {}, afterRun(T + HOUR, 'succeeded'), LOCKED, 'begin'],
+      ['runs if it is a Date', {}, later, { ...date, ...LOCKED }, 'begin'],
+      ['waits only once for the lock', {}, later, { ...date, ...TIMED_OUT }, 'leave: overlap'],
+      ['does not run a Date that has begun', {}, { ...later, begun: [T + 1_000, T] }, date, 'leave: elsewhere'],
+      ['calls a Date late with catchUp', CATCH_UP, later, date, 'leave: late'],
+      ['calls a Date late without its key', {}, later, { ...date, isClaimant: false }, 'leave: late'],
+      ['calls a Date late if its key may have expired in Redis', {}, later, date, 'leave: late', -2 * MINUTE],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('a run in the record, for a call that holds the lock,', () => {
+  const running = afterRun(T - HOUR, undefined);
+
+  it.each(
+    table([
+      ['is closed first', {}, running, LOCKED, 'close'],
+      ['is closed by a call by hand too', {}, running, { ...LOCKED, tick: undefined }, 'close'],
+      ['gets time to enter its end if it may be repeated', REPEAT, running, { ...LOCKED, now: T + 499 }, 'wait'],
+      ['is closed after that time', REPEAT, running, { ...LOCKED, now: T + 500 }, 'close'],
+      ['begins if it is its own', {}, endedBy(undefined), { ...LOCKED, ownRunId: idOf(RUN) }, 'begin'],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('a call by hand', () => {
+  it.each(
+    table([
+      ['begins whatever the mark is', {}, endedBy('succeeded'), { ...LOCKED, tick: undefined }, 'begin'],
+      ['waits only once', CATCH_UP, OWED, { ...TIMED_OUT, tick: undefined }, 'leave: overlap'],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('the call of a timer', () => {
+  const timer = { ...LOCKED, tick: tickAt(T, TIMER) };
+  const ranAgo = (ms: number): JobRecord => afterRun(T - ms, 'succeeded');
+
+  it.each(
+    table([
+      ['runs after minHold', {}, ranAgo(MINUTE), timer, 'begin'],
+      ['is the same tick within minHold', {}, ranAgo(MINUTE - 1), timer, 'leave: elsewhere'],
+      ['goes by the clock of Redis', {}, ranAgo(MINUTE), timer, 'leave: elsewhere', 1_000],
+      ['runs if the clock of Redis was set back', {}, ranAgo(-HOUR), timer, 'begin'],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('a replica that starts', () => {
+  function startStep(job: Partial<Job>, view: View, schedule: KnownSchedule, catchesUpAt = 0): unknown {
+    const now = view.redisNow + view.lead;
+    const step: StartStep = decideAtStart(jobWith(job), view, { schedule, now, catchesUpAt });
+    if (step.do === 'call') return { call: step.tick.due };
+    if (step.do === 'wait') return { wait: step.until };
+    return step.do === 'write' ? { next: step.entry.record.next, reports: step.entry.reports } : step.do;
+  }
+  const down = (due: number) => [{ kind: 'down', due }];
+  const yearly = { ...OWED, next: T + 8_000 * HOUR };
+
+  it.each<[string, Partial<Job>, JobRecord, now: number, step: unknown]>([
+    ['plans the first tick of a new job', CATCH_UP, { version: 0 }, T + 1, { next: T + HOUR, reports: [] }],
+    ['does nothing if all is well', CATCH_UP, OWED, T - 1, 'nothing'],
+    ['corrects the plan of another schedule', {}, yearly, T - 1, { next: T, reports: [] }],
+    ['does not plan a tick that a faster clock has run', {}, endedBy('succeeded'), T - 1, 'nothing'],
+    ['makes up for the latest tick', CATCH_UP, OWED, T + HOUR + MINUTE, { call: T + HOUR }],
+    ['leaves a tick to slower clocks within minHold', {}, OWED, T + 1_000, { wait: T + MINUTE }],
+    ['reports missed ticks after that', {}, OWED, T + HOUR + MINUTE, { next: T + 2 * HOUR, reports: down(T) }],
+    ['reports a tick after catchUp', CATCH_UP, OWED, T + 40 * MINUTE, { next: T + HOUR, reports: down(T) }],
+    ['stands by for a run that may be repeated', REPEAT, endedBy(undefined), T + MINUTE, { call: T }],
+    ['waits for any other run, which may have crashed', {}, endedBy(undefined), T + MINUTE, 'wait for the run'],
+  ])('%s', (_, job, record, now, step) => {
+    expect(startStep(job, viewOf(record, now), HOURLY)).toEqual(step);
+  });
+
+  it('only plans during catchUpDelay', () => {
+    const catchesUpAt = T + 2 * MINUTE;
+    const stepFor = (record: JobRecord): unknown => startStep(CATCH_UP, viewOf(record, T + 1), HOURLY, catchesUpAt);
+
+    expect(stepFor(OWED)).toEqual({ wait: catchesUpAt });
+    expect(stepFor({ version: 0 })).toEqual({ next: T + HOUR, reports: [] });
+  });
+
+  it.each<[string, Partial<Job>, JobRecord, now: number, step: unknown]>([
+    ['keeps the rhythm with catchUp', CATCH_UP, OWED, T - MINUTE, { wait: T }],
+    ['makes up for a tick', CATCH_UP, OWED, T + MINUTE, { call: T }],
+    ['reports a tick without catchUp', {}, OWED, T + MINUTE, { next: T + HOUR, reports: down(T) }],
+    ['follows a shorter period', {}, yearly, T, { next: T + HOUR, reports: [] }],
+  ])('with an interval %s', (_, job, record, now, step) => {
+    expect(startStep(job, viewOf(record, now), TIMER)).toEqual(step);
+  });
+});

@@ -1,0 +1,123 @@
+import { describe, expect, it } from '@jest/globals';
+import { DATES, type Tick } from '../../../lib/jobs/core/job.js';
+import { beginRun, crashOf, endRun, moveMark, nextVersion, stopRun } from '../../../lib/jobs/core/ledger.js';
+import type { RunEnd, TickRange } from '../../../lib/jobs/core/ledger.js';
+import { decodeRecord, encodeRecord, idOf, type Ending, type JobRecord } from '../../../lib/jobs/core/record-format.js';
+import { afterRun, HOUR, jobWith, RUN, T, tickAt, TIMER, viewOf } from './ledgers.js';
+
+const JOB = jobWith();
+const DONE = afterRun(T, 'succeeded');
+const RUNNING = afterRun(T, undefined);
+
+const hours = (count: number): number => T + count * HOUR;
+
+describe('the mark', () => {
+  it.each<[string, JobRecord, Tick, firstMissed: number | undefined, reportedHere?: TickRange]>([
+    ['passes nothing on its way to the next tick', DONE, tickAt(hours(1)), undefined],
+    ['reports the first of the ticks that it passes', DONE, tickAt(hours(3)), hours(1)],
+    ['passes nothing at the first tick of a job', { version: 0 }, tickAt(hours(3)), undefined],
+    ['passes the ticks since the first start', { version: 1, next: hours(2) }, tickAt(hours(3)), hours(2)],
+    ['owes nothing before the plan of the old schedule', { ...DONE, next: hours(24) }, tickAt(hours(3)), undefined],
+    ['knows no ticks between two Dates', { ...DONE, next: undefined }, tickAt(hours(3), DATES), undefined],
+    ['lets a timer be late by less than a period', DONE, tickAt(hours(1.9), TIMER), undefined],
+    ['reports a timer that is late by a period', DONE, tickAt(hours(2), TIMER), hours(1)],
+    ['skips what this process has reported', DONE, tickAt(hours(3)), undefined, { from: hours(1), to: hours(2) }],
+    ['reports what came after that', DONE, tickAt(hours(3)), hours(2), { from: hours(1), to: hours(1) }],
+    ['reports what came before that', DONE, tickAt(hours(3)), hours(1), { from: hours(2), to: hours(2) }],
+  ])('%s', (...[, record, tick, firstMissed, reportedHere]) => {
+    const entry = moveMark(JOB, { ...viewOf(record, tick.due), reportedHere }, tick);
+
+    expect(entry.reports).toEqual(firstMissed === undefined ? [] : [{ kind: 'down', due: firstMissed }]);
+    expect(entry.record).toMatchObject({ tick: tick.due, progress: undefined });
+  });
+
+  it('of a timer has the times of Redis', () => {
+    const { record } = moveMark(JOB, viewOf(DONE, hours(2), 5_000), tickAt(hours(2), TIMER));
+    expect(record).toMatchObject({ calledAt: hours(2) - 5_000, next: hours(3) - 5_000 });
+  });
+});
+
+describe('the start of a run', () => {
+  const start = (record: JobRecord, tick: Tick | undefined): JobRecord =>
+    beginRun(JOB, viewOf(record), tick, { due: tick?.due ?? 1, owner: 'b', startedAt: 1 }).record;
+
+  it('moves the mark to its tick', () => {
+    const progress = { runId: 'b@1', attempt: 1, crashes: 0 };
+    expect(start(DONE, tickAt(hours(1)))).toMatchObject({ tick: hours(1), begun: [hours(1), T], progress });
+  });
+
+  it.each<[Ending, number]>([
+    ['crashed', 1],
+    ['shut down', 0],
+    ['not begun', 0],
+  ])('after one that has ended as "%s" counts %i crashes', (ending, crashes) => {
+    const { progress, run } = start(afterRun(T, ending), tickAt(T));
+    expect({ progress, run }).toMatchObject({ progress: { attempt: 2, crashes }, run: { due: T, attempt: 2 } });
+  });
+
+  it('by hand changes nothing but the last run', () => {
+    expect(start(DONE, undefined)).toEqual({ ...DONE, run: expect.objectContaining({ owner: 'b' }) });
+  });
+
+  it('of an overtaken tick leaves the mark, and is remembered', () => {
+    const { tick, progress } = DONE;
+    expect(start(DONE, tickAt(T - 1, DATES))).toMatchObject({ tick, progress, begun: [T - 1, T] });
+  });
+});
+
+describe('the end of a run', () => {
+  const succeeded: RunEnd = { run: { ...RUN, state: 'succeeded' }, ending: 'succeeded' };
+  const shutDown: RunEnd = { run: { ...RUN, state: 'interrupted' }, ending: 'shut down' };
+  const afterCallByHand = { ...afterRun(T, 'crashed'), run: { ...RUN, owner: 'b' } };
+
+  it.each<[string, JobRecord, RunEnd, Ending, state: string, reports: number]>([
+    ['is entered', RUNNING, succeeded, 'succeeded', 'succeeded', 0],
+    ['reports an interruption', RUNNING, shutDown, 'shut down', 'interrupted', 1],
+    ['does not report it twice, but corrects it', afterRun(T, 'crashed'), shutDown, 'shut down', 'interrupted', 0],
+    ['corrects a crash that was none', afterRun(T, 'crashed'), succeeded, 'succeeded', 'succeeded', 0],
+    ['leaves a later call by hand alone', afterCallByHand, shutDown, 'shut down', 'running', 0],
+    ['leaves a later tick alone', afterRun(hours(1), 'failed'), shutDown, 'failed', 'failed', 0],
+    ['stays "stopped"', stopRun(RUNNING)!.record, crashOf(RUN), 'stopped', 'interrupted', 1],
+  ])('%s', (_, before, end, ending, state, reports) => {
+    const entry = endRun(before, end);
+
+    expect(entry.record).toMatchObject({ progress: { ending }, run: { state } });
+    expect(entry.reports).toHaveLength(reports);
+  });
+
+  it('is not changed by a forced release', () => {
+    expect([stopRun(DONE), stopRun({ version: 0 })]).toEqual([undefined, undefined]);
+  });
+});
+
+it.each<[string, JobRecord, token: number | undefined, version: number]>([
+  ['grows by one without the lock', DONE, undefined, 11],
+  ['is the fencing token under the lock', DONE, 500, 500],
+  ['outranks a writer without the lock even if the token is smaller', DONE, 5, 12],
+  ['stays during a run of version 0.3.0', { ...RUNNING, runFormat: undefined }, undefined, 10],
+])('the version of a record %s', (_, record, token, version) => {
+  expect(nextVersion(record, token)).toBe(version);
+});
+
+describe('a record', () => {
+  it('is read as it was written', () => {
+    const record = { ...afterRun(T, 'shut down', 1), receipts: ['abc'] };
+    expect(decodeRecord(encodeRecord(record))).toEqual(record);
+  });
+
+  it.each([
+    ['running', 1, { crashes: 0, ending: undefined }],
+    ['succeeded', 2, { crashes: 1, ending: 'succeeded' }],
+    ['interrupted', 1, { crashes: 0, ending: 'crashed' }],
+  ])('of format 3 is read whole, with a run that is %s in attempt %i', (state, attempt, progress) => {
+    const fields = { tick: T, next: hours(1), run: { ...RUN, state, attempt } };
+
+    expect(decodeRecord({ version: 7, text: JSON.stringify(fields) })).toEqual({
+      ...fields,
+      version: 7,
+      progress: { runId: idOf(RUN), attempt, ...progress },
+      begun: [T],
+      receipts: [],
+    });
+  });
+});
