@@ -27,8 +27,8 @@ export interface BookkeeperInit {
 }
 
 /**
- * Writes entries to the ledgers of jobs, and makes the reports of each entry that Redis has accepted. Each method
- * rejects with a `LockBackendError` if Redis does not work.
+ * Writes entries to the ledgers of jobs, and makes the reports of each entry that Redis has accepted. Unless it says
+ * otherwise, each method rejects with a `LockBackendError` if Redis does not work.
  *
  * A write without a reply may still have been accepted. So an entry with reports leaves a random **receipt** in the
  * record, and the bookkeeper looks for that receipt in the background.

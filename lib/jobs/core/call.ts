@@ -30,7 +30,7 @@ export interface CallInit {
   /** `undefined` for a call by hand. */
   readonly tick: Tick | undefined;
   /** Whether this replica has just run the tick, and was interrupted. The tick then needs no claim. */
-  readonly isRepetition: boolean;
+  readonly followsOwnRun: boolean;
   /** Cancelled by a later tick, by a shutdown, and by the caller's signal. */
   readonly stop: CancellationToken;
 }
@@ -53,7 +53,7 @@ export class Call {
   readonly #context: JobContext;
   readonly #job: Job;
   readonly #stop: CancellationToken;
-  readonly #isRepetition: boolean;
+  readonly #followsOwnRun: boolean;
   readonly #calledAt: number;
   /** The fake timers of a test may jump before the first promise of a call settles. That does not make it late. */
   readonly #jumpedMs: number;
@@ -65,19 +65,19 @@ export class Call {
   /** Whether another call is known to have the tick. An outage is then no reason to report it as missed. */
   #isElsewhere = false;
 
-  constructor(context: JobContext, { job, tick, stop, isRepetition }: CallInit) {
+  constructor(context: JobContext, { job, tick, stop, followsOwnRun }: CallInit) {
     const now = context.clock.epoch();
     this.#context = context;
     this.#job = job;
     this.#tick = tick;
     this.#stop = stop;
-    this.#isRepetition = isRepetition;
-    this.#calledAt = isRepetition || tick === undefined ? now : Math.min(tick.calledAt, now);
+    this.#followsOwnRun = followsOwnRun;
+    this.#calledAt = followsOwnRun || tick === undefined ? now : Math.min(tick.calledAt, now);
     this.#jumpedMs = now - this.#calledAt;
   }
 
   /** @throws the reason of the caller's signal. */
-  async decide(): Promise<Decision> {
+  async settle(): Promise<Decision> {
     let decision: Decision | undefined;
     try {
       decision = await this.#reachDecision().catch((error: unknown) => this.#leave(this.#skipFor(error)));
@@ -96,14 +96,15 @@ export class Call {
     if (tick !== undefined && this.#context.calls.isClosing) return this.#leave(closedSkip(job));
 
     // 1. Claim the tick. Without `catchUp`, the other replicas rely on the claimant, which saves them some commands.
-    if (tick !== undefined && !this.#isRepetition) {
+    if (tick !== undefined && !this.#followsOwnRun) {
       const claim = await this.#retry(() => this.#claimTick(tick));
       if (claim.holder === 'an old replica') return this.#retry(() => this.#enterForOldReplica(claim.tick));
       if (claim.holder === 'another replica' && job.catchUp === 0) return this.#leave(ELSEWHERE);
     }
 
     // 2. A call that will most likely run takes the lock first, and then has to read the record only once.
-    let decision = tick === undefined || this.#isClaimant ? await this.#retry(() => this.#lock(this.#now)) : undefined;
+    const isLikelyToRun = tick === undefined || this.#isClaimant;
+    let decision = isLikelyToRun ? await this.#retry(() => this.#waitForLock()) : undefined;
 
     // 3. Read the record, take the step that follows from it, and begin again.
     while (decision === undefined) decision = await this.#retry(() => this.#takeStep());
@@ -122,7 +123,7 @@ export class Call {
     const step = decide(job, view, this.#stateAt(view));
     switch (step.do) {
       case 'lock':
-        return this.#lock(step.until);
+        return this.#waitForLock(step.until);
       case 'begin':
         return this.#begin(view, holding as Holding);
       case 'close':
@@ -202,16 +203,23 @@ export class Call {
 
   // The lock of the job
 
-  /** Waits for the lock, but only for a while, so that the record is read again. */
-  async #lock(until: number): Promise<Decision | undefined> {
+  /**
+   * Waits for the lock, but only for a while, so that the record is read again. The next step finds the outcome in
+   * `#holding` or `#lockTimeout`. Only a nested call is decided here.
+   *
+   * @param until - when the tick cannot run any more.
+   */
+  async #waitForLock(until = Infinity): Promise<Decision | undefined> {
     const { engine, clock, runs } = this.#context;
     const job = this.#job;
     const stop = this.#stop;
 
-    // Each wait is as long as all before it. A release wakes the queue at once, so longer waits cost no time.
-    const wait = Math.max(PREVIOUS_RUN_WAIT_MS, Math.min(this.#now - this.#calledAt, until - this.#now));
-    // Other replicas may rely on this call, so only the caller can cut the first wait short.
-    const signal = this.#lockTimeout === undefined ? job.lock.signal : stop;
+    // Other replicas may rely on this call, so only the caller can cut the first wait short. Each further wait is as long
+    // as all before it. A release wakes the queue at once, so that costs no time.
+    const isFirstWait = this.#lockTimeout === undefined;
+    const furtherWait = Math.min(this.#now - this.#calledAt, until - this.#now);
+    const wait = isFirstWait ? PREVIOUS_RUN_WAIT_MS : Math.max(PREVIOUS_RUN_WAIT_MS, furtherWait);
+    const signal = isFirstWait ? job.lock.signal : stop;
 
     try {
       const lock = await engine.acquire([job.name], { ...job.lock, wait, signal });

@@ -61,16 +61,16 @@ export function decide(job: Job, view: View, call: CallState): Step {
 
   switch (positionOf(job, view, tick)) {
     case 'after the mark':
-      return decideOwedTick(job, view, { ...call, tick });
+      return decideTickAfterMark(job, view, { ...call, tick });
     case 'at the mark':
-      return decideRepetition(job, view, { ...call, tick });
+      return decideTickAtMark(job, view, { ...call, tick });
     case 'before the mark':
-      return decideOvertakenTick(job, view, { ...call, tick });
+      return decideTickBeforeMark(job, view, { ...call, tick });
   }
 }
 
 /** No replica has begun the tick or reported it. */
-function decideOwedTick(job: Job, view: View, call: TickCall): Step {
+function decideTickAfterMark(job: Job, view: View, call: TickCall): Step {
   const { tick, now } = call;
   const miss = (skip: Skip): Step => ({ do: 'miss', entry: missTick(job, view, tick, skip), skip });
   const waitsUntil = call.isOvertaken ? now : catchUpUntil(job, tick);
@@ -86,8 +86,11 @@ function decideOwedTick(job: Job, view: View, call: TickCall): Step {
   return lockOrBegin(call, waitsUntil);
 }
 
-/** The tick has begun, or was reported. If it may be repeated, the call waits for the end of its run. */
-function decideRepetition(job: Job, view: View, call: TickCall): Step {
+/**
+ * The tick has begun, or was reported. While it may need another attempt, the call stands by: it waits for the lock,
+ * which it gets when the run is over. If the tick still needs that attempt then, the call begins it.
+ */
+function decideTickAtMark(job: Job, view: View, call: TickCall): Step {
   const waitsUntil = repeatableUntil(job, view, call.tick.schedule);
 
   if (call.now >= waitsUntil || call.isOvertaken) return leave(ELSEWHERE);
@@ -102,7 +105,7 @@ function decideRepetition(job: Job, view: View, call: TickCall): Step {
  * The mark has passed the tick. Normally, it has then run or was reported. That is not known in two cases: the ticks
  * between two `Date`s are unknown, and a replica with a wrong clock may have left the mark in the future.
  */
-function decideOvertakenTick(job: Job, view: View, call: TickCall): Step {
+function decideTickBeforeMark(job: Job, view: View, call: TickCall): Step {
   const { tick: mark = 0, begun = [] } = view.record;
   const { due, schedule } = call.tick;
   if (begun.includes(due)) return leave(ELSEWHERE);

@@ -17,7 +17,7 @@ export interface Job {
   readonly repeatsInterrupted: boolean;
   /** Whether the decorator runs the job without its lock if Redis does not work. */
   readonly runsWithoutRedis: boolean;
-  /** How long the key of a tick stays taken. */
+  /** How long the key of a tick stays taken, and so also the tolerance for clocks. The lock of the job has none. */
   readonly minHold: number;
 }
 

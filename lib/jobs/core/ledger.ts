@@ -86,12 +86,12 @@ export function tickAfter({ minHold }: Job, schedule: Schedule, time: number): n
   return schedule.kind === 'timer' ? Math.max(next, time + minHold) : next;
 }
 
-/** Whether the tick at the mark gets another attempt. During a run: whether it would after a shutdown. */
+/** Whether the tick at the mark gets another attempt. During a run: whether it might, so that others stand by. */
 export function mayRunAgain({ repeatsInterrupted }: Job, progress: Progress): boolean {
   switch (progress.ending) {
     case 'not begun':
       return true;
-    case undefined:
+    case undefined: // still running
     case 'crashed':
     case 'shut down':
       return repeatsInterrupted && crashesOf(progress) < MAX_CRASHES;

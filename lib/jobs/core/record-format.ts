@@ -36,7 +36,18 @@ export interface Progress {
   readonly ending?: Ending | undefined;
 }
 
-/** What Redis knows about a job. Times are milliseconds since 1970. */
+/**
+ * What Redis knows about a job. Times are milliseconds since 1970.
+ *
+ * `run` is for users, and may be a call by hand. `progress` is for the rules, and always belongs to the mark:
+ *
+ * | The tick…               | `run.state`   | `progress`                                 |
+ * |-------------------------|---------------|--------------------------------------------|
+ * | begins                  | `running`     | attempt 1, no crashes                      |
+ * | has lost its process    | `interrupted` | attempt 1, no crashes, ending `crashed`    |
+ * | is repeated             | `running`     | attempt 2, one crash                       |
+ * | has finished            | `succeeded`   | attempt 2, one crash, ending `succeeded`   |
+ */
 export interface JobRecord {
   /** Orders the writes. 0 if there is no record. */
   readonly version: number;

@@ -4,8 +4,8 @@
  *
  * ## The model
  *
- * A *tick* is a moment at which a job is due. Each replica gets a *call* for it, and at most one call makes a *run*.
- * Redis has three things for a job:
+ * A *tick* is a moment at which a job is due. Each replica gets a *call* for it, and one call makes a *run*. Only an
+ * interrupted run may be followed by another *attempt*. Redis has three things for a job:
  *
  * - **The lock of the job** keeps runs apart.
  * - **The record** is a ledger, and says what is owed. Its *mark* only moves forward: each tick up to the mark has
@@ -28,11 +28,15 @@
  *
  * ## The way of a tick
  *
- * 1. `run()` below gets the tick from a scheduler, and makes a call.
- * 2. call.ts claims the tick (tick-key.ts), takes the lock, and reads the record.
- * 3. decide.ts says what to do, and ledger.ts makes the entry. Both are pure.
- * 4. bookkeeper.ts writes the entry, and passes its reports to reporter.ts.
- * 5. run.ts calls the job, and enters how it has ended.
+ * 1. ../decorator/decorated-job.ts gets the scheduler's call, and asks ../schedules which tick it is for.
+ * 2. `run()` below makes a call, and call.ts claims the tick (tick-key.ts). The claimant takes the lock.
+ * 3. call.ts reads the record, and decide.ts says what to do: wait for the lock, begin, report a miss, or leave. This
+ *    step is repeated until the call is settled. ledger.ts makes the entries, and bookkeeper.ts writes them.
+ * 4. run.ts calls the job, and enters how it has ended. reporter.ts makes the events and log lines.
+ *
+ * With `catchUp`, the other replicas take step 3 too, and whichever gets the lock first runs the tick. The rest leave
+ * when the record shows that it has begun. With `'repeat'`, they *stand by* instead: they wait for the lock until the
+ * run has ended, and then the record tells them whether to leave or to begin the next attempt.
  *
  * A replica that starts looks for missed ticks in catch-up.ts, by the rules in decide-at-start.ts.
  */
@@ -89,7 +93,7 @@ export class JobRunner {
     const stopWatching = watchWithheldTicks(clock, tick, (withheld) => this.#runWithheld(job, withheld, body));
 
     try {
-      const decision = await this.#decide({ job, tick, isRepetition: false });
+      const decision = await this.#call({ job, tick, followsOwnRun: false });
       switch (decision.is) {
         case 'run':
           return { ran: true, result: await this.#executeAndRepeat(job, decision.run, body) };
@@ -128,17 +132,20 @@ export class JobRunner {
     return this.#context.books.close();
   }
 
-  #decide(init: Omit<CallInit, 'stop'>): Promise<Decision> {
+  #call(init: Omit<CallInit, 'stop'>): Promise<Decision> {
     const { job, tick } = init;
     const { signal } = job.lock;
 
     return this.#context.calls.track(job.name, tick?.due, (stop) => {
-      const decide = (): Promise<Decision> => new Call(this.#context, { ...init, stop }).decide();
-      return signal === undefined ? decide() : cancelWith(signal, stop, decide);
+      const settle = (): Promise<Decision> => new Call(this.#context, { ...init, stop }).settle();
+      return signal === undefined ? settle() : cancelWith(signal, stop, settle);
     });
   }
 
-  /** This may be the only replica, so it competes for the repetition of its own run, once the job has returned. */
+  /**
+   * An interrupted run is usually repeated by a replica that stands by. But there may be none, so a replica whose lease
+   * has ended stands by too, once its job has returned. After a shutdown or a forced release, it has nothing to repeat.
+   */
   async #executeAndRepeat<T>(job: Job, run: Run, body: JobBody<T>): Promise<T> {
     const result = run.execute(body);
     await result.catch(() => undefined);
@@ -148,7 +155,9 @@ export class JobRunner {
     if (!mayRepeat) return result;
 
     // The caller's signal may end the wait. The caller then gets the result of the run that it has had.
-    const decision = await this.#decide({ job, tick, isRepetition: true }).catch(() => undefined);
+    const decision = await this.#call({ job, tick, followsOwnRun: true }).catch((error: unknown) => {
+      if (job.lock.signal?.aborted !== true) throw error;
+    });
     return decision?.is === 'run' ? this.#executeAndRepeat(job, decision.run, body) : result;
   }
 
