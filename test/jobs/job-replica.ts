@@ -4,18 +4,19 @@ import { subscribe } from 'node:diagnostics_channel';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Inject, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { Cron, ScheduleModule } from '@nestjs/schedule';
+import { Cron, Interval, ScheduleModule } from '@nestjs/schedule';
 import type * as Library from 'nestjs-redis-lock';
 import type { JobPlan, Line, ReplicaPlan } from './replica-fleet.js';
 
 const plan = JSON.parse(process.env.PLAN ?? '') as ReplicaPlan;
 
-function print(line: Line): void {
-  console.log(JSON.stringify(line));
+const { Date: RealDate } = globalThis;
+
+function print(line: Omit<Line, 'at'>): void {
+  console.log(JSON.stringify({ ...line, at: RealDate.now() }));
 }
 
 function shiftClock(ms: number): void {
-  const { Date: RealDate } = globalThis;
   const now = (): number => RealDate.now() + ms;
   globalThis.Date = new Proxy(RealDate, {
     construct: (_, args) => Reflect.construct(RealDate, args.length === 0 ? [now()] : args) as Date,
@@ -30,7 +31,7 @@ const { OnOneReplica, RedisLockModule, RedisLockService } =
 
 /** A version without records has no `lastRun()`. Its run holds the key of the tick. */
 async function presentRun(locks: Library.RedisLockService, name: string): Promise<{ due: number; attempt: number }> {
-  if (plan.isOld !== true) return (await locks.lastRun(name)) ?? { due: NaN, attempt: NaN };
+  if (plan.hasNoRecords !== true) return (await locks.lastRun(name)) ?? { due: NaN, attempt: NaN };
 
   const second = Math.floor(Date.now() / 1_000);
   const ticks = Array.from({ length: 60 }, (_, ago) => (second - ago) * 1_000);
@@ -38,11 +39,13 @@ async function presentRun(locks: Library.RedisLockService, name: string): Promis
   return { due: due ?? NaN, attempt: 1 };
 }
 
-function providerOf({ name, pattern, options, work = 0 }: JobPlan): new (locks: Library.RedisLockService) => object {
+function providerOf({ name, schedule, options, work = 0 }: JobPlan): new (locks: Library.RedisLockService) => object {
+  const scheduled = typeof schedule === 'number' ? Interval(schedule) : Cron(schedule, { timeZone: 'UTC' });
+
   class Job {
     constructor(@Inject(RedisLockService) private readonly locks: Library.RedisLockService) {}
 
-    @Cron(pattern, { timeZone: 'UTC' })
+    @scheduled
     @OnOneReplica(name, options)
     async run(): Promise<void> {
       const { due, attempt } = await presentRun(this.locks, name);
@@ -58,8 +61,8 @@ function providerOf({ name, pattern, options, work = 0 }: JobPlan): new (locks: 
 }
 
 subscribe('nestjs-redis-lock:job', (message) => {
-  const { job, outcome, due, reason } = message as Library.LockJobMessage;
-  print({ kind: outcome, job, due, reason });
+  const { job, outcome, due, attempt, reason } = message as Library.LockJobMessage;
+  print({ kind: outcome, job, due, attempt, reason });
 });
 
 @Module({

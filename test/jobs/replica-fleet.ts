@@ -1,6 +1,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { expect } from '@jest/globals';
 import type { LockJobMessage, OnOneReplicaOptions, RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
@@ -15,9 +16,16 @@ export const EVERY_SECOND = '* * * * * *';
 /** A replica whose clock is this far ahead gets the ticks. */
 export const HEAD_START_MS = 200;
 
+/** The default of the module's `catchUpDelay`. */
+const CATCH_UP_DELAY_MS = 2_000;
+
+/** The default `minHold` under `@Interval()`, as a share of the period. */
+const MIN_HOLD_SHARE = 0.9;
+
 export interface JobPlan {
   readonly name: string;
-  readonly pattern: string;
+  /** The pattern of `@Cron()`, or the milliseconds of `@Interval()`. */
+  readonly schedule: string | number;
   readonly options?: OnOneReplicaOptions;
   /** Milliseconds that a run takes, or how it fails. Default: 0. */
   readonly work?: number | 'hangs in its first attempt' | 'kills its process';
@@ -31,15 +39,17 @@ export interface ReplicaPlan {
   /** The main file of a built package. Default: the source. */
   readonly library?: string;
   /** That package keeps no records, and has no events for jobs. */
-  readonly isOld?: boolean;
+  readonly hasNoRecords?: boolean;
 }
 
 /** What a replica prints. `began` and `finished` come from the job itself, and the outcomes are its events. */
 export interface Line {
   readonly kind: 'started' | 'began' | 'finished' | 'warning' | 'error' | 'list' | LockJobMessage['outcome'];
+  /** When the line was printed, by the true clock. */
+  readonly at: number;
   readonly job?: string;
   readonly due?: number;
-  readonly attempt?: number;
+  readonly attempt?: number | undefined;
   readonly reason?: string | undefined;
   readonly text?: string;
   /** What `list()` has found. A replica calls it on SIGUSR2. */
@@ -47,11 +57,16 @@ export interface Line {
 }
 
 /** Shows that time has passed in a replica: each tick has an outcome there. */
-const PULSE: JobPlan = { name: 'pulse', pattern: EVERY_SECOND };
+const PULSE: JobPlan = { name: 'pulse', schedule: EVERY_SECOND };
+
+/** The fleets of the present test, including those of attempts that were given up. */
+const fleets: Fleet[] = [];
 
 /** One process of job-replica.ts. */
 export class Replica {
   hasExited = false;
+  readonly #lines: Line[] = [];
+  #parsedUntil = 0;
 
   constructor(
     readonly program: RunningProgram,
@@ -61,10 +76,13 @@ export class Replica {
   }
 
   lines(kind?: Line['kind'], job?: string): Line[] {
-    const complete = this.program.output().match(/^\{.*\}\n/gmu) ?? [];
-    return complete
-      .map((text) => JSON.parse(text) as Line)
-      .filter((line) => (kind === undefined || line.kind === kind) && (job === undefined || line.job === job));
+    const unparsed = this.program.output().slice(this.#parsedUntil);
+    for (const text of unparsed.match(/^\{.*\}\n/gmu) ?? []) this.#lines.push(JSON.parse(text) as Line);
+    this.#parsedUntil += unparsed.lastIndexOf('\n') + 1;
+
+    return this.#lines.filter(
+      (line) => (kind === undefined || line.kind === kind) && (job === undefined || line.job === job),
+    );
   }
 
   warningsAbout(job: string): string[] {
@@ -76,11 +94,15 @@ export class Replica {
     await this.program.exited;
   }
 
-  /** Waits until two more seconds have passed in the process. Without that, "no second run" would prove nothing. */
+  /**
+   * Waits until two more ticks have passed in the process, and it has had a second to catch up. Without that, "no
+   * second run" would prove nothing.
+   */
   async settle(): Promise<void> {
-    const pulses = (): number => this.lines(undefined, PULSE.name).filter(({ kind }) => isOutcome(kind)).length;
-    const wanted = pulses() + 2;
-    await eventually(() => pulses() >= wanted);
+    const pulses = (): Line[] => this.lines(undefined, PULSE.name).filter(({ kind }) => isOutcome(kind));
+    const wanted = pulses().length + 2;
+    const caughtUpAt = (this.lines('started')[0]?.at ?? NaN) + CATCH_UP_DELAY_MS + 1_000;
+    await eventually(() => pulses().length >= wanted && pulses().some(({ at }) => at >= caughtUpAt));
   }
 }
 
@@ -103,7 +125,9 @@ export class Fleet {
     cleanUp(() => rmSync(folder, { recursive: true, force: true }));
 
     const args = ['--dir', folder, '--user', 'locks', ...LEAST_ACL.server];
-    return new Fleet(await startRedis({ args }), args, jobs, options);
+    const fleet = new Fleet(await startRedis({ args }), args, jobs, options);
+    fleets.push(fleet);
+    return fleet;
   }
 
   get running(): Replica[] {
@@ -129,7 +153,7 @@ export class Fleet {
   }
 
   async settle(): Promise<void> {
-    const withEvents = this.running.filter(({ plan }) => plan.isOld !== true);
+    const withEvents = this.running.filter(({ plan }) => plan.hasNoRecords !== true);
     await Promise.all(withEvents.map((replica) => replica.settle()));
   }
 
@@ -162,12 +186,40 @@ export class Fleet {
   ticksOf(job: string): number[] {
     const ticks = this.lines('began', job).map(({ due }) => due);
     if (!ticks.every((due) => typeof due === 'number')) throw new Error(`A run of "${job}" belongs to no tick.`);
-    return ticks.sort((one, other) => one - other);
+    return inOrder(ticks);
   }
 
-  /** The ticks for which more than one run has begun. */
-  repeatedTicksOf(job: string): number[] {
-    return this.ticksOf(job).filter((due, index, all) => due === all[index - 1]);
+  /** The runs that have begun although their tick had one already, and was not to be repeated. */
+  doubleRunsOf(job: JobPlan): Line[] {
+    const runs = this.lines('began', job.name).sort((one, other) => one.at - other.at);
+    return runs.filter((run, index) =>
+      runs
+        .slice(0, index)
+        .some((earlier) => this.#isSameTick(job, earlier, run) && !this.#mayRepeat(job, earlier, run)),
+    );
+  }
+
+  /**
+   * Timers have no tick in common, but their claims are at least `minHold` apart. A claim lies between the `due` of its
+   * run and the start of that run, so this comparison holds at any speed.
+   */
+  #isSameTick({ schedule }: JobPlan, earlier: Line, later: Line): boolean {
+    if (earlier.due === later.due) return true;
+    if (typeof schedule === 'string') return false;
+
+    const clockAhead = Math.max(...this.replicas.map(({ plan }) => plan.clockAhead ?? 0));
+    const firstCalledAt = Math.min(Number(earlier.due), Number(later.due)) - clockAhead;
+    // Redis and the replicas round their times to milliseconds.
+    return later.at - firstCalledAt < MIN_HOLD_SHARE * schedule - 2;
+  }
+
+  /** A run that has finished still counts as interrupted if it lost its lock before Redis recorded the end. */
+  #mayRepeat({ name, options }: JobPlan, earlier: Line, later: Line): boolean {
+    const has = (kind: Line['kind']): boolean =>
+      this.lines(kind, name).some(({ due, attempt }) => due === earlier.due && attempt === earlier.attempt);
+
+    const isNextAttempt = later.due === earlier.due && Number(later.attempt) > Number(earlier.attempt);
+    return options?.onInterrupted === 'repeat' && isNextAttempt && (!has('finished') || has('interrupted'));
   }
 
   /** For a job of every second: the ticks between its first and its last run that have not run. */
@@ -176,26 +228,56 @@ export class Fleet {
     return secondsBetween(Math.min(...ticks), Math.max(...ticks)).filter((due) => !ticks.includes(due));
   }
 
-  /** The gaps that no replica has reported. A report with the reason `down` covers all ticks up to the next run. */
-  silentGapsOf(job: string): number[] {
-    const ticks = this.ticksOf(job);
-    const covers = ({ due = NaN, reason }: Line, gap: number): boolean =>
-      due === gap || (reason === 'down' && due < gap && !ticks.some((tick) => tick > due && tick < gap));
+  /**
+   * For a job of every second: what has become of the ticks from its first to its last run. A tick is in `missed` once
+   * for each report. A report with the reason `down` also stands for the ticks up to the next run or report.
+   */
+  accountOf(job: string): { all: number[]; ran: number[]; missed: number[] } {
+    // A run may be cut off before it has printed anything.
+    const interrupted = this.lines('interrupted', job).map(({ due = NaN }) => due);
+    const ran = inOrder([...new Set([...this.ticksOf(job), ...interrupted])]);
+    const all = secondsBetween(Math.min(...ran), Math.max(...ran));
 
     const reports = this.lines('missed', job);
-    return this.gapsOf(job).filter((gap) => !reports.some((report) => covers(report, gap)));
+    const withEvent = inOrder([...ran, ...reports.map(({ due = NaN }) => due)]);
+    const missed = reports.flatMap(({ due = NaN, reason }) => {
+      const next = withEvent.find((tick) => tick > due);
+      return reason === 'down' && next !== undefined ? secondsBetween(due, next - 1_000) : due;
+    });
+    return { all, ran, missed: inOrder(missed.filter((due) => all.includes(due))) };
   }
+
+  /** For a job of every second: the ticks that have neither run nor been reported. */
+  silentGapsOf(job: string): number[] {
+    const { all, ran, missed } = this.accountOf(job);
+    return all.filter((due) => !ran.includes(due) && !missed.includes(due));
+  }
+}
+
+/**
+ * Pass this to `afterEach()`. It checks each fleet that the test has made, so a double run also fails the test if
+ * `atAnySpeed()` or `startBeforeTick()` has given up that attempt for another reason.
+ */
+export function expectNoTickTwice(): void {
+  const doubleRuns = fleets.splice(0).flatMap((fleet) => fleet.jobs.flatMap((job) => fleet.doubleRunsOf(job)));
+  expect({ doubleRuns }).toEqual({ doubleRuns: [] });
+}
+
+/** Each tick of a job of every second has either run or been reported once. */
+export function expectTicksToAddUp(fleet: Fleet, job: string): void {
+  const { all, ran, missed } = fleet.accountOf(job);
+  expect({ job, ticks: inOrder([...ran, ...missed]) }).toEqual({ job, ticks: all });
 }
 
 /** How long replicas get to start. It follows the time that the last ones have needed. */
 let startTime = 3_000;
 
 /**
- * Makes a fleet with daily jobs, and calls `start` before their tick. Returns when the tick is due. If `start` ends too
- * late, it begins again with a new fleet and a later tick.
+ * Makes a fleet whose jobs are daily unless they have a schedule, and calls `start` before the daily tick. Returns when
+ * that tick is due. If `start` ends too late, it begins again with a new fleet and a later tick.
  */
 export async function startBeforeTick(
-  jobs: readonly Omit<JobPlan, 'pattern'>[],
+  jobs: readonly (Omit<JobPlan, 'schedule'> & Partial<JobPlan>)[],
   start: (fleet: Fleet) => Promise<unknown>,
   options: Partial<RedisLockModuleOptions> = {},
 ): Promise<{ fleet: Fleet; due: number }> {
@@ -205,8 +287,8 @@ export async function startBeforeTick(
     const date = new Date(due);
     const pattern = `${date.getUTCSeconds()} ${date.getUTCMinutes()} ${date.getUTCHours()} * * *`;
 
-    const daily = jobs.map((job) => ({ ...job, pattern }));
-    const fleet = await Fleet.of(daily, options);
+    const scheduled = jobs.map((job) => ({ schedule: pattern, ...job }));
+    const fleet = await Fleet.of(scheduled, options);
     await start(fleet);
 
     startTime = 1.5 * (Date.now() - begin);
@@ -218,7 +300,11 @@ export async function startBeforeTick(
   }
 }
 
-export function secondsBetween(first: number, last: number): number[] {
+function inOrder(ticks: number[]): number[] {
+  return ticks.sort((one, other) => one - other);
+}
+
+function secondsBetween(first: number, last: number): number[] {
   return Array.from({ length: (last - first) / 1_000 + 1 }, (_, index) => first + index * 1_000);
 }
 
