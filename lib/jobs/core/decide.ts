@@ -193,5 +193,6 @@ function isClockOfReplicaWrong(job: Job, view: View, tick: Tick): boolean {
   const { calledAt = mark, next = mark } = view.record;
   const lastWriterAgreedWithRedis = mark <= calledAt + tolerance;
   const isUpToDate = view.redisNow <= next + tolerance;
-  return lastWriterAgreedWithRedis && isUpToDate;
+  const wasRedisSetBack = calledAt > view.redisNow + tolerance;
+  return lastWriterAgreedWithRedis && isUpToDate && !wasRedisSetBack;
 }

@@ -79,6 +79,7 @@ describe('a tick that is far ahead of Redis', () => {
     table([
       ['is refused if the last run agreed with Redis', {}, OWED, LOCKED, 'leave: clock', 5 * MINUTE],
       ['runs if the last run was ahead too', {}, byWrongClock, LOCKED, 'begin', 5 * MINUTE],
+      ['runs if Redis is behind the last run', {}, OWED, LOCKED, 'begin', 2 * HOUR],
       ['runs if there was no run', {}, { version: 0 }, LOCKED, 'begin', 5 * MINUTE],
       ['runs once the others have stopped', {}, afterRun(T - 2 * HOUR, 'succeeded'), LOCKED, 'begin', 5 * MINUTE],
       [
