@@ -57,6 +57,9 @@ export function positionOf(job: Job, view: View, tick: Tick): 'after the mark' |
   if (mark === tick.due) return 'at the mark';
   if (!isTimer(tick)) return tick.due > mark ? 'after the mark' : 'before the mark';
 
+  // The key of a tick may be left over from a longer period, and name a tick that has long been run.
+  if (view.record.begun?.includes(tick.due) === true) return 'before the mark';
+
   // Timers have no tick in common, so the times of their calls are compared, by the clock of Redis.
   const { calledAt: lastCall = mark } = view.record;
   const isNewTick = tick.calledAt - view.lead >= lastCall + job.minHold;

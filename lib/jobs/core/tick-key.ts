@@ -65,6 +65,9 @@ async function claimTimerTick(engine: LockEngine, job: Job, tick: Tick, now: () 
   const due = dueIn(holder);
   if (due === undefined) return { holder: 'an old replica', tick };
 
+  // Near its end, such a key only shows by its tick, which is older than `minHold` and the clocks can explain.
+  if (claimedAt - due > job.minHold + toleranceOf(job) + MIN_TOLERANCE_MS) return { holder: 'nobody', tick };
+
   const age = Math.max(0, job.minHold - timeLeft);
   return { holder: 'another replica', tick: { ...tick, due, calledAt: claimedAt - age } };
 }

@@ -171,6 +171,13 @@ describe('the call of a timer', () => {
       ['is the same tick within minHold', {}, ranAgo(MINUTE - 1), timer, 'leave: elsewhere'],
       ['goes by the clock of Redis', {}, ranAgo(MINUTE), timer, 'leave: elsewhere', 1_000],
       ['runs if the clock of Redis was set back', {}, ranAgo(-HOUR), timer, 'begin'],
+      [
+        'does not run a tick again that an old key names',
+        {},
+        { ...ranAgo(MINUTE), begun: [T] },
+        timer,
+        'leave: elsewhere',
+      ],
     ]),
   )('%s', (_, row) => check(...row));
 });
