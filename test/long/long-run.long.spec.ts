@@ -36,7 +36,7 @@ describe('test:long', () => {
     const program = [...WITH_TYPESCRIPT, 'test/long/run.ts', '--minutes', '0.01', '--only', 'mutations,simulation'];
     const { code, output } = await runBounded(program, { cwd: ROOT, timeoutMs: HANG_TIMEOUT_MS });
 
-    expect(output).toMatch(/DID NOTHING +mutations[^]+DID NOTHING +simulation, quorum[^]+0 passed, 7 failed/u);
+    expect(output).toMatch(/DID NOTHING +mutations[^]+DID NOTHING +simulation, quorum[^]+0 passed, 8 failed/u);
     expect(code).toBe(1);
   });
 

@@ -11,6 +11,7 @@ const KINDS: Readonly<Record<string, readonly string[]>> = {
   leaders: ['--kind', 'single', '--leaders', '1'],
   'several keys': ['--kind', 'single', '--several', '0.5'],
   quorum: ['--kind', 'quorum'],
+  jobs: ['--kind', 'jobs'],
 };
 
 const LONGEST_SLICE_MS = 60_000;

@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { runBounded, type BoundedRun } from '../support/run-bounded.js';
-import { QUORUM, type Mutation, type SimulatedMutation } from './mutation.js';
+import { JOBS, QUORUM, type Mutation, type SimulatedMutation } from './mutation.js';
 import { simulate } from './simulate.js';
 
 export const ROOT = fileURLToPath(new URL('../../', import.meta.url));
@@ -96,6 +96,7 @@ async function searchWorlds(mutation: SimulatedMutation, search: Search, runs: R
 
 /** Worlds with one server cost less, but mistakes in the quorum only show in its own worlds. */
 function kindFor({ file, weather = '' }: SimulatedMutation): string {
+  if (file.startsWith(JOBS)) return 'jobs';
   return file.startsWith(QUORUM) || weather.startsWith('quorum') ? 'quorum' : 'single';
 }
 

@@ -2,6 +2,8 @@ import type { Invariant } from './watched.js';
 
 /** The folder of the quorum, relative to `lib/engine`. */
 export const QUORUM = '../stores/quorum';
+/** The folder of the jobs. */
+export const JOBS = '../jobs';
 /** The folder of the Lua scripts. */
 export const SCRIPTS = '../stores/scripts';
 

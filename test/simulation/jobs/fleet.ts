@@ -1,0 +1,82 @@
+import type { Life } from './history.js';
+import { JobMethod } from './job-method.js';
+import { JobScheduler } from './job-scheduler.js';
+import type { JobServers } from './job-servers.js';
+import { SHUTDOWN_GRACE_MS } from './plan.js';
+import { Replica } from './replica.js';
+import type { Stage } from './stage.js';
+
+interface Member {
+  readonly replica: Replica;
+  scheduler?: JobScheduler;
+}
+
+/** The replicas of the app. Each slot has one process at a time, and gets a new one after that has ended. */
+export class Fleet {
+  readonly #slots: (Member | undefined)[] = [];
+  readonly #method: JobMethod;
+
+  constructor(
+    private readonly stage: Stage,
+    private readonly servers: JobServers,
+  ) {
+    this.#method = new JobMethod(stage, (replica, ms) => this.kill(replica, ms));
+  }
+
+  get replicas(): Replica[] {
+    return this.#slots.flatMap((member) => member?.replica ?? []);
+  }
+
+  replicaIn(slot: number): Replica | undefined {
+    return this.#slots[slot]?.replica;
+  }
+
+  /** -1 if the process has ended, or is not a replica. */
+  slotOf(life: Life): number {
+    return this.#slots.findIndex((member) => member?.replica.life === life);
+  }
+
+  start(slot: number): void {
+    const { stage } = this;
+    const name = `r${slot}.${stage.history.lives.length}`;
+    const replica = new Replica(stage, this.servers, { name, skew: stage.plan.skews[slot] ?? 0 });
+    const member: Member = { replica };
+
+    this.#slots[slot] = member;
+    stage.history.lives.push(replica.life);
+    stage.log?.(name, `STARTS with version ${replica.life.version}, period ${replica.life.period}`);
+
+    replica.process.post('user', () => {
+      member.scheduler = new JobScheduler(stage, replica, this.#method);
+      member.scheduler.start();
+    });
+  }
+
+  callByHand(slot: number): void {
+    const member = this.#slots[slot];
+    member?.replica.process.post('user', () => member.scheduler?.callByHand());
+  }
+
+  shutDown(replica: Replica, restartsIn: number): void {
+    replica.process.post('user', () => {
+      if (replica.life.to !== Infinity) return;
+
+      this.stage.staysBusyFor(SHUTDOWN_GRACE_MS);
+      void replica.shutDown().then(() => this.kill(replica, restartsIn));
+    });
+  }
+
+  kill(replica: Replica, restartsIn: number): void {
+    const { stage } = this;
+    const slot = this.slotOf(replica.life);
+    if (slot === -1) return;
+
+    stage.log?.(replica.life.name, 'ENDS');
+    replica.die();
+    this.#method.onDeath(replica);
+
+    this.#slots[slot] = undefined;
+    stage.staysBusyFor(restartsIn);
+    stage.time.setTimer(restartsIn, () => this.start(slot));
+  }
+}

@@ -1,0 +1,121 @@
+// What `catchUp` and 'repeat' promise for the ticks of a calendar.
+import type { Life, Span } from '../history.js';
+import { isCutOffByShutdown, isOld, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
+import { isKnownToRecord, isOfOneSchedule, isStruckAt, outcomeOf } from './reports.js';
+
+/** A time in which a replica had to begin the tick. */
+interface Chance extends Span {
+  readonly life: Life;
+}
+
+/** "With catchUp, the latest tick runs as soon as a replica and Redis work and the lock of the job is free." */
+export function checkMadeUp(inquiry: Inquiry, due: number): void {
+  const { history, catchUp, tolerance, spread } = inquiry;
+  const until = inquiry.runsOf(due)[0]?.from ?? Infinity;
+  const starts = inquiry.startsWithoutRun(due).filter(({ at }) => at < until);
+
+  const chance = findChance(inquiry, due, { from: due + spread, to: Math.min(until, due + catchUp) }, history.lives);
+  if (chance !== undefined) {
+    const isNewJob = !wasCalled(due, chance.life) && !isKnownToRecord(inquiry, due, chance.from);
+    inquiry.report('made up for', 'a missed tick is not', describeChance(due, chance), {
+      ...limitsOfChance(inquiry, due, chance),
+      ...(isNewJob && { noRecord: true }),
+      startWithoutRun: starts.length > (inquiry.repeats ? 1 : 0) && starts.every((start) => isStruckAt(inquiry, start)),
+    });
+  }
+
+  // After a start without a run, the tick "begins again if the process is back within minHold or catchUp".
+  const start = starts.at(-1);
+  if (start === undefined || !(catchUp > 0 || hasOnlyPaused(inquiry, start.life))) return;
+
+  const span = { from: start.at, to: Math.min(until, due + Math.max(catchUp, tolerance)) };
+  const second = findChance(inquiry, due, span, [start.life]);
+  if (second !== undefined) {
+    const limits = limitsOfChance(inquiry, due, second);
+    inquiry.report('made up for', 'a start without a run is not', describeChance(due, second), limits);
+  }
+}
+
+/** "With 'repeat', an interrupted tick begins again after each shutdown and after one crash." */
+export function checkRepeated(inquiry: Inquiry, due: number): void {
+  const { history, catchUp } = inquiry;
+  const runs = inquiry.runsOf(due);
+  const last = runs.at(-1);
+  if (!inquiry.repeats || last === undefined || outcomeOf(last) !== 'interrupted') return;
+
+  const shutdowns = runs.filter(isCutOffByShutdown);
+  const crashes = runs.length - shutdowns.length;
+  if (crashes > 1) return;
+
+  const chance = findChance(inquiry, due, { from: last.lost?.at ?? last.to, to: due + catchUp }, history.lives);
+  if (chance === undefined) return;
+
+  const unheard = shutdowns.filter((run) => !inquiry.couldWrite(run.life, run.lost?.at ?? run.to)).length;
+  const notBegun = inquiry.startsWithoutRun(due).length;
+  inquiry.report('made up for', 'an interrupted run is not', describeChance(due, chance), {
+    ...limitsOfChance(inquiry, due, chance),
+    unheardShutdown: crashes + unheard > 1,
+    startWithoutRun: crashes + unheard + notBegun > 1,
+  });
+}
+
+function limitsOfChance(inquiry: Inquiry, due: number, chance: Chance): Excuses {
+  const { history, spread } = inquiry;
+  const from = due - spread;
+  const firstStart = history.starts.find(({ run }) => run.due === due)?.at ?? Infinity;
+
+  return {
+    releasedByForce: history.forcedReleases.some((release) => release.to >= firstStart && release.from <= chance.to),
+    noRecord: inquiry.losesData(from, chance.to),
+    wrongClock: inquiry.isPassedEarly(due),
+    redisFallsBehind: isAfterSetBack(inquiry, due),
+    changedSchedule: isOfOneSchedule(inquiry, due),
+    faultsOfOldVersion: history.writes.some((write) => isOld(write) && write.at >= from && write.at <= chance.to),
+  };
+}
+
+/** Whether the tick is one of those that the job misses after the clock of Redis was set back. */
+export function isAfterSetBack({ history, plan, tolerance, spread }: Inquiry, due: number): boolean {
+  const { setBackAt } = history;
+  return due + spread + plan.period >= setBackAt && due <= setBackAt + 2 * (plan.period + tolerance) + spread;
+}
+
+/** A time within `span` and before the next tick, in which one of the replicas and Redis worked and the lock was free. */
+function findChance(inquiry: Inquiry, due: number, span: Span, lives: readonly Life[]): Chance | undefined {
+  const { history, spread } = inquiry;
+  const nextTick = Math.min(...history.lives.map(({ period }) => (Math.floor(due / period) + 1) * period));
+  const end = Math.min(span.to, nextTick) - spread;
+
+  for (let from = span.from; from + REACTION_MS < end; from += 1_000) {
+    const time = { from, to: from + REACTION_MS };
+    const life = lives.find((each) => isReadyFor(inquiry, due, each, time));
+    if (life !== undefined && inquiry.isLockFree(time)) return { ...time, life };
+  }
+  return undefined;
+}
+
+function isReadyFor(inquiry: Inquiry, due: number, life: Life, time: Span): boolean {
+  const { plan, tolerance } = inquiry;
+  const hasTick = due % life.period === 0 && life.version === 'present' && Math.abs(life.skew) <= tolerance;
+  if (!hasTick || life.to < time.to || time.from + life.skew < due) return false;
+
+  // "Catching up begins 2 s after the start of the app."
+  const delay = plan.scheduler === 'cron' && !wasCalled(due, life) ? plan.catchUpDelay : 0;
+  // "A replica repeats its own run only after the method has returned."
+  const isRunning = inquiry.runsOf(due).some((run) => run.life === life && run.to >= time.from);
+  return life.from + delay <= time.from && !isRunning && inquiry.works(life, time);
+}
+
+/** Whether the replica was up when its clock reached the tick. */
+function wasCalled(due: number, { from, skew }: Life): boolean {
+  return from + skew < due;
+}
+
+/** Without `catchUp`, a call gives up after `backendWait` if Redis does not work. */
+function hasOnlyPaused({ history }: Inquiry, { troubles }: Life): boolean {
+  return history.outages.length === 0 && troubles.every(({ isPause }) => isPause);
+}
+
+function describeChance(due: number, { life, from }: Chance): string {
+  return `tick ${due}, ${life.name} could have begun it from ${from.toFixed(0)}`;
+}

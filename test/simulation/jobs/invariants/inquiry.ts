@@ -1,0 +1,148 @@
+import type { Violation } from '../../watched.js';
+import { meets, type History, type Life, type Run, type Span, type Start, type Write } from '../history.js';
+import { isSameRun } from '../job-servers.js';
+import { spreadOf, toleranceOf, type Plan } from '../plan.js';
+import type { Limit } from './limits.js';
+
+export interface JobViolation extends Violation {
+  /** The same for violations that probably have one cause. `what` begins with it. */
+  readonly kind: string;
+}
+
+/** For each sentence of the manual that could allow a violation: whether it applies. */
+export type Excuses = Partial<Record<Limit, boolean>>;
+
+/** How long a replica may need to reconnect, to wake from its longest retry delay, and to start a run. */
+export const REACTION_MS = 6_000;
+
+/** How long a command that was sent before a trouble may still fail after it. */
+const AFTERMATH_MS = 2_200;
+
+/** The questions that several invariants ask about a history, and the violations that they have found. */
+export class Inquiry {
+  readonly violations: JobViolation[] = [];
+  readonly spread: number;
+  readonly tolerance: number;
+  readonly catchUp: number;
+  readonly repeats: boolean;
+  /** How long a few commands in a row take. */
+  readonly commandsMs: number;
+
+  constructor(
+    readonly plan: Plan,
+    readonly history: History,
+  ) {
+    this.spread = spreadOf(plan);
+    this.tolerance = toleranceOf(plan.options);
+    this.catchUp = plan.options.catchUp ?? 0;
+    this.repeats = plan.options.onInterrupted === 'repeat';
+    this.commandsMs = 10 * plan.latency;
+  }
+
+  /** A promise is broken. That is a violation unless one of the excuses applies. */
+  report(invariant: Violation['invariant'], kind: string, detail: string, excuses: Excuses = {}): void {
+    if (!Object.values(excuses).includes(true)) this.violations.push({ invariant, kind, what: `${kind} (${detail})` });
+  }
+
+  // Processes and Redis
+
+  /** Whether the process was there and had no trouble, and Redis worked. A process that shuts down still works. */
+  works(life: Life, { from, to }: Span): boolean {
+    const span = { from: from - AFTERMATH_MS, to };
+    const isTroubled = [...life.troubles, ...this.history.outages].some((trouble) => meets(trouble, span));
+    return life.from <= from && to <= life.endedAt && !isTroubled;
+  }
+
+  /** Whether the process was able to enter something at that time. */
+  couldWrite(life: Life, at: number): boolean {
+    const isShuttingDown = life.to <= at && life.to < life.endedAt;
+    const to = isShuttingDown ? Math.min(at + this.commandsMs, life.endedAt) : at + this.commandsMs;
+    return this.works(life, { from: at, to });
+  }
+
+  losesData(from: number, to: number): boolean {
+    return this.history.dataLosses.some((at) => from <= at && at <= to);
+  }
+
+  /** Holders that only read the record do not count. */
+  isLockFree(span: Span): boolean {
+    return !this.history.holds.some((hold) => hold.to - hold.from > 2 * this.commandsMs && meets(hold, span));
+  }
+
+  hasOldReplica(span: Span): boolean {
+    return this.history.lives.some(
+      ({ version, from, endedAt }) => version === '0.3.0' && meets({ from, to: endedAt }, span),
+    );
+  }
+
+  /** Whether a write that only some servers of a quorum have accepted is about this tick. */
+  hasPartialWrite(due: number): boolean {
+    const { from, to } = this.timeOf(due);
+    return this.history.writes.some(({ at, servers }) => servers.size < this.plan.servers && from <= at && at <= to);
+  }
+
+  // Clocks
+
+  hasWrongClock({ skew }: Life, at: number): boolean {
+    return Math.abs(skew) > this.tolerance || at >= this.history.setBackAt;
+  }
+
+  /** Whether a replica whose clock is too far ahead has moved the mark to this tick or past it, before it was due. */
+  isPassedEarly(due: number): boolean {
+    return this.history.writes.some(
+      ({ at, life, mark = -Infinity }) => life.skew > this.tolerance && mark >= due && at < due + this.tolerance,
+    );
+  }
+
+  // Ticks and runs
+
+  /** From when the fastest clock reaches the tick, until the record has moved on and no call can run it any more. */
+  timeOf(due: number): Span {
+    const { writes, runs } = this.history;
+    const passedAt = writes.find(({ mark = -Infinity }) => mark > due)?.at ?? Infinity;
+
+    const lastEnd = Math.max(...runs.filter((run) => run.due === due).map(({ to }) => to));
+    const lastCall = Math.max(...this.history.calls.filter((call) => call.due === due).map(({ at }) => at));
+    return { from: due - this.spread, to: Math.max(passedAt, lastEnd, lastCall) + this.commandsMs };
+  }
+
+  runsOf(due: number): Run[] {
+    return this.history.runs.filter((run) => run.due === due);
+  }
+
+  /** The starts of the tick that are in the record, although the method was never called for them. */
+  startsWithoutRun(due: number): Start[] {
+    const { starts, runs } = this.history;
+    return starts.filter((start) => start.run.due === due && !runs.some((run) => run.start === start));
+  }
+
+  /** The first write that has an end of this run. */
+  endOf({ run }: Start): Write | undefined {
+    return this.history.writes.find((write) => isSameRun(run, write.run) && write.run?.state !== 'running');
+  }
+
+  /** When an operator removed the lock of this run. */
+  forcedAt({ start }: Run): number | undefined {
+    return (
+      start &&
+      this.history.holds.find(({ value, forcedAt }) => forcedAt !== undefined && value.includes(start.run.owner))
+        ?.forcedAt
+    );
+  }
+
+  /** Whether the lock of the run was taken away before this time, without the end of its lease. */
+  isRobbed(run: Run, before: number): boolean {
+    const lockedAt = this.history.holds.find(({ value }) => run.start && value.includes(run.start.run.owner))?.from;
+    const from = lockedAt ?? run.from - REACTION_MS;
+    return this.losesData(from, before) || (this.forcedAt(run) ?? Infinity) <= before;
+  }
+}
+
+export function isCutOffByShutdown({ life, lost, end, to }: Run): boolean {
+  return lost === undefined ? end === 'failed' && to >= life.to : lost.reason === 'shutdown';
+}
+
+export const isOld = ({ life }: { readonly life: Life }): boolean => life.version === '0.3.0';
+
+export const describeRun = ({ due, life, from }: Run): string =>
+  `the run of ${due ?? 'a call by hand'} on ${life.name} at ${from.toFixed(0)}`;

@@ -1,0 +1,47 @@
+/**
+ * The sentences of docs/jobs.md and docs/guarantees.md that limit a promise, without Markdown's marks. An invariant can
+ * only excuse a violation by naming one of them. jobs.spec.ts checks that the manual has each sentence.
+ */
+export const LIMITS = {
+  // A tick runs twice, or beside another
+  twiceWithoutEnd: 'A process can also die or lose Redis after it did the work but before it recorded that.',
+  twiceAfterDataLoss: 'Redis loses its data, for example in a failover.',
+  twiceAfterEarlyRun: 'Replicas with the right clock may run those ticks again.',
+  twiceAfterUnenteredRelease:
+    'A forced release may count as a crash if Redis fails during it, or if the run begins at that very moment.',
+  unnoticedLoss:
+    'After a forced release or a loss of data, the former holder may still begin or continue its run until it notices the loss.',
+  dateOutOfOrder: 'The exception is a Date without catchUp, which may begin after a later one.',
+
+  // Reports
+  reportWithoutRecord:
+    'A replica that cannot reach Redis, or whose clock is wrong, reports its ticks as missed without the record.',
+  reportOfOvertakenDate: 'runOnce() got a Date after a later one. Each replica that is called for it says so',
+  reportLostWithProcess: 'A report is lost if its process ends before Redis has confirmed the entry in the record.',
+  reportAfterDataLoss:
+    'If Redis loses its data, the reports of the ticks and runs at that time may be doubled, lost or wrong.',
+  reportOnQuorum:
+    'On a quorum, a report may be doubled, lost or wrong if two replicas write the record at the same moment, or a write reaches only some of the servers.',
+  unrecordedEnd: 'A run whose end Redis has not recorded counts as interrupted.',
+  unknownTicks: 'The ticks between two Dates are unknown, and so are those before the first start of a job.',
+  startWithoutRun:
+    'If Redis records the start of a run, and the process dies, is paused or loses Redis at that moment, the tick counts as interrupted although the job never began.',
+
+  // Making up for a tick
+  noRecord: 'Redis has no record of the job, because the job is new or Redis has lost its data.',
+  unheardShutdown: 'A shutdown counts as a crash if Redis does not hear of it.',
+  releasedByForce: 'An operator releases its lock | It is not repeated',
+
+  // Fleets that do not agree
+  wrongClock: 'They assume that the clocks of the replicas and of Redis are within minHold of each other.',
+  redisFallsBehind:
+    'If the clock of Redis falls behind by more than minHold, the job misses its ticks for up to two periods plus twice minHold.',
+  changedSchedule:
+    'While a schedule changes, a tick that only the old or only the new schedule has may be dropped without a report.',
+  besideOldVersion:
+    'While replicas of version 0.3.0 or older run beside newer ones, reports may be doubled, lost or wrong, and a shutdown or a forced release may count as a crash.',
+  faultsOfOldVersion:
+    'A replica of version 0.3.0 keeps the faults of that version: it may run a tick late, out of order, without its lock or without an entry in the record, and it may overwrite newer entries.',
+} as const;
+
+export type Limit = keyof typeof LIMITS;

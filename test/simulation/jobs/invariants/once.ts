@@ -1,0 +1,59 @@
+// "A tick begins once. Only 'repeat' lets it begin again after the job was called."
+import type { Run } from '../history.js';
+import { describeRun, isCutOffByShutdown, isOld, type Excuses, type Inquiry } from './inquiry.js';
+
+export function checkOnce(inquiry: Inquiry, again: Run): void {
+  if (again.due === undefined) return;
+
+  const runs = inquiry.runsOf(again.due);
+  const earlier = runs.slice(0, runs.indexOf(again));
+  const [first, last] = [earlier[0], earlier.at(-1)];
+  if (first === undefined || last === undefined) return;
+
+  const report = (kind: string, excuses: Excuses = {}): void =>
+    inquiry.report('once', kind, `${describeRun(last)}, and ${describeRun(again)}`, {
+      twiceAfterDataLoss: inquiry.losesData(
+        Math.min(...[first, again].map((run) => run.start?.at ?? run.from)),
+        again.from,
+      ),
+      twiceAfterEarlyRun:
+        earlier.some(({ life }) => life.skew > inquiry.tolerance) && inquiry.isPassedEarly(first.due ?? 0),
+      faultsOfOldVersion: hasOldFault(inquiry, last, again),
+      unnoticedLoss: inquiry.isRobbed(again, again.from),
+      ...excuses,
+    });
+  if (!inquiry.repeats) return report('two runs');
+
+  const crashes = earlier.filter((run) => !isCutOffByShutdown(run));
+  const isEndUnrecorded = !inquiry.couldWrite(last.life, last.lost?.at ?? last.to);
+  const hasCompleted = last.lost === undefined ? !isCutOffByShutdown(last) : last.lost.reason === 'maxHold';
+
+  if (crashes.length > 1) report('a run after two crashes');
+  if (hasCompleted) report('a repetition of a run that has completed', { twiceWithoutEnd: isEndUnrecorded });
+  if (last.life === again.life && last.to > again.from) report('a replica repeats a run that has not returned');
+
+  const forcedAt = inquiry.forcedAt(last);
+  if (forcedAt !== undefined && forcedAt <= (last.lost?.at ?? last.to)) {
+    report('a repetition after a forced release', {
+      twiceAfterUnenteredRelease: !couldEnterRelease(inquiry, last, forcedAt),
+      besideOldVersion: inquiry.hasOldReplica({ from: last.from, to: again.from }),
+    });
+  }
+}
+
+/** Whether the run was in the record when the operator began, and Redis worked from then on. */
+function couldEnterRelease({ history, commandsMs }: Inquiry, { start }: Run, forcedAt: number): boolean {
+  const from = history.forcedReleases.find(({ to }) => to >= forcedAt)?.from ?? -Infinity;
+  const hasOutage = history.outages.some((outage) => outage.from <= forcedAt && outage.to >= from);
+  return start !== undefined && start.at + commandsMs < from && !hasOutage;
+}
+
+/** Version 0.3.0 runs a tick although it has no entry, a later tick has one, or its lock is lost. */
+function hasOldFault({ history }: Inquiry, last: Run, again: Run): boolean {
+  const isUnrecorded = [last, again].some((run) => isOld(run) && run.start === undefined);
+
+  const since = last.start?.at ?? last.from;
+  const writes = history.writes.filter(({ at }) => at > since && at < (again.start?.at ?? again.from));
+  const isOutOfOrder = isOld(again) && writes.some(({ mark = -Infinity }) => mark > (again.due ?? 0));
+  return isUnrecorded || isOutOfOrder || (isOld(again) && !again.hadLock);
+}

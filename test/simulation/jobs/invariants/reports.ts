@@ -1,0 +1,171 @@
+// Each tick and each run is reported once, and as what it was.
+import type { Report, Run, Write } from '../history.js';
+import { describeRun, isCutOffByShutdown, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
+
+/** "A tick that does not run is reported once, and a tick that runs is not." For calendars. */
+export function checkReportsOfTick(inquiry: Inquiry, due: number): void {
+  const { reports } = inquiry.history;
+  const misses = reports.filter((report) => report.outcome === 'missed' && report.due === due);
+  const hasRun = inquiry.runsOf(due).length > 0;
+  const what = `tick ${due}, ${misses.map(({ reason, life }) => `${reason} on ${life.name}`).join(', ')}`;
+
+  // One report is the right one if the tick has not run. That is the first one with an entry in the record.
+  const rightOne = hasRun ? undefined : (misses.find((miss) => !isWithoutRecord(miss)) ?? misses[0]);
+  for (const miss of misses.filter((each) => each !== rightOne)) {
+    const excuses: Excuses = {
+      ...limitsOfRecord(inquiry, due),
+      reportWithoutRecord: isWithoutRecord(miss) && hasCause(inquiry, miss),
+      reportOfOvertakenDate: misses.some((each) => isOfOvertakenDate(inquiry, each)) && !hasRun,
+    };
+    if (hasRun) inquiry.report('no false report', `a tick that runs is missed: ${miss.reason}`, what, excuses);
+    else inquiry.report('counted once', `a miss is reported twice: ${miss.reason}`, what, excuses);
+  }
+
+  if (!hasRun && misses.length === 0 && !isCoveredByEarlierReport(inquiry, due)) reportSilence(inquiry, due);
+}
+
+/** "An interrupted run is reported once. Each other run is reported once by its own replica." */
+export function checkReportOfRun(inquiry: Inquiry, run: Run): void {
+  const { history, plan } = inquiry;
+  const { start, life } = run;
+  if (start === undefined || run.to > history.calm.to - 1_000) return;
+
+  // Events name a run by its tick and its attempt, so they cannot be told apart if two runs have both in common.
+  const isOfRun = ({ due, attempt }: Pick<Report, 'due' | 'attempt'>): boolean =>
+    due === start.run.due && attempt === start.run.attempt;
+  if (history.starts.filter((each) => isOfRun(each.run)).length > 1) return;
+
+  const outcomes = history.reports.filter(isOfRun).map(({ outcome }) => outcome);
+  const truth = outcomeOf(run);
+  const end = inquiry.endOf(start);
+  const span = { from: start.at, to: Math.max(end?.at ?? Infinity, run.lost?.at ?? run.to) + inquiry.commandsMs };
+  const what = `${describeRun(run)} is ${truth}, and reported as ${outcomes.join(' and ') || 'nothing'}`;
+  const limits: Excuses = {
+    reportAfterDataLoss: inquiry.losesData(span.from, span.to),
+    reportOnQuorum: history.writes.some(
+      ({ at, servers }) => servers.size < plan.servers && span.from <= at && at <= span.to,
+    ),
+    besideOldVersion: inquiry.hasOldReplica(span),
+  };
+
+  // Under `@Timeout()`, no replica may ever look at the record again.
+  const isStillOpen = end === undefined && plan.scheduler === 'timeout';
+  if (!outcomes.includes(truth) && !isStillOpen) {
+    const reportLostWithProcess = truth === 'interrupted' && hasEndedBeforeReply(inquiry, end);
+    inquiry.report('reported', `the end of a run is not: ${truth}`, what, { ...limits, reportLostWithProcess });
+  }
+  if (outcomes.filter((outcome) => outcome === truth).length > 1) {
+    inquiry.report('counted once', `the end of a run is reported twice: ${truth}`, what, limits);
+  }
+  for (const outcome of outcomes.filter((each) => each !== truth)) {
+    const endedAt = run.lost?.at ?? run.to;
+    const isUnrecorded = !inquiry.couldWrite(life, endedAt) || inquiry.isRobbed(run, endedAt + inquiry.commandsMs);
+    const unrecordedEnd = outcome === 'interrupted' && isUnrecorded;
+    inquiry.report('no false report', `a run is reported as ${outcome}`, what, { ...limits, unrecordedEnd });
+  }
+}
+
+export function outcomeOf(run: Run): 'succeeded' | 'failed' | 'interrupted' {
+  if (run.lost?.reason === 'maxHold') return 'failed';
+  return run.lost !== undefined || isCutOffByShutdown(run) ? 'interrupted' : (run.end ?? 'interrupted');
+}
+
+/** The limits of each report that depends on the record. */
+function limitsOfRecord(inquiry: Inquiry, due: number): Excuses {
+  const span = inquiry.timeOf(due);
+  return {
+    reportAfterDataLoss: inquiry.losesData(span.from, span.to),
+    reportOnQuorum: inquiry.hasPartialWrite(due),
+    besideOldVersion: inquiry.hasOldReplica(span),
+    wrongClock: inquiry.isPassedEarly(due),
+  };
+}
+
+function reportSilence(inquiry: Inquiry, due: number): void {
+  const { writes, reports } = inquiry.history;
+  const passing = writes.find(({ mark = -Infinity }) => mark >= due);
+
+  const starts = inquiry.startsWithoutRun(due);
+  const isInterrupted = reports.some((report) => report.outcome === 'interrupted' && report.due === due);
+  const entries = [passing, ...starts.map((start) => inquiry.endOf(start))];
+
+  inquiry.report('reported', 'a tick neither runs nor is reported', `tick ${due}`, {
+    ...limitsOfRecord(inquiry, due),
+    startWithoutRun: isInterrupted && starts.some((start) => isStruckAt(inquiry, start)),
+    reportLostWithProcess: entries.some((entry) => hasEndedBeforeReply(inquiry, entry)),
+    unknownTicks: !isKnownToRecord(inquiry, due, passing?.at ?? Infinity) || isBetweenDates(inquiry, due, passing),
+    changedSchedule: isOfOneSchedule(inquiry, due),
+  });
+}
+
+const isWithoutRecord = ({ reason }: Report): boolean => reason === 'backend' || reason === 'clock';
+
+/** Whether the replica has really had trouble with Redis, or with a clock. */
+function hasCause(inquiry: Inquiry, { reason, life, due, at }: Report): boolean {
+  if (reason === 'clock') return inquiry.hasWrongClock(life, at);
+
+  const span = { from: Math.max(life.from, due - life.skew), to: at };
+  const hasServerOutage = inquiry.history.serverOutages.some(
+    ({ from, to }) => from <= at && to + REACTION_MS >= span.from,
+  );
+  return !inquiry.works(life, span) || hasServerOutage;
+}
+
+function isOfOvertakenDate({ plan, history }: Inquiry, { reason, due, at }: Report): boolean {
+  const hasDates = plan.scheduler === 'date' || plan.scheduler === 'recipe';
+  const isOvertaken = history.writes.some((write) => write.at <= at && (write.mark ?? -Infinity) > due);
+  return hasDates && reason === 'late' && isOvertaken;
+}
+
+/** An event with `down` "also stands for the ticks after it, up to the next one that has an event". */
+function isCoveredByEarlierReport({ history, spread }: Inquiry, due: number): boolean {
+  return history.reports.some((down) => {
+    if (down.reason !== 'down' || down.due > due || down.at + spread < due) return false;
+    return !history.runs.some(
+      (run) => run.due !== undefined && down.due < run.due && run.due < due && run.from < down.at,
+    );
+  });
+}
+
+/** Whether the writer of the entry has ended before it could learn that Redis has accepted it. */
+function hasEndedBeforeReply(inquiry: Inquiry, entry: Write | undefined): boolean {
+  if (entry === undefined || entry.life.endedAt === Infinity) return false;
+
+  const { life, at } = entry;
+  const hadTime = (from: number, ms: number): boolean => inquiry.works(life, { from, to: from + ms });
+  for (let from = at; from < life.endedAt; from += 500) {
+    if (hadTime(from, REACTION_MS)) return false;
+  }
+  return !hadTime(at, 2 * inquiry.plan.latency);
+}
+
+/** Whether the writer has died, was paused or has lost Redis between its write and the reply. */
+export function isStruckAt(inquiry: Inquiry, { life, at }: Write): boolean {
+  const isReleased = inquiry.history.forcedReleases.some(({ from, to }) => from <= at + inquiry.commandsMs && to >= at);
+  return !inquiry.works(life, { from: at, to: at + inquiry.commandsMs }) || isReleased;
+}
+
+/** Whether a record that Redis still had at this time was made before the tick, and knew the schedule. */
+export function isKnownToRecord({ history }: Inquiry, due: number, time: number): boolean {
+  const lostAt = history.dataLosses.findLast((at) => at < time) ?? -Infinity;
+  const first = history.writes.find(({ at, mark, next }) => at > lostAt && at < time && (mark ?? next) !== undefined);
+  return (first?.mark ?? first?.next ?? Infinity) <= due;
+}
+
+/** A `Date` has no schedule, so it leaves no next tick in the record. */
+function isBetweenDates({ plan, history }: Inquiry, due: number, passing: Write | undefined): boolean {
+  if (plan.scheduler === 'date') return true;
+
+  const before = history.writes.findLast(({ mark = -Infinity }) => mark < due);
+  return plan.scheduler === 'recipe' && before?.next === undefined && passing?.next === undefined;
+}
+
+/** Whether a replica whose schedule does not have the tick has kept the record around it. */
+export function isOfOneSchedule(inquiry: Inquiry, due: number): boolean {
+  const { writes } = inquiry.history;
+  const { from, to } = inquiry.timeOf(due);
+
+  const since =
+    writes.findLast(({ at, mark }, index) => at < from && mark !== writes[index - 1]?.mark)?.at ?? -Infinity;
+  return writes.some(({ at, life }) => since <= at && at <= to && life.name !== 'admin' && due % life.period !== 0);
+}

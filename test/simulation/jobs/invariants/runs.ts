@@ -1,0 +1,54 @@
+// When a run may begin.
+import type { Run } from '../history.js';
+import { describeRun, isOld, type Inquiry } from './inquiry.js';
+
+/** "Runs do not overlap. A job only begins while it holds its lock, and after Redis has recorded its start." */
+export function checkNoOverlap(inquiry: Inquiry, run: Run): void {
+  const what = describeRun(run);
+  const faultsOfOldVersion = isOld(run);
+
+  if (!run.hadLock) inquiry.report('no overlap', 'a run begins without its lock', what, { faultsOfOldVersion });
+  if (run.start === undefined)
+    inquiry.report('no overlap', 'a run begins without its entry', what, { faultsOfOldVersion });
+
+  for (const other of run.hadLock ? run.beside : []) {
+    inquiry.report('no overlap', 'two holders', `${what}, and ${describeRun(other)}`, {
+      unnoticedLoss: inquiry.isRobbed(other, run.from) || inquiry.isRobbed(run, run.from),
+    });
+  }
+}
+
+/** "A tick does not begin later than minHold and catchUp allow, or after a later tick has." For calendars. */
+export function checkOwed(inquiry: Inquiry, run: Run): void {
+  const { plan, history, catchUp, tolerance } = inquiry;
+  const { due, from, life } = run;
+  if (due === undefined) return;
+
+  const what = describeRun(run);
+  const faultsOfOldVersion = isOld(run);
+  const lateness = Math.floor(from + life.skew) - due;
+  if (lateness > Math.max(catchUp, tolerance)) {
+    inquiry.report('only when owed', 'a run begins too late', `${what}, by ${lateness} ms`, { faultsOfOldVersion });
+  }
+
+  // Only a replica that starts can learn of a tick before its own clock has reached it, and only to repeat it.
+  const isFirstAttempt = run.start?.run.attempt === 1;
+  if (lateness < 0 && isFirstAttempt) inquiry.report('only when owed', 'a run begins too early', what);
+
+  // "Catching up begins 2 s after the start of the app."
+  const isFromBeforeStart = plan.scheduler === 'cron' && due < Math.floor(life.from + life.skew);
+  if (isFromBeforeStart && !isOld(run) && from < life.from + plan.catchUpDelay - 1) {
+    inquiry.report('only when owed', 'a replica catches up within catchUpDelay', what);
+  }
+
+  const later = history.runs.findLast((other) => (other.due ?? -Infinity) > due && other.from < from);
+  if (later !== undefined) {
+    inquiry.report('only when owed', 'a run begins after a later tick', `${what}, after ${describeRun(later)}`, {
+      dateOutOfOrder: plan.scheduler === 'date' && catchUp === 0,
+      twiceAfterDataLoss: inquiry.losesData(later.start?.at ?? later.from, from),
+      unnoticedLoss: inquiry.isRobbed(run, from),
+      wrongClock: inquiry.isPassedEarly(due),
+      faultsOfOldVersion: isOld(run) || (isOld(later) && later.start === undefined),
+    });
+  }
+}

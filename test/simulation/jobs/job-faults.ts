@@ -1,0 +1,89 @@
+import type { SimulatedRedis } from '../simulated-redis.js';
+import type { Fleet } from './fleet.js';
+import type { Span } from './history.js';
+import type { JobServers } from './job-servers.js';
+import type { Operator } from './operator.js';
+import type { Fault } from './plan.js';
+import type { Stage } from './stage.js';
+
+/** After this time, the client gives up a connection that is silent. */
+const LONGEST_SILENCE_MS = 2_500;
+
+export interface Targets {
+  readonly stage: Stage;
+  readonly servers: JobServers;
+  readonly fleet: Fleet;
+  readonly operator: Operator;
+}
+
+export function strike(targets: Targets, { kind, slot, ms }: Omit<Fault, 'at'>): void {
+  const { stage, servers, fleet, operator } = targets;
+  const { history } = stage;
+  const replica = fleet.replicaIn(slot);
+  stage.log?.('world', `FAULT r${slot} ${kind}, ${ms} ms`);
+  stage.staysBusyFor(0);
+
+  switch (kind) {
+    case 'dies':
+      return replica && fleet.kill(replica, ms);
+    case 'shuts down':
+      return replica && fleet.shutDown(replica, ms);
+    case 'freezes':
+      return replica?.freeze(ms);
+    case 'is cut':
+      return replica?.cutOff(0);
+    case 'is cut off':
+      return replica?.cutOff(ms);
+    case 'loses replies':
+      return replica?.fallSilent(Math.min(ms, LONGEST_SILENCE_MS));
+    case 'is called by hand':
+      return fleet.callByHand(slot);
+    case 'all die':
+      return fleet.replicas.forEach((each, index) => fleet.kill(each, ms + 3 * index));
+    case 'all shut down':
+      return fleet.replicas.forEach((each, index) => fleet.shutDown(each, ms + 3 * index));
+    case 'Redis is down':
+    case 'Redis freezes':
+      return stopServers(targets, servers.all, history.outages, { ms, isDown: kind === 'Redis is down' });
+    case 'a server is down':
+    case 'a server freezes': {
+      const one = servers.all.slice(slot, slot + 1);
+      return stopServers(targets, one, history.serverOutages, { ms, isDown: kind === 'a server is down' });
+    }
+    case 'Redis loses its data':
+      return servers.loseData();
+    case 'the clock of Redis is set back':
+      history.setBackAt = stage.now;
+      return servers.all.forEach((server) => server.step(-ms));
+    case 'the lock is released by force':
+      return operator.forceRelease();
+  }
+}
+
+/** Does nothing during another outage. */
+function stopServers(
+  { stage, servers, fleet, operator }: Targets,
+  stopped: readonly SimulatedRedis[],
+  outages: Span[],
+  { ms, isDown }: { readonly ms: number; readonly isDown: boolean },
+): void {
+  const { history, now } = stage;
+  if ([...history.outages, ...history.serverOutages].some(({ to }) => to >= now)) return;
+
+  outages.push({ from: now, to: now + ms });
+  stage.staysBusyFor(ms);
+
+  for (const server of stopped) {
+    if (isDown) {
+      server.isUp = false;
+      for (const { links } of [...fleet.replicas, operator.replica]) links[servers.all.indexOf(server)]?.cutAll();
+    } else {
+      server.freeze();
+    }
+
+    stage.time.setTimer(ms, () => {
+      server.isUp = true;
+      server.thaw();
+    });
+  }
+}

@@ -1,0 +1,47 @@
+import type { Log } from '../trace.js';
+import type { Violation } from '../watched.js';
+import { jobWeatherOf, planOf } from './job-weather.js';
+import { JobWorld } from './job-world.js';
+import type { Plan } from './plan.js';
+import { describePlan, shrink } from './shrink.js';
+
+export interface JobSimulationOptions {
+  readonly log: Log | undefined;
+  /** Whether a world that fails is replaced by the simplest one that fails in the same way. */
+  readonly shrinks: boolean;
+}
+
+/** The world of jobs of one seed, with the members that run.ts uses of a world of locks. */
+export class JobSimulation {
+  readonly weather: { readonly name: string };
+  /** `granted` counts the runs of the job. */
+  watcher: { readonly violations: readonly Violation[]; readonly granted: number } = { violations: [], granted: 0 };
+  /** Counts from the first tick, as the plan and the violations do. */
+  readonly time = { now: (): number => this.#world?.stage.now ?? 0 };
+  #world: JobWorld | undefined;
+
+  constructor(
+    private readonly seed: number,
+    private readonly options: JobSimulationOptions,
+  ) {
+    this.weather = { name: jobWeatherOf(seed) };
+  }
+
+  async live(): Promise<Violation | undefined> {
+    const { log, shrinks } = this.options;
+    const plan = shrinks ? await simplestFailure(planOf(this.seed)) : planOf(this.seed);
+    if (log !== undefined) for (const line of describePlan(plan)) log('plan', line);
+
+    this.#world = new JobWorld(plan, log);
+    const violations = await this.#world.live();
+    this.watcher = { violations, granted: this.#world.stage.history.runs.length };
+    return violations[0];
+  }
+}
+
+async function simplestFailure(plan: Plan): Promise<Plan> {
+  const [first] = await new JobWorld(plan).live();
+  if (first === undefined) return plan;
+
+  return shrink(plan, async (simpler) => (await new JobWorld(simpler).live()).some(({ kind }) => kind === first.kind));
+}

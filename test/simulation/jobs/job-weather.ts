@@ -1,0 +1,218 @@
+// Makes the plan of a world from its seed. Each weather changes an ordinary plan, to reach one kind of trouble often.
+import { Dice } from './dice.js';
+import {
+  hasTimer,
+  OF_A_QUORUM,
+  OF_A_REPLICA,
+  OF_ALL,
+  QUICK,
+  SHUTDOWN_GRACE_MS,
+  STORM_TICKS,
+  stormEndOf,
+  toleranceOf,
+  ttlOf,
+  type Fault,
+  type FaultKind,
+  type Plan,
+  type Release,
+  type Scheduler,
+  type Work,
+} from './plan.js';
+
+const WEATHERS = {
+  'jobs on ordinary days': (plan) => plan,
+  'jobs that catch up': withCatchUp,
+  'jobs on a quorum': onQuorum,
+  'jobs that are released by force': withForcedReleases,
+  'jobs whose schedule changes': withNewSchedule,
+  'jobs in many deploys': withDeploys,
+  'jobs with wrong clocks': withWrongClock,
+  'jobs beside version 0.3.0': withOldVersion,
+} satisfies Record<string, (plan: Plan, dice: Dice) => Plan>;
+
+export type JobWeather = keyof typeof WEATHERS;
+
+export const JOB_WEATHERS = Object.keys(WEATHERS) as JobWeather[];
+
+/** The ordinary days come twice, because they have the most combinations of options. */
+const TURNS: readonly JobWeather[] = [...JOB_WEATHERS, 'jobs on ordinary days'];
+
+export const jobWeatherOf = (seed: number): JobWeather => TURNS[seed % TURNS.length] as JobWeather;
+
+export function planOf(seed: number): Plan {
+  const dice = new Dice(seed);
+  const plan = WEATHERS[jobWeatherOf(seed)](ordinaryPlan(seed, dice), dice);
+  return { ...plan, faults: plan.faults.toSorted((one, other) => one.at - other.at) };
+}
+
+// The ordinary plan
+
+const ORDINARY_FAULTS: readonly FaultKind[] = [
+  ...OF_A_REPLICA,
+  ...OF_A_REPLICA,
+  ...OF_ALL,
+  'Redis loses its data',
+  'is called by hand',
+  'is called by hand',
+];
+
+function ordinaryPlan(seed: number, dice: Dice): Plan {
+  const scheduler = dice.pick<Scheduler>('cron', dice.pick('cron', 'recipe'), 'interval', dice.pick('date', 'timeout'));
+  const period = dice.pick(2_000, 10_000, 10_000, 10_000, dice.pick(20_000, 20_000, 30_000, 120_000));
+  const options = randomOptions(scheduler, period, dice);
+
+  // A world lasts until the slowest clock has caught up, so the clocks differ by a few periods at most.
+  const range = Math.min(3 * period, dice.pick(0, 0, 40, 800, toleranceOf(options) / 10, 0.8 * toleranceOf(options)));
+  const calm: Plan = {
+    ...{ seed, scheduler, period, options, releases: [], servers: 1, works: [], faults: [], traps: [] },
+    waitsForCompletion: (scheduler === 'cron' || scheduler === 'recipe') && dice.chance(0.15),
+    catchUpDelay: dice.pick(0, 2_000, 2_000, 2_000, 8_000, Infinity),
+    skews: dice.times(dice.pick(1, 2, 2, 3, 3), () => dice.below(range) - range / 2),
+    latency: dice.pick(2, 2, 2, 30),
+  };
+
+  const works = dice.times(STORM_TICKS + 1, () => (dice.chance(0.5) ? QUICK : randomWork(calm, dice)));
+  return withFaults({ ...calm, works }, dice, dice.pick(0, 1, 2, 3, 4, 6), ORDINARY_FAULTS);
+}
+
+function randomOptions(scheduler: Scheduler, period: number, dice: Dice): Plan['options'] {
+  const catchUp = dice.pick(0, 0, 0, period / 2, period * 0.9, period * 3);
+  return {
+    ...(catchUp > 0 && { catchUp }),
+    ...(catchUp > 0 && dice.chance(0.5) && { onInterrupted: 'repeat' as const }),
+    ...(dice.chance(0.2) && { maxHold: dice.pick(period / 4, period * 1.5) }),
+    ...(dice.chance(0.5) && { ttl: dice.pick(1_500, 5_000, 10_000) }),
+    ...(dice.chance(0.25) && scheduler !== 'interval' && { minHold: dice.pick(1_000, 5_000, 120_000) }),
+    ...(dice.chance(0.15) && { backendWait: dice.pick(0, 10_000) }),
+  };
+}
+
+function randomSpan({ options, period }: Plan, dice: Dice): number {
+  return dice.below(dice.pick(300, 3_000, Math.min(2 * ttlOf(options), 5 * period), period, 2.5 * period));
+}
+
+function randomWork(plan: Plan, dice: Dice): Work {
+  const ends = dice.chance(0.55) ? 'returns' : dice.pick<Work['ends']>('throws', 'throws', 'hangs', 'blocks');
+  return { ms: randomSpan(plan, dice), ends, obeysSignal: dice.chance(0.5) };
+}
+
+/** Adds faults and traps. Most faults strike within the few round trips in which a tick is settled. */
+function withFaults(plan: Plan, dice: Dice, count: number, kinds: readonly FaultKind[]): Plan {
+  const { period, skews, latency } = plan;
+
+  const faults = dice.times(count, (): Fault => {
+    const slot = dice.below(skews.length);
+    const tick = dice.below(STORM_TICKS) * period - (hasTimer(plan) ? 0 : (skews[slot] ?? 0));
+    const soon = dice.below(80 * latency) / 10;
+    const at = tick + dice.pick(soon, soon, dice.below(1_500), -dice.below(1_500), dice.below(period));
+    return { at, kind: dice.pick(...kinds), slot, ms: randomSpan(plan, dice) };
+  });
+  const traps = dice.times(dice.below(Math.min(count, 2) + 1), () => ({
+    write: dice.below(2 * STORM_TICKS),
+    kind: dice.pick<FaultKind>('freezes', dice.pick(...OF_A_REPLICA), dice.pick(...kinds)),
+    ms: randomSpan(plan, dice),
+  }));
+  return { ...plan, faults: [...plan.faults, ...faults], traps: [...plan.traps, ...traps] };
+}
+
+// Weathers
+
+/** There is time to make up for a tick before the next one, and some runs end their process. */
+function withCatchUp(plan: Plan, dice: Dice): Plan {
+  const period = 24_000;
+  const options: Plan['options'] = {
+    catchUp: dice.pick(20_000, 72_000),
+    ttl: dice.pick(1_500, 3_000, 5_000),
+    ...(dice.chance(0.6) && { onInterrupted: 'repeat' as const }),
+    ...(dice.chance(0.2) && { maxHold: 8_000 }),
+  };
+  const works = plan.works.map((work): Work => {
+    if (dice.chance(0.35)) return { ...work, ends: 'crashes', ms: dice.below(3_000) };
+    return { ...work, ms: dice.below(dice.pick(3_000, 3_000, 10_000, 30_000)) };
+  });
+
+  const scheduler = plan.scheduler === 'timeout' ? 'cron' : plan.scheduler;
+  const skews = plan.skews.map((skew) => skew % 1_000);
+  const calm = { ...plan, scheduler, period, options, works, skews, faults: [], traps: [] };
+  return withFaults(calm, dice, dice.pick(2, 4), [...OF_A_REPLICA, ...OF_ALL, 'is called by hand']);
+}
+
+/** A server that loses its data is left to the worlds of the engine. */
+function onQuorum(ordinary: Plan, dice: Dice): Plan {
+  // Performance: each command goes to all servers, so these worlds have no long periods.
+  const plan = ordinary.period > 10_000 ? withCatchUp(ordinary, dice) : ordinary;
+  const keepsData = ({ kind }: Pick<Fault, 'kind'>): boolean => kind !== 'Redis loses its data';
+
+  const quorum = { ...plan, servers: 3, faults: plan.faults.filter(keepsData), traps: plan.traps.filter(keepsData) };
+  return withFaults(quorum, dice, dice.below(3), [...OF_A_QUORUM, ...OF_A_QUORUM, 'the lock is released by force']);
+}
+
+function withForcedReleases(ordinary: Plan, dice: Dice): Plan {
+  const plan = dice.chance(0.7) ? withCatchUp(ordinary, dice) : ordinary;
+  return withFaults(plan, dice, dice.pick(2, 4), ['the lock is released by force']);
+}
+
+function withNewSchedule(plan: Plan, dice: Dice): Plan {
+  const period = plan.period === 2_000 ? 4_000 : plan.period * dice.pick(0.1, 0.2, 0.5, 2);
+  const from = dice.below(0.7 * stormEndOf(plan));
+
+  const scheduler = plan.scheduler === 'timeout' ? 'cron' : plan.scheduler;
+  const skews = plan.skews.map((skew) => skew % (4 * period));
+  return withReleases({ ...plan, scheduler, skews }, dice, [{ from, period, version: 'present' }]);
+}
+
+/** A run outlasts the grace period, and one deploy follows the other. */
+function withDeploys(ordinary: Plan, dice: Dice): Plan {
+  const period = 48_000;
+  const options = { catchUp: 3 * period, ttl: 5_000, onInterrupted: 'repeat' } as const;
+  const works = dice.times(6, (): Work => {
+    const ends = dice.pick<Work['ends']>('returns', 'returns', 'returns', 'throws', 'crashes');
+    return {
+      ms: SHUTDOWN_GRACE_MS + dice.below(ends === 'returns' ? 12_000 : 3_000),
+      ends,
+      obeysSignal: dice.chance(0.5),
+    };
+  });
+
+  const skews = ordinary.skews.map((skew) => skew % 1_000);
+  const plan = { ...ordinary, scheduler: 'cron', period, options, works, skews, faults: [], traps: [] } as const;
+  const deploys = dice.times(dice.pick(2, 3, 4), (index) => rollingDeploy(plan, dice, 1_000 + index * 7_000));
+  return withFaults({ ...plan, faults: deploys.flat() }, dice, dice.below(3), OF_A_REPLICA);
+}
+
+/** The clock of one replica or that of Redis is wrong by more than the tolerance. */
+function withWrongClock(plan: Plan, dice: Dice): Plan {
+  const minHold = dice.pick(1_000, 5_000);
+  const ms = Math.round(dice.pick(1.5 * minHold, 3 * minHold, 2 * minHold + 2.5 * plan.period));
+  const options = plan.scheduler === 'interval' ? plan.options : { ...plan.options, minHold };
+  const skews = plan.skews.map((skew) => skew % (0.4 * minHold));
+
+  if (dice.chance(0.6)) return { ...plan, options, skews: skews.with(0, dice.pick(ms, ms, -ms)) };
+
+  const at = dice.below(stormEndOf(plan));
+  const setBack: Fault = { at, kind: 'the clock of Redis is set back', slot: 0, ms: dice.pick(ms, 3_600_000) };
+  return { ...plan, options, skews, faults: [...plan.faults, setBack] };
+}
+
+/** An upgrade, or a rollback that is followed by one. */
+function withOldVersion(ordinary: Plan, dice: Dice): Plan {
+  const plan = dice.chance(0.3) ? withCatchUp(ordinary, dice) : ordinary;
+  const { period } = plan;
+  const half = stormEndOf(plan) / 2;
+
+  return withReleases(plan, dice, [
+    { from: dice.pick(-Infinity, dice.below(half)), period, version: '0.3.0' },
+    { from: half + dice.below(half), period, version: 'present' },
+  ]);
+}
+
+function withReleases(plan: Plan, dice: Dice, releases: readonly Release[]): Plan {
+  const deploys = releases.flatMap(({ from }) =>
+    from === -Infinity ? [] : rollingDeploy(plan, dice, from, dice.pick(300, 3_000, plan.period)),
+  );
+  return { ...plan, releases, faults: [...plan.faults, ...deploys] };
+}
+
+function rollingDeploy({ skews }: Plan, dice: Dice, from: number, step = 2_000): Fault[] {
+  return skews.map((_, slot) => ({ at: from + slot * step, kind: 'shuts down', slot, ms: dice.below(1_500) }));
+}
