@@ -19,7 +19,7 @@ export const LIMITS = {
   reportOfOvertakenDate: 'runOnce() got a Date after a later one. Each replica that is called for it says so',
   reportLostWithProcess: 'A report is lost if its process ends before Redis has confirmed the entry in the record.',
   reportAfterDataLoss:
-    'If Redis loses its data, the reports of the ticks and runs at that time may be doubled, lost or wrong.',
+    'If Redis loses its data, the reports of the ticks and runs at that time may be doubled, lost or wrong. That includes all ticks during such a run.',
   reportOnQuorum:
     'On a quorum, a report may be doubled, lost or wrong if two replicas write the record at the same moment, or a write reaches only some of the servers.',
   unrecordedEnd: 'A run whose end Redis has not recorded counts as interrupted.',

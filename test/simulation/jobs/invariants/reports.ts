@@ -1,5 +1,5 @@
 // Each tick and each run is reported once, and as what it was.
-import type { Report, Run, Write } from '../history.js';
+import { meets, type Report, type Run, type Write } from '../history.js';
 import { describeRun, isCutOffByShutdown, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
 
 /** "A tick that does not run is reported once, and a tick that runs is not." For calendars. */
@@ -73,8 +73,10 @@ export function outcomeOf(run: Run): 'succeeded' | 'failed' | 'interrupted' {
 /** The limits of each report that depends on the record. */
 function limitsOfRecord(inquiry: Inquiry, due: number): Excuses {
   const span = inquiry.timeOf(due);
+  const passedAt = inquiry.history.writes.find(({ mark = -Infinity }) => mark >= due)?.at ?? Infinity;
+  const runs = inquiry.history.runs.filter((run) => meets(run, { ...span, from: Math.min(span.from, passedAt) }));
   return {
-    reportAfterDataLoss: inquiry.losesData(span.from, span.to),
+    reportAfterDataLoss: [span, ...runs].some(({ from, to }) => inquiry.losesData(from, to)),
     reportOnQuorum: inquiry.hasPartialWrite(due),
     besideOldVersion: inquiry.hasOldReplica(span),
     wrongClock: inquiry.isPassedEarly(due),
