@@ -15,6 +15,9 @@ const LOSS = 'faults/loss-notification.spec.ts';
 const SEVERAL_KEYS = 'unit/engine/multi-key-acquirer.spec.ts';
 const BACKOFF = 'unit/engine/queue/backoff.spec.ts';
 const SIMULATION: Proof = ['simulation/simulation.spec.ts', 'every invariant holds in'];
+const JOBS = 'jobs/support/describe-jobs.ts';
+const DEPLOYS = 'jobs/jobs-through-deploys.spec.ts';
+const JOB_MODEL: Proof = ['simulation/jobs/jobs.spec.ts', 'jobs keep every promise in'];
 const TOKENS: Proof = ['conformance/lock-store.ts', 'returns greater fencing tokens each time'];
 const KILLED_HOLDER: Proof = [LONG_WAITS, 'gets the lock when the lease of a killed holder ends'];
 const LONG_SLEEP: Proof = [LONG_WAITS, 'within 25 s after DEL or a lost wake-up with a wait of 60,001 ms'];
@@ -145,6 +148,47 @@ export const GUARANTEES: readonly Guarantee[] = [
       ['integration/inspect-shared-locks.spec.ts', 'show one holder for all readers of a process'],
       ['integration/inspect-shared-locks.spec.ts', 'show all holders with their metadata'],
     ],
+  },
+  {
+    line: 'These guarantees apply to @OnOneReplica() and runOnce()',
+    proofs: [['simulation/jobs/jobs.spec.ts', 'only excuse what a sentence of the manual allows']],
+  },
+  {
+    line: 'A tick begins once',
+    proofs: [JOB_MODEL, [JOBS, 'runs each tick once on replicas that fire at the same moment']],
+  },
+  {
+    line: 'Runs do not overlap',
+    proofs: [JOB_MODEL, [JOBS, 'makes later ticks drop'], [JOBS, 'keeps a call by hand out']],
+  },
+  {
+    line: 'A tick does not begin later than minHold and catchUp allow',
+    proofs: [JOB_MODEL, [JOBS, 'is late after minHold'], [JOBS, 'a replica with a faster clock has overtaken it']],
+  },
+  {
+    line: 'A tick that does not run is reported once',
+    proofs: [JOB_MODEL, [JOBS, 'the tick is reported once without catchUp']],
+  },
+  {
+    line: 'An interrupted run is reported once',
+    proofs: [JOB_MODEL, [JOBS, 'is reported once if its replica shuts down']],
+  },
+  { line: 'With catchUp, the latest tick runs', proofs: [JOB_MODEL, [JOBS, 'is followed by the latest tick only']] },
+  {
+    line: "With 'repeat', an interrupted tick begins again",
+    proofs: [
+      JOB_MODEL,
+      [JOBS, 'after each shutdown that cuts it off'],
+      [DEPLOYS, 'is not repeated after a forced release'],
+    ],
+  },
+  {
+    line: 'Under @Interval(), ticks are at least minHold apart',
+    proofs: [JOB_MODEL, [JOBS, 'leaves at least 90 % of its period'], [DEPLOYS, 'follows a shorter period at once']],
+  },
+  {
+    line: 'lastRun() returns the latest run',
+    proofs: [JOB_MODEL, ['jobs/record-in-redis.spec.ts', 'a run whose process has died is interrupted']],
   },
   {
     line: 'A process can be paused for longer than its lease',

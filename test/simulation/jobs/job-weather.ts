@@ -149,7 +149,13 @@ function onQuorum(ordinary: Plan, dice: Dice): Plan {
 
 function withForcedReleases(ordinary: Plan, dice: Dice): Plan {
   const plan = dice.chance(0.7) ? withCatchUp(ordinary, dice) : ordinary;
-  return withFaults(plan, dice, dice.pick(2, 4), ['the lock is released by force']);
+  const { faults, traps } = withFaults({ ...plan, faults: [] }, dice, dice.pick(2, 4), [
+    'the lock is released by force',
+  ]);
+
+  // A holder that is cut off misses the message about the release.
+  const cuts = faults.flatMap((fault): Fault[] => (dice.chance(0.5) ? [{ ...fault, kind: 'is cut off' }] : []));
+  return { ...plan, faults: [...plan.faults, ...cuts, ...faults], traps };
 }
 
 function withNewSchedule(plan: Plan, dice: Dice): Plan {

@@ -1,6 +1,6 @@
 // What `catchUp` and 'repeat' promise for the ticks of a calendar.
-import type { Life, Span } from '../history.js';
-import { isCutOffByShutdown, isOld, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
+import { meets, type Life, type Span } from '../history.js';
+import { isCutOffByShutdown, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
 import { isKnownToRecord, isOfOneSchedule, isStruckAt, outcomeOf } from './reports.js';
 
 /** A time in which a replica had to begin the tick. */
@@ -16,23 +16,23 @@ export function checkMadeUp(inquiry: Inquiry, due: number): void {
 
   const chance = findChance(inquiry, due, { from: due + spread, to: Math.min(until, due + catchUp) }, history.lives);
   if (chance !== undefined) {
-    const isNewJob = !wasCalled(due, chance.life) && !isKnownToRecord(inquiry, due, chance.from);
     inquiry.report('made up for', 'a missed tick is not', describeChance(due, chance), {
       ...limitsOfChance(inquiry, due, chance),
-      ...(isNewJob && { noRecord: true }),
       startWithoutRun: starts.length > (inquiry.repeats ? 1 : 0) && starts.every((start) => isStruckAt(inquiry, start)),
     });
   }
 
   // After a start without a run, the tick "begins again if the process is back within minHold or catchUp".
   const start = starts.at(-1);
-  if (start === undefined || !(catchUp > 0 || hasOnlyPaused(inquiry, start.life))) return;
+  if (start === undefined) return;
 
   const span = { from: start.at, to: Math.min(until, due + Math.max(catchUp, tolerance)) };
   const second = findChance(inquiry, due, span, [start.life]);
   if (second !== undefined) {
-    const limits = limitsOfChance(inquiry, due, second);
-    inquiry.report('made up for', 'a start without a run is not', describeChance(due, second), limits);
+    inquiry.report('made up for', 'a start without a run is not', describeChance(due, second), {
+      ...limitsOfChance(inquiry, due, second),
+      outageWithoutCatchUp: catchUp === 0 && hasOutage(inquiry, start.life, { from: start.at, to: second.from }),
+    });
   }
 }
 
@@ -51,7 +51,7 @@ export function checkRepeated(inquiry: Inquiry, due: number): void {
   if (chance === undefined) return;
 
   const unheard = shutdowns.filter((run) => !inquiry.couldWrite(run.life, run.lost?.at ?? run.to)).length;
-  const notBegun = inquiry.startsWithoutRun(due).length;
+  const notBegun = inquiry.startsWithoutRun(due).filter((start) => isStruckAt(inquiry, start)).length;
   inquiry.report('made up for', 'an interrupted run is not', describeChance(due, chance), {
     ...limitsOfChance(inquiry, due, chance),
     unheardShutdown: crashes + unheard > 1,
@@ -61,16 +61,18 @@ export function checkRepeated(inquiry: Inquiry, due: number): void {
 
 function limitsOfChance(inquiry: Inquiry, due: number, chance: Chance): Excuses {
   const { history, spread } = inquiry;
-  const from = due - spread;
-  const firstStart = history.starts.find(({ run }) => run.due === due)?.at ?? Infinity;
+  const starts = history.starts.filter(({ run, at }) => run.due === due && at < chance.from);
+  const inRecord = starts.map((start) => ({ from: start.at, to: inquiry.endOf(start)?.at ?? Infinity }));
 
+  // A replica that is called for the tick needs no record to know of it.
+  const isUnknown = !wasCalled(due, chance.life) && !isKnownToRecord(inquiry, due, chance.to);
   return {
-    releasedByForce: history.forcedReleases.some((release) => release.to >= firstStart && release.from <= chance.to),
-    noRecord: inquiry.losesData(from, chance.to),
+    releasedByForce: history.forcedReleases.some((release) => inRecord.some((run) => meets(run, release))),
+    noRecord: isUnknown || inquiry.losesData(starts[0]?.at ?? Infinity, chance.to),
     wrongClock: inquiry.isPassedEarly(due),
     redisFallsBehind: isAfterSetBack(inquiry, due),
     changedSchedule: isOfOneSchedule(inquiry, due),
-    faultsOfOldVersion: history.writes.some((write) => isOld(write) && write.at >= from && write.at <= chance.to),
+    faultsOfOldVersion: inquiry.hasOldWrite({ from: due - spread, to: chance.to }),
   };
 }
 
@@ -111,9 +113,8 @@ function wasCalled(due: number, { from, skew }: Life): boolean {
   return from + skew < due;
 }
 
-/** Without `catchUp`, a call gives up after `backendWait` if Redis does not work. */
-function hasOnlyPaused({ history }: Inquiry, { troubles }: Life): boolean {
-  return history.outages.length === 0 && troubles.every(({ isPause }) => isPause);
+function hasOutage({ history }: Inquiry, { troubles }: Life, span: Span): boolean {
+  return [...history.outages, ...troubles.filter(({ isPause }) => !isPause)].some((outage) => meets(outage, span));
 }
 
 function describeChance(due: number, { life, from }: Chance): string {

@@ -69,16 +69,21 @@ export class Inquiry {
     return !this.history.holds.some((hold) => hold.to - hold.from > 2 * this.commandsMs && meets(hold, span));
   }
 
+  hasOldWrite({ from, to }: Span): boolean {
+    return this.history.writes.some((write) => isOld(write) && from <= write.at && write.at <= to);
+  }
+
   hasOldReplica(span: Span): boolean {
     return this.history.lives.some(
       ({ version, from, endedAt }) => version === '0.3.0' && meets({ from, to: endedAt }, span),
     );
   }
 
-  /** Whether a write that only some servers of a quorum have accepted is about this tick. */
-  hasPartialWrite(due: number): boolean {
-    const { from, to } = this.timeOf(due);
-    return this.history.writes.some(({ at, servers }) => servers.size < this.plan.servers && from <= at && at <= to);
+  /** Whether a write in this time has only reached a minority of a quorum. */
+  hasMinorityWrite({ from, to }: Span): boolean {
+    return this.history.writes.some(
+      ({ at, servers }) => servers.size < this.plan.servers / 2 && from <= at && at <= to,
+    );
   }
 
   // Clocks

@@ -21,14 +21,16 @@ export const LIMITS = {
   reportAfterDataLoss:
     'If Redis loses its data, the reports of the ticks and runs at that time may be doubled, lost or wrong. That includes all ticks during such a run.',
   reportOnQuorum:
-    'On a quorum, a report may be doubled, lost or wrong if two replicas write the record at the same moment, or a write reaches only some of the servers.',
+    'On a quorum, a report may be doubled, lost or wrong if a write of the record reaches only a minority of the servers.',
+  reportOfTimeout: 'If a process dies under @Timeout(), that is only reported when the job runs again.',
   unrecordedEnd: 'A run whose end Redis has not recorded counts as interrupted.',
-  unknownTicks: 'The ticks between two Dates are unknown, and so are those before the first start of a job.',
+  unknownTicks: 'The ticks between two Dates are unknown, and so are those before a job has its record.',
   startWithoutRun:
-    'If Redis records the start of a run, and the process dies, is paused or loses Redis at that moment, the tick counts as interrupted although the job never began.',
+    'If Redis records the start of a run, and the process dies, is paused, or loses Redis or its lock at that moment, the tick counts as interrupted although the job never began.',
 
   // Making up for a tick
   noRecord: 'Redis has no record of the job, because the job is new or Redis has lost its data.',
+  outageWithoutCatchUp: 'Without catchUp, an outage only gets backendWait.',
   unheardShutdown: 'A shutdown counts as a crash if Redis does not hear of it.',
   releasedByForce: 'An operator releases its lock | It is not repeated',
 

@@ -42,17 +42,16 @@ export function checkReportOfRun(inquiry: Inquiry, run: Run): void {
   const what = `${describeRun(run)} is ${truth}, and reported as ${outcomes.join(' and ') || 'nothing'}`;
   const limits: Excuses = {
     reportAfterDataLoss: inquiry.losesData(span.from, span.to),
-    reportOnQuorum: history.writes.some(
-      ({ at, servers }) => servers.size < plan.servers && span.from <= at && at <= span.to,
-    ),
+    reportOnQuorum: inquiry.hasMinorityWrite(span),
     besideOldVersion: inquiry.hasOldReplica(span),
   };
 
-  // Under `@Timeout()`, no replica may ever look at the record again.
-  const isStillOpen = end === undefined && plan.scheduler === 'timeout';
-  if (!outcomes.includes(truth) && !isStillOpen) {
-    const reportLostWithProcess = truth === 'interrupted' && hasEndedBeforeReply(inquiry, end);
-    inquiry.report('reported', `the end of a run is not: ${truth}`, what, { ...limits, reportLostWithProcess });
+  if (!outcomes.includes(truth)) {
+    inquiry.report('reported', `the end of a run is not: ${truth}`, what, {
+      ...limits,
+      reportLostWithProcess: truth === 'interrupted' && hasEndedBeforeReply(inquiry, end),
+      reportOfTimeout: plan.scheduler === 'timeout' && life.endedAt < Infinity && end === undefined,
+    });
   }
   if (outcomes.filter((outcome) => outcome === truth).length > 1) {
     inquiry.report('counted once', `the end of a run is reported twice: ${truth}`, what, limits);
@@ -77,7 +76,7 @@ function limitsOfRecord(inquiry: Inquiry, due: number): Excuses {
   const runs = inquiry.history.runs.filter((run) => meets(run, { ...span, from: Math.min(span.from, passedAt) }));
   return {
     reportAfterDataLoss: [span, ...runs].some(({ from, to }) => inquiry.losesData(from, to)),
-    reportOnQuorum: inquiry.hasPartialWrite(due),
+    reportOnQuorum: inquiry.hasMinorityWrite(span),
     besideOldVersion: inquiry.hasOldReplica(span),
     wrongClock: inquiry.isPassedEarly(due),
   };
@@ -106,11 +105,7 @@ const isWithoutRecord = ({ reason }: Report): boolean => reason === 'backend' ||
 function hasCause(inquiry: Inquiry, { reason, life, due, at }: Report): boolean {
   if (reason === 'clock') return inquiry.hasWrongClock(life, at);
 
-  const span = { from: Math.max(life.from, due - life.skew), to: at };
-  const hasServerOutage = inquiry.history.serverOutages.some(
-    ({ from, to }) => from <= at && to + REACTION_MS >= span.from,
-  );
-  return !inquiry.works(life, span) || hasServerOutage;
+  return !inquiry.works(life, { from: Math.max(life.from, due - life.skew), to: at });
 }
 
 function isOfOvertakenDate({ plan, history }: Inquiry, { reason, due, at }: Report): boolean {
@@ -141,7 +136,7 @@ function hasEndedBeforeReply(inquiry: Inquiry, entry: Write | undefined): boolea
   return !hadTime(at, 2 * inquiry.plan.latency);
 }
 
-/** Whether the writer has died, was paused or has lost Redis between its write and the reply. */
+/** Whether the writer has died, was paused, or has lost Redis or its lock between its write and the reply. */
 export function isStruckAt(inquiry: Inquiry, { life, at }: Write): boolean {
   const isReleased = inquiry.history.forcedReleases.some(({ from, to }) => from <= at + inquiry.commandsMs && to >= at);
   return !inquiry.works(life, { from: at, to: at + inquiry.commandsMs }) || isReleased;
