@@ -39,6 +39,7 @@ export class JobMethod {
     void lock.isHeld;
     run.to = stage.now;
     run.end = work.ends === 'throws' ? 'failed' : 'succeeded';
+    run.hasEndedInShutdown = replica.life.to !== Infinity;
     this.#running.delete(run);
     stage.log?.(replica.life.name, `RUN ${run.due ?? 'by hand'} has ${run.end}`);
     if (run.end === 'failed') throw new JobFailure();

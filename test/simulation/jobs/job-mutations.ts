@@ -21,6 +21,7 @@ export const JOB_MUTATIONS = mutations([], {
     file: `${CORE}/call.ts`,
     find: 'if (!lock.isHeld || !isInTime)',
     replace: 'if (!lock.isHeld)',
+    firstSeed: 105,
   },
   'jobs: a tick before the mark is owed': {
     invariant: 'only when owed',
@@ -47,6 +48,7 @@ export const JOB_MUTATIONS = mutations([], {
     replace: '>= lastCall;',
     weather: 'jobs whose schedule changes',
     worlds: 3_000,
+    firstSeed: 67,
   },
   'jobs: crashes are not counted': {
     invariant: 'once',
@@ -61,6 +63,7 @@ export const JOB_MUTATIONS = mutations([], {
     file: `${CORE}/run.ts`,
     find: "maxHold: 'failed'",
     replace: "maxHold: 'crashed'",
+    firstSeed: 31,
   },
   'jobs: a forced release is not entered': {
     invariant: 'once',
@@ -81,24 +84,28 @@ export const JOB_MUTATIONS = mutations([], {
     file: `${CORE}/ledger.ts`,
     find: "isLastRun && record.run.state === 'running' &&",
     replace: 'isLastRun &&',
+    firstSeed: 57,
   },
   'jobs: a write without a reply is forgotten': {
     invariant: 'reported',
     file: `${CORE}/bookkeeper.ts`,
     find: '=== true) return reporter.reportAll(job, reports);',
     replace: '=== true) return;',
+    firstSeed: 30,
   },
   'jobs: the ticks that the mark passes are not reported': {
     invariant: 'reported',
     file: `${CORE}/ledger.ts`,
     find: 'reports: hasPassedTicks ?',
     replace: 'reports: hasPassedTicks && first > due ?',
+    firstSeed: 46,
   },
   'jobs: an error during a shutdown is a failure': {
     invariant: 'no false report',
     file: `${CORE}/run.ts`,
     find: "calls.isClosing ? 'shut down' : 'failed'",
     replace: "'failed'",
+    firstSeed: 37,
   },
   'jobs: a shutdown counts as a crash': {
     invariant: 'made up for',
@@ -131,6 +138,7 @@ export const JOB_MUTATIONS = mutations([], {
     replace: 'now',
     weather: 'jobs that catch up',
     worlds: 3_000,
+    firstSeed: 91,
   },
   'jobs: nothing is owed at the start': {
     invariant: 'made up for',
@@ -139,6 +147,7 @@ export const JOB_MUTATIONS = mutations([], {
     replace: 'now - latestOwed < 0',
     weather: 'jobs that catch up',
     worlds: 3_000,
+    firstSeed: 253,
   },
   'jobs: a withheld tick is dropped': {
     invariant: 'made up for',
@@ -164,11 +173,11 @@ export const JOB_MUTATIONS = mutations([], {
     weather: 'jobs whose schedule changes',
     worlds: 3_000,
   },
-  'jobs: the end of a run of version 0.3.0 is refused': {
+  'jobs: the mark of version 0.3.0 is not read': {
     invariant: 'once',
-    file: `${CORE}/ledger.ts`,
-    find: "if (run?.state === 'running' && runFormat === undefined) return version;",
-    replace: "if (run?.state === 'running' && runFormat === undefined) return version + 2;",
+    file: `${CORE}/record-format.ts`,
+    find: 'const tick = timeOf(fields.tick);',
+    replace: "const tick = 'calledAt' in fields ? timeOf(fields.tick) : undefined;",
     weather: 'jobs beside version 0.3.0',
     worlds: 3_000,
   },
@@ -183,5 +192,6 @@ export const JOB_MUTATIONS = mutations([], {
     file: `${CORE}/stored-records.ts`,
     find: 'isStillOpen ? { ...again, run: crashOf(run).run } : again',
     replace: '{ ...again, run: crashOf(run).run }',
+    firstSeed: 140,
   },
 });

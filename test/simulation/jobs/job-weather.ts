@@ -133,7 +133,13 @@ function withCatchUp(plan: Plan, dice: Dice): Plan {
 
   const scheduler = plan.scheduler === 'timeout' ? 'cron' : plan.scheduler;
   const skews = plan.skews.map((skew) => skew % 1_000);
-  const calm = { ...plan, scheduler, period, options, works, skews, faults: [], traps: [] };
+  const waitsForCompletion = (scheduler === 'cron' || scheduler === 'recipe') && dice.chance(0.3);
+
+  // A process that is paused for longer than its lease while it enters a start has to take that start back.
+  const pause = { write: dice.below(STORM_TICKS), kind: 'freezes', ms: ttlOf(options) + dice.below(4_000) } as const;
+  const traps = dice.chance(0.4) ? [pause] : [];
+
+  const calm = { ...plan, scheduler, period, options, works, skews, waitsForCompletion, faults: [], traps };
   return withFaults(calm, dice, dice.pick(2, 4), [...OF_A_REPLICA, ...OF_ALL, 'is called by hand']);
 }
 
@@ -162,9 +168,12 @@ function withNewSchedule(plan: Plan, dice: Dice): Plan {
   const period = plan.period === 2_000 ? 4_000 : plan.period * dice.pick(0.1, 0.2, 0.5, 2);
   const from = dice.below(0.7 * stormEndOf(plan));
 
-  const scheduler = plan.scheduler === 'timeout' ? 'cron' : plan.scheduler;
+  const scheduler = plan.scheduler === 'timeout' ? 'interval' : plan.scheduler;
+  const { minHold: _ofTimeout, ...withoutMinHold } = plan.options;
+  const options = scheduler === 'interval' ? withoutMinHold : plan.options;
+
   const skews = plan.skews.map((skew) => skew % (4 * period));
-  return withReleases({ ...plan, scheduler, skews }, dice, [{ from, period, version: 'present' }]);
+  return withReleases({ ...plan, scheduler, options, skews }, dice, [{ from, period, version: 'present' }]);
 }
 
 /** A run outlasts the grace period, and one deploy follows the other. */

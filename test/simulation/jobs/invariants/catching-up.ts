@@ -70,16 +70,21 @@ function limitsOfChance(inquiry: Inquiry, due: number, chance: Chance): Excuses 
     releasedByForce: history.forcedReleases.some((release) => inRecord.some((run) => meets(run, release))),
     noRecord: isUnknown || inquiry.losesData(starts[0]?.at ?? Infinity, chance.to),
     wrongClock: inquiry.isPassedEarly(due),
-    redisFallsBehind: isAfterSetBack(inquiry, due),
+    redisFallsBehind: isRedisBehind(inquiry, due),
     changedSchedule: isOfOneSchedule(inquiry, due),
     faultsOfOldVersion: inquiry.hasOldWrite({ from: due - spread, to: chance.to }),
   };
 }
 
-/** Whether the tick is one of those that the job misses after the clock of Redis was set back. */
-export function isAfterSetBack({ history, plan, tolerance, spread }: Inquiry, due: number): boolean {
-  const { setBackAt } = history;
-  return due + spread + plan.period >= setBackAt && due <= setBackAt + 2 * (plan.period + tolerance) + spread;
+/** Whether the tick is one of those that the job misses after the clock of Redis has fallen behind the replicas. */
+export function isRedisBehind({ history, plan, tolerance, spread }: Inquiry, due: number): boolean {
+  const followsClosely = (time: number): boolean =>
+    due + spread + plan.period >= time && due <= time + 2 * (plan.period + tolerance) + spread;
+
+  // If all replicas are ahead, a tick that is entered late agrees with Redis. The next one then looks like such a fall.
+  const areAllAhead = plan.skews.every((skew) => skew > tolerance);
+  const agreeing = history.writes.filter(({ at, mark = Infinity }) => areAllAhead && mark <= at + tolerance);
+  return followsClosely(history.setBackAt) || agreeing.some(({ at }) => followsClosely(at));
 }
 
 /** A time within `span` and before the next tick, in which one of the replicas and Redis worked and the lock was free. */

@@ -143,8 +143,8 @@ export class Inquiry {
   }
 }
 
-export function isCutOffByShutdown({ life, lost, end, to }: Run): boolean {
-  return lost === undefined ? end === 'failed' && to >= life.to : lost.reason === 'shutdown';
+export function isCutOffByShutdown({ lost, end, hasEndedInShutdown = false }: Run): boolean {
+  return lost === undefined ? end === 'failed' && hasEndedInShutdown : lost.reason === 'shutdown';
 }
 
 export const isOld = ({ life }: { readonly life: Life }): boolean => life.version === '0.3.0';

@@ -1,7 +1,7 @@
 // A job runs as often as its schedule says: not less often while all is well, and a timer not more often.
-import { meets, type Call, type Run } from '../history.js';
-import { isAfterSetBack } from './catching-up.js';
-import { describeRun, isOld, REACTION_MS, type Inquiry } from './inquiry.js';
+import { meets, type Life, type Run, type Span } from '../history.js';
+import { isRedisBehind } from './catching-up.js';
+import { describeRun, isOld, type Inquiry } from './inquiry.js';
 import { isOfOneSchedule } from './reports.js';
 
 /** After the storm, each tick of a calendar runs. */
@@ -10,7 +10,7 @@ export function checkTickRuns(inquiry: Inquiry, due: number): void {
   if (due - spread < history.calm.from || inquiry.runsOf(due).length > 0) return;
 
   inquiry.report('keeps running', 'a tick does not run although all is well', `tick ${due}`, {
-    redisFallsBehind: isAfterSetBack(inquiry, due),
+    redisFallsBehind: isRedisBehind(inquiry, due),
     changedSchedule: isOfOneSchedule(inquiry, due),
   });
 }
@@ -44,9 +44,9 @@ export function checkIntervalRuns(inquiry: Inquiry): void {
   const { history } = inquiry;
 
   for (const call of history.calls) {
-    const span = { from: call.at - 2 * call.life.period - 1_000, to: call.at + REACTION_MS };
+    const span = { from: call.at - 2 * call.life.period - 1_000, to: call.at + 1_000 };
     const hasRun = history.runs.some((run) => run.due !== undefined && meets(run, span));
-    if (hasRun || !isAllWell(inquiry, call, span.from)) continue;
+    if (hasRun || !isAllWell(inquiry, call.life, span)) continue;
 
     inquiry.report('keeps running', 'an interval does not run', `${call.life.name} at ${call.at.toFixed(0)}`, {
       redisFallsBehind: meets(span, { from: history.setBackAt, to: history.setBackAt + call.life.period }),
@@ -67,9 +67,9 @@ export function checkIntervalRuns(inquiry: Inquiry): void {
 }
 
 /** Whether the caller was up for the whole time, and no replica that could have claimed a tick had any trouble. */
-function isAllWell(inquiry: Inquiry, { life, at }: Call, from: number): boolean {
+function isAllWell(inquiry: Inquiry, life: Life, span: Span): boolean {
   const { history } = inquiry;
-  const span = { from, to: at + REACTION_MS };
+  const { from } = span;
   if (life.from > from || span.to > history.calm.to || !inquiry.isLockFree(span)) return false;
 
   const present = history.lives.filter((each) => meets({ from: each.from, to: each.endedAt }, span));
