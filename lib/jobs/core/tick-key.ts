@@ -83,16 +83,22 @@ async function tryKey(
   const { label, target, release, signal } = job.lock;
   const options = { ...DEFAULT_OPTIONS, ...hold, label, target, release, signal, metadata: `tick ${due}` };
 
-  try {
-    return { lock: await engine.acquire([key], { ...options, wait: 0, reentry: 'wait' }) };
-  } catch (error) {
-    if (!(error instanceof LockNotAcquiredError)) throw error;
-  }
+  const attempt = async (): Promise<KeyOutcome | undefined> => {
+    try {
+      return { lock: await engine.acquire([key], { ...options, wait: 0, reentry: 'wait' }) };
+    } catch (error) {
+      if (!(error instanceof LockNotAcquiredError)) throw error;
+    }
 
-  const holder = await engine.inspect(key);
-  if (holder !== null) return { holder };
+    const holder = await engine.inspect(key);
+    return holder === null ? undefined : { holder };
+  };
 
-  // The holder has withdrawn, because it got no reply in time. This counts as a failure, so the caller tries again.
+  // The key may expire between the two commands. That is not an outage, so a second attempt follows at once.
+  const outcome = (await attempt()) ?? (await attempt());
+  if (outcome !== undefined) return outcome;
+
+  // The holders withdraw, because they get no reply in time. This counts as a failure, so the caller tries again.
   throw new LockBackendError(`Could not claim "${key}": Redis has not settled who has it.`, { key });
 }
 
