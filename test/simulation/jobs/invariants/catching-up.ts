@@ -31,7 +31,7 @@ export function checkMadeUp(inquiry: Inquiry, due: number): void {
   if (second !== undefined) {
     inquiry.report('made up for', 'a start without a run is not', describeChance(due, second), {
       ...limitsOfChance(inquiry, due, second),
-      outageWithoutCatchUp: catchUp === 0 && hasOutage(inquiry, start.life, { from: start.at, to: second.from }),
+      outageWithoutCatchUp: catchUp === 0 && hasOutage(inquiry, start.life, { from: due - spread, to: second.from }),
     });
   }
 }
@@ -69,6 +69,7 @@ function limitsOfChance(inquiry: Inquiry, due: number, chance: Chance): Excuses 
   return {
     releasedByForce: history.forcedReleases.some((release) => inRecord.some((run) => meets(run, release))),
     noRecord: isUnknown || inquiry.losesData(starts[0]?.at ?? Infinity, chance.to),
+    splitClaim: inquiry.hasSplitClaim(due),
     wrongClock: inquiry.isPassedEarly(due),
     redisFallsBehind: isRedisBehind(inquiry, due),
     changedSchedule: isOfOneSchedule(inquiry, due),
@@ -84,7 +85,8 @@ export function isRedisBehind({ history, plan, tolerance, spread }: Inquiry, due
   // If all replicas are ahead, a tick that is entered late agrees with Redis. The next one then looks like such a fall.
   const areAllAhead = plan.skews.every((skew) => skew > tolerance);
   const agreeing = history.writes.filter(({ at, mark = Infinity }) => areAllAhead && mark <= at + tolerance);
-  return followsClosely(history.setBackAt) || agreeing.some(({ at }) => followsClosely(at));
+  const firstRefusal = history.reports.find(({ reason, at }) => reason === 'clock' && at >= history.setBackAt);
+  return followsClosely(firstRefusal?.at ?? Infinity) || agreeing.some(({ at }) => followsClosely(at));
 }
 
 /** A time within `span` and before the next tick, in which one of the replicas and Redis worked and the lock was free. */

@@ -1,7 +1,7 @@
 import type { Violation } from '../../watched.js';
 import { meets, type History, type Life, type Run, type Span, type Start, type Write } from '../history.js';
 import { isSameRun } from '../job-servers.js';
-import { spreadOf, toleranceOf, type Plan } from '../plan.js';
+import { spreadOf, toleranceOf, ttlOf, type Plan } from '../plan.js';
 import type { Limit } from './limits.js';
 
 export interface JobViolation extends Violation {
@@ -73,10 +73,12 @@ export class Inquiry {
     return this.history.writes.some((write) => isOld(write) && from <= write.at && write.at <= to);
   }
 
+  /** A replica of version 0.3.0 counts until it has ended, and its last run is closed. */
   hasOldReplica(span: Span): boolean {
-    return this.history.lives.some(
-      ({ version, from, endedAt }) => version === '0.3.0' && meets({ from, to: endedAt }, span),
-    );
+    const { lives, starts } = this.history;
+    const processes = lives.filter((life) => isOld({ life })).map(({ from, endedAt }) => ({ from, to: endedAt }));
+    const runs = starts.filter(isOld).map((start) => ({ from: start.at, to: this.#replacedAt(start) }));
+    return [...processes, ...runs].some((each) => meets(each, span));
   }
 
   /** Whether a write in this time has only reached a minority of a quorum. */
@@ -126,6 +128,12 @@ export class Inquiry {
     return this.history.writes.find((write) => isSameRun(run, write.run) && write.run?.state !== 'running');
   }
 
+  /** When the record stopped showing the run as running. */
+  #replacedAt({ at, run }: Start): number {
+    const isOpenIn = (write: Write): boolean => isSameRun(run, write.run) && write.run?.state === 'running';
+    return this.history.writes.find((write) => write.at > at && !isOpenIn(write))?.at ?? Infinity;
+  }
+
   /** When an operator removed the lock of this run. */
   forcedAt({ start }: Run): number | undefined {
     return (
@@ -135,11 +143,35 @@ export class Inquiry {
     );
   }
 
+  /** When the run got its lock. */
+  lockedAt({ start, from }: Run): number {
+    return this.history.holds.find(({ value }) => start && value.includes(start.run.owner))?.from ?? from - REACTION_MS;
+  }
+
   /** Whether the lock of the run was taken away before this time, without the end of its lease. */
   isRobbed(run: Run, before: number): boolean {
-    const lockedAt = this.history.holds.find(({ value }) => run.start && value.includes(run.start.run.owner))?.from;
-    const from = lockedAt ?? run.from - REACTION_MS;
-    return this.losesData(from, before) || (this.forcedAt(run) ?? Infinity) <= before;
+    return this.losesData(this.lockedAt(run), before) || (this.forcedAt(run) ?? Infinity) <= before;
+  }
+
+  /** Whether the run was closed by another replica, whose own lock may have been taken away within its lease. */
+  isClosedByFormerHolder(run: Run): boolean {
+    const end = run.start && this.endOf(run.start);
+    if (end === undefined || end.life === run.life) return false;
+
+    const from = end.at - ttlOf(this.plan.options) - this.commandsMs;
+    const to = this.lockedAt(run);
+    const isForced = this.history.holds.some(({ forcedAt = Infinity }) => from <= forcedAt && forcedAt <= to);
+    return isForced || this.losesData(from, to);
+  }
+
+  /** Whether a replica has given up the tick for an outage, although only a minority of a quorum did not respond. */
+  hasSplitClaim(due: number): boolean {
+    const { reports, serverOutages, calls } = this.history;
+    const hasRivals = calls.filter((call) => call.due === due).length > 1;
+
+    const failures = reports.filter((report) => report.due === due && report.reason === 'backend');
+    const spans = failures.map(({ at }) => ({ from: due - this.spread, to: at }));
+    return hasRivals && serverOutages.some((outage) => spans.some((span) => meets(outage, span)));
   }
 }
 

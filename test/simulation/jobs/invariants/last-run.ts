@@ -31,6 +31,9 @@ export function checkLastRun(inquiry: Inquiry, look: Look): void {
     // The holder learns of the loss of its lock later than Redis.
     const lastSeen = Math.min(endedAt, look.to);
     const isUnrecorded = !inquiry.couldWrite(run.life, lastSeen) || inquiry.isRobbed(run, look.to);
-    report(`${said.state}, but it is not`, { unrecordedEnd: said.state === 'interrupted' && isUnrecorded });
+    report(`${said.state}, but it is not`, {
+      unrecordedEnd: said.state === 'interrupted' && isUnrecorded,
+      closedByFormerHolder: said.state === 'interrupted' && inquiry.isClosedByFormerHolder(run),
+    });
   }
 }

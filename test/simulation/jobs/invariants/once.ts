@@ -12,14 +12,12 @@ export function checkOnce(inquiry: Inquiry, again: Run): void {
 
   const report = (kind: string, excuses: Excuses = {}): void =>
     inquiry.report('once', kind, `${describeRun(last)}, and ${describeRun(again)}`, {
-      twiceAfterDataLoss: inquiry.losesData(
-        Math.min(...[first, again].map((run) => run.start?.at ?? run.from)),
-        again.from,
-      ),
+      twiceAfterDataLoss: inquiry.losesData(Math.min(inquiry.lockedAt(first), inquiry.lockedAt(again)), again.from),
       twiceAfterEarlyRun:
         earlier.some(({ life }) => life.skew > inquiry.tolerance) && inquiry.isPassedEarly(first.due ?? 0),
       faultsOfOldVersion: hasOldFault(inquiry, last, again),
       unnoticedLoss: inquiry.isRobbed(again, again.from),
+      closedByFormerHolder: inquiry.repeats && inquiry.isClosedByFormerHolder(last),
       ...excuses,
     });
   if (!inquiry.repeats) return report('two runs');

@@ -15,6 +15,8 @@ export function checkReportsOfTick(inquiry: Inquiry, due: number): void {
     const excuses: Excuses = {
       ...limitsOfRecord(inquiry, due),
       reportWithoutRecord: isWithoutRecord(miss) && hasCause(inquiry, miss),
+      splitClaim: miss.reason === 'backend' && inquiry.hasSplitClaim(due),
+      reportOfForgottenDate: isOfOvertakenDate(inquiry, miss) && laterTicksBefore(inquiry, miss) >= 8,
       reportOfOvertakenDate: misses.some((each) => isOfOvertakenDate(inquiry, each)) && !hasRun,
     };
     if (hasRun) inquiry.report('no false report', `a tick that runs is missed: ${miss.reason}`, what, excuses);
@@ -60,7 +62,9 @@ export function checkReportOfRun(inquiry: Inquiry, run: Run): void {
     const endedAt = run.lost?.at ?? run.to;
     const isUnrecorded = !inquiry.couldWrite(life, endedAt) || inquiry.isRobbed(run, endedAt + inquiry.commandsMs);
     const unrecordedEnd = outcome === 'interrupted' && isUnrecorded;
-    inquiry.report('no false report', `a run is reported as ${outcome}`, what, { ...limits, unrecordedEnd });
+    const closedByFormerHolder = outcome === 'interrupted' && inquiry.isClosedByFormerHolder(run);
+    const excuses = { ...limits, unrecordedEnd, closedByFormerHolder };
+    inquiry.report('no false report', `a run is reported as ${outcome}`, what, excuses);
   }
 }
 
@@ -112,6 +116,10 @@ function isOfOvertakenDate({ plan, history }: Inquiry, { reason, due, at }: Repo
   const hasDates = plan.scheduler === 'date' || plan.scheduler === 'recipe';
   const isOvertaken = history.writes.some((write) => write.at <= at && (write.mark ?? -Infinity) > due);
   return hasDates && reason === 'late' && isOvertaken;
+}
+
+function laterTicksBefore({ history }: Inquiry, { due, at }: Report): number {
+  return history.starts.filter((start) => start.at <= at && start.run.due > due).length;
 }
 
 /** An event with `down` "also stands for the ticks after it, up to the next one that has an event". */
