@@ -196,6 +196,18 @@ describe("a run with 'repeat'", () => {
   });
 });
 
+it('the retries for the end of a run do not pile up during a long outage', async () => {
+  const fleet = await startAtNight({ schedule: nightly() });
+  fleet.blockNextRun();
+  await pass(HOUR);
+  fleet.replicas[0]!.app.get(LockTestControl).fail();
+
+  await pass(60_000);
+  const timers = jest.getTimerCount();
+  await pass(60_000);
+  expect(jest.getTimerCount()).toBeLessThanOrEqual(timers);
+});
+
 describe('a Date that comes after a later one', () => {
   async function runOutOfOrder(options: object) {
     const fleet = await new Fleet(testingModules()).start(1);

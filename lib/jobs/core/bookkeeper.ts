@@ -19,6 +19,14 @@ const KEPT_RECEIPTS = 8;
 /** How long work goes on in the background at least. There is a limit, because such work could pile up for ever. */
 const BACKGROUND_MS = 3_600_000;
 
+/** An entry with reports that Redis may or may not have accepted. */
+interface Doubt {
+  readonly receipt: string;
+  /** The version that the entry was to replace. */
+  readonly base: number;
+  readonly reports: readonly Report[];
+}
+
 export interface BookkeeperInit {
   readonly records: StoredRecords;
   readonly reporter: JobReporter;
@@ -36,6 +44,8 @@ export interface BookkeeperInit {
 export class Bookkeeper {
   /** How runs of this process have ended, by their IDs, for as long as the record may not show it. */
   readonly #unenteredEnds = new Map<string, RunEnd>();
+  /** By the name of the job. A job is here for as long as its doubts are being settled. */
+  readonly #doubts = new Map<string, Set<Doubt>>();
   readonly #unfinished = new WaitGroup();
   readonly #closed = new CancellationToken();
 
@@ -69,7 +79,7 @@ export class Bookkeeper {
     } finally {
       // Even a refused write may have been accepted before: the connection resends a command whose reply it has lost.
       if (written !== undefined) reporter.reportAll(job, reports);
-      else void this.#inBackground(job, () => this.#findReceipt(job, receipt, entry.record.version, reports));
+      else this.#addDoubt(job, { receipt, base: entry.record.version, reports });
     }
   }
 
@@ -116,18 +126,39 @@ export class Bookkeeper {
     this.init.reporter.recordWritten(job);
   }
 
-  /** @param base - the version that the entry was to replace. */
-  async #findReceipt(job: Job, receipt: string, base: number, reports: readonly Report[]): Promise<void> {
+  /** One loop settles all doubts of a job, because each retry during an outage may add one. */
+  #addDoubt(job: Job, doubt: Doubt): void {
+    const isSettling = this.#doubts.has(job.name);
+    const doubts = this.#doubts.get(job.name) ?? new Set();
+    this.#doubts.set(job.name, doubts.add(doubt));
+    if (isSettling) return;
+
+    const forget = (): void => {
+      if (this.#doubts.get(job.name) === doubts) this.#doubts.delete(job.name);
+    };
+    const settleAll = async (): Promise<void> => {
+      while (doubts.size > 0) await this.#settle(job, doubts);
+      forget();
+    };
+    void this.#inBackground(job, settleAll).then(forget);
+  }
+
+  /** Reads the record once, and removes the doubts that it settles. */
+  async #settle(job: Job, doubts: Set<Doubt>): Promise<void> {
     const { records, reporter } = this.init;
+    const beforeRead = [...doubts];
+    const { record } = await records.read(job.name);
 
-    for (;;) {
-      const { record } = await records.read(job.name);
-      if (record.receipts?.includes(receipt) === true) return reporter.reportAll(job, reports);
-      if (record.version > base) return;
-
-      // The entry may still be on its way. After any other write, Redis refuses it.
-      if ((await records.tryReplace(job.name, record)) !== undefined) return;
+    for (const doubt of beforeRead) {
+      const wasAccepted = record.receipts?.includes(doubt.receipt) === true;
+      if (wasAccepted) reporter.reportAll(job, doubt.reports);
+      if (wasAccepted || record.version > doubt.base) doubts.delete(doubt);
     }
+
+    // The other entries may still be on their way. After any other write, Redis refuses them.
+    const open = beforeRead.filter((doubt) => doubts.has(doubt));
+    if (open.length === 0 || (await records.tryReplace(job.name, record)) === undefined) return;
+    for (const doubt of open) doubts.delete(doubt);
   }
 
   /** Never rejects. The ticks themselves report an outage. */
