@@ -200,12 +200,17 @@ it('the retries for the end of a run do not pile up during a long outage', async
   const fleet = await startAtNight({ schedule: nightly() });
   fleet.blockNextRun();
   await pass(HOUR);
-  fleet.replicas[0]!.app.get(LockTestControl).fail();
+  const control = fleet.replicas[0]!.app.get(LockTestControl);
+  control.fail();
 
   await pass(60_000);
   const timers = jest.getTimerCount();
   await pass(60_000);
   expect(jest.getTimerCount()).toBeLessThanOrEqual(timers);
+
+  control.recover();
+  await pass(60_000);
+  expect(fleet.outcomes).toEqual(['interrupted']);
 });
 
 describe('a Date that comes after a later one', () => {
