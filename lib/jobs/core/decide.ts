@@ -53,7 +53,7 @@ export function decide(job: Job, view: View, call: CallState): Step {
     if (idOf(run) === call.ownRunId) return { do: 'begin' };
 
     // Whether a run is repeated depends on how it has ended, and only its owner knows that.
-    const until = job.repeatsInterrupted ? lockedAt + LAST_WORD_MS : now;
+    const until = job.repeatsInterrupted ? lockedAt + lastWordOf(job) : now;
     return now < until ? { do: 'wait', until } : { do: 'close', run };
   }
 
@@ -148,6 +148,11 @@ export function closedSkip({ name }: Job): Skip {
 }
 
 // Times
+
+/** The call waits under the lock of the job. If that reached its `maxHold` first, no call could ever close the run. */
+function lastWordOf({ lock: { maxHold = Infinity } }: Job): number {
+  return Math.min(LAST_WORD_MS, maxHold / 2);
+}
 
 /** A tick does not begin after this time. The tick of a timer is due when it is claimed, so it is never late. */
 export function latestStartOf(job: Job, tick: Tick): number {

@@ -152,6 +152,11 @@ describe('a run in the record, for a call that holds the lock,', () => {
   )('%s', (_, row) => check(...row));
 });
 
+it('a call closes a dead run before its own lock reaches a short maxHold', () => {
+  const job = { ...REPEAT, lock: { ...jobWith().lock, maxHold: 400 } };
+  expect(stepOf(['', job, endedBy(undefined), { ...LOCKED, now: T + 200 }, ''])).toBe('close');
+});
+
 describe('a call by hand', () => {
   it.each(
     table([
