@@ -35,10 +35,11 @@ async function takeSteps(
   stop: CancellationToken,
 ): Promise<Tick | undefined> {
   const { books, clock } = context;
+  const scheduleToWatch = (): KnownSchedule | undefined => (stop.aborted ? undefined : activeSchedule());
 
-  while (!stop.aborted && activeSchedule() !== undefined) {
+  while (scheduleToWatch() !== undefined) {
     const view = await books.read(job);
-    const schedule = stop.aborted ? undefined : activeSchedule();
+    const schedule = scheduleToWatch();
     if (schedule === undefined) break;
 
     const step = decideAtStart(job, view, { schedule, now: clock.epoch(), catchesUpAt });

@@ -19,6 +19,11 @@ export type StartStep =
   | { readonly do: 'wait for the run' }
   | { readonly do: 'nothing' };
 
+interface MissedTicks {
+  readonly first: number;
+  readonly last: Tick;
+}
+
 export function decideAtStart(job: Job, view: View, { schedule, now, catchesUpAt }: StartState): StartStep {
   const { record } = view;
   const call = (due: number): StartStep => ({ do: 'call', tick: { due, calledAt: now, schedule } });
@@ -43,7 +48,7 @@ export function decideAtStart(job: Job, view: View, { schedule, now, catchesUpAt
   if (record.run?.state === 'running') return { do: 'wait for the run' };
   if (isOverdue) {
     const due = latestOwed ?? firstExpected;
-    return reportMissedTicks(job, view, firstExpected, { due, calledAt: due, schedule }, now);
+    return reportMissedTicks(job, view, { first: firstExpected, last: { due, calledAt: due, schedule } }, now);
   }
 
   // 4. The timer of this replica has begun anew, so it would be late for the next tick.
@@ -51,7 +56,7 @@ export function decideAtStart(job: Job, view: View, { schedule, now, catchesUpAt
 }
 
 /** A miss is final. So it waits for replicas that may still run the tick, because their clocks are behind. */
-function reportMissedTicks(job: Job, view: View, first: number, last: Tick, now: number): StartStep {
+function reportMissedTicks(job: Job, view: View, { first, last }: MissedTicks, now: number): StartStep {
   const isOfTimer = last.schedule.kind === 'timer';
   const timeLeft = isOfTimer
     ? last.due + MIN_TOLERANCE_MS - now
