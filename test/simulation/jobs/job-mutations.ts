@@ -72,6 +72,7 @@ export const JOB_MUTATIONS = mutations([], {
     replace: 'progress }',
     weather: 'jobs that are released by force',
     worlds: 3_000,
+    firstSeed: 696,
   },
   'jobs: the record is written without comparing': {
     invariant: 'counted once',
@@ -122,6 +123,7 @@ export const JOB_MUTATIONS = mutations([], {
     replace: "this.#finish('crashed')",
     weather: 'jobs that catch up',
     worlds: 3_000,
+    firstSeed: 694,
   },
   'jobs: a replica does not repeat its own run': {
     invariant: 'made up for',
@@ -130,6 +132,7 @@ export const JOB_MUTATIONS = mutations([], {
     replace: 'if (!mayRepeat || job.catchUp > 0) return result;',
     weather: 'jobs that catch up',
     worlds: 3_000,
+    firstSeed: 3808,
   },
   'jobs: catchUp does not outlast a run': {
     invariant: 'made up for',
@@ -156,6 +159,7 @@ export const JOB_MUTATIONS = mutations([], {
     replace: 'if (withheld?.due === 0) onTick(',
     weather: 'jobs that catch up',
     worlds: 3_000,
+    firstSeed: 1954,
   },
   'jobs: a clock of Redis that was set back counts as right': {
     invariant: 'keeps running',
@@ -172,6 +176,7 @@ export const JOB_MUTATIONS = mutations([], {
     replace: "  if (job.catchUp === 0) return { holder: 'another replica', tick };\n  // A key that outlasts",
     weather: 'jobs whose schedule changes',
     worlds: 3_000,
+    firstSeed: 157,
   },
   'jobs: the mark of version 0.3.0 is not read': {
     invariant: 'once',

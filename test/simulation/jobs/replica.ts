@@ -114,6 +114,7 @@ export class Replica {
     // The real store waits for the replies to its last commands.
     await this.process.sleep(4 * stage.plan.latency);
     for (const link of this.links) link.quit(() => undefined);
+    this.life.hasShutDown = true;
   }
 
   die(): void {

@@ -61,7 +61,7 @@ export function checkRepeated(inquiry: Inquiry, due: number): void {
 
 function limitsOfChance(inquiry: Inquiry, due: number, chance: Chance): Excuses {
   const { history, spread } = inquiry;
-  const starts = history.starts.filter(({ run, at }) => run.due === due && at < chance.from);
+  const starts = history.starts.filter(({ run, at }) => run.due === due && at < chance.to);
   const inRecord = starts.map((start) => ({ from: start.at, to: inquiry.endOf(start)?.at ?? Infinity }));
 
   // A replica that is called for the tick needs no record to know of it.

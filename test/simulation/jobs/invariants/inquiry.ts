@@ -55,8 +55,7 @@ export class Inquiry {
 
   /** Whether the process was able to enter something at that time. */
   couldWrite(life: Life, at: number): boolean {
-    const isShuttingDown = life.to <= at && life.to < life.endedAt;
-    const to = isShuttingDown ? Math.min(at + this.commandsMs, life.endedAt) : at + this.commandsMs;
+    const to = life.hasShutDown === true ? Math.min(at + this.commandsMs, life.endedAt) : at + this.commandsMs;
     return this.works(life, { from: at, to });
   }
 
