@@ -90,8 +90,8 @@ export const JOB_MUTATIONS = mutations([], {
   'jobs: a write without a reply is forgotten': {
     invariant: 'reported',
     file: `${CORE}/bookkeeper.ts`,
-    find: '=== true) return reporter.reportAll(job, reports);',
-    replace: '=== true) return;',
+    find: 'if (wasAccepted) reporter.reportAll(job, doubt.reports);',
+    replace: '',
     firstSeed: 30,
   },
   'jobs: the ticks that the mark passes are not reported': {

@@ -96,7 +96,7 @@ export class JobServers {
 
     const { tick, next, run } = JSON.parse(text) as StoredFields;
     const write: Write = {
-      ...{ at: now, life, servers: new Set([index]) },
+      ...{ at: now, life, version: Number(version), servers: new Set([index]) },
       mark: tick === undefined ? undefined : tick - FIRST_TICK,
       next: next === undefined ? undefined : next - FIRST_TICK,
       run: run && sinceFirstTick(run),

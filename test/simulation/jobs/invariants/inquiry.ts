@@ -80,11 +80,16 @@ export class Inquiry {
     return [...processes, ...runs].some((each) => meets(each, span));
   }
 
-  /** Whether a write in this time has only reached a minority of a quorum. */
-  hasMinorityWrite({ from, to }: Span): boolean {
-    return this.history.writes.some(
-      ({ at, servers }) => servers.size < this.plan.servers / 2 && from <= at && at <= to,
-    );
+  /** Whether a write that has only reached a minority of a quorum could be read in this time. */
+  hasMinorityWrite(span: Span): boolean {
+    const { writes } = this.history;
+    const hasMajority = ({ servers }: Write): boolean => servers.size > this.plan.servers / 2;
+
+    return writes.some((write) => {
+      if (hasMajority(write)) return false;
+      const replacement = writes.find((later) => later.version > write.version && hasMajority(later));
+      return meets({ from: write.at, to: Math.max(write.at, replacement?.at ?? Infinity) }, span);
+    });
   }
 
   // Clocks

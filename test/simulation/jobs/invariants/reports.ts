@@ -1,5 +1,5 @@
 // Each tick and each run is reported once, and as what it was.
-import { meets, type Report, type Run, type Write } from '../history.js';
+import type { Report, Run, Write } from '../history.js';
 import { describeRun, isCutOffByShutdown, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
 
 /** "A tick that does not run is reported once, and a tick that runs is not." For calendars. */
@@ -76,10 +76,14 @@ export function outcomeOf(run: Run): 'succeeded' | 'failed' | 'interrupted' {
 /** The limits of each report that depends on the record. */
 function limitsOfRecord(inquiry: Inquiry, due: number): Excuses {
   const span = inquiry.timeOf(due);
-  const passedAt = inquiry.history.writes.find(({ mark = -Infinity }) => mark >= due)?.at ?? Infinity;
-  const runs = inquiry.history.runs.filter((run) => meets(run, { ...span, from: Math.min(span.from, passedAt) }));
+  const { writes } = inquiry.history;
+
+  // After a loss of data, the end of an earlier run brings back the record that this run has known.
+  const passedAt = writes.find(({ mark = -Infinity }) => mark >= due)?.at ?? Infinity;
+  const lastBefore = writes.findLast(({ at, mark }) => at < passedAt && mark !== undefined)?.at ?? passedAt;
+  const rewoundAt = writes.findLast(({ at, mark = Infinity }) => at > passedAt && mark < due)?.at ?? -Infinity;
   return {
-    reportAfterDataLoss: [span, ...runs].some(({ from, to }) => inquiry.losesData(from, to)),
+    reportAfterDataLoss: inquiry.losesData(span.from, span.to) || inquiry.losesData(lastBefore, rewoundAt),
     reportOnQuorum: inquiry.hasMinorityWrite(span),
     besideOldVersion: inquiry.hasOldReplica(span),
     wrongClock: inquiry.isPassedEarly(due),
