@@ -78,13 +78,13 @@ function limitsOfRecord(inquiry: Inquiry, due: number): Excuses {
   const span = inquiry.timeOf(due);
   const { writes } = inquiry.history;
 
-  // After a loss of data, the end of an earlier run brings back the record that this run has known.
+  // On a server that has lost or missed the later entries, the end of a run brings back the record of its start.
   const passedAt = writes.find(({ mark = -Infinity }) => mark >= due)?.at ?? Infinity;
   const lastBefore = writes.findLast(({ at, mark }) => at < passedAt && mark !== undefined)?.at ?? passedAt;
   const rewoundAt = writes.findLast(({ at, mark = Infinity }) => at > passedAt && mark < due)?.at ?? -Infinity;
   return {
     reportAfterDataLoss: inquiry.losesData(span.from, span.to) || inquiry.losesData(lastBefore, rewoundAt),
-    reportOnQuorum: inquiry.hasMinorityWrite(span),
+    reportOnQuorum: inquiry.hasMinorityWrite({ from: span.from, to: Math.max(span.to, rewoundAt) }),
     besideOldVersion: inquiry.hasOldReplica(span),
     wrongClock: inquiry.isPassedEarly(due),
   };
