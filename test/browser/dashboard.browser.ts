@@ -260,7 +260,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
         inAnHour,
       ]);
       expect(await cellsOf('export')).toEqual([lastRun, 'Succeeded', '1.5 s', 'worker-1, pid 7', overdue]);
-      await jobs().getByText('2 jobs, 1 overdue').waitFor();
+      await jobs().getByText('3 jobs, 1 overdue').waitFor();
       await page.getByText('Missed tick: the scheduler called the job too late').waitFor();
       expect(await violationsInBothColours(page)).toEqual([]);
 

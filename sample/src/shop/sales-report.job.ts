@@ -9,7 +9,7 @@ export class SalesReportJob {
 
   /** One process prints each report. If it dies in the middle, another one prints the report again. */
   @Cron('*/10 * * * * *')
-  @OnOneReplica('sales-report', { catchUp: '1m', onInterrupted: 'repeat' })
+  @OnOneReplica('sales-report', { catchUp: '1m', onInterrupted: 'repeat', ttl: '3s' })
   async print(): Promise<void> {
     await this.printer.print();
   }
