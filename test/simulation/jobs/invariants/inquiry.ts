@@ -63,6 +63,15 @@ export class Inquiry {
     return this.history.dataLosses.some((at) => from <= at && at <= to);
   }
 
+  /** Whether Redis loses its data in this time, or a run from before a loss puts its old record back. */
+  forgets(from: number, to: number): boolean {
+    const { writes, starts } = this.history;
+    const isFromBeforeLoss = ({ run, at }: Write): boolean =>
+      starts.some((start) => isSameRun(start.run, run) && this.losesData(start.at, at));
+
+    return this.losesData(from, to) || writes.filter(({ at }) => from < at && at < to).some(isFromBeforeLoss);
+  }
+
   /** Holders that only read the record do not count. */
   isLockFree(span: Span): boolean {
     return !this.history.holds.some((hold) => hold.to - hold.from > 2 * this.commandsMs && meets(hold, span));

@@ -32,7 +32,7 @@ export function checkTimerGaps(inquiry: Inquiry): void {
     if (run.from - earliest >= Math.min(minHoldOf(before), minHoldOf(run)) - inquiry.commandsMs) continue;
 
     inquiry.report('once', 'two ticks of a timer within minHold', `${describeRun(before)}, and ${describeRun(run)}`, {
-      twiceAfterDataLoss: inquiry.losesData(earliest, run.from),
+      twiceAfterDataLoss: inquiry.forgets(earliest, run.from),
       wrongClock: earliest <= history.setBackAt && history.setBackAt <= run.from,
       faultsOfOldVersion: isOld(before) || isOld(run),
     });
