@@ -63,11 +63,12 @@ function limitsOfChance(inquiry: Inquiry, due: number, chance: Chance): Excuses 
   const { history, spread } = inquiry;
   const starts = history.starts.filter(({ run, at }) => run.due === due && at < chance.to);
   const inRecord = starts.map((start) => ({ from: start.at, to: inquiry.endOf(start)?.at ?? Infinity }));
+  const isStopped = history.forcedReleases.some((release) => inRecord.some((run) => meets(run, release)));
 
   // A replica that is called for the tick needs no record to know of it.
   const isUnknown = !wasCalled(due, chance.life) && !isKnownToRecord(inquiry, due, chance.to);
   return {
-    releasedByForce: history.forcedReleases.some((release) => inRecord.some((run) => meets(run, release))),
+    releasedByForce: isStopped || inquiry.runsOf(due).some(({ lost }) => lost?.reason === 'forced'),
     noRecord: isUnknown || inquiry.losesData(starts[0]?.at ?? Infinity, chance.to),
     splitClaim: inquiry.hasSplitClaim(due),
     wrongClock: inquiry.isPassedEarly(due),

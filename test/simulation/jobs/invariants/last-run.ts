@@ -20,7 +20,7 @@ export function checkLastRun(inquiry: Inquiry, look: Look): void {
   if (latest !== undefined && (start?.at ?? -Infinity) < latest.at) report('an older run');
 
   const run = start && history.runs.find((each) => each.start === start);
-  if (run === undefined || said === null) return;
+  if (start === undefined || run === undefined || said === null) return;
 
   const endedAt = run.lost?.at ?? run.to;
   const isTrue = endedAt <= look.to && said.state === outcomeOf(run);
@@ -30,9 +30,12 @@ export function checkLastRun(inquiry: Inquiry, look: Look): void {
   } else if (!isTrue) {
     // The holder learns of the loss of its lock later than Redis.
     const lastSeen = Math.min(endedAt, look.to);
+    const isInProgress = (inquiry.endOf(start)?.at ?? Infinity) >= look.from;
     const isUnrecorded = !inquiry.couldWrite(run.life, lastSeen) || inquiry.isRobbed(run, look.to);
     report(`${said.state}, but it is not`, {
       unrecordedEnd: said.state === 'interrupted' && isUnrecorded,
+      lockOutOfSight:
+        said.state === 'interrupted' && isInProgress && history.serverOutages.some((each) => meets(each, look)),
       closedByFormerHolder: said.state === 'interrupted' && inquiry.isClosedByFormerHolder(run),
     });
   }

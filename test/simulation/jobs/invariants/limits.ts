@@ -28,6 +28,7 @@ export const LIMITS = {
   splitClaim:
     'On a quorum, replicas that claim a tick together may split the servers while one of them does not respond.',
   unrecordedEnd: 'A run whose end Redis has not recorded counts as interrupted.',
+  lockOutOfSight: 'On a quorum, so may a run in progress while a server does not respond.',
   unknownTicks: 'The ticks between two Dates are unknown, and so are those before a job has its record.',
   startWithoutRun:
     'If Redis records the start of a run, and the process dies, is paused, or loses Redis or its lock at that moment, the tick counts as interrupted although the job never began.',
