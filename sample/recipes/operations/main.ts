@@ -21,7 +21,8 @@ export async function show(redisUrl: string, say: (line: string) => void): Promi
     for (const info of await stuck.find('export:')) {
       const [host, pid] = info.owner.split(':');
       say(`${info.key}: held by ${info.metadata} on ${host}, process ${pid}; ${info.waiting} waits`);
-      say((await stuck.release(info)) ? 'released by force' : 'the lock has another holder by now');
+      say('the operator releases it by force');
+      if (!(await stuck.release(info))) say('the lock has another holder by now');
     }
     await Promise.all([first, second]);
     await lock.release();
