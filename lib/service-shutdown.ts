@@ -63,7 +63,7 @@ export class ServiceShutdown {
     const { leaders, jobs, engine } = this.#parts;
 
     leaders.close();
-    jobs.runner.startDraining();
+    jobs.startDraining();
     engine.shutdown.startDraining();
   }
 
@@ -89,7 +89,7 @@ export class ServiceShutdown {
     const { leaders, jobs, engine, store, events } = this.#parts;
 
     leaders.close();
-    jobs.runner.startDraining();
+    jobs.startDraining();
     await engine.shutdown.close();
     await jobs.runner.close();
     await store.close();

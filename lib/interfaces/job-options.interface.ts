@@ -1,9 +1,9 @@
-import type { InputOf } from './duration.interface.js';
+import type { Duration, InputOf } from './duration.interface.js';
 import type { LockOptions } from './lock-options.interface.js';
 import type { WithLockOptions } from './with-lock-options.interface.js';
 
 /**
- * The options that `@OnOneReplica()` and `runOnce()` have in common.
+ * The options that `@OnOneReplica()`, `addJob()` and `runOnce()` have in common.
  *
  * @publicApi
  */
@@ -44,6 +44,14 @@ export interface JobOptions {
    * @default 5_000, or 30_000 with `'repeat'`; the `ttl` in the module's `defaults` if the app has set a longer one
    */
   ttl?: number;
+
+  /**
+   * Whether the record of a failed run has the message of its error, and not only the name. Everybody who can read Redis
+   * or the dashboard sees it, so leave this off if messages may contain secrets.
+   *
+   * @default false
+   */
+  recordErrorMessage?: boolean;
 }
 
 /**
@@ -81,6 +89,50 @@ export interface RunOnceOptions
    * since the last call with this name, the call is not a tick, and runs like a call by hand.
    */
   due: Date | CronJobLike;
+}
+
+/**
+ * The members of a `CronJob` that `addJob()` uses. Versions 3 and 4 of the package `cron` have them.
+ *
+ * @publicApi
+ */
+export interface AddableCronJob extends CronJobLike {
+  /** Adds a function that is called at each tick. */
+  addCallback(callback: () => Promise<void>): void;
+  /** Starts its timer, unless that is running. */
+  start(): void;
+  /** Stops its timer. */
+  stop(): unknown;
+}
+
+/**
+ * Options of `addJob()`. Times may be durations such as `'6h'`.
+ *
+ * @publicApi
+ */
+export type AddJobOptions = InputOf<Omit<RunOnceOptions, 'due' | 'signal'>>;
+
+/**
+ * Options of `runNow()`.
+ *
+ * @publicApi
+ */
+export interface RunNowOptions {
+  /**
+   * The tick to run again, which the job gets as `RunningJob.due`. The schedule does not change: a tick that is still
+   * owed also runs at its time.
+   *
+   * @default the time of the call
+   */
+  due?: Date | undefined;
+
+  /**
+   * How long to wait if the job is running.
+   *
+   * Milliseconds or a duration, or `Infinity`
+   * @default 500
+   */
+  wait?: Duration | undefined;
 }
 
 /**

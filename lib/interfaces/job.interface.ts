@@ -13,7 +13,7 @@
 export type JobSkipReason = 'elsewhere' | 'overlap' | 'backend' | 'late' | 'clock' | 'closed';
 
 /**
- * What `runOnce()` returns: the result of the function, or why this replica did not run it.
+ * What `runOnce()` and `runNow()` return: the result of the function, or why this replica did not run it.
  *
  * @publicApi
  */
@@ -52,4 +52,34 @@ export interface JobRun {
   readonly attempt: number;
   /** The replica, as in `LockInfo.owner`: `host:pid:instance#counter`. */
   readonly owner: string;
+  /**
+   * Why the run has failed or was interrupted, if that is known: the name of the error, such as `TypeError`. With the
+   * option `recordErrorMessage`, a colon and the message follow. It is one line of at most 200 characters.
+   */
+  readonly error?: string | undefined;
+}
+
+/**
+ * What a run of a job knows about itself. It comes from memory, so it is there even while Redis does not work.
+ *
+ * @publicApi
+ */
+export interface RunningJob {
+  /** The name of the job. */
+  readonly name: string;
+  /** The tick that the run belongs to. For a call by hand, the `due` of `runNow()`, or else the time of the call. */
+  readonly due: Date;
+  /** 1 for the first run of a tick, and one more for each repetition. */
+  readonly attempt: number;
+  /**
+   * - `schedule`: the run is on time.
+   * - `catch-up`: it makes up for a tick, because of `catchUp`, or repeats an interrupted run.
+   * - `hand`: your code has called the job, or `runNow()`.
+   */
+  readonly trigger: 'schedule' | 'catch-up' | 'hand';
+  /**
+   * Aborts when the shutdown begins, or the lock is lost. During a shutdown, a job that throws counts as interrupted,
+   * and one that returns has succeeded.
+   */
+  readonly signal: AbortSignal;
 }

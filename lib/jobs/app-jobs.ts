@@ -1,32 +1,61 @@
 import { types } from 'node:util';
 import type { Clock } from '../engine/time/clock.js';
-import { withCallContext } from '../errors/redis-lock-options.error.js';
-import type { CronJobLike, RunOnceOptionsInput } from '../interfaces/job-options.interface.js';
+import { printValue } from '../errors/print-value.js';
+import { RedisLockOptionsError, withCallContext } from '../errors/redis-lock-options.error.js';
+import type {
+  AddableCronJob,
+  AddJobOptions,
+  CronJobLike,
+  RunNowOptions,
+  RunOnceOptionsInput,
+} from '../interfaces/job-options.interface.js';
 import type { RunOnceResult } from '../interfaces/job.interface.js';
-import type { Lock } from '../interfaces/lock.interface.js';
-import { DATES, type Job, type KnownSchedule, type Tick } from './core/job.js';
+import { LockClosedError } from '../errors/lock-closed.error.js';
+import { AddedJob } from './added-job.js';
+import type { JobLog } from './core/job-log.interface.js';
+import { DATES, type Job, type JobOutcome, type KnownSchedule, type Tick } from './core/job.js';
+import type { JobBody } from './core/run.js';
 import type { JobRunner } from './core/runner.js';
 import type { StoredRecords } from './core/stored-records.js';
-import { checkRunOnceOptions, resolveJob, type CheckedJobOptions, type JobDefaults } from './job-options.js';
+import { checkAddedJob, checkRunNowOptions, checkRunOnceOptions, resolveJob } from './job-options.js';
+import type { CheckedJobOptions, HandCall, JobDefaults } from './job-options.js';
 import { CronFirings } from './schedules/cron-firings.js';
+import { TimeSlices } from './schedules/time-slices.js';
+
+/** The most jobs that an error names. */
+const MAX_NAMES = 20;
 
 export interface AppJobsInit {
   readonly runner: JobRunner;
   readonly clock: Clock;
+  readonly log: JobLog;
   readonly defaults: JobDefaults;
   /** The module's option, in milliseconds. */
   readonly catchUpDelay: number;
 }
 
-/** The jobs of one lock service. It turns what an app passes into jobs and ticks, which the runner then decides. */
+/** A job that `runNow()` can find by its name. */
+export interface KnownJob {
+  runByHand(call: HandCall): Promise<JobOutcome<unknown>>;
+}
+
+/**
+ * The jobs of one lock service. It turns what an app passes into jobs and ticks, which the runner then decides. The
+ * methods that `RedisLockService` has too are documented there. They get names that are valid keys.
+ */
 export class AppJobs {
   readonly runner: JobRunner;
   readonly records: StoredRecords;
+  /** The methods under `@OnOneReplica()`, and the jobs of `addJob()`. */
+  readonly #known = new Map<string, KnownJob>();
   readonly #firings = new CronFirings();
+  readonly #starts: TimeSlices;
+  #isClosing = false;
 
   constructor(private readonly init: AppJobsInit) {
     this.runner = init.runner;
     this.records = init.runner.records;
+    this.#starts = new TimeSlices(init.clock);
   }
 
   /** Adds the defaults to checked options. */
@@ -34,16 +63,53 @@ export class AppJobs {
     return resolveJob(name, options, this.init.defaults);
   }
 
-  /** As `RedisLockService.runOnce()`, for a checked name. */
-  async runOnce<T>(
-    name: string,
-    given: RunOnceOptionsInput,
-    fn: (lock: Lock) => T | PromiseLike<T>,
-  ): Promise<RunOnceResult<T>> {
-    const { due, ...options } = withCallContext('runOnce()', checkRunOnceOptions, given);
+  /** Of several methods with one name, the first counts. */
+  register(name: string, job: KnownJob): void {
+    if (!this.#known.has(name)) this.#known.set(name, job);
+  }
 
-    const outcome = await this.runner.run(this.define(name, options), this.#tickOf(name, due), (lock) => fn(lock));
-    return outcome.ran ? outcome : { ran: false, reason: outcome.reason };
+  async runOnce<T>(name: string, given: RunOnceOptionsInput, body: JobBody<T>): Promise<RunOnceResult<T>> {
+    const { due, ...options } = withCallContext('runOnce()', checkRunOnceOptions, given);
+    return resultOf(await this.runner.run(this.define(name, options), this.#tickOf(name, due), body));
+  }
+
+  async runNow(name: string, given: RunNowOptions): Promise<RunOnceResult<unknown>> {
+    const call = withCallContext('runNow()', checkRunNowOptions, given);
+    const job = this.#known.get(name);
+    if (job === undefined) throw this.#unknownJobError(name);
+
+    return resultOf(await job.runByHand(call));
+  }
+
+  addJob(name: string, cronJob: AddableCronJob, given: AddJobOptions, body: JobBody<unknown>): void {
+    const { runner, clock, log } = this.init;
+    const options = withCallContext('addJob()', () => checkAddedJob(cronJob, given, clock.epoch()));
+    if (this.#isClosing) throw new LockClosedError(name);
+    if (this.#known.has(name)) {
+      const remedy = 'this app has such a job already; to change its pattern, call setTime() of its CronJob';
+      throw nameError(name, remedy);
+    }
+
+    const job = this.define(name, options);
+    const added = new AddedJob({ runner, log, job, cronJob, body, findOwedTick: this.findOwedTick.bind(this) });
+    this.#known.set(name, added);
+
+    // Performance: `cron` needs about a millisecond to start a job, and an app may add thousands while it starts.
+    this.#starts.run(() => added.start());
+  }
+
+  async removeJob(name: string): Promise<void> {
+    const job = this.#known.get(name);
+    if (job !== undefined && !(job instanceof AddedJob)) {
+      throw nameError(name, 'removeJob() cannot remove a method under @OnOneReplica(); stop it in SchedulerRegistry');
+    }
+
+    this.#known.delete(name);
+    job?.remove();
+
+    // A run that is still going enters its end. This call cannot wait for that, because it may come from that run.
+    if (job !== undefined && job.work.count > 0) void job.work.wait().then(() => this.#removeRecordAgain(name));
+    await this.records.remove(name);
   }
 
   /** The tick that this replica has to make up for, because it was missed before the start. Never rejects. */
@@ -52,9 +118,45 @@ export class AppJobs {
     return delay === Infinity ? undefined : this.runner.findOwedTick({ job, activeSchedule, delay });
   }
 
+  /** The app begins to shut down. No scheduler knows the added jobs, so their timers are stopped here. */
+  startDraining(): void {
+    if (this.#isClosing) return;
+
+    this.#isClosing = true;
+    this.runner.startDraining();
+    for (const job of this.#known.values()) {
+      if (job instanceof AddedJob) job.stopTimer();
+    }
+  }
+
+  /** Never rejects. If this fails, the record expires by itself. */
+  async #removeRecordAgain(name: string): Promise<void> {
+    if (!this.#known.has(name)) await this.records.remove(name).catch(() => undefined);
+  }
+
   #tickOf(name: string, due: Date | CronJobLike): Tick | undefined {
     if (!types.isDate(due)) return this.#firings.takeTick(due, name);
 
     return { due: due.getTime(), calledAt: this.init.clock.epoch(), schedule: DATES };
   }
+
+  #unknownJobError(name: string): RedisLockOptionsError {
+    const names = [...this.#known.keys()];
+    const shown = names.slice(0, MAX_NAMES).map((known) => printValue(known));
+    const more = names.length > MAX_NAMES ? `, and ${names.length - MAX_NAMES} more` : '';
+
+    const remedy =
+      names.length === 0
+        ? 'this app has no jobs; runNow() knows those of addJob(), and those of @OnOneReplica() once the app has started'
+        : `this app has no such job; pass one of ${shown.join(', ')}${more}`;
+    return nameError(name, remedy);
+  }
+}
+
+function resultOf<T>(outcome: JobOutcome<T>): RunOnceResult<T> {
+  return outcome.ran ? outcome : { ran: false, reason: outcome.reason };
+}
+
+function nameError(name: string, remedy: string): RedisLockOptionsError {
+  return new RedisLockOptionsError({ option: 'name of the job', value: printValue(name), remedy });
 }

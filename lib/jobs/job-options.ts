@@ -3,7 +3,13 @@ import type { AcquireOptions } from '../engine/lock-engine.js';
 import { durationHint, parseDuration } from '../engine/time/duration.js';
 import { printValue } from '../errors/print-value.js';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
-import type { JobOptions, RunOnceOptions, RunOnceOptionsInput } from '../interfaces/job-options.interface.js';
+import type {
+  AddJobOptions,
+  JobOptions,
+  RunNowOptions,
+  RunOnceOptions,
+  RunOnceOptionsInput,
+} from '../interfaces/job-options.interface.js';
 import type { LockOptions } from '../interfaces/lock-options.interface.js';
 import type { WithLockOptions } from '../interfaces/with-lock-options.interface.js';
 import { CALL_OPTION_RULES, mergeOptions } from '../options/lock-options.js';
@@ -11,7 +17,7 @@ import * as rules from '../options/option-rules.js';
 import { DEFAULT_TTL_MS, MAX_LABEL_LENGTH } from '../redis-lock.constants.js';
 import { PREVIOUS_RUN_WAIT_MS, type Job } from './core/job.js';
 import { RECORD_RETENTION_MS } from './core/stored-records.js';
-import { isCronJob } from './schedules/cron-schedule.js';
+import { isCronJob, onlyTickOf } from './schedules/cron-schedule.js';
 
 /** How far the clocks of the replicas may differ by default. */
 const DEFAULT_MIN_HOLD_MS = 60_000;
@@ -20,21 +26,34 @@ const DEFAULT_MIN_HOLD_MS = 60_000;
 const JOB_TTL_MS = 5_000;
 
 export const JOB_RULES = {
-  catchUp: rules.withText(catchUpRule, parseDuration, durationHint),
+  catchUp: rules.withText(catchUpRule, parseDuration, (text) => durationHint(text, 'a week')),
   onInterrupted: rules.oneOf('skip', 'repeat'),
+  recordErrorMessage: rules.flag,
 } satisfies rules.OptionRules;
 
-const RUN_ONCE_RULES = {
-  due: () => undefined,
+const ADD_JOB_RULES = {
   ...JOB_RULES,
   minHold: CALL_OPTION_RULES.minHold,
   ttl: CALL_OPTION_RULES.ttl,
   maxHold: CALL_OPTION_RULES.maxHold,
   backendWait: CALL_OPTION_RULES.backendWait,
-  signal: CALL_OPTION_RULES.signal,
   label: CALL_OPTION_RULES.label,
   metadata: CALL_OPTION_RULES.metadata,
 } satisfies rules.OptionRules;
+
+const RUN_ONCE_RULES = {
+  due: () => undefined,
+  ...ADD_JOB_RULES,
+  signal: CALL_OPTION_RULES.signal,
+} satisfies rules.OptionRules;
+
+const RUN_NOW_RULES = { due: () => undefined, wait: CALL_OPTION_RULES.wait } satisfies rules.OptionRules;
+
+/** The checked options of `runNow()`, in milliseconds. */
+export interface HandCall {
+  readonly due: number | undefined;
+  readonly wait: number | undefined;
+}
 
 export type CheckedJobOptions = JobOptions &
   LockOptions &
@@ -58,11 +77,53 @@ export function checkRunOnceOptions(given: RunOnceOptionsInput): RunOnceOptions 
   checkRepeat(options);
 
   const { due } = options;
-  const isDate = types.isDate(due);
-  if (isDate ? !Number.isNaN(due.getTime()) : isCronJob(due)) return options;
+  if (isValidDate(due) || isCronJob(due)) return options;
 
-  const remedy = 'pass the time of the tick as a Date that is the same on all replicas, or the CronJob that fires';
-  throw new RedisLockOptionsError({ option: 'due', value: isDate ? 'an invalid Date' : printValue(due), remedy });
+  throw wrongDue(
+    due,
+    'pass the time of the tick as a Date that is the same on all replicas, or the CronJob that fires',
+  );
+}
+
+/** @throws {RedisLockOptionsError} when an option is unknown or out of range, or `cronJob` is not one. */
+export function checkAddedJob(cronJob: unknown, given: AddJobOptions, now: number): CheckedJobOptions {
+  const hasMethod = (name: string): boolean => typeof Reflect.get(cronJob as object, name) === 'function';
+  if (!isCronJob(cronJob) || !['addCallback', 'start', 'stop'].every(hasMethod)) {
+    const remedy = "pass a CronJob of the package cron, version 3 or later, as in new CronJob('0 3 * * *', () => {})";
+    throw new RedisLockOptionsError({ option: 'cronJob', value: printValue(cronJob), remedy });
+  }
+
+  const date = onlyTickOf(cronJob);
+  if (date !== undefined && date < now) {
+    const value = `a CronJob for ${new Date(date).toISOString()}`;
+    throw new RedisLockOptionsError({ option: 'cronJob', value, remedy: 'pass a date in the future, or a pattern' });
+  }
+
+  const options = rules.readOptions<CheckedJobOptions>(given, ADD_JOB_RULES);
+  checkRepeat(options);
+  return options;
+}
+
+/** @throws {RedisLockOptionsError} when an option is unknown or out of range. */
+export function checkRunNowOptions(given: RunNowOptions): HandCall {
+  const { due, wait } = rules.readOptions<{ due?: unknown; wait?: number }>(given, RUN_NOW_RULES);
+  if (due === undefined || isValidDate(due)) return { due: due?.getTime(), wait };
+
+  throw wrongDue(due, "pass the time of the tick as a Date, as in new Date('2030-01-01T22:00:00Z')");
+}
+
+/** The job, with the wait of a call by hand. */
+export function byHand(job: Job, { wait = job.lock.wait }: HandCall): Job {
+  return { ...job, lock: { ...job.lock, wait } };
+}
+
+function isValidDate(value: unknown): value is Date {
+  return types.isDate(value) && !Number.isNaN(value.getTime());
+}
+
+function wrongDue(due: unknown, remedy: string): RedisLockOptionsError {
+  const value = types.isDate(due) ? 'an invalid Date' : printValue(due);
+  return new RedisLockOptionsError({ option: 'due', value, remedy });
 }
 
 /** @throws {RedisLockOptionsError} when an interrupted run could never be repeated. */
@@ -97,6 +158,7 @@ export function resolveJob(name: string, options: CheckedJobOptions, defaults: J
     catchUp: options.catchUp ?? 0,
     repeatsInterrupted,
     runsWithoutRedis: options.onBackendError === 'run',
+    recordsErrorMessage: options.recordErrorMessage === true,
     minHold,
   };
 }
@@ -104,5 +166,5 @@ export function resolveJob(name: string, options: CheckedJobOptions, defaults: J
 function catchUpRule(value: unknown): string | undefined {
   const isTooLong = Number(value) > RECORD_RETENTION_MS;
   if (isTooLong) return 'pass at most a week, because Redis forgets a job a week after its next tick';
-  return rules.milliseconds(0)(value);
+  return rules.integer(0, RECORD_RETENTION_MS, ' number of milliseconds')(value);
 }

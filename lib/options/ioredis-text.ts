@@ -1,6 +1,6 @@
 import { unwrap } from '../engine/util/unwrap.js';
 import { flag, integer, milliseconds, rule, readOption, withText, type OptionRule } from './option-rules.js';
-import { parseCount, parseFlag, parseWord } from './text-values.js';
+import { isEmptyText, parseCount, parseFlag, parseWord } from './text-values.js';
 
 /** Names that ioredis accepts in place of TLS options. */
 const TLS_PROFILES = ['RedisCloudFixed', 'RedisCloudFlexible'];
@@ -53,6 +53,16 @@ const RULES = new Map<string, OptionRule>([
   ...allOf(DURATIONS, milliseconds(0)),
 ]);
 
+/** These must not be empty. With their defaults, processes could lock on different servers. */
+const ADDRESS_PARTS = ['host', 'port', 'db', 'path', 'name'];
+
+/** The options that a query may have besides those with a rule. */
+const PLAIN_TEXTS = ['username', 'password', 'keyPrefix', 'connectionName', 'sentinelUsername', 'sentinelPassword'];
+
+export function isIoredisOption(name: string): boolean {
+  return RULES.has(name) || PLAIN_TEXTS.includes(name);
+}
+
 const TLS_RULES = new Map([['rejectUnauthorized', flag]]);
 
 /** Pairs each of the names, which are separated by white space, with the rule. */
@@ -62,10 +72,10 @@ function allOf(names: string, rule: OptionRule): (readonly [string, OptionRule])
 
 /**
  * Converts the ioredis options of a server, a Sentinel or a Cluster that were passed as text. ioredis itself would
- * treat `'false'` as true. Returns the same object if there is nothing to convert.
+ * treat `'false'` as true. Empty text counts as not set. Returns the same object if there is nothing to convert.
  *
  * @param option - the name of the object, for errors.
- * @throws {RedisLockOptionsError} when a text is empty, or is not a value of its option.
+ * @throws {RedisLockOptionsError} when a text is not a value of its option.
  */
 export function readIoredisText<Options extends object>(options: Options, option: string, rules = RULES): Options {
   let converted = options;
@@ -74,7 +84,8 @@ export function readIoredisText<Options extends object>(options: Options, option
     if (rule === undefined) continue;
 
     let value = given;
-    if (typeof given === 'string') value = readOption(key, given, rule, `${option}.`);
+    if (isEmptyText(given) && !ADDRESS_PARTS.includes(key)) value = undefined;
+    else if (typeof given === 'string') value = readOption(key, given, rule, `${option}.`);
     else if (rule === tls && given) value = readIoredisText(given, `${option}.${key}`, TLS_RULES);
 
     if (!Object.is(value, given)) converted = { ...converted, [key]: value };

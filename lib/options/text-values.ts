@@ -13,6 +13,11 @@ export function parseWord(text: string): string {
   return unwrap(text).toLowerCase();
 }
 
+/** Whether the value is an environment variable that is set, but has nothing in it. */
+export function isEmptyText(value: unknown): boolean {
+  return typeof value === 'string' && unwrap(value) === '';
+}
+
 export function parseFlag(text: string): boolean | undefined {
   const word = parseWord(text);
   if (['true', 'yes', 'on', '1'].includes(word)) return true;

@@ -1,6 +1,7 @@
 // What `@WithLock()` and `@OnOneReplica()` do to a method when its class is defined.
 import { Inject, UseInterceptors } from '@nestjs/common';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
+import type { Lock } from '../interfaces/lock.interface.js';
 import type { WithLockOptions } from '../interfaces/with-lock-options.interface.js';
 import { replacementOf } from '../nest/discovery.js';
 import { freezeChecked } from '../options/lock-options.js';
@@ -25,6 +26,13 @@ export interface Place {
   /** The method in the class, which has the metadata of the parameters. Differs for a generated handler. */
   readonly declaredAs: string | symbol;
 }
+
+export type Invoke = (
+  fn: (...args: any[]) => unknown,
+  self: unknown,
+  args: unknown[],
+  lock: Lock | undefined,
+) => unknown;
 
 /** Describes the lock of a method, from checked options. Nest injects its service into each instance of the class. */
 export function describeLock(
@@ -62,11 +70,14 @@ export function describeLock(
 /**
  * Replaces the method, and adds an interceptor. When Nest calls the method as a handler, the interceptor manages the
  * lock. In any other call, `callPlain` does.
+ *
+ * @param invoke - calls the original method, once a call has its lock.
  */
 export function replaceWithLocked(
   place: Place,
   method: LockedMethod,
   callPlain: (call: PlainCall) => unknown,
+  invoke: Invoke = (fn, self, args) => Reflect.apply(fn, self, args),
 ): PropertyDescriptor {
   const { target, propertyKey, descriptor, declaredAs } = place;
   const original = methodOf(place);
@@ -75,7 +86,7 @@ export function replaceWithLocked(
 
   const fill = lockFiller(target, declaredAs);
   const locked = replacementOf(original, (fn, self, args) => {
-    const body: MethodBody = (lock) => Reflect.apply(fn, self, fill(args, lock));
+    const body: MethodBody = (lock) => invoke(fn, self, fill(args, lock), lock);
     const intercepted = InterceptedCall.match(method, args);
     return intercepted === undefined ? callPlain({ method, self, args, body }) : intercepted.run(args, body);
   });

@@ -108,7 +108,7 @@ describe.each(Object.entries(LOADERS))('a .env file that is read by %s', (_loade
   it.each([
     ['TTL', '', 'Option "defaults.ttl" is "": pass'],
     ['TTL', '1M', 'Option "defaults.ttl" is "1M": pass'],
-    ['TLS', '', 'Option "connection.tls" is "": pass'],
+    ['TLS', 'maybe', 'Option "connection.tls" is "maybe": pass'],
     ['OFF', 'maybe', 'Option "allowForceRelease" is "maybe": pass true or false'],
   ])('stops the start if %s is %j', async (name, value, message) => {
     const { port } = await startRedis();

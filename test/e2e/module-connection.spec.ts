@@ -113,3 +113,12 @@ describe('RedisLockModule on three independent servers', () => {
     expect(error.message).toContain('two connections lead to the same server');
   });
 });
+
+it('an app whose variable for tls is empty gets its locks, with a warning', async () => {
+  const port = Number(new URL(process.env.TEST_REDIS_URL ?? '').port);
+  const connection = { host: '127.0.0.1', port, tls: '', family: '' } as object;
+  const { locks, log } = await startContext({ lock: { connection } });
+
+  expect(await locks.withLock('a', () => 'held')).toBe('held');
+  expect(log.at('warn')).toEqual([expect.stringContaining('Option "connection.tls" is empty')]);
+});

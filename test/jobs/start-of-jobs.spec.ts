@@ -26,7 +26,7 @@ const start = (...providers: Type[]) => startContext({ imports: [ScheduleModule.
 
 describe('@OnOneReplica() refuses', () => {
   it.each<[string, object, RegExp]>([
-    ['report:{0}', {}, /"report:\{0\}": it is not a template.*runOnce\(\)/u],
+    ['report:{0}', {}, /"report:\{0\}": it is not a template.*addJob\(\)/u],
     ['', {}, /is "": pass a text/u],
     [undefined as never, {}, /is undefined: pass a text/u],
     ['a\nb', {}, /control characters/u],

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { ScheduleModule } from '@nestjs/schedule';
 import { Pool } from 'pg';
 import { ExportController } from '../../sample/recipes/nightly-job/export.controller.js';
-import { NightlyExport } from '../../sample/recipes/nightly-job/nightly-export.js';
+import { DailyExport } from '../../sample/recipes/nightly-job/daily-export.js';
 import { StockTotal } from '../../sample/recipes/nightly-job/stock-total.js';
 import { Warehouse } from '../../sample/recipes/nightly-job/warehouse.js';
 import { Checkpoint } from '../support/checkpoint.js';
@@ -19,13 +19,14 @@ it('the route of the admin responds with a 409 while the job runs on another rep
   const replica = {
     lock: { keyPrefix: `${uniqueKey('app')}:` },
     imports: [ScheduleModule.forRoot()],
-    providers: [NightlyExport, { provide: Warehouse, useValue: { exportOrders: () => exporting.pass() } }],
+    providers: [DailyExport, { provide: Warehouse, useValue: { exportDay: () => exporting.pass() } }],
   };
-  const { app: other } = await startContext(replica);
+  const { locks: other } = await startContext(replica);
   const { url } = await startHttpApp({ ...replica, controllers: [ExportController] });
-  const trigger = async (): Promise<number> => (await fetch(`${url}/admin/export`, { method: 'POST' })).status;
+  const trigger = async (): Promise<number> =>
+    (await fetch(`${url}/admin/export/2030-01-01`, { method: 'POST' })).status;
 
-  const run = other.get(NightlyExport).run();
+  const run = other.runNow('daily-export');
   await exporting.arrived();
   expect(await trigger()).toBe(409);
 

@@ -15,6 +15,7 @@ import { REPLACE } from '../../lib/stores/scripts/replace.script.js';
 import { RESERVE } from '../../lib/stores/scripts/reserve.script.js';
 import { CHECK_ACL } from '../../lib/stores/scripts/check-acl.script.js';
 import { PING_CHANNEL } from '../../lib/stores/scripts/ping-channel.script.js';
+import { REMOVE_RECORD } from '../../lib/stores/scripts/remove-record.script.js';
 import { WRITE_RECORD } from '../../lib/stores/scripts/write-record.script.js';
 import { LUA_PROGRAM } from '../support/lua-program.js';
 import { randomFrom } from '../support/random.mjs';
@@ -87,7 +88,8 @@ function draw(values: readonly string[], marker: readonly string[], nowUs: numbe
     call(FORCE_RELEASE, 'news', oneOf(['', value])),
     call(INSPECT),
     call(READ_RECORD),
-    call(WRITE_RECORD, oneOf([1, 2, nowUs]), '{}', ttl, Math.floor(nowUs / 1_000) + oneOf([-50, 50])),
+    call(REMOVE_RECORD),
+    call(WRITE_RECORD, oneOf([1, 2, nowUs]), '{}', ttl, oneOf([0, 1, nowUs])),
     { script: IDENTIFY, keys: ['marker'], args: [oneOf(['', 'a']), 5_000, ttl] },
     { script: RESERVE, keys: ['key', 'other'], args: [oneOf(PLAIN)] },
     { script: CHECK_ACL, keys: ['rights'], args: [] },

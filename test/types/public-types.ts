@@ -8,6 +8,7 @@ import {
   LockLostError,
   lockKey,
   LockNotAcquiredError,
+  OnOneReplica,
   RedisLockModule,
   WithLock,
   type ClusterConnection,
@@ -23,6 +24,7 @@ import {
   type RedisLockErrorCode,
   type RedisLockService,
   type ReleaseOutcome,
+  type WithLockDecoratorFor,
   type WithLockOptions,
 } from 'nestjs-redis-lock';
 
@@ -267,6 +269,20 @@ export const publicTypes = {
     WithLock(() => 7);
     // @ts-expect-error -- a key function is not asynchronous
     WithLock(async () => Promise.resolve('key'));
+  },
+
+  jobs(): unknown {
+    class Jobs {
+      @OnOneReplica('a')
+      async run(): Promise<void> {}
+
+      // @ts-expect-error -- the compiler says that the method must be async
+      @OnOneReplica('b')
+      notAsync(): void {}
+    }
+    const asBefore: WithLockDecoratorFor<[]> = OnOneReplica('a');
+    const asAnyDecorator = applyDecorators(OnOneReplica('a'));
+    return [Jobs, asBefore, asAnyDecorator];
   },
 
   templates(template: string): void {

@@ -28,7 +28,7 @@ describe('RedisLockService', () => {
     const runner = new JobRunner({ engine, store: store.records, clock, log: lockLog, publish: jest.fn() });
     locks = new RedisLockService({
       events,
-      jobs: new AppJobs({ runner, clock, defaults, catchUpDelay: 0 }),
+      jobs: new AppJobs({ runner, clock, log: lockLog, defaults, catchUpDelay: 0 }),
       engine: world.engine,
       leaders: new LeaderElection({ engine: world.engine, clock: world.clock, log }),
       store: world.store,

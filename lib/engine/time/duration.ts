@@ -26,7 +26,7 @@ export function parseDuration(text: string): number | undefined {
 }
 
 /** What an error adds to its remedy when `text` was rejected as a duration. */
-export function durationHint(text: string): string {
+export function durationHint(text: string, longest = '24 days'): string {
   if (MINUTES_OR_MONTHS.test(unwrap(text))) return "M could mean minutes or months, so write 'm' for minutes";
-  return "a duration such as '500ms', '30s', '1.5m', '6h', '2d' or '1w' works too, up to 24 days";
+  return `a duration such as '500ms', '30s', '1.5m', '6h', '2d' or '1w' works too, up to ${longest}`;
 }

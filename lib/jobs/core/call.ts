@@ -4,6 +4,7 @@ import { LockBackendError } from '../../errors/lock-backend.error.js';
 import { LockClosedError } from '../../errors/lock-closed.error.js';
 import { LockNotAcquiredError } from '../../errors/lock-not-acquired.error.js';
 import { LockQueueFullError } from '../../errors/lock-queue-full.error.js';
+import type { RunningJob } from '../../interfaces/job.interface.js';
 import type { JobContext } from './context.js';
 import { closedSkip, decide, isAheadOfRedis, latestStartOf, waitsForRedisUntil, type CallState } from './decide.js';
 import { ELSEWHERE, PREVIOUS_RUN_WAIT_MS, type Job, type Skip, type Tick } from './job.js';
@@ -19,7 +20,7 @@ export type Decision =
   /** The start is entered, and the run has the lock of the job. */
   | { readonly is: 'run'; readonly run: Run }
   /** The call comes from within a run, and is part of that run. It shares its lock. */
-  | { readonly is: 'nested'; readonly lock: LockHandle }
+  | { readonly is: 'nested'; readonly lock: LockHandle; readonly run: RunningJob }
   /** The miss is entered, and so it has been reported. */
   | { readonly is: 'missed'; readonly skip: Skip }
   /** The call has left without an entry. */
@@ -29,6 +30,8 @@ export interface CallInit {
   readonly job: Job;
   /** `undefined` for a call by hand. */
   readonly tick: Tick | undefined;
+  /** What the run belongs to: the tick, or whatever a call by hand has asked for. */
+  readonly due: number;
   /** Whether this replica has just run the tick, and was interrupted. The tick then needs no claim. */
   readonly followsOwnRun: boolean;
   /** Cancelled by a later tick, by a shutdown, and by the caller's signal. */
@@ -54,6 +57,7 @@ export class Call {
   readonly #job: Job;
   readonly #stop: CancellationToken;
   readonly #followsOwnRun: boolean;
+  readonly #due: number;
   readonly #calledAt: number;
   /** The fake timers of a test may jump before the first promise of a call settles. That does not make it late. */
   readonly #jumpedMs: number;
@@ -65,11 +69,12 @@ export class Call {
   /** Whether another call is known to have the tick. An outage is then no reason to report it as missed. */
   #isElsewhere = false;
 
-  constructor(context: JobContext, { job, tick, stop, followsOwnRun }: CallInit) {
+  constructor(context: JobContext, { job, tick, due, stop, followsOwnRun }: CallInit) {
     const now = context.clock.epoch();
     this.#context = context;
     this.#job = job;
     this.#tick = tick;
+    this.#due = due;
     this.#stop = stop;
     this.#followsOwnRun = followsOwnRun;
     this.#calledAt = followsOwnRun || tick === undefined ? now : Math.min(tick.calledAt, now);
@@ -150,6 +155,7 @@ export class Call {
       tick: this.#tick,
       now: this.#now,
       isClaimant: this.#isClaimant,
+      isElsewhere: this.#isElsewhere,
       lockedAt: this.#holding?.since,
       lockTimeout: this.#lockTimeout,
       ownRunId: this.#holding?.run?.id,
@@ -169,7 +175,9 @@ export class Call {
 
   async #read(): Promise<View> {
     const view = await this.#context.books.read(this.#job);
-    const { run } = view.record;
+    const { tick: mark, run } = view.record;
+    // If the record was deleted, the call goes by what it has seen before.
+    if (mark === undefined) return view;
 
     const isOwnRun = run !== undefined && idOf(run) === this.#holding?.run?.id;
     const isOwed = this.#tick === undefined || positionOf(this.#job, view, this.#tick) === 'after the mark';
@@ -218,12 +226,14 @@ export class Call {
     // as all before it. A release wakes the queue at once, so that costs no time.
     const isFirstWait = this.#lockTimeout === undefined;
     const furtherWait = Math.min(this.#now - this.#calledAt, until - this.#now);
-    const wait = isFirstWait ? PREVIOUS_RUN_WAIT_MS : Math.max(PREVIOUS_RUN_WAIT_MS, furtherWait);
+    const wait = isFirstWait ? job.lock.wait : Math.max(PREVIOUS_RUN_WAIT_MS, furtherWait);
     const signal = isFirstWait ? job.lock.signal : stop;
 
     try {
       const lock = await engine.acquire([job.name], { ...job.lock, wait, signal });
-      if (runs.isOfRun(job.name, lock)) return { is: 'nested', lock };
+      const run = runs.runUnder(job.name, lock);
+      if (run !== undefined) return { is: 'nested', lock, run };
+
       this.#holding = { lock, since: this.#now };
     } catch (error) {
       const isTaken = error instanceof LockNotAcquiredError || error instanceof LockQueueFullError;
@@ -250,7 +260,7 @@ export class Call {
     const tick = this.#tick;
     const { lock } = holding;
 
-    holding.run ??= new Run(this.#context, { job, tick, lock, due: tick?.due ?? this.#calledAt });
+    holding.run ??= new Run(this.#context, { job, tick, lock, due: tick?.due ?? this.#due });
     if (!(await holding.run.tryEnterStart(view))) return undefined;
 
     // The process may have been paused since the decision.

@@ -21,8 +21,10 @@ export function findOwedTick(context: JobContext, init: CatchUpInit): Promise<Ti
   const { clock, calls } = context;
   const catchesUpAt = clock.epoch() + init.delay;
 
+  const { name, lock } = init.job;
+
   // Each tick is later than this, and so ends the search.
-  const search = calls.track(init.job.name, -Infinity, (stop) =>
+  const search = calls.track(name, -Infinity, lock.signal, (stop) =>
     retryUntil(Infinity, { clock, stop, keepAlive: 'background' }, () => takeSteps(context, init, catchesUpAt, stop)),
   );
   return search.catch(() => undefined);

@@ -26,7 +26,7 @@ interface MissedTicks {
 
 export function decideAtStart(job: Job, view: View, { schedule, now, catchesUpAt }: StartState): StartStep {
   const { record } = view;
-  const call = (due: number): StartStep => ({ do: 'call', tick: { due, calledAt: now, schedule } });
+  const call = (due: number): StartStep => ({ do: 'call', tick: { due, calledAt: now, schedule, isMadeUp: true } });
 
   const firstOwed = firstOwedTick(job, view, schedule);
   const latestOwed = firstOwed <= now ? schedule.lastBetween(firstOwed, now) : undefined;

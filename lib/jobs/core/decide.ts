@@ -16,6 +16,8 @@ export interface CallState {
   readonly now: number;
   /** Whether this call has taken the key of its tick. */
   readonly isClaimant: boolean;
+  /** Whether the record has shown that another call has begun or reported the tick. */
+  readonly isElsewhere: boolean;
   /** Since when the call holds the lock of the job. `undefined` if it does not. */
   readonly lockedAt: number | undefined;
   /** The error of the last wait for that lock that has timed out. */
@@ -75,6 +77,8 @@ function decideTickAfterMark(job: Job, view: View, call: TickCall): Step {
   const miss = (skip: Skip): Step => ({ do: 'miss', entry: missTick(job, view, tick, skip), skip });
   const waitsUntil = call.isOvertaken ? now : catchUpUntil(job, tick);
 
+  // The tick only looks owed because its record was deleted.
+  if (call.isElsewhere) return leave(ELSEWHERE);
   if (isClockOfReplicaWrong(job, view, tick)) return leave({ ran: false, reason: 'clock' });
   if (isLockTaken(call) && now >= waitsUntil) return miss(overlapOf(view, call));
   if (now > latestStartOf(job, tick)) return miss({ ran: false, reason: 'late' });

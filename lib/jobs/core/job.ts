@@ -17,6 +17,7 @@ export interface Job {
   readonly repeatsInterrupted: boolean;
   /** Whether the decorator runs the job without its lock if Redis does not work. */
   readonly runsWithoutRedis: boolean;
+  readonly recordsErrorMessage: boolean;
   /** How long the key of a tick stays taken, and so also the tolerance for clocks. The lock of the job has none. */
   readonly minHold: number;
 }
@@ -51,6 +52,8 @@ export interface Tick {
   /** When the scheduler called the job. For a timer, the claim of the tick moves this to the time of the claim. */
   readonly calledAt: number;
   readonly schedule: Schedule;
+  /** Set if the module makes the call, because no scheduler will. */
+  readonly isMadeUp?: boolean;
   /** Returns the last tick for which the scheduler has not called the job, because this call had not returned yet. */
   readonly takeWithheld?: (() => Tick | undefined) | undefined;
 }

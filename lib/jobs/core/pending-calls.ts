@@ -1,4 +1,5 @@
-import { CancellationToken } from '../../engine/util/cancellation-token.js';
+import { cancelWith } from '../../engine/util/abort-listeners.js';
+import { CancellationToken, type AbortSignalLike } from '../../engine/util/cancellation-token.js';
 
 /** The reasons of a cancellation never reach a caller. */
 const OVERTAKEN = Symbol('a later tick has arrived');
@@ -21,8 +22,16 @@ export class PendingCalls {
     return this.#isClosing;
   }
 
-  /** @param due - `undefined` for a call by hand, which neither overtakes nor is overtaken. */
-  async track<T>(name: string, due: number | undefined, work: (stop: CancellationToken) => Promise<T>): Promise<T> {
+  /**
+   * @param due - `undefined` for a call by hand, which neither overtakes nor is overtaken.
+   * @param signal - that of the caller, which ends the waits too.
+   */
+  async track<T>(
+    name: string,
+    due: number | undefined,
+    signal: AbortSignalLike | undefined,
+    work: (stop: CancellationToken) => Promise<T>,
+  ): Promise<T> {
     const calls = this.#byJob.get(name) ?? new Set();
     const call = { due, stop: new CancellationToken() };
 
@@ -34,7 +43,7 @@ export class PendingCalls {
 
     this.#byJob.set(name, calls.add(call));
     try {
-      return await work(call.stop);
+      return await (signal === undefined ? work(call.stop) : cancelWith(signal, call.stop, () => work(call.stop)));
     } finally {
       calls.delete(call);
       if (calls.size === 0) this.#byJob.delete(name);

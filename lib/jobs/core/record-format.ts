@@ -3,6 +3,7 @@
 // has a default.
 import type { StoredRecord } from '../../engine/store/record-store.interface.js';
 import type { JobRun } from '../../interfaces/job.interface.js';
+import { fitErrorText } from './error-text.js';
 
 /**
  * How a run has ended.
@@ -101,12 +102,13 @@ export function decodeRecord({ version, text }: StoredRecord): JobRecord {
 }
 
 function decodeRun(stored: unknown): JobRun | undefined {
-  const { due, startedAt, endedAt, state, attempt, owner } = fieldsOf(stored);
+  const { due, startedAt, endedAt, state, attempt, owner, error } = fieldsOf(stored);
   const hasTimes = timeOf(due) !== undefined && timeOf(startedAt) !== undefined;
   const hasState = typeof state === 'string' && Object.hasOwn(ENDING_BY_STATE, state);
   if (!hasTimes || !hasState || typeof attempt !== 'number' || typeof owner !== 'string') return undefined;
 
-  return { due, startedAt, endedAt: timeOf(endedAt), state, attempt, owner } as JobRun;
+  const run = { due, startedAt, endedAt: timeOf(endedAt), state, attempt, owner } as JobRun;
+  return typeof error === 'string' ? { ...run, error: fitErrorText(error) } : run;
 }
 
 function decodeProgress(stored: unknown): Progress | undefined {

@@ -1,7 +1,8 @@
-import type { JobRun, JobSkipReason } from '../../interfaces/job.interface.js';
+import type { JobSkipReason } from '../../interfaces/job.interface.js';
 import type { LockJobMessage } from '../../interfaces/lock-events.interface.js';
+import type { RunFacts } from './active-runs.js';
 import type { JobLog, Outlook } from './job-log.interface.js';
-import { isTimer, PREVIOUS_RUN_WAIT_MS, type Job, type Skip, type Tick } from './job.js';
+import { isTimer, type Job, type Skip, type Tick } from './job.js';
 import { mayRunAgain, type Report, type RunEnd, type TickRange } from './ledger.js';
 import type { Progress } from './record-format.js';
 
@@ -53,10 +54,9 @@ export class JobReporter {
 
   // What only this replica knows
 
-  /** A run of a tick begins. */
-  began({ name, catchUp }: Job, { due, startedAt, attempt }: JobRun): void {
+  began({ name, due, attempt, trigger }: RunFacts): void {
     if (attempt > 1) this.log.jobRepeats(name, due);
-    else if (catchUp > 0 && startedAt - due > PREVIOUS_RUN_WAIT_MS) this.log.jobCatchesUp(name, due);
+    else if (trigger === 'catch-up') this.log.jobCatchesUp(name, due);
   }
 
   /** A run has succeeded or failed. */
@@ -80,11 +80,11 @@ export class JobReporter {
   }
 
   /** A call by hand has not run. That is one cause each time, so it is always a warning. */
-  leftCallByHand(job: Job, calledAt: number, skip: Skip): void {
+  leftCallByHand(job: Job, due: number, skip: Skip): void {
     if (runsAnyway(job, skip)) return;
 
     this.log.jobCallSkipped(job.name, skip.reason, skip.error);
-    this.#publish(job, { outcome: 'skipped', due: calledAt, reason: skip.reason, error: skip.error });
+    this.#publish(job, { outcome: 'skipped', due, reason: skip.reason, error: skip.error });
   }
 
   /** The record does not show that these ticks are reported. */

@@ -1,14 +1,16 @@
 import type { LockHandle } from '../../engine/lock/lock-handle.js';
 import type { LockLostReason } from '../../errors/lock-lost.error.js';
-import type { JobRun } from '../../interfaces/job.interface.js';
+import type { JobRun, RunningJob } from '../../interfaces/job.interface.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
+import type { RunFacts } from './active-runs.js';
 import type { JobContext } from './context.js';
-import type { Job, Tick } from './job.js';
+import { errorTextOf } from './error-text.js';
+import { isTimer, MIN_TOLERANCE_MS, type Job, type Tick } from './job.js';
 import { beginRun, type View } from './ledger.js';
 import { idOf, type Ending, type JobRecord } from './record-format.js';
 
-/** The work of a job. `tick` is `undefined` in a call by hand. */
-export type JobBody<T> = (lock: Lock, tick: Tick | undefined) => T | PromiseLike<T>;
+/** The work of a job. */
+export type JobBody<T> = (lock: Lock, run: RunningJob) => T | PromiseLike<T>;
 
 const ENDING_BY_LOSS: Record<LockLostReason, Ending> = {
   maxHold: 'failed',
@@ -23,7 +25,7 @@ export interface RunInit {
   readonly job: Job;
   /** `undefined` for a call by hand. */
   readonly tick: Tick | undefined;
-  /** That of the tick, or the time of the call by hand. */
+  /** That of the tick. For a call by hand, the one that it has asked for, or else its time. */
   readonly due: number;
   /** The lock of the job. */
   readonly lock: LockHandle;
@@ -83,16 +85,26 @@ export class Run {
 
   /** Calls the job, enters its end, and releases the lock. What `body` returns or throws passes through. */
   execute<T>(body: JobBody<T>): Promise<T> {
-    const { engine, runs, reporter } = this.context;
+    const { engine, reporter } = this.context;
     const { job, lock } = this.init;
-    const { tick } = this;
+    const { due, attempt } = this.#run;
+    const facts = { name: job.name, due, attempt, trigger: this.#trigger };
 
-    if (tick !== undefined) reporter.began(job, this.#run);
-    return runs.track(job.name, { tick: tick?.due, lock }, () => engine.hold(lock, () => this.#callJob(body)));
+    reporter.began(facts);
+    return engine.hold(lock, () => this.#callJob(facts, body));
   }
 
-  async #callJob<T>(body: JobBody<T>): Promise<T> {
-    const { clock, calls } = this.context;
+  get #trigger(): RunningJob['trigger'] {
+    const { job, tick } = this.init;
+    if (tick === undefined) return 'hand';
+
+    const { attempt, startedAt } = this.#run;
+    const isLate = job.catchUp > 0 && startedAt - (isTimer(tick) ? tick.calledAt : tick.due) > MIN_TOLERANCE_MS;
+    return attempt > 1 || tick.isMadeUp === true || isLate ? 'catch-up' : 'schedule';
+  }
+
+  async #callJob<T>(facts: RunFacts, body: JobBody<T>): Promise<T> {
+    const { clock, calls, runs } = this.context;
     const { job, lock } = this.init;
 
     // The lock may be shared with the caller, and then has no `maxHold` of its own.
@@ -108,7 +120,7 @@ export class Run {
     lock.signal.addEventListener('abort', finishIfLost);
 
     try {
-      const result = await body(lock, this.tick);
+      const result = await runs.track(facts, lock, (run) => body(lock, run));
       finishIfLost();
       await this.#finish('succeeded');
       return result;
@@ -130,7 +142,8 @@ export class Run {
     const { books, clock, reporter } = this.context;
     const { job, lock } = this.init;
     const state = ending === 'succeeded' || ending === 'failed' ? ending : 'interrupted';
-    this.#run = { ...this.#run, state, endedAt: clock.epoch() };
+    const hasError = ending !== 'succeeded' && ending !== 'not begun';
+    this.#run = { ...this.#run, state, endedAt: clock.epoch(), ...(hasError && { error: errorTextOf(job, error) }) };
 
     const end = { run: this.#run, ending, error };
     this.#end = { ending, entered: books.enterEnd(job, end, lock, this.#startedRecord) };

@@ -43,8 +43,10 @@
 import type { LockEngine } from '../../engine/lock-engine.js';
 import type { RecordStore } from '../../engine/store/record-store.interface.js';
 import type { Clock } from '../../engine/time/clock.js';
-import { cancelWith } from '../../engine/util/abort-listeners.js';
-import { ActiveRuns } from './active-runs.js';
+import type { CancellationToken } from '../../engine/util/cancellation-token.js';
+import type { RunningJob } from '../../interfaces/job.interface.js';
+import type { Lock } from '../../interfaces/lock.interface.js';
+import { ActiveRuns, type RunFacts } from './active-runs.js';
 import { Bookkeeper } from './bookkeeper.js';
 import { Call, type CallInit, type Decision } from './call.js';
 import { findOwedTick, type CatchUpInit } from './catch-up.js';
@@ -87,28 +89,23 @@ export class JobRunner {
    * @param tick - `undefined` for a call by hand, which runs unless the job is running.
    * @throws what `body` throws, and the reason of the caller's signal.
    */
-  async run<T>(job: Job, tick: Tick | undefined, body: JobBody<T>): Promise<JobOutcome<T>> {
-    const { engine, clock, reporter } = this.#context;
-    const calledAt = clock.epoch();
-    const stopWatching = watchWithheldTicks(clock, tick, (withheld) => this.#runWithheld(job, withheld, body));
+  run<T>(job: Job, tick: Tick | undefined, body: JobBody<T>): Promise<JobOutcome<T>> {
+    return this.#run({ job, tick, due: tick?.due ?? this.#context.clock.epoch() }, body);
+  }
 
-    try {
-      const decision = await this.#call({ job, tick, followsOwnRun: false });
-      switch (decision.is) {
-        case 'run':
-          return { ran: true, result: await this.#executeAndRepeat(job, decision.run, body) };
-        case 'nested':
-          return { ran: true, result: await engine.hold(decision.lock, (lock) => body(lock, tick)) };
-        case 'missed':
-          return decision.skip;
-        case 'left':
-          if (decision.tick === undefined) reporter.leftCallByHand(job, calledAt, decision.skip);
-          else reporter.leftTick(job, decision.tick, decision.skip);
-          return decision.skip;
-      }
-    } finally {
-      stopWatching();
-    }
+  /** A call by hand whose run belongs to `due`. It leaves the mark alone, even if `due` is a tick. */
+  runByHand<T>(job: Job, due: number | undefined, body: JobBody<T>): Promise<JobOutcome<T>> {
+    return this.#run({ job, tick: undefined, due: due ?? this.#context.clock.epoch() }, body);
+  }
+
+  /** Lets `work` count as a run in this process, although the record does not know of it. */
+  runUnrecorded<T>(facts: RunFacts, lock: Lock | undefined, work: (run: RunningJob) => T | PromiseLike<T>): Promise<T> {
+    return this.#context.runs.track(facts, lock, work);
+  }
+
+  /** The innermost run that the running code belongs to. */
+  get currentRun(): RunningJob | undefined {
+    return this.#context.runs.current;
   }
 
   /** Whether the running code holds the lock of the job. */
@@ -121,9 +118,10 @@ export class JobRunner {
     return findOwedTick(this.#context, init);
   }
 
-  /** The app begins to shut down. Runs go on, but no further tick begins in this process. */
+  /** The app begins to shut down. Runs are signalled and go on, but no further tick begins in this process. */
   startDraining(): void {
     this.#context.calls.close();
+    this.#context.runs.close();
   }
 
   /** Call this after the engine has revoked its locks. Resolves when the interrupted runs have tried to enter that. */
@@ -132,14 +130,33 @@ export class JobRunner {
     return this.#context.books.close();
   }
 
+  async #run<T>({ job, tick, due }: Pick<CallInit, 'job' | 'tick' | 'due'>, body: JobBody<T>): Promise<JobOutcome<T>> {
+    const { engine, clock, reporter } = this.#context;
+    const stopWatching = watchWithheldTicks(clock, tick, (withheld) => this.#runWithheld(job, withheld, body));
+
+    try {
+      const decision = await this.#call({ job, tick, due, followsOwnRun: false });
+      switch (decision.is) {
+        case 'run':
+          return { ran: true, result: await this.#executeAndRepeat(job, decision.run, body) };
+        case 'nested':
+          return { ran: true, result: await engine.hold(decision.lock, (lock) => body(lock, decision.run)) };
+        case 'missed':
+          return decision.skip;
+        case 'left':
+          if (decision.tick === undefined) reporter.leftCallByHand(job, due, decision.skip);
+          else reporter.leftTick(job, decision.tick, decision.skip);
+          return decision.skip;
+      }
+    } finally {
+      stopWatching();
+    }
+  }
+
   #call(init: Omit<CallInit, 'stop'>): Promise<Decision> {
     const { job, tick } = init;
-    const { signal } = job.lock;
-
-    return this.#context.calls.track(job.name, tick?.due, (stop) => {
-      const settle = (): Promise<Decision> => new Call(this.#context, { ...init, stop }).settle();
-      return signal === undefined ? settle() : cancelWith(signal, stop, settle);
-    });
+    const settle = (stop: CancellationToken): Promise<Decision> => new Call(this.#context, { ...init, stop }).settle();
+    return this.#context.calls.track(job.name, tick?.due, job.lock.signal, settle);
   }
 
   /**
@@ -155,7 +172,7 @@ export class JobRunner {
     if (!mayRepeat) return result;
 
     // The caller's signal may end the wait. The caller then gets the result of the run that it has had.
-    const decision = await this.#call({ job, tick, followsOwnRun: true }).catch((error: unknown) => {
+    const decision = await this.#call({ job, tick, due: tick.due, followsOwnRun: true }).catch((error: unknown) => {
       if (job.lock.signal?.aborted !== true) throw error;
     });
     return decision?.is === 'run' ? this.#executeAndRepeat(job, decision.run, body) : result;

@@ -54,6 +54,11 @@ export class StoredRecords {
     return outcome === 'written' ? record : undefined;
   }
 
+  /** Resolves with whether there was a record. */
+  remove(name: string): Promise<boolean> {
+    return withBackendError(this.store.remove(name), `delete the record of job "${name}"`, name);
+  }
+
   /**
    * Call this before the lock with this key is released by force. If a tick of a job runs under that lock, it is not
    * repeated. Never rejects for Redis, because an operator has to be able to release a lock on a server that is full.
@@ -69,9 +74,14 @@ export class StoredRecords {
     }
   }
 
-  /** A process that dies cannot record that. So a run that no longer holds its lock counts as interrupted. */
-  async describe(name: string): Promise<JobInfo> {
+  /**
+   * Returns `undefined` if there is no record. A process that dies cannot record that, so a run that no longer holds its
+   * lock counts as interrupted.
+   */
+  async describe(name: string): Promise<JobInfo | undefined> {
     const { record } = await this.read(name);
+    if (record === NO_RECORD) return undefined;
+
     const { run } = record;
     if (run?.state !== 'running' || (await this.engine.inspect(name))?.owner === run.owner) return infoOf(name, record);
 
@@ -88,7 +98,8 @@ export class StoredRecords {
     const jobs: JobInfo[] = [];
     while (names.length > 0) {
       const batch = names.splice(0, LIST_BATCH);
-      jobs.push(...(await Promise.all(batch.map((name) => this.describe(name)))));
+      const found = await Promise.all(batch.map((name) => this.describe(name)));
+      jobs.push(...found.filter((job) => job !== undefined));
     }
     return jobs;
   }

@@ -5,11 +5,12 @@ import type { LockHandle } from '../../engine/lock/lock-handle.js';
 import { LockBackendError } from '../../errors/lock-backend.error.js';
 import { LockNotAcquiredError } from '../../errors/lock-not-acquired.error.js';
 import type { LockInfo } from '../../interfaces/lock-info.interface.js';
-import { fitKey } from '../../options/fit-key.js';
+import { fitKey, HASH_MARK } from '../../options/fit-key.js';
 import { DEFAULT_OPTIONS } from '../../options/lock-options.js';
 import { isTimer, MIN_TOLERANCE_MS, toleranceOf, type Job, type Tick } from './job.js';
 
 const TICK_METADATA = /^tick (-?\d+)$/u;
+const TICK_SUFFIX = /@(?:timer|\d{4}-\d\d-\d\dT[\d:.]+Z)$/u;
 
 /** Who has the key of a tick. For a timer, `tick` is the one that all replicas go by from now on. */
 export type TickClaim =
@@ -110,4 +111,13 @@ export function keyOfTick({ name }: Job, due: number): string {
 export function dueIn({ metadata = '' }: LockInfo): number | undefined {
   const due = TICK_METADATA.exec(metadata)?.[1];
   return due === undefined ? undefined : Number(due);
+}
+
+/**
+ * Whether a lock is the key of a tick, which operators need not see. A long key ends with a hash. The keys of old
+ * replicas have no metadata, so they only differ from a lock of the app once they are released.
+ */
+export function isKeyOfTick(info: LockInfo): boolean {
+  const hasSuffix = TICK_SUFFIX.test(info.key);
+  return dueIn(info) === undefined ? hasSuffix && info.isReleased : hasSuffix || info.key.includes(HASH_MARK);
 }

@@ -2,6 +2,7 @@ import type { LockBackendError } from '../../errors/lock-backend.error.js';
 import { LockNotAcquiredError } from '../../errors/lock-not-acquired.error.js';
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import type { OnOneReplicaOptions } from '../../interfaces/job-options.interface.js';
+import type { RunningJob } from '../../interfaces/job.interface.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import { scheduleOf } from '../../nest/schedule-metadata.js';
 import type { RedisLockService } from '../../redis-lock.service.js';
@@ -10,24 +11,26 @@ import type { CallDecision, FailedCall } from '../../with-lock/acquire-for-call.
 import { callContext } from '../../with-lock/key/key-context.js';
 import type { LockedMethod, PlainCall } from '../../with-lock/locked-method.js';
 import { awaitable, callLocked, serviceOf } from '../../with-lock/plain/plain-call.js';
+import type { ParameterFiller } from '../../with-lock/current-lock.decorator.js';
+import type { Invoke } from '../../with-lock/decoration.js';
 import { AppJobs } from '../app-jobs.js';
+import type { RunFacts } from '../core/active-runs.js';
 import type { Job, Skip, Tick } from '../core/job.js';
-import type { CheckedJobOptions } from '../job-options.js';
+import { byHand, type CheckedJobOptions, type HandCall } from '../job-options.js';
 import type { TickSource } from '../schedules/tick-source.js';
-
-/** What a method has in one app. Its class may be part of several. */
-interface InApp {
-  /** By the options of the scheduler's decorator. There are several if subclasses override the method with their own. */
-  readonly sources: Map<object, TickSource>;
-  /** A missed tick for which the module itself is calling the method. */
-  owed: Tick | undefined;
-}
+import { runFiller } from './current-run.decorator.js';
+import { ModuleCall } from './module-call.js';
 
 const jobsByMethod = new WeakMap<LockedMethod, DecoratedJob>();
 
 /** One `@OnOneReplica()` on one method. It turns each call of the method into a tick, or into a call by hand. */
 export class DecoratedJob {
-  readonly #inApps = new WeakMap<RedisLockService, InApp>();
+  /**
+   * For each app that has the class, by the options of the scheduler's decorator. There are several if subclasses
+   * override the method with schedules of their own.
+   */
+  readonly #sources = new WeakMap<RedisLockService, Map<object, TickSource>>();
+  readonly #fillRun: ParameterFiller;
 
   constructor(
     readonly name: string,
@@ -35,6 +38,7 @@ export class DecoratedJob {
     private readonly method: LockedMethod,
     private readonly prototype: object,
   ) {
+    this.#fillRun = runFiller(prototype, method.propertyKey);
     jobsByMethod.set(method, this);
   }
 
@@ -44,7 +48,9 @@ export class DecoratedJob {
   }
 
   sourcesIn(service: RedisLockService): Map<object, TickSource> {
-    return this.#inApp(service).sources;
+    const sources = this.#sources.get(service) ?? new Map<object, TickSource>();
+    this.#sources.set(service, sources);
+    return sources;
   }
 
   /** @param metadata - the option may be a function, which needs a call of the method. */
@@ -56,60 +62,69 @@ export class DecoratedJob {
     return service.jobs.define(this.name, { ...this.options, minHold, metadata, target, release } as CheckedJobOptions);
   }
 
-  /** Lets the call that `callMethod` makes count as this tick. */
-  async callFor(service: RedisLockService, tick: Tick, callMethod: () => unknown): Promise<void> {
-    const inApp = this.#inApp(service);
-    inApp.owed = tick;
-    try {
-      await callMethod();
-    } finally {
-      inApp.owed = undefined;
-    }
-  }
-
   async call(call: PlainCall): Promise<unknown> {
     const { method, args } = call;
     const service = serviceOf(call);
     // The service may be a mock, which `callLocked()` explains.
-    if (!(service.jobs instanceof AppJobs) || service.isPassThrough) return callLocked(call);
+    if (!(service.jobs instanceof AppJobs)) return callLocked(call);
 
-    // The tick is taken at once, because the fake timers of a test may fire the next one before any promise settles.
-    // But a job can also fire before the scheduler has registered it, so the search is repeated a microtask later.
-    let tick = this.#takeTick(service);
+    // 1. Find out what the call is for. The tick is taken at once, because the fake timers of a test may fire the next
+    //    one before any promise settles. But a job can also fire before the scheduler has registered it, so the search
+    //    is repeated a microtask later.
+    const own = ModuleCall.of(this.name);
+    let tick = this.#takeTick(service, own);
     await Promise.resolve();
-    tick ??= this.#takeTick(service);
-    this.#assertScheduled(service);
+    tick ??= this.#takeTick(service, own);
+    const hand = own?.hand;
 
+    const { runner } = service.jobs;
+    const facts = this.#factsOf(tick, hand);
+    if (service.isPassThrough) return runner.runUnrecorded(facts, undefined, () => callLocked(call));
+
+    // 2. Let the runner decide.
+    this.#assertScheduled(service);
     const context = callContext(method.target, args);
     const job = this.jobIn(service, optionsOf(method, context).metadata);
-    const outcome = await service.jobs.runner.run(job, tick, async (lock) => {
-      return { lock, result: await this.#callMethod(call, service, lock, tick) };
-    });
+    const body = async (lock: Lock) => ({ lock, result: await this.#callMethod(call, service, lock, tick) });
+    const outcome = await (hand ? runner.runByHand(byHand(job, hand), hand.due, body) : runner.run(job, tick, body));
 
+    // 3. Return the result, or apply the options for a call that has not run. `runNow()` returns the reason instead.
     if (outcome.ran) {
       const loss = lossOf(method, outcome.result.lock);
       if (loss !== undefined) throw loss;
       return outcome.result.result;
     }
+    if (own?.hand !== undefined) {
+      own.skip = outcome;
+      return undefined;
+    }
 
     const decision = await this.#applyPolicy({ method, service, context, key: this.name }, tick, outcome);
-    return 'fallback' in decision ? decision.fallback : awaitable(method, call.body(undefined));
+    if ('fallback' in decision) return decision.fallback;
+    return runner.runUnrecorded(facts, undefined, () => awaitable(method, call.body(undefined)));
   }
 
-  #inApp(service: RedisLockService): InApp {
-    const inApp = this.#inApps.get(service) ?? { sources: new Map(), owed: undefined };
-    this.#inApps.set(service, inApp);
-    return inApp;
+  /** Calls the original method with its run. A request to a route has none yet, because it only takes the lock. */
+  readonly invoke: Invoke = (fn, self, args, lock) => {
+    const { jobs } = serviceOf({ method: this.method, self });
+    const withRun = (run?: RunningJob): unknown => Reflect.apply(fn, self, this.#fillRun(args, run));
+    if (!(jobs instanceof AppJobs)) return withRun();
+
+    const run = jobs.runner.currentRun;
+    return run?.name === this.name ? withRun(run) : jobs.runner.runUnrecorded(this.#factsOf(), lock, withRun);
+  };
+
+  /** For a run that the record does not know. */
+  #factsOf(tick?: Tick, hand?: HandCall): RunFacts {
+    const due = tick?.due ?? hand?.due ?? Date.now();
+    return { name: this.name, due, attempt: 1, trigger: tick === undefined ? 'hand' : 'schedule' };
   }
 
-  #takeTick(service: RedisLockService): Tick | undefined {
-    const inApp = this.#inApp(service);
-    const { owed } = inApp;
-    inApp.owed = undefined;
-    if (owed !== undefined) return owed;
+  #takeTick(service: RedisLockService, own: ModuleCall | undefined): Tick | undefined {
+    if (own !== undefined) return own.takeTick();
 
     const caller = service.jobs.runner.isHeldByCaller(this.name) ? 'holds the lock' : 'holds nothing';
-    for (const source of inApp.sources.values()) {
+    for (const source of this.sourcesIn(service).values()) {
       const tick = source.takeTick(caller);
       if (tick !== undefined) return tick;
     }

@@ -19,14 +19,27 @@ const refuse: OptionRule = () => 'leave it out of @OnOneReplica(), because a sec
 const RULES = { ...WITH_LOCK_RULES, ...JOB_RULES, wait: refuse, permits: refuse, shared: refuse, ticket: refuse };
 
 /**
+ * The type of the decorator that `OnOneReplica()` returns. On a method that is not async, its result is a type whose
+ * text the compiler prints as the error.
+ *
+ * @publicApi
+ */
+export type OnOneReplicaDecorator = WithLockDecoratorFor<[]> &
+  (<Method extends (...args: any[]) => unknown>(
+    target: object,
+    propertyKey: string | symbol,
+    descriptor: TypedPropertyDescriptor<Method>,
+  ) => { readonly 'a method under @OnOneReplica() must be async and return a promise, not': ReturnType<Method> });
+
+/**
  * Runs a method under `@Cron()`, `@Interval()` or `@Timeout()` on one replica, while the others skip it. Each tick runs
  * once, however short the job is, and runs never overlap. If a tick does not run, the log says why. With `catchUp` and
  * `onInterrupted`, a missed tick or an interrupted run is made up for.
  *
  * Put it below the decorator of the schedule, as in `@OnOneReplica('export', { catchUp: '6h' })`.
  *
- * A call by your own code runs too, unless the job is running at that moment. Under `@Interval()`, such a call counts
- * as a tick, unless the caller holds the lock `name`.
+ * To run the job by hand, call `locks.runNow(name)`. A direct call of the method runs too, unless the job is running.
+ * But under `@Interval()`, a direct call counts as a tick, unless the caller holds the lock `name`.
  *
  * @param name - the name of the job, and the key of its lock. It is plain text, not a template. Each job needs its own.
  * @param options - see `OnOneReplicaOptions` for the defaults.
@@ -35,8 +48,8 @@ const RULES = { ...WITH_LOCK_RULES, ...JOB_RULES, wait: refuse, permits: refuse,
  *
  * @publicApi
  */
-export function OnOneReplica(name: string, options: OnOneReplicaOptionsInput = {}): WithLockDecoratorFor<[]> {
-  return (target, propertyKey, descriptor) => {
+export function OnOneReplica(name: string, options: OnOneReplicaOptionsInput = {}): OnOneReplicaDecorator {
+  return (target: object, propertyKey: string | symbol, descriptor: PropertyDescriptor): any => {
     const place = { decorator: '@OnOneReplica()', target, propertyKey, descriptor, declaredAs: propertyKey };
     methodOf(place);
     const read = withCallContext(`@OnOneReplica() on ${nameOf(target, propertyKey)}`, () => {
@@ -48,7 +61,7 @@ export function OnOneReplica(name: string, options: OnOneReplicaOptionsInput = {
     const method = { ...describeLock(place, compileKey(name), lockOptions), isJob: true };
     const job = new DecoratedJob(fitKey(name), read, method, target);
 
-    replaceWithLocked(place, method, (call) => job.call(call));
+    replaceWithLocked(place, method, (call) => job.call(call), job.invoke);
     return descriptor;
   };
 }
@@ -61,7 +74,7 @@ function checkName(name: unknown): void {
     throw nameError("pass a text as the first argument, as in @OnOneReplica('export')");
   }
   if (/[{}]/u.test(name)) {
-    throw nameError('it is not a template, so remove the braces; for one job per tenant, call locks.runOnce()');
+    throw nameError('it is not a template, so remove the braces; for one job per tenant, call locks.addJob()');
   }
   keyPattern([name], [], nameError);
 }

@@ -7,7 +7,9 @@ import type { AppLifecycle } from '../../nest/app-lifecycle.js';
 import { providersWithMethods, singletonsOf } from '../../nest/discovery.js';
 import { scheduleOf, type MethodSchedule } from '../../nest/schedule-metadata.js';
 import { decoratedMethods } from '../../with-lock/startup/decorated-methods.js';
+import type { JobOutcome } from '../core/job.js';
 import { DecoratedJob, noSchedule } from './decorated-job.js';
+import { ModuleCall, type Occasion } from './module-call.js';
 import { CronTicks } from '../schedules/cron-ticks.js';
 import type { SchedulerRegistry, TickSource } from '../schedules/tick-source.js';
 import { IntervalTicks, TimeoutTicks } from '../schedules/timer-ticks.js';
@@ -36,11 +38,14 @@ export function startJobs(app: AppLifecycle): void {
   }
 
   const jobs = [...scheduledJobsOf(app)];
-  warnOfSharedNames(jobs.filter(({ isOverridden }) => !isOverridden));
+  warnOfSharedNames(jobs.filter(({ isOverridden, service }) => !isOverridden && !service.isPassThrough));
 
   const registries = registriesOf(app);
   for (const scheduled of jobs) {
-    const sources = scheduled.job.sourcesIn(scheduled.service);
+    const { job, service } = scheduled;
+    service.jobs.register(job.name, { runByHand: (hand) => callMethod(scheduled, { hand }) });
+
+    const sources = job.sourcesIn(service);
     // Subclasses that inherit a method share its schedule.
     if (sources.has(scheduled.schedule.options)) continue;
 
@@ -83,7 +88,7 @@ function* jobsOfInstance(app: AppLifecycle, instance: object): Iterable<Schedule
       const called: unknown = Reflect.get(instance, propertyKey);
       const schedule = typeof called === 'function' ? scheduleOf(called) : undefined;
       const service = app.serviceNamed(policy.name);
-      if (schedule === undefined || !(service instanceof RedisLockService) || service.isPassThrough) continue;
+      if (schedule === undefined || !(service instanceof RedisLockService)) continue;
 
       yield { instance, method, job, service, schedule, isOverridden: overridden.has(propertyKey) };
     }
@@ -128,12 +133,12 @@ function attach(scheduled: ScheduledJob, source: TickSource): void {
   const { job, service, method, schedule, isOverridden } = scheduled;
 
   if (!source.tryAttach()) {
-    lockLog.jobNotScheduled(method.target, schedule.decorator);
+    if (!service.isPassThrough) lockLog.jobNotScheduled(method.target, schedule.decorator);
     // An app may still add a cron job with the name of this one. Without a timer, each call is a call by hand.
     if (schedule.decorator !== '@Cron()') job.sourcesIn(service).delete(schedule.options);
     return;
   }
-  if (isOverridden) return;
+  if (isOverridden || service.isPassThrough) return;
 
   const begin = (): void => {
     catchUp(scheduled, source).catch((error: unknown) => lockLog.jobFailed(job.name, error));
@@ -143,12 +148,15 @@ function attach(scheduled: ScheduledJob, source: TickSource): void {
   else begin();
 }
 
-/** Calls the method as the scheduler would, so that the decorators above `@OnOneReplica()` apply too. */
-async function catchUp({ instance, method, job, service }: ScheduledJob, source: TickSource): Promise<void> {
-  const tick = await service.jobs.findOwedTick(job.jobIn(service), () => source.activeSchedule());
-  if (tick === undefined) return;
+async function catchUp(scheduled: ScheduledJob, source: TickSource): Promise<void> {
+  const { job, service } = scheduled;
 
-  const callMethod = (): unknown =>
-    Reflect.apply(Reflect.get(instance, method.propertyKey) as () => unknown, instance, []);
-  await job.callFor(service, tick, callMethod);
+  const tick = await service.jobs.findOwedTick(job.jobIn(service), () => source.activeSchedule());
+  if (tick !== undefined) await callMethod(scheduled, { tick });
+}
+
+/** Calls the method as the scheduler would, so that the decorators above `@OnOneReplica()` apply too. */
+function callMethod({ instance, method, job }: ScheduledJob, occasion: Occasion): Promise<JobOutcome<unknown>> {
+  const decorated = Reflect.get(instance, method.propertyKey) as () => unknown;
+  return new ModuleCall(job.name, occasion).make(() => Reflect.apply(decorated, instance, []));
 }

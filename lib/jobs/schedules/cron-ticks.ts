@@ -3,17 +3,15 @@ import type { CronJobLike } from '../../interfaces/job-options.interface.js';
 import type { CronOptions } from '../../nest/schedule-metadata.js';
 import type { Tick } from '../core/job.js';
 import { CronFirings } from './cron-firings.js';
-import { CronSchedule, isCronJob } from './cron-schedule.js';
+import { activeScheduleOf, isCronJob, type CronSchedule } from './cron-schedule.js';
 import type { Caller, SchedulerRegistry, TickSource } from './tick-source.js';
 
 /** A decorator that passes a tick on does so within this time. It may wait for a lock first. */
 const STALE_TICK_MS = 60_000;
 
-/** The public members of `CronJob` that identify it. Version 4 of `cron` has renamed `running` to `isActive`. */
+/** The public members of `CronJob` that identify it. */
 interface CronJob extends CronJobLike {
   readonly context?: unknown;
-  readonly isActive?: boolean;
-  readonly running?: boolean;
   readonly cronTime: CronJobLike['cronTime'] & { readonly source?: unknown };
 }
 
@@ -60,8 +58,7 @@ export class CronTicks implements TickSource {
   }
 
   activeSchedule(): CronSchedule | undefined {
-    const active = this.#cronJobs.find(({ isActive, running }) => (isActive ?? running) === true);
-    return active === undefined ? undefined : new CronSchedule(active);
+    return this.#cronJobs.map(activeScheduleOf).find((schedule) => schedule !== undefined);
   }
 
   /** To change its pattern, an app may replace a job by a new one with the same name. */

@@ -31,6 +31,7 @@ export class MemoryStore implements LockStore {
       this.#execute(({ records, epoch }) => ({ record: records.read(this.prefix + key, epoch), now: epoch })),
     write: (write) =>
       this.#execute(({ records, epoch }) => records.write({ ...write, key: this.prefix + write.key }, epoch)),
+    remove: (key) => this.#execute(({ records, epoch }) => records.remove(this.prefix + key, epoch)),
     scan: () => this.#scanRecords(),
   };
 

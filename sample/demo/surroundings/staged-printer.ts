@@ -19,10 +19,10 @@ export class StagedPrinter extends ReportPrinter {
   }
 
   override async print(): Promise<void> {
-    const current = await this.locks.lastRun('sales-report');
-    if (current === null) throw new Error('Redis was restarted, and has lost the record of this run.');
+    const current = this.locks.currentRun();
+    if (current === undefined) throw new Error('Only the job prints reports.');
 
-    const run = { shop: SHOP_NAME, due: current.due, attempt: current.attempt };
+    const run = { shop: SHOP_NAME, due: current.due.getTime(), attempt: current.attempt };
     await this.stage.post('job/started', run);
     await sleep(PRINT_MS);
     await this.stage.post('job/finished', run);

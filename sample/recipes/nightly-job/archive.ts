@@ -1,6 +1,6 @@
 import { Injectable } from '@nestjs/common';
 import { Cron } from '@nestjs/schedule';
-import { CurrentLock, OnOneReplica, type Lock } from 'nestjs-redis-lock';
+import { CurrentRun, OnOneReplica, type RunningJob } from 'nestjs-redis-lock';
 import { Warehouse } from './warehouse.js';
 
 @Injectable()
@@ -9,9 +9,9 @@ export class Archive {
 
   @Cron('0 * * * *', { timeZone: 'UTC' })
   @OnOneReplica('archive')
-  async run(@CurrentLock() lock: Lock): Promise<void> {
+  async run(@CurrentRun() run: RunningJob): Promise<void> {
     let hasMore = true;
-    while (hasMore && !lock.signal.aborted) {
+    while (hasMore && !run.signal.aborted) {
       hasMore = await this.warehouse.archiveBatch();
     }
   }

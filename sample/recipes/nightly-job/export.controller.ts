@@ -1,14 +1,16 @@
-import { Controller, Post } from '@nestjs/common';
-import { WithLock } from 'nestjs-redis-lock';
-import { NightlyExport } from './nightly-export.js';
+import { BadRequestException, ConflictException, Controller, Param, Post } from '@nestjs/common';
+import { RedisLockService } from 'nestjs-redis-lock';
 
 @Controller('admin/export') // add your guard for admins
 export class ExportController {
-  constructor(private readonly job: NightlyExport) {}
+  constructor(private readonly locks: RedisLockService) {}
 
-  @Post()
-  @WithLock('export', { wait: 0 }) // the name of the job is the key of its lock
-  async runNow(): Promise<void> {
-    await this.job.run();
+  @Post(':day')
+  async runAgain(@Param('day') day: string): Promise<void> {
+    const due = new Date(`${day}T22:00:00Z`);
+    if (Number.isNaN(due.getTime())) throw new BadRequestException('Write the day as 2030-01-31.');
+
+    const outcome = await this.locks.runNow('daily-export', { due });
+    if (!outcome.ran) throw new ConflictException(`The export has not run: ${outcome.reason}.`);
   }
 }

@@ -1,6 +1,6 @@
 import { Injectable } from '@nestjs/common';
 import { Cron } from '@nestjs/schedule';
-import { CurrentLock, OnOneReplica, type Lock } from 'nestjs-redis-lock';
+import { CurrentRun, OnOneReplica, type RunningJob } from 'nestjs-redis-lock';
 import { Warehouse } from './warehouse.js';
 
 @Injectable()
@@ -9,7 +9,7 @@ export class PriceImport {
 
   @Cron('*/15 * * * *', { timeZone: 'UTC' })
   @OnOneReplica('prices', { maxHold: '10m' })
-  async run(@CurrentLock() lock: Lock): Promise<void> {
-    await this.warehouse.importPrices(lock.signal); // passes the signal on to fetch()
+  async run(@CurrentRun() run: RunningJob): Promise<void> {
+    await this.warehouse.importPrices(run.signal); // passes the signal on to fetch()
   }
 }

@@ -1,3 +1,4 @@
+import { AddedJobOwner } from './added-job-owner.js';
 import type { Life } from './history.js';
 import { JobMethod } from './job-method.js';
 import { JobScheduler } from './job-scheduler.js';
@@ -8,7 +9,7 @@ import type { Stage } from './stage.js';
 
 interface Member {
   readonly replica: Replica;
-  scheduler?: JobScheduler;
+  scheduler?: JobScheduler | AddedJobOwner;
 }
 
 /** The replicas of the app. Each slot has one process at a time, and gets a new one after that has ended. */
@@ -47,7 +48,8 @@ export class Fleet {
     stage.log?.(name, `STARTS with version ${replica.life.version}, period ${replica.life.period}`);
 
     replica.process.post('user', () => {
-      member.scheduler = new JobScheduler(stage, replica, this.#method);
+      const Scheduler = stage.plan.isAdded ? AddedJobOwner : JobScheduler;
+      member.scheduler = new Scheduler(stage, replica, this.#method);
       member.scheduler.start();
     });
   }
@@ -55,6 +57,11 @@ export class Fleet {
   callByHand(slot: number): void {
     const member = this.#slots[slot];
     member?.replica.process.post('user', () => member.scheduler?.callByHand());
+  }
+
+  removeJob(slot: number, ms: number): void {
+    const { replica, scheduler } = this.#slots[slot] ?? {};
+    if (scheduler instanceof AddedJobOwner) replica?.process.post('user', () => scheduler.remove(ms));
   }
 
   shutDown(replica: Replica, restartsIn: number): void {

@@ -38,6 +38,10 @@ export function strike(targets: Targets, { kind, slot, ms }: Omit<Fault, 'at'>):
       return replica?.fallSilent(Math.min(ms, LONGEST_SILENCE_MS));
     case 'is called by hand':
       return fleet.callByHand(slot);
+    case 'removes the job':
+      return fleet.removeJob(slot, ms);
+    case 'all remove the job':
+      return stage.plan.skews.forEach((_, each) => stage.at(stage.now + 5 * each, () => fleet.removeJob(each, ms)));
     case 'all die':
       return fleet.replicas.forEach((each, index) => fleet.kill(each, ms + 3 * index));
     case 'all shut down':

@@ -1,7 +1,8 @@
 import type { LockHandle } from '../../../lib/engine/lock/lock-handle.js';
+import type { RunningJob } from '../../../lib/interfaces/job.interface.js';
 import type { Lock } from '../../../lib/interfaces/lock.interface.js';
 import type { Run } from './history.js';
-import { QUICK, stormEndOf, type Work } from './plan.js';
+import { FIRST_TICK, QUICK, stormEndOf, type Work } from './plan.js';
 import { JobFailure, type Replica } from './replica.js';
 import type { Stage } from './stage.js';
 
@@ -15,10 +16,10 @@ export class JobMethod {
     private readonly kill: (replica: Replica, ms: number) => void,
   ) {}
 
-  async run(replica: Replica, lock: Lock, due: number | undefined): Promise<void> {
+  async run(replica: Replica, lock: Lock, due: number | undefined, running: RunningJob | undefined): Promise<void> {
     const { stage } = this;
     const work = this.#nextWork();
-    const run = this.#begin(replica, lock, due);
+    const run = this.#begin(replica, lock, due, running);
     if (work !== QUICK) stage.staysBusyFor(work.ms);
 
     const stopped = new Promise<void>((resolve) => {
@@ -62,7 +63,7 @@ export class JobMethod {
     return work.ends === 'hangs' ? { ...work, ms: stormLeft } : work;
   }
 
-  #begin(replica: Replica, lock: Lock, calledFor: number | undefined): Run {
+  #begin(replica: Replica, lock: Lock, calledFor: number | undefined, running: RunningJob | undefined): Run {
     const { plan, history, now, log } = this.stage;
     const { life } = replica;
 
@@ -73,12 +74,12 @@ export class JobMethod {
     const start = hasMajority ? history.starts.findLast(({ run }) => run.owner === owner) : undefined;
 
     // Version 0.3.0 does not tell the method if it runs another tick than that of the call.
-    const isToldItsTick = life.version === 'present' || calledFor === undefined;
-    const due = isToldItsTick ? calledFor : (start?.run.due ?? calledFor);
+    const told = running && { due: running.due.getTime() - FIRST_TICK, attempt: running.attempt };
+    const due = calledFor === undefined ? undefined : (told?.due ?? start?.run.due ?? calledFor);
 
     const holders = [...this.#running].filter(([, other]) => other.replica.process.isAtRest && other.lock.isHeld);
     const beside = holders.map(([other]) => other);
-    const run: Run = { life, due, from: now, to: Infinity, start, hadLock: lock.isHeld, beside };
+    const run: Run = { life, due, from: now, to: Infinity, start, hadLock: lock.isHeld, told, beside };
 
     history.runs.push(run);
     this.#running.set(run, { lock, replica });

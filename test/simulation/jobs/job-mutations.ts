@@ -1,6 +1,7 @@
 import { JOBS, mutations } from '../mutation.js';
 
 const CORE = `${JOBS}/core`;
+const ADDED = 'jobs that are added and removed';
 
 /** Each mutation breaks one rule of jobs. */
 export const JOB_MUTATIONS = mutations([], {
@@ -198,5 +199,40 @@ export const JOB_MUTATIONS = mutations([], {
     find: 'isStillOpen ? { ...again, run: crashOf(run).run } : again',
     replace: '{ ...again, run: crashOf(run).run }',
     firstSeed: 140,
+  },
+  'added jobs: a run by hand uses up its tick': {
+    invariant: 'reported',
+    file: `${CORE}/ledger.ts`,
+    find: 'withRun({ record: view.record, reports: [] }, first, view.record.progress)',
+    replace: 'withRun({ record: { ...view.record, tick: first.due }, reports: [] }, first, view.record.progress)',
+    weather: ADDED,
+  },
+  'added jobs: a run takes each attempt for the first': {
+    invariant: 'knows itself',
+    file: `${CORE}/run.ts`,
+    find: 'due, attempt, trigger:',
+    replace: 'due, attempt: Math.min(attempt, 1), trigger:',
+    weather: ADDED,
+  },
+  'added jobs: the calls of a removed job go on waiting': {
+    invariant: 'removed',
+    file: `${JOBS}/added-job.ts`,
+    find: 'this.#removed.abort();',
+    replace: '',
+    weather: ADDED,
+  },
+  'added jobs: the last run of a removed job leaves a record': {
+    invariant: 'removed',
+    file: `${JOBS}/app-jobs.ts`,
+    find: 'job.work.count > 0',
+    replace: 'job.work.count < 0',
+    weather: ADDED,
+  },
+  'added jobs: no missed tick is searched for': {
+    invariant: 'made up for',
+    file: `${JOBS}/added-job.ts`,
+    find: '() => activeScheduleOf(cronJob)',
+    replace: '() => activeScheduleOf({ cronTime: cronJob.cronTime, lastDate: () => null })',
+    weather: ADDED,
   },
 });

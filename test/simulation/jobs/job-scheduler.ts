@@ -116,7 +116,7 @@ export class JobScheduler {
     stage.log?.(replica.life.name, `CALL ${due ?? 'by hand'}`);
     if (due !== undefined) stage.history.calls.push({ life: replica.life, due, at: stage.now });
 
-    const body: Body = (lock, tick) => this.method.run(replica, lock, tick === undefined ? due : tick.due - FIRST_TICK);
+    const body: Body = (lock, run) => this.method.run(replica, lock, due, run);
     await call(body).catch((error: unknown) => replica.onError(error));
   }
 }

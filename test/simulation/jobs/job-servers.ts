@@ -1,7 +1,9 @@
 import type { JobRun } from '../../../lib/interfaces/job.interface.js';
+import { idOf } from '../../../lib/jobs/core/record-format.js';
 import { markerOf } from '../../../lib/stores/redis/redis-keys.js';
 import { FORCE_RELEASE } from '../../../lib/stores/scripts/force-release.script.js';
 import { IDENTIFY } from '../../../lib/stores/scripts/identify.script.js';
+import { REMOVE_RECORD } from '../../../lib/stores/scripts/remove-record.script.js';
 import { WRITE_RECORD } from '../../../lib/stores/scripts/write-record.script.js';
 import { SimulatedRedis, SPACE, type ScriptCall } from '../simulated-redis.js';
 import type { Hold, Life, Write } from './history.js';
@@ -12,6 +14,7 @@ interface StoredFields {
   readonly tick?: number;
   readonly next?: number;
   readonly run?: JobRun;
+  readonly progress?: { readonly runId: string };
 }
 
 /** One server or a quorum. It adds each write of the record and each holder of the job's lock to the history. */
@@ -67,6 +70,7 @@ export class JobServers {
     const hold = this.#holds[index];
     if (keys[0] === JOB) this.#noteHolder(index);
     if (script === FORCE_RELEASE && hold?.to === this.stage.now) hold.forcedAt = hold.to;
+    if (script === REMOVE_RECORD) this.#noteDeletion(life);
 
     // The script of version 0.3.0 has the same name, and replies the same if it has written.
     const hasWritten = script.name === WRITE_RECORD.name && WRITE_RECORD.decode(reply, false) === 'written';
@@ -89,17 +93,24 @@ export class JobServers {
     history.holds.push(hold);
   }
 
+  #noteDeletion({ name }: Life): void {
+    const { history, now, log } = this.stage;
+    history.deletions.push(now);
+    log?.(name, 'DELETES the record');
+  }
+
   #noteWrite(index: number, life: Life, [version, text = '']: readonly string[]): void {
     const { history, now, log } = this.stage;
     const known = this.#writes.get(`${version} ${text}`);
     if (known !== undefined) return void known.servers.add(index);
 
-    const { tick, next, run } = JSON.parse(text) as StoredFields;
+    const { tick, next, run, progress } = JSON.parse(text) as StoredFields;
     const write: Write = {
       ...{ at: now, life, version: Number(version), servers: new Set([index]) },
       mark: tick === undefined ? undefined : tick - FIRST_TICK,
       next: next === undefined ? undefined : next - FIRST_TICK,
       run: run && sinceFirstTick(run),
+      isOfRunNow: this.stage.plan.isAdded && run !== undefined && idOf(run) !== progress?.runId,
     };
     this.#writes.set(`${version} ${text}`, write);
     history.writes.push(write);

@@ -1,6 +1,7 @@
 // One interface for the jobs of the present version and for those of version 0.3.0.
 import type { LockEngine } from '../../../lib/engine/lock-engine.js';
 import type { Clock } from '../../../lib/engine/time/clock.js';
+import type { RunningJob } from '../../../lib/interfaces/job.interface.js';
 import type { Lock } from '../../../lib/interfaces/lock.interface.js';
 import type { AppJobs } from '../../../lib/jobs/app-jobs.js';
 import { DATES, type Job, type KnownSchedule, type Tick } from '../../../lib/jobs/core/job.js';
@@ -12,8 +13,8 @@ import type { Tick as OldTick } from './version-0.3.0/job.js';
 import type { RecordStore as OldStore } from './version-0.3.0/record-store.interface.js';
 import { encodeWrite, WRITE_RECORD } from './version-0.3.0/write-record.script.js';
 
-/** Only the present version passes the tick, and not through `runOnce()`. */
-export type Body = (lock: Lock, tick?: Tick) => Promise<void>;
+/** Only the present version passes the run. */
+export type Body = (lock: Lock, run?: RunningJob) => Promise<void>;
 
 export interface JobVersion {
   run(job: Job, tick: Tick | undefined, body: Body): Promise<unknown>;
@@ -28,7 +29,7 @@ export function presentVersion(jobs: AppJobs): JobVersion {
     run: (job, tick, body) => jobs.runner.run(job, tick, body),
     runOnce: (options, due, body) => jobs.runOnce(JOB, { ...options, due: new Date(due) }, body),
     findOwedTick: (job, schedule) => jobs.findOwedTick(job, () => schedule),
-    startDraining: () => jobs.runner.startDraining(),
+    startDraining: () => jobs.startDraining(),
     close: () => jobs.runner.close(),
   };
 }

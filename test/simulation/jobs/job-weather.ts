@@ -28,16 +28,14 @@ const WEATHERS = {
   'jobs in many deploys': withDeploys,
   'jobs with wrong clocks': withWrongClock,
   'jobs beside version 0.3.0': withOldVersion,
+  'jobs that are added and removed': withAddedJob,
 } satisfies Record<string, (plan: Plan, dice: Dice) => Plan>;
 
 export type JobWeather = keyof typeof WEATHERS;
 
 export const JOB_WEATHERS = Object.keys(WEATHERS) as JobWeather[];
 
-/** The ordinary days come twice, because they have the most combinations of options. */
-const TURNS: readonly JobWeather[] = [...JOB_WEATHERS, 'jobs on ordinary days'];
-
-export const jobWeatherOf = (seed: number): JobWeather => TURNS[seed % TURNS.length] as JobWeather;
+export const jobWeatherOf = (seed: number): JobWeather => JOB_WEATHERS[seed % JOB_WEATHERS.length] as JobWeather;
 
 export function planOf(seed: number): Plan {
   const dice = new Dice(seed);
@@ -64,7 +62,7 @@ function ordinaryPlan(seed: number, dice: Dice): Plan {
   // A world lasts until the slowest clock has caught up, so the clocks differ by a few periods at most.
   const range = Math.min(3 * period, dice.pick(0, 0, 40, 800, toleranceOf(options) / 10, 0.8 * toleranceOf(options)));
   const calm: Plan = {
-    ...{ seed, scheduler, period, options, releases: [], servers: 1, works: [], faults: [], traps: [] },
+    ...{ seed, scheduler, isAdded: false, period, options, releases: [], servers: 1, works: [], faults: [], traps: [] },
     waitsForCompletion: (scheduler === 'cron' || scheduler === 'recipe') && dice.chance(0.15),
     catchUpDelay: dice.pick(0, 2_000, 2_000, 2_000, 8_000, Infinity),
     skews: dice.times(dice.pick(1, 2, 2, 3, 3), () => dice.below(range) - range / 2),
@@ -219,6 +217,15 @@ function withOldVersion(ordinary: Plan, dice: Dice): Plan {
     { from: dice.pick(-Infinity, dice.below(half)), period, version: '0.3.0' },
     { from: half + dice.below(half), period, version: 'present' },
   ]);
+}
+
+/** An operator runs ticks by hand. In half of these worlds, the app also removes the job for a while. */
+function withAddedJob(ordinary: Plan, dice: Dice): Plan {
+  const base = dice.chance(0.5) ? withCatchUp(ordinary, dice) : ordinary;
+  const added = { ...base, scheduler: 'cron', isAdded: true } as const;
+  const plan = withFaults(dice.chance(0.2) ? onQuorum(added, dice) : added, dice, 3, ['is called by hand']);
+
+  return withFaults(plan, dice, dice.pick(0, 0, 1, 2), ['removes the job', 'all remove the job']);
 }
 
 function withReleases(plan: Plan, dice: Dice, releases: readonly Release[]): Plan {

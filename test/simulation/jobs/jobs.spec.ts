@@ -19,6 +19,8 @@ const WORLDS = process.env.TEST_ALL === undefined ? 45 : 180;
  * - made up for: `catchUp` and 'repeat' begin a tick as soon as a replica can.
  * - keeps running: while all is well, each tick runs, and an interval follows its period.
  * - lastRun: `lastRun()` returns the latest run, in its true state.
+ * - knows itself: the `RunningJob` of a run has the tick and the attempt that are in the record.
+ * - removed: after `removeJob()`, no tick begins on that replica, and it leaves no record.
  * - no crash: nothing throws or rejects except the job itself.
  */
 it(

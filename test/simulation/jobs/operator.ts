@@ -49,7 +49,7 @@ export class Operator {
     const { stage, replica } = this;
     const from = stage.now;
 
-    const { lastRun } = await replica.jobs.records.describe(JOB);
+    const { lastRun = null } = (await replica.jobs.records.describe(JOB)) ?? {};
     stage.history.looks.push({ from, to: stage.now, run: lastRun && sinceFirstTick(lastRun) });
   }
 

@@ -51,7 +51,7 @@ export class Replica {
   ) {
     const { time, plan, history, now } = stage;
     const { period, version } = releaseAt(plan, now);
-    this.life = { name, skew, period, version, from: now, to: Infinity, endedAt: Infinity, troubles: [] };
+    this.life = { name, skew, period, version, from: now, to: Infinity, endedAt: Infinity, troubles: [], removals: [] };
 
     // Each process has its own random numbers, so that a simpler plan changes little else.
     const random = randomFrom(plan.seed + 7_919 * history.lives.length);
@@ -72,7 +72,7 @@ export class Replica {
     const publish = (event: JobEvent): void => this.#onEvent(event);
     const runner = new JobRunner({ engine, store: store.records, clock, log, publish });
     const defaults = { lock: DEFAULT_OPTIONS, hasOwnTtl: false };
-    this.jobs = new AppJobs({ runner, clock, defaults, catchUpDelay: plan.catchUpDelay });
+    this.jobs = new AppJobs({ runner, clock, log, defaults, catchUpDelay: plan.catchUpDelay });
     this.version =
       version === 'present' ? presentVersion(this.jobs) : oldVersion(this.jobs, { engine, link, clock, publish });
   }

@@ -26,7 +26,13 @@ export const REPEAT = { ...CATCH_UP, repeatsInterrupted: true };
 export const RUN: JobRun = { due: T, startedAt: T, endedAt: undefined, state: 'running', attempt: 1, owner: 'a:1:x#1' };
 
 export function jobWith(options: Partial<Job> = {}): Job {
-  const usual = { catchUp: 0, repeatsInterrupted: false, runsWithoutRedis: false, minHold: MINUTE };
+  const usual = {
+    catchUp: 0,
+    repeatsInterrupted: false,
+    runsWithoutRedis: false,
+    minHold: MINUTE,
+    recordsErrorMessage: false,
+  };
   return { name: 'job', lock: DEFAULT_OPTIONS, ...usual, ...options };
 }
 

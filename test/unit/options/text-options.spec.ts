@@ -167,6 +167,15 @@ describe('text in a connection', () => {
     expect(endpoint.dnsOptions?.useSRVRecords).toBe(false);
   });
 
+  it.each(spellingsOf(''))('counts as not set if it is %j', (empty) => {
+    const unset = { tls: empty, family: empty, connectTimeout: empty, enableReadyCheck: empty, keepAlive: empty };
+    const { endpoint } = resolve({ connection: { cluster: [{ host: 'a' }], options: { redisOptions: unset } } });
+
+    expect(read({ host: 'a', ...unset })).toEqual({ host: 'a' });
+    expect(read({ host: 'a', tls: { rejectUnauthorized: empty } }).tls).toEqual({});
+    expect((endpoint as ClusterEndpoint).read()).toEqual({});
+  });
+
   it('is converted in the options of TLS, and in the query of a URL', () => {
     expect(read({ host: 'a', tls: { rejectUnauthorized: 'TRUE' } }).tls).toEqual({ rejectUnauthorized: true });
     expect(read({ host: 'a', tls: 'RedisCloudFixed' }).tls).toBe('RedisCloudFixed');
@@ -175,9 +184,8 @@ describe('text in a connection', () => {
   });
 
   it.each<[object | string, RegExp]>([
-    [{ tls: '' }, /"connection.tls" is "": pass true or false.*variable behind it is set/u],
     [{ tls: 'flase' }, /"connection.tls" is "flase": pass true or false/u],
-    [{ tls: { rejectUnauthorized: '' } }, /"connection.tls.rejectUnauthorized" is "": pass true or false/u],
+    [{ tls: { rejectUnauthorized: 'x' } }, /"connection.tls.rejectUnauthorized" is "x": pass true or false/u],
     [{ tls: 'false', ssl: 'true' }, /"connection.ssl" is set, and tls is not/u],
     [{ port: '' }, /"connection.port" is "": pass a port from 1 to 65535/u],
     [{ port: '6379 # default' }, /"connection.port" is "6379 # default": pass a port/u],

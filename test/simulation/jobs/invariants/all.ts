@@ -4,8 +4,9 @@ import { checkMadeUp, checkRepeated } from './catching-up.js';
 import { Inquiry, type JobViolation } from './inquiry.js';
 import { checkLastRun } from './last-run.js';
 import { checkOnce } from './once.js';
+import { checkRemoval } from './removal.js';
 import { checkReportOfRun, checkReportsOfTick } from './reports.js';
-import { checkNoOverlap, checkOwed } from './runs.js';
+import { checkKnowsItself, checkNoOverlap, checkOwed } from './runs.js';
 import { checkIntervalRuns, checkTickRuns, checkTimerGaps } from './rhythm.js';
 
 /** Judges a history by the promises under "Jobs" in docs/guarantees.md. jobs.spec.ts lists the invariants. */
@@ -16,9 +17,11 @@ export function checkInvariants(plan: Plan, history: History): JobViolation[] {
   for (const look of history.looks) checkLastRun(inquiry, look);
   for (const run of history.runs) {
     checkNoOverlap(inquiry, run);
+    checkKnowsItself(inquiry, run);
     checkOnce(inquiry, run);
     checkReportOfRun(inquiry, run);
   }
+  for (const life of history.lives) life.removals.forEach((removal) => checkRemoval(inquiry, life, removal));
 
   if (hasTimer(plan)) checkTimer(inquiry);
   else checkCalendar(inquiry);

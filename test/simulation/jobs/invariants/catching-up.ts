@@ -66,7 +66,7 @@ function limitsOfChance(inquiry: Inquiry, due: number, chance: Chance): Excuses 
   const isStopped = history.forcedReleases.some((release) => inRecord.some((run) => meets(run, release)));
 
   // A replica that is called for the tick needs no record to know of it.
-  const isUnknown = !wasCalled(due, chance.life) && !isKnownToRecord(inquiry, due, chance.to);
+  const isUnknown = !wasCalled(due, chance.life, chance.to) && !isKnownToRecord(inquiry, due, chance.to);
   return {
     releasedByForce: isStopped || inquiry.runsOf(due).some(({ lost }) => lost?.reason === 'forced'),
     noRecord: isUnknown || inquiry.losesData(starts[0]?.at ?? Infinity, chance.to),
@@ -110,15 +110,20 @@ function isReadyFor(inquiry: Inquiry, due: number, life: Life, time: Span): bool
   if (!hasTick || life.to < time.to || time.from + life.skew < due) return false;
 
   // "Catching up begins 2 s after the start of the app."
-  const delay = plan.scheduler === 'cron' && !wasCalled(due, life) ? plan.catchUpDelay : 0;
+  const delay = plan.scheduler === 'cron' && !wasCalled(due, life, time.to) ? plan.catchUpDelay : 0;
   // "A replica repeats its own run only after the method has returned."
   const isRunning = inquiry.runsOf(due).some((run) => run.life === life && run.to >= time.from);
-  return life.from + delay <= time.from && !isRunning && inquiry.works(life, time);
+  return addedAt(life, time.to) + delay <= time.from && !isRunning && inquiry.works(life, time);
 }
 
-/** Whether the replica was up when its clock reached the tick. */
-function wasCalled(due: number, { from, skew }: Life): boolean {
-  return from + skew < due;
+/** Whether the replica has had the job ever since its clock reached the tick. */
+function wasCalled(due: number, life: Life, until: number): boolean {
+  return addedAt(life, until) + life.skew < due;
+}
+
+/** Since when the replica has the job, at this time. While the job is removed, that is in the future. */
+function addedAt({ from, removals }: Life, time: number): number {
+  return removals.findLast((removal) => removal.from <= time)?.to ?? from;
 }
 
 function hasOutage({ history }: Inquiry, { troubles }: Life, span: Span): boolean {

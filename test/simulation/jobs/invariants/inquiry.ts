@@ -59,7 +59,12 @@ export class Inquiry {
     return this.works(life, { from: at, to });
   }
 
+  /** "Deleting the record of a job that a replica still has is such a loss." */
   losesData(from: number, to: number): boolean {
+    return this.losesLocks(from, to) || this.history.deletions.some((at) => from <= at && at <= to);
+  }
+
+  losesLocks(from: number, to: number): boolean {
     return this.history.dataLosses.some((at) => from <= at && at <= to);
   }
 
@@ -133,7 +138,9 @@ export class Inquiry {
   /** The starts of the tick that are in the record, although the method was never called for them. */
   startsWithoutRun(due: number): Start[] {
     const { starts, runs } = this.history;
-    return starts.filter((start) => start.run.due === due && !runs.some((run) => run.start === start));
+    return starts.filter(
+      (start) => !start.isOfRunNow && start.run.due === due && !runs.some((run) => run.start === start),
+    );
   }
 
   /** The first write that has an end of this run. */
@@ -163,7 +170,7 @@ export class Inquiry {
 
   /** Whether the lock of the run was taken away before this time, without the end of its lease. */
   isRobbed(run: Run, before: number): boolean {
-    return this.losesData(this.lockedAt(run), before) || (this.forcedAt(run) ?? Infinity) <= before;
+    return this.losesLocks(this.lockedAt(run), before) || (this.forcedAt(run) ?? Infinity) <= before;
   }
 
   /** Whether the run was closed by another replica, whose own lock may have been taken away within its lease. */
@@ -174,7 +181,7 @@ export class Inquiry {
     const from = end.at - ttlOf(this.plan.options) - this.commandsMs;
     const to = this.lockedAt(run);
     const isForced = this.history.holds.some(({ forcedAt = Infinity }) => from <= forcedAt && forcedAt <= to);
-    return isForced || this.losesData(from, to);
+    return isForced || this.losesLocks(from, to);
   }
 
   /** Whether a replica has given up the tick for an outage, although only a minority of a quorum did not respond. */

@@ -156,7 +156,7 @@ export function isStruckAt(inquiry: Inquiry, { life, at }: Write): boolean {
 
 /** Whether a record that Redis still had at this time was made before the tick, and knew the schedule. */
 export function isKnownToRecord({ history }: Inquiry, due: number, time: number): boolean {
-  const lostAt = history.dataLosses.findLast((at) => at < time) ?? -Infinity;
+  const lostAt = Math.max(...[...history.dataLosses, ...history.deletions].filter((at) => at < time));
   const first = history.writes.find(({ at, mark, next }) => at > lostAt && at < time && (mark ?? next) !== undefined);
   return (first?.mark ?? first?.next ?? Infinity) <= due;
 }

@@ -18,6 +18,15 @@ export function checkNoOverlap(inquiry: Inquiry, run: Run): void {
   }
 }
 
+/** "A run knows its tick and its attempt", which are those in the record. */
+export function checkKnowsItself(inquiry: Inquiry, run: Run): void {
+  const { told, start } = run;
+  if (told === undefined || start === undefined) return;
+
+  const isTrue = told.due === start.run.due && told.attempt === start.run.attempt;
+  if (!isTrue) inquiry.report('knows itself', 'a run is not the one in the record', describeRun(run));
+}
+
 /** "A tick does not begin later than minHold and catchUp allow, or after a later tick has." For calendars. */
 export function checkOwed(inquiry: Inquiry, run: Run): void {
   const { plan, history, catchUp, tolerance } = inquiry;

@@ -1,0 +1,29 @@
+import { createParamDecorator, type ExecutionContext } from '@nestjs/common';
+import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import { parameterFiller, type ParameterFiller } from '../../with-lock/current-lock.decorator.js';
+import { lockedMethodsOf } from '../../with-lock/locked-method.js';
+
+/** Nest only calls this if the method is a route. The run begins later, and `runFiller()` sets the parameter then. */
+function noRunYet(_: unknown, execution: ExecutionContext): void {
+  if (lockedMethodsOf(execution.getHandler()).some(({ isJob }) => isJob === true)) return;
+
+  const target = `${execution.getClass().name}.${execution.getHandler().name}`;
+  const message = `${target} uses @CurrentRun() but has no @OnOneReplica(). Only a job has a run.`;
+  throw new RedisLockOptionsError({ option: '@CurrentRun()', message });
+}
+
+const currentRunParameter = createParamDecorator(noRunYet);
+
+/**
+ * Gives a parameter of a method under `@OnOneReplica()` its `RunningJob`: the tick, the attempt, and a signal that
+ * aborts when the app begins to shut down. Nested code gets the same from `locks.currentRun()`.
+ *
+ * @publicApi
+ */
+export function CurrentRun(): ParameterDecorator {
+  return currentRunParameter();
+}
+
+export function runFiller(prototype: object, propertyKey: string | symbol): ParameterFiller {
+  return parameterFiller(noRunYet, prototype, propertyKey);
+}

@@ -1,0 +1,54 @@
+import { findMarker, runWithMarker, type Scope, type ScopeMarker } from '../../engine/scope/async-scope.js';
+import type { JobOutcome, Skip, Tick } from '../core/job.js';
+import type { HandCall } from '../job-options.js';
+
+/** What the module calls a method for: a missed tick, or `runNow()`. */
+export type Occasion =
+  | { readonly tick: Tick; readonly hand?: undefined }
+  | { readonly hand: HandCall; readonly tick?: undefined };
+
+/**
+ * A call of a job's method that the module makes itself. It passes the decorators above `@OnOneReplica()`, which may be
+ * async, so it travels in the async context.
+ */
+export class ModuleCall implements ScopeMarker {
+  readonly lock = undefined;
+  readonly hand: HandCall | undefined;
+  scope: Scope | undefined;
+  isOver = false;
+  /** Set by the decorator if the job has not run. */
+  skip: Skip | undefined;
+  #tick: Tick | undefined;
+
+  /** @param name - the name of the job. */
+  constructor(
+    readonly name: string,
+    { tick, hand }: Occasion,
+  ) {
+    this.#tick = tick;
+    this.hand = hand;
+  }
+
+  /** The call of this job that the running code belongs to, if the module has made it. */
+  static of(name: string): ModuleCall | undefined {
+    return findMarker(
+      (marker): marker is ModuleCall => marker instanceof ModuleCall && marker.name === name && !marker.isOver,
+    );
+  }
+
+  /** Only the first call of the method gets the tick. If a decorator above retries it, that is a call by hand. */
+  takeTick(): Tick | undefined {
+    const tick = this.#tick;
+    this.#tick = undefined;
+    return tick;
+  }
+
+  async make(callMethod: () => unknown): Promise<JobOutcome<unknown>> {
+    try {
+      const result = await runWithMarker(this, callMethod);
+      return this.skip ?? { ran: true, result };
+    } finally {
+      this.isOver = true;
+    }
+  }
+}

@@ -1,0 +1,26 @@
+// "removeJob() stops the job on this replica, and deletes its record."
+import { meets, type Life, type Span } from '../history.js';
+import { describeRun, REACTION_MS, type Inquiry } from './inquiry.js';
+
+export function checkRemoval(inquiry: Inquiry, life: Life, removal: Span): void {
+  const { history } = inquiry;
+  const runs = history.runs.filter((run) => run.life === life);
+
+  // "A run that has its lock already goes on."
+  for (const run of runs) {
+    const beginsMeanwhile = removal.from < inquiry.lockedAt(run) && run.from < removal.to;
+    if (run.due !== undefined && beginsMeanwhile) inquiry.report('removed', 'a removed job runs', describeRun(run));
+  }
+
+  // Once all work of the replica has ended, its last word is the deletion.
+  const end = Math.min(removal.to, life.to, history.calm.to);
+  const lastMoments = { from: end - REACTION_MS, to: end };
+  const isOver = removal.from < lastMoments.from && !runs.some((run) => meets(run, lastMoments));
+  if (!isOver || !inquiry.works(life, { from: removal.from, to: end })) return;
+
+  const written = history.writes.findLast((write) => write.life === life && write.at <= end);
+  const deletedAt = history.deletions.findLast((at) => at <= end) ?? -Infinity;
+  if (deletedAt < Math.max(removal.from, written?.at ?? -Infinity)) {
+    inquiry.report('removed', 'a removed job has a record', `${life.name} at ${end.toFixed(0)}`);
+  }
+}
