@@ -14,20 +14,28 @@ const OPTIONS = {
   'tls-ca': { type: 'string' },
   'tls-cert': { type: 'string' },
   'tls-key': { type: 'string' },
+  insecure: { type: 'boolean' },
+  sni: { type: 'string' },
   limit: { type: 'string' },
+  ticks: { type: 'boolean' },
+  'exit-code': { type: 'boolean' },
   yes: { type: 'boolean' },
   json: { type: 'boolean' },
-  help: { type: 'boolean' },
+  help: { type: 'boolean', short: 'h' },
   version: { type: 'boolean' },
 } as const;
 
-/** For each command: whether it takes a key, and whether it accepts `--limit` or `--yes`. */
+/** The options that only some commands accept. */
+const OWN_OPTIONS = ['limit', 'ticks', 'exit-code', 'yes'] as const;
+
+/** For each command: whether it takes a key or the name of a job, and which of `OWN_OPTIONS` it accepts. */
 const COMMANDS = {
-  list: { key: 'optional', option: 'limit' },
-  inspect: { key: 'required', option: undefined },
-  release: { key: 'required', option: 'yes' },
-  jobs: { key: 'none', option: 'limit' },
-  check: { key: 'none', option: undefined },
+  list: { key: 'optional', options: ['limit', 'ticks'] },
+  inspect: { key: 'required', options: [] },
+  release: { key: 'required', options: ['yes'] },
+  jobs: { key: 'optional', options: ['limit', 'exit-code'] },
+  forget: { key: 'required', options: ['yes'] },
+  check: { key: 'none', options: [] },
 } as const;
 
 const SEE_HELP = 'Run nestjs-redis-lock --help for more.';
@@ -38,7 +46,7 @@ export type Flags = ReturnType<typeof parseArgs<{ options: typeof OPTIONS }>>['v
 
 export interface Invocation {
   readonly command: Command;
-  /** For `list`, the beginning of the keys. Empty if there is none. */
+  /** A key, or the name of a job. For `list`, the beginning of the keys. Empty if there is none. */
   readonly key: string;
   readonly limit: number;
   readonly flags: Flags;
@@ -59,8 +67,9 @@ export function parseArguments(args: readonly string[]): Invocation | 'help' | '
     throw new UsageError(`Name one of the commands ${Object.keys(COMMANDS).join(', ')}. ${SEE_HELP}`);
   }
   const command = name as Command;
-  for (const option of ['limit', 'yes'] as const) {
-    if (flags[option] !== undefined && COMMANDS[command].option !== option) {
+  for (const option of OWN_OPTIONS) {
+    const accepted: readonly string[] = COMMANDS[command].options;
+    if (flags[option] !== undefined && !accepted.includes(option)) {
       throw new UsageError(`The command ${command} has no option --${option}. Leave it out.`);
     }
   }
@@ -77,7 +86,9 @@ function checkOptions(args: readonly string[]): void {
     if (token.kind !== 'option') continue;
 
     const { name, value, inlineValue, index } = token;
-    if (!Object.hasOwn(OPTIONS, name) || !token.rawName.startsWith('--')) {
+    // A short option other than -h may be the beginning of a password, such as -pSECRET.
+    const isSpelledOut = token.rawName.startsWith('--') || args[index] === '-h';
+    if (!Object.hasOwn(OPTIONS, name) || !isSpelledOut) {
       const remedy = 'A login belongs in the URL, and a key that begins with a dash belongs behind --.';
       throw new UsageError(`Argument ${index + 1} is an unknown option. ${remedy} ${SEE_HELP}`);
     }
@@ -98,7 +109,8 @@ function readKey(command: Command, [key, ...more]: readonly string[]): string {
     throw new UsageError(`The command ${command} got too many arguments. ${remedy}`);
   }
   if (need === 'required' && key === undefined) {
-    throw new UsageError(`The command ${command} needs a key, as in: nestjs-redis-lock ${command} order:42`);
+    const [what, example] = command === 'forget' ? ['the name of a job', 'export'] : ['a key', 'order:42'];
+    throw new UsageError(`The command ${command} needs ${what}, as in: nestjs-redis-lock ${command} ${example}`);
   }
 
   const isLeftOut = key === undefined || (key === '' && need === 'optional');
@@ -111,4 +123,12 @@ function readLimit(text: string | undefined): number {
   const limit = /^\d+$/u.test(text) ? Number(text) : 0;
   if (limit < 1 || limit > MAX_LIST_LIMIT) throw new UsageError(`--limit needs a number from 1 to ${MAX_LIST_LIMIT}.`);
   return limit;
+}
+
+/** `redis-cli` and others take the server without an option. A key may look like a URL too, so this is only a hint. */
+export function hintAtUrl({ key, flags }: Invocation): string[] {
+  const looksLikeUrl = [key, flags.prefix ?? ''].some((text) => /^(?:redis|valkey)s?:\/\//iu.test(text));
+  return looksLikeUrl
+    ? ['A URL stands where a key or its prefix belongs. Pass a server as --url, or in REDIS_URL.']
+    : [];
 }

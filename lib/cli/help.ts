@@ -2,9 +2,10 @@ export const HELP = `Usage: nestjs-redis-lock COMMAND [OPTIONS]
 
 Commands:
   list [START]          Show the locks, or those whose keys begin with START
-  inspect KEY           Show one lock in detail
+  inspect KEY           Show one lock in detail, and the job with this name
   release KEY           Take a lock from its holder, and notify the holder
-  jobs                  Show the last run and the next tick of each job
+  jobs [NAME]           Show the last run and the next tick of each job, or of one
+  forget NAME           Delete the record of a job that no app has any more
   check                 Check whether locks work on the server
 
 The server:
@@ -17,22 +18,27 @@ The server:
   --tls-ca FILE         The certificate of a private CA
   --tls-cert FILE       A client certificate
   --tls-key FILE        The key of the client certificate
+  --sni NAME            The server name for TLS (default: the host of a single server)
+  --insecure            Accept any certificate, such as a self-signed one
 
 Other options:
   --limit N             The most rows that list and jobs show (default: 1000)
+  --ticks               Let list show the keys of the ticks of jobs
+  --exit-code           Let jobs exit with 1 if a job is in trouble
   --yes                 Release without asking
   --json                Print one JSON object
-  --help                Print this text
+  --help, -h            Print this text
   --version             Print the version
 
 Environment:
   REDIS_URL             One URL, or several with spaces between them. Put passwords here.
   REDIS_SENTINEL_USERNAME, REDIS_SENTINEL_PASSWORD
                         The login of the Sentinels. The URL has the login of the master.
+  Without --url and REDIS_URL, these are read from the file .env in this folder.
 
 Exit codes:
   0  Success
-  1  The lock is free, or check found a problem
+  1  The lock is free, the job is unknown or in trouble, or check found a problem
   2  Wrong arguments
   3  Redis could not be reached, or rejected a command
   4  Nothing was released, although the lock is taken`.split('\n');

@@ -1,77 +1,58 @@
-import type { JobRun } from '../interfaces/job.interface.js';
-import type { JobInfo } from '../jobs/core/stored-records.js';
+import { printValue } from '../errors/print-value.js';
+import { byUrgency } from '../jobs/core/job-health.js';
+import { MAX_LIST_LIMIT } from '../redis-lock.constants.js';
+import { describeJob, JOB_HEADER, rowOfJob, viewOfJob, type JobView } from './job-view.js';
 import { prefixHint } from './list-locks.js';
-import { formatProcess, processOf, type ProcessView } from './lock-view.js';
 import type { OperatorStore } from './operator-store.js';
-import { EXIT, type Line, type Report } from './report.js';
-import { formatDuration, formatTime } from './terminal-text.js';
+import { EXIT, type Report } from './report.js';
 
-const HEADER = ['JOB', 'LAST RUN', 'STARTED', 'DURATION', 'REPLICA', 'NEXT TICK'];
-
-/** A replica needs time to record that it has begun a tick, and its clock may differ a little from this one. */
-const OVERDUE_AFTER_MS = 5_000;
-
-interface JobView {
+export interface JobQuery {
+  /** Empty for all jobs. */
   readonly name: string;
-  readonly nextTick: string | null;
-  /** How long ago the next tick should have begun; 0 if it is not overdue. */
-  readonly overdueMs: number;
-  readonly lastRun: RunView | null;
-}
-
-interface RunView extends ProcessView, Pick<JobRun, 'state' | 'attempt'> {
-  readonly due: string | null;
-  readonly startedAt: string | null;
-  /** While the job runs, the time so far. `null` if its process died. */
-  readonly durationMs: number | null;
+  readonly limit: number;
+  readonly failsOnTrouble: boolean;
 }
 
 /** The command `jobs`. */
-export async function listJobs(store: OperatorStore, limit: number): Promise<Report> {
+export async function listJobs(store: OperatorStore, { name, limit, failsOnTrouble }: JobQuery): Promise<Report> {
   // Jobs go on ticking during a long scan. Compared with the time at its end, a record read early would look overdue.
   const now = Date.now();
-  const found = await store.jobs.list(limit + 1);
+  const exitCodeFor = (jobs: readonly JobView[]): Report['exitCode'] =>
+    failsOnTrouble && jobs.some(({ isInTrouble }) => isInTrouble) ? EXIT.problem : EXIT.ok;
 
-  const isCut = found.length > limit;
-  const jobs = found.slice(0, limit).map((job) => viewOfJob(job, now));
-  jobs.sort((one, other) => urgencyOf(other) - urgencyOf(one) || (one.name < other.name ? -1 : 1));
+  if (name !== '') {
+    const found = await store.jobs.describe(name);
+    if (found === undefined) return noSuchJob(store, name, { jobs: [], isCut: false });
+
+    const job = viewOfJob(found, now);
+    return { exitCode: exitCodeFor([job]), json: { jobs: [job], isCut: false }, lines: describeJob(job) };
+  }
+
+  // All jobs are read before the list is cut, so that none in trouble is left out.
+  const all = (await store.jobs.list(MAX_LIST_LIMIT + 1)).map((job) => viewOfJob(job, now)).sort(byUrgency);
+  const jobs = all.slice(0, limit);
+  const isCut = all.length > limit;
 
   return {
-    exitCode: EXIT.ok,
+    exitCode: exitCodeFor(jobs),
     json: { jobs, isCut },
-    lines: jobs.length === 0 ? [`No jobs were found. ${prefixHint(store)}`] : [HEADER, ...jobs.map(rowOf)],
+    lines: jobs.length === 0 ? [`No jobs were found. ${prefixHint(store)}`] : [JOB_HEADER, ...jobs.map(rowOfJob)],
     notes: isCut ? [`The list was cut at ${limit} jobs, and there are more. Raise --limit.`] : [],
   };
 }
 
-function viewOfJob({ name, nextTick, lastRun }: JobInfo, now: number): JobView {
-  const lateMs = now - (nextTick ?? now);
+/** The command `forget`. */
+export async function forgetJob(store: OperatorStore, name: string): Promise<Report> {
+  if (!(await store.jobs.remove(name))) return noSuchJob(store, name, { outcome: 'unknown' });
+
+  const line = `The record of the job ${printValue(name)} was deleted. An app that still has this job writes a new one.`;
+  return { exitCode: EXIT.ok, json: { outcome: 'forgotten' }, lines: [line] };
+}
+
+function noSuchJob(store: OperatorStore, name: string, json: object): Report {
   return {
-    name,
-    nextTick: formatTime(nextTick),
-    overdueMs: lateMs > OVERDUE_AFTER_MS ? lateMs : 0,
-    lastRun: lastRun === null ? null : viewOfRun(lastRun, now),
+    exitCode: EXIT.free,
+    json,
+    lines: [`There is no record of a job ${printValue(name)}. ${prefixHint(store)}`],
   };
-}
-
-function viewOfRun({ state, attempt, due, startedAt, endedAt, owner }: JobRun, now: number): RunView {
-  const until = state === 'running' ? now : endedAt;
-  const durationMs = until === undefined ? null : Math.max(0, until - startedAt);
-
-  return { state, attempt, due: formatTime(due), startedAt: formatTime(startedAt), durationMs, ...processOf(owner) };
-}
-
-function rowOf({ name, nextTick, overdueMs, lastRun }: JobView): Line {
-  const next = (nextTick ?? '-') + (overdueMs > 0 ? `, overdue by ${formatDuration(overdueMs)}` : '');
-  if (lastRun === null) return [name, 'none', '-', '-', '-', next];
-
-  const { state, attempt, startedAt, durationMs } = lastRun;
-  const outcome = attempt > 1 ? `${state}, attempt ${attempt}` : state;
-  const duration = durationMs === null ? '-' : formatDuration(durationMs);
-  return [name, outcome, startedAt ?? '-', duration, formatProcess(lastRun), next];
-}
-
-function urgencyOf({ overdueMs, lastRun }: JobView): number {
-  if (overdueMs > 0) return 2;
-  return lastRun?.state === 'failed' || lastRun?.state === 'interrupted' ? 1 : 0;
 }

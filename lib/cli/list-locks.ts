@@ -1,6 +1,9 @@
 import { withBackendError } from '../engine/store/deadline.js';
 import type { ListQuery } from '../engine/lock-inspector.js';
 import { printValue } from '../errors/print-value.js';
+import type { LockInfo } from '../interfaces/lock-info.interface.js';
+import { isKeyOfTick } from '../jobs/core/tick-key.js';
+import { describeJob, viewOfJob } from './job-view.js';
 import { describeLock, formatExpiry, formatProcess, viewOf, type LockView } from './lock-view.js';
 import type { OperatorStore } from './operator-store.js';
 import { EXIT, type Line, type Report } from './report.js';
@@ -8,32 +11,64 @@ import { formatDuration } from './terminal-text.js';
 
 const HEADER = ['KEY', 'STATE', 'HOLDER', 'HELD FOR', 'EXPIRES', 'WAITING', 'METADATA'];
 
+/** How many records `list` reads at once. */
+const RECORDS_AT_ONCE = 100;
+
 /** The command `list`. */
-export async function listLocks(store: OperatorStore, { prefix, limit }: ListQuery): Promise<Report> {
-  const found: LockView[] = [];
-  for await (const info of store.inspection.list({ prefix, limit: limit + 1 })) found.push(viewOf(info));
+export async function listLocks(
+  store: OperatorStore,
+  { prefix, limit }: ListQuery,
+  { showsTicks }: { readonly showsTicks: boolean },
+): Promise<Report> {
+  // Hidden keys do not count towards the limit. Otherwise, the ticks of many jobs would push the locks off the list.
+  const found: LockInfo[] = [];
+  let hidden = 0;
+  for await (const info of store.inspection.list({ prefix, limit: showsTicks ? limit + 1 : Infinity })) {
+    if (!showsTicks && isKeyOfTick(info)) hidden += 1;
+    else if (found.push(info) > limit) break;
+  }
 
   const isCut = found.length > limit;
-  const locks = found.slice(0, limit).sort(byUrgency);
-  const held = locks.filter(({ state }) => state === 'held').length;
+  const locks = (await viewsOf(store, found.slice(0, limit))).sort(byUrgency);
+  const held = locks.filter(({ state, isTick }) => state === 'held' && !isTick).length;
   const summary = `${held} held, ${locks.length - held} without a holder.`;
+  const ticks = hidden === 0 ? [] : [`Hidden keys of ticks of jobs: ${hidden}. --ticks shows them.`];
 
+  const table = [HEADER, ...locks.map(rowOf), '', summary];
+  const none = hidden === 0 ? `No locks were found. ${prefixHint(store)}` : 'No lock is held.';
   return {
     exitCode: EXIT.ok,
     json: { locks, isCut },
-    lines:
-      locks.length === 0 ? [`No locks were found. ${prefixHint(store)}`] : [HEADER, ...locks.map(rowOf), '', summary],
+    lines: [...(locks.length === 0 ? [none] : table), ...ticks],
     notes: isCut ? [`The list was cut at ${limit} keys, and there are more. Raise --limit, or use list START.`] : [],
   };
 }
 
-/** The command `inspect`. */
+async function viewsOf(store: OperatorStore, infos: readonly LockInfo[]): Promise<LockView[]> {
+  const toView = async (info: LockInfo): Promise<LockView> =>
+    viewOf(info, { isJob: !isKeyOfTick(info) && (await store.jobOf(info.key)) !== undefined });
+
+  const views: LockView[] = [];
+  while (views.length < infos.length) {
+    views.push(...(await Promise.all(infos.slice(views.length, views.length + RECORDS_AT_ONCE).map(toView))));
+  }
+  return views;
+}
+
+/** The command `inspect`. Its exit code says whether the lock is taken, also for a job. */
 export async function inspectLock(store: OperatorStore, key: string): Promise<Report> {
   const stored = await withBackendError(store.locks.inspect(key), 'inspect the lock');
-  if (stored === null) return { exitCode: EXIT.free, json: { lock: null }, lines: [describeFree(store, key)] };
+  const found = await store.jobOf(key);
+  const job = found === undefined ? null : viewOfJob(found, Date.now());
 
-  const lock = viewOf(store.inspection.infoOf(key, stored));
-  return { exitCode: EXIT.ok, json: { lock }, lines: describeLock(lock) };
+  if (stored === null) {
+    const lines = job === null ? [describeFree(store, key)] : [...describeJob(job), ['Its lock', 'free']];
+    return { exitCode: EXIT.free, json: { lock: null, job }, lines };
+  }
+
+  const lock = viewOf(store.inspection.infoOf(key, stored), { isJob: job !== null });
+  const lines = [...describeLock(lock), ...(job === null ? [] : ['', ...describeJob(job)])];
+  return { exitCode: EXIT.ok, json: { lock, job }, lines };
 }
 
 export function describeFree(store: OperatorStore, key: string): string {
@@ -47,13 +82,21 @@ export function prefixHint({ keyPrefix }: OperatorStore): string {
   return `If your app has another keyPrefix than ${printValue(keyPrefix)}, pass it as --prefix.`;
 }
 
-function rowOf({ key, state, holders, heldMs, ttlMs, waitingProcesses }: LockView): Line {
+function rowOf({ key, state, isJob, holders, heldMs, ttlMs, waitingProcesses }: LockView): Line {
   const [first] = holders;
   const others = holders.length > 1 ? ` and ${holders.length - 1} more` : '';
   const holder = state === 'held' && first !== undefined ? formatProcess(first) + others : '-';
   const heldFor = heldMs === null ? '-' : formatDuration(heldMs);
 
-  return [key, state, holder, heldFor, formatExpiry(ttlMs), `${waitingProcesses}`, first?.metadata ?? ''];
+  return [
+    key,
+    isJob ? `${state} (job)` : state,
+    holder,
+    heldFor,
+    formatExpiry(ttlMs),
+    `${waitingProcesses}`,
+    first?.metadata ?? '',
+  ];
 }
 
 function byUrgency(one: LockView, other: LockView): number {

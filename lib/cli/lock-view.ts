@@ -1,14 +1,11 @@
 import { isOwner } from '../engine/lease/value-generator.js';
 import { EXCLUSIVE } from '../engine/store/permits.js';
 import type { LockInfo } from '../interfaces/lock-info.interface.js';
+import { isKeyOfTick } from '../jobs/core/tick-key.js';
 import { MAX_METADATA_LENGTH } from '../redis-lock.constants.js';
 import { RESERVED } from '../stores/scripts/lock-format.js';
 import type { Line } from './report.js';
 import { formatDuration, formatTime } from './terminal-text.js';
-
-/** The key of a tick ends with its time, or with `timer`. A long key loses that end, so the metadata is checked too. */
-const TICK_KEY = /@(?:timer|\d{4}-\d\d-\d\dT[\d:.]+Z)$/u;
-const TICK_METADATA = /^tick -?\d+$/u;
 
 const STATES = {
   held: 'held',
@@ -23,6 +20,10 @@ const STATES = {
 export interface LockView {
   readonly key: string;
   readonly state: keyof typeof STATES;
+  /** Whether it is the key of a tick of a job. */
+  readonly isTick: boolean;
+  /** Whether it is the lock of the job with this name. */
+  readonly isJob: boolean;
   readonly holders: readonly HolderView[];
   /** `null` for readers, which have no limit. */
   readonly permits: number | null;
@@ -45,7 +46,7 @@ interface HolderView extends ProcessView {
   readonly ttlMs: number | null;
 }
 
-export function viewOf(info: LockInfo): LockView {
+export function viewOf(info: LockInfo, { isJob }: { readonly isJob: boolean }): LockView {
   const state = stateOf(info);
   const holders = info.holders.map(({ owner, metadata, ttl }) => ({
     ...processOf(owner),
@@ -57,6 +58,8 @@ export function viewOf(info: LockInfo): LockView {
   return {
     key: info.key,
     state,
+    isTick: isKeyOfTick(info),
+    isJob,
     holders: state === 'reserved' ? [] : holders,
     permits: finite(info.permits),
     since: formatTime(info.since),
@@ -85,7 +88,7 @@ export function formatExpiry(ttlMs: number | null): string {
 /** One row for each fact. */
 export function describeLock(lock: LockView): Line[] {
   const rows: Line[] = [
-    ['Key', lock.key],
+    ['Key', lock.isJob ? `${lock.key} (the lock of a job)` : lock.key],
     ['State', STATES[lock.state]],
   ];
   if (lock.permits !== EXCLUSIVE) {
@@ -103,10 +106,11 @@ export function describeLock(lock: LockView): Line[] {
   return rows;
 }
 
-function stateOf({ key, owner, metadata = '', isReleased }: LockInfo): LockView['state'] {
+function stateOf(info: LockInfo): LockView['state'] {
+  const { owner, isReleased } = info;
   if (owner.startsWith(RESERVED) && owner.includes('inbox:')) return 'reserved';
   if (!isReleased) return 'held';
-  return TICK_KEY.test(key) || TICK_METADATA.test(metadata) ? 'released tick' : 'released';
+  return isKeyOfTick(info) ? 'released tick' : 'released';
 }
 
 function finite(number: number): number | null {

@@ -3,10 +3,11 @@
 import { readFileSync } from 'node:fs';
 import { LockKeyError } from '../errors/lock-key.error.js';
 import { MAX_TIMER_MS } from '../redis-lock.constants.js';
-import { parseArguments, type Invocation } from './arguments.js';
+import { hintAtUrl, parseArguments, type Invocation } from './arguments.js';
 import { check } from './check/check.js';
+import { readEnvironment } from './environment.js';
 import { HELP } from './help.js';
-import { listJobs } from './list-jobs.js';
+import { forgetJob, listJobs } from './list-jobs.js';
 import { inspectLock, listLocks } from './list-locks.js';
 import { OperatorStore } from './operator-store.js';
 import { releaseLock } from './release-lock.js';
@@ -21,7 +22,12 @@ async function run(args: readonly string[]): Promise<Report> {
     if (invocation === 'help') return { exitCode: EXIT.ok, json: { help: HELP }, lines: HELP };
     if (invocation === 'version') return version();
 
-    target = readTarget(invocation.flags, process.env);
+    // These come first, because `release` may ask a question, and because they may explain an error.
+    const { variables, isFromFile } = readEnvironment(invocation.flags, process.env);
+    const source = isFromFile ? ['REDIS_URL is taken from the file .env in this folder.'] : [];
+    await write(process.stderr, toText([...source, ...hintAtUrl(invocation)]));
+
+    target = readTarget(invocation.flags, variables);
     return await execute(invocation, target);
   } catch (error) {
     const isUsage = error instanceof UsageError || error instanceof LockKeyError;
@@ -34,10 +40,19 @@ function execute({ command, key, limit, flags }: Invocation, target: Target): Pr
   if (command === 'check') return check(target);
 
   const store = new OperatorStore(target);
-  if (command === 'list') return listLocks(store, { prefix: key, limit });
-  if (command === 'jobs') return listJobs(store, limit);
-  if (command === 'inspect') return inspectLock(store, key);
-  return releaseLock(store, key, { isConfirmed: flags.yes === true });
+  switch (command) {
+    case 'list':
+      // Programs rely on the JSON to have all keys.
+      return listLocks(store, { prefix: key, limit }, { showsTicks: flags.ticks === true || flags.json === true });
+    case 'jobs':
+      return listJobs(store, { name: key, limit, failsOnTrouble: flags['exit-code'] === true });
+    case 'forget':
+      return forgetJob(store, key);
+    case 'inspect':
+      return inspectLock(store, key);
+    case 'release':
+      return releaseLock(store, key, { isConfirmed: flags.yes === true });
+  }
 }
 
 function version(): Report {

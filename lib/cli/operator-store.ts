@@ -1,7 +1,7 @@
 import { LockInspector } from '../engine/lock-inspector.js';
 import type { LockStore } from '../engine/store/lock-store.interface.js';
 import { SingleTimerClock } from '../engine/time/single-timer-clock.js';
-import { StoredRecords } from '../jobs/core/stored-records.js';
+import { StoredRecords, type JobInfo } from '../jobs/core/stored-records.js';
 import { ClusterClientFactory } from '../stores/redis/cluster/cluster-client-factory.js';
 import { clientFactoryFor } from '../stores/connection/client-factory.js';
 import type { RedisEndpoint } from '../stores/connection/endpoint.js';
@@ -43,6 +43,11 @@ export class OperatorStore {
     this.inspection = new LockInspector(this.locks, () => 0);
     this.jobs = new StoredRecords(this.locks.records, this.inspection, clock);
     this.keyPrefix = keyPrefix;
+  }
+
+  /** The job whose lock has this key. A record that cannot be read must not keep an operator from the lock. */
+  jobOf(key: string): Promise<JobInfo | undefined> {
+    return this.jobs.describe(key).catch(() => undefined);
   }
 
   /** The last fencing token of the key on each server; `undefined` where there is none, or the server has failed. */

@@ -2,11 +2,12 @@ import { createInterface } from 'node:readline';
 import { withBackendError } from '../engine/store/deadline.js';
 import { parseHolders } from '../engine/lease/value-generator.js';
 import type { StoredLock } from '../engine/store/lock-store.interface.js';
+import type { JobInfo } from '../jobs/core/stored-records.js';
 import { describeFree } from './list-locks.js';
 import { describeLock, viewOf, type LockView } from './lock-view.js';
 import type { OperatorStore } from './operator-store.js';
-import { EXIT, UsageError, type Report } from './report.js';
-import { toText } from './terminal-text.js';
+import { EXIT, UsageError, type Line, type Report } from './report.js';
+import { formatTime, toText } from './terminal-text.js';
 
 /** Each renewal changes the value of a shared lock, so a release that names the value may have to be repeated. */
 const ATTEMPTS = 5;
@@ -56,12 +57,22 @@ export async function releaseLock(
     return { exitCode: EXIT.free, json: { outcome: 'free', lock: null }, lines: [describeFree(store, key)] };
   }
 
-  const lock = viewOf(store.inspection.infoOf(key, shown.stored));
-  const mayRelease = isConfirmed || (await confirm(lock));
+  const job = await store.jobOf(key);
+  const lock = viewOf(store.inspection.infoOf(key, shown.stored), { isJob: job !== undefined });
+  const fate = job === undefined ? [] : [fateOf(job)];
+
+  const mayRelease = isConfirmed || (await confirm([...describeLock(lock), '', riskOf(lock), ...fate]));
   const outcome = mayRelease ? await releaseShown(store, key, shown) : 'declined';
 
   const [exitCode, message] = OUTCOMES[outcome];
-  return { exitCode, json: { outcome, lock }, lines: isConfirmed ? [...describeLock(lock), '', message] : [message] };
+  const result = [message, ...(outcome === 'released' ? fate : [])];
+  return { exitCode, json: { outcome, lock }, lines: isConfirmed ? [...describeLock(lock), '', ...result] : [message] };
+}
+
+/** What a release means for the job that the lock belongs to. */
+function fateOf({ lastRun, nextTick }: JobInfo): string {
+  const run = lastRun?.state === 'running' ? 'The run of the job counts as interrupted, and is not repeated. ' : '';
+  return `${run}The job runs again at its next tick${nextTick === undefined ? '' : `, ${formatTime(nextTick) ?? ''}`}.`;
 }
 
 async function takeSnapshot(store: OperatorStore, key: string): Promise<Snapshot> {
@@ -73,8 +84,8 @@ async function takeSnapshot(store: OperatorStore, key: string): Promise<Snapshot
 }
 
 /** Asks on the standard error, so that the standard output can be JSON. The end of the input means no. */
-async function confirm(lock: LockView): Promise<boolean> {
-  process.stderr.write(`${toText([...describeLock(lock), '', riskOf(lock)])}Release this lock? [y/N] `);
+async function confirm(facts: readonly Line[]): Promise<boolean> {
+  process.stderr.write(`${toText(facts)}Release this lock? [y/N] `);
 
   const answer = await new Promise<string>((resolve) => {
     createInterface({ input: process.stdin })
@@ -84,8 +95,8 @@ async function confirm(lock: LockView): Promise<boolean> {
   return /^y(?:es)?$/iu.test(answer.trim());
 }
 
-function riskOf({ state, holders }: LockView): string {
-  if (state === 'released tick') return 'Without this key, another replica may run the tick again.';
+function riskOf({ state, isTick, holders }: LockView): string {
+  if (isTick) return 'Without this key, another replica may run the tick again.';
   if (state !== 'held') return 'Nobody works under this lock, and its key expires by itself.';
   if (holders.some(({ host }) => host === null)) return 'Another program is not notified, and may go on working.';
   return "The holder's signal will abort. Work that ignores the signal goes on beside the next holder.";

@@ -1,8 +1,10 @@
 import { readFileSync } from 'node:fs';
+import { isIP } from 'node:net';
 import { createSecureContext } from 'node:tls';
 import type { RedisOptions } from 'ioredis';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import type { RedisLockModuleOptionsInput } from '../interfaces/module-options.interface.js';
+import { isIoredisOption } from '../options/ioredis-text.js';
 import { resolveOptions } from '../options/module-options.js';
 import { readServer } from '../options/redis-address.js';
 import type { QuorumEndpoint, RedisEndpoint } from '../stores/connection/endpoint.js';
@@ -72,12 +74,40 @@ function readServers(flags: Flags, env: NodeJS.ProcessEnv): RedisOptions[] {
     throw new UsageError("The URL is 'memory:', and only the app itself can see locks in its memory. Name a server.");
   }
 
-  const files = readTlsFiles(flags);
+  const tlsOfFlags = readTlsFlags(flags);
   const keyPrefix = flags['client-prefix'];
   return urls.map((url) => {
     const server = readServer(url, 'connection');
-    return { ...server, ...(files && { tls: files }), ...(keyPrefix !== undefined && { keyPrefix }) };
+    checkQuery(server);
+
+    const tls = tlsOf(server, tlsOfFlags, flags);
+    return { ...server, ...(tls && { tls }), ...(keyPrefix !== undefined && { keyPrefix }) };
   });
+}
+
+/** Other clients have options such as `ssl_cert_reqs`. ioredis would ignore them, and the error would not say why. */
+function checkQuery(server: RedisOptions): void {
+  const unknown = Object.keys(server).find((name) => !isIoredisOption(name));
+  if (unknown === undefined) return;
+
+  // A part of a password may have ended up in the query.
+  const name = /^[a-z][a-z_.-]{0,39}$/iu.test(unknown) ? `"${unknown}"` : 'an option';
+  throw new UsageError(
+    `The query of the URL has ${name}, which the command does not know. Remove it. ` +
+      'For a self-signed certificate, pass --insecure or --tls-ca. For a server name, pass --sni.',
+  );
+}
+
+/**
+ * ioredis sends no server name by itself, and a gateway needs one to find the server. Behind Sentinels and in a Cluster,
+ * the options apply to other hosts too, so those have no default.
+ */
+function tlsOf({ host, tls }: RedisOptions, ofFlags: RedisOptions['tls'], flags: Flags): RedisOptions['tls'] {
+  const given = ofFlags ?? tls;
+  const leadsToOtherHosts = flags.sentinel !== undefined || flags.cluster === true;
+  const hasServerName = host !== undefined && isIP(host) === 0 && !leadsToOtherHosts;
+
+  return typeof given === 'object' && hasServerName ? { servername: host, ...given } : given;
 }
 
 function toConnection(servers: readonly RedisOptions[], flags: Flags, env: NodeJS.ProcessEnv): unknown {
@@ -112,7 +142,19 @@ function behindSentinels(servers: readonly RedisOptions[], name: string, env: No
   };
 }
 
-/** Any of these files switches TLS on, so that a URL with `redis://` does not send the password unencrypted. */
+/** Any of these flags switches TLS on, so that a URL with `redis://` does not send the password unencrypted. */
+function readTlsFlags(flags: Flags): RedisOptions['tls'] {
+  const { insecure, sni } = flags;
+  if (sni === '') throw new UsageError('--sni needs the name of the server. Write --sni=NAME.');
+
+  const tls = {
+    ...readTlsFiles(flags),
+    ...(insecure === true && { rejectUnauthorized: false }),
+    ...(sni !== undefined && { servername: sni }),
+  };
+  return Object.keys(tls).length > 0 ? tls : undefined;
+}
+
 function readTlsFiles(flags: Flags): RedisOptions['tls'] {
   const [ca, cert, key] = (['tls-ca', 'tls-cert', 'tls-key'] as const).map((flag) => readPem(flag, flags[flag]));
   if ((cert === undefined) !== (key === undefined)) {

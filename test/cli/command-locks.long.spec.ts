@@ -26,14 +26,14 @@ describe('list', () => {
     await (await locks.acquire('job@timer', { ...LONG, minHold: 600_000, metadata: 'tick 5' })).release();
     await server.command('SET', 'lock:foreign', 'a secret');
 
-    const { stdout, stderr } = await run(['list', '--limit', '4'], env);
+    const { stdout, stderr } = await run(['list', '--ticks', '--limit', '4'], env);
     expect(stdout).toMatch(
       /foreign +held +another program .*never.*\nheld +held .*\njob@timer +released tick .*\nkept +released /u,
     );
     expect(stdout).not.toContain('secret');
     expect(stderr).toBe('');
 
-    expect((await run(['list', '--limit', '3'], env)).stderr).toContain('cut at 3 keys');
+    expect((await run(['list', '--ticks', '--limit', '3'], env)).stderr).toContain('cut at 3 keys');
     expect(await runJson(['list', '--limit', '3'], env)).toMatchObject({ locks: { length: 3 }, isCut: true });
     expect(await runJson(['list', 'ke'], env)).toMatchObject({ locks: [{ key: 'kept' }] });
   });

@@ -68,7 +68,7 @@ describe.each(TOPOLOGIES)('the command on the topology %s, with the least ACL an
     });
     await eventually(() => lock.signal.aborted);
     expect(lock.signal.reason).toMatchObject({ reason: 'forced' });
-    expect(await runJson(['inspect', 'order:1', ...flags], env)).toEqual({ code: 1, lock: null });
+    expect(await runJson(['inspect', 'order:1', ...flags], env)).toEqual({ code: 1, lock: null, job: null });
   });
 
   it('does not release a holder that acquired the lock during the confirmation prompt', async () => {

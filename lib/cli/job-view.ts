@@ -1,0 +1,77 @@
+import type { JobRun } from '../interfaces/job.interface.js';
+import { durationOf, isInTrouble, overdueMsOf } from '../jobs/core/job-health.js';
+import type { JobInfo } from '../jobs/core/stored-records.js';
+import { formatProcess, processOf, type ProcessView } from './lock-view.js';
+import type { Line } from './report.js';
+import { formatDuration, formatTime } from './terminal-text.js';
+
+export const JOB_HEADER = ['JOB', 'LAST RUN', 'STARTED', 'DURATION', 'REPLICA', 'NEXT TICK', 'ERROR'];
+
+/** A job as the command shows it. */
+export interface JobView {
+  readonly name: string;
+  readonly nextTick: string | null;
+  /** How long ago the next tick should have begun; 0 if it is not overdue. */
+  readonly overdueMs: number;
+  readonly lastRun: RunView | null;
+  readonly isInTrouble: boolean;
+}
+
+interface RunView extends ProcessView, Pick<JobRun, 'state' | 'attempt'> {
+  readonly due: string | null;
+  readonly startedAt: string | null;
+  /** While the job runs, the time so far. `null` if its process died. */
+  readonly durationMs: number | null;
+  readonly error: string | null;
+}
+
+export function viewOfJob({ name, nextTick, lastRun }: JobInfo, now: number): JobView {
+  const job = {
+    name,
+    nextTick: formatTime(nextTick),
+    overdueMs: overdueMsOf(nextTick, now),
+    lastRun: lastRun === null ? null : viewOfRun(lastRun, now),
+  };
+  return { ...job, isInTrouble: isInTrouble(job) };
+}
+
+function viewOfRun(run: JobRun, now: number): RunView {
+  const { state, attempt, due, startedAt, owner, error = null } = run;
+  const times = { due: formatTime(due), startedAt: formatTime(startedAt), durationMs: durationOf(run, now) };
+  return { state, attempt, ...times, ...processOf(owner), error };
+}
+
+/** The cells below `JOB_HEADER`. */
+export function rowOfJob(job: JobView): readonly string[] {
+  const { name, lastRun } = job;
+  if (lastRun === null) return [name, 'none', '-', '-', '-', nextTickOf(job), ''];
+
+  const { startedAt, durationMs, error } = lastRun;
+  const duration = durationMs === null ? '-' : formatDuration(durationMs);
+  return [name, outcomeOf(lastRun), startedAt ?? '-', duration, formatProcess(lastRun), nextTickOf(job), error ?? ''];
+}
+
+/** One row for each fact. */
+export function describeJob(job: JobView): Line[] {
+  const { name, lastRun } = job;
+  const rows: Line[] = [
+    ['Job', name],
+    ['Last run', lastRun === null ? 'none' : outcomeOf(lastRun)],
+  ];
+
+  if (lastRun !== null) {
+    if (lastRun.error !== null) rows.push(['Error', lastRun.error]);
+    rows.push(['Its tick', lastRun.due ?? '-'], ['Started', lastRun.startedAt ?? '-']);
+    if (lastRun.durationMs !== null) rows.push(['Duration', formatDuration(lastRun.durationMs)]);
+    rows.push(['Replica', formatProcess(lastRun)]);
+  }
+  return [...rows, ['Next tick', nextTickOf(job)]];
+}
+
+function outcomeOf({ state, attempt }: RunView): string {
+  return attempt > 1 ? `${state}, attempt ${attempt}` : state;
+}
+
+function nextTickOf({ nextTick, overdueMs }: JobView): string {
+  return (nextTick ?? '-') + (overdueMs > 0 ? `, overdue by ${formatDuration(overdueMs)}` : '');
+}
