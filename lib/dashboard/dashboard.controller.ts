@@ -62,7 +62,8 @@ export class DashboardController {
 
     // The filter is in a header, because proxies log URLs, and a key may be personal data.
     const filter = unescape(String(request.headers['x-filter'] ?? ''));
-    send(response, 200, await this.dashboard.snapshot(filter));
+    const hidesTicks = request.headers['x-ticks'] === 'hide';
+    send(response, 200, await this.dashboard.snapshot({ filter, hidesTicks }));
   }
 
   @Post('release')

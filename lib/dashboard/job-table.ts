@@ -1,13 +1,11 @@
 import type { JobRun } from '../interfaces/job.interface.js';
+import { byUrgency, durationOf, overdueMsOf } from '../jobs/core/job-health.js';
 import type { RedisLockService } from '../redis-lock.service.js';
 import { holderOf, type ProcessId } from './lock-table.js';
 import { ListCache } from './list-cache.js';
 
 /** The most jobs that are read. Each costs one command, or more while it runs. */
 export const MAX_JOBS = 5_000;
-
-/** A replica needs time to record that it has begun a tick, and its clock may differ a little from this one. */
-const OVERDUE_AFTER_MS = 5_000;
 
 /** The jobs of all processes, from Redis. */
 export interface FoundJobs {
@@ -31,6 +29,7 @@ interface RunCells extends Pick<JobRun, 'due' | 'startedAt' | 'state' | 'attempt
   readonly durationMs: number | null;
   /** The owner token stays on the server. `null` if the record has none that this package made. */
   readonly replica: ProcessId | null;
+  readonly error: string | null;
 }
 
 /** Lists the records of jobs in Redis, so it also finds the jobs that only other processes have. */
@@ -47,36 +46,24 @@ export class JobListCache extends ListCache<FoundJobs> {
     const rows = found.slice(0, MAX_JOBS).map(({ name, nextTick, lastRun }) => ({
       name,
       nextTick: nextTick ?? null,
-      overdueMs: nextTick !== undefined && now - nextTick > OVERDUE_AFTER_MS ? now - nextTick : 0,
+      overdueMs: overdueMsOf(nextTick, now),
       lastRun: lastRun === null ? null : cellsOf(lastRun, now),
     }));
     return { jobs: rows.sort(byUrgency), isCut: found.length > MAX_JOBS };
   }
 }
 
-/** Finds jobs with this text in the name, or in the state, host or pid of the last run, in upper or lower case. */
+/** Finds jobs with this text in the name, or in the state, error, host or pid of the last run, in upper or lower case. */
 export function findJobs(rows: readonly JobRow[], text: string): readonly JobRow[] {
   const wanted = text.trim().toLowerCase();
 
   return rows.filter(({ name, lastRun }) => {
-    const parts = [name, lastRun?.state, lastRun?.replica?.host, lastRun?.replica?.pid];
+    const parts = [name, lastRun?.state, lastRun?.error, lastRun?.replica?.host, lastRun?.replica?.pid];
     return parts.join('\n').toLowerCase().includes(wanted);
   });
 }
 
-function cellsOf({ due, startedAt, endedAt, state, attempt, owner }: JobRun, now: number): RunCells {
-  const until = state === 'running' ? now : endedAt;
-  const durationMs = until === undefined ? null : Math.max(0, until - startedAt);
-
-  return { due, startedAt, state, attempt, durationMs, replica: holderOf(owner) ?? null };
-}
-
-/** Jobs of the same urgency are sorted by name, so that rows do not move between two polls. */
-function byUrgency(one: JobRow, other: JobRow): number {
-  return urgencyOf(other) - urgencyOf(one) || (one.name < other.name ? -1 : 1);
-}
-
-function urgencyOf({ overdueMs, lastRun }: JobRow): number {
-  if (overdueMs > 0) return 2;
-  return lastRun?.state === 'failed' || lastRun?.state === 'interrupted' ? 1 : 0;
+function cellsOf(run: JobRun, now: number): RunCells {
+  const { due, startedAt, state, attempt, owner, error = null } = run;
+  return { due, startedAt, state, attempt, durationMs: durationOf(run, now), replica: holderOf(owner) ?? null, error };
 }

@@ -51,7 +51,7 @@ describe('the jobs on the dashboard', () => {
       return finish.promise;
     });
     await started.promise;
-    await eventually(async () => (await locks.jobs.records.describe('yearly')).nextTick);
+    await eventually(async () => (await locks.jobs.records.describe('yearly'))?.nextTick);
 
     const { jobs } = await look();
     const replica = { host: hostname(), pid: process.pid };
@@ -61,9 +61,10 @@ describe('the jobs on the dashboard', () => {
       durationMs: expect.any(Number),
       attempt: 1,
       replica,
+      error: null,
     };
     expect(jobs.jobs).toEqual([
-      { name: 'mail', nextTick: null, overdueMs: 0, lastRun: { ...run, state: 'failed' } },
+      { name: 'mail', nextTick: null, overdueMs: 0, lastRun: { ...run, state: 'failed', error: 'Error' } },
       { name: 'backup', nextTick: null, overdueMs: 0, lastRun: { ...run, state: 'running' } },
       { name: 'export', nextTick: null, overdueMs: 0, lastRun: { ...run, state: 'succeeded' } },
       { name: 'yearly', nextTick: Date.UTC(due.getUTCFullYear() + 1, 0), overdueMs: 0, lastRun: null },

@@ -37,6 +37,12 @@ function describeNextTick({ nextTick, overdueMs }, now) {
   return [make('span', nextTick > now ? 'in ' + duration(nextTick - now) : 'about now'), makeTime(nextTick)];
 }
 
+/** The tick is what an operator needs to run it again. */
+function describeError({ lastRun }) {
+  if (!lastRun?.error) return [];
+  return [make('bdi.error', visible(lastRun.error)), make('span.more', 'Tick: ' + new Date(lastRun.due).toISOString())];
+}
+
 /** The columns after the name. */
 const JOB_COLUMNS = [
   ['Last run', describeLastRun],
@@ -52,7 +58,7 @@ function makeJobRow(job, now) {
   return make(
     'tr',
     { 'data-key': job.name },
-    make('th', { scope: 'row' }, make('bdi', { title: name }, name)),
+    make('th', { scope: 'row' }, make('bdi', { title: name }, name), ...describeError(job)),
     ...JOB_COLUMNS.map(([column, describe]) => make('td', { 'data-column': column }, ...describe(job, now))),
   );
 }
@@ -68,12 +74,13 @@ function makeJobTable({ jobs, problem }, now) {
   );
 }
 
-function describeJobTotal({ jobs, total, overdue, isCut }, isFiltered) {
+function describeJobTotal({ jobs, total, overdue, inTrouble, isCut }, isFiltered) {
   const found = count(total, 'job', 'jobs') + (isFiltered ? ' found' : '');
   const late = overdue > 0 ? ', ' + overdue.toLocaleString('en') + ' overdue' : '';
+  const failed = inTrouble > overdue ? ', ' + (inTrouble - overdue).toLocaleString('en') + ' failed or interrupted' : '';
   const shown = total > jobs.length ? '. The table shows ' + jobs.length + ', overdue and failed ones first' : '';
   const more = isCut ? '. Redis has more jobs, which were not searched' : '';
-  return 'All processes: ' + found + late + shown + more;
+  return 'All processes: ' + found + late + failed + shown + more;
 }
 
 /** Returns one section, or none. */
