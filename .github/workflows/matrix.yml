@@ -74,7 +74,7 @@ jobs:
           # A deployment: processes with each format of data share one Redis.
           - test:torture -- --seconds 120 --other c4dce59
           - test:torture -- --seconds 120 --other c38847e --permits 5
-          - test:torture -- --seconds 120 --other f64f3fb0
+          - test:torture -- --seconds 120 --other f3cbc843
           # A deployment: replicas of 0.2.0 and of 0.3.0 share their jobs with this version, and each tick runs once.
           - test:all -- --testMatch '**/test/jobs/*.weekly.ts'
     steps:

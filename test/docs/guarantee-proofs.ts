@@ -150,7 +150,7 @@ export const GUARANTEES: readonly Guarantee[] = [
     ],
   },
   {
-    line: 'These guarantees apply to @OnOneReplica() and runOnce()',
+    line: 'These guarantees apply to @OnOneReplica(), addJob() and runOnce()',
     proofs: [['simulation/jobs/jobs.spec.ts', 'only excuse what a sentence of the manual allows']],
   },
   {

@@ -205,15 +205,15 @@ describe('timers', () => {
     expect(warehouse.fillCache).toHaveBeenCalledTimes(2);
   });
 
-  it('count a call by hand as a tick, unless the caller holds the lock', async () => {
+  it('count a direct call as a tick, but not runNow()', async () => {
     const warehouse = { fetchOrders: jest.fn(async () => {}), fillCache: async () => {} };
-    const marketplace = (await start(Marketplace, warehouse)).get(Marketplace);
+    const replica = await start(Marketplace, warehouse);
     await advanceTo('01T02:59:50');
 
-    await marketplace.poll();
+    await replica.get(Marketplace).poll();
     expect(warehouse.fetchOrders).toHaveBeenCalledTimes(1);
 
-    await marketplace.pollNow();
+    await replica.get(RedisLockService).runNow('poll');
     expect(warehouse.fetchOrders).toHaveBeenCalledTimes(2);
   });
 });
@@ -247,10 +247,20 @@ describe('the reports of tenants', () => {
     expect(sendReport).toHaveBeenCalledTimes(2);
   });
 
-  it('are made up for at the start, even without a record', async () => {
+  it('are made up for after a deploy, but not for new tenants', async () => {
     await advanceTo('01T05:00');
+    await stop(...(await deploy()));
+    expect(sendReport).not.toHaveBeenCalled();
+
+    await advanceTo('02T05:00');
     await deploy();
     expect(sendReport.mock.calls.flat().sort()).toEqual(['ada', 'bob']);
+  });
+
+  it('end for a tenant that has cancelled', async () => {
+    for (const replica of await deploy()) await replica.get(TenantReports).cancel('ada');
+    await advanceTo('01T03:30');
+    expect(sendReport.mock.calls.flat()).toEqual(['bob']);
   });
 });
 

@@ -45,7 +45,8 @@ export const API_SECTIONS: readonly ApiSection[] = [
     path: '',
     guide:
       '[scheduled jobs](jobs.md), whose [table of options](jobs.md#options) has the defaults that differ from those of a lock',
-    names: 'OnOneReplica JobOptions OnOneReplicaOptions RunOnceOptions RunOnceResult JobSkipReason JobRun CronJobLike',
+    names: `OnOneReplica CurrentRun RunningJob JobOptions OnOneReplicaOptions AddJobOptions RunNowOptions RunOnceOptions
+      RunOnceResult JobSkipReason JobRun CronJobLike AddableCronJob OnOneReplicaDecorator`,
   },
   {
     title: 'Errors',
