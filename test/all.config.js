@@ -8,5 +8,6 @@ Object.assign(process.env, { TEST_ALL, TEST_PLATFORMS });
 export default {
   ...config,
   rootDir: '..',
-  testMatch: TEST_ALL === 'rest' ? [...LONG, '**/test/simulation/simulation.spec.ts'] : ['<rootDir>/test/**/*.spec.ts'],
+  testMatch:
+    TEST_ALL === 'rest' ? [LONG, '**/test/chaos/simulation/simulation.spec.ts'] : ['<rootDir>/test/**/*.spec.ts'],
 };

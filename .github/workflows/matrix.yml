@@ -55,7 +55,7 @@ jobs:
           chmod +x "$program"
           "$program" --version
           echo "REDIS_SERVER_BIN=$program" >>"$GITHUB_ENV"
-      - run: npm run test:all -- test/conformance test/integration test/faults
+      - run: npm run test:all -- test/stores test/app/service test/chaos/faults
 
   faults:
     name: ${{ matrix.run }}
@@ -66,7 +66,7 @@ jobs:
       fail-fast: false
       matrix:
         run:
-          - test:all -- test/faults many-locks
+          - test:all -- test/chaos/faults many-locks
           - test:browser
           # The simulation, the torture on each topology and some mutations. It ends in time on a machine of any speed.
           - test:long -- --minutes 45
@@ -76,7 +76,7 @@ jobs:
           - test:torture -- --seconds 120 --other c38847e --permits 5
           - test:torture -- --seconds 120 --other f3cbc843
           # A deployment: replicas of 0.2.0 and of 0.3.0 share their jobs with this version, and each tick runs once.
-          - test:all -- --testMatch '**/test/jobs/*.weekly.ts'
+          - test:all -- --testMatch '**/test/app/jobs/*.weekly.ts'
     steps:
       - uses: actions/checkout@v4
         with: { fetch-depth: 0 }

@@ -1,5 +1,5 @@
 import type { RedisLockModuleOptions } from 'nestjs-redis-lock';
-import { startIndependentServers } from '../harness/servers/independent-servers.js';
+import { startIndependentServers } from '../chaos/harness/servers/independent-servers.js';
 import { startBareCluster } from './bare-cluster.js';
 
 /** Where an app can have its locks. Each starts what it needs, and returns the connection. */

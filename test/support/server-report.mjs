@@ -2,7 +2,7 @@
 // used.
 import { existsSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
-import { versionOf } from '../servers/version.mjs';
+import { versionOf } from '../../tools/servers/version.mjs';
 
 const SILENT_MS = 10_000;
 

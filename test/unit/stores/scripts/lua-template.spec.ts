@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { lua, luaString } from '../../../../lib/stores/scripts/lua-template.js';
-import { readLuaScripts } from '../../../surface/lua-scripts.js';
+import { readLuaScripts } from '../../../package/surface/lua-scripts.js';
 
 describe('the text of a script', () => {
   it('indents a fragment like the line that it is inserted into, and leaves blank lines empty', () => {

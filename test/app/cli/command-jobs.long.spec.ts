@@ -1,0 +1,73 @@
+import { beforeEach, expect, it } from '@jest/globals';
+import type { RedisLockService } from 'nestjs-redis-lock';
+import { deferred } from '../../support/deferred.js';
+import { leaveJobRecord } from '../../support/job-records.js';
+import { startRedis } from '../../support/redis-server.js';
+import { run, runJson, startLocks } from './run-command.js';
+
+const HOUR = 3_600_000;
+
+let env: object;
+let locks: RedisLockService;
+
+beforeEach(async () => {
+  const { url } = await startRedis();
+  env = { REDIS_URL: url };
+  locks = await startLocks({ connection: url });
+});
+
+it('jobs shows those in trouble first, with their errors, and tells a script if it is asked to', async () => {
+  await leaveJobRecord(locks, 'a-fine', { next: Date.now() + HOUR });
+  expect(await run(['jobs', '--exit-code'], env)).toMatchObject({ code: 0 });
+
+  const error = 'Error: \u001b[2J\u202edisk';
+  await leaveJobRecord(locks, 'z-broken', { next: Date.now() + HOUR, state: 'failed', error });
+  const { code, stdout } = await run(['jobs', '--limit', '1'], env);
+  expect({ code, stdout }).toEqual({
+    code: 0,
+    stdout: expect.stringMatching(/z-broken +failed .*\[2J\\u202edisk\n$/u),
+  });
+  expect(stdout).not.toContain('\u001b');
+
+  const codes = [[], ['z-broken'], ['a-fine'], ['unknown']].map((name) => run(['jobs', '--exit-code', ...name], env));
+  expect((await Promise.all(codes)).map((result) => result.code)).toEqual([1, 1, 0, 1]);
+});
+
+it('inspect takes the name of a job, and forget deletes its record', async () => {
+  await leaveJobRecord(locks, 'export', { next: Date.now() + HOUR, state: 'failed', error: 'TypeError' });
+
+  expect((await run(['inspect', 'export'], env)).stdout).toMatch(/Last run +failed\nError +TypeError\n/u);
+  expect(await runJson(['inspect', 'export'], env)).toMatchObject({ code: 1, lock: null, job: { isInTrouble: true } });
+  expect(await runJson(['forget', 'export'], env)).toEqual({ code: 0, outcome: 'forgotten' });
+  expect(await runJson(['forget', 'export'], env)).toEqual({ code: 1, outcome: 'unknown' });
+  expect(await locks.lastRun('export')).toBeNull();
+});
+
+it('list hides the keys of ticks unless they are asked for, and its JSON has them all', async () => {
+  for (const name of ['a', 'b', 'c']) await locks.runOnce(name, { due: new Date(), minHold: HOUR }, () => 1);
+  await locks.acquire('seat@2030-01-01T00:00:00.000Z');
+
+  const { stdout, stderr } = await run(['list', '--limit', '1'], env);
+  expect(stdout).toMatch(/^KEY.*\nseat@.* held .*\n\n1 held, 0 without a holder\.\nHidden keys of ticks of jobs: 3\./u);
+  expect(stderr).toBe('');
+  expect((await run(['list', '--ticks'], env)).stdout.match(/released tick/gu)).toHaveLength(3);
+  expect((await runJson(['list'], env)).locks).toHaveLength(4);
+});
+
+it('list marks the lock of a job, and release says what becomes of that job, and keeps it from being repeated', async () => {
+  const started = deferred();
+  let runs = 0;
+  const running = locks.runOnce('mail', { due: new Date(), catchUp: HOUR, onInterrupted: 'repeat' }, (lock) => {
+    runs += 1;
+    started.resolve();
+    return new Promise((resolve) => {
+      lock.signal.addEventListener('abort', resolve);
+    });
+  });
+  await started.promise;
+
+  expect((await run(['list'], env)).stdout).toMatch(/mail +held \(job\)/u);
+  expect((await run(['release', 'mail', '--yes'], env)).stdout).toContain('interrupted, and is not repeated');
+  await running;
+  expect(runs).toBe(1);
+});

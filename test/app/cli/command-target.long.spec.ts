@@ -1,0 +1,76 @@
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { connect, type AddressInfo } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { createServer } from 'node:tls';
+import { expect, it } from '@jest/globals';
+import { contentOf, makeCertificates } from '../../support/certificates.js';
+import { cleanUp } from '../../support/clean-up.js';
+import { isRelay } from '../../support/leak-watch.js';
+import { startRedis } from '../../support/redis-server.js';
+import { commandPath, resultOf, run, type Result } from './run-command.js';
+
+/** A gateway with a certificate of a private CA, which only serves clients that ask for this name. */
+async function startGateway(name: string): Promise<{ readonly port: number; readonly ca: string }> {
+  const redis = await startRedis();
+  const certificates = makeCertificates();
+  const gateway = createServer(contentOf(certificates.elsewhere), (socket) => {
+    socket.on('error', () => undefined);
+    if (Reflect.get(socket, 'servername') !== name) return void socket.destroy();
+
+    const far = connect(redis.port, '127.0.0.1').on('error', () => undefined);
+    socket.on('close', () => far.destroy());
+    return void socket.pipe(far).pipe(socket);
+  });
+  isRelay(gateway);
+  await once(gateway.listen(0, '127.0.0.1'), 'listening');
+  cleanUp(() => void gateway.close());
+  return { port: (gateway.address() as AddressInfo).port, ca: certificates.ca.cert };
+}
+
+async function runBeside(envFile: string | Buffer, env: object = {}): Promise<Result> {
+  const cwd = mkdtempSync(join(tmpdir(), 'app-'));
+  cleanUp(() => rmSync(cwd, { recursive: true }));
+  writeFileSync(join(cwd, '.env'), envFile);
+  return resultOf(spawn(process.execPath, [await commandPath(), 'list'], { cwd, env: { ...env } }));
+}
+
+it('the command sends the host as the server name, and accepts an unknown certificate only with --insecure', async () => {
+  const { port, ca } = await startGateway('localhost');
+  const list = async (...flags: string[]) =>
+    (await run(['list', '--url', `rediss://localhost:${port}`, ...flags])).code;
+
+  expect(await Promise.all([list(), list('--insecure'), list('--tls-ca', ca)])).toEqual([3, 0, 0]);
+});
+
+it('the command sends the server name of --sni', async () => {
+  const { port, ca } = await startGateway('redis.example');
+  const flags = ['--url', `rediss://127.0.0.1:${port}`, '--tls-ca', ca, '--sni', 'redis.example'];
+
+  expect(await run(['list', ...flags])).toMatchObject({ code: 0 });
+});
+
+it('the command takes REDIS_URL from the file .env, however that was saved, and says so', async () => {
+  const { url } = await startRedis();
+  const text = `\ufeffREDIS_URL="${url}" # the locks\r\nPORT=3000\r\n`;
+  const expected = { code: 0, stderr: expect.stringContaining('from the file .env') };
+
+  expect(await runBeside(text)).toMatchObject(expected);
+  expect(await runBeside(Buffer.from(text, 'utf16le'))).toMatchObject(expected);
+  expect(await runBeside('REDIS_URL=nonsense', { REDIS_URL: url })).toMatchObject({ code: 0, stderr: '' });
+});
+
+it.each<[string[], number, RegExp]>([
+  [['list', '--url', 'rediss://:secret@127.0.0.1:1?ssl_cert_reqs=none'], 2, /"ssl_cert_reqs".*--insecure/u],
+  [['list', '--url', 'rediss://:secret@127.0.0.1:1?rejectUnauthorized=false'], 2, /"rejectUnauthorized".*--insecure/u],
+  [['list', 'redis://:secret@127.0.0.1:1'], 2, /A URL stands where a key or its prefix belongs.*--url/u],
+  [['-h'], 0, /^Usage:/u],
+])('the command %j exits with %i, and prints no password', async (args, code, text) => {
+  const result = await run(args);
+
+  expect(result.code).toBe(code);
+  expect(result.stdout + result.stderr).toMatch(text);
+  expect(result.stdout + result.stderr).not.toContain('secret');
+});

@@ -1,0 +1,41 @@
+import { afterEach, expect, it } from '@jest/globals';
+import { eventually } from '../../support/eventually.js';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
+import { EVERY_SECOND, expectNoTickTwice, Fleet, type Replica } from './replica-fleet.js';
+
+const JOB = 'second';
+
+/** More than the period, so a replica that joins with such a clock overtakes ticks. */
+const SKEW_MS = 3_000;
+
+afterEach(expectNoTickTwice);
+
+async function untilMoreRuns(source: Fleet | Replica): Promise<void> {
+  const wanted = source.lines('succeeded', JOB).length + 3;
+  await eventually(() => source.lines('succeeded', JOB).length >= wanted, HANG_TIMEOUT_MS);
+}
+
+it('each tick runs once or is reported once, although the clocks differ and a replica dies', async () => {
+  const fleet = await Fleet.of([{ name: JOB, schedule: EVERY_SECOND }]);
+  await Promise.all([fleet.add(), fleet.add({ clockAhead: -SKEW_MS })]);
+  await untilMoreRuns(fleet);
+
+  const killed = await fleet.add({ clockAhead: SKEW_MS });
+  await untilMoreRuns(killed);
+  await killed.stop('SIGKILL');
+  await untilMoreRuns(fleet);
+
+  await untilMoreRuns(await fleet.add({ clockAhead: SKEW_MS }));
+  await fleet.stopAll();
+
+  // A report is lost if its process ends before Redis has confirmed the entry. That entry is the start of a run.
+  const lastReported = Math.max(...killed.lines('succeeded', JOB).map(({ due = NaN }) => due));
+  const cutOff = fleet.lines('interrupted', JOB)[0]?.due ?? -Infinity;
+  const isCertain = (due: number): boolean => due <= lastReported || due >= cutOff;
+
+  const { all, ran, missed } = fleet.accountOf(JOB);
+  const accountedFor = [...ran, ...missed].sort((one, other) => one - other);
+  expect(accountedFor.filter(isCertain)).toEqual(all.filter(isCertain));
+  expect(missed).not.toEqual([]);
+  expect(fleet.lines('error')).toEqual([]);
+});

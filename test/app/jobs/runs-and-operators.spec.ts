@@ -1,0 +1,335 @@
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { Controller, Get } from '@nestjs/common';
+import { Cron, Interval, ScheduleModule, Timeout } from '@nestjs/schedule';
+import { CronJob } from 'cron';
+import { CurrentRun, LockClosedError, LockLostError, OnOneReplica, type RunningJob } from 'nestjs-redis-lock';
+import { LockTestControl, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
+import { deferred } from '../../support/deferred.js';
+import { eventually } from '../../support/eventually.js';
+import { startHttpApp } from '../../support/http-app.js';
+import { around, Fleet, lastTick, NAME, Retry, testingModules, type FleetInit, type Replica } from './support/fleet.js';
+
+const MINUTE = 60_000;
+const HOUR = 60 * MINUTE;
+const THREE = new Date('2030-01-01T03:00:00Z');
+const YESTERDAY = new Date('2029-12-31T03:00:00Z');
+const REPEAT = { catchUp: '6h', onInterrupted: 'repeat' } as const;
+const NIGHTLY = (): MethodDecorator => Cron('0 3 * * *', { timeZone: 'UTC' });
+
+const pass = (ms: number): Promise<void> => jest.advanceTimersByTimeAsync(ms);
+const factsOf = (run?: RunningJob): unknown => run && { due: run.due, attempt: run.attempt, trigger: run.trigger };
+
+const untilAborted = (signal: AbortSignal): Promise<void> =>
+  new Promise((resolve) => {
+    signal.addEventListener('abort', () => resolve());
+  });
+
+/** Replicas that start at two in the morning, under fake timers. Their job notes what it knows of its run. */
+async function startAtNight(count: number, init: FleetInit = {}, modules = testingModules()) {
+  jest.useFakeTimers({ now: THREE.getTime() - HOUR });
+  const fleet = new Fleet(modules, { schedule: NIGHTLY(), ...init });
+  const seen: unknown[] = [];
+  fleet.work = (_, { locks }) => seen.push(factsOf(locks.currentRun())) && 'done';
+
+  await fleet.start(count);
+  await pass(0);
+  return { fleet, seen, first: fleet.replicas[0]! };
+}
+
+afterEach(() => {
+  jest.useRealTimers();
+});
+
+describe('a run knows', () => {
+  it('its tick, and that it is on time, late or a repetition', async () => {
+    const { fleet, seen, first } = await startAtNight(1, { options: REPEAT });
+    await pass(HOUR);
+    await first.app.close();
+
+    await pass(26 * HOUR);
+    const { work } = fleet;
+    fleet.work = (lock, replica) => work(lock, replica) && new Promise(() => {});
+    const second = await fleet.add();
+    await pass(0);
+    await second.app.close();
+    await fleet.add();
+    await pass(0);
+
+    const due = new Date(THREE.getTime() + 24 * HOUR);
+    expect(seen).toEqual([
+      { due: THREE, attempt: 1, trigger: 'schedule' },
+      { due, attempt: 1, trigger: 'catch-up' },
+      { due, attempt: 2, trigger: 'catch-up' },
+    ]);
+  });
+
+  it('itself while Redis is down and after maxHold, but not after it has returned', async () => {
+    const { fleet, first } = await startAtNight(1, { options: { maxHold: MINUTE } });
+    const looks: (RunningJob | undefined)[] = [];
+    const afterRun = deferred();
+    const look = (): unknown => looks.push(first.locks.currentRun());
+    fleet.work = async () => {
+      first.app.get(LockTestControl).fail();
+      await new Promise((resolve) => {
+        setTimeout(resolve, 2 * MINUTE);
+      });
+      look();
+      void afterRun.promise.then(look);
+    };
+    await pass(HOUR + 3 * MINUTE);
+    afterRun.resolve();
+    await pass(0);
+
+    expect(looks).toEqual([expect.objectContaining({ name: NAME, due: THREE }), undefined]);
+    expect(looks[0]?.signal.reason).toBeInstanceOf(LockLostError);
+  });
+
+  it('its tick with passThrough, and the due of runNow()', async () => {
+    const { seen, first } = await startAtNight(1, {}, () => RedisLockTestingModule.forRoot({ passThrough: true }));
+    await pass(HOUR);
+
+    expect(await first.locks.runNow(NAME, { due: YESTERDAY })).toEqual({ ran: true, result: 'done' });
+    expect(seen).toEqual([
+      { due: THREE, attempt: 1, trigger: 'schedule' },
+      { due: YESTERDAY, attempt: 1, trigger: 'hand' },
+    ]);
+  });
+
+  it("its tick if it runs without its lock, because of onBackendError: 'run'", async () => {
+    const { seen, first } = await startAtNight(1, { options: { onBackendError: 'run' } });
+    first.app.get(LockTestControl).fail();
+    await pass(HOUR + MINUTE);
+
+    expect(seen).toEqual([{ due: THREE, attempt: 1, trigger: 'schedule' }]);
+  });
+
+  it('itself as the second argument in runOnce(), and as a parameter with @CurrentRun(), also in a route', async () => {
+    @Controller()
+    class Poll {
+      @Get('poll')
+      @Cron('0 0 1 1 *')
+      @OnOneReplica(NAME)
+      async run(@CurrentRun() run: RunningJob): Promise<string> {
+        return `${run.name} by ${run.trigger}`;
+      }
+    }
+    const { url, locks } = await startHttpApp({ imports: [ScheduleModule.forRoot()], controllers: [Poll] });
+    const due = new Date();
+
+    expect(await (await fetch(`${url}/poll`)).text()).toBe('export by hand');
+    expect(await locks.runNow(NAME)).toEqual({ ran: true, result: 'export by hand' });
+    expect(await locks.runOnce('other', { due }, (_, run) => run.due)).toEqual({ ran: true, result: due });
+  });
+});
+
+describe('at the signal of a shutdown, a job that', () => {
+  it.each([
+    ['throws is interrupted', (signal: AbortSignal) => signal.throwIfAborted(), 'interrupted'],
+    ['returns has succeeded', () => undefined, 'succeeded'],
+  ])('%s', async (_, atSignal, outcome) => {
+    const fleet = await new Fleet(testingModules(), { module: { shutdownGrace: HOUR } }).start(1);
+    let reason: unknown;
+    fleet.work = async (lock, { locks }) => {
+      const { signal } = locks.currentRun()!;
+      await untilAborted(signal);
+      reason = lock.isHeld && signal.reason;
+      atSignal(signal);
+    };
+    void fleet.fire(lastTick());
+    await eventually(() => fleet.runs.length === 1);
+    await fleet.replicas[0]!.app.close();
+
+    expect(reason).toBeInstanceOf(LockClosedError);
+    await eventually(() => fleet.outcomes.length > 0);
+    expect(fleet.outcomes).toEqual([outcome]);
+  });
+});
+
+describe('runNow()', () => {
+  it.each([
+    ['@Cron()', NIGHTLY],
+    ['@Interval()', () => Interval(HOUR)],
+    ['@Timeout()', () => Timeout(HOUR)],
+  ])('runs a job under %s each time, and leaves its tick alone', async (_, schedule) => {
+    const { fleet, seen, first } = await startAtNight(2, { schedule: schedule() });
+    await pass(HOUR - 1);
+    const results = [await first.locks.runNow(NAME), await first.locks.runNow(NAME)];
+    await pass(1);
+
+    expect(results).toEqual([1, 2].map(() => ({ ran: true, result: 'done' })));
+    expect(seen).toMatchObject([{ trigger: 'hand' }, { trigger: 'hand' }, { trigger: 'schedule' }]);
+    expect(fleet.warnings).toEqual([]);
+  });
+
+  it('runs a failed tick again, through decorators that wait and retry', async () => {
+    const later = around((call) => Promise.resolve().then(call));
+    const { fleet, seen, first } = await startAtNight(1, { between: [later, Retry] });
+    const { work } = fleet;
+    fleet.work = () => Promise.reject(new TypeError('The disk is full.'));
+    await pass(2 * HOUR);
+
+    fleet.work = (lock, replica) => (work(lock, replica) && seen.length < 2 ? Promise.reject(new Error()) : 'done');
+    await first.locks.runNow(NAME, { due: THREE });
+
+    expect(seen).toEqual([1, 2].map(() => ({ due: THREE, attempt: 1, trigger: 'hand' })));
+    const lastRun = await first.locks.lastRun(NAME);
+    expect(lastRun).toMatchObject({ due: THREE.getTime(), state: 'succeeded' });
+    expect(lastRun).not.toHaveProperty('error');
+  });
+
+  it('resolves with the reason, whatever onBusy says, and waits as long as it is asked to', async () => {
+    const { fleet, first } = await startAtNight(1, { options: { onBusy: 'throw' } });
+    const finish = fleet.blockNextRun();
+    await pass(HOUR);
+
+    const calls = [first.locks.runNow(NAME), first.locks.runNow(NAME, { wait: '1m' })];
+    await pass(30_000);
+    finish();
+    expect(await Promise.all(calls)).toEqual([
+      { ran: false, reason: 'overlap' },
+      { ran: true, result: 'done' },
+    ]);
+  });
+
+  it.each<[string, object, RegExp]>([
+    ['exprot', {}, /"exprot": this app has no such job; pass one of "export"/u],
+    [NAME, { due: '2030-01-01' }, /"due" is "2030-01-01": pass the time of the tick as a Date/u],
+    [NAME, { due: new Date(NaN) }, /"due" is an invalid Date/u],
+    [NAME, { catchUp: 1 }, /Unknown option "catchUp"/u],
+  ])('refuses %j with %j', async (name, options, message) => {
+    const { first } = await startAtNight(1);
+    await expect(first.locks.runNow(name, options)).rejects.toThrow(message);
+  });
+});
+
+describe('a job of addJob()', () => {
+  const startEmpty = (count: number) => startAtNight(count, { schedule: Cron('0 0 1 7 *') });
+  const nightly = (): CronJob => CronJob.from({ cronTime: '0 3 * * *', timeZone: 'UTC', onTick: () => {} });
+
+  function add({ locks }: Replica, work: (run: RunningJob) => unknown): CronJob {
+    const cronJob = nightly();
+    locks.addJob('report', cronJob, REPEAT, (_, run) => work(run));
+    return cronJob;
+  }
+
+  it('runs each tick once, is caught up, repeated and run by hand, and stops with its app', async () => {
+    const { fleet } = await startEmpty(2);
+    const seen: unknown[] = [];
+    const cronJobs = fleet.replicas.map((replica) => add(replica, (run) => seen.push(factsOf(run))));
+    await pass(HOUR);
+    for (const { app } of fleet.replicas) await app.close();
+    expect(cronJobs.map(({ isActive }) => isActive)).toEqual([false, false]);
+
+    await pass(25 * HOUR);
+    const hanging = await fleet.add();
+    add(hanging, (run) => seen.push(factsOf(run)) && new Promise(() => {}));
+    await pass(0);
+    await hanging.app.close();
+    const last = await fleet.add();
+    add(last, (run) => seen.push(factsOf(run)));
+    await pass(0);
+    await last.locks.runNow('report', { due: YESTERDAY });
+
+    const due = new Date(THREE.getTime() + 24 * HOUR);
+    expect(seen).toEqual([
+      { due: THREE, attempt: 1, trigger: 'schedule' },
+      { due, attempt: 1, trigger: 'catch-up' },
+      { due, attempt: 2, trigger: 'catch-up' },
+      { due: YESTERDAY, attempt: 1, trigger: 'hand' },
+    ]);
+  });
+
+  it('catches up on nothing if it is new, and logs what it throws', async () => {
+    const { fleet, first } = await startEmpty(1);
+    await pass(2 * HOUR);
+    add(first, () => Promise.reject(new Error('The disk is full.')));
+    await pass(HOUR);
+    expect(fleet.outcomes).toEqual([]);
+
+    await pass(23 * HOUR);
+    expect(fleet.log.at('error')).toEqual(['Job "report" threw an error: The disk is full.']);
+  });
+
+  it('leaves no record and no second run if it is removed during its run', async () => {
+    const { fleet, first } = await startEmpty(2);
+    const finish = deferred();
+    const work = jest.fn(() => finish.promise);
+    for (const replica of fleet.replicas) add(replica, work);
+    await pass(HOUR);
+
+    for (const { locks } of fleet.replicas) await locks.removeJob('report');
+    finish.resolve();
+    await pass(48 * HOUR);
+
+    expect(work).toHaveBeenCalledTimes(1);
+    expect(await first.locks.lastRun('report')).toBeNull();
+    expect(fleet.log.at('warn', 'error')).toEqual([]);
+    await expect(first.locks.runNow('report')).rejects.toThrow('no such job');
+  });
+
+  it('is not run again by a replica that stands by when another one removes it', async () => {
+    const { fleet } = await startEmpty(2);
+    const finish = deferred();
+    const work = jest.fn(() => finish.promise);
+    for (const replica of fleet.replicas) add(replica, work);
+    await pass(HOUR);
+
+    await fleet.replicas[0]!.locks.removeJob('report');
+    await pass(MINUTE);
+    finish.resolve();
+    await pass(HOUR);
+    expect(work).toHaveBeenCalledTimes(1);
+  });
+
+  it('is refused twice, without a CronJob, and with wrong options', async () => {
+    const { first } = await startEmpty(1);
+    const { locks } = first;
+    add(first, () => 1);
+
+    expect(() => add(first, () => 1)).toThrow(/"report": this app has such a job already/u);
+    expect(() => locks.addJob('a', '0 3 * * *' as never, {}, () => 1)).toThrow(/"cronJob" is "0 3 \* \* \*": pass a/u);
+    expect(() => locks.addJob('a', new CronJob(new Date(0), () => {}), {}, () => 1)).toThrow(/1970.*in the future/u);
+    expect(() => locks.addJob('a', nightly(), { catchUp: '30d' }, () => 1)).toThrow(/at most a week.*up to a week\./u);
+    await expect(locks.removeJob(NAME)).rejects.toThrow('cannot remove a method under @OnOneReplica()');
+  });
+});
+
+describe('the record of a failed run', () => {
+  class DiskError extends Error {}
+
+  it.each<[thrown: unknown, name: string, withMessage: string]>([
+    [new TypeError('a secret'), 'TypeError', 'TypeError: a secret'],
+    [new DiskError('two\nlines'), 'DiskError', 'DiskError: two lines'],
+    [new Error('x'.repeat(5_000)), 'Error', `Error: ${'x'.repeat(192)}…`],
+    ['a secret', 'Thrown string', 'Thrown string: a secret'],
+    [undefined, 'Thrown undefined', 'Thrown undefined'],
+    [{ name: 'Ada' }, 'Object', 'Object'],
+  ])(
+    'has the name of its error, and the message only if the job asks for it: %#',
+    async (thrown, name, withMessage) => {
+      const { locks } = (await startAtNight(1)).first;
+      const errorOf = async (job: string, options: object): Promise<unknown> => {
+        await locks
+          .runOnce(job, { due: new Date(), ...options }, () => Promise.reject(thrown as Error))
+          .catch(() => undefined);
+        return (await locks.lastRun(job))?.error;
+      };
+
+      expect([await errorOf('a', {}), await errorOf('b', { recordErrorMessage: true })]).toEqual([name, withMessage]);
+    },
+  );
+});
+
+it('a thousand added jobs start in the background, except one that is removed first', async () => {
+  const { locks } = (await new Fleet(testingModules()).start(1)).replicas[0]!;
+  const cronJobs = Array.from({ length: 1_000 }, () => new CronJob('0 3 * * *', () => {}));
+  const active = (): number => cronJobs.filter(({ isActive }) => isActive).length;
+
+  for (const [index, cronJob] of cronJobs.entries()) locks.addJob(`report:${index}`, cronJob, {}, () => 1);
+  expect(cronJobs[0]?.isActive).toBe(true);
+  expect(active()).toBeLessThan(998);
+
+  await locks.removeJob('report:998');
+  await eventually(() => cronJobs[999]?.isActive === true);
+  expect(active()).toBe(999);
+});

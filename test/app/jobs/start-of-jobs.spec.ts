@@ -1,0 +1,188 @@
+import { describe, expect, it } from '@jest/globals';
+import { Injectable, type Type } from '@nestjs/common';
+import { Cron, Interval, ScheduleModule, SchedulerRegistry, Timeout } from '@nestjs/schedule';
+import { CronJob, CronTime } from 'cron';
+import { OnOneReplica, RedisLockOptionsError, WithLock } from 'nestjs-redis-lock';
+import { applyDecorators } from '../../support/apply-decorators.js';
+import { eventually } from '../../support/eventually.js';
+import { startContext } from '../../support/nest-context.js';
+import { Fleet, NAME, testingModules } from './support/fleet.js';
+
+const NEW_YEAR = '0 0 1 1 *';
+const EVERY_SECOND = '* * * * * *';
+
+function jobsWith(...decorators: unknown[]): Type<{ run(): Promise<string> }> {
+  class Jobs {
+    async run(): Promise<string> {
+      return 'done';
+    }
+  }
+  applyDecorators(Jobs.prototype, 'run', decorators as MethodDecorator[]);
+  Injectable()(Jobs);
+  return Jobs;
+}
+
+const start = (...providers: Type[]) => startContext({ imports: [ScheduleModule.forRoot()], providers });
+
+describe('@OnOneReplica() refuses', () => {
+  it.each<[string, object, RegExp]>([
+    ['report:{0}', {}, /"report:\{0\}": it is not a template.*addJob\(\)/u],
+    ['', {}, /is "": pass a text/u],
+    [undefined as never, {}, /is undefined: pass a text/u],
+    ['a\nb', {}, /control characters/u],
+    ['job', { wait: 1 }, /"wait" is 1: leave it out/u],
+    ['job', { permits: 1 }, /"permits" is 1: leave it out/u],
+    ['job', { shared: true }, /"shared" is true: leave it out/u],
+    ['job', { ticket: 1 }, /"ticket" is 1: leave it out/u],
+    ['job', { catchUp: -1 }, /"catchUp" is -1: pass/u],
+    ['job', { catchUp: 8 * 86_400_000 }, /"catchUp" is 691200000: pass at most a week/u],
+    ['job', { catchup: 1 }, /Unknown option "catchup"/u],
+    ['job', { onInterrupted: 'retry' }, /"onInterrupted" is "retry": pass 'skip' or 'repeat'/u],
+    ['job', { onInterrupted: 'repeat' }, /"onInterrupted" is "repeat": also pass catchUp/u],
+    ['job', { catchUp: 1, onBackendError: 'run' }, /"onBackendError" is "run": leave it out with catchUp/u],
+  ])('the name %j with %j', (name, options, message) => {
+    const decorate = (): unknown => jobsWith(OnOneReplica(name, options));
+
+    expect(decorate).toThrow(RedisLockOptionsError);
+    expect(decorate).toThrow(message);
+    expect(decorate).toThrow(/It was passed to @OnOneReplica\(\) on Jobs\.run\.$/u);
+  });
+});
+
+describe('runOnce() refuses', () => {
+  it.each<[unknown, RegExp]>([
+    [undefined, /"options" is undefined: pass an object/u],
+    [{}, /"due" is undefined: pass the time of the tick/u],
+    [{ due: 1_765_000_000_000 }, /"due" is 1765000000000: pass/u],
+    [{ due: new Date(NaN) }, /"due" is an invalid Date/u],
+    [{ due: new Date(), wait: 1 }, /Unknown option "wait"/u],
+    [{ due: new Date(), onInterrupted: 'repeat' }, /also pass catchUp/u],
+  ])('%j', async (options, message) => {
+    const { locks } = await start();
+    await expect(locks.runOnce('job', options as never, () => 1)).rejects.toThrow(message);
+  });
+});
+
+describe('an app does not start', () => {
+  it.each([
+    ['no schedule', [], /on Jobs\.run needs @Cron\(\), @Interval\(\) or @Timeout\(\) above it.*runOnce/u],
+    ['@Cron(undefined)', [Cron(undefined as never)], /The pattern of @Cron\(\) on Jobs\.run is undefined.*\.env/u],
+    ["@Cron('')", [Cron('')], /The pattern of @Cron\(\) on Jobs\.run is ""/u],
+    ['@Interval(NaN)', [Interval(NaN)], /milliseconds of @Interval\(\) on Jobs\.run is NaN/u],
+    ['@Timeout(undefined)', [Timeout(undefined as never)], /milliseconds of @Timeout\(\) on Jobs\.run is undefined/u],
+  ])('with a job that has %s', async (_, schedule, message) => {
+    await expect(start(jobsWith(...schedule, OnOneReplica('job')))).rejects.toThrow(message);
+  });
+});
+
+describe('an app is warned at its start', () => {
+  const SCHEDULES = [
+    ['@Cron()', Cron(NEW_YEAR)],
+    ['@Interval()', Interval(3_600_000)],
+    ['@Timeout()', Timeout(3_600_000)],
+  ] as const;
+
+  it.each(SCHEDULES)('of @WithLock() under %s, with which each replica runs the job', async (name, schedule) => {
+    const { log } = await start(jobsWith(schedule, WithLock('job')));
+    expect(log.at('warn')).toEqual([expect.stringContaining(`Jobs.run is under ${name}, so each replica runs`)]);
+  });
+
+  it.each(SCHEDULES)('of a job under %s that no scheduler calls, and calls by hand run', async (name, schedule) => {
+    const Jobs = jobsWith(schedule, OnOneReplica('job'));
+    const { app, log } = await startContext({ providers: [Jobs] });
+
+    expect(log.at('warn')).toEqual([expect.stringContaining(`Jobs.run finds no running ${name}`)]);
+    expect([await app.get(Jobs).run(), await app.get(Jobs).run()]).toEqual(['done', 'done']);
+  });
+
+  it('of subclasses that inherit one name', async () => {
+    const Importer = jobsWith(Cron(NEW_YEAR), OnOneReplica('import'));
+    @Injectable()
+    class Orders extends Importer {}
+    @Injectable()
+    class Prices extends Importer {}
+
+    const { log } = await start(Orders, Prices);
+    expect(log.at('warn')).toEqual([expect.stringMatching(/name "import" on Orders\.run and Prices\.run.*runOnce/u)]);
+  });
+
+  it.each(SCHEDULES)('of nothing for a job under %s, whatever its onBusy', async (_, schedule) => {
+    const { log } = await start(jobsWith(schedule, OnOneReplica('job', { onBusy: 'throw' })));
+    expect(log.at('warn', 'error')).toEqual([]);
+  });
+});
+
+describe('a tick is recognised', () => {
+  /** Resolves when a second replica has skipped a tick, which it never does for a call by hand. */
+  const untilSkipped = (fleet: Fleet) => eventually(() => fleet.outcomes.includes('skipped: elsewhere'));
+
+  it.each([{}, { name: 'job' }])('after the app has changed the schedule of a job with %j', async (options) => {
+    const fleet = await new Fleet(testingModules(), { schedule: Cron(NEW_YEAR, options) }).start(2);
+    for (const { cronJob } of fleet.replicas) cronJob.setTime(new CronTime(EVERY_SECOND));
+    await untilSkipped(fleet);
+  });
+
+  it('after the app has replaced the job by one with the same name', async () => {
+    const fleet = await new Fleet(testingModules(), { schedule: Cron(NEW_YEAR, { name: 'job' }) }).start(2);
+    for (const replica of fleet.replicas) {
+      const registry = replica.app.get(SchedulerRegistry);
+      registry.deleteCronJob('job');
+      registry.addCronJob('job', new CronJob(EVERY_SECOND, () => void replica.call(), null, true));
+    }
+    await untilSkipped(fleet);
+  });
+
+  it('if a bundler has renamed the classes of the scheduler', async () => {
+    Object.defineProperty(SchedulerRegistry, 'name', { value: 'a' });
+    await untilSkipped(await new Fleet(testingModules(), { schedule: Cron(EVERY_SECOND) }).start(2));
+  });
+
+  it('under a @WithLock() with the name of the job', async () => {
+    const between = [WithLock(NAME) as MethodDecorator];
+    await untilSkipped(await new Fleet(testingModules(), { schedule: Cron(EVERY_SECOND), between }).start(2));
+  });
+
+  it('if only an overriding method has the schedule', async () => {
+    const Base = jobsWith(OnOneReplica('inherited'));
+    @Injectable()
+    class Jobs extends Base {
+      @Cron(EVERY_SECOND)
+      override run(): Promise<string> {
+        return super.run();
+      }
+    }
+    const fleet = new Fleet(testingModules());
+    await Promise.all([fleet.add({}, [Jobs]), fleet.add({}, [Jobs])]);
+    await untilSkipped(fleet);
+  });
+
+  it('for each of two jobs without a name that have one pattern and call each other', async () => {
+    const calls = { first: 0, second: 0 };
+    @Injectable()
+    class Jobs {
+      @Cron(EVERY_SECOND)
+      async first(): Promise<void> {
+        calls.first += 1;
+        await this.second();
+      }
+
+      @Cron(EVERY_SECOND)
+      @OnOneReplica('second')
+      async second(): Promise<void> {
+        calls.second += 1;
+      }
+    }
+    const fleet = new Fleet(testingModules());
+    await fleet.add({}, [Jobs]);
+    await eventually(() => calls.first > 0 && fleet.events.length === 2 * calls.first);
+
+    // One run is the tick, and the other one the call by the first job.
+    expect(calls.second).toBe(2 * calls.first);
+  });
+
+  it('but fireOnTick() of a stopped job is a call by hand, on each replica', async () => {
+    const fleet = await new Fleet(testingModules()).start(2);
+    for (const { cronJob } of [...fleet.replicas, ...fleet.replicas]) await cronJob.fireOnTick();
+    await eventually(() => fleet.runs.length === 4);
+  });
+});

@@ -1,0 +1,68 @@
+import { describe, expect, it } from '@jest/globals';
+import { Injectable } from '@nestjs/common';
+import { WithLock } from 'nestjs-redis-lock';
+import { applyDecorators } from '../../support/apply-decorators.js';
+import { eventually } from '../../support/eventually.js';
+import { startContext } from '../../support/nest-context.js';
+import { startRedis } from '../../support/redis-server.js';
+
+@Injectable()
+class OrderService {
+  @WithLock('order:{0}')
+  async pay(_id: string): Promise<void> {}
+}
+
+@Injectable()
+class OrderController {
+  constructor(private readonly orders: OrderService) {}
+
+  @WithLock('order:{0}')
+  async pay(id: string): Promise<void> {
+    await this.orders.pay(id);
+  }
+}
+
+describe('the message says what to do after', () => {
+  // Before any app has started, as in a spec of its own.
+  it('a service that a spec has made with new', async () => {
+    await expect(new OrderService().pay('1')).rejects.toThrow(
+      /OrderService\.pay has no lock service.*RedisLockTestingModule\.forRoot\(\) from nestjs-redis-lock\/testing/u,
+    );
+  });
+
+  it('a key that names a parameter', () => {
+    class Orders {
+      async pay(): Promise<void> {}
+    }
+
+    expect(() => applyDecorators(Orders.prototype, 'pay', [WithLock('order:{id}')])).toThrow(
+      /"order:\{id\}".*write \{0\}.*\{0\.id\}.*@WithLock\(\) on Orders\.pay/u,
+    );
+  });
+
+  it('the same key in a controller and its service', async () => {
+    const { app } = await startContext({ providers: [OrderService, OrderController] });
+
+    await expect(app.get(OrderController).pay('1')).rejects.toMatchObject({
+      message:
+        'OrderService.pay asks for lock "order:1", which OrderController.pay already holds, so it would wait forever. ' +
+        "Remove one of the two locks, or pass reentry: 'share' to the inner one. " +
+        "If the outer call does not await it, pass reentry: 'wait'.",
+    });
+  });
+
+  it('a wrong password', async () => {
+    const server = await startRedis();
+    await server.command('CONFIG', 'SET', 'requirepass', 'right');
+    const { log } = await startContext({ lock: { connection: server.url.replace('//', '//:hunter2@') } });
+
+    const warning = await eventually(() => log.at('warn')[0]);
+    expect(warning).toMatch(/^Redis refuses the login: .*Check the user name and the password/u);
+  });
+
+  it.each(['undefined:', 'app:null:lock:'])('the keyPrefix %j', async (keyPrefix) => {
+    const { log } = await startContext({ lock: { keyPrefix } });
+
+    expect(log.at('warn')).toEqual([expect.stringMatching(/keyPrefix is ".*looks like a variable that is not set/u)]);
+  });
+});

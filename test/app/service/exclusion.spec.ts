@@ -1,0 +1,110 @@
+import { AsyncResource } from 'node:async_hooks';
+import { beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import type { Lock } from 'nestjs-redis-lock';
+import { commandCounts, resetCommandCounts } from '../../support/command-stats.js';
+import { eventually } from '../../support/eventually.js';
+import { startContext, type NestContext } from '../../support/nest-context.js';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
+import { startRedis, type RedisServer } from '../../support/redis-server.js';
+
+/** On a busy machine, it takes long until every caller of a crowd has had its turn. */
+const LONG_TIMEOUTS = { wait: HANG_TIMEOUT_MS, backendWait: HANG_TIMEOUT_MS };
+const HAND_OVERS = 50;
+
+describe('mutual exclusion', () => {
+  let server: RedisServer;
+  let one: NestContext;
+  let two: NestContext;
+  /** The fencing tokens of all callers of `enter()`, in their order. */
+  let tokens: number[];
+  let inside: number;
+
+  const enter = async ({ fencingToken }: Lock): Promise<void> => {
+    tokens.push(fencingToken);
+    expect((inside += 1)).toBe(1);
+    await new Promise((resolve) => setImmediate(resolve));
+    inside -= 1;
+  };
+  const expectIncreasing = (): void => expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b));
+
+  beforeAll(async () => {
+    server = await startRedis();
+    const quantum = { handOvers: HAND_OVERS, ms: 60_000 };
+    const lock = { connection: server.url, keyPrefix: 'lock:', quantum, defaults: LONG_TIMEOUTS };
+    [one, two] = await Promise.all([startContext({ lock }), startContext({ lock })]);
+    // Loads the scripts, and opens the inbox.
+    await Promise.all(Array.from({ length: 200 }, () => one.locks.withLock('warm-up', () => undefined)));
+  });
+  beforeEach(() => {
+    [tokens, inside] = [[], 0];
+  });
+
+  it('callers in two processes never overlap, and all get in, under tokens that increase', async () => {
+    const caller = (_: unknown, index: number): Promise<void> =>
+      (index % 2 === 0 ? one : two).locks.withLock('a', enter);
+    await Promise.all(Array.from({ length: 100 }, caller));
+    expect(tokens).toHaveLength(100);
+    expectIncreasing();
+  });
+
+  it('callers exclude each other without an async context', async () => {
+    const outside = new AsyncResource('outside', { triggerAsyncId: 0 });
+    const caller = () => outside.runInAsyncScope(() => one.locks.withLock('a', enter));
+    await Promise.all(Array.from({ length: 50 }, caller));
+  });
+
+  it('an uncontended lock costs two commands: no PING, no EVAL, nothing while it is held', () =>
+    // If a reply took long, the process makes another connection. That costs more commands, but only once.
+    eventually(async () => {
+      await resetCommandCounts(server.url);
+      for (let turn = 0; turn < 10; turn += 1) await one.locks.withLock('a', enter);
+      const counts = await commandCounts(server.url);
+      expect(counts.evalsha).toBe(20);
+      for (const name of ['eval', 'ping', 'subscribe', 'publish', 'client|setname', 'script|load', 'scan', 'exists'])
+        expect(counts[name]).toBeUndefined();
+      return true;
+    }));
+
+  it('a hand-over costs three commands if two processes alternate', async () => {
+    const turns = async ({ locks }: NestContext, count: number): Promise<void> => {
+      for (let turn = 0; turn < count; turn += 1) await locks.withLock('turns', { ttl: 60_000 }, enter);
+    };
+    // Opens the inbox of the second process.
+    await eventually(async () => {
+      await Promise.all([turns(one, 5), turns(two, 5)]);
+      return two.locks.health.wakeUps === 'open';
+    });
+    await resetCommandCounts(server.url);
+    await Promise.all([turns(one, 100), turns(two, 100)]);
+    expect((await commandCounts(server.url)).evalsha).toBeLessThanOrEqual(3.05 * 200);
+  });
+
+  it('callers of one process hand the lock over without a command', async () => {
+    await resetCommandCounts(server.url);
+    await Promise.all(Array.from({ length: 1_000 }, () => one.locks.withLock('crowd', enter)));
+    expectIncreasing();
+    // The first and the last command, and at most two questions per quantum.
+    expect((await commandCounts(server.url)).evalsha).toBeLessThanOrEqual(2 + 2 * (1_000 / HAND_OVERS));
+    // Only the fence stays, for a while.
+    const [fence = '', ...others] = (await server.command('KEYS', '*lock:crowd*')) as string[];
+    expect([fence, others]).toEqual([expect.stringContaining('\x1ffence'), []]);
+    expect(await server.command('PTTL', fence)).toBeGreaterThan(0);
+  });
+
+  it('the event loop and other keys make progress while a crowd hands one lock over', async () => {
+    const over = new AbortController();
+    let [turns, others] = [0, 0];
+    const crowd = Promise.all(Array.from({ length: 5_000 }, () => one.locks.withLock('c', () => undefined))).then(() =>
+      over.abort(),
+    );
+    const loop = (async () => {
+      for (; !over.signal.aborted; turns += 1) await new Promise((resolve) => setImmediate(resolve));
+    })();
+    const other = (async () => {
+      for (; !over.signal.aborted; others += 1) await one.locks.withLock('d', () => undefined);
+    })();
+    await Promise.all([crowd, loop, other]);
+    expect(turns).toBeGreaterThan(20);
+    expect(others).toBeGreaterThan(5);
+  });
+});

@@ -1,0 +1,69 @@
+import 'reflect-metadata';
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { Module } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { RedisLockModule, RedisLockService, type LockOptions } from 'nestjs-redis-lock';
+import { eventually } from '../../../support/eventually.js';
+import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
+
+setFlagsFromString('--expose-gc');
+const collectGarbage = runInNewContext('gc') as () => void;
+
+/** Long enough for a busy machine: a lock that is lost is not reported as dropped. */
+const TTL = 3_000;
+
+const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 5));
+
+@Module({ imports: [RedisLockModule.forRoot({ connection: 'memory:', shutdownGrace: 0 })] })
+class AppModule {}
+
+/**
+ * An app that drops some of its `Lock` objects. It prints the warnings about them and of Node, and whether it still
+ * holds the others.
+ */
+const warnings: string[] = [];
+const logger = {
+  log: () => undefined,
+  error: console.error,
+  warn: (line: string) => void (line.includes('never released') && warnings.push(line)),
+};
+const app = await NestFactory.createApplicationContext(AppModule, { logger });
+const locks = app.get(RedisLockService);
+
+async function forget(method: 'acquire' | 'tryAcquire', key: string, options?: LockOptions): Promise<unknown> {
+  return (await locks[method](key, { ttl: TTL, ...options }))?.signal;
+}
+
+const ofNode: string[] = [];
+process.on('warning', ({ message }) => ofNode.push(message));
+
+const held = await locks.acquire('held', { ttl: TTL });
+// Node 20 warns of a leak from the eleventh listener on, unless the module prevents it.
+for (let count = 0; count < 20; count += 1) held.signal.addEventListener('abort', () => count);
+await (await locks.acquire('released')).release();
+await locks.withLock('with a function', () => undefined);
+await forget('acquire', 'with an end', { maxHold: 60_000 });
+await forget('acquire', 'not renewed', { renew: false });
+await forget('acquire', 'acquired');
+await pause();
+await forget('tryAcquire', 'tried');
+const reader = await locks.acquire('read', { ttl: TTL, shared: true });
+await pause();
+const signal = (await forget('acquire', 'read', { shared: true })) as AbortSignal;
+await pause();
+await forget('acquire', 'read by nobody else', { shared: true });
+await pause();
+await locks.withLock('shared with its caller', { ttl: TTL }, () =>
+  forget('acquire', 'shared with its caller', { reentry: 'share' }),
+);
+
+await eventually(() => {
+  collectGarbage();
+  return warnings.length === 5;
+}, HANG_TIMEOUT_MS);
+// Without the clean-up, the process would renew these leases for as long as it lives.
+for (const key of ['acquired', 'tried', 'read by nobody else', 'shared with its caller'])
+  await (await locks.acquire(key, { wait: HANG_TIMEOUT_MS })).release();
+console.log(JSON.stringify({ warnings, ofNode, isHeld: held.isHeld && reader.isHeld, reason: String(signal.reason) }));
+await app.close();

@@ -1,0 +1,142 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { Controller, Injectable, type OnApplicationShutdown } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { ClientProxyFactory, EventPattern, Transport } from '@nestjs/microservices';
+import { RedisLockModule, RedisLockService, WithLock } from 'nestjs-redis-lock';
+import { lastValueFrom } from 'rxjs';
+import { freePort } from '../../../sample/demo/redis/free-port.js';
+import { Checkpoint } from '../../support/checkpoint.js';
+import { eventually } from '../../support/eventually.js';
+import { startHybridApp, type HybridApp, type HybridOptions } from '../../support/hybrid-app.js';
+import { untilWaiting } from '../../support/until-waiting.js';
+import { watch } from '../../support/watch.js';
+
+const stage = { work: new Checkpoint(), seen: [] as string[] };
+
+const options: Pick<HybridOptions, 'run' | 'decorator'> = {
+  run: async (text) => {
+    stage.seen.push(text);
+    await stage.work.pass();
+    return 'done';
+  },
+  decorator: WithLock('order', { wait: 20_000 }) as MethodDecorator,
+};
+
+let hybrid: HybridApp;
+
+afterEach(() => {
+  Object.assign(stage, { work: new Checkpoint(), seen: [] });
+});
+
+/** Apollo's context contains the response of Express, but only the socket of Fastify. */
+describe.each([
+  { platform: 'Express', driver: 'Apollo' },
+  { platform: 'Fastify', driver: 'Apollo' },
+  { platform: 'Fastify', driver: 'Mercurius' },
+] as const)('a client that disconnects, on $platform with $driver', (kind) => {
+  beforeAll(async () => {
+    hybrid = await startHybridApp({ ...kind, ...options });
+  });
+
+  const TRANSPORTS = ['http', 'graphql', 'grpc', 'microservice', 'socket'] as const;
+
+  it.each(TRANSPORTS)('leaves the queue, and other clients stay in it (%s)', async (transport) => {
+    const lock = await hybrid.locks.acquire('order');
+    const gone = hybrid.call[transport]('gone');
+    watch(gone.response);
+    await untilWaiting(hybrid.locks, 'order');
+    const patient = hybrid.call[transport]('patient');
+    await untilWaiting(hybrid.locks, 'order', 2);
+    gone.leave();
+    await untilWaiting(hybrid.locks, 'order');
+    stage.work.open();
+    await lock.release();
+    await patient.response;
+    expect(stage.seen).toEqual(['patient']);
+  });
+
+  it.each(TRANSPORTS)('does not release the lock of its running handler (%s)', async (transport) => {
+    const gone = hybrid.call[transport]('gone');
+    watch(gone.response);
+    await stage.work.arrived();
+    gone.leave();
+    const patient = hybrid.call[transport]('patient');
+    await untilWaiting(hybrid.locks, 'order');
+    expect(stage.seen).toEqual(['gone']);
+    stage.work.open();
+    await patient.response;
+    expect(stage.work.mostInside).toBe(1);
+  });
+});
+
+/** Apollo closes the HTTP server before Nest closes anything else. */
+it.each([
+  { platform: 'Express', driver: 'none', transport: 'microservice' },
+  { platform: 'Express', driver: 'none', transport: 'socket' },
+  { platform: 'Fastify', driver: 'none', transport: 'socket' },
+  { platform: 'Express', driver: 'Apollo', transport: 'http' },
+  { platform: 'Express', driver: 'Apollo', transport: 'graphql' },
+  { platform: 'Fastify', driver: 'Apollo', transport: 'http' },
+  { platform: 'Fastify', driver: 'Mercurius', transport: 'graphql' },
+] as const)(
+  'a shutdown lets a running call finish, and refuses a waiting one ($transport on $platform, GraphQL: $driver)',
+  async ({ platform, driver, transport }) => {
+    hybrid = await startHybridApp({ platform, driver, ...options });
+    // The response may be lost, because Nest closes the connections of a microservice while handlers still run.
+    watch(hybrid.call[transport]('running').response);
+    await stage.work.arrived();
+    const waiting = hybrid.call[transport]('waiting').response;
+    await untilWaiting(hybrid.locks, 'order');
+    const closed = watch(hybrid.app.close());
+    const refusal: unknown = await waiting.catch((error: unknown) => error);
+    expect(JSON.stringify(refusal)).toContain('LOCK_CLOSED');
+    expect([closed.state, stage.work.inside]).toEqual(['pending', 1]);
+    stage.work.open();
+    await eventually(() => closed.state === 'fulfilled');
+    expect(stage.seen).toEqual(['running']);
+  },
+);
+
+@Injectable()
+class Database implements OnApplicationShutdown {
+  isOpen = true;
+
+  onApplicationShutdown(): void {
+    this.isOpen = false;
+  }
+}
+
+@Controller()
+class EventController {
+  constructor(private readonly database: Database) {}
+
+  @EventPattern('paid')
+  @WithLock('order')
+  async paid(_event: number): Promise<void> {
+    await stage.work.pass();
+    stage.seen.push(this.database.isOpen ? 'written' : 'lost');
+  }
+}
+
+it('a shutdown lets events finish before databases close, including one that waits for its lock', async () => {
+  const tcp = { transport: Transport.TCP, options: { host: '127.0.0.1', port: await freePort() } } as const;
+  const imports = [RedisLockModule.forRoot({ connection: 'memory:' })];
+  const root = { module: class RootModule {}, imports, providers: [Database], controllers: [EventController] };
+  const app = await NestFactory.createMicroservice(root, { ...tcp, logger: false });
+  await app.listen();
+  const client = ClientProxyFactory.create(tcp);
+  for (const event of [1, 2]) await lastValueFrom(client.emit('paid', event), { defaultValue: undefined });
+  await stage.work.arrived();
+  await untilWaiting(app.get(RedisLockService), 'order');
+  const closed = app.close();
+  // The shutdown now waits for the first event, and could close the database after it.
+  await sleep(50);
+  stage.work.letOne();
+  await stage.work.arrived(2);
+  await sleep(50);
+  stage.work.open();
+  await closed;
+  client.close();
+  expect(stage.seen).toEqual(['written', 'written']);
+});

@@ -1,0 +1,61 @@
+import { Redis } from 'ioredis';
+import { Redis as Redis5 } from 'ioredis5';
+import type { Connection } from 'nestjs-redis-lock';
+import { createCluster, createSentinel } from 'redis';
+import { useAppClient } from '../../../support/use-app-client.js';
+import type { TopologyName, TopologyOf } from '../../harness/servers/start-topology.js';
+
+/** A way to pass a connection to an app. */
+export interface Kind<C = any> {
+  readonly name: string;
+  /** The prefix of the client that is passed. */
+  readonly keyPrefix?: string;
+  open(connection: C): Connection | readonly Connection[];
+}
+
+/** Settings of a client that would harm locks if the module used them. */
+const UNSUITABLE = {
+  keyPrefix: 'app:',
+  maxRetriesPerRequest: null,
+  enableOfflineQueue: false,
+  autoResendUnfulfilledCommands: false,
+  commandTimeout: 300,
+  enableAutoPipelining: true,
+  lazyConnect: true,
+};
+
+const OPTIONS: Kind = { name: 'options', open: (connection) => connection };
+
+/**
+ * The module only reads the address and the login of a client, and the addresses of several servers. Then it makes its own
+ * connections. So two kinds represent all others.
+ */
+export const KINDS: { readonly [Name in TopologyName]: readonly Kind<TopologyOf<Name>['connection']>[] } = {
+  single: [
+    { name: 'ioredis 6', open: (url) => useAppClient(new Redis(url, { disconnectTimeout: 100 })) },
+    {
+      name: 'ioredis 5, settings that do not suit locks',
+      keyPrefix: UNSUITABLE.keyPrefix,
+      open: (url) => useAppClient(new Redis5(url, { disconnectTimeout: 100, ...UNSUITABLE })),
+    },
+  ],
+  sentinel: [OPTIONS, { name: 'node-redis', open: sentinelOfNodeRedis }],
+  cluster: [
+    OPTIONS,
+    {
+      name: 'node-redis',
+      open: ({ cluster, options: { natMap } = { natMap: {} } }) =>
+        createCluster({ rootNodes: cluster.map((socket) => ({ socket })), nodeAddressMap: natMap }),
+    },
+  ],
+  quorum: [OPTIONS, { name: 'ioredis 5', open: (urls) => urls.map((url) => useAppClient(new Redis5(url))) }],
+};
+
+export function sentinelOfNodeRedis(connection: TopologyOf<'sentinel'>['connection']): Connection {
+  const { name, sentinels, password, sentinelPassword, natMap = {} } = connection;
+  return createSentinel({
+    ...{ name, sentinelRootNodes: sentinels, nodeAddressMap: natMap },
+    nodeClientOptions: { password },
+    sentinelClientOptions: { password: sentinelPassword },
+  });
+}

@@ -1,0 +1,141 @@
+import type { Redis } from 'ioredis';
+import type { Connection, RedisLockService } from 'nestjs-redis-lock';
+import type { Fault } from '../../harness/faults/fault.js';
+import { addUser, FIRST_USER } from '../../harness/faults/of-the-server.js';
+import type { Site } from '../../harness/faults/strike.js';
+import { STARTS, type TopologyName } from '../../harness/servers/start-topology.js';
+import type { RedisNode } from '../../harness/servers/redis-node.js';
+import type { Topology } from '../../harness/servers/topology.js';
+import { watchDelay, type Delay } from '../../../support/delay.js';
+import { startFaultProxy, type FaultProxy } from '../../../support/fault-proxy.js';
+import { startContext, type NestContext } from '../../../support/nest-context.js';
+import { warmUp } from '../../../support/warm-up.js';
+import { blockEventLoop } from '../../../support/block-event-loop.js';
+import { KINDS, type Kind } from './kinds.js';
+
+const PREFIX = 'lock:';
+/** The time limit of the engine for a command, before it is scaled. */
+export const COMMAND_TIMEOUT = 1_000;
+const CLOSE_GRACE = 0;
+/** The grace period of apps that shut down. */
+export const LEAVE_GRACE = 200;
+
+/** How long a master has to be silent before a replica takes over. */
+const DOWN_AFTER_MS = 800;
+
+/** How often apps look for a silent fault. */
+const LOOK_MS = 300;
+
+/** An app with one kind of connection. */
+export interface App {
+  readonly kind: Kind;
+  readonly locks: RedisLockService;
+  /** Another app with the same connection, to be shut down. */
+  readonly leaving: NestContext;
+  /** An app that uses the same keys without the proxy. */
+  readonly outside: RedisLockService;
+}
+
+/** The apps and their servers. */
+export interface World extends Site {
+  readonly apps: readonly App[];
+  readonly delay: Delay;
+  /** The value of the key on a majority of the servers that store it. */
+  valueOf(app: App, key: string): Promise<string | null>;
+  /** How often the log says that a lock on this key was lost. */
+  loggedLosses(key: string): number;
+}
+
+/** Opens a world for this fault, whose times are all multiplied by `scale`. */
+export type Opener = (scale: number, fault: Fault) => Promise<World>;
+
+/** The servers, and for each kind an app outside the faults. */
+interface Surroundings {
+  readonly topology: Topology;
+  readonly outside: readonly NestContext[];
+}
+
+/** Starts the servers. All worlds of a spec use them, because they recover after each fault. */
+export async function startOpener(name: TopologyName): Promise<Opener> {
+  const topology = await STARTS[name](DOWN_AFTER_MS);
+  const connectionOf = ({ keyPrefix }: Kind): object | string =>
+    keyPrefix === undefined ? topology.connection : { port: topology.nodes[0]?.port, keyPrefix };
+  const startOutside = (kind: Kind) =>
+    startContext({ lock: { connection: connectionOf(kind), keyPrefix: PREFIX, shutdownGrace: CLOSE_GRACE } });
+  const outside = await Promise.all(KINDS[name].map(startOutside));
+  return async (scale, { needs, isSilent = false }) => {
+    if (needs === 'login') await addUser(topology.nodes[0] as RedisNode, FIRST_USER);
+    const start = async (node: RedisNode) => [node, await startFaultProxy(node.port)] as const;
+    const isOnTheWay = needs === 'proxy' || needs === 'names';
+    const proxies = new Map(isOnTheWay ? await Promise.all(topology.nodes.map(start)) : []);
+    const { setInterval } = globalThis;
+    if (isSilent) globalThis.setInterval = (work: () => void) => setInterval(work, LOOK_MS);
+    const user = needs === 'login' ? FIRST_USER : undefined;
+    return openWorld(name, { topology, outside, proxies, user }, scale).finally(
+      () => (globalThis.setInterval = setInterval),
+    );
+  };
+}
+
+async function openWorld(
+  name: TopologyName,
+  { topology, outside, proxies, user }: Surroundings & Pick<Required<Site>, 'proxies'> & { user: string | undefined },
+  scale: number,
+): Promise<World> {
+  const contexts: NestContext[] = [];
+  const appClients: Redis[] = [];
+  const logIn = (username: string): void =>
+    appClients.forEach(({ options }) => Object.assign(options, { username, password: 'any' }));
+  const commandTimeout = COMMAND_TIMEOUT * scale;
+  const open = async (connection: Connection | readonly Connection[], shutdownGrace: number): Promise<NestContext> => {
+    const context = await startContext({ lock: { connection, keyPrefix: PREFIX, shutdownGrace, commandTimeout } });
+    contexts.push(context);
+    await warmUp(context.locks, `warm ${contexts.length}`);
+    return context;
+  };
+  const openApp = async (kind: Kind, index: number): Promise<App> => {
+    const connection = kind.open(throughProxies(topology.connection, proxies));
+    appClients.push(connection as Redis);
+    if (user !== undefined) logIn(user);
+    const [{ locks }, leaving] = [await open(connection, CLOSE_GRACE), await open(connection, LEAVE_GRACE)];
+    return { kind, locks, leaving, outside: (outside[index] as NestContext).locks };
+  };
+  const apps = await Promise.all(KINDS[name].map(openApp));
+  const delay = watchDelay();
+  return {
+    name,
+    topology,
+    proxies,
+    apps,
+    delay,
+    block: blockEventLoop,
+    logIn,
+    scaled: (ms) => ms * scale,
+    valueOf: ({ kind }, key) => valueAt(topology, `${kind.keyPrefix ?? ''}${PREFIX}${key}`),
+    // All apps of a process share the logger of Nest.
+    loggedLosses: (key) =>
+      contexts.flatMap(({ log }) => log.at('warn')).filter((text) => text.includes(`"${key}" was lost`)).length,
+  };
+}
+
+/** The same connection, with the address of its proxy for that of each server. */
+function throughProxies(connection: any, proxies: ReadonlyMap<RedisNode, FaultProxy>): any {
+  if (proxies.size === 0) return connection;
+  // A name, so that it may be slow.
+  const host = 'localhost';
+  const natMap = Object.fromEntries(
+    [...proxies].map(([node, { url }]) => [`${node.host}:${node.port}`, { host, port: Number(new URL(url).port) }]),
+  );
+  const urls = Object.values(natMap).map(({ port }) => `redis://${host}:${port}`);
+  if (typeof connection === 'string') return urls[0];
+  if (Array.isArray(connection)) return urls;
+  return 'sentinels' in connection
+    ? { ...connection, natMap }
+    : { cluster: Object.values(natMap), options: { natMap } };
+}
+
+async function valueAt(topology: Topology, stored: string): Promise<string | null> {
+  const owners = await topology.ownersOf(stored);
+  const values = (await Promise.all(owners.map((node) => node.command('GET', stored)))) as (string | null)[];
+  return values.find((value) => values.filter((other) => other === value).length * 2 > values.length) ?? null;
+}

@@ -1,0 +1,34 @@
+import type { TestCluster } from '../servers/redis-cluster.js';
+import { named } from '../../../support/named.js';
+import type { RedisNode } from '../servers/redis-node.js';
+import { SHORT, type Fault } from './fault.js';
+
+/** How many slots move at the same time, at most. */
+const SLOTS = 15;
+
+export const OF_A_CLUSTER: readonly Fault[] = named({
+  'slots that move': {
+    on: ['cluster'],
+    lasts: SHORT,
+    keepsLocks: true,
+    isHarmless: true,
+    begin: async ({ topology, server }) => {
+      const cluster = topology as TestCluster;
+      const [source, target] = (await cluster.masters()).sort((one, other) => one.port - other.port);
+      // Nodes may disagree for ever on the owners of slots that move to different masters at the same time.
+      if (server !== source || target === undefined) return undefined;
+      const slots = await slotsInUse(cluster, server);
+      // All at once: a lock cannot be renewed while its slot moves, and has to survive that.
+      const moves = await Promise.all(slots.map((slot) => cluster.reshard(slot, target)));
+      // The other keys stay until the fault ends, so callers are redirected in both directions.
+      await Promise.all(moves.map((move) => move.moveKeys(1)));
+      return async () => void (await Promise.all(moves.map((move) => move.finish())));
+    },
+  },
+});
+
+async function slotsInUse(cluster: TestCluster, master: RedisNode): Promise<number[]> {
+  const keys = (await master.command('KEYS', 'lock:*')) as string[];
+  const slots = await Promise.all(keys.slice(0, 2 * SLOTS).map((key) => cluster.slotOf(key)));
+  return [...new Set(slots)].slice(0, SLOTS);
+}

@@ -1,0 +1,60 @@
+import { named } from '../../../support/named.js';
+import { LONG, SHORT, type Fault } from './fault.js';
+
+/** Faults of the process of a server, or of an app. */
+export const OF_PROCESSES: readonly Fault[] = named({
+  'frozen, shorter than the lease': {
+    // On the other topologies, a replica might take over.
+    on: ['single', 'quorum'],
+    lasts: SHORT,
+    keepsLocks: true,
+    haltsServer: true,
+    begin: ({ server }) => {
+      server.freeze();
+      return () => server.resume();
+    },
+  },
+  frozen: {
+    lasts: LONG,
+    haltsServer: true,
+    takeover: 'abrupt',
+    begin: ({ server }) => {
+      server.freeze();
+      return () => server.resume();
+    },
+  },
+  'killed, and back with its data': {
+    on: ['single'],
+    lasts: SHORT,
+    haltsServer: true,
+    begin: async ({ server }) => {
+      await server.kill();
+      return () => server.restart();
+    },
+  },
+  killed: {
+    lasts: SHORT,
+    losesData: 'all',
+    haltsServer: true,
+    takeover: 'abrupt',
+    begin: async ({ server }) => {
+      await server.kill();
+      await server.forget();
+      return () => server.restart();
+    },
+  },
+  'replaced as planned': {
+    on: ['sentinel', 'cluster'],
+    lasts: 0,
+    takeover: 'planned',
+    begin: async ({ topology, server }) => {
+      await topology.replace?.(server);
+    },
+  },
+  'event loop blocked beyond the lease': {
+    needs: 'block',
+    lasts: 0,
+    blocksProcess: true,
+    begin: ({ block, scaled }) => block?.(scaled(LONG)),
+  },
+});

@@ -1,0 +1,132 @@
+import dns from 'node:dns';
+import type { FaultProxy } from '../../../support/fault-proxy.js';
+import { named } from '../../../support/named.js';
+import { startNode } from '../servers/redis-node.js';
+import { TOPOLOGIES } from '../servers/start-topology.js';
+import { LONG, SHORT, type Fault, type Place } from './fault.js';
+
+interface NetworkFault extends Omit<Fault, 'begin'> {
+  begin(proxy: FaultProxy, place: Place): unknown;
+}
+
+/** Also cuts the connections, because those that have lost data cannot be used again. */
+const mend = (proxy: FaultProxy) => (): void => {
+  proxy.set('forward');
+  proxy.cut();
+};
+
+const blackHole = (lasts: number): Omit<NetworkFault, 'name'> => ({
+  lasts,
+  begin: (proxy) => {
+    proxy.set('black-hole');
+    return mend(proxy);
+  },
+});
+
+/** What a server answers that was replaced, and another one would not. The last one is that of a version to come. */
+const REFUSALS = ['READONLY', 'MASTERDOWN', 'LOADING', 'NOREPLICAS', 'CLUSTERDOWN', 'MISCONF', 'RETIRED'];
+
+const replaced = (refusal: string): Omit<NetworkFault, 'name'> => ({
+  on: TOPOLOGIES,
+  lasts: SHORT,
+  begin: (proxy) => proxy.replaceServer(`${refusal} This server was replaced`),
+});
+
+/** So long that the next attempt to connect begins beside the first. */
+const SLOW = 3_500;
+
+/** That of the system. The fault strikes each server, and replaces it again. */
+const { lookup } = dns;
+
+const slow = { on: TOPOLOGIES, lasts: 2 * SLOW, worksAfter: 1.2 * SLOW };
+
+const FAULTS: readonly NetworkFault[] = named({
+  delay: {
+    lasts: SHORT,
+    keepsLocks: true,
+    isHarmless: true,
+    begin: (proxy) => {
+      proxy.delay(40);
+      return () => proxy.delay(0);
+    },
+  },
+  'connections cut': { lasts: 0, begin: (proxy) => proxy.cut() },
+  'connections cut again and again': {
+    lasts: LONG,
+    begin: (proxy) => {
+      const timer = setInterval(() => proxy.cut(), 60);
+      return () => clearInterval(timer);
+    },
+  },
+  'black hole, shorter than the lease': blackHole(SHORT),
+  'black hole, longer than the lease': blackHole(LONG),
+  'no replies': {
+    lasts: LONG,
+    begin: (proxy) => {
+      proxy.set('drop-replies');
+      return mend(proxy);
+    },
+  },
+  // Nobody closes these connections. A client without its own time limit would wait for that of TCP, a quarter of an hour.
+  'half-open connections': { lasts: LONG, begin: (proxy) => proxy.halfOpen() },
+  'executed, then disconnected': {
+    lasts: SHORT,
+    begin: (proxy) => {
+      proxy.loseReplies(40, 'eval');
+      return () => proxy.loseReplies(0, '');
+    },
+  },
+  'executed twice': {
+    lasts: LONG,
+    keepsLocks: true,
+    isHarmless: true,
+    begin: (proxy) => {
+      proxy.duplicate(Infinity, 'eval');
+      return () => proxy.duplicate(0, '');
+    },
+  },
+  'slow handshakes': {
+    ...slow,
+    begin: (proxy, { scaled }) => {
+      proxy.delayHandshake(scaled(SLOW));
+      proxy.cut();
+      return () => proxy.delayHandshake(0);
+    },
+  },
+  'slow names': {
+    ...slow,
+    needs: 'names',
+    begin: (proxy, { scaled }) => {
+      dns.lookup = ((...args: Parameters<typeof lookup>) =>
+        void setTimeout(() => lookup(...args), scaled(SLOW))) as typeof lookup;
+      proxy.cut();
+      return () => void (dns.lookup = lookup);
+    },
+  },
+  'a name that leads to another server and back, and both stay up': {
+    on: ['single', 'sentinel'],
+    lasts: SHORT,
+    losesData: 'all',
+    isSilent: true,
+    begin: async (proxy, { server }) => {
+      proxy.leadTo((await startNode({ password: new URL(server.url).password || undefined })).port);
+      proxy.cut();
+      return () => proxy.leadTo(undefined);
+    },
+  },
+  ...Object.fromEntries(
+    REFUSALS.map((refusal) => [`replaced, and the old server answers ${refusal}`, replaced(refusal)]),
+  ),
+  'replaced, and the old server replies MOVED to itself': {
+    ...replaced(''),
+    on: ['cluster'],
+    begin: (proxy, { server: { host, port } }) => proxy.replaceServer(`MOVED 1 ${host}:${port}`),
+  },
+});
+
+export const OF_THE_NETWORK: readonly Fault[] = FAULTS.map((fault) => ({
+  on: ['single'],
+  needs: 'proxy',
+  ...fault,
+  begin: (place) => fault.begin(place.proxy as FaultProxy, place),
+}));

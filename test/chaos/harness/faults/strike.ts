@@ -1,0 +1,46 @@
+import type { FaultProxy } from '../../../support/fault-proxy.js';
+import type { RedisNode } from '../servers/redis-node.js';
+import type { TopologyName } from '../servers/start-topology.js';
+import type { Fault, Place } from './fault.js';
+import { effectsOn } from './faults.js';
+
+/** Where a fault may strike. `strike()` chooses the server. */
+export interface Site extends Omit<Place, 'server' | 'proxy'> {
+  readonly name: TopologyName;
+  /** The proxies between the apps and the servers. Only for faults with `needs: 'proxy'`. */
+  readonly proxies?: ReadonlyMap<RedisNode, FaultProxy>;
+}
+
+export interface Strike {
+  readonly servers: readonly RedisNode[];
+  /** Ends the fault. The servers may need some more time to recover. */
+  end(): Promise<void>;
+}
+
+/**
+ * Begins a fault. It strikes one server if the others can replace it, otherwise all masters. Resolves after the other server
+ * has taken over.
+ */
+export async function strike(
+  fault: Fault,
+  site: Site,
+  pick = (masters: readonly RedisNode[]): RedisNode | undefined => masters[1] ?? masters[0],
+): Promise<Strike> {
+  const { name, topology, proxies } = site;
+  const { isTakenOver = false } = effectsOn(name, fault);
+  const masters = await topology.masters();
+  const one = pick(masters);
+  if (one === undefined) throw new Error('No master runs.');
+  const servers = isTakenOver || (name === 'quorum' && fault.needs === undefined) ? [one] : masters;
+  const ends = await Promise.all(
+    servers.map((server) => {
+      const proxy = proxies?.get(server);
+      return fault.begin({ ...site, server, ...(proxy && { proxy }) });
+    }),
+  );
+  if (isTakenOver) await topology.untilPromoted?.(one);
+  return {
+    servers,
+    end: async () => void (await Promise.all(ends.map((end) => typeof end === 'function' && end()))),
+  };
+}

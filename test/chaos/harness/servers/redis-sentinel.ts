@@ -1,0 +1,171 @@
+import { startNode, untilServers, type RedisNode } from './redis-node.js';
+import type { NatMap, Topology } from './topology.js';
+import { tryReplicate } from '../../../support/until-followed.js';
+
+const MASTER_NAME = 'mymaster';
+const SENTINELS = 3;
+const QUORUM = 2;
+const REPLICAS = 2;
+/**
+ * How often Sentinels contact each other and ask servers for their roles: by default, and while a test waits for them.
+ */
+const USUALLY = { 'publish-period': 2_000, 'info-period': 10_000 };
+const QUICKLY = { 'publish-period': 100, 'info-period': 200 };
+
+const PASSWORD = 'of-the-servers';
+const SENTINEL_PASSWORD = 'of-the-sentinels';
+
+/** The options with which ioredis finds the master, also for the option `connection` of the module. */
+export interface SentinelConnection {
+  readonly sentinels: { host: string; port: number }[];
+  readonly name: string;
+  readonly password: string;
+  readonly sentinelPassword: string;
+  readonly natMap?: NatMap;
+}
+
+/** `downAfterMs`: how long a server has to be silent before a Sentinel considers it down. */
+export async function startSentinels(downAfterMs = 1_000): Promise<Sentinels> {
+  const topology = new Sentinels();
+  const { nodes, sentinels } = topology;
+  const ofServers = ['repl-diskless-sync yes', 'repl-diskless-sync-delay 0', `masterauth ${PASSWORD}`];
+  const first = await startNode({ settings: ofServers, password: PASSWORD });
+  nodes.push(first);
+  const asReplica = { settings: [...ofServers, `replicaof ${first.host} ${first.port}`], password: PASSWORD };
+  nodes.push(...(await Promise.all(Array.from({ length: REPLICAS }, () => startNode(asReplica)))));
+  await untilServers(() => hasReplicas(first));
+  const settings = [
+    `sentinel monitor ${MASTER_NAME} ${first.host} ${first.port} ${QUORUM}`,
+    `sentinel down-after-milliseconds ${MASTER_NAME} ${downAfterMs}`,
+    `sentinel failover-timeout ${MASTER_NAME} ${Math.max(3_000, 3 * downAfterMs)}`,
+    `sentinel auth-pass ${MASTER_NAME} ${PASSWORD}`,
+    `sentinel sentinel-pass ${SENTINEL_PASSWORD}`,
+  ];
+  const start = () => startNode({ settings, password: SENTINEL_PASSWORD, isSentinel: true });
+  sentinels.push(...(await Promise.all(Array.from({ length: SENTINELS }, start))));
+  await topology.untilSettled();
+  return topology;
+}
+
+async function hasReplicas(master: RedisNode): Promise<boolean> {
+  const info = String(await master.command('INFO', 'replication'));
+  return [...info.matchAll(/^slave\d+:.*state=online/gmu)].length === REPLICAS;
+}
+
+/** One master, two replicas and three Sentinels. Each of them can be frozen, killed and restarted. */
+export class Sentinels implements Topology {
+  /** The first server was the master at the start. */
+  readonly nodes: RedisNode[] = [];
+  readonly sentinels: RedisNode[] = [];
+
+  get connection(): SentinelConnection {
+    const sentinels = this.sentinels.map(({ host, port }) => ({ host, port }));
+    return { sentinels, name: MASTER_NAME, password: PASSWORD, sentinelPassword: SENTINEL_PASSWORD };
+  }
+
+  /** The server that most of the running Sentinels consider the master. */
+  async master(): Promise<RedisNode> {
+    const ports = await this.#ask((sentinel) => masterPort(sentinel));
+    const [port] = ports.filter((one) => ports.filter((other) => other === one).length * 2 > ports.length);
+    const master = this.nodes.find((node) => node.port === port);
+    if (master === undefined) throw new Error(`The sentinels do not agree: ${ports.join(', ')}`);
+    return master;
+  }
+
+  async masters(): Promise<RedisNode[]> {
+    return [await this.master()];
+  }
+
+  ownersOf(): Promise<RedisNode[]> {
+    return this.masters();
+  }
+
+  /** Requests a planned failover, and returns when a Sentinel has begun it. */
+  async replace(): Promise<void> {
+    // NOGOODSLAVE, INPROG: the last failover is still under way.
+    await untilServers(() => this.#running()[0]?.command('SENTINEL', 'FAILOVER', MASTER_NAME));
+  }
+
+  /** Waits until the running Sentinels agree on another master than `from`, and that server has the role. */
+  async untilPromoted(from: RedisNode): Promise<RedisNode> {
+    const promoted = await untilServers(async () => {
+      const ports = new Set(await this.#ask((sentinel) => masterPort(sentinel)));
+      const [port] = ports;
+      if (ports.size !== 1 || port === from.port) return undefined;
+      const master = this.nodes.find((node) => node.port === port);
+      const [role] = ((await master?.command('ROLE')) ?? []) as string[];
+      return role === 'master' ? master : undefined;
+    });
+    return promoted as RedisNode;
+  }
+
+  /**
+   * Waits until the next failover is possible: all other servers follow the master, and the Sentinels know each other
+   * and all servers. Meanwhile the Sentinels work faster than usual. So they demote an old master at once, instead of
+   * after eight seconds or more.
+   */
+  async untilSettled(): Promise<void> {
+    await this.#remind(QUICKLY);
+    await untilServers(async () => {
+      const rows = (await this.#ask((sentinel) =>
+        sentinel.command('SENTINEL', 'REPLICAS', MASTER_NAME),
+      )) as string[][][];
+      const masters = (await this.#ask((sentinel) =>
+        sentinel.command('SENTINEL', 'MASTER', MASTER_NAME),
+      )) as string[][];
+      const areAcquainted = masters.every(
+        (row) => field(row, 'num-other-sentinels') === String(SENTINELS - 1) && field(row, 'flags') === 'master',
+      );
+      const areKnown = rows.every((row) => row.filter((replica) => isSound(replica)).length === REPLICAS);
+      if (!areAcquainted || !areKnown) return false;
+
+      const master = await this.master();
+      const replicas = this.nodes.filter((node) => node !== master);
+      return (await hasReplicas(master)) && tryReplicate(master, replicas);
+    });
+    await this.#remind(USUALLY);
+  }
+
+  /**
+   * Starts a fourth Sentinel that names this master for ever. It lacks the password of the servers, so it finds no other
+   * Sentinel and hears of no failover, as if it were cut off from them.
+   */
+  startOutdatedSentinel({ host, port }: RedisNode): Promise<RedisNode> {
+    const settings = [`sentinel monitor ${MASTER_NAME} ${host} ${port} ${QUORUM}`];
+    return startNode({ settings, password: SENTINEL_PASSWORD, isSentinel: true });
+  }
+
+  /** A Sentinel that resumes stays passive for 30 s (TILT), which would delay the next failover. This one does for 1 s. */
+  async freezeSentinel(sentinel: RedisNode): Promise<void> {
+    await this.#remind({ 'tilt-period': 1_000 });
+    sentinel.freeze();
+  }
+
+  #running(): RedisNode[] {
+    return this.sentinels.filter(({ state }) => state === 'running');
+  }
+
+  /** Sentinels before 7.0 do not support this, and stay slow. */
+  async #remind(periods: Readonly<Record<string, number>>): Promise<void> {
+    const pairs = Object.entries(periods).flat();
+    await this.#ask((sentinel) => sentinel.command('SENTINEL', 'DEBUG', ...pairs).catch(() => undefined));
+  }
+
+  #ask<T>(question: (sentinel: RedisNode) => Promise<T>): Promise<T[]> {
+    return Promise.all(this.#running().map(question));
+  }
+}
+
+async function masterPort(sentinel: RedisNode): Promise<number> {
+  const [, port] = (await sentinel.command('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', MASTER_NAME)) as [string, string];
+  return Number(port);
+}
+
+const isSound = (row: string[]): boolean =>
+  field(row, 'flags') === 'slave' && field(row, 'master-link-status') === 'ok';
+
+/** Returns a value from an answer of a Sentinel, which is a flat list of names and values. */
+function field(row: string[], name: string): string | undefined {
+  const index = row.findIndex((item, position) => position % 2 === 0 && item === name);
+  return index === -1 ? undefined : row[index + 1];
+}

@@ -1,0 +1,65 @@
+import { eventually } from '../../../support/eventually.js';
+import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
+import type { ClusterNode } from './redis-cluster.js';
+import type { RedisNode } from './redis-node.js';
+
+const MIGRATE_MS = 5_000;
+
+/** Moves a slot from one master to another in the same steps as redis-cli. A test may wait between the steps. */
+export class SlotMove {
+  /** `masters`: all masters, because each has to know the new owner. */
+  constructor(
+    readonly slot: number,
+    private readonly source: ClusterNode,
+    private readonly target: ClusterNode,
+    private readonly masters: readonly RedisNode[],
+  ) {}
+
+  /** From now on, the source redirects commands for keys that it does not have to the target. */
+  async begin(): Promise<void> {
+    const { slot, source, target } = this;
+    await target.node.command('CLUSTER', 'SETSLOT', slot, 'IMPORTING', source.id);
+    await source.node.command('CLUSTER', 'SETSLOT', slot, 'MIGRATING', target.id);
+  }
+
+  /** Moves all keys, or `count` of them, and returns their names. */
+  async moveKeys(count = Infinity): Promise<string[]> {
+    const { slot, source, target } = this;
+    const { host, port } = target.node;
+    const moved: string[] = [];
+    while (moved.length < count) {
+      const limit = Math.min(count - moved.length, 100);
+      const keys = (await source.node.command('CLUSTER', 'GETKEYSINSLOT', slot, limit)) as string[];
+      if (keys.length === 0) break;
+      // On a busy machine, the target may not answer in time. Then the keys may be on both servers.
+      await eventually(
+        () => source.node.command('MIGRATE', host, port, '', 0, MIGRATE_MS, 'REPLACE', 'KEYS', ...keys),
+        HANG_TIMEOUT_MS,
+      );
+      moved.push(...keys);
+    }
+    return moved;
+  }
+
+  /** Does all remaining steps. Also moves new keys, because the source cannot give away a slot that has keys. */
+  async finish(): Promise<void> {
+    for (let left = 100; ; left -= 1) {
+      await this.moveKeys();
+      try {
+        return await this.#end();
+      } catch (error) {
+        if (left === 0) throw error;
+      }
+    }
+  }
+
+  /**
+   * Makes the target the owner of the slot on all masters. Notifies the target first. Otherwise the source could redirect
+   * commands to it before it knows that it owns the slot.
+   */
+  async #end(): Promise<void> {
+    const [target, source] = [this.target.node, this.source.node];
+    for (const node of new Set([target, source, ...this.masters]))
+      await node.command('CLUSTER', 'SETSLOT', this.slot, 'NODE', this.target.id);
+  }
+}

@@ -1,0 +1,109 @@
+import { fork, type ChildProcess } from 'node:child_process';
+import { guard } from '../../../../sample/demo/redis/guardian.js';
+import type { History, Message, Section } from '../checker/history.js';
+import type { Register } from '../checker/tokens.js';
+import { now } from '../clock.mjs';
+
+const WORKER = new URL('./worker.mjs', import.meta.url);
+
+export interface WorkerOptions {
+  /** Unique among the workers of a history. */
+  readonly name: string;
+  /** The main file of the package that it uses. */
+  readonly library: string;
+  /** For the option `connection` of the module. */
+  readonly connection: unknown;
+  /** How long holders may continue after SIGTERM, in ms. Default: 0. */
+  readonly shutdownGrace?: number;
+  /** For the option `defaults` of the module. */
+  readonly defaults?: object;
+  /** The module that starts its callers. Default: `crowd.mjs`. */
+  readonly role?: string;
+  /** For the role. */
+  readonly settings: object;
+  readonly history: History;
+  readonly register: Register;
+}
+
+/** An app in its own process whose callers take locks. The history records everything that happens to them. */
+export class WorkerProcess {
+  readonly name: string;
+  readonly child: ChildProcess;
+  readonly pid: number;
+  readonly exited: Promise<NodeJS.Signals | number | null>;
+  /** The message `ready`, once the worker takes locks. */
+  about: Message | undefined;
+  /** How many locks it has acquired. */
+  got = 0;
+  /** How many calls ended with each outcome or error code. */
+  readonly outcomes: Record<string, number> = {};
+  readonly #options: WorkerOptions;
+
+  constructor(options: WorkerOptions) {
+    const { name, library, connection, shutdownGrace = 0, defaults = {}, settings, history } = options;
+    const { role = new URL('./crowd.mjs', import.meta.url).href } = options;
+    this.#options = options;
+    this.name = name;
+    const init = JSON.stringify({ name, library, connection, shutdownGrace, defaults, role, settings });
+    this.child = fork(WORKER, [init], { stdio: ['ignore', 2, 2, 'ipc'], execArgv: [] });
+    this.pid = this.child.pid ?? 0;
+    // The worker ends with this process at the latest.
+    const guardian = guard(this.pid, '');
+    this.exited = new Promise((resolve) => {
+      this.child.once('exit', (code, signal) => {
+        guardian.kill('SIGKILL');
+        history.workerEnded(name, now());
+        resolve(signal ?? code);
+      });
+    });
+    this.child.on('message', (message: Message) => this.#onMessage(message));
+    // Happens if a message is sent to a process that has just ended.
+    this.child.on('error', () => undefined);
+  }
+
+  get isReady(): boolean {
+    return this.about !== undefined;
+  }
+
+  /** The error codes of all calls that failed. */
+  get failures(): string[] {
+    const codes = Object.entries(this.outcomes).filter(([name]) => name.startsWith('LOCK_'));
+    return codes.flatMap(([name, count]) => Array.from({ length: count }, () => name));
+  }
+
+  kill(signal: NodeJS.Signals): void {
+    this.child.kill(signal);
+  }
+
+  send(message: Message): void {
+    if (this.child.connected) this.child.send(message);
+  }
+
+  #onMessage(message: Message): void {
+    const { history } = this.#options;
+    if (message.type === 'write') this.#write(message);
+    else if (message.type === 'ready') {
+      this.about = message;
+      history.workerReady(this.name, now());
+    } else {
+      if (message.type === 'beat') this.#count(message.counts as Record<string, number>);
+      history.note(this.name, message);
+    }
+  }
+
+  #count(counts: Readonly<Record<string, number>>): void {
+    for (const [name, count] of Object.entries(counts)) this.outcomes[name] = (this.outcomes[name] ?? 0) + count;
+  }
+
+  #write(message: Message): void {
+    const { history, register } = this.#options;
+    const { id, section, phase } = message;
+    if (phase === 'begin') {
+      this.got += 1;
+      history.begin(this.name, message);
+    }
+    const reason = register.tryWrite(history.sections.get(section) as Section);
+    if (reason !== undefined) history.refusals.push({ section, phase, at: now(), ...reason });
+    this.send({ type: 'ack', id, isAccepted: reason === undefined });
+  }
+}

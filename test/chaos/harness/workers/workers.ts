@@ -1,0 +1,56 @@
+import { eventually } from '../../../support/eventually.js';
+import { cleanUp } from '../../../support/clean-up.js';
+import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
+import { compileOnce } from '../../../support/run-compiled.js';
+import { History } from '../checker/history.js';
+import { Register } from '../checker/tokens.js';
+import { WorkerProcess } from './worker-process.js';
+
+/** What the callers of a worker do again and again. */
+interface CrowdSettings {
+  /** Default: `a`. */
+  readonly key?: string;
+  /** Default: 1. */
+  readonly callers?: number;
+  readonly holdMs?: number;
+  readonly ttl?: number;
+  /** Default: no limit. */
+  readonly wait?: number;
+  /** Replaces fields of the plan that `section.mjs` follows. */
+  readonly plan?: object;
+}
+
+/** The workers of a spec, and the history of their locks, which `check()` reads. */
+export class Workers {
+  readonly history = new History();
+  readonly #register = new Register();
+  readonly #started: WorkerProcess[] = [];
+
+  constructor() {
+    cleanUp(() => this.kill());
+  }
+
+  /** Resolves when the worker has begun to take locks. */
+  async start(connection: unknown, settings: CrowdSettings = {}): Promise<WorkerProcess> {
+    const { ttl = 30_000, wait, ...crowd } = settings;
+    const library = await compileOnce('../lib/index.ts');
+    // No `await` between the name and `push()`, because workers that start together need different names.
+    const worker = new WorkerProcess({
+      name: String(this.#started.length + 1),
+      library,
+      connection,
+      settings: { ...crowd, options: { ttl, wait, backendWait: 20_000 } },
+      history: this.history,
+      register: this.#register,
+    });
+    this.#started.push(worker);
+    await Promise.race([worker.exited, eventually(() => worker.isReady, HANG_TIMEOUT_MS)]);
+    if (!worker.isReady) throw new Error('The worker ended before it was ready.');
+    return worker;
+  }
+
+  async kill(): Promise<void> {
+    for (const worker of this.#started) worker.kill('SIGKILL');
+    await Promise.all(this.#started.map(({ exited }) => exited));
+  }
+}

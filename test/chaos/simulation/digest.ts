@@ -1,0 +1,84 @@
+import { createHash } from 'node:crypto';
+import { ValueGenerator } from '../../../lib/engine/lease/value-generator.js';
+import { BaseWatcher } from './base-watcher.js';
+import { QuorumWatcher } from './quorum/quorum-watcher.js';
+import { SimulatedRedis } from './simulated-redis.js';
+import { Watcher } from './watcher.js';
+
+/** The part of an owner token that differs from run to run: host, process and engine. */
+const ENGINE = new RegExp(`${new ValueGenerator().next().replace(/\w+#\w+$/u, '')}\\w+#`, 'gu');
+
+/**
+ * A hash of what happened in one world, and when: each script that a server ran, with its keys, arguments and reply, and
+ * each lock, error, abort and release that a caller saw.
+ *
+ * It contains no trace line, error message, script name or Lua text. So rewording and renaming leave it as it is.
+ */
+export class Digest {
+  readonly #hash = createHash('sha256');
+  /** Servers, scripts and engines, numbered in the order of their first appearance. */
+  readonly #numbers = new Map<unknown, number>();
+
+  constructor(private readonly now: () => number) {}
+
+  add(...facts: readonly unknown[]): void {
+    const text = JSON.stringify([this.now(), ...facts]);
+    this.#hash.update(text.replace(ENGINE, (engine) => `${this.numberOf(engine)}#`));
+  }
+
+  numberOf(thing: unknown): number {
+    if (!this.#numbers.has(thing)) this.#numbers.set(thing, this.#numbers.size);
+    return this.#numbers.get(thing) as number;
+  }
+
+  finish(): string {
+    return this.#hash.digest('hex').slice(0, 16);
+  }
+}
+
+/** Feeds the events of all worlds into the current digest. It wraps their methods, so runs without digests pay nothing. */
+export function recordEvents(current: () => Digest | undefined): void {
+  after(SimulatedRedis.prototype, 'run', (server, [{ script, keys, args }], reply) => {
+    const digest = current();
+    digest?.add('script', digest.numberOf(server), digest.numberOf(script), keys, args, reply);
+  });
+
+  after(BaseWatcher.prototype, 'gets', (_, [process, { keys, fencingToken, signal }]) => {
+    const digest = current();
+    digest?.add('acquired', process.name, keys, fencingToken);
+    signal.addEventListener('abort', () => digest?.add('aborted', process.name, keys, factsOf(signal.reason)));
+  });
+  after(BaseWatcher.prototype, 'arrives', (_, [{ process }]) => current()?.add('returned', process.name));
+  after(BaseWatcher.prototype, 'releases', (_, [{ process, lock }]) => {
+    current()?.add('released', process.name, lock.keys);
+  });
+  for (const { prototype } of [Watcher, QuorumWatcher]) {
+    after<BaseWatcher, 'refuses'>(prototype, 'refuses', (_, [{ process }, error]) => {
+      current()?.add('rejected', process.name, factsOf(error));
+    });
+  }
+}
+
+/** The public fields by which programs tell errors apart. */
+function factsOf(error: unknown): unknown[] {
+  const { name, code, reason } = Object(error) as Record<string, unknown>;
+  return [name, code, reason];
+}
+
+type ArgumentsOf<Method> = Method extends (...args: infer Args) => unknown ? Args : never;
+
+/** Calls `listener` after each call of the method that does not throw. */
+function after<T, Name extends keyof T>(
+  prototype: T,
+  name: Name,
+  listener: (self: T, args: ArgumentsOf<T[Name]>, result: unknown) => void,
+): void {
+  const method = prototype[name];
+  if (typeof method !== 'function') throw new Error(`The digest needs the method ${String(name)}(), which is gone.`);
+
+  prototype[name] = function (this: T, ...args: ArgumentsOf<T[Name]>): unknown {
+    const result: unknown = Reflect.apply(method, this, args);
+    listener(this, args, result);
+    return result;
+  } as T[Name];
+}

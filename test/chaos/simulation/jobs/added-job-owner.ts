@@ -1,0 +1,69 @@
+import { LockBackendError } from '../../../../lib/errors/lock-backend.error.js';
+import type { JobMethod } from './job-method.js';
+import { FIRST_TICK, JOB } from './plan.js';
+import type { Replica } from './replica.js';
+import { SimulatedCronJob } from './simulated-cron-job.js';
+import type { Stage } from './stage.js';
+
+/** Plays the code of an app that calls `addJob()`, `runNow()` and `removeJob()` in one replica. */
+export class AddedJobOwner {
+  #hasJob = false;
+
+  constructor(
+    private readonly stage: Stage,
+    private readonly replica: Replica,
+    private readonly method: JobMethod,
+  ) {}
+
+  start(): void {
+    const { stage, replica, method } = this;
+    const { clock, life, jobs } = replica;
+    if (life.to !== Infinity) return;
+
+    const onTick = (time: number): void => {
+      stage.log?.(life.name, `CALL ${time - FIRST_TICK}`);
+      stage.history.calls.push({ life, due: time - FIRST_TICK, at: stage.now });
+    };
+    const waitForCompletion = stage.plan.waitsForCompletion;
+    const cronJob = new SimulatedCronJob({ clock, period: life.period, waitForCompletion, onTick });
+
+    jobs.addJob(JOB, cronJob, stage.plan.options, (lock, run) => {
+      const due = run.trigger === 'hand' ? undefined : run.due.getTime() - FIRST_TICK;
+      return method.run(replica, lock, due, run);
+    });
+    this.#hasJob = true;
+  }
+
+  /** Runs the tick that is nearest in time, which may be the next one. */
+  callByHand(): void {
+    const { clock, life, jobs } = this.replica;
+    if (!this.#hasJob) return;
+
+    const due = Math.round(clock.epoch() / life.period) * life.period;
+    this.stage.log?.(life.name, `CALL by hand for ${due - FIRST_TICK}`);
+    jobs.runNow(JOB, { due: new Date(due) }).catch((error: unknown) => this.replica.onError(error));
+  }
+
+  /** Adds the job again after `ms`. */
+  remove(ms: number): void {
+    const { stage, replica } = this;
+    if (!this.#hasJob) return;
+
+    const removal = { from: stage.now, to: Infinity };
+    replica.life.removals.push(removal);
+    stage.staysBusyFor(ms + Math.min(stage.plan.catchUpDelay, replica.life.period));
+    stage.log?.(replica.life.name, 'REMOVES the job');
+
+    this.#hasJob = false;
+    replica.jobs.removeJob(JOB).catch((error: unknown) => {
+      if (!(error instanceof LockBackendError)) replica.onError(error);
+    });
+
+    const addAgain = (): void => {
+      removal.to = stage.now;
+      stage.log?.(replica.life.name, 'ADDS the job');
+      this.start();
+    };
+    replica.clock.setTimer(ms, addAgain, 'process');
+  }
+}

@@ -1,0 +1,109 @@
+// What has happened in a world. All times count from the first tick, so the ticks of a calendar are 0, `period`, and so
+// on. `from`, `to` and `at` are true times.
+import type { JobRun } from '../../../../lib/interfaces/job.interface.js';
+import type { JobEvent } from '../../../../lib/jobs/core/reporter.js';
+import type { Release } from './plan.js';
+
+export interface Span {
+  readonly from: number;
+  to: number;
+}
+
+export const meets = (one: Span, other: Span): boolean => one.from <= other.to && other.from <= one.to;
+
+/** One process of a replica. `to` is when it died, or began to shut down. */
+export interface Life extends Span, Pick<Release, 'period' | 'version'> {
+  readonly name: string;
+  readonly skew: number;
+  endedAt: number;
+  /** Whether it has finished a shutdown, instead of dying. */
+  hasShutDown?: boolean;
+  /** When it was frozen, or could not use Redis. */
+  readonly troubles: (Span & { readonly isPause: boolean })[];
+  /** From each call of `removeJob()` until the job was added again. */
+  readonly removals: Span[];
+}
+
+/** A call of the job for a tick. */
+export interface Call {
+  readonly life: Life;
+  readonly due: number;
+  readonly at: number;
+}
+
+/** One execution of the method. */
+export interface Run extends Span {
+  readonly life: Life;
+  /** `undefined` for a call by hand. */
+  readonly due: number | undefined;
+  /** The write that has entered its start, if Redis had accepted one when the method began. */
+  readonly start: Start | undefined;
+  readonly hadLock: boolean;
+  /** What its `RunningJob` says. Version 0.3.0 has none. */
+  readonly told: Pick<JobRun, 'due' | 'attempt'> | undefined;
+  /** The runs that believed that they held the lock of the job when this one began. */
+  readonly beside: readonly Run[];
+  /** When it lost its lock or its process, and why. */
+  lost?: { readonly at: number; readonly reason: string };
+  end?: 'succeeded' | 'failed';
+  /** Whether its app had begun to shut down when the method ended. */
+  hasEndedInShutdown?: boolean;
+}
+
+/** A write of the record that at least one server has accepted. */
+export interface Write {
+  readonly at: number;
+  readonly life: Life;
+  readonly version: number;
+  readonly mark: number | undefined;
+  readonly next: number | undefined;
+  readonly run: JobRun | undefined;
+  /** Whether that run is a call of `runNow()`, whose `due` looks like a tick. */
+  readonly isOfRunNow: boolean;
+  /** The servers that have accepted it. */
+  readonly servers: Set<number>;
+}
+
+/** The first write that has a run. */
+export type Start = Write & { readonly run: JobRun };
+
+export interface Report extends Pick<JobEvent, 'outcome' | 'due' | 'reason' | 'attempt'> {
+  readonly at: number;
+  readonly life: Life;
+}
+
+/** A call of `lastRun()`. */
+export interface Look extends Span {
+  readonly run: JobRun | null;
+}
+
+/** The time in which one server has one value in the key of the job's lock. */
+export interface Hold extends Span {
+  readonly value: string;
+  /** When an operator removed it. */
+  forcedAt?: number;
+}
+
+export class History {
+  readonly lives: Life[] = [];
+  readonly calls: Call[] = [];
+  readonly runs: Run[] = [];
+  readonly reports: Report[] = [];
+  readonly looks: Look[] = [];
+  readonly writes: Write[] = [];
+  readonly starts: Start[] = [];
+  readonly holds: Hold[] = [];
+  /** The calls of `forceRelease()`. */
+  readonly forcedReleases: Span[] = [];
+  readonly dataLosses: number[] = [];
+  /** When a server has carried out the command that deletes the record. */
+  readonly deletions: number[] = [];
+  readonly outages: Span[] = [];
+  /** When a minority of a quorum did not work. */
+  readonly serverOutages: Span[] = [];
+  readonly errors: string[] = [];
+  /** When the clock of Redis was set back. */
+  setBackAt = Infinity;
+  /** From when on everything works, and when the world ended. */
+  calm: Span = { from: Infinity, to: Infinity };
+}

@@ -1,0 +1,89 @@
+import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
+import type { RunningJob } from '../../../../lib/interfaces/job.interface.js';
+import type { Lock } from '../../../../lib/interfaces/lock.interface.js';
+import type { Run } from './history.js';
+import { FIRST_TICK, QUICK, stormEndOf, type Work } from './plan.js';
+import { JobFailure, type Replica } from './replica.js';
+import type { Stage } from './stage.js';
+
+/** The method of the job, on all replicas. It does what the plan says, and adds each run to the history. */
+export class JobMethod {
+  readonly #running = new Map<Run, { readonly lock: Lock; readonly replica: Replica }>();
+
+  /** @param kill - ends the process of a replica, which starts again after `ms`. */
+  constructor(
+    private readonly stage: Stage,
+    private readonly kill: (replica: Replica, ms: number) => void,
+  ) {}
+
+  async run(replica: Replica, lock: Lock, due: number | undefined, running: RunningJob | undefined): Promise<void> {
+    const { stage } = this;
+    const work = this.#nextWork();
+    const run = this.#begin(replica, lock, due, running);
+    if (work !== QUICK) stage.staysBusyFor(work.ms);
+
+    const stopped = new Promise<void>((resolve) => {
+      const onLost = (): void => {
+        if (run.end !== undefined) return;
+        run.lost ??= { at: stage.now, reason: (lock.signal.reason as { reason: string }).reason };
+        stage.log?.(replica.life.name, `LOSES its lock: ${run.lost.reason}`);
+        if (work.obeysSignal) resolve();
+      };
+      if (lock.signal.aborted) onLost();
+      else lock.signal.addEventListener('abort', onLost);
+    });
+    if (work.ends === 'blocks') replica.freeze(work.ms);
+    if (work.ends === 'crashes') stage.time.setTimer(work.ms / 2, () => this.kill(replica, 2 * work.ms));
+    await Promise.race([replica.process.sleep(work.ms), stopped]);
+
+    // Reading this makes a process that was frozen notice its loss.
+    void lock.isHeld;
+    run.to = stage.now;
+    run.end = work.ends === 'throws' ? 'failed' : 'succeeded';
+    run.hasEndedInShutdown = replica.life.to !== Infinity;
+    this.#running.delete(run);
+    stage.log?.(replica.life.name, `RUN ${run.due ?? 'by hand'} has ${run.end}`);
+    if (run.end === 'failed') throw new JobFailure();
+  }
+
+  onDeath(dead: Replica): void {
+    for (const [run, { replica }] of this.#running) {
+      if (replica !== dead) continue;
+      run.to = this.stage.now;
+      run.lost ??= { at: run.to, reason: 'death' };
+      this.#running.delete(run);
+    }
+  }
+
+  #nextWork(): Work {
+    const { plan, history, now } = this.stage;
+    const stormLeft = stormEndOf(plan) - now;
+
+    const work = (stormLeft > 0 ? plan.works[history.runs.length] : undefined) ?? QUICK;
+    return work.ends === 'hangs' ? { ...work, ms: stormLeft } : work;
+  }
+
+  #begin(replica: Replica, lock: Lock, calledFor: number | undefined, running: RunningJob | undefined): Run {
+    const { plan, history, now, log } = this.stage;
+    const { life } = replica;
+
+    const { owner } = lock as LockHandle;
+    const hasMajority = history.writes.some(
+      ({ run, servers }) => run?.owner === owner && servers.size > plan.servers / 2,
+    );
+    const start = hasMajority ? history.starts.findLast(({ run }) => run.owner === owner) : undefined;
+
+    // Version 0.3.0 does not tell the method if it runs another tick than that of the call.
+    const told = running && { due: running.due.getTime() - FIRST_TICK, attempt: running.attempt };
+    const due = calledFor === undefined ? undefined : (told?.due ?? start?.run.due ?? calledFor);
+
+    const holders = [...this.#running].filter(([, other]) => other.replica.process.isAtRest && other.lock.isHeld);
+    const beside = holders.map(([other]) => other);
+    const run: Run = { life, due, from: now, to: Infinity, start, hadLock: lock.isHeld, told, beside };
+
+    history.runs.push(run);
+    this.#running.set(run, { lock, replica });
+    log?.(life.name, `RUN ${due ?? 'by hand'} begins`);
+    return run;
+  }
+}

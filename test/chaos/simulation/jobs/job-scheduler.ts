@@ -1,0 +1,122 @@
+import type { Job, KnownSchedule, Tick } from '../../../../lib/jobs/core/job.js';
+import type { TickSource } from '../../../../lib/jobs/schedules/tick-source.js';
+import { IntervalTicks, TimeoutTicks } from '../../../../lib/jobs/schedules/timer-ticks.js';
+import type { JobMethod } from './job-method.js';
+import type { Body } from './job-versions.js';
+import { FIRST_TICK, JOB } from './plan.js';
+import type { Replica } from './replica.js';
+import type { Stage } from './stage.js';
+
+const REGISTRY = { getCronJobs: () => new Map(), getIntervals: () => [JOB], getTimeouts: () => [] };
+
+/** The ticks are the multiples of the period. The specs of `CronSchedule` cover real patterns. */
+function calendarOf(period: number): KnownSchedule {
+  const lastUpTo = (time: number): number => Math.floor(time / period) * period;
+  return {
+    kind: 'calendar',
+    nextAfter: (time) => lastUpTo(time) + period,
+    lastBetween: (from, to) => (lastUpTo(to) >= from ? lastUpTo(to) : undefined),
+  };
+}
+
+/** Plays what NestJS and the package `cron` do in one replica: the timers, and the search for an owed tick. */
+export class JobScheduler {
+  readonly #job: Job;
+  /** `undefined` for a calendar. */
+  readonly #timerTicks: TickSource | undefined;
+
+  /** To be made in an event of the replica's process. */
+  constructor(
+    private readonly stage: Stage,
+    private readonly replica: Replica,
+    private readonly method: JobMethod,
+  ) {
+    const { scheduler, options } = stage.plan;
+    const { period } = replica.life;
+
+    if (scheduler === 'interval') this.#timerTicks = new IntervalTicks([REGISTRY], period);
+    if (scheduler === 'timeout') this.#timerTicks = new TimeoutTicks([], period);
+
+    const minHold = this.#timerTicks?.minHold;
+    this.#job = replica.jobs.define(JOB, { ...(minHold !== undefined && { minHold }), ...options });
+  }
+
+  start(): void {
+    if (this.#timerTicks === undefined) this.#startCalendar();
+    else this.#startTimer(this.#timerTicks);
+  }
+
+  callByHand(): void {
+    void this.#run(undefined);
+  }
+
+  #startCalendar(): void {
+    const { clock, life } = this.replica;
+    const { scheduler, options, waitsForCompletion } = this.stage.plan;
+    const schedule = calendarOf(life.period);
+    const latestTick = (): number => schedule.nextAfter(clock.epoch()) - life.period;
+
+    // As with `CronFirings`, the last firing can be taken once.
+    let firedFor: number | undefined;
+    const takeTick = (): Tick | undefined => {
+      const due = firedFor;
+      firedFor = undefined;
+      const takeWithheld = waitsForCompletion ? takeTick : undefined;
+      return due === undefined ? undefined : { due, calledAt: clock.epoch(), schedule, takeWithheld };
+    };
+
+    let openCalls = 0;
+    const fire = async (): Promise<void> => {
+      firedFor = latestTick();
+      planNext();
+      if (waitsForCompletion && openCalls > 0) return;
+
+      openCalls += 1;
+      await (scheduler === 'date' ? this.#runOnce(firedFor) : this.#run(takeTick()));
+      openCalls -= 1;
+    };
+    const planNext = (): void => {
+      clock.setTimer(schedule.nextAfter(clock.epoch()) - clock.epoch(), () => void fire(), 'process');
+    };
+    planNext();
+
+    if (scheduler === 'cron') void this.#catchUp(schedule);
+    else if (clock.epoch() - latestTick() < (options.catchUp ?? 0)) void this.#runOnce(latestTick());
+  }
+
+  #startTimer(ticks: TickSource): void {
+    const { clock, life } = this.replica;
+    const fire = (): void => {
+      if (this.stage.plan.scheduler === 'interval') clock.setTimer(life.period, fire, 'process');
+      void this.#run(ticks.takeTick('holds nothing'));
+    };
+    clock.setTimer(life.period, fire, 'process');
+
+    const schedule = ticks.activeSchedule();
+    if (schedule !== undefined) void this.#catchUp(schedule);
+  }
+
+  async #catchUp(schedule: KnownSchedule): Promise<void> {
+    const tick = await this.replica.version.findOwedTick(this.#job, schedule);
+    if (tick !== undefined) await this.#run(tick);
+  }
+
+  #run(tick: Tick | undefined): Promise<void> {
+    return this.#call(tick?.due, (body) => this.replica.version.run(this.#job, tick, body));
+  }
+
+  #runOnce(due: number): Promise<void> {
+    return this.#call(due, (body) => this.replica.version.runOnce(this.stage.plan.options, due, body));
+  }
+
+  async #call(time: number | undefined, call: (body: Body) => Promise<unknown>): Promise<void> {
+    const { stage, replica } = this;
+    const due = time === undefined ? undefined : time - FIRST_TICK;
+
+    stage.log?.(replica.life.name, `CALL ${due ?? 'by hand'}`);
+    if (due !== undefined) stage.history.calls.push({ life: replica.life, due, at: stage.now });
+
+    const body: Body = (lock, run) => this.method.run(replica, lock, due, run);
+    await call(body).catch((error: unknown) => replica.onError(error));
+  }
+}

@@ -1,0 +1,134 @@
+import type { JobRun } from '../../../../lib/interfaces/job.interface.js';
+import { idOf } from '../../../../lib/jobs/core/record-format.js';
+import { markerOf } from '../../../../lib/stores/redis/redis-keys.js';
+import { FORCE_RELEASE } from '../../../../lib/stores/scripts/force-release.script.js';
+import { IDENTIFY } from '../../../../lib/stores/scripts/identify.script.js';
+import { REMOVE_RECORD } from '../../../../lib/stores/scripts/remove-record.script.js';
+import { WRITE_RECORD } from '../../../../lib/stores/scripts/write-record.script.js';
+import { SimulatedRedis, SPACE, type ScriptCall } from '../simulated-redis.js';
+import type { Hold, Life, Write } from './history.js';
+import { FIRST_TICK, JOB } from './plan.js';
+import type { Stage } from './stage.js';
+
+interface StoredFields {
+  readonly tick?: number;
+  readonly next?: number;
+  readonly run?: JobRun;
+  readonly progress?: { readonly runId: string };
+}
+
+/** One server or a quorum. It adds each write of the record and each holder of the job's lock to the history. */
+export class JobServers {
+  readonly all: readonly SimulatedRedis[];
+  /** By version and text. */
+  readonly #writes = new Map<string, Write>();
+  /** The latest one on each server. */
+  readonly #holds: (Hold | undefined)[] = [];
+
+  /** @param onWrite - called when the first server has accepted a write, before it replies. */
+  constructor(
+    private readonly stage: Stage,
+    private readonly onWrite: (write: Write) => void,
+  ) {
+    this.all = Array.from({ length: stage.plan.servers }, () => new SimulatedRedis(stage.time));
+    if (this.all.length === 1) return;
+
+    for (const [index, server] of this.all.entries()) {
+      server.run({ script: IDENTIFY, keys: [markerOf(SPACE)], args: [`node${index}`, '0', '0'] });
+    }
+  }
+
+  /** The servers as one process sees them. */
+  seenBy(life: Life, isCutOff: () => boolean): SimulatedRedis[] {
+    return this.all.map((server, index) => {
+      const view: Partial<SimulatedRedis> = {
+        get isUp() {
+          return server.isUp && !isCutOff();
+        },
+        ledger: server.ledger,
+        roomSince: server.roomSince,
+        run: (call) => this.#run(index, life, call),
+        receive: (work) => server.receive(work),
+        subscribe: (...args) => server.subscribe(...args),
+      };
+      return view as SimulatedRedis;
+    });
+  }
+
+  loseData(): void {
+    this.stage.history.dataLosses.push(this.stage.now);
+    for (const [index, server] of this.all.entries()) {
+      server.flush([JOB]);
+      this.#noteHolder(index);
+    }
+  }
+
+  #run(index: number, life: Life, call: ScriptCall): unknown {
+    const { script, keys, args } = call;
+    const reply = (this.all[index] as SimulatedRedis).run(call);
+
+    const hold = this.#holds[index];
+    if (keys[0] === JOB) this.#noteHolder(index);
+    if (script === FORCE_RELEASE && hold?.to === this.stage.now) hold.forcedAt = hold.to;
+    if (script === REMOVE_RECORD) this.#noteDeletion(life);
+
+    // The script of version 0.3.0 has the same name, and replies the same if it has written.
+    const hasWritten = script.name === WRITE_RECORD.name && WRITE_RECORD.decode(reply, false) === 'written';
+    if (hasWritten) this.#noteWrite(index, life, args);
+    return reply;
+  }
+
+  #noteHolder(index: number): void {
+    const { history, now } = this.stage;
+    const server = this.all[index] as SimulatedRedis;
+    const value = server.holder(JOB);
+    const last = this.#holds[index];
+
+    const to = value === undefined ? now : now + server.leftOf(JOB, value);
+    if (last !== undefined) last.to = last.value === value ? to : Math.min(last.to, now);
+    if (value === undefined || last?.value === value) return;
+
+    const hold = { from: now, to, value };
+    this.#holds[index] = hold;
+    history.holds.push(hold);
+  }
+
+  #noteDeletion({ name }: Life): void {
+    const { history, now, log } = this.stage;
+    history.deletions.push(now);
+    log?.(name, 'DELETES the record');
+  }
+
+  #noteWrite(index: number, life: Life, [version, text = '']: readonly string[]): void {
+    const { history, now, log } = this.stage;
+    const known = this.#writes.get(`${version} ${text}`);
+    if (known !== undefined) return void known.servers.add(index);
+
+    const { tick, next, run, progress } = JSON.parse(text) as StoredFields;
+    const write: Write = {
+      ...{ at: now, life, version: Number(version), servers: new Set([index]) },
+      mark: tick === undefined ? undefined : tick - FIRST_TICK,
+      next: next === undefined ? undefined : next - FIRST_TICK,
+      run: run && sinceFirstTick(run),
+      isOfRunNow: this.stage.plan.isAdded && run !== undefined && idOf(run) !== progress?.runId,
+    };
+    this.#writes.set(`${version} ${text}`, write);
+    history.writes.push(write);
+    log?.(
+      life.name,
+      `WRITES mark ${write.mark}, next ${write.next}, run ${write.run?.due} ${run?.state} ${run?.attempt}`,
+    );
+
+    const isStart = write.run?.state === 'running' && !history.starts.some((start) => isSameRun(start.run, write.run));
+    if (isStart) history.starts.push({ ...write, run: write.run });
+    this.onWrite(write);
+  }
+}
+
+export function sinceFirstTick(run: JobRun): JobRun {
+  return { ...run, due: run.due - FIRST_TICK };
+}
+
+export function isSameRun(one: JobRun, other: JobRun | null | undefined): boolean {
+  return one.owner === other?.owner && one.startedAt === other.startedAt;
+}

@@ -1,0 +1,59 @@
+import { expect, it } from '@jest/globals';
+import { readFileSync } from 'node:fs';
+import { runProgram } from '../../../support/run-program.js';
+import { HEAVY_WORK_LIMIT_MS } from '../../../support/timeouts.mjs';
+import { LIMITS } from './invariants/limits.js';
+
+/** Each weather comes at least five times. `npm run test:long` tries other seeds. */
+const WORLDS = process.env.TEST_ALL === undefined ? 45 : 180;
+
+/**
+ * These invariants judge the history of each world. The files in `invariants` quote the promises that they check.
+ *
+ * - once: no tick runs twice, except as 'repeat' allows. The ticks of a timer are `minHold` apart.
+ * - no overlap: a run begins with its lock and its entry in the record, and no other run holds the lock.
+ * - only when owed: no run begins too early, too late, after a later tick, or within `catchUpDelay`.
+ * - reported: each tick that does not run is reported, and so is the end of each run.
+ * - counted once: none of them is reported twice.
+ * - no false report: no tick that runs is reported as missed, and no run with another end than it had.
+ * - made up for: `catchUp` and 'repeat' begin a tick as soon as a replica can.
+ * - keeps running: while all is well, each tick runs, and an interval follows its period.
+ * - lastRun: `lastRun()` returns the latest run, in its true state.
+ * - knows itself: the `RunningJob` of a run has the tick and the attempt that are in the record.
+ * - removed: after `removeJob()`, no tick begins on that replica, and it leaves no record.
+ * - no crash: nothing throws or rejects except the job itself.
+ */
+it(
+  `jobs keep every promise in ${WORLDS} simulated worlds`,
+  async () => {
+    // In a process of its own, because global objects are several times slower inside a test.
+    const program = runProgram(
+      'chaos/simulation/run.ts',
+      {},
+      '--kind',
+      'jobs',
+      '--seeds',
+      String(WORLDS),
+      '--from',
+      '1',
+    );
+    const { code } = await program.exited;
+    const output = program.output();
+
+    // A failure prints the command that replays its world.
+    expect({ code, output }).toEqual({ code: 0, output: expect.stringMatching(/ nothing went wrong\n$/u) });
+    // With fewer runs, the checks would prove little.
+    expect(Number(/(\d+) runs/u.exec(output)?.[1])).toBeGreaterThan(WORLDS * 5);
+  },
+  HEAVY_WORK_LIMIT_MS,
+);
+
+it('the invariants only excuse what a sentence of the manual allows', () => {
+  const manual = ['jobs', 'guarantees']
+    .map((page) => readFileSync(new URL(`../../../../docs/${page}.md`, import.meta.url), 'utf8'))
+    .join('\n')
+    .replaceAll(/\[([^\]]*)\]\([^)]*\)/gu, '$1')
+    .replaceAll(/\*\*|`/gu, '');
+
+  expect(Object.values(LIMITS).filter((sentence) => !manual.includes(sentence))).toEqual([]);
+});

@@ -1,0 +1,175 @@
+import { LockEngine } from '../../../../lib/engine/lock-engine.js';
+import type { Clock } from '../../../../lib/engine/time/clock.js';
+import { AppJobs } from '../../../../lib/jobs/app-jobs.js';
+import type { JobLog } from '../../../../lib/jobs/core/job-log.interface.js';
+import type { JobEvent } from '../../../../lib/jobs/core/reporter.js';
+import { JobRunner } from '../../../../lib/jobs/core/runner.js';
+import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';
+import { QUANTUM_HANDOVERS, QUANTUM_MS } from '../../../../lib/redis-lock.constants.js';
+import { lockLog } from '../../../../lib/redis-lock.logger.js';
+import { QuorumStore } from '../../../../lib/stores/quorum/quorum-store.js';
+import { markerOf } from '../../../../lib/stores/redis/redis-keys.js';
+import { randomFrom } from '../../../support/random.mjs';
+import { SimulatedLink } from '../simulated-link.js';
+import { SimulatedProcess } from '../simulated-process.js';
+import { SPACE } from '../simulated-redis.js';
+import { CALM } from '../weather.js';
+import type { Life } from './history.js';
+import type { JobServers } from './job-servers.js';
+import { oldVersion, presentVersion, type JobVersion } from './job-versions.js';
+import { FIRST_TICK, releaseAt, SHUTDOWN_GRACE_MS } from './plan.js';
+import type { Stage } from './stage.js';
+
+/** Performance: outages last for minutes here, and each attempt to connect is an event. */
+const RECONNECT_MS = 400;
+
+/** What a run throws on purpose. Any other error is a finding. */
+export class JobFailure extends Error {}
+
+/** The events say all that the log says. So the log drops its lines, apart from errors of the package. */
+function silentLog(onError: (error: unknown) => void): typeof lockLog & JobLog {
+  const silent = Object.fromEntries(Object.keys(lockLog).map((name) => [name, () => undefined]));
+  return { ...lockLog, ...silent, jobFailed: (_name: string, error: unknown) => onError(error) };
+}
+
+/** One process with the real engine, jobs and Lua scripts, and the faults that it can have. */
+export class Replica {
+  readonly life: Life;
+  readonly process: SimulatedProcess;
+  readonly clock: Clock;
+  readonly links: readonly SimulatedLink[];
+  readonly engine: LockEngine;
+  readonly jobs: AppJobs;
+  /** The jobs of the release that this process belongs to. */
+  readonly version: JobVersion;
+  #cutOffUntil = -Infinity;
+
+  constructor(
+    private readonly stage: Stage,
+    servers: JobServers,
+    { name, skew }: Pick<Life, 'name' | 'skew'>,
+  ) {
+    const { time, plan, history, now } = stage;
+    const { period, version } = releaseAt(plan, now);
+    this.life = { name, skew, period, version, from: now, to: Infinity, endedAt: Infinity, troubles: [], removals: [] };
+
+    // Each process has its own random numbers, so that a simpler plan changes little else.
+    const random = randomFrom(plan.seed + 7_919 * history.lives.length);
+    this.process = this.#newProcess(random);
+    const clock = { ...this.process.clock, epoch: () => Math.floor(time.epoch() + skew) };
+    this.clock = clock;
+
+    this.links = this.#connect(servers, random);
+    const link = this.links[0] as SimulatedLink;
+    const store = plan.servers === 1 ? link : new QuorumStore({ nodes: this.links, clock, random });
+
+    const log = silentLog((error) => this.onError(error));
+    const quantum = { handOvers: QUANTUM_HANDOVERS, ms: QUANTUM_MS };
+    const limits = { maxWaiters: Infinity, shutdownGrace: SHUTDOWN_GRACE_MS };
+    const engine = new LockEngine({ store, clock, random, log, quantum, ...limits });
+    this.engine = engine;
+
+    const publish = (event: JobEvent): void => this.#onEvent(event);
+    const runner = new JobRunner({ engine, store: store.records, clock, log, publish });
+    const defaults = { lock: DEFAULT_OPTIONS, hasOwnTtl: false };
+    this.jobs = new AppJobs({ runner, clock, log, defaults, catchUpDelay: plan.catchUpDelay });
+    this.version =
+      version === 'present' ? presentVersion(this.jobs) : oldVersion(this.jobs, { engine, link, clock, publish });
+  }
+
+  onError(error: unknown): void {
+    if (!(error instanceof JobFailure)) this.stage.history.errors.push(`${this.life.name}: ${(error as Error).stack}`);
+  }
+
+  freeze(ms: number): void {
+    if (!this.process.isAtRest) return;
+    this.#noteTrouble(ms, true);
+    this.process.pause(ms);
+  }
+
+  /** Its connections break, and new ones fail for this long. */
+  cutOff(ms: number): void {
+    this.#noteTrouble(ms, false);
+    this.#cutOffUntil = Math.max(this.#cutOffUntil, this.stage.now + ms);
+    for (const link of this.links) link.cutAll();
+  }
+
+  fallSilent(ms: number): void {
+    this.#noteTrouble(ms, false);
+    for (const link of this.links) link.fallSilent(ms);
+  }
+
+  /** In the order of `ServiceShutdown`. The process can end when this resolves. */
+  async shutDown(): Promise<void> {
+    const { engine, version, stage } = this;
+    this.life.to = stage.now;
+
+    version.startDraining();
+    engine.shutdown.startDraining();
+    await engine.shutdown.drainCurrentHolders();
+    await engine.shutdown.drainAllHolders();
+    await engine.shutdown.close();
+    await version.close();
+
+    // The real store waits for the replies to its last commands.
+    await this.process.sleep(4 * stage.plan.latency);
+    for (const link of this.links) link.quit(() => undefined);
+    this.life.hasShutDown = true;
+  }
+
+  die(): void {
+    const { life, stage } = this;
+    life.to = Math.min(life.to, stage.now);
+    life.endedAt = stage.now;
+
+    this.process.die();
+    for (const link of this.links) link.cutAll();
+  }
+
+  #newProcess(random: () => number): SimulatedProcess {
+    const { stage, life } = this;
+    const onThrown = (error: unknown): void => this.onError(error);
+    const process = new SimulatedProcess({ name: life.name, time: stage.time, random, rate: 1, offset: 0, onThrown });
+
+    const post = process.post.bind(process);
+    process.post = (kind, work) =>
+      post(kind, () => {
+        stage.skew = life.skew;
+        work();
+      });
+    return process;
+  }
+
+  #connect(servers: JobServers, random: () => number): SimulatedLink[] {
+    const { stage, process, life } = this;
+    const { time, plan, log } = stage;
+    const weather = { ...CALM, name: 'of jobs', latency: plan.latency };
+    const common = {
+      process,
+      time,
+      random,
+      log,
+      channel: `inbox:${life.name}`,
+      isOneServer: true,
+      retryMs: RECONNECT_MS,
+    };
+    const marker = plan.servers > 1 && { marker: markerOf(SPACE) };
+
+    const seen = servers.seenBy(life, () => stage.now < this.#cutOffUntil);
+    return seen.map((server) => new SimulatedLink({ ...common, ...marker, server, weather: () => weather }));
+  }
+
+  #onEvent({ outcome, due, reason, attempt }: JobEvent): void {
+    const { stage, life } = this;
+    if (outcome === 'skipped') return;
+
+    stage.log?.(life.name, `REPORTS ${due - FIRST_TICK} ${outcome} ${reason ?? attempt}`);
+    stage.history.reports.push({ at: stage.now, life, outcome, due: due - FIRST_TICK, reason, attempt });
+  }
+
+  #noteTrouble(ms: number, isPause: boolean): void {
+    const { stage } = this;
+    this.life.troubles.push({ from: stage.now, to: stage.now + ms, isPause });
+    stage.staysBusyFor(ms);
+  }
+}

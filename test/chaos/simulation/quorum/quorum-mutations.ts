@@ -1,0 +1,83 @@
+import { mutations, QUORUM, SCRIPTS } from '../mutation.js';
+
+const MAJORITIES = 'unit/stores/quorum/majorities.spec.ts';
+
+/**
+ * Mistakes in the code of the quorum. Locks that a server grants too soon after it has lost its data show in too few worlds,
+ * so `test/app/service/quorum` tests that.
+ */
+export const QUORUM_MUTATIONS = mutations([], {
+  'quorum: half of the servers are a majority': {
+    invariant: 'exclusion',
+    file: `${QUORUM}/broadcast.ts`,
+    find: 'return Math.floor(nodes.length / 2) + 1;',
+    replace: 'return Math.floor(nodes.length / 2);',
+    firstSeed: 131,
+  },
+  'quorum: a failed attempt keeps the key on the servers that granted it': {
+    invariant: 'nothing left',
+    file: `${QUORUM}/quorum-lock.ts`,
+    find: 'this.#rollBack(votes);\n        return decideTaken(votes, value);',
+    replace: 'return decideTaken(votes, value);',
+  },
+  'quorum: a grant that arrives after the decision is not cleaned up': {
+    file: `${QUORUM}/quorum-lock.ts`,
+    find: 'if (isGranted || node.cleaner.isInDoubt(this.value)) this.#cleanUpOn(node);',
+    replace: 'void isGranted;',
+    spec: MAJORITIES,
+  },
+  'quorum: a caller gets a token that a majority does not know': {
+    invariant: 'fencing',
+    file: `${QUORUM}/quorum-lock.ts`,
+    find: 'await this.#tryRaiseTokens(minted, fencingToken, tokens)',
+    replace: 'minted.size > 0 || (await this.#tryRaiseTokens(minted, fencingToken, tokens))',
+  },
+  'quorum: a renewal on one server is enough': {
+    invariant: 'notified in time',
+    file: `${QUORUM}/decisions.ts`,
+    find: 'if (votes.count(hasValue) < votes.majority) return',
+    replace: 'if (votes.count(hasValue) < 1) return',
+  },
+  'quorum: an attempt waits for a slow server': {
+    invariant: 'liveness',
+    file: `${QUORUM}/decisions.ts`,
+    find: 'if (grants >= votes.majority || votes.pending === 0) return votes;',
+    replace: 'if (votes.pending === 0) return votes;\n  if (grants >= votes.majority) return undefined;',
+    weather: 'quorum: one is frozen',
+    firstSeed: 790,
+  },
+  'quorum: a server that has lost its data says that a lease is over': {
+    invariant: 'no false loss',
+    file: `${SCRIPTS}/stored-value.lua.ts`,
+    find: "'marker and not stored'",
+    replace: "'false'",
+    weather: 'quorum: servers lose their data',
+    firstSeed: 186,
+  },
+  'quorum: a lock is lost because the remains of an earlier attempt are force-released': {
+    file: `${QUORUM}/quorum-lock.ts`,
+    find: "if (storedValue !== this.value) return 'was not held';",
+    replace: '',
+    spec: MAJORITIES,
+  },
+  'quorum: a tie counts as taken': {
+    invariant: 'no false refusal',
+    file: `${QUORUM}/decisions.ts`,
+    find: 'tie: tieOf(votes, value),',
+    replace: 'tie: undefined,',
+    weather: 'quorum: all try at the same moment',
+  },
+  'quorum: a value that may have a majority counts as a holder at once': {
+    invariant: 'no false refusal',
+    file: 'queue/tie-breaker.ts',
+    find: 'longestStay >= 2 * (now - sentAt) + ROLLBACK_MS',
+    replace: 'suspects.length > 0',
+    weather: 'quorum: all try at the same moment, and one is frozen',
+  },
+  'quorum: a server is sent an attempt that is over': {
+    file: `${QUORUM}/quorum-lock.ts`,
+    find: "this.#state === 'failed' ? Promise.resolve(ROLLED_BACK)",
+    replace: 'false ? Promise.resolve(ROLLED_BACK)',
+    spec: MAJORITIES,
+  },
+});

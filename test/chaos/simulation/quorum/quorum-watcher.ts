@@ -1,0 +1,247 @@
+import type { LockLostError, LockLostReason } from '../../../../lib/errors/lock-lost.error.js';
+import { RESERVED } from '../../../../lib/stores/scripts/lock-format.js';
+import type { App } from '../base-world.js';
+import type { SimulatedProcess } from '../simulated-process.js';
+import { overdueBy, States, TOLERANCE_MS, type Call, type Holding, type Waiting } from '../watched.js';
+import { isLinkReliable } from '../weather.js';
+import { name, BaseWatcher, type BaseWatcherInit } from '../base-watcher.js';
+import { QuorumRefusalWatch } from './quorum-refusal-watch.js';
+import { isMild, isQuiet, type QuorumWeather } from './quorum-weather.js';
+import type { SimulatedNode } from './simulated-node.js';
+
+/** How long a key may be free: the longest sleep of a process, a reservation that expires, and a failed attempt. */
+const FREE_MS = 3_000;
+/** The same if no messages are lost: some split votes in a row, with the pauses after them. */
+const MILD_MS = 700;
+/** The extra time if connections fail: the time limits of a command and of its clean-up. */
+const ROUGH_MS = 2_000;
+/** How long a value without a holder may stay on a server. */
+const ORPHAN_MS = 8_000;
+
+/** Why a lock was lost, if the servers say so. */
+const GIVEN_UP = new Set<LockLostReason>(['expired', 'stolen', 'forced']);
+
+export interface QuorumWatcherInit extends BaseWatcherInit {
+  readonly weather: QuorumWeather;
+  readonly nodes: readonly SimulatedNode[];
+  readonly apps: readonly App[];
+}
+
+/**
+ * Compares the data of the servers with what callers believe. Nothing excuses a wrong belief, because only a minority of the
+ * servers loses its data.
+ */
+export class QuorumWatcher extends BaseWatcher {
+  readonly #init: QuorumWatcherInit;
+  readonly #isReliable: boolean;
+  readonly #orphanMs: number;
+  readonly #lastToken = new Map<string, number>();
+  /** Values that a majority of the servers had at some time. */
+  readonly #wereHeld = new Set<string>();
+  readonly #states: States;
+  readonly #refusals: QuorumRefusalWatch;
+  /** When the first server granted the lease. */
+  readonly #since = new WeakMap<Holding, number>();
+  /** Until when each holder believed in its lock. After a loss, `expiresAt` is the time of the loss. */
+  readonly #deadlines = new WeakMap<Holding, number>();
+  /** The calls of `forceRelease()`, and when they ended. Without an answer, one may take effect at any time. */
+  readonly #forced: { readonly key: string; until: number }[] = [];
+
+  constructor(init: QuorumWatcherInit) {
+    super(init);
+    this.#init = init;
+    this.#states = new States(init.now);
+    this.#isReliable = isLinkReliable(init.weather);
+    this.#orphanMs = isQuiet(init.weather) ? 4 * init.weather.latency + TOLERANCE_MS : ORPHAN_MS;
+    this.#refusals = new QuorumRefusalWatch({
+      ...init,
+      holdings: this.holdings,
+      waitings: this.waitings,
+      report: (invariant, what) => this.report(invariant, what),
+    });
+  }
+
+  override waits(call: Call): Waiting {
+    const waiting = super.waits(call);
+    this.#refusals.observe(waiting);
+    return waiting;
+  }
+
+  refuses(waiting: Waiting, error: unknown): void {
+    this.#refusals.onRefused(waiting, error);
+  }
+
+  override judge(): void {
+    super.judge();
+    this.#refusals.judge();
+  }
+
+  /** A release or an extension needs the servers that hold the lock, and these may be the ones that fail. */
+  protected override goodSince(process: SimulatedProcess, what: string): number {
+    if (what.startsWith('acquire')) return this.#init.goodSince(process);
+    const { apps, nodes } = this.#init;
+    const links = apps.find((each) => each.process === process)?.links ?? [];
+    return Math.max(...links.map((link, index) => Math.max(link.goodSince, nodes[index]?.goodSince ?? 0)));
+  }
+
+  protected checkToken(holding: Holding): void {
+    const { process, lock, grantedAt } = holding;
+    const { fencingToken } = lock;
+    if (this.#isTakenAway(holding)) return;
+    for (const key of lock.keys) {
+      const last = this.#lastToken.get(key) ?? 0;
+      if (fencingToken <= last)
+        this.report(
+          'fencing',
+          `${process.name} got the token ${fencingToken} for ${key} after ${last} at ${grantedAt}`,
+        );
+      this.#lastToken.set(key, Math.max(last, fencingToken));
+    }
+  }
+
+  override takesAway(key: string): () => void {
+    const call = { key, until: Infinity };
+    this.#forced.push(call);
+    return () => void (call.until = this.#init.now());
+  }
+
+  /** The servers only give a lease up before its time if it is taken away, or if their clocks step forward. */
+  protected override onLost(holding: Holding, { reason, message }: LockLostError): void {
+    const { now, weather } = this.#init;
+    const left = (this.#deadlines.get(holding) ?? 0) - now();
+    // The holder's own deadline is rounded, so it may seem to come a moment early.
+    const isOwnDeadline = reason === 'expired' && left <= TOLERANCE_MS;
+    if (!GIVEN_UP.has(reason) || isOwnDeadline || left <= 0 || weather.everyStep !== undefined) return;
+    if (!this.#isTakenAway(holding))
+      this.report('no false loss', `${name(holding)} was lost ${left.toFixed(1)} ms before its time: "${message}"`);
+  }
+
+  /** A majority holds the key for as long as the holder believes, or did so before a server lost its data. */
+  protected checkTruth(holding: Holding, key: string): boolean {
+    if (this.#isTakenAway(holding)) return false;
+    const { process, lock } = holding;
+    const { nodes, now } = this.#init;
+    const ends = nodes.map((node) => node.claim(key, process.engineName ?? ' ')).sort((one, other) => other - one);
+    const end = ends[Math.floor(nodes.length / 2)] as number;
+    const claimed = now() + (lock.expiresAt - process.clock.epoch()) / process.rate;
+    this.#deadlines.set(holding, claimed);
+    if (claimed > end)
+      this.report(
+        'notified in time',
+        `${name(holding)} believes in its lease of ${key} for ${(claimed - Math.max(end, now())).toFixed(1)} ms too long`,
+      );
+    return true;
+  }
+
+  protected override onGranted(holding: Holding): void {
+    const { nodes } = this.#init;
+    const { lock, process } = holding;
+    const firsts = lock.keys.flatMap((key) => {
+      const values = nodes.map((node) => node.holder(key) ?? '').filter((value) => isOf(process, value));
+      // Other servers may still have an older value of the process.
+      const value = values.sort((one, other) => numberOf(other) - numberOf(one))[0];
+      // The key was taken away before the caller knew that it had it.
+      return value === undefined ? -Infinity : nodes.map((node) => node.grantedAt(key, value));
+    });
+    this.#since.set(holding, Math.min(...firsts));
+  }
+
+  #isTakenAway(holding: Holding): boolean {
+    const since = this.#since.get(holding) ?? Infinity;
+    return this.#forced.some(({ key, until }) => holding.lock.keys.includes(key) && until >= since);
+  }
+
+  protected judgeKey(key: string): void {
+    this.#checkFree(key);
+    if (this.#init.weather.isGentle) for (const node of this.#init.nodes) this.#checkOrphan(key, node);
+  }
+
+  /** While callers wait, a free key is taken soon, whatever was lost. */
+  #checkFree(key: string): void {
+    const { nodes, now, weather, goodSince } = this.#init;
+    const readySince = (least: number, { begin, process }: Waiting): number =>
+      Math.min(least, Math.max(begin, process.lastPauseAt, goodSince(process)));
+    const callers = [...this.waitings].filter((caller) => caller.key === key && caller.process.isAtRest);
+    const ready = callers.reduce(readySince, Infinity);
+    const readyWithLimit = callers.filter(({ limit }) => limit < Infinity).reduce(readySince, Infinity);
+    const isHeld = [...this.holdings].some(({ lock }) => lock.keys.includes(key));
+    const free = nodes.filter((_, index) => this.#isAvailable(key, index)).length;
+    const isFree = ready < Infinity && !isHeld && free > nodes.length / 2;
+    const since = this.#states.since(`the way to ${key}`, isFree ? 'free' : undefined);
+    const forMs = overdueBy(now(), since, { ready, readyWithLimit, weather });
+    const ways = 6 * Math.max(weather.latency, weather.slowLatency);
+    const limit = (isMild(weather) ? MILD_MS : FREE_MS) + ways + (this.#isReliable ? 0 : ROUGH_MS);
+    if (forMs > limit)
+      this.report(
+        'liveness',
+        `a caller waits, and ${key} is available for ${forMs.toFixed(0)} ms: ${this.#holders(key).join()}`,
+      );
+  }
+
+  /** Whether the key is free on this server, or a process that can release it has it there without a reason. */
+  #isAvailable(key: string, index: number): boolean {
+    const { nodes, apps } = this.#init;
+    const node = nodes[index] as SimulatedNode;
+    if (node.goodSince === Infinity) return false;
+    const holder = node.holder(key);
+    if (holder === undefined || holder.startsWith(RESERVED)) return true;
+    const owner = apps.find(({ process }) => isOf(process, holder));
+    // After some failed attempts, a caller that wants several keys keeps those that it has.
+    if (this.#wantsSeveral(owner, key) || this.#mayBeForgotten(owner, key, holder)) return false;
+    return owner?.process.isAtRest === true && owner.links[index]?.goodSince !== Infinity;
+  }
+
+  /**
+   * In a world that is not gentle, a caller may leave its lock until the lease ends. Meanwhile, some servers may lose their
+   * data, so only a minority still has it.
+   */
+  #mayBeForgotten(owner: App | undefined, key: string, holder: string): boolean {
+    const { nodes, weather } = this.#init;
+    if (weather.isGentle || owner === undefined) return false;
+    const held = nodes.filter((node) => isOf(owner.process, node.holder(key) ?? '')).length;
+    if (held > nodes.length / 2) this.#wereHeld.add(holder);
+    return this.#wereHeld.has(holder);
+  }
+
+  #wantsSeveral(owner: App | undefined, wanted: string): boolean {
+    for (const { process, key, what } of this.waitings)
+      if (process === owner?.process && key === undefined && what.includes(wanted)) return true;
+    return false;
+  }
+
+  /** A process without a holder or a waiting caller leaves no value on servers that it can reach. */
+  #checkOrphan(key: string, node: SimulatedNode): void {
+    const { nodes, apps, now } = this.#init;
+    const holder = node.holder(key);
+    const owner = holder === undefined ? undefined : apps.find(({ process }) => isOf(process, holder));
+    const isGood =
+      owner?.process.isAtRest === true &&
+      node.isAwake &&
+      owner.links[nodes.indexOf(node)]?.goodSince !== Infinity &&
+      this.clearSince < Infinity;
+    const isUsed = (): boolean =>
+      [...this.holdings].some(({ process, lock }) => process === owner?.process && lock.keys.includes(key)) ||
+      [...this.waitings].some(
+        ({ process, what }) => process === owner?.process && what.startsWith('acquire') && what.includes(key),
+      );
+    const since = this.#states.since(`${key} on ${node.name}`, isGood && !isUsed() ? holder : undefined);
+    if (now() - since > this.#orphanMs)
+      this.report(
+        'nothing left',
+        `${key} holds ${holder} on ${node.name} for ${(now() - since).toFixed(0)} ms without a caller`,
+      );
+  }
+
+  #holders(key: string): string[] {
+    return this.#init.nodes.map((node) => `${node.name} ${node.holder(key) ?? 'nothing'}`);
+  }
+}
+
+function isOf({ engineName = ' ' }: SimulatedProcess, value: string): boolean {
+  return value.startsWith(engineName);
+}
+
+/** The quorum numbers its values. */
+function numberOf(value: string): number {
+  return Number(value.slice(value.lastIndexOf('\u001f') + 1));
+}

@@ -1,0 +1,173 @@
+import { COMMAND_TIMEOUT_MS, QUANTUM_HANDOVERS, QUANTUM_MS } from '../../../../lib/redis-lock.constants.js';
+import { QuorumStore } from '../../../../lib/stores/quorum/quorum-store.js';
+import { markerOf } from '../../../../lib/stores/redis/redis-keys.js';
+import { IDENTIFY } from '../../../../lib/stores/scripts/identify.script.js';
+import { RESERVED } from '../../../../lib/stores/scripts/lock-format.js';
+import type { FakeClock } from '../../../support/fake-clock.js';
+import { BaseWorld, PROCESSES, type App, type Participant } from '../base-world.js';
+import { Faults } from '../faults.js';
+import { Caller, KEYS } from '../caller.js';
+import { SimulatedLink } from '../simulated-link.js';
+import { SPACE } from '../simulated-redis.js';
+import type { SimulatedProcess } from '../simulated-process.js';
+import type { Log } from '../trace.js';
+import { longestWay } from '../weather.js';
+import { NodeFaults } from './node-faults.js';
+import { QuorumWatcher } from './quorum-watcher.js';
+import { isQuiet, QUORUM_WEATHERS, type QuorumWeather } from './quorum-weather.js';
+import { SimulatedNode } from './simulated-node.js';
+
+/** By which factor a clock may be too fast or too slow. Those of a process and a server add up to a little less than the engine allows. */
+const DRIFT = 0.0045;
+/** The share of worlds with three servers. The other worlds have five. */
+const THREE = 0.6;
+/** The longest wait if other processes want the key all the time. Chance decides which process gets it. */
+const CROWD_LIMIT_MS = 4_000;
+/** How long a server grants nothing after it lost its data: the longest lease, and the time until a process asks it. */
+const QUARANTINE_MS = 35_000;
+/** The share of quiet worlds whose servers already have their names. In the other quiet worlds, all servers are new. */
+const KNOWN = 0.8;
+const GRACE_MS = 300;
+/** Longer than a process looks for late values on a server. */
+const SWEEPS_MS = 10_000;
+/** The time limits of releases, sweeps and the store. */
+const CLOSE_MS = GRACE_MS + 6 * COMMAND_TIMEOUT_MS;
+
+/** A world with independent servers. */
+export class QuorumWorld extends BaseWorld<QuorumWeather> {
+  readonly watcher: QuorumWatcher;
+  readonly #nodes: readonly SimulatedNode[];
+
+  constructor(seed: number, logTo?: (time: FakeClock) => Log) {
+    super(seed, QUORUM_WEATHERS[seed % QUORUM_WEATHERS.length] as QuorumWeather, logTo);
+    const { weather, random } = this;
+    const isKnown = random() < KNOWN || !isQuiet(weather);
+    this.#nodes = Array.from({ length: random() < THREE ? 3 : 5 }, (_, index) => this.#newNode(index, isKnown));
+    this.watcher = new QuorumWatcher({
+      now: () => this.time.now(),
+      weather,
+      longestWay: Math.max(longestWay(weather), weather.slowLatency),
+      keys: KEYS,
+      goodSince: (process) => this.#goodSince(process),
+      nodes: this.#nodes,
+      apps: this.apps,
+    });
+    for (let nth = 1; nth <= (weather.processes ?? PROCESSES); nth += 1) this.#start(`p${nth}`);
+    this.participants.push(...this.apps.flatMap((app, index) => this.#participantsOf(app, index + 1)));
+  }
+
+  protected override endFaults(): void {
+    this.current = { ...this.current, slowLatency: 0 };
+    for (const node of this.#nodes) node.thaw();
+  }
+
+  protected async finish(): Promise<void> {
+    if (isQuiet(this.weather)) {
+      await this.until(this.time.now() + 200);
+      this.checkLeft((holder) => holder.startsWith(RESERVED));
+    }
+    // Processes still look for late values.
+    if (await this.until(this.time.now() + SWEEPS_MS)) await this.#close();
+  }
+
+  /** `isExcused`: whether this value may still be there, because it has to expire. */
+  protected checkLeft(isExcused: (holder: string) => boolean = () => false): void {
+    for (const node of this.#nodes) {
+      for (const key of KEYS) {
+        const holder = node.holder(key);
+        if ((holder === undefined || isExcused(holder)) && node.queue(key).length === 0) continue;
+        this.watcher.report(
+          'nothing left',
+          `${key} holds ${holder ?? 'nothing'} on ${node.name}, with ${node.queue(key).length} in its queue`,
+        );
+      }
+    }
+  }
+
+  #newNode(index: number, isKnown: boolean): SimulatedNode {
+    const random = this.random;
+    const node = new SimulatedNode({
+      name: `node${index + 1}`,
+      time: this.time,
+      rate: 1 + DRIFT * (2 * random() - 1),
+      skew: this.weather.skew * (2 * random() - 1),
+      quarantine: QUARANTINE_MS,
+    });
+    if (isKnown) node.run({ script: IDENTIFY, keys: [markerOf(SPACE)], args: [node.name, '0', '0'] });
+    return node;
+  }
+
+  #start(name: string): void {
+    const { random } = this;
+    const process = this.newProcess(name, DRIFT);
+    const links = this.#nodes.map((node, index) => this.#connect(process, node, index));
+    const store = new QuorumStore({ nodes: links, clock: process.clock, random });
+    const quantum =
+      random() < 0.3 ? { handOvers: QUANTUM_HANDOVERS, ms: QUANTUM_MS } : { handOvers: 3, ms: random() * 300 };
+    const engine = this.newEngine(process, { store, maxWaiters: Infinity, quantum });
+    this.apps.push({ process, links, store, engine, candidates: [] });
+  }
+
+  #connect(process: SimulatedProcess, node: SimulatedNode, index: number): SimulatedLink {
+    const log: Log = (who, what) => this.log?.(who === 'server' ? node.name : `${who}-${index + 1}`, what);
+    return new SimulatedLink({
+      process,
+      server: node,
+      time: this.time,
+      random: this.random,
+      weather: () => (index === 0 && this.current.slowLatency > 0 ? this.#slow() : this.current),
+      channel: `inbox:${process.name}`,
+      isOneServer: true,
+      marker: markerOf(SPACE),
+      log: this.log === undefined ? undefined : log,
+    });
+  }
+
+  #slow(): QuorumWeather {
+    return { ...this.current, latency: this.current.slowLatency };
+  }
+
+  /** In a crowd, all callers want the same key again and again, and none may starve. */
+  #participantsOf(app: App, nth: number): Participant[] {
+    const { weather } = this;
+    if (weather.participants === 'crowd')
+      return this.steadyCallers(app, [{ ...weather.crowds(nth), limit: CROWD_LIMIT_MS }]);
+    return Array.from({ length: weather.callers }, () => new Caller(this.callerInit(app)));
+  }
+
+  protected plan(): void {
+    const { time, random, log, watcher, weather, apps } = this;
+    const common = { time, random, log, apps, until: this.stormEnd, keys: KEYS };
+    const faults = new Faults({ ...common, watcher, server: this.#nodes[0] as SimulatedNode });
+    for (const app of apps) faults.planForProcess(app, weather);
+    for (const link of apps.flatMap(({ links }) => links)) faults.planForLink(link, weather);
+    new NodeFaults({ ...common, nodes: this.#nodes }).plan(weather);
+  }
+
+  /** Shuts all processes down, even if some servers have left. */
+  async #close(): Promise<void> {
+    let open = 0;
+    for (const { process, engine, store } of this.apps) {
+      if (process.isDead) continue;
+      open += 1;
+      process.post(
+        'user',
+        () =>
+          void engine.shutdown
+            .close(GRACE_MS)
+            .then(() => store.close())
+            .then(() => (open -= 1)),
+      );
+    }
+    await this.time.settle();
+    await this.until(this.time.now() + CLOSE_MS, () => open === 0);
+    if (open > 0) this.watcher.report('liveness', `${open} processes do not finish their shutdown`);
+  }
+
+  /** Since when a majority of the servers answers the process. */
+  #goodSince(process: SimulatedProcess): number {
+    const links = this.apps.find((app) => app.process === process)?.links ?? [];
+    const since = links.map((link, index) => Math.max(link.goodSince, (this.#nodes[index] as SimulatedNode).goodSince));
+    return since.sort((one, other) => one - other)[Math.floor(links.length / 2)] ?? Infinity;
+  }
+}

@@ -1,0 +1,193 @@
+import { inspect, parseArgs } from 'node:util';
+import { npmCommand, readNumber, rejectOptions } from '../../support/command-line.js';
+import { Digest, recordEvents } from './digest.js';
+import { JobSimulation } from './jobs/job-simulation.js';
+import { JOB_WEATHERS } from './jobs/job-weather.js';
+import { QuorumWorld } from './quorum/quorum-world.js';
+import { QUORUM_WEATHERS } from './quorum/quorum-weather.js';
+import { Trace, type Log } from './trace.js';
+import { MORE_WEATHERS } from './more-weather.js';
+import type { Finding, SimulationResult } from './simulate.js';
+import type { Invariant, Violation } from './watched.js';
+import { WEATHERS } from './weather.js';
+import { World, type WorldOptions } from './world.js';
+
+const DEFAULT_PERMITS = '2,3,5,Infinity';
+
+/** Simulates worlds. Stops at the first violation, and prints the command that replays its world. */
+const { values } = parseArgs({
+  options: {
+    seeds: { type: 'string', default: '20000' },
+    from: { type: 'string' },
+    /** Begins no world after this time. */
+    seconds: { type: 'string', default: 'Infinity' },
+    /** Prints each seed with the hash of its world. If a change leaves the hashes equal, these worlds behave as before. */
+    digest: { type: 'boolean', default: false },
+    /** Searches for a violation of this invariant, and passes over others. Needs `--json`, whose result lists those. */
+    invariant: { type: 'string' },
+    trace: { type: 'boolean', default: false },
+    /** For a world of jobs that fails: leaves out the parts of its plan that the failure does not need. */
+    shrink: { type: 'boolean', default: false },
+    /**
+     * `single`: worlds of locks with one server or a Cluster. `quorum`: with independent servers. `all`: both. `jobs`:
+     * worlds of scheduled jobs.
+     */
+    kind: { type: 'string', default: 'all' },
+    /** Only worlds with the weather of this name. */
+    weather: { type: 'string' },
+    /** How often callers share a key, from 0 to 1. This and the next options only apply to worlds without a quorum. */
+    sharing: { type: 'string' },
+    /** The permits of callers that share a key. `Infinity`: readers. */
+    permits: { type: 'string', default: DEFAULT_PERMITS },
+    /** How often callers hand their locks off, from 0 to 1. */
+    'hand-offs': { type: 'string' },
+    /** How many callers of `lead()` each process has. */
+    leaders: { type: 'string' },
+    /** How often callers want several keys, from 0 to 1. */
+    several: { type: 'string' },
+    json: { type: 'boolean', default: false },
+  },
+});
+
+const hasJobs = values.kind === 'jobs';
+const LOCK_WEATHERS = [...WEATHERS, ...MORE_WEATHERS, ...QUORUM_WEATHERS].map(({ name }) => name);
+const ALL_WEATHERS: readonly string[] = hasJobs ? JOB_WEATHERS : LOCK_WEATHERS;
+const KINDS = ['all', 'single', 'quorum', 'jobs'];
+if (values.weather !== undefined && !ALL_WEATHERS.includes(values.weather)) {
+  rejectOptions(`There is no weather "${values.weather}". The weathers are:`, ALL_WEATHERS);
+}
+if (!KINDS.includes(values.kind)) rejectOptions(`There is no kind "${values.kind}". The kinds are:`, KINDS);
+if (values.invariant !== undefined && !values.json) rejectOptions('--invariant needs --json.');
+if (values.shrink && !hasJobs) rejectOptions('--shrink needs --kind jobs.');
+if (values.digest && hasJobs)
+  rejectOptions('Worlds of jobs have no digests, because their records have random receipts.');
+
+// Performance: each failed command makes errors, and their stacks would take a tenth of the time.
+if (hasJobs && !values.trace) Error.stackTraceLimit = 0;
+
+const permits = values.permits.split(',').map((text) => readNumber('permits', text, 1));
+const given: WorldOptions = {
+  ...(values.sharing !== undefined && { sharing: { chance: readNumber('sharing', values.sharing), permits } }),
+  ...(values['hand-offs'] !== undefined && { handOffs: readNumber('hand-offs', values['hand-offs']) }),
+  ...(values.leaders !== undefined && { leaders: readNumber('leaders', values.leaders) }),
+  ...(values.several !== undefined && { several: readNumber('several', values.several) }),
+};
+/** Digests are compared between runs, so they always begin at the same seed. */
+const from = readNumber('from', values.from ?? String(values.digest ? 1 : Date.now() % 1_000_000));
+const count = readNumber('seeds', values.seeds, 1);
+/** Counted from the start of this process. */
+const endsAt = readNumber('seconds', values.seconds) * 1_000;
+const named = [...WEATHERS, ...MORE_WEATHERS].find(({ name }) => name === values.weather);
+
+// These numbers have no common factor with the numbers of weathers, so all combinations occur.
+/** One world in this many has a quorum. Such a world costs as much as ten others. */
+const QUORUM_EVERY = 41;
+/** One world in this many has one of `MORE_WEATHERS`. */
+const MORE_EVERY = 6;
+/** In one world in this many, callers use locks as the first entry of `USES` says, and so on. In the rest, they hold them alone. */
+const USES_EVERY = 11;
+const SHARING: WorldOptions = { sharing: { chance: 0.7, permits } };
+const USES = [SHARING, SHARING, { leaders: 1 }, { handOffs: 0.3 }, { several: 0.5 }];
+
+function isQuorum(seed: number): boolean {
+  if (values.kind !== 'all') return values.kind === 'quorum';
+  return values.weather === undefined ? seed % QUORUM_EVERY === 0 : named === undefined;
+}
+
+/** The seed decides everything that the options of the run do not say. */
+function optionsFor(seed: number): WorldOptions {
+  if (named !== undefined || values.kind !== 'all') return { weather: named, ...given };
+  if (seed % MORE_EVERY > 0) return { ...USES[seed % USES_EVERY], ...given };
+  return { weather: MORE_WEATHERS[(seed / MORE_EVERY) % MORE_WEATHERS.length], ...given };
+}
+
+function replayOf(seed: number): string {
+  const choices = (['weather', 'sharing', 'hand-offs', 'leaders', 'several'] as const).flatMap((option) => {
+    const value = values[option];
+    return value === undefined ? [] : [`--${option}`, value];
+  });
+  if (values.kind !== 'all') choices.push('--kind', values.kind);
+  if (values.permits !== DEFAULT_PERMITS) choices.push('--permits', values.permits);
+  return npmCommand('test:simulate', [
+    ...choices,
+    '--seeds',
+    '1',
+    '--trace',
+    ...(hasJobs ? ['--shrink'] : []),
+    '--from',
+    String(seed),
+  ]);
+}
+
+let unhandled: unknown;
+process.on('unhandledRejection', (reason) => (unhandled ??= reason));
+
+type AnyWorld = World | QuorumWorld | JobSimulation;
+
+function worldOf(seed: number, logTo: (() => Log) | undefined): AnyWorld {
+  if (hasJobs) return new JobSimulation(seed, { log: logTo?.(), shrinks: values.shrink });
+  return isQuorum(seed) ? new QuorumWorld(seed, logTo) : new World(seed, logTo, optionsFor(seed));
+}
+
+async function findViolation(world: AnyWorld): Promise<Violation | undefined> {
+  unhandled = undefined;
+  const violation = await world.live();
+  // Node reports unhandled rejections when the event loop turns.
+  await new Promise((resolve) => setImmediate(resolve));
+  if (unhandled !== undefined) return { invariant: 'no crash', what: `unhandled rejection: ${inspect(unhandled)}` };
+  return world.watcher.violations.find(({ invariant }) => invariant === values.invariant) ?? violation;
+}
+
+let digest: Digest | undefined;
+if (values.digest) recordEvents(() => digest);
+
+const begin = performance.now();
+let granted = 0;
+/** Fewer than the seeds if only one weather of a quorum is wanted. */
+let worlds = 0;
+const passedOver = new Set<Invariant>();
+let finding: Finding | undefined;
+
+for (let seed = from; seed < from + count && finding === undefined; seed += 1) {
+  if (worlds > 0 && performance.now() >= endsAt) break;
+
+  digest = undefined;
+  const trace = new Trace(() => world.time.now());
+  const logTo = values.trace ? () => trace.log : undefined;
+  const world: AnyWorld = worldOf(seed, logTo);
+  if (values.weather !== undefined && values.weather !== world.weather.name) continue;
+
+  if (values.digest) digest = new Digest(() => world.time.now());
+  const violation = await findViolation(world);
+  worlds += 1;
+  granted += world.watcher.granted;
+  if (digest !== undefined) console.log(`${seed} ${digest.finish()}`);
+  if (violation === undefined) continue;
+
+  if (values.invariant !== undefined && values.invariant !== violation.invariant) {
+    passedOver.add(violation.invariant);
+    continue;
+  }
+  for (const line of trace.lines) console.log(line);
+  finding = { ...violation, seed, weather: world.weather.name, replay: replayOf(seed) };
+}
+
+if (worlds === 0) {
+  rejectOptions(`No world from seed ${from} has the weather "${values.weather}". Use more --seeds, and no --kind.`);
+}
+
+if (values.json) {
+  console.log(JSON.stringify({ worlds, granted, passedOver: [...passedOver], finding } satisfies SimulationResult));
+} else if (finding === undefined) {
+  const seconds = ((performance.now() - begin) / 1_000).toFixed(1);
+  // The duration would show in a diff of digests.
+  const print = values.digest ? console.error : console.log;
+  print(
+    `${worlds} worlds from seed ${from} of ${ALL_WEATHERS.length} kinds, ${granted} ${hasJobs ? 'runs' : 'locks'}, ${seconds} s: nothing went wrong`,
+  );
+} else {
+  const { seed, weather, invariant, what, replay } = finding;
+  console.log(`\nseed ${seed} (${weather}): ${invariant}: ${what}\nreplay: ${replay}`);
+}
+// `process.exit()` would cut off a long trace that goes into a pipe.
+process.exitCode = finding === undefined ? 0 : 1;

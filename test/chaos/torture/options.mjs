@@ -1,0 +1,50 @@
+import { readOptions } from '../../support/options.mjs';
+import { TOPOLOGIES } from './topologies/index.mjs';
+import { GRANTED_TTL_MS } from './worker/sharing-plan.mjs';
+
+/** The longest lease of most locks. */
+const SHORT_TTL_MS = 1_500;
+
+/** `longTtl`: leases of the locks that only two processes want. `backendWait`: how long callers keep trying without a server. */
+const ONE_SERVER = { processes: 8, keys: 200, longTtl: 30_000, backendWait: 2_000 };
+/**
+ * Callers that share locks seldom wait, so there are fewer keys. An operator cannot delete the lease of a dead process
+ * beside other holders, so long leases have to expire within the run.
+ */
+const SHARED_LOCKS = { ...ONE_SERVER, keys: 60, longTtl: 8_000 };
+/** Several servers leave less CPU for the workers, and a failover takes longer than the default of `backendWait`. */
+const SEVERAL_SERVERS = { processes: 4, keys: 60, longTtl: 8_000, backendWait: 20_000 };
+
+export function readTortureOptions() {
+  const given = readOptions({
+    topology: { takes: 'NAME', names: TOPOLOGIES, default: 'single' },
+    seconds: {
+      takes: 'NUMBER',
+      default: 60,
+      help: 'how long callers and faults go on; from 40 on, at least until each fault has struck',
+    },
+    processes: { takes: 'NUMBER', help: 'worker processes; default: 8, or 4 beside several servers' },
+    keys: { takes: 'NUMBER', help: 'different keys, a few of them hot; default: 200, or 60 with several servers' },
+    permits: { takes: 'NUMBER', help: 'up to this many callers hold a lock at once; not on a quorum' },
+    seed: { takes: 'NUMBER', help: 'repeats the choices of a run, not its timing' },
+    json: { takes: 'FILE', help: 'also writes the figures to this file' },
+    history: { takes: 'FOLDER', help: 'where a failing run saves its history; default: the temporary folder' },
+    package: { takes: 'VERSION', help: 'the workers use this commit, or the package that was built in this folder' },
+    other: {
+      takes: 'VERSION',
+      help: 'every second worker uses this commit, or the package that was built in this folder',
+    },
+    'no-build': { help: 'uses the package as it was built last' },
+  });
+  const [topology] = given.topology;
+  const { permits, seed = Math.floor(Math.random() * 2 ** 31) } = given;
+  if (permits !== undefined && topology === 'quorum') throw new Error('Locks on a quorum have one holder.');
+  const oneServer = permits === undefined ? ONE_SERVER : SHARED_LOCKS;
+  const { processes, keys, longTtl, backendWait } = topology === 'single' ? oneServer : SEVERAL_SERVERS;
+  return {
+    ...{ ...given, topology, seed, longTtl, backendWait },
+    processes: given.processes ?? processes,
+    keys: given.keys ?? keys,
+    shortTtl: permits === undefined ? SHORT_TTL_MS : GRANTED_TTL_MS,
+  };
+}

@@ -1,0 +1,72 @@
+import { now } from '../../harness/clock.mjs';
+import { startFaultProxy } from '../../../support/fault-proxy.ts';
+import { failOver } from '../faults/fail-over.mjs';
+import { STORED_PREFIX } from '../keys.mjs';
+import { NodeClients } from './node-clients.mjs';
+import { useClient } from './use-client.mjs';
+
+const BY_ITSELF = { name: 'by itself', takeover: 'abrupt', begin: () => undefined };
+
+/** A master, two replicas and three Sentinels. Each worker reaches each Sentinel through a proxy of its own. */
+export async function openSentinel({ servers, topology, clients, history, keys, processes }) {
+  const { sentinels, connection } = topology;
+  const startProxies = () => Promise.all(sentinels.map(({ port }) => startFaultProxy(port)));
+  const proxies = await Promise.all(Array.from({ length: processes }, startProxies));
+  const sentinelClients = new NodeClients(sentinels);
+
+  let master = await topology.master();
+  /** When it was last known to be the only master. */
+  let seenAt = now();
+
+  /** Resolves with `undefined` while a failover is under way. */
+  async function read() {
+    if (servers.isFailingOver) return undefined;
+    const client = clients.of(master);
+    const askedAt = now();
+    const [values, role] = await Promise.all([client.mget(keys.map((key) => STORED_PREFIX + key)), client.role()]);
+    // The old master keeps its role for about ten seconds. A failover that is only noticed then would excuse all that time.
+    if (role[0] !== 'master' || (await isAnotherNamed())) {
+      await noticeFailOver();
+      return undefined;
+    }
+    // Sentinels promote a replica long before they demote its master. `ROLE` lists the replicas that still follow.
+    if (role[2].length === topology.nodes.length - 1) seenAt = askedAt;
+    return servers.isFailingOver ? undefined : values;
+  }
+
+  async function isAnotherNamed() {
+    const running = sentinels.filter(({ state }) => state === 'running');
+    const ask = (sentinel) => sentinelClients.of(sentinel).call('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', connection.name);
+    return (await Promise.all(running.map(ask))).some(([, port]) => Number(port) !== master.port);
+  }
+
+  function connectionOf(index) {
+    const addresses = proxies[index].map(({ url }) => ({ host: '127.0.0.1', port: Number(new URL(url).port) }));
+    // Otherwise the worker would discover the real addresses of the Sentinels, and get around the proxies.
+    const natMap = Object.fromEntries(sentinels.map(({ host, port }, place) => [`${host}:${port}`, addresses[place]]));
+    return { ...connection, sentinels: addresses, natMap };
+  }
+
+  /** On a busy machine, Sentinels may consider a running master dead. */
+  async function noticeFailOver() {
+    const actual = await topology.master();
+    if (servers.isFailingOver || actual === master) return;
+    await failOver({ server: servers, history, fault: BY_ITSELF, place: { server: master }, from: seenAt });
+  }
+
+  return {
+    read,
+    connectionOf,
+    /** The proxies between this worker and the Sentinels. */
+    sentinelProxiesOf: ({ index }) => proxies[index],
+    isWhole: async () => !servers.isFailingOver,
+    use: (action) => useClient(master.url, action),
+    /** The master has all keys. */
+    keysOf: async () => undefined,
+    isTakenOverBy(next) {
+      master = next;
+      seenAt = now();
+      servers.isFailingOver = false;
+    },
+  };
+}

@@ -1,0 +1,28 @@
+import { readdirSync } from 'node:fs';
+
+export interface LuaScript {
+  readonly name: string;
+  /** The whole text, as Redis gets it. */
+  readonly lua: string;
+  readonly sha: string;
+}
+
+const FOLDER = new URL('../../../lib/stores/scripts/', import.meta.url);
+
+/** Returns every script that the package sends to Redis, sorted by name. */
+export async function readLuaScripts(): Promise<readonly LuaScript[]> {
+  const files = readdirSync(FOLDER).filter((file) => /\.scripts?\.ts$/u.test(file));
+
+  // Jest fails to link modules that are imported at the same time and share a dependency, so each waits for the last.
+  const modules = await files.reduce<Promise<readonly object[]>>(
+    async (earlier, file) => [...(await earlier), (await import(new URL(file, FOLDER).href)) as object],
+    Promise.resolve([]),
+  );
+
+  const scripts = modules.flatMap((module) => Object.values(module)).filter(isScript);
+  return scripts.sort((one, other) => (one.name < other.name ? -1 : 1));
+}
+
+function isScript(value: unknown): value is LuaScript {
+  return typeof (value as { readonly sha?: unknown } | null | undefined)?.sha === 'string';
+}

@@ -1,0 +1,50 @@
+import { execFileSync } from 'node:child_process';
+import { cpSync, existsSync, readFileSync, rmSync } from 'node:fs';
+import { register } from 'node:module';
+import { join } from 'node:path';
+
+const HERE = import.meta.dirname;
+const ROOT = join(HERE, '../..');
+const PACKAGE = join(HERE, 'node_modules/nestjs-redis-lock');
+
+const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
+
+/** The version of a package that the benchmarks load. */
+export function installedVersion(name) {
+  const path = [HERE, ROOT].map((folder) => join(folder, 'node_modules', name, 'package.json')).find(existsSync);
+  return path && readJson(path).version.replace(/^v/u, '');
+}
+
+// Only the table goes to stdout.
+const npm = (args, cwd) => execFileSync('npm', args, { cwd, stdio: ['ignore', 2, 2] });
+
+/**
+ * Builds the package, and copies it to the other libraries, so that it uses the same ioredis, and no build changes it during a
+ * run. `needsRivals`: whether other libraries take part, which are installed first.
+ */
+export function prepare({ build, needsRivals }) {
+  const wanted = Object.entries(readJson(join(HERE, 'package.json')).dependencies);
+  // Some libraries declare older peer dependencies than they have here.
+  if (needsRivals && !wanted.every(([name, version]) => installedVersion(name) === version))
+    npm(['install', '--legacy-peer-deps', '--no-audit', '--no-fund'], HERE);
+  if (build) npm(['run', 'build'], ROOT);
+  rmSync(PACKAGE, { recursive: true, force: true });
+  for (const path of ['package.json', 'dist/esm', 'dist/cjs'])
+    cpSync(join(ROOT, path), join(PACKAGE, path), { recursive: true });
+}
+
+/** Starts a Redis. `command()` sends it one command. */
+export async function startServer(options) {
+  register('../../test/support/ts-hooks.mjs', import.meta.url);
+  const { startRedis } = await import('../../test/support/redis-server.ts');
+  const server = await startRedis(options);
+  const [, version] = /(?:redis|valkey)_version:(\S+)/u.exec(await server.command('INFO', 'server'));
+  return { ...server, version };
+}
+
+/** Starts a PostgreSQL. */
+export async function startPostgres() {
+  register('../../test/support/ts-hooks.mjs', import.meta.url);
+  const { startPostgres: start } = await import('../../test/support/postgres.ts');
+  return start();
+}
