@@ -64,17 +64,12 @@ export class AddedJob {
     return this.work.track(runner.runByHand(byHand(job, call), call.due, body));
   }
 
-  /** Never rejects, because no caller would get the error. */
+  /** Never rejects. */
   async #run(tick: Tick | undefined): Promise<void> {
-    const { runner, log, body } = this.init;
-    const { signal } = this.#removed;
+    const { runner, body } = this.init;
     // `cron` cannot remove a callback, and the app may start its job again.
-    if (signal.aborted) return;
+    if (this.#removed.signal.aborted) return;
 
-    try {
-      await this.work.track(runner.run(this.#job, tick, body));
-    } catch (error) {
-      if (error === undefined || error !== signal.reason) log.jobFailed(this.#job.name, error);
-    }
+    await this.work.track(runner.runUnattended(this.#job, tick, body));
   }
 }

@@ -175,9 +175,9 @@ export class Call {
 
   async #read(): Promise<View> {
     const view = await this.#context.books.read(this.#job);
-    const { tick: mark, run } = view.record;
-    // If the record was deleted, the call goes by what it has seen before.
-    if (mark === undefined) return view;
+    const { tick: mark, next = Infinity, run } = view.record;
+    // A record that was deleted, or made anew since, knows nothing of the tick. The call goes by what it has seen.
+    if (mark === undefined && next > this.#due) return view;
 
     const isOwnRun = run !== undefined && idOf(run) === this.#holding?.run?.id;
     const isOwed = this.#tick === undefined || positionOf(this.#job, view, this.#tick) === 'after the mark';

@@ -93,6 +93,17 @@ export class JobRunner {
     return this.#run({ job, tick, due: tick?.due ?? this.#context.clock.epoch() }, body);
   }
 
+  /** As `run()`, if no caller would get an error. It logs what `body` throws, and never rejects. */
+  async runUnattended(job: Job, tick: Tick | undefined, body: JobBody<unknown>): Promise<void> {
+    const { signal } = job.lock;
+    try {
+      await this.run(job, tick, body);
+    } catch (error) {
+      const isCancelled = signal?.aborted === true && error === signal.reason;
+      if (!isCancelled) this.#log.jobFailed(job.name, error);
+    }
+  }
+
   /** A call by hand whose run belongs to `due`. It leaves the mark alone, even if `due` is a tick. */
   runByHand<T>(job: Job, due: number | undefined, body: JobBody<T>): Promise<JobOutcome<T>> {
     return this.#run({ job, tick: undefined, due: due ?? this.#context.clock.epoch() }, body);
@@ -178,9 +189,9 @@ export class JobRunner {
     return decision?.is === 'run' ? this.#executeAndRepeat(job, decision.run, body) : result;
   }
 
-  /** No caller gets the error of this run. It must not share a lock that the caller of the earlier tick holds. */
+  /** This run must not share a lock that the caller of the earlier tick holds. */
   #runWithheld(job: Job, tick: Tick, body: JobBody<unknown>): void {
     const unshared: Job = { ...job, lock: { ...job.lock, reentry: 'wait' } };
-    this.run(unshared, tick, body).catch((error: unknown) => this.#log.jobFailed(job.name, error));
+    void this.runUnattended(unshared, tick, body);
   }
 }

@@ -1,5 +1,6 @@
 // Each tick and each run is reported once, and as what it was.
 import type { Report, Run, Write } from '../history.js';
+import { isSameRun } from '../job-servers.js';
 import { describeRun, isCutOffByShutdown, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
 
 /** "A tick that does not run is reported once, and a tick that runs is not." For calendars. */
@@ -76,14 +77,16 @@ export function outcomeOf(run: Run): 'succeeded' | 'failed' | 'interrupted' {
 /** The limits of each report that depends on the record. */
 function limitsOfRecord(inquiry: Inquiry, due: number): Excuses {
   const span = inquiry.timeOf(due);
-  const { writes } = inquiry.history;
+  const { writes, starts } = inquiry.history;
 
   // On a server that has lost or missed the later entries, the end of a run brings back the record of its start.
   const passedAt = writes.find(({ mark = -Infinity }) => mark >= due)?.at ?? Infinity;
   const lastBefore = writes.findLast(({ at, mark }) => at < passedAt && mark !== undefined)?.at ?? passedAt;
-  const rewoundAt = writes.findLast(({ at, mark = Infinity }) => at > passedAt && mark < due)?.at ?? -Infinity;
+  const rewinding = writes.findLast(({ at, run, mark = -Infinity }) => at > passedAt && run && mark < due);
+  const rewoundAt = rewinding?.at ?? -Infinity;
+  const since = Math.min(lastBefore, starts.find(({ run }) => isSameRun(run, rewinding?.run))?.at ?? Infinity);
   return {
-    reportAfterDataLoss: inquiry.losesData(span.from, span.to) || inquiry.losesData(lastBefore, rewoundAt),
+    reportAfterDataLoss: inquiry.losesData(span.from, span.to) || inquiry.losesData(since, rewoundAt),
     reportOnQuorum: inquiry.hasMinorityWrite({ from: span.from, to: Math.max(span.to, rewoundAt) }),
     besideOldVersion: inquiry.hasOldReplica(span),
     wrongClock: inquiry.isPassedEarly(due),
