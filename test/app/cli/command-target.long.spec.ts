@@ -8,19 +8,22 @@ import { createServer } from 'node:tls';
 import { expect, it } from '@jest/globals';
 import { contentOf, makeCertificates } from '../../support/certificates.js';
 import { cleanUp } from '../../support/clean-up.js';
+import { startFakeSentinel } from '../../support/fake-sentinel.js';
 import { isRelay } from '../../support/leak-watch.js';
 import { startRedis } from '../../support/redis-server.js';
 import { commandPath, resultOf, run, type Result } from './run-command.js';
 
 /** A gateway with a certificate of a private CA, which only serves clients that ask for this name. */
-async function startGateway(name: string): Promise<{ readonly port: number; readonly ca: string }> {
-  const redis = await startRedis();
-  const certificates = makeCertificates();
+async function startGateway(
+  name: string,
+  behind: { readonly port: number },
+  certificates = makeCertificates(),
+): Promise<{ readonly port: number; readonly ca: string }> {
   const gateway = createServer(contentOf(certificates.elsewhere), (socket) => {
     socket.on('error', () => undefined);
     if (Reflect.get(socket, 'servername') !== name) return void socket.destroy();
 
-    const far = connect(redis.port, '127.0.0.1').on('error', () => undefined);
+    const far = connect(behind.port, '127.0.0.1').on('error', () => undefined);
     socket.on('close', () => far.destroy());
     return void socket.pipe(far).pipe(socket);
   });
@@ -38,7 +41,7 @@ async function runBeside(envFile: string | Buffer, env: object = {}): Promise<Re
 }
 
 it('the command sends the host as the server name, and accepts an unknown certificate only with --insecure', async () => {
-  const { port, ca } = await startGateway('localhost');
+  const { port, ca } = await startGateway('localhost', await startRedis());
   const list = async (...flags: string[]) =>
     (await run(['list', '--url', `rediss://localhost:${port}`, ...flags])).code;
 
@@ -46,10 +49,19 @@ it('the command sends the host as the server name, and accepts an unknown certif
 });
 
 it('the command sends the server name of --sni', async () => {
-  const { port, ca } = await startGateway('redis.example');
+  const { port, ca } = await startGateway('redis.example', await startRedis());
   const flags = ['--url', `rediss://127.0.0.1:${port}`, '--tls-ca', ca, '--sni', 'redis.example'];
 
   expect(await run(['list', ...flags])).toMatchObject({ code: 0 });
+});
+
+it('the command uses TLS for the Sentinels as well as for their master', async () => {
+  const certificates = makeCertificates();
+  const master = await startGateway('redis.example', await startRedis(), certificates);
+  const { port, ca } = await startGateway('redis.example', await startFakeSentinel(master.port), certificates);
+  const flags = ['--url', `rediss://127.0.0.1:${port}`, '--tls-ca', ca, '--sni', 'redis.example'];
+
+  expect(await run(['list', '--sentinel', 'main', ...flags])).toMatchObject({ code: 0 });
 });
 
 it('the command takes REDIS_URL from the file .env, however that was saved, and says so', async () => {
