@@ -1,5 +1,5 @@
 import ts from 'typescript';
-import { API_INTRODUCTION, API_SECTIONS, type ApiSection } from './api-sections.js';
+import { API_INTRODUCTION, API_SECTIONS, CLIENT_TYPES, INPUT_TYPES, type ApiSection } from './api-sections.js';
 import { ExportReader, isOfLib, isPublic, nameOf, print } from './exports.js';
 
 export const API_PAGE = new URL('../../../docs/api.md', import.meta.url);
@@ -22,6 +22,7 @@ const HEADINGS: Readonly<Record<string, string>> = {
 
 const entryOf = ({ path }: ApiSection): string => `${path}/index.ts`.slice(1);
 const namesOf = ({ names }: ApiSection): string[] => names.split(/\s+/u);
+const isInputType = (name: string): boolean => name.endsWith('Input');
 
 const EXPORTED = new Set(API_SECTIONS.flatMap(namesOf));
 
@@ -48,10 +49,16 @@ function renderSection(section: ApiSection, reader: ExportReader): string[] {
   const exports = namesOf(section).flatMap((name) => {
     const symbol = symbols.find((each) => each.name === name);
     if (symbol === undefined) throw new Error(`lib/${entryOf(section)} does not export ${name}.`);
-    return [`### ${headingOf(name)}`, ...renderExport(symbol, reader.checker)];
+    return isInputType(name) ? [] : [`### ${headingOf(name)}`, ...renderExport(symbol, reader.checker)];
   });
   const introduction = `Import these from \`nestjs-redis-lock${section.path}\`. See ${section.guide}.`;
-  return [`## ${section.title}`, introduction, ...exports];
+  return [`## ${section.title}`, introduction, ...exports, ...renderInputTypes(section)];
+}
+
+function renderInputTypes(section: ApiSection): string[] {
+  const names = namesOf(section).filter(isInputType);
+  if (names.length === 0) return [];
+  return [`### ${INPUT_TYPES.heading}`, names.map((name) => `\`${name}\``).join(', '), INPUT_TYPES.text];
 }
 
 function renderExport(symbol: ts.Symbol, checker: ts.TypeChecker): string[] {
@@ -59,6 +66,7 @@ function renderExport(symbol: ts.Symbol, checker: ts.TypeChecker): string[] {
   if (ts.isFunctionDeclaration(declaration)) return renderFunction(symbol);
 
   const description = [textOf(declaration), ...tagsOf(declaration)];
+  if (CLIENT_TYPES.has(symbol.name)) return description;
   if (ts.isTypeAliasDeclaration(declaration)) return [...description, ...renderAlias(symbol, declaration, checker)];
   if (ts.isClassDeclaration(declaration) || ts.isInterfaceDeclaration(declaration))
     return [...description, ...renderMembers(symbol, declaration, checker)];
@@ -259,6 +267,7 @@ function tagsOf(node: ts.Node): string[] {
 }
 
 function headingOf(name: string): string {
+  if (isInputType(name)) return INPUT_TYPES.heading;
   return HEADINGS[name] ?? `\`${name}\``;
 }
 

@@ -14,10 +14,23 @@ export const API_INTRODUCTION = `# API reference
 This page lists every export of the package with its types, defaults and errors. It is generated from the source, so your editor shows the same text.
 
 * **Times** are milliseconds. Options also accept [durations](configuration.md#durations) such as \`'30s'\`.
-* **A type whose name ends in \`Input\`** is the type without that suffix, widened to accept durations and the text of environment variables. \`InputOf<T>\` does the same for any type. \`DurationSetting\` and \`DurationArgument\` stand for a \`Duration\` that the compiler checks.
+* **\`InputOf<T>\`** widens any type as [the \`…Input\` types](#the-input-types) do. \`DurationSetting\` and \`DurationArgument\` stand for a \`Duration\` that the compiler checks.
 * **\`LockBody<T>\`** is the function that runs under a lock: \`(lock: Lock) => T | PromiseLike<T>\`.
 * **Other types without an entry** come from Nest, ioredis or OpenTelemetry, or only help the compiler. For example, \`ArgsOf<Method>\` is the list of arguments of the decorated method.
 * **A member with \`?\`** is optional.`;
+
+/** The types whose names end in `Input` share this entry, because they all differ from their base in the same way. */
+export const INPUT_TYPES = {
+  heading: 'The `…Input` types',
+  text: `Each of these is the type without that suffix, widened to accept durations such as \`'30s'\` and the text of environment variables. Use them for options that you keep in a variable.
+
+\`RedisLockModuleOptionsInput\` and \`RedisLockModuleAsyncOptionsInput\` accept any string as a time. Write \`RedisLockModuleOptionsInput<Duration>\` to have the compiler check the text. A class for \`useClass\` implements \`RedisLockOptionsFactory<RedisLockModuleOptionsInput>\`.
+
+If one literal in the options of the module is wrong, the compiler reports the plain strings beside it too, so fix the literal first.`,
+} as const;
+
+/** Users pass the client of another package for these types, so the page leaves out their members. */
+export const CLIENT_TYPES: ReadonlySet<string> = new Set(['RedisClient', 'NodeRedisClient']);
 
 /** Each export belongs to one section. The page cannot be generated while one is missing. */
 export const API_SECTIONS: readonly ApiSection[] = [
