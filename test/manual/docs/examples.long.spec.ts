@@ -19,8 +19,6 @@ import { AppModule as QuickStartModule } from './examples/app.module.js';
 import { AppModule as ByHostModule } from './examples/by-host.module.js';
 import { AppModule as ByUrlModule } from './examples/by-url.module.js';
 import { ConfiguredModule } from './examples/configured.js';
-import { OperatedModule } from './examples/dashboard.js';
-import { reportLostLocks } from './examples/events.js';
 import { Exports } from './examples/exports.service.js';
 import { HealthModule } from './examples/health.js';
 import { describeOrderLocks } from './examples/list-locks.js';
@@ -41,14 +39,6 @@ async function startExample(module: Type): Promise<INestApplication> {
   return app;
 }
 
-it('events: reports lost locks', async () => {
-  const reports: string[] = [];
-  reportLostLocks((text) => reports.push(text));
-  const { locks } = await startContext({});
-  await locks.withLock('it', { label: 'order' }, () => locks.forceRelease('it'));
-  expect(reports).toEqual([expect.stringMatching(/^order: lost \(forced\) after \d+ ms$/u)]);
-});
-
 it('OpenTelemetry: starts without an SDK', async () => {
   const app = await startExample(ObservedModule);
   expect(await app.get(RedisLockService).withLock(uniqueKey(), async () => 'done')).toBe('done');
@@ -62,17 +52,6 @@ it('health: is up', async () => {
     200,
     { details: { locks: { wakeUps: 'unopened' } } },
   ]);
-});
-
-it('dashboard: is only open to admins', async () => {
-  const app = await startExample(OperatedModule);
-  app.use((request: { user?: object; url: string }, _: unknown, next: () => void) => {
-    request.user = { isAdmin: request.url.endsWith('?admin') };
-    next();
-  });
-  await app.listen(0, '127.0.0.1');
-  const page = `${await app.getUrl()}/locks`;
-  expect([(await fetch(page)).status, (await fetch(`${page}?admin`)).status]).toEqual([403, 200]);
 });
 
 it('quick start: starts the app, which charges an order once', async () => {

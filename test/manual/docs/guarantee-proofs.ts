@@ -13,7 +13,6 @@ const FREE_LOCKS = 'app/service/liveness/free-locks.long.spec.ts';
 const FORMER_MASTER = 'app/service/sentinel/former-master.long.spec.ts';
 const LOSS = 'chaos/faults/loss-notification.long.spec.ts';
 const SEVERAL_KEYS = 'unit/engine/multi-key-acquirer.spec.ts';
-const BACKOFF = 'unit/engine/queue/backoff.spec.ts';
 const SIMULATION: Proof = ['chaos/simulation/simulation.spec.ts', 'every invariant holds in'];
 const JOBS = 'app/jobs/support/describe-jobs.ts';
 const DEPLOYS = 'app/jobs/jobs-through-deploys.spec.ts';
@@ -79,13 +78,6 @@ export const GUARANTEES: readonly Guarantee[] = [
       [FREE_LOCKS, 'goes to the next process within two seconds if the first one is frozen, or killed'],
       [FREE_LOCKS, 'is taken within two seconds by a process whose subscriber connection is half-open'],
       SIMULATION,
-    ],
-  },
-  {
-    line: 'A caller waits for a long time',
-    proofs: [
-      [FREE_LOCKS, 'costs a waiting process one command per second, or ten if the lease is short'],
-      [BACKOFF, 'a polling process sleeps for 20 ms, then twice as long each time'],
     ],
   },
   {

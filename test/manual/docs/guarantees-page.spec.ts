@@ -21,7 +21,9 @@ function titlesOf(file: string): string[] {
 }
 
 describe('docs/guarantees.md', () => {
-  const lines = linesOf(readExample('docs/guarantees.md'));
+  // The last section promises nothing. chaos/simulation/jobs/invariants/limits.ts ties its sentences to the model.
+  const [promises = ''] = readExample('docs/guarantees.md').split('\n## Limits of jobs\n');
+  const lines = linesOf(promises);
 
   it('has one entry in guarantee-proofs.ts for each line', () => {
     const entriesOf = (text: string): number => GUARANTEES.filter(({ line }) => text.startsWith(line)).length;

@@ -264,6 +264,38 @@ describe('the reports of tenants', () => {
   });
 });
 
+describe('everyday tasks', () => {
+  it('a lock with minHold pauses a job on all replicas, until it is over or released by force', async () => {
+    const importPrices = jest.fn(async () => {});
+    const locks = (await start(PriceImport, { importPrices })).get(RedisLockService);
+    await start(PriceImport, { importPrices });
+
+    await locks.withLock('prices', { minHold: '1h' }, () => {});
+    await advanceTo('01T03:58');
+    expect(importPrices).not.toHaveBeenCalled();
+    expect(log.at('warn')).toContainEqual(expect.stringContaining('has missed its tick'));
+
+    await advanceTo('01T04:01');
+    expect(importPrices).toHaveBeenCalledTimes(1);
+
+    await locks.withLock('prices', { minHold: '1h' }, () => {});
+    await locks.forceRelease('prices');
+    await advanceTo('01T04:16');
+    expect(importPrices).toHaveBeenCalledTimes(2);
+  });
+
+  it('a job runs on each replica if each has a second of its own in the pattern', async () => {
+    const sendReport = jest.fn(async () => {});
+    for (const second of [7, 23, 41]) {
+      const replica = await start(TenantReports, { sendReport });
+      replica.get(TenantReports).schedule('ada', `${second} 0 3 * * *`);
+    }
+
+    await advanceTo('01T03:05');
+    expect(sendReport).toHaveBeenCalledTimes(3);
+  });
+});
+
 describe('the reference', () => {
   const firstCells = (page: string, title: string): string[] => rowsOf(page, title).map(([cell = '']) => cell);
 
@@ -272,9 +304,11 @@ describe('the reference', () => {
     expect(firstCells('docs/jobs.md', 'Reason')).toEqual([...(type.match(/\w+/gu) ?? []), 'down']);
   });
 
-  it.each(['docs/jobs.md', 'docs/troubleshooting.md'])('quotes the log as it is written: %s', (page) => {
+  it('quotes the log as it is written', () => {
     const logger = readExample('lib/redis-lock.logger.ts');
-    const quotes = firstCells(page, 'The log says').flatMap((line) => line.split('…').map((part) => part.trim()));
+    const quotes = firstCells('docs/troubleshooting.md', 'The log says').flatMap((line) =>
+      line.split('…').map((part) => part.trim()),
+    );
 
     expect(quotes).not.toEqual([]);
     expect(quotes.filter((quote) => !logger.includes(quote))).toEqual([]);

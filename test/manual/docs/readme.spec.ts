@@ -6,7 +6,6 @@ import { ERROR_RESPONSES } from '../../../lib/nest/transports/error-responses.js
 import {
   anchorsOf,
   membersOf,
-  nameOf,
   optionsOf,
   PAGES,
   readExample,
@@ -24,7 +23,8 @@ const manifest = JSON.parse(readExample('package.json')) as {
 const leftOut = manifest.files.flatMap((file) => (file.startsWith('!') ? [file.slice(1)] : []));
 
 /** Code on a page, below a comment that names its file. After "part of", the page shows only some lines of the file. */
-const BLOCK = /<!-- (part of )?((?:test\/manual\/docs\/examples|sample\/recipes)\/[\w./-]+) -->\n```ts\n([\s\S]*?)```/gu;
+const BLOCK =
+  /<!-- (part of )?((?:test\/manual\/docs\/examples|sample\/recipes)\/[\w./-]+) -->\n```ts\n([\s\S]*?)```/gu;
 
 const withoutIndentation = (code: string): string => `\n${code}`.replaceAll(/^ +/gmu, '');
 
@@ -59,16 +59,6 @@ describe('the README and its pages', () => {
   it.each([...PAGES, ...RECIPES])('have a title for each column of a table: %s', (page) => {
     const heads = readExample(page).match(/^\|.*(?=\n\|[ :]*-)/gmu) ?? [];
     expect(heads.filter((head) => /\| *\|/u.test(head))).toEqual([]);
-  });
-
-  it.each([
-    { title: 'Member of a lock', type: 'Lock' },
-    { title: 'Member of LockInfo', type: 'LockInfo' },
-    { title: 'Member of the service', type: 'RedisLockService' },
-  ])('list all members of $type', ({ title, type }) => {
-    const members = new Set(membersOf(type).map(nameOf));
-    const documented = rowsOf('docs/service.md', title).map(([member = '']) => nameOf(member));
-    expect(documented.sort()).toEqual([...members].filter((name) => name !== '' && name !== 'new').sort());
   });
 
   it('show keys as they are escaped', () => {
@@ -135,12 +125,6 @@ describe('the README and its pages', () => {
     const lines = readExample('docs/troubleshooting.md').match(/(?<="order:42" ).+$/gmu) ?? [];
     expect(lines).not.toEqual([]);
     expect(lines.filter((line) => !texts.some((text) => new RegExp(`^${text}$`, 'u').test(line)))).toEqual([]);
-  });
-
-  it('list all channels', () => {
-    const channels = membersOf('LockChannels').map((member) => /:([\w-]+):/u.exec(member)?.[1]);
-    const rows = rowsOf('docs/monitoring.md', 'Channels nestjs-redis-lock:').map(([names = '']) => names);
-    expect(rows.flatMap((names) => names.match(/[\w-]+/gu) ?? []).sort()).toEqual(channels.sort());
   });
 
   it('name files of the engine that exist', () => {

@@ -12,7 +12,7 @@ import { startContext } from '../../support/nest-context.js';
 import { startPostgres } from '../../support/postgres.js';
 import { uniqueKey } from '../../support/unique-key.js';
 
-// The examples of docs/jobs.md that need an HTTP server or a database. test/manual/docs/jobs-page.spec.ts has the others.
+// The examples of jobs that need an HTTP server or a database. test/manual/docs/jobs-page.spec.ts has the others.
 
 it('the route of the admin responds with a 409 while the job runs on another replica, and runs it otherwise', async () => {
   const exporting = new Checkpoint();
