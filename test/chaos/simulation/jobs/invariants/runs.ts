@@ -1,5 +1,6 @@
 // When a run may begin.
 import type { Run } from '../history.js';
+import { isSameRun } from '../job-servers.js';
 import { describeRun, isOld, type Inquiry } from './inquiry.js';
 
 /** "Runs do not overlap. A job only begins while it holds its lock, and after Redis has recorded its start." */
@@ -23,7 +24,9 @@ export function checkKnowsItself(inquiry: Inquiry, run: Run): void {
   const { told, start } = run;
   if (told === undefined || start === undefined) return;
 
-  const isTrue = told.due === start.run.due && told.attempt === start.run.attempt;
+  // A start whose reply was lost is entered again, and may be another attempt by then.
+  const entered = inquiry.history.writes.findLast((write) => write.at <= run.from && isSameRun(start.run, write.run));
+  const isTrue = told.due === entered?.run?.due && told.attempt === entered.run.attempt;
   if (!isTrue) inquiry.report('knows itself', 'a run is not the one in the record', describeRun(run));
 }
 
