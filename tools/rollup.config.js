@@ -2,6 +2,10 @@
 // entry of package.json, and one for the code that several entries share. Both use the same declarations.
 //
 // With a single CommonJS copy for both, the package would be a quarter smaller, but an import would take twice as long.
+//
+// An app that mixes `import` and `require()` should still load one copy. So `exports` in package.json leads `require()`
+// to the ES modules wherever that works: `module-sync` for Node, `module` for most bundlers, and `production` for ncc,
+// which asks for neither of the two. test/package/app/bundle.mjs checks the bundlers.
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 
