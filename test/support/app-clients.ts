@@ -3,7 +3,7 @@ import { Redis as Redis5 } from 'ioredis5';
 import type { Connection } from 'nestjs-redis-lock';
 import { createClient } from 'redis';
 import { createClient as createClient5 } from 'redis5';
-import { endpointOf } from '../../lib/options/connection-option.js';
+import { endpointOf } from '../../lib/options/connection/connection-option.js';
 import { clientFactoryWith, type ClientFactory } from '../../lib/stores/connection/client-factory.js';
 import type { ServerEndpoint } from '../../lib/stores/connection/endpoint.js';
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { createClient, createCluster, createSentinel } from 'redis';
-import { toNodeRedisEndpoint } from '../../../lib/options/node-redis-option.js';
+import { toNodeRedisEndpoint } from '../../../lib/options/connection/node-redis-option.js';
 import type { ClusterEndpoint } from '../../../lib/stores/connection/endpoint.js';
 
 const NODE = { host: '127.0.0.1', port: 1 };

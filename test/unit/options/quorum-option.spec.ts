@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { endpointOf } from '../../../lib/options/connection-option.js';
+import { endpointOf } from '../../../lib/options/connection/connection-option.js';
 import { refusalOf } from '../../support/refusal.js';
 
 const resolve = (connection: unknown) => endpointOf({ connection: connection as string });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import { Redis, type RedisOptions } from 'ioredis';
-import { endpointOf } from '../../../lib/options/connection-option.js';
+import { endpointOf } from '../../../lib/options/connection/connection-option.js';
 import { refusalOf } from '../../support/refusal.js';
 
 const SECRET = 'hunter2';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { Cluster, Redis } from 'ioredis';
 import { createCluster, createSentinel } from 'redis';
-import { endpointOf } from '../../../lib/options/connection-option.js';
+import { endpointOf } from '../../../lib/options/connection/connection-option.js';
 import { refusalOf } from '../../support/refusal.js';
 
 const NODE = { host: '127.0.0.1', port: 1 };

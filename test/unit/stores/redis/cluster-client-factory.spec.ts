@@ -1,8 +1,8 @@
 import { expect, it } from '@jest/globals';
 import { Cluster, type ClusterOptions, type Redis } from 'ioredis';
 import { createCluster } from 'redis';
-import { toAppCluster, type ClusterClient } from '../../../../lib/options/cluster-option.js';
-import { toNodeRedisEndpoint } from '../../../../lib/options/node-redis-option.js';
+import { toAppCluster, type ClusterClient } from '../../../../lib/options/connection/cluster-option.js';
+import { toNodeRedisEndpoint } from '../../../../lib/options/connection/node-redis-option.js';
 import { ClusterClientFactory } from '../../../../lib/stores/redis/cluster/cluster-client-factory.js';
 import type { ClusterEndpoint } from '../../../../lib/stores/connection/endpoint.js';
 import type { Session } from '../../../../lib/stores/connection/session.js';

@@ -1,16 +1,16 @@
-import { unwrap } from '../engine/util/unwrap.js';
-import type { RedisLockModuleOptions } from '../interfaces/module-options.interface.js';
-import type { RedisClient } from '../interfaces/redis-client.interface.js';
-import { DEFAULT_CONNECTION } from '../redis-lock.constants.js';
-import type { Address } from '../stores/connection/address.js';
-import type { Endpoint, RedisEndpoint, ServerEndpoint, ServerOptions } from '../stores/connection/endpoint.js';
+import { unwrap } from '../../engine/util/unwrap.js';
+import type { RedisLockModuleOptions } from '../../interfaces/module-options.interface.js';
+import type { RedisClient } from '../../interfaces/redis-client.interface.js';
+import { DEFAULT_CONNECTION } from '../../redis-lock.constants.js';
+import type { Address } from '../../stores/connection/address.js';
+import type { Endpoint, RedisEndpoint, ServerEndpoint, ServerOptions } from '../../stores/connection/endpoint.js';
 import { toCluster, toAppCluster, type ClusterClient } from './cluster-option.js';
-import { printValue } from '../errors/print-value.js';
+import { printValue } from '../../errors/print-value.js';
 import { fromIoredis, hasMethods, readOnce } from './app-client-options.js';
 import { toNodeRedisEndpoint } from './node-redis-option.js';
 import { toQuorum } from './quorum-option.js';
 import { readServer } from './redis-address.js';
-import { wrongOption } from './option-rules.js';
+import { wrongOption } from '../option-rules.js';
 import { isSet } from './server-address.js';
 import { checkAppClientTls } from './tls-option.js';
 

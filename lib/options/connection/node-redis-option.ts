@@ -1,10 +1,10 @@
-import type { NodeRedisClient } from '../interfaces/redis-client.interface.js';
-import type { ClusterEndpoint, RedisEndpoint, ServerOptions } from '../stores/connection/endpoint.js';
+import type { NodeRedisClient } from '../../interfaces/redis-client.interface.js';
+import type { ClusterEndpoint, RedisEndpoint, ServerOptions } from '../../stores/connection/endpoint.js';
 import { hasMethods, readOnce } from './app-client-options.js';
-import { wrongOption } from './option-rules.js';
+import { wrongOption } from '../option-rules.js';
 import { checkClusterTls, checkNodeRedisTls } from './tls-option.js';
-import type { Address, AddressMap } from '../stores/connection/address.js';
-import type { CredentialsProvider, Login } from '../stores/connection/credentials.js';
+import type { Address, AddressMap } from '../../stores/connection/address.js';
+import type { CredentialsProvider, Login } from '../../stores/connection/credentials.js';
 import { parseAddress } from './redis-address.js';
 
 const PASS_SENTINELS = 'pass { sentinels: [{ host, port }], name, password } instead, or update redis to version 6';

@@ -1,8 +1,8 @@
 import type { RedisOptions } from 'ioredis';
-import type { RedisClient } from '../interfaces/redis-client.interface.js';
+import type { RedisClient } from '../../interfaces/redis-client.interface.js';
 import { parseTlsFlag } from './ioredis-text.js';
-import { wrongOption } from './option-rules.js';
-import { isEmptyText } from './text-values.js';
+import { wrongOption } from '../option-rules.js';
+import { isEmptyText } from '../text-values.js';
 
 /*
  * The clients ignore TLS options that are misspelled or misplaced, and then send the password unencrypted. These checks

@@ -1,6 +1,6 @@
-import { unwrap } from '../engine/util/unwrap.js';
-import { flag, integer, milliseconds, rule, readOption, withText, type OptionRule } from './option-rules.js';
-import { isEmptyText, parseCount, parseFlag, parseWord } from './text-values.js';
+import { unwrap } from '../../engine/util/unwrap.js';
+import { flag, integer, milliseconds, rule, readOption, withText, type OptionRule } from '../option-rules.js';
+import { isEmptyText, parseCount, parseFlag, parseWord } from '../text-values.js';
 
 /** Names that ioredis accepts in place of TLS options. */
 const TLS_PROFILES = ['RedisCloudFixed', 'RedisCloudFlexible'];

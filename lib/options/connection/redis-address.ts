@@ -1,8 +1,8 @@
 import type { RedisOptions } from 'ioredis';
-import { unwrap } from '../engine/util/unwrap.js';
-import type { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
+import { unwrap } from '../../engine/util/unwrap.js';
+import type { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import { parseTlsFlag, readIoredisText } from './ioredis-text.js';
-import { wrongOption } from './option-rules.js';
+import { wrongOption } from '../option-rules.js';
 import {
   checkedAddress,
   faultOfAddress,
@@ -11,7 +11,7 @@ import {
   assertAddressIsSet,
   tidyHost,
 } from './server-address.js';
-import { IS_IT_SET } from './text-values.js';
+import { IS_IT_SET } from '../text-values.js';
 import { checkTls } from './tls-option.js';
 
 const IS_TLS_BY_SCHEME: Readonly<Record<string, boolean>> = {

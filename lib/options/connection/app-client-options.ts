@@ -1,4 +1,4 @@
-import type { ServerOptions } from '../stores/connection/endpoint.js';
+import type { ServerOptions } from '../../stores/connection/endpoint.js';
 
 /*
  * An app may pass a client of its own as the option `connection`. This package then opens its own connections to the

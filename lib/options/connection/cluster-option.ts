@@ -1,12 +1,12 @@
 import type { ClusterOptions, RedisOptions } from 'ioredis';
-import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
-import type { RedisClient } from '../interfaces/redis-client.interface.js';
-import { printValue } from '../errors/print-value.js';
-import type { ClusterEndpoint } from '../stores/connection/endpoint.js';
+import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import type { RedisClient } from '../../interfaces/redis-client.interface.js';
+import { printValue } from '../../errors/print-value.js';
+import type { ClusterEndpoint } from '../../stores/connection/endpoint.js';
 import { readIoredisText } from './ioredis-text.js';
 import { fromIoredis, readOnce } from './app-client-options.js';
 import { parseAddress, readServer } from './redis-address.js';
-import { wrongOption } from './option-rules.js';
+import { wrongOption } from '../option-rules.js';
 import { checkedAddress } from './server-address.js';
 import { checkTls } from './tls-option.js';
 

@@ -1,6 +1,6 @@
-import type { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
-import type { QuorumEndpoint, RedisEndpoint } from '../stores/connection/endpoint.js';
-import { wrongOption } from './option-rules.js';
+import type { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import type { QuorumEndpoint, RedisEndpoint } from '../../stores/connection/endpoint.js';
+import { wrongOption } from '../option-rules.js';
 
 /** With fewer servers, the loss of one would be the loss of the majority. */
 const MIN_SERVERS = 3;

@@ -1,8 +1,8 @@
 import type { RedisOptions } from 'ioredis';
-import { printValue } from '../errors/print-value.js';
+import { printValue } from '../../errors/print-value.js';
 import { readIoredisText } from './ioredis-text.js';
-import { wrongOption } from './option-rules.js';
-import { IS_IT_SET } from './text-values.js';
+import { wrongOption } from '../option-rules.js';
+import { IS_IT_SET } from '../text-values.js';
 
 /*
  * Validates the parts of a server's address. Most mistakes come from an environment variable that is not set or not
