@@ -84,7 +84,7 @@ export interface Tie {
   readonly isFavourite: boolean;
 }
 
-interface AcquiredOutcome extends MaybeResent {
+export interface AcquiredOutcome extends MaybeResent {
   readonly status: 'acquired';
   readonly fencingToken: number;
   /** How many milliseconds the lease lasts, if that is not the `ttl`. */

@@ -61,9 +61,9 @@ const ENGINE_MUTATIONS = mutations([], {
   },
   'a caller gets a lock whose lease ended before the reply arrived': {
     invariant: 'notified in time',
-    file: 'queue/acquirer.ts',
-    find: 'leaseDeadline(sentAt, waiter.request.options.ttl)',
-    replace: 'leaseDeadline(sentAt, waiter.request.options.ttl) * 2',
+    file: 'queue/attempt.ts',
+    find: 'leaseDeadline(sentAt, lasts ?? waiter.request.options.ttl)',
+    replace: 'leaseDeadline(sentAt, lasts ?? waiter.request.options.ttl) * 2',
   },
   'a caller that aborts stays in the queue': {
     invariant: 'timeout',
