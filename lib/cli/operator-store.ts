@@ -5,6 +5,7 @@ import { StoredRecords, type JobInfo } from '../jobs/core/stored-records.js';
 import { ClusterClientFactory } from '../stores/redis/cluster/cluster-client-factory.js';
 import { clientFactoryFor } from '../stores/connection/client-factory.js';
 import type { RedisEndpoint } from '../stores/connection/endpoint.js';
+import type { MemberStore } from '../stores/quorum/membership.js';
 import { QuorumStore } from '../stores/quorum/quorum-store.js';
 import { RedisStore } from '../stores/redis/redis-store.js';
 import type { Target } from './target.js';
@@ -29,7 +30,7 @@ export class OperatorStore {
       const store: LockStore = new RedisStore({ clients, keyPrefix, commandTimeout: OPERATOR_TIMEOUT_MS, isOfQuorum });
       // A quorum writes a node ID to each server that has none. Only processes that acquire locks need that, and with a
       // mistyped prefix it would leave keys that never expire.
-      Object.defineProperty(store, 'identify' satisfies keyof LockStore, { value: undefined });
+      Object.defineProperty(store, 'identify' satisfies keyof MemberStore, { value: undefined });
       return store;
     };
 

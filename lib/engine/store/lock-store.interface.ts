@@ -4,10 +4,8 @@ import type {
   AcquireOutcome,
   AcquireRequest,
   Grant,
-  IdentifyRequest,
   LeaseChange,
   QueueingRequest,
-  QuorumMember,
   RenewOutcome,
   RenewQuantumOutcome,
   RenewQuantumRequest,
@@ -179,15 +177,6 @@ export interface LockStore {
    * commands may overtake this one.
    */
   forceRelease(key: string, value?: string): Promise<boolean>;
-
-  /**
-   * Reads the node ID of a server of a quorum. A server without one is new or has lost its data, and grants nothing. If
-   * the request has an ID, such a server takes it. Otherwise the result is `null`.
-   *
-   * A server that takes an ID is quarantined for `quarantineMs`, so that the leases that it has forgotten can end. To
-   * know how long that takes, each server remembers the greatest `longestTtl` that it was sent.
-   */
-  identify?(request: IdentifyRequest): Promise<QuorumMember | null>;
 
   /** Starts to connect, if necessary. Does not wait or throw: the other methods report failures. */
   open(): void;
