@@ -87,7 +87,7 @@ export function replaceWithLocked(
   const fill = lockFiller(target, declaredAs);
   const locked = replacementOf(original, (fn, self, args) => {
     const body: MethodBody = (lock) => invoke(fn, self, fill(args, lock), lock);
-    const intercepted = InterceptedCall.match(method, args);
+    const intercepted = InterceptedCall.claim(method, args);
     return intercepted === undefined ? callPlain({ method, self, args, body }) : intercepted.run(args, body);
   });
   addLockedMethod(target, locked, method);

@@ -1,76 +1,91 @@
+/**
+ * `@WithLock()` on a handler has two halves: the interceptor, which manages the lock, and the replaced method, which
+ * Nest calls later. Nest passes nothing from one to the other, and other code may run in between:
+ *
+ *     WithLockInterceptor → other interceptors → pipes → other decorators → the replaced method
+ *
+ * So the interceptor creates an `InterceptedCall`, which expects one call of the method, and the method has to find
+ * that object. Any other call of the method is a plain call and acquires a lock of its own, even if the handler itself
+ * makes it.
+ *
+ * The method normally finds the object in its async context. But code in between may call the handler from a queue,
+ * where the async context is that of another request. The object then travels with what that code does pass on:
+ *
+ * | Code in between | It passes on          | The object is stored by | The async context is restored by |
+ * |-----------------|-----------------------|-------------------------|----------------------------------|
+ * | an interceptor  | Nest's execution      | `joinExecution()`       | `expectAgain()`                  |
+ * | a decorator     | the list of arguments | a carrier argument      | `claim()`                        |
+ */
 import type { ExecutionContext } from '@nestjs/common';
 import { findMarker, runAgain, type ScopeMarker, type Scope } from '../../engine/scope/async-scope.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import type { LockedMethod, MethodBody } from '../locked-method.js';
 
+/** The calls of one request: one for each `@WithLock()` on the handler, the topmost first. */
+type Calls = readonly InterceptedCall[];
+
 /**
- * The property under which an execution keeps its intercepted calls: one for each `@WithLock()`, the topmost first.
+ * The property under which an execution keeps its calls.
  *
  * Performance: a WeakMap with an entry for each request would lengthen every garbage collection.
  */
 const CALLS = Symbol('nestjs-redis-lock:calls');
 
 /** Nest's context of a call. All interceptors of the call share it. */
-export type Execution = ExecutionContext & { [CALLS]?: readonly InterceptedCall[] };
+export type Execution = ExecutionContext & { [CALLS]?: Calls };
 
-/**
- * A decorator between `@WithLock()` and its caller may call the method in any async context. An extra argument, the
- * carrier, then takes the calls through that decorator. The carrier is empty, because the decorator may serialise it.
- */
-const callsByCarrier = new WeakMap<object, readonly InterceptedCall[]>();
+/** A carrier is an extra last argument. It is an empty object, because a decorator may serialise the arguments. */
+const callsByCarrier = new WeakMap<object, Calls>();
 
-function carrierFor(calls: readonly InterceptedCall[]): object {
+function carrierFor(calls: Calls): object {
   const carrier = {};
   callsByCarrier.set(carrier, calls);
   return carrier;
 }
 
-/**
- * Connects the two halves of `@WithLock()` on a handler: the interceptor, which manages the lock, and the replaced
- * method, which Nest calls later.
- *
- * The interceptor creates this object, and expects one call of the method. The method finds the object through its
- * async context, or through a carrier argument. Any other call of the method is a plain call and acquires a lock of its
- * own, even if the handler itself makes it.
- */
+/** Removes the carrier from `args`, and returns its calls. Returns `undefined` if there is no carrier. */
+function takeCarrier(args: unknown[]): Calls | undefined {
+  const calls = callsByCarrier.get(args.at(-1) as object);
+  if (calls !== undefined) args.pop();
+  return calls;
+}
+
+/** The part of a `HandlerCall` by which its method finds it. */
 export abstract class InterceptedCall implements ScopeMarker {
   scope: Scope | undefined;
   lock: Lock | undefined;
   /** Whether the next call of the method belongs to this object. A retry by an interceptor sets it again. */
   #isExpected = true;
   /** The calls of the `@WithLock()` decorators above, followed by this one. */
-  #calls: readonly InterceptedCall[] = [];
+  #calls: Calls = [];
 
   constructor(readonly method: LockedMethod) {}
 
-  /** Finds the intercepted call that expects this call of `method`. Removes the carrier from `args`, if any. */
-  static match(method: LockedMethod, args: unknown[]): Pick<InterceptedCall, 'run'> | undefined {
-    const calls = callsByCarrier.get(args.at(-1) as object);
-    if (calls === undefined) return InterceptedCall.#find([method]);
+  /** Whether the outcome of the request is decided. The method must not begin after that. */
+  protected abstract get hasResponded(): boolean;
 
-    args.pop();
-    const call = calls.find((each) => each.method === method);
-    // The decorator in between may run in the async context of another request.
-    return call && { run: (...given) => runAgain(calls.at(-1) ?? call, () => call.run(...given)) };
+  /** Runs the method, and passes the lock to `body`. */
+  abstract run(args: unknown[], body: MethodBody): unknown;
+
+  get isOver(): boolean {
+    return this.hasResponded && !this.#isExpected;
   }
 
-  /** Returns the arguments of a handler with a carrier added, if a call of one of `methods` is expected. */
-  static attachTo(args: unknown[], methods: readonly LockedMethod[]): unknown[] {
-    const call = InterceptedCall.#find(methods);
-    return call === undefined ? args : [...args, carrierFor(call.#calls)];
-  }
-
-  static #find(methods: readonly LockedMethod[]): InterceptedCall | undefined {
-    return findMarker(
-      (marker): marker is InterceptedCall =>
-        marker instanceof InterceptedCall && methods.includes(marker.method) && marker.#isExpected,
-    );
-  }
+  // 1. In the interceptor
 
   /** Whether another `WithLockInterceptor` already handles the lock of `method` in this execution. */
   static covers(execution: Execution, method: LockedMethod): boolean {
     return (execution[CALLS] ?? []).some((call) => call.method === method && !call.hasResponded);
   }
+
+  /** Makes this the innermost call of the execution. */
+  protected joinExecution(execution: Execution): void {
+    const outer = (execution[CALLS] ?? []).filter(({ hasResponded }) => !hasResponded);
+    this.#calls = [...outer, this];
+    execution[CALLS] = this.#calls;
+  }
+
+  // 2. After other interceptors
 
   /** Expects the execution's calls once more, and runs `body`, which calls the handler, in their async context. */
   static expectAgain<T>(execution: Execution, body: () => T): T {
@@ -83,31 +98,44 @@ export abstract class InterceptedCall implements ScopeMarker {
     return isInContext ? body() : runAgain(innermost, body);
   }
 
-  get isOver(): boolean {
-    return this.hasResponded && !this.#isExpected;
+  // 3. Before other decorators
+
+  /** For decorators above the topmost `@WithLock()`. Adds a carrier if a call of one of `methods` is expected. */
+  static withCarrier(args: unknown[], methods: readonly LockedMethod[]): unknown[] {
+    const call = InterceptedCall.#expectedInContext(methods);
+    return call === undefined ? args : [...args, carrierFor(call.#calls)];
   }
 
-  /** Whether the outcome of the request is decided. The method must not begin after that. */
-  protected abstract get hasResponded(): boolean;
+  /** For decorators between two `@WithLock()`. Adds a carrier to `args` unless this is the lowest one. */
+  protected passCarrierDown(args: unknown[], execution: Execution): void {
+    const calls = execution[CALLS] ?? [this];
+    if (calls.at(-1) !== this) args.push(carrierFor(calls));
+  }
 
-  /** Runs the method, and passes the lock to `body`. */
-  abstract run(args: unknown[], body: MethodBody): unknown;
+  // 4. In the replaced method
+
+  /** Finds the object that expects this call of `method`; `undefined` for a plain call. Removes any carrier. */
+  static claim(method: LockedMethod, args: unknown[]): Pick<InterceptedCall, 'run'> | undefined {
+    const carried = takeCarrier(args);
+    if (carried === undefined) return InterceptedCall.#expectedInContext([method]);
+
+    const call = carried.find((each) => each.method === method);
+    if (call === undefined) return undefined;
+
+    // The async context of the innermost call includes those of the others.
+    const innermost = carried.at(-1) ?? call;
+    return { run: (...given) => runAgain(innermost, () => call.run(...given)) };
+  }
 
   /** The expected call has arrived. Further calls of the method are plain calls. */
   protected markArrived(): void {
     this.#isExpected = false;
   }
 
-  /** Makes this the innermost call of the execution. */
-  protected join(execution: Execution): void {
-    const outer = (execution[CALLS] ?? []).filter(({ hasResponded }) => !hasResponded);
-    this.#calls = [...outer, this];
-    execution[CALLS] = this.#calls;
-  }
-
-  /** Adds a carrier to `args` if another `@WithLock()` is below, because there may be a decorator in between. */
-  protected forward(args: unknown[], execution: Execution | undefined): void {
-    const calls = execution?.[CALLS] ?? [this];
-    if (calls.at(-1) !== this) args.push(carrierFor(calls));
+  static #expectedInContext(methods: readonly LockedMethod[]): InterceptedCall | undefined {
+    return findMarker(
+      (marker): marker is InterceptedCall =>
+        marker instanceof InterceptedCall && methods.includes(marker.method) && marker.#isExpected,
+    );
   }
 }
