@@ -41,7 +41,7 @@ export class JobListCache extends ListCache<FoundJobs> {
   protected async find(): Promise<FoundJobs> {
     // Jobs go on ticking during a long scan. Compared with the time at its end, a record read early would look overdue.
     const now = Date.now();
-    const found = await this.locks.jobs.records.list(MAX_JOBS + 1);
+    const found = await this.locks.internals.jobs.records.list(MAX_JOBS + 1);
 
     const rows = found.slice(0, MAX_JOBS).map(({ name, nextTick, lastRun }) => ({
       name,

@@ -3,6 +3,7 @@ import type { ModulesContainer } from '@nestjs/core';
 import { WaitGroup } from '../engine/util/wait-group.js';
 import { RedisLockService } from '../redis-lock.service.js';
 import { getRedisLockToken } from '../redis-lock.tokens.js';
+import type { ServiceInternals } from '../service-internals.js';
 import { exportedInstanceOf, providersOf } from './discovery.js';
 import { finishWithServers, isServing } from './http-server-hooks.js';
 import { StartupWatch } from './startup-watch.js';
@@ -104,7 +105,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
    * that those holders use.
    */
   async beforeApplicationShutdown(): Promise<void> {
-    if (!isServing(this.modules)) await this.#forEachService((service) => service.shutdown.drainCurrentHolders());
+    if (!isServing(this.modules)) await this.#forEachService(({ shutdown }) => shutdown.drainCurrentHolders());
   }
 
   /**
@@ -112,8 +113,8 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
    * are drained: a holder of one service may need a lock of another.
    */
   async onApplicationShutdown(): Promise<void> {
-    await this.#forEachService((service) => service.shutdown.drainAllHolders());
-    await this.#forEachService((service) => service.shutdown.close());
+    await this.#forEachService(({ shutdown }) => shutdown.drainAllHolders());
+    await this.#forEachService(({ shutdown }) => shutdown.close());
     if (this.#state === 'open') this.#state = 'closed';
   }
 
@@ -122,8 +123,8 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
     if (this.#isShuttingDown) return;
 
     this.#isShuttingDown = true;
-    void this.#forEachService((service) => service.shutdown.startDraining());
-    finishWithServers(this.modules, () => this.#forEachService((service) => service.shutdown.drainCurrentHolders()));
+    void this.#forEachService(({ shutdown }) => shutdown.startDraining());
+    finishWithServers(this.modules, () => this.#forEachService(({ shutdown }) => shutdown.drainCurrentHolders()));
   }
 
   /**
@@ -131,7 +132,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
    * finish before other providers close their databases.
    */
   #finishCalls(): Promise<unknown> {
-    return (this.#callsFinished ??= this.#forEachService((service) => service.shutdown.drainWork(this.calls.wait())));
+    return (this.#callsFinished ??= this.#forEachService(({ shutdown }) => shutdown.drainWork(this.calls.wait())));
   }
 
   /**
@@ -171,9 +172,10 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
     if (core.distance === 0) core.distance = -1;
   }
 
-  async #forEachService(work: (service: RedisLockService) => unknown): Promise<void> {
+  async #forEachService(work: (service: ServiceInternals) => unknown): Promise<void> {
     const instances = providersOf(this.modules).map(({ instance }): unknown => instance);
-    await Promise.all(instances.filter((instance) => instance instanceof RedisLockService).map(work));
+    const services = instances.filter((instance) => instance instanceof RedisLockService);
+    await Promise.all(services.map(({ internals }) => work(internals)));
   }
 }
 

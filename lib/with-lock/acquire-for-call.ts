@@ -4,7 +4,6 @@ import { LockClosedError } from '../errors/lock-closed.error.js';
 import { LockKeyError } from '../errors/lock-key.error.js';
 import { LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
 import { withCallContext, RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
-import type { EventPublisher } from '../events/event-publisher.js';
 import type { LockSkippedMessage } from '../interfaces/lock-events.interface.js';
 import type { LockOptions } from '../interfaces/lock-options.interface.js';
 import type { Lock } from '../interfaces/lock.interface.js';
@@ -13,21 +12,25 @@ import { freezeChecked, LOCK_OPTION_RULES } from '../options/lock-options.js';
 import { checkOptions } from '../options/option-rules.js';
 import { MAX_METADATA_LENGTH } from '../redis-lock.constants.js';
 import { lockLog } from '../redis-lock.logger.js';
+import type { ServiceInternals } from '../service-internals.js';
 import { withRequest } from './key/key-context.js';
 import type { LockedMethod } from './locked-method.js';
 import { warnOfProxy } from './proxy-address.js';
 import { ignoreFailure, isThenable } from '../nest/thenable.js';
 
-/** The lock service as `@WithLock()` uses it, including internal members. An app's tests may pass a mock instead. */
+/** The lock service as `@WithLock()` uses it. An app's tests may pass a mock, which may lack any member. */
 export interface DecoratorLockService {
-  /** Exactly `true` if methods run without their locks. In some mocks, every property is truthy. */
-  readonly isPassThrough: unknown;
-  /** `cancellation` stops the wait, as `options.signal` does. A mock may lack this method. */
+  /**
+   * The public method, so that a spy on it sees the calls of the decorator. `cancellation` stops the wait, as
+   * `options.signal` does.
+   */
   acquire?(key: string | readonly string[], options: LockOptions, cancellation?: CancellationToken): Promise<Lock>;
-  /** A mock may lack it. */
-  readonly publisher?: Pick<EventPublisher, 'publish'>;
-  /** The lock that a method gets with `isPassThrough`. */
-  passThroughLock(target: string): Lock;
+  readonly internals?: {
+    /** Exactly `true` if methods run without their locks. In some mocks, every property is truthy. */
+    readonly isPassThrough: unknown;
+    readonly engine: ServiceInternals['engine'];
+    readonly events?: ServiceInternals['events'];
+  };
 }
 
 /**
@@ -53,7 +56,9 @@ export function acquireForCall(
 ): Promise<CallDecision> {
   // Performance: this function is not async, which would add a promise to every call.
   try {
-    if (service.isPassThrough === true) return Promise.resolve({ lock: service.passThroughLock(method.target) });
+    const { internals } = service;
+    if (internals?.isPassThrough === true)
+      return Promise.resolve({ lock: internals.engine.passThroughLock(method.target) });
 
     const key = keyOf(method, context);
     const acquired = service.acquire?.(key, optionsOf(method, context), cancellation);
@@ -176,12 +181,12 @@ function applyOnBackendError(call: FailedCall, error: LockBackendError): CallDec
 
 export function runUnprotected(call: FailedCall, error: LockBackendError): CallDecision {
   lockLog.unprotected(call.method.target, error);
-  call.service.publisher?.publish('unprotected', { ...eventFieldsOf(call), error });
+  call.service.internals?.events?.publish('unprotected', { ...eventFieldsOf(call), error });
   return { lock: undefined };
 }
 
 export function skipCall(call: FailedCall, reason: LockSkippedMessage['reason']): CallDecision {
-  call.service.publisher?.publish('skipped', { ...eventFieldsOf(call), reason });
+  call.service.internals?.events?.publish('skipped', { ...eventFieldsOf(call), reason });
   return { fallback: undefined };
 }
 

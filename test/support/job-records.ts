@@ -9,7 +9,7 @@ export async function leaveJobRecord(
   const due = Date.now() - 3_600_000;
   const usual = { due, startedAt: due, endedAt: due + 1_500, attempt: 1, owner: 'worker-1:7:abc#1' };
 
-  await locks.jobs.records.tryReplace(name, {
+  await locks.internals.jobs.records.tryReplace(name, {
     version: 1,
     tick: due,
     next,

@@ -59,14 +59,20 @@ export class DecoratedJob {
     const { minHold = source?.minHold } = this.options;
     const { target, release } = this.method.lockOptions;
 
-    return service.jobs.define(this.name, { ...this.options, minHold, metadata, target, release } as CheckedJobOptions);
+    return service.internals.jobs.define(this.name, {
+      ...this.options,
+      minHold,
+      metadata,
+      target,
+      release,
+    } as CheckedJobOptions);
   }
 
   async call(call: PlainCall): Promise<unknown> {
     const { method, args } = call;
     const service = serviceOf(call);
-    // The service may be a mock, which `callLocked()` explains.
-    if (!(service.jobs instanceof AppJobs)) return callLocked(call);
+    // `callLocked()` has the error that explains a mock.
+    if (!hasJobs(service)) return callLocked(call);
 
     // 1. Find out what the call is for. The tick is taken at once, because the fake timers of a test may fire the next
     //    one before any promise settles. But a job can also fire before the scheduler has registered it, so the search
@@ -77,9 +83,9 @@ export class DecoratedJob {
     tick ??= this.#takeTick(service, own);
     const hand = own?.hand;
 
-    const { runner } = service.jobs;
+    const { runner } = service.internals.jobs;
     const facts = this.#factsOf(tick, hand);
-    if (service.isPassThrough) return runner.runUnrecorded(facts, undefined, () => callLocked(call));
+    if (service.internals.isPassThrough) return runner.runUnrecorded(facts, undefined, () => callLocked(call));
 
     // 2. Let the runner decide.
     this.#assertScheduled(service);
@@ -106,12 +112,13 @@ export class DecoratedJob {
 
   /** Calls the original method with its run. A request to a route has none yet, because it only takes the lock. */
   readonly invoke: Invoke = (fn, self, args, lock) => {
-    const { jobs } = serviceOf({ method: this.method, self });
+    const service = serviceOf({ method: this.method, self });
     const withRun = (run?: RunningJob): unknown => Reflect.apply(fn, self, this.#fillRun(args, run));
-    if (!(jobs instanceof AppJobs)) return withRun();
+    if (!hasJobs(service)) return withRun();
 
-    const run = jobs.runner.currentRun;
-    return run?.name === this.name ? withRun(run) : jobs.runner.runUnrecorded(this.#factsOf(), lock, withRun);
+    const { runner } = service.internals.jobs;
+    const run = runner.currentRun;
+    return run?.name === this.name ? withRun(run) : runner.runUnrecorded(this.#factsOf(), lock, withRun);
   };
 
   /** For a run that the record does not know. */
@@ -123,7 +130,7 @@ export class DecoratedJob {
   #takeTick(service: RedisLockService, own: ModuleCall | undefined): Tick | undefined {
     if (own !== undefined) return own.takeTick();
 
-    const caller = service.jobs.runner.isHeldByCaller(this.name) ? 'holds the lock' : 'holds nothing';
+    const caller = service.internals.jobs.runner.isHeldByCaller(this.name) ? 'holds the lock' : 'holds nothing';
     for (const source of this.sourcesIn(service).values()) {
       const tick = source.takeTick(caller);
       if (tick !== undefined) return tick;
@@ -187,4 +194,9 @@ export function noSchedule(target: string, name: string): RedisLockOptionsError 
     `For another scheduler, call locks.runOnce('${name}', { due }, fn). ` +
     'A queue such as BullMQ gives each job to one worker already.';
   return new RedisLockOptionsError({ option: '@OnOneReplica()', message });
+}
+
+/** A mock cannot run jobs, and neither can the service of another copy of the package. */
+function hasJobs(service: Partial<RedisLockService>): boolean {
+  return service.internals?.jobs instanceof AppJobs;
 }

@@ -38,12 +38,12 @@ export function startJobs(app: AppLifecycle): void {
   }
 
   const jobs = [...scheduledJobsOf(app)];
-  warnOfSharedNames(jobs.filter(({ isOverridden, service }) => !isOverridden && !service.isPassThrough));
+  warnOfSharedNames(jobs.filter(({ isOverridden, service }) => !isOverridden && !service.internals.isPassThrough));
 
   const registries = registriesOf(app);
   for (const scheduled of jobs) {
     const { job, service } = scheduled;
-    service.jobs.register(job.name, { runByHand: (hand) => callMethod(scheduled, { hand }) });
+    service.internals.jobs.register(job.name, { runByHand: (hand) => callMethod(scheduled, { hand }) });
 
     const sources = job.sourcesIn(service);
     // Subclasses that inherit a method share its schedule.
@@ -133,12 +133,12 @@ function attach(scheduled: ScheduledJob, source: TickSource): void {
   const { job, service, method, schedule, isOverridden } = scheduled;
 
   if (!source.tryAttach()) {
-    if (!service.isPassThrough) lockLog.jobNotScheduled(method.target, schedule.decorator);
+    if (!service.internals.isPassThrough) lockLog.jobNotScheduled(method.target, schedule.decorator);
     // An app may still add a cron job with the name of this one. Without a timer, each call is a call by hand.
     if (schedule.decorator !== '@Cron()') job.sourcesIn(service).delete(schedule.options);
     return;
   }
-  if (isOverridden || service.isPassThrough) return;
+  if (isOverridden || service.internals.isPassThrough) return;
 
   const begin = (): void => {
     catchUp(scheduled, source).catch((error: unknown) => lockLog.jobFailed(job.name, error));
@@ -151,7 +151,7 @@ function attach(scheduled: ScheduledJob, source: TickSource): void {
 async function catchUp(scheduled: ScheduledJob, source: TickSource): Promise<void> {
   const { job, service } = scheduled;
 
-  const tick = await service.jobs.findOwedTick(job.jobIn(service), () => source.activeSchedule());
+  const tick = await service.internals.jobs.findOwedTick(job.jobIn(service), () => source.activeSchedule());
   if (tick !== undefined) await callMethod(scheduled, { tick });
 }
 

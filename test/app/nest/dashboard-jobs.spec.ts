@@ -51,7 +51,7 @@ describe('the jobs on the dashboard', () => {
       return finish.promise;
     });
     await started.promise;
-    await eventually(async () => (await locks.jobs.records.describe('yearly'))?.nextTick);
+    await eventually(async () => (await locks.internals.jobs.records.describe('yearly'))?.nextTick);
 
     const { jobs } = await look();
     const replica = { host: hostname(), pid: process.pid };

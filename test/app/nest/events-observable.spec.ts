@@ -114,7 +114,9 @@ describe('events$', () => {
   it('makes the engine monitor only while it has subscribers', async () => {
     const { locks } = await startContext({});
     const other = await startContext({});
-    const spies = (['acquiring', 'held', 'released'] as const).map((method) => jest.spyOn(locks.publisher, method));
+    const spies = (['acquiring', 'held', 'released'] as const).map((method) =>
+      jest.spyOn(locks.internals.events, method),
+    );
     const reportsOfOneLock = async (): Promise<number[]> => {
       for (const spy of spies) spy.mockClear();
       await locks.withLock('a', () => undefined);

@@ -120,7 +120,7 @@ describe('a mock in place of the service', () => {
   it.each([
     ['without acquire()', {}],
     // As a mocker makes it.
-    ['whose members are all functions', { isPassThrough: jest.fn(), passThroughLock: jest.fn(), acquire: jest.fn() }],
+    ['whose members are all functions', { internals: { isPassThrough: jest.fn() }, acquire: jest.fn() }],
     ['that returns no lock', { acquire: () => Promise.resolve({ release: jest.fn(), signal: jest.fn() }) }],
   ])('one %s causes an error in plain calls and requests, and the method does not run', async (_, mock) => {
     const app = await start(mock);

@@ -72,7 +72,7 @@ describe('mutual exclusion', () => {
     // Opens the inbox of the second process.
     await eventually(async () => {
       await Promise.all([turns(one, 5), turns(two, 5)]);
-      return two.locks.health.wakeUps === 'open';
+      return two.locks.internals.engine.health.wakeUps === 'open';
     });
     await resetCommandCounts(server.url);
     await Promise.all([turns(one, 100), turns(two, 100)]);

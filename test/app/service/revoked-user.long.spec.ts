@@ -49,9 +49,9 @@ it('on a Cluster, messages arrive as soon as the user may subscribe', async () =
   const { locks, log } = await startContext({ lock: { connection, keyPrefix: 'lock:' } });
   const lock = await locks.acquire('it');
   await eventually(() => log.at('warn').some((line) => line.includes('refuses SUBSCRIBE')));
-  expect(locks.health.wakeUps).toBe('refused');
+  expect(locks.internals.engine.health.wakeUps).toBe('refused');
   await grant(server, LEAST_ACL.cluster);
-  await eventually(() => locks.health.wakeUps === 'open', TIMEOUT_MS);
+  await eventually(() => locks.internals.engine.health.wakeUps === 'open', TIMEOUT_MS);
   await lock.release();
 });
 

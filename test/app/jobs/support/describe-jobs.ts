@@ -316,7 +316,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
           options,
         });
         const { app, locks } = await fleet.add();
-        await eventually(async () => (await locks.jobs.records.list(1)).length === 1);
+        await eventually(async () => (await locks.internals.jobs.records.list(1)).length === 1);
         await app.close();
 
         // On a busy machine, the replica may not be gone in time.
@@ -340,7 +340,7 @@ export function describeJobs(store: string, newModules: () => LockModules): void
     it('the tick is reported once without catchUp', async () => {
       const { fleet, due } = await missTick({ minHold: 1_000 });
       const [{ locks }] = await Promise.all([fleet.add(), fleet.add()]);
-      await eventually(async () => (await locks.jobs.records.list(1))[0]?.nextTick === due + 24 * HOUR);
+      await eventually(async () => (await locks.internals.jobs.records.list(1))[0]?.nextTick === due + 24 * HOUR);
 
       // A call by hand has to get the lock after both replicas have looked at the record.
       await (await fleet.add()).call();

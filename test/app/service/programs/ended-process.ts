@@ -39,7 +39,7 @@ async function end(): Promise<void> {
   await eventually(async () => (await other.inspect('plain 0'))?.waitingProcesses === 1);
   if (END.includes('no command')) {
     // An app renews its locks when its inbox is open.
-    await eventually(() => apps.every(({ health }) => health.wakeUps === 'open'));
+    await eventually(() => apps.every(({ internals }) => internals.engine.health.wakeUps === 'open'));
     await Promise.all(apps.map((each) => each.inspect('plain 0')));
     // Node ends an encrypted write in the next turn of the event loop, even if the reply was faster.
     setImmediate(() => process.exit(0));

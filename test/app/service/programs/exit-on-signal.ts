@@ -16,7 +16,7 @@ const acquiring = Array.from({ length: Number(LOCKS) }, (_, index) => locks.acqu
 const held: Lock[] = await Promise.all(acquiring);
 
 // Over TLS, no command may be in flight at the exit. An app opens its inbox once it holds a lock, and then renews all.
-await locks.withLock('warm-up', () => eventually(() => locks.health.wakeUps === 'open'));
+await locks.withLock('warm-up', () => eventually(() => locks.internals.engine.health.wakeUps === 'open'));
 await Promise.all(held.map(({ key }) => locks.inspect(key)));
 
 process.on('SIGUSR2', () => process.exit(0));

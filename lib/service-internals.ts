@@ -27,6 +27,22 @@ export interface RedisLockServiceInit {
   readonly onLead?: (key: string) => (() => void) | undefined;
 }
 
+/**
+ * @internal What the rest of the package uses of a lock service, beside its public methods.
+ *
+ * An app may inject a mock as the service, which has no internals or makes up every property. Code that may meet one
+ * has to check what it reads.
+ */
+export interface ServiceInternals extends RedisLockServiceInit {
+  readonly isPassThrough: boolean;
+  readonly shutdown: ServiceShutdown;
+}
+
+/** @internal */
+export function createInternals(init: RedisLockServiceInit): ServiceInternals {
+  return { ...init, isPassThrough: init.isPassThrough ?? false, shutdown: new ServiceShutdown(init) };
+}
+
 /** The references are weak, because some apps are dropped without being closed. */
 const openEngines = new Set<WeakRef<LockEngine>>();
 
@@ -44,7 +60,7 @@ function onExit(): void {
  * @internal Shuts down all parts of one lock service: its leaders, jobs, engine, store and events. `Shutdown` describes
  * the steps. Their order matters, so `AppLifecycle` calls them, and they are not lifecycle hooks of Nest.
  */
-export class ServiceShutdown {
+class ServiceShutdown {
   readonly #parts: RedisLockServiceInit;
   readonly #engineRef: WeakRef<LockEngine>;
   #currentHoldersDrained: Promise<void> | undefined;
