@@ -1,20 +1,19 @@
 import { expect } from '@jest/globals';
-import { watchDelay, type Delay } from './delay.js';
+import { TooSlow, watchDelay, type Delay } from './delay.js';
 import { reportRetry } from './report-retry.js';
 
 const ATTEMPTS = 3;
 const SLOWER = 4;
 
-/** A failure that no delay explains. */
-class Violation extends Error {}
-
 /**
  * Runs a test that can fail on a slow machine, because its leases end before they are renewed. `attempt` multiplies its
  * times by `scale`, which is 1 at first.
  *
- * A failure counts if the machine was fast enough: no step of `Delay` lost more than `bearable` milliseconds times the
- * scale. Otherwise the failure is printed, and the next attempt has four times as long. The failure of the third attempt
- * always counts, and so does a failure of `always()`.
+ * Only two kinds of failure are retried: a check inside `ifFastEnough()`, and a timeout of `eventually()`. Even these
+ * count if no step of `Delay` lost more than `bearable` milliseconds times the scale, and in the third attempt. Otherwise
+ * the failure is printed and counted, and the next attempt has four times as long.
+ *
+ * Any other failure ends the test at once. Put checks of safety first, so that they also judge a slow attempt.
  *
  * @param urls - all servers that the test waits for
  */
@@ -29,7 +28,7 @@ export async function atAnySpeed(
       return await attempt(scale, delay);
     } catch (error) {
       const { longest } = delay;
-      const isExcused = longest > bearable * scale && !(error instanceof Violation);
+      const isExcused = error instanceof TooSlow && longest > bearable * scale;
       if (turn === ATTEMPTS || !isExcused) throw error;
 
       const cause = `the machine lost ${Math.round(longest)} ms in attempt ${turn} of ${ATTEMPTS}`;
@@ -40,11 +39,11 @@ export async function atAnySpeed(
   }
 }
 
-/** Runs checks that have to pass however slow the machine is, such as "one holder". `atAnySpeed()` never retries them. */
-export function always(check: () => void): void {
+/** Runs checks that a slow machine may fail, such as "the lease was kept". Never put a check of safety in here. */
+export function ifFastEnough(check: () => void): void {
   try {
     check();
   } catch (cause) {
-    throw new Violation(`No delay explains this failure. ${String(cause)}`, { cause });
+    throw new TooSlow(String(cause), { cause });
   }
 }

@@ -6,6 +6,9 @@ const STEP_MS = 10;
 /** The longest step on an idle machine. */
 const USUAL_MS = 13;
 
+/** A failure that a slow machine can cause. `atAnySpeed()` retries no other. */
+export class TooSlow extends Error {}
+
 /**
  * Measures how much time a test loses because the machine or a server is slow. It runs short steps, one after the
  * other: a timer, and a PING to each server. If a step takes longer than usual, the code that runs beside it

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { watchDelay } from './delay.js';
+import { TooSlow, watchDelay } from './delay.js';
 
 /** Shorter than the default `ttl`, so a lock that is left behind is found. */
 const LIMIT_MS = 20_000;
@@ -26,5 +26,5 @@ export async function eventually<T>(check: () => T | Promise<T>, timeoutMs = LIM
   } finally {
     delay.stop();
   }
-  throw new Error(`Not within ${timeoutMs} ms: ${check.toString()}`, { cause });
+  throw new TooSlow(`Not within ${timeoutMs} ms: ${check.toString()}`, { cause });
 }

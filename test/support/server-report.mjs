@@ -1,5 +1,5 @@
-// A reporter of jest. Prints what is still running if nothing else has been printed for a while, and which servers a run
-// used.
+// A reporter of jest. Prints what is still running if nothing else has been printed for a while, which servers a run
+// used, and which tests it retried.
 import { existsSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { versionOf } from '../../tools/servers/version.mjs';
@@ -24,8 +24,7 @@ export default class ServerReport {
 
   onRunComplete(_contexts, { numPassedTests, numFailedTests, numTotalTestSuites }) {
     clearInterval(this.#timer);
-    const file = process.env.TEST_SERVER_STARTS ?? '';
-    const starts = existsSync(file) ? readFileSync(file, 'utf8').trim().split('\n') : [];
+    const starts = linesOf(process.env.TEST_SERVER_STARTS);
     for (const binary of new Set(starts)) {
       const { name, version } = versionOf(binary);
       const count = starts.filter((each) => each === binary).length;
@@ -33,5 +32,13 @@ export default class ServerReport {
         `\n${name} ${version} (${binary}): started ${count} times, ${numTotalTestSuites} suites, ${numPassedTests} tests passed, ${numFailedTests} failed.\n`,
       );
     }
+
+    // .ci/run adds up these counts.
+    const retries = linesOf(process.env.TEST_RETRIES);
+    process.stdout.write(`Retries: ${retries.length}\n${retries.map((test) => `  ${test}\n`).join('')}`);
   }
+}
+
+function linesOf(file = '') {
+  return existsSync(file) ? readFileSync(file, 'utf8').trim().split('\n') : [];
 }

@@ -1,5 +1,5 @@
 import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { always, atAnySpeed } from '../../support/at-any-speed.js';
+import { atAnySpeed, ifFastEnough } from '../../support/at-any-speed.js';
 import { eventually } from '../../support/eventually.js';
 import { compileOnce } from '../../support/run-compiled.js';
 import {
@@ -103,13 +103,15 @@ describe('a run that is cut off', () => {
       await eventually(() => fleet.warningsAbout('reported').length > 0);
       await fleet.settle();
 
-      expect(attemptsOf(fleet, 'began', 'repeated')).toEqual([1, 2].map((attempt) => ({ due, attempt })));
-      expect(attemptsOf(fleet, 'finished', 'repeated')).toEqual([{ due, attempt: 2 }]);
       expect(fleet.ticksOf('reported')).toEqual([due]);
-      for (const job of ['repeated', 'reported']) {
-        expect(fleet.lines('interrupted', job)).toMatchObject([{ due }]);
-        expect(fleet.warningsAbout(job).filter((text) => text.includes('interrupted'))).toHaveLength(1);
-      }
+      ifFastEnough(() => {
+        expect(attemptsOf(fleet, 'began', 'repeated')).toEqual([1, 2].map((attempt) => ({ due, attempt })));
+        expect(attemptsOf(fleet, 'finished', 'repeated')).toEqual([{ due, attempt: 2 }]);
+        for (const job of ['repeated', 'reported']) {
+          expect(fleet.lines('interrupted', job)).toMatchObject([{ due }]);
+          expect(fleet.warningsAbout(job).filter((text) => text.includes('interrupted'))).toHaveLength(1);
+        }
+      });
     }),
   );
 
@@ -125,12 +127,14 @@ describe('a run that is cut off', () => {
         await fleet.settle();
       } finally {
         // A third attempt ends a replica, and so also lets the waits above fail.
-        always(() => expect(fleet.ticksOf('fatal').length).toBeLessThanOrEqual(2));
+        expect(fleet.ticksOf('fatal').length).toBeLessThanOrEqual(2);
       }
 
-      expect(attemptsOf(fleet, 'began', 'fatal')).toEqual([1, 2].map((attempt) => ({ due, attempt })));
-      expect(fleet.lines('interrupted', 'fatal')).toHaveLength(2);
-      expect(fleet.running).toHaveLength(2);
+      ifFastEnough(() => {
+        expect(attemptsOf(fleet, 'began', 'fatal')).toEqual([1, 2].map((attempt) => ({ due, attempt })));
+        expect(fleet.lines('interrupted', 'fatal')).toHaveLength(2);
+        expect(fleet.running).toHaveLength(2);
+      });
     }));
 });
 
@@ -152,14 +156,17 @@ describe('a job of every second', () => {
       await eventually(() => SHORT.every(({ name }) => exact.lines('began', name).some(({ due = 0 }) => due > last)));
 
       for (const { name } of SHORT) {
-        const ticks = fleet.ticksOf(name);
-        always(() => expect(ticks.filter((due) => Math.abs(due - first) > HOUR / 2)).toEqual([]));
+        expect(fleet.ticksOf(name).filter((due) => Math.abs(due - first) > HOUR / 2)).toEqual([]);
         // On a busy machine, the only replica with the right time may be a whole period late. It has to say so.
-        always(() => expect(fleet.silentGapsOf(name)).toEqual([]));
-        expect(ticks.filter((due) => due >= first && due <= last).length).toBeGreaterThan(0);
-        expect(exact.lines('skipped', name)).toEqual([]);
-        expect(ahead.warningsAbout(name)).toEqual([expect.stringMatching(/clock/u)]);
+        expect(fleet.silentGapsOf(name)).toEqual([]);
       }
+      ifFastEnough(() => {
+        for (const { name } of SHORT) {
+          expect(fleet.ticksOf(name).filter((due) => due >= first && due <= last).length).toBeGreaterThan(0);
+          expect(exact.lines('skipped', name)).toEqual([]);
+          expect(ahead.warningsAbout(name)).toEqual([expect.stringMatching(/clock/u)]);
+        }
+      });
     }));
 
   it('reports a tick that is dropped because its replica shuts down while it waits for a long run', () =>
@@ -174,8 +181,8 @@ describe('a job of every second', () => {
       const runs = fleet.ticksOf('long').length;
       await eventually(() => fleet.ticksOf('long').length > runs);
 
-      always(() => expectTicksToAddUp(fleet, 'long'));
-      expect(fleet.gapsOf('long')).not.toEqual([]);
+      expectTicksToAddUp(fleet, 'long');
+      ifFastEnough(() => expect(fleet.gapsOf('long')).not.toEqual([]));
     }));
 
   it('runs no tick twice in a rolling restart, and each tick has run or is reported', () =>
@@ -196,12 +203,14 @@ describe('a job of every second', () => {
       await fleet.settle();
       await fleet.stopAll();
 
-      for (const { name } of jobs) always(() => expectTicksToAddUp(fleet, name));
-      for (const { name } of jobs) {
-        expect(fleet.ticksOf(name).length).toBeGreaterThan(2);
-        expect(fleet.lines('finished', name)).toHaveLength(fleet.ticksOf(name).length);
-      }
-      expect(fleet.gapsOf('overlong')).not.toEqual([]);
-      expect(fleet.lines('error')).toEqual([]);
+      for (const { name } of jobs) expectTicksToAddUp(fleet, name);
+      ifFastEnough(() => {
+        for (const { name } of jobs) {
+          expect(fleet.ticksOf(name).length).toBeGreaterThan(2);
+          expect(fleet.lines('finished', name)).toHaveLength(fleet.ticksOf(name).length);
+        }
+        expect(fleet.gapsOf('overlong')).not.toEqual([]);
+        expect(fleet.lines('error')).toEqual([]);
+      });
     }));
 });

@@ -5,7 +5,7 @@ import { Test } from '@nestjs/testing';
 import { RedisLockModule } from 'nestjs-redis-lock';
 import { RedisLockHealthIndicator, type RedisLockHealth } from 'nestjs-redis-lock/terminus';
 import { LockTestControl, RedisLockTestingModule, useLocksInMemory } from 'nestjs-redis-lock/testing';
-import { atAnySpeed } from '../../support/at-any-speed.js';
+import { atAnySpeed, ifFastEnough } from '../../support/at-any-speed.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { eventually } from '../../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../../support/fault-proxy.js';
@@ -147,12 +147,14 @@ describe('nestjs-redis-lock/terminus', () => {
         const now = await report();
         return now.locks.reasons.includes('renewals') ? now : undefined;
       }, ttl);
-      expect([late?.http, late?.locks.status, lock.isHeld]).toEqual([200, 'degraded', true]);
-      expect(late?.locks.renewalLagMs).toBeGreaterThanOrEqual(ttl / 3);
-      expect(late?.locks.renewalLagMs).toBeLessThan((2 * ttl) / 3);
+      ifFastEnough(() => {
+        expect([late?.http, late?.locks.status, lock.isHeld]).toEqual([200, 'degraded', true]);
+        expect(late?.locks.renewalLagMs).toBeGreaterThanOrEqual(ttl / 3);
+        expect(late?.locks.renewalLagMs).toBeLessThan((2 * ttl) / 3);
+      });
       proxy.refuse(undefined);
       await eventually(async () => (await report()).locks.status === 'up');
-      expect(lock.isHeld).toBe(true);
+      ifFastEnough(() => expect(lock.isHeld).toBe(true));
       await lock.release();
     });
   });

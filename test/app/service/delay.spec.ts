@@ -1,6 +1,6 @@
 import { beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { blockEventLoop } from '../../support/block-event-loop.js';
-import { always, atAnySpeed } from '../../support/at-any-speed.js';
+import { atAnySpeed, ifFastEnough } from '../../support/at-any-speed.js';
 import { watchDelay, type Delay } from '../../support/delay.js';
 import { eventually } from '../../support/eventually.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
@@ -17,6 +17,8 @@ describe('watchDelay()', () => {
   let delay: Delay;
 
   beforeAll(async () => {
+    // The retries below are deliberate, so the summary of the run must not count them.
+    delete process.env.TEST_RETRIES;
     server = await startRedis();
   });
 
@@ -49,31 +51,33 @@ describe('watchDelay()', () => {
   it.each([
     ['at once if the machine was fast enough', 0, 3_600_000, [1]],
     ['at the third attempt if it never was', LOST_MS, 0, [1, 4, 16]],
-  ])('atAnySpeed() reports a failure %s', async (_, blockedMs, bearable, tried) => {
+  ])('atAnySpeed() reports a failure of ifFastEnough() %s', async (_, blockedMs, bearable, tried) => {
     delay = watchDelay();
     const scales: number[] = [];
     const attempt = async (scale: number): Promise<void> => {
       scales.push(scale);
       blockEventLoop(blockedMs);
-      throw failure;
+      ifFastEnough(() => {
+        throw failure;
+      });
     };
     const write = jest.spyOn(process.stderr, 'write').mockReturnValue(true);
     const error = await rejection(atAnySpeed(bearable, [], attempt));
     const printed = write.mock.calls.map(([text]) => text);
     write.mockRestore();
 
-    expect(error).toBe(failure);
+    expect(error.cause).toBe(failure);
     expect(scales).toEqual(tried);
     expect(printed).toEqual(tried.slice(1).map(() => expect.stringMatching(/^RETRY of .*atAnySpeed.*\n {2}Error/u)));
   });
 
-  it('atAnySpeed() does not retry a failure of always(), however slow the machine was', async () => {
+  it('atAnySpeed() does not retry any other failure, however slow the machine was', async () => {
     delay = watchDelay();
     let attempts = 0;
     const attempt = async (): Promise<void> => {
       attempts += 1;
       blockEventLoop(LOST_MS);
-      always(() => expect(['one holder', 'another holder']).toHaveLength(1));
+      expect(['one holder', 'another holder']).toHaveLength(1);
     };
     await expect(atAnySpeed(0, [], attempt)).rejects.toThrow('another holder');
     expect(attempts).toBe(1);

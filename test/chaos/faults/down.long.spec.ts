@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Lock } from 'nestjs-redis-lock';
 import { freePort } from '../../../sample/demo/redis/free-port.js';
-import { atAnySpeed } from '../../support/at-any-speed.js';
+import { atAnySpeed, ifFastEnough } from '../../support/at-any-speed.js';
 import { watchDelay } from '../../support/delay.js';
 import { startFaultProxy, type FaultProxy } from '../../support/fault-proxy.js';
 import { startContext, type NestContext } from '../../support/nest-context.js';
@@ -47,7 +47,7 @@ it.each<[string, (proxy: FaultProxy) => unknown]>([
   await warmUp(context.locks);
   await disturb(proxy);
   await atAnySpeed(TOLERANCE / 2, [], async (_scale, delay) => {
-    const judge = async (limit: number, call: Promise<Lock>): Promise<unknown> => {
+    const judge = async (limit: number, call: Promise<Lock>): Promise<{ code: unknown; isLate: boolean }> => {
       const begin = performance.now();
       const { code } = await rejection(call);
       return { code, isLate: performance.now() - begin > delay.limit(limit + TOLERANCE, begin) };
@@ -59,7 +59,8 @@ it.each<[string, (proxy: FaultProxy) => unknown]>([
       judge(TRY, context.locks.acquire('d', { wait: 0 })),
       judge(TRY, context.locks.acquire('e', { wait: 400 })),
     ]);
-    expect(calls).toEqual(calls.map(() => ({ code: 'LOCK_BACKEND', isLate: false })));
+    expect(calls.map(({ code }) => code)).toEqual(calls.map(() => 'LOCK_BACKEND'));
+    ifFastEnough(() => expect(calls.map(({ isLate }) => isLate)).toEqual(calls.map(() => false)));
   });
 });
 

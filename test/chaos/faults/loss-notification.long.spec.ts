@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { once } from 'node:events';
 import type { Lock, LockLostError } from 'nestjs-redis-lock';
-import { atAnySpeed } from '../../support/at-any-speed.js';
+import { atAnySpeed, ifFastEnough } from '../../support/at-any-speed.js';
 import { blockEventLoop } from '../../support/block-event-loop.js';
 import { startContext, type NestContext } from '../../support/nest-context.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
@@ -38,13 +38,20 @@ describe('a lock', () => {
         const lock = await context.locks.acquire(key, { ttl });
         const begin = performance.now();
         await server.command(...command(`lock:${key}`));
-        expect(await reasonOf(lock)).toBe(reason);
-        expect(performance.now() - begin).toBeLessThan(delay.limit(ttl / 3 + SLACK, begin));
-        expect(await lock.release()).toBe(reason);
+        const notified = await reasonOf(lock);
+        const [took, limit] = [performance.now() - begin, delay.limit(ttl / 3 + SLACK, begin)];
+        const released = await lock.release();
+
         expect(warnings(key)).toEqual([(lock.signal.reason as Error).message]);
         if (reason === 'stolen') expect(await server.command('GET', `lock:${key}`)).toBe('thief');
         await server.command('DEL', `lock:${key}`);
         expect(await context.locks.withLock(key, async (next) => next.fencingToken)).toBeGreaterThan(lock.fencingToken);
+
+        // On a slow machine, the lease may end before a renewal finds out why.
+        ifFastEnough(() => {
+          expect([notified, released]).toEqual([reason, reason]);
+          expect(took).toBeLessThan(limit);
+        });
       }),
   );
 

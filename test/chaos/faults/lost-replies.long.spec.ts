@@ -7,7 +7,7 @@ import { ACQUIRE } from '../../../lib/stores/scripts/acquire.script.js';
 import { FORCE_RELEASE } from '../../../lib/stores/scripts/force-release.script.js';
 import { RELEASE } from '../../../lib/stores/scripts/release.script.js';
 import { RENEW, RENEW_QUANTUM } from '../../../lib/stores/scripts/renew.script.js';
-import { always, atAnySpeed } from '../../support/at-any-speed.js';
+import { atAnySpeed, ifFastEnough } from '../../support/at-any-speed.js';
 import { Checkpoint } from '../../support/checkpoint.js';
 import { eventually } from '../../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../../support/fault-proxy.js';
@@ -58,23 +58,32 @@ describe('a command whose reply was lost with its connection', () => {
         renewals += 1;
         if (renewals % 2 === 0) proxy.loseReplies(1, RENEW.sha);
       });
-      await one.locks
-        .withLock(key, { ttl }, async (lock) => {
-          const owner = await valueOf(key);
-          const contender = two.locks.acquire(key, { wait: ttl * 6 }).catch((error) => error.code as string);
-          const end = performance.now() + ttl * 6;
-          while (performance.now() < end) {
-            const value = await valueOf(key);
-            // A slow machine may lose the lease, but then the holder knows it.
-            always(() => expect(lock.isHeld ? value : owner).toBe(owner));
-            expect(lock.isHeld).toBe(true);
-            await sleep(50);
-          }
+      const lock = await one.locks.acquire(key, { ttl });
+      try {
+        const owner = await valueOf(key);
+        const contender = two.locks.acquire(key, { wait: ttl * 6 }).then(
+          () => (lock.isHeld ? 'a second holder' : 'the next holder'),
+          (error) => error.code as string,
+        );
+        const end = performance.now() + ttl * 6;
+        while (lock.isHeld && performance.now() < end) {
+          const value = await valueOf(key);
+          // A slow machine may lose the lease, but then the holder knows it.
+          expect(lock.isHeld ? value : owner).toBe(owner);
+          await sleep(50);
+        }
+        const outcome = await contender;
+        expect(outcome).not.toBe('a second holder');
+
+        const released = await lock.release();
+        ifFastEnough(() => {
+          expect([outcome, released]).toEqual(['LOCK_NOT_ACQUIRED', 'released']);
           expect(renewals).toBeGreaterThanOrEqual(6);
-          expect(await contender).toBe('LOCK_NOT_ACQUIRED');
-        })
-        .finally(calmDown);
-      expect(one.log.at('warn').filter((text) => text.includes(key))).toEqual([]);
+          expect(one.log.at('warn').filter((text) => text.includes(key))).toEqual([]);
+        });
+      } finally {
+        calmDown();
+      }
     }));
 
   it('a forceRelease() is not sent again, because that would take the lock from the next holder', async () => {

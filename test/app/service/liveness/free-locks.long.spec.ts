@@ -3,7 +3,7 @@ import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
 import type { Lock, RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { Workers } from '../../../chaos/harness/workers/workers.js';
-import { atAnySpeed } from '../../../support/at-any-speed.js';
+import { atAnySpeed, ifFastEnough } from '../../../support/at-any-speed.js';
 import { blockEventLoop } from '../../../support/block-event-loop.js';
 import { watchDelay, type Delay } from '../../../support/delay.js';
 import { eventually } from '../../../support/eventually.js';
@@ -160,9 +160,11 @@ describe('a free lock that callers wait for', () => {
       for (const end of ends) end();
       stop.abort();
       await ended;
-      expect(held.map(({ isHeld }) => isHeld)).toEqual([true, true]);
-      for (const { key, perSecond } of locks)
-        expect(sent.filter((one) => one === key).length).toBeLessThanOrEqual(perSecond * seconds + 1);
+      ifFastEnough(() => {
+        expect(held.map(({ isHeld }) => isHeld)).toEqual([true, true]);
+        for (const { key, perSecond } of locks)
+          expect(sent.filter((one) => one === key).length).toBeLessThanOrEqual(perSecond * seconds + 1);
+      });
     }));
 
   it('is acquired even if the event loop is blocked for longer than a command may take, because the reply has arrived', async () => {
