@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from '@jest/globals';
 import { eventually } from '../../support/eventually.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
-import { EVERY_SECOND, expectNoTickTwice, Fleet, type Replica } from './replica-fleet.js';
+import { EVERY_SECOND, expectNoTickTwice, ProcessFleet, type Replica } from './replica-fleet.js';
 
 const JOB = 'second';
 
@@ -10,13 +10,13 @@ const SKEW_MS = 3_000;
 
 afterEach(expectNoTickTwice);
 
-async function untilMoreRuns(source: Fleet | Replica): Promise<void> {
+async function untilMoreRuns(source: ProcessFleet | Replica): Promise<void> {
   const wanted = source.lines('succeeded', JOB).length + 3;
   await eventually(() => source.lines('succeeded', JOB).length >= wanted, HANG_TIMEOUT_MS);
 }
 
 it('each tick runs once or is reported once, although the clocks differ and a replica dies', async () => {
-  const fleet = await Fleet.of([{ name: JOB, schedule: EVERY_SECOND }]);
+  const fleet = await ProcessFleet.of([{ name: JOB, schedule: EVERY_SECOND }]);
   await Promise.all([fleet.add(), fleet.add({ clockAhead: -SKEW_MS })]);
   await untilMoreRuns(fleet);
 

@@ -11,7 +11,7 @@ import { prepare } from '../../chaos/torture/prepare.mjs';
 import {
   EVERY_SECOND,
   expectNoTickTwice,
-  Fleet,
+  ProcessFleet,
   HEAD_START_MS,
   startBeforeTick,
   type JobPlan,
@@ -45,17 +45,17 @@ const INTERVALS: readonly JobPlan[] = [
   { name: 'interval-repeated', schedule: PERIOD_MS, work: 600, options: REPEAT },
 ];
 
-type Add = (fleet: Fleet, clockAhead?: number) => Promise<Replica>;
+type Add = (fleet: ProcessFleet, clockAhead?: number) => Promise<Replica>;
 
 const addNew: Add = (fleet, clockAhead = 0) => fleet.add({ clockAhead });
 
-async function untilMoreRuns(source: Fleet | Replica, count: number, jobs = SHORT): Promise<void> {
+async function untilMoreRuns(source: ProcessFleet | Replica, count: number, jobs = SHORT): Promise<void> {
   const wanted = jobs.map(({ name }) => ({ name, runs: source.lines('began', name).length + count }));
   await eventually(() => wanted.every(({ name, runs }) => source.lines('began', name).length >= runs));
 }
 
 /** A slow machine may fail these checks. `expectNoTickTwice()` has the one that it may not fail. */
-function expectNoTickLost(fleet: Fleet): void {
+function expectNoTickLost(fleet: ProcessFleet): void {
   for (const { name } of SHORT) {
     // Replicas that are still starting may really miss a tick, and report it.
     const [firstRun = NaN] = fleet.ticksOf(name);
@@ -98,7 +98,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
     ['all replicas are due at the same moment', 0, 0],
   ])('each tick runs once through a rolling deploy, a rollback and another deploy, if %s', (_, oldAhead, newAhead) =>
     atAnySpeed(250, [], async () => {
-      const fleet = await Fleet.of(allJobs);
+      const fleet = await ProcessFleet.of(allJobs);
       const regular = [...SHORT, ...intervals];
 
       // Each step lasts until the added replica has begun to catch up. At the end, its version runs the jobs alone.
@@ -123,7 +123,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
 
   it('a new replica that restarts beside old ones neither repeats their ticks nor reports them as missed', () =>
     atAnySpeed(250, [], async () => {
-      const fleet = await Fleet.of(allJobs);
+      const fleet = await ProcessFleet.of(allJobs);
       const first = await addNew(fleet);
       await untilMoreRuns(first, 2);
       const old = await addOld(fleet, HEAD_START_MS);
@@ -206,7 +206,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
   it.each(['lock:', ''])('its list() shows no record as a lock, with the keyPrefix %j', async (prefix) => {
     // They have a record, but no tick and so no lock.
     const jobs = [{ name: 'yearly', schedule: `0 0 1 ${((new Date().getUTCMonth() + 6) % 12) + 1} *` }];
-    const fleet = await Fleet.of(jobs, { keyPrefix: prefix });
+    const fleet = await ProcessFleet.of(jobs, { keyPrefix: prefix });
     await fleet.server.command('ACL', 'SETUSER', 'locks', '+scan', ...(prefix === '' ? ['~*', '&*'] : []));
     await (await addNew(fleet)).settle();
     await fleet.untilRecorded();

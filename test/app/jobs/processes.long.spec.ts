@@ -6,7 +6,7 @@ import {
   EVERY_SECOND,
   expectNoTickTwice,
   expectTicksToAddUp,
-  Fleet,
+  ProcessFleet,
   HEAD_START_MS,
   startBeforeTick,
   type JobPlan,
@@ -15,9 +15,9 @@ import {
 const HOUR = 3_600_000;
 const REPEAT = { catchUp: HOUR, onInterrupted: 'repeat' } as const;
 
-const addThree = (fleet: Fleet): Promise<unknown> => fleet.addSeveral(3);
+const addThree = (fleet: ProcessFleet): Promise<unknown> => fleet.addSeveral(3);
 
-const attemptsOf = (fleet: Fleet, kind: 'began' | 'finished', job: string): unknown[] =>
+const attemptsOf = (fleet: ProcessFleet, kind: 'began' | 'finished', job: string): unknown[] =>
   fleet
     .lines(kind, job)
     .map(({ due, attempt }) => ({ due, attempt }))
@@ -146,7 +146,7 @@ describe('a job of every second', () => {
 
   it('runs each tick once if one clock is an hour ahead, and one an hour behind', () =>
     atAnySpeed(200, [], async () => {
-      const fleet = await Fleet.of(SHORT);
+      const fleet = await ProcessFleet.of(SHORT);
       const exact = await fleet.add();
       await eventually(() => SHORT.every(({ name }) => exact.lines('succeeded', name).length > 0));
 
@@ -171,7 +171,9 @@ describe('a job of every second', () => {
 
   it('reports a tick that is dropped because its replica shuts down while it waits for a long run', () =>
     atAnySpeed(HEAD_START_MS / 2, [], async () => {
-      const fleet = await Fleet.of([{ name: 'long', schedule: EVERY_SECOND, work: 6_500, options: { catchUp: HOUR } }]);
+      const fleet = await ProcessFleet.of([
+        { name: 'long', schedule: EVERY_SECOND, work: 6_500, options: { catchUp: HOUR } },
+      ]);
       const first = await fleet.add({ clockAhead: HEAD_START_MS });
       const second = await fleet.add();
 
@@ -193,7 +195,7 @@ describe('a job of every second', () => {
         { name: 'overlong', schedule: EVERY_SECOND, work: 1_800 },
         { name: 'overlong-made-up', schedule: EVERY_SECOND, work: 1_800, options: REPEAT },
       ];
-      const fleet = await Fleet.of(jobs);
+      const fleet = await ProcessFleet.of(jobs);
 
       for (const replica of await fleet.addSeveral(3)) {
         await replica.settle();

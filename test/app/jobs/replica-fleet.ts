@@ -60,7 +60,7 @@ export interface Line {
 const PULSE: JobPlan = { name: 'pulse', schedule: EVERY_SECOND };
 
 /** The fleets of the present test, including those of attempts that were given up. */
-const fleets: Fleet[] = [];
+const fleets: ProcessFleet[] = [];
 
 /** One process of job-replica.ts. */
 export class Replica {
@@ -110,7 +110,7 @@ export class Replica {
  * Replicas in separate processes, and a server of their own. They only have the ACL permissions that docs/redis.md
  * requires. The fleet keeps what replicas have printed after they have ended.
  */
-export class Fleet {
+export class ProcessFleet {
   readonly replicas: Replica[] = [];
 
   private constructor(
@@ -120,12 +120,12 @@ export class Fleet {
     private readonly options: Partial<RedisLockModuleOptions>,
   ) {}
 
-  static async of(jobs: readonly JobPlan[], options: Partial<RedisLockModuleOptions> = {}): Promise<Fleet> {
+  static async of(jobs: readonly JobPlan[], options: Partial<RedisLockModuleOptions> = {}): Promise<ProcessFleet> {
     const folder = mkdtempSync(join(tmpdir(), 'job-records-'));
     cleanUp(() => rmSync(folder, { recursive: true, force: true }));
 
     const args = ['--dir', folder, '--user', 'locks', ...LEAST_ACL.server];
-    const fleet = new Fleet(await startRedis({ args }), args, jobs, options);
+    const fleet = new ProcessFleet(await startRedis({ args }), args, jobs, options);
     fleets.push(fleet);
     return fleet;
   }
@@ -264,7 +264,7 @@ export function expectNoTickTwice(): void {
 }
 
 /** Each tick of a job of every second has either run or been reported once. */
-export function expectTicksToAddUp(fleet: Fleet, job: string): void {
+export function expectTicksToAddUp(fleet: ProcessFleet, job: string): void {
   const { all, ran, missed } = fleet.accountOf(job);
   expect({ job, ticks: inOrder([...ran, ...missed]) }).toEqual({ job, ticks: all });
 }
@@ -278,9 +278,9 @@ let startTime = 3_000;
  */
 export async function startBeforeTick(
   jobs: readonly (Omit<JobPlan, 'schedule'> & Partial<JobPlan>)[],
-  start: (fleet: Fleet) => Promise<unknown>,
+  start: (fleet: ProcessFleet) => Promise<unknown>,
   options: Partial<RedisLockModuleOptions> = {},
-): Promise<{ fleet: Fleet; due: number }> {
+): Promise<{ fleet: ProcessFleet; due: number }> {
   for (;;) {
     const begin = Date.now();
     const due = Math.ceil((begin + startTime) / 1_000) * 1_000;
@@ -288,7 +288,7 @@ export async function startBeforeTick(
     const pattern = `${date.getUTCSeconds()} ${date.getUTCMinutes()} ${date.getUTCHours()} * * *`;
 
     const scheduled = jobs.map((job) => ({ schedule: pattern, ...job }));
-    const fleet = await Fleet.of(scheduled, options);
+    const fleet = await ProcessFleet.of(scheduled, options);
     await start(fleet);
 
     startTime = 1.5 * (Date.now() - begin);

@@ -34,7 +34,7 @@ const LAYOUTS: Record<string, (parts: Parts) => Type> = {
 };
 
 /** The replicas of one app, and the ticks that they have run. */
-class Fleet {
+class InstalledFleet {
   readonly #runs: { readonly job: string; readonly due: number | undefined }[] = [];
   #apps: INestApplicationContext[] = [];
 
@@ -118,8 +118,8 @@ class Fleet {
 }
 
 /** Runs a fleet, and stops it before the tick of its daily jobs. A busy machine needs a later tick for that. */
-async function stopBeforeTick(layout: string, lead = 4_000): Promise<Fleet> {
-  const fleet = new Fleet(layout, Math.ceil((Date.now() + lead) / 1_000) * 1_000);
+async function stopBeforeTick(layout: string, lead = 4_000): Promise<InstalledFleet> {
+  const fleet = new InstalledFleet(layout, Math.ceil((Date.now() + lead) / 1_000) * 1_000);
   await fleet.start();
   await fleet.untilRuns(EVERY_SECOND, 2);
   await fleet.stop();

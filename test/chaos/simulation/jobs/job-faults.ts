@@ -1,5 +1,5 @@
 import type { SimulatedRedis } from '../simulated-redis.js';
-import type { Fleet } from './fleet.js';
+import type { SimulatedFleet } from './simulated-fleet.js';
 import type { Span } from './history.js';
 import type { JobServers } from './job-servers.js';
 import type { Operator } from './operator.js';
@@ -12,7 +12,7 @@ const LONGEST_SILENCE_MS = 2_500;
 export interface Targets {
   readonly stage: Stage;
   readonly servers: JobServers;
-  readonly fleet: Fleet;
+  readonly fleet: SimulatedFleet;
   readonly operator: Operator;
 }
 

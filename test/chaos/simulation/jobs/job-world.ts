@@ -1,5 +1,5 @@
 import type { Log } from '../trace.js';
-import { Fleet } from './fleet.js';
+import { SimulatedFleet } from './simulated-fleet.js';
 import type { Write } from './history.js';
 import { checkInvariants } from './invariants/all.js';
 import type { JobViolation } from './invariants/inquiry.js';
@@ -31,7 +31,12 @@ export class JobWorld {
     stage.time.block((hasTimer(plan) ? -plan.period : -spreadOf(plan) - 1_900) - stage.now);
 
     const servers = new JobServers(stage, (write) => this.#springTraps(write));
-    this.#targets = { stage, servers, fleet: new Fleet(stage, servers), operator: new Operator(stage, servers) };
+    this.#targets = {
+      stage,
+      servers,
+      fleet: new SimulatedFleet(stage, servers),
+      operator: new Operator(stage, servers),
+    };
   }
 
   async live(): Promise<JobViolation[]> {

@@ -13,7 +13,7 @@ interface Member {
 }
 
 /** The replicas of the app. Each slot has one process at a time, and gets a new one after that has ended. */
-export class Fleet {
+export class SimulatedFleet {
   readonly #slots: (Member | undefined)[] = [];
   readonly #method: JobMethod;
 
