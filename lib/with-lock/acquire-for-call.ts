@@ -57,8 +57,9 @@ export function acquireForCall(
   // Performance: this function is not async, which would add a promise to every call.
   try {
     const { internals } = service;
-    if (internals?.isPassThrough === true)
+    if (internals?.isPassThrough === true) {
       return Promise.resolve({ lock: internals.engine.passThroughLock(method.target) });
+    }
 
     const key = keyOf(method, context);
     const acquired = service.acquire?.(key, optionsOf(method, context), cancellation);
