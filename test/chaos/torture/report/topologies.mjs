@@ -1,4 +1,4 @@
-// `node test/chaos/torture/report/topologies.mjs` prints the table for docs/high-availability.md from the saved results.
+// `node test/chaos/torture/report/topologies.mjs` prints the table for docs/how-it-is-tested.md from the saved results.
 import { readFileSync } from 'node:fs';
 
 const seconds = (ms) => (ms / 1_000).toLocaleString('en-US', { minimumFractionDigits: 1, maximumFractionDigits: 1 });
@@ -57,7 +57,7 @@ const COLUMNS = {
   'What it cannot do': ({ topology }) => TOPOLOGIES[topology].cannot,
 };
 
-/** The table for docs/high-availability.md. `runs`: the results of one run on each topology. */
+/** The table for docs/how-it-is-tested.md. `runs`: the results of one run on each topology. */
 export function topologiesTable(runs) {
   const head = Object.keys(COLUMNS);
   const rows = runs.map((run) => Object.values(COLUMNS).map((cellOf) => cellOf({ topology: 'single', ...run })));
