@@ -4,7 +4,7 @@ import { runProgram } from '../../support/run-program.js';
 import { SEED } from '../../support/seed.js';
 
 /** `npm test` simulates fewer worlds than `npm run test:all`, because they take longer than all other specs. */
-const WORLDS = process.env.TEST_ALL === undefined ? 100 : 450;
+const WORLDS = process.env.TEST_ALL === undefined ? 40 : 450;
 
 /**
  * The simulation checks these invariants after every step of every world:

@@ -4,8 +4,8 @@ import { runProgram } from '../../../support/run-program.js';
 import { HEAVY_WORK_LIMIT_MS } from '../../../support/timeouts.mjs';
 import { LIMITS } from './invariants/limits.js';
 
-/** Each weather comes at least five times. `npm run test:long` tries other seeds. */
-const WORLDS = process.env.TEST_ALL === undefined ? 45 : 180;
+/** Each weather comes at least twice. `npm run test:long` tries other seeds. */
+const WORLDS = process.env.TEST_ALL === undefined ? 18 : 180;
 
 /**
  * These invariants judge the history of each world. The files in `invariants` quote the promises that they check.
