@@ -20,10 +20,10 @@ class Jobs {
   @WithLock(['report', 'job', 'report'], { label: 'both', wait: 0, onBusy: 'skip' })
   async skippedWithTwoKeys(): Promise<void> {}
 
-  @WithLock('job', { wait: 0, onBackendError: 'skip' })
+  @WithLock('job', { wait: 0, backendWait: 0, onBackendError: 'skip' })
   async withoutRedis(): Promise<void> {}
 
-  @WithLock(['report', 'job'], { label: 'job', wait: 0, onBackendError: 'run' })
+  @WithLock(['report', 'job'], { label: 'job', wait: 0, backendWait: 0, onBackendError: 'run' })
   async unprotected(): Promise<void> {}
 }
 
