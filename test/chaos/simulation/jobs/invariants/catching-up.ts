@@ -68,9 +68,12 @@ function limitsOfChance(inquiry: Inquiry, due: number, chance: Chance): Excuses 
   // A replica that is called for the tick needs no record to know of it.
   const isUnknown = !wasCalled(due, chance.life, chance.to) && !isKnownToRecord(inquiry, due, chance.to);
   const isDeleted = history.deletions.some((at) => due - spread <= at && at <= chance.to);
+  // If the first write of a new job may only have reached a minority, the record seems to have been deleted again.
+  const [first] = history.writes;
+  const isOnMinority = inquiry.plan.servers > 1 && first?.mark === due && isStruckAt(inquiry, first);
   return {
     releasedByForce: isStopped || inquiry.runsOf(due).some(({ lost }) => lost?.reason === 'forced'),
-    noRecord: isUnknown || isDeleted || inquiry.losesData(starts[0]?.at ?? Infinity, chance.to),
+    noRecord: isUnknown || isDeleted || isOnMinority || inquiry.losesData(starts[0]?.at ?? Infinity, chance.to),
     splitClaim: inquiry.hasSplitClaim(due),
     wrongClock: inquiry.isPassedEarly(due),
     redisFallsBehind: isRedisBehind(inquiry, due),

@@ -43,8 +43,10 @@ export function checkReportOfRun(inquiry: Inquiry, run: Run): void {
   const end = inquiry.endOf(start);
   const span = { from: start.at, to: Math.max(end?.at ?? Infinity, run.lost?.at ?? run.to) + inquiry.commandsMs };
   const what = `${describeRun(run)} is ${truth}, and reported as ${outcomes.join(' and ') || 'nothing'}`;
+  const lastEntryAt =
+    history.writes.findLast((write) => write.life === life && isSameRun(start.run, write.run))?.at ?? 0;
   const limits: Excuses = {
-    reportAfterDataLoss: inquiry.losesData(span.from, span.to),
+    reportAfterDataLoss: inquiry.losesData(span.from, Math.max(span.to, lastEntryAt)),
     reportOnQuorum: inquiry.hasMinorityWrite(span),
     besideOldVersion: inquiry.hasOldReplica(span),
   };
@@ -82,7 +84,8 @@ function limitsOfRecord(inquiry: Inquiry, due: number): Excuses {
   // On a server that has lost or missed the later entries, the end of a run brings back the record of its start.
   const passedAt = writes.find(({ mark = -Infinity }) => mark >= due)?.at ?? Infinity;
   const lastBefore = writes.findLast(({ at, mark }) => at < passedAt && mark !== undefined)?.at ?? passedAt;
-  const rewinding = writes.findLast(({ at, run, mark = -Infinity }) => at > passedAt && run && mark < due);
+  const isEarlier = ({ mark, run }: Write): boolean => (mark === undefined ? run !== undefined : mark < due);
+  const rewinding = writes.findLast((write) => write.at > passedAt && isEarlier(write));
   const rewoundAt = rewinding?.at ?? -Infinity;
   const since = Math.min(lastBefore, starts.find(({ run }) => isSameRun(run, rewinding?.run))?.at ?? Infinity);
   return {
