@@ -1,6 +1,6 @@
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
-import { watchDelay } from '../support/delay.js';
+import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
 import { clientsLike } from '../support/app-clients.js';
@@ -12,6 +12,8 @@ import { rejection } from '../support/watch.js';
 const COMMAND_TIMEOUT = 2_000;
 /** How long WAIT may block the connection. */
 const WAIT_MS = 500;
+/** While replicas are missing, WAIT gets its full time once in this interval, and otherwise a tenth. */
+const FULL_WAIT_INTERVAL_MS = 2_000;
 
 describe('a store with minReplicas', () => {
   let master: RedisServer;
@@ -79,12 +81,17 @@ describe('a store with minReplicas', () => {
   it('does not wait the full time for each acquire while replicas are missing', async () => {
     await acquire('held');
     replica.pause();
-    const delay = watchDelay(master.url);
+    const waits: number[] = [];
+    for (const ms of [WAIT_MS, WAIT_MS / 10]) {
+      const command = `\r\nwait\r\n$1\r\n1\r\n$${String(ms).length}\r\n${ms}\r\n`;
+      cleanUp(proxy.onCommand(command, () => waits.push(ms)));
+    }
     const begin = performance.now();
     for (const key of ['a', 'b', 'c', 'd', 'e']) expect(await rejection(acquire(key))).toMatchObject(tooFew());
-    // The first one had the full time, and each of the others a tenth.
-    const limit = WAIT_MS * 1.4 + 300;
-    expect(performance.now() - begin).toBeLessThan(delay.limit(limit, begin));
+    const intervals = Math.ceil((performance.now() - begin - WAIT_MS) / FULL_WAIT_INTERVAL_MS);
+    expect(waits).toHaveLength(5);
+    expect(waits[0]).toBe(WAIT_MS);
+    expect(waits.filter((ms) => ms === WAIT_MS).length).toBeLessThanOrEqual(intervals);
     expect(performance.now() - begin).toBeGreaterThan(WAIT_MS);
     expect(await store.renew('held', 'mine held', 60_000)).toBe('renewed');
   });

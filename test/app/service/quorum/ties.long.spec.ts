@@ -5,9 +5,9 @@ import {
   type IndependentServers,
 } from '../../../chaos/harness/servers/independent-servers.js';
 import { cleanUp } from '../../../support/clean-up.js';
-import { watchDelay } from '../../../support/delay.js';
 import { startFaultProxy, type FaultProxy } from '../../../support/fault-proxy.js';
 import { startContext } from '../../../support/nest-context.js';
+import { TEST_LIMIT_MS } from '../../../support/timeouts.mjs';
 import { uniqueKey } from '../../../support/unique-key.js';
 import { rejection } from '../../../support/watch.js';
 
@@ -126,8 +126,8 @@ describe.each([3, 5])('callers that try a lock once on %d independent servers', 
   });
 
   it('do not wait for a silent server if the bare majority of the holder includes it', async () => {
-    // Far above the sleeps between two attempts, which are random, and last up to a second if the servers are slow.
-    const commandTimeout = 12_000;
+    // No command times out during the test, so a call that waits for the silent server never settles.
+    const commandTimeout = 2 * TEST_LIMIT_MS;
     const [{ locks, proxies }] = (await startReplicas(servers, 1, { commandTimeout })) as [Replica];
     const key = uniqueKey('held');
     await store(
@@ -135,11 +135,8 @@ describe.each([3, 5])('callers that try a lock once on %d independent servers', 
       Array.from({ length: majority }, () => 'holder'),
     );
     proxies[0]?.set('black-hole');
-    const delay = watchDelay();
-    const begin = performance.now();
 
     expect(await locks.tryAcquire(key)).toBeNull();
-    expect(performance.now() - begin).toBeLessThan(delay.limit(commandTimeout / 3, begin));
   });
 
   it.each([
