@@ -9,6 +9,8 @@ export const WITH_TYPESCRIPT = ['--no-warnings', '--import', './test/support/reg
 export interface BoundedRun {
   readonly cwd: string;
   readonly timeoutMs: number;
+  /** In addition to the variables of this process. */
+  readonly env?: Readonly<Record<string, string>>;
 }
 
 export interface Ending {
@@ -26,8 +28,13 @@ const groups = new Set<number>();
  * Runs Node in a process group of its own. Resolves within the timeout and `GRACE_MS`. The whole group is killed when the
  * program ends, and when this process exits.
  */
-export function runBounded(args: readonly string[], { cwd, timeoutMs }: BoundedRun): Promise<Ending> {
-  const child = spawn(process.execPath, args, { cwd, detached: true, stdio: ['ignore', 'pipe', 'pipe'] });
+export function runBounded(args: readonly string[], { cwd, timeoutMs, env }: BoundedRun): Promise<Ending> {
+  const child = spawn(process.execPath, args, {
+    cwd,
+    env: { ...process.env, ...env },
+    detached: true,
+    stdio: ['ignore', 'pipe', 'pipe'],
+  });
   let output = '';
   for (const stream of [child.stdout, child.stderr]) {
     stream.setEncoding('utf8').on('data', (chunk: string) => (output += chunk));

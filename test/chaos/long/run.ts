@@ -9,6 +9,7 @@ import { exitOnSignals, GRACE_MS } from '../../support/run-bounded.js';
 import { runMutations } from './mutations-part.js';
 import { summarize, type Part, type Plan } from './part.js';
 import { runSimulation } from './simulation-part.js';
+import { runSpecs } from './specs-part.js';
 import { runTorture } from './torture-part.js';
 
 /**
@@ -17,7 +18,8 @@ import { runTorture } from './torture-part.js';
  */
 const STAGES = {
   torture: { run: runTorture, endsBy: 0.7 },
-  mutations: { run: runMutations, endsBy: 0.85 },
+  specs: { run: runSpecs, endsBy: 0.8 },
+  mutations: { run: runMutations, endsBy: 0.9 },
   simulation: { run: runSimulation, endsBy: 1 },
 };
 const HEARTBEAT_MS = 60_000;
@@ -28,7 +30,10 @@ const CLOSING_MS = GRACE_MS + 2_000;
 const options = readOptions({
   minutes: { takes: 'NUMBER', default: 30, help: 'the time for everything; all stages need at least 15' },
   only: { takes: 'NAMES', names: Object.keys(STAGES), default: Object.keys(STAGES).join() },
-  seed: { takes: 'NUMBER', help: 'chooses the worlds, the faults and the first mutation' },
+  seed: {
+    takes: 'NUMBER',
+    help: 'chooses the worlds, the faults, the cases of the random specs and the first mutation',
+  },
 }) as { minutes: number; only: string[]; seed: number | undefined };
 
 function elapsed(): string {
