@@ -39,7 +39,8 @@ export class AddedJob {
     try {
       cronJob.start();
     } catch (error) {
-      return log.jobFailed(this.#job.name, error);
+      log.jobFailed(this.#job.name, error);
+      return;
     }
     cronJob.addCallback(() => this.#run(this.#firings.takeTick(cronJob, this.#job.name)));
 

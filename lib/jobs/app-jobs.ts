@@ -1,5 +1,6 @@
 import { types } from 'node:util';
 import type { Clock } from '../engine/time/clock.js';
+import { TimeSlices } from '../engine/time/time-slices.js';
 import { printValue } from '../errors/print-value.js';
 import { RedisLockOptionsError, withCallContext } from '../errors/redis-lock-options.error.js';
 import type {
@@ -20,7 +21,6 @@ import type { StoredRecords } from './core/stored-records.js';
 import { checkAddedJob, checkRunNowOptions, checkRunOnceOptions, resolveJob } from './job-options.js';
 import type { CheckedJobOptions, HandCall, JobDefaults } from './job-options.js';
 import { CronFirings } from './schedules/cron-firings.js';
-import { TimeSlices } from './schedules/time-slices.js';
 
 /** The most jobs that an error names. */
 const MAX_NAMES = 20;

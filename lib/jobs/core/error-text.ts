@@ -26,10 +26,12 @@ function nameOf(error: unknown): string {
 
   const { name, stack } = error as Partial<Error>;
   // An object without a prototype has no constructor.
-  const className = (error.constructor as { readonly name: string } | undefined)?.name;
+  const className = (error.constructor as { readonly name: string } | undefined)?.name ?? '';
   // The `name` of another object may be that of a customer.
   const hasOwnName = typeof stack === 'string' && typeof name === 'string' && name !== '' && name !== 'Error';
-  return hasOwnName ? name : className || 'Error';
+  if (hasOwnName) return name;
+
+  return className === '' ? 'Error' : className;
 }
 
 function messageOf(error: unknown): string {

@@ -1,4 +1,4 @@
-import type { Clock, Timer } from '../../engine/time/clock.js';
+import type { Clock } from './clock.js';
 
 /** Short enough for the start of an app and for its requests, and long enough for a dozen calls of `cron`. */
 const SLICE_MS = 25;
@@ -7,7 +7,7 @@ const SLICE_MS = 25;
 export class TimeSlices {
   readonly #tasks: (() => void)[] = [];
   #usedMs = 0;
-  #nextSlice: Timer;
+  #isNextSlicePlanned = false;
 
   constructor(private readonly clock: Clock) {}
 
@@ -25,11 +25,14 @@ export class TimeSlices {
       this.#tasks.shift()?.();
       this.#usedMs += clock.now() - begin;
     }
-    if (this.#usedMs > 0) this.#nextSlice ??= clock.setTimer(0, () => this.#beginSlice(), 'process');
+    if (this.#usedMs === 0 || this.#isNextSlicePlanned) return;
+
+    this.#isNextSlicePlanned = true;
+    clock.setTimer(0, () => this.#beginSlice(), 'process');
   }
 
   #beginSlice(): void {
-    this.#nextSlice = undefined;
+    this.#isNextSlicePlanned = false;
     this.#usedMs = 0;
     this.#work();
   }
