@@ -66,7 +66,7 @@ describe('a command whose reply was lost with its connection', () => {
           (error) => error.code as string,
         );
         const end = performance.now() + ttl * 6;
-        while (lock.isHeld && performance.now() < end) {
+        while (performance.now() < end) {
           const value = await valueOf(key);
           // A slow machine may lose the lease, but then the holder knows it.
           expect(lock.isHeld ? value : owner).toBe(owner);
