@@ -37,7 +37,7 @@ export type RunOnceResult<T> =
  * @publicApi
  */
 export interface JobRun {
-  /** The tick that the run belongs to. For a call by your own code, the time of the call. */
+  /** The tick that the run belongs to. For a call by hand, the `due` of `runNow()`, or else the time of the call. */
   readonly due: number;
   /** When the run began. */
   readonly startedAt: number;

@@ -1,6 +1,7 @@
 import { newLockController } from '../../engine/lock/lock-signal.js';
 import { findMarker, runWithMarker, type Scope, type ScopeMarker } from '../../engine/scope/async-scope.js';
 import { LockClosedError } from '../../errors/lock-closed.error.js';
+import { printable } from '../../errors/print-value.js';
 import type { RunningJob } from '../../interfaces/job.interface.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 
@@ -31,7 +32,7 @@ class ActiveRun implements ScopeMarker {
   }
 
   abortForShutdown(): void {
-    this.#controller.abort(new LockClosedError(this.facts.name));
+    this.#controller.abort(shutdownReasonOf(this.facts.name));
   }
 
   end(): void {
@@ -93,4 +94,11 @@ export class ActiveRuns {
   #runsOf(name: string): ActiveRun[] {
     return [...(this.#byJob.get(name) ?? [])];
   }
+}
+
+/** The scheduler logs this error if the job throws it. Its usual message would say that the lock was not acquired. */
+function shutdownReasonOf(name: string): LockClosedError {
+  const reason = new LockClosedError(name);
+  const message = printable(`Job "${name}" was asked to stop: the app is shutting down.`);
+  return Object.assign(reason, { message, stack: `${reason.name}: ${message}` });
 }

@@ -140,6 +140,7 @@ describe('at the signal of a shutdown, a job that', () => {
     await fleet.replicas[0]!.app.close();
 
     expect(reason).toBeInstanceOf(LockClosedError);
+    expect(String(reason)).toContain(`Job "${NAME}" was asked to stop`);
     await eventually(() => fleet.outcomes.length > 0);
     expect(fleet.outcomes).toEqual([outcome]);
   });
