@@ -105,5 +105,9 @@ it('the command writes nothing to the servers of a quorum that no app has used w
     const keys = await Promise.all(nodes.map((node) => node.command('KEYS', '*')));
     expect({ command, keys }).toEqual({ command, keys: [[], [], []] });
   }
-  expect(await runJson(['inspect', 'a', '--quorum', '--prefix', 'typo:'], env)).toEqual({ code: 1, lock: null });
+  expect(await runJson(['inspect', 'a', '--quorum', '--prefix', 'typo:'], env)).toEqual({
+    code: 1,
+    lock: null,
+    job: null,
+  });
 });

@@ -7,8 +7,11 @@ import { eventually } from '../../../support/eventually.js';
 import { startContext, type NestContext } from '../../../support/nest-context.js';
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 
-/** The lease outlasts every limit, so the test fails if a caller has to wait for its end. */
-const TERMS = { ttl: 30_000, wait: HANG_TIMEOUT_MS, backendWait: HANG_TIMEOUT_MS };
+/**
+ * The lease outlasts every limit, so the test fails if a caller has to wait for its end. With a longer `wait`, the manual
+ * would allow 25 s for a lost wake-up.
+ */
+const TERMS = { ttl: 30_000, wait: 60_000, backendWait: HANG_TIMEOUT_MS };
 /** What a lost wake-up may cost, plus a wake-up and a try. */
 const FREE_MS = 2_000 + 100;
 /** Less than the shortest time after which a process looks by itself, which is a second. */
