@@ -5,7 +5,6 @@ import { join } from 'node:path';
 
 const HERE = import.meta.dirname;
 const ROOT = join(HERE, '../..');
-const PACKAGE = join(HERE, 'node_modules/nestjs-redis-lock');
 
 const readJson = (path) => JSON.parse(readFileSync(path, 'utf8'));
 
@@ -28,9 +27,15 @@ export function prepare({ build, needsRivals }) {
   if (needsRivals && !wanted.every(([name, version]) => installedVersion(name) === version))
     npm(['install', '--legacy-peer-deps', '--no-audit', '--no-fund'], HERE);
   if (build) npm(['run', 'build'], ROOT);
-  rmSync(PACKAGE, { recursive: true, force: true });
+  copyBuild(ROOT, 'nestjs-redis-lock');
+}
+
+/** Installs the build of a clone under this name. */
+export function copyBuild(clone, name) {
+  const target = join(HERE, 'node_modules', name);
+  rmSync(target, { recursive: true, force: true });
   for (const path of ['package.json', 'dist/esm', 'dist/cjs'])
-    cpSync(join(ROOT, path), join(PACKAGE, path), { recursive: true });
+    cpSync(join(clone, path), join(target, path), { recursive: true });
 }
 
 /** Starts a Redis. `command()` sends it one command. */
@@ -40,11 +45,4 @@ export async function startServer(options) {
   const server = await startRedis(options);
   const [, version] = /(?:redis|valkey)_version:(\S+)/u.exec(await server.command('INFO', 'server'));
   return { ...server, version };
-}
-
-/** Starts a PostgreSQL. */
-export async function startPostgres() {
-  register('../../test/support/ts-hooks.mjs', import.meta.url);
-  const { startPostgres: start } = await import('../../test/support/postgres.ts');
-  return start();
 }

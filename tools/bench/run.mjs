@@ -1,82 +1,130 @@
 // Compares the speed of the built package with that of other lock libraries. `npm run bench -- --help` lists the options.
 import { cpus } from 'node:os';
+import { Redis } from 'ioredis';
 import { now } from '../../test/chaos/harness/clock.mjs';
 import { readOptions } from '../../test/support/options.mjs';
-import { prepare, startPostgres, startServer } from './prepare.mjs';
+import { CONTESTANTS, LIBRARIES } from './contestants/index.mjs';
+import { copyBuild, prepare, startServer } from './prepare.mjs';
 import { publish } from './publish.mjs';
-import { SCENES } from './scenes.mjs';
+import { FIGURES, SCENES } from './scenes.mjs';
 import { median, playInTurns, spreadOf } from './statistics.mjs';
-import { toMarkdown } from './table.mjs';
+import { describeSpread, toMarkdown } from './table.mjs';
 import { Worker } from './worker-process.mjs';
 
 const options = readOptions({
   scene: { takes: 'a,b', names: Object.keys(SCENES) },
   rounds: { takes: 'NUMBER', default: 5, help: 'how often each library plays a scene; the table shows medians' },
+  before: { takes: 'FOLDER', help: 'also compares with another clone of this package, which has been built' },
   'no-build': { help: 'uses the package as it was built last' },
 });
-const { rounds } = options;
-
-/** How long it takes until all processes know when to start. */
-const BARRIER_MS = 50;
+const { rounds, before } = options;
 
 prepare({ build: !options['no-build'], needsRivals: true });
+if (before !== undefined) copyBuild(before, 'nestjs-redis-lock-before');
+
 const server = await startServer();
-process.env.POSTGRES_URL = await startPostgres();
+const proxy = new Worker('distance.mjs');
+await proxy.ready;
+const farUrl = await proxy.ask('listen', { port: server.port });
 let serial = 0;
 
-/** Plays one round. Resolves with how fast the callers got their locks, and what a lock cost. */
-async function play({ callers, ms, handsOver }, workers, poll) {
-  const startAt = now() + BARRIER_MS;
-  const endAt = startAt + ms;
-  const terms = { key: `bench:${(serial += 1)}`, callers, poll, startAt, endAt, handsOver };
-  const parts = await Promise.all(workers.map((worker) => worker.ask('compete', terms)));
-  const holds = parts.flatMap((part) => part.holds).sort(([a], [b]) => a - b);
-  if (holds.length === 0) throw new Error(`nobody got the lock: ${parts[0].failure}`);
-  const gaps = holds.slice(1).map(([from], index) => from - holds[index][1]);
-  if (gaps.some((gap) => gap < 0)) throw new Error('two callers had the lock at once');
+/** Who plays a scene, by the column that they compete for. An entry is a contestant and its polling interval. */
+function entriesOf({ tunedPoll }) {
+  const hasWaiters = tunedPoll !== undefined;
   return {
-    speed: handsOver ? 1 / median(gaps) : holds.filter(([from]) => from < endAt).length,
-    commands: parts.reduce((sum, { commands }) => sum + commands, 0) / holds.length,
+    ours: ['ours 0'],
+    atDefaults: LIBRARIES.map((name) => `${name} ${CONTESTANTS[name].poll}`),
+    tuned: hasWaiters ? LIBRARIES.map((name) => `${name} ${tunedPoll}`) : ['by-hand 0'],
+    ...(before !== undefined && { before: ['before 0'] }),
   };
 }
 
-/** Compares our package with the fastest of the others. */
-async function compare(scene) {
-  const { against, polls, processes } = scene;
-  const crews = new Map();
-  for (const contestant of ['ours', ...against])
-    crews.set(
-      contestant,
-      Array.from({ length: processes }, () => new Worker('worker.mjs', contestant, server.url)),
-    );
+/** Resolves with the figures of all rounds, for each entry. */
+async function play(scene, entries) {
+  const started = [];
+  const startWorker = async (contestant) => {
+    const worker = new Worker('worker.mjs', contestant, scene.isNear ? server.url : farUrl);
+    started.push(worker);
+    await worker.ready;
+    return worker;
+  };
+  const startWarmWorker = async (contestant) => {
+    const worker = await startWorker(contestant);
+    await worker.ask('useOwnKeys', { key: `bench:${(serial += 1)}`, callers: 50, ms: 400 });
+    return worker;
+  };
+
   try {
-    await Promise.all([...crews.values()].flat().map(({ ready }) => ready));
-    const names = ['ours', ...against.flatMap((contestant) => polls.map((poll) => `${contestant} ${poll}`))];
-    const played = await playInTurns(names, rounds, (name) => {
-      const [contestant, poll] = name.split(' ');
-      return play(scene, crews.get(contestant), Number(poll)).catch((cause) => {
-        throw new Error(`${scene.title}, ${name}: ${cause.message}`, { cause });
+    const crews = new Map();
+    for (const contestant of new Set(entries.map((entry) => entry.split(' ')[0]))) {
+      crews.set(
+        contestant,
+        await Promise.all(Array.from({ length: scene.processes }, () => startWarmWorker(contestant))),
+      );
+    }
+
+    return await playInTurns(entries, rounds, (entry) => {
+      const [contestant, poll] = entry.split(' ');
+      const round = { key: `bench:${(serial += 1)}`, poll: Number(poll), workers: crews.get(contestant) };
+      return scene.play({ ...round, startWorker: () => startWorker(contestant) }).catch((cause) => {
+        throw new Error(`${scene.title}, ${entry}: ${cause.message}`, { cause });
       });
     });
-    const typical = (name, figure) => median(played[name].map((round) => round[figure]));
-    const [best] = names.slice(1).sort((a, b) => typical(b, 'speed') - typical(a, 'speed'));
-    return {
-      best: best.split(' ')[0],
-      // Compares round by round, because a busy machine slows down everybody in a round.
-      ratio: spreadOf(played.ours.map(({ speed }, round) => speed / played[best][round].speed)),
-      commands: [typical('ours', 'commands'), typical(best, 'commands')],
-    };
   } finally {
-    for (const worker of [...crews.values()].flat()) worker.kill();
+    for (const worker of started) worker.kill();
   }
 }
+
+/** Resolves with the best entry of each column, and its figures. */
+async function compare(scene) {
+  const columns = entriesOf(scene);
+  const played = await play(scene, [...new Set(Object.values(columns).flat())]);
+  const [ours] = columns.ours;
+  const figures = Object.keys(played[ours][0]);
+  const valuesOf = (entry, figure) => played[entry].map((round) => round[figure]);
+
+  const [decisive] = figures;
+  const scoreOf = (entry) => median(valuesOf(entry, decisive)) * (FIGURES[decisive].isMoreBetter ? 1 : -1);
+  const describeBest = (entries) => {
+    const [best] = entries.toSorted((one, other) => scoreOf(other) - scoreOf(one));
+    const describeFigure = (figure) => {
+      const values = valuesOf(best, figure);
+      // Compares round by round, because a busy machine slows down everybody in a round.
+      const ratios = valuesOf(ours, figure).map((value, round) => value / values[round]);
+      return [figure, { ...spreadOf(values), ratio: spreadOf(ratios) }];
+    };
+    return { contestant: best.split(' ')[0], figures: Object.fromEntries(figures.map(describeFigure)) };
+  };
+  return Object.fromEntries(Object.entries(columns).map(([column, entries]) => [column, describeBest(entries)]));
+}
+
+async function roundTripMs(url) {
+  const client = new Redis(url);
+  const times = [];
+  while (times.length < 500) {
+    const sentAt = now();
+    await client.ping();
+    times.push(now() - sentAt);
+  }
+  client.disconnect();
+  return median(times);
+}
+
+const machine = { redis: server.version, node: process.versions.node, cores: cpus().length };
+const about = { ...machine, rounds, roundTripMs: await roundTripMs(farUrl) };
 
 const scenes = {};
 for (const name of options.scene ?? Object.keys(SCENES)) {
   console.error(SCENES[name].title);
-  scenes[name] = await compare(SCENES[name]);
+  const { before: ofBefore, ...columns } = await compare(SCENES[name]);
+  scenes[name] = columns;
+
+  for (const [figure, { ratio }] of Object.entries(ofBefore?.figures ?? {})) {
+    console.error(`  ${FIGURES[figure].title}: ${describeSpread(ratio)} times as much as before`);
+  }
 }
-const about = { redis: server.version, node: process.versions.node, cores: cpus().length, rounds };
+proxy.kill();
+
 publish({
   file: new URL('results.json', import.meta.url),
   results: { about, scenes },

@@ -1,62 +1,111 @@
-const LIBRARIES = ['redlock', 'redlock-universal', 'redis-semaphore', 'verrou'];
+import { setTimeout as sleep } from 'node:timers/promises';
+import { now } from '../../test/chaos/harness/clock.mjs';
+import { median } from './statistics.mjs';
+
+/** How long it takes until all processes know when to start. */
+const BARRIER_MS = 20;
+
+/** What the scenes measure. Only the first figure of a scene decides which other library is the best. */
+export const FIGURES = {
+  rate: { title: 'locks a second', isMoreBetter: true },
+  cpu: { title: 'CPU of the app per lock, µs' },
+  slowest: { title: 'wait of the slowest hundredth, ms' },
+  commands: { title: 'commands per lock' },
+  delay: { title: 'until the second caller has the lock, ms' },
+  takeover: { title: 'from the kill until a waiter has the lock, ms' },
+};
 
 /**
- * In each of the `processes`, this number of `callers` wants the same lock again and again.
- *
- * - `against`: the contestants that our package is compared with
- * - `polls`: their polling intervals in ms. Each of them plays with each interval, and the fastest one counts
- * - `because`: why our package is faster or slower
- * - `ms`: how long a round lasts
- * - `handsOver`: measures the time from a release until the next caller has the lock, instead of the number of locks
+ * - `processes`: how many each contestant gets
+ * - `tunedPoll`: the polling interval of the other libraries when they are tuned, in ms. Without it, no caller waits
+ * - `isNear`: Redis is on loopback, without the proxy
+ * - `play({ key, poll, workers, startWorker })`: plays one round, and resolves with its figures
  */
 export const SCENES = {
-  alone: {
-    title: 'One caller, one lock after the other',
-    because: 'it also creates a fencing token and checks the queue',
+  'keys-1': ownKeys(1),
+  'keys-20': ownKeys(20),
+  'keys-50': ownKeys(50),
+  'keys-256': ownKeys(256),
+  'near-1': ownKeys(1, true),
+  'near-50': ownKeys(50, true),
+  'double-click': {
+    title: 'A double click on two processes, 5 ms of work',
+    processes: 2,
+    tunedPoll: 1,
+    play: clickTwice,
   },
-  'by-hand': {
-    title: 'One caller, one lock after the other',
-    because: 'its scripts do more, and the holder gets renewals and a deadline',
-    against: ['by-hand'],
-  },
-  postgres: {
-    title: 'One caller, one lock after the other',
-    because: 'both take two round trips',
-    against: ['postgres'],
+  'hot-key': {
+    title: 'One key, 4 processes with 10 callers, 5 ms of work',
+    processes: 4,
+    tunedPoll: 10,
+    play: (round) => compete(round, { callers: 10, workMs: 5, ms: 2_000 }),
   },
   crowd: {
-    title: '200 callers in one process, one key',
-    because: 'the process passes the lock on without Redis',
-    callers: 200,
-    polls: [10, 30],
+    title: 'One key, one process with 200 callers, 1 ms of work',
+    processes: 1,
+    tunedPoll: 10,
+    play: (round) => compete(round, { callers: 200, workMs: 1, ms: 600 }),
   },
-  'hand-over': {
-    title: 'Hand-over from one process to another',
-    because: 'the process that is woken first renews the lock. Processes that poll are always awake',
-    processes: 2,
-    handsOver: true,
-  },
-  'hand-over-postgres': {
-    title: 'Hand-over from one process to another',
-    because: 'PostgreSQL answers the query that waits. Each caller that waits keeps a connection',
-    against: ['postgres'],
-    processes: 2,
-    handsOver: true,
-  },
-  'hand-over-8': {
-    title: 'Hand-over to one of 8 processes that wait',
-    because: 'processes take turns. If they poll, the one that asks first gets the lock',
-    processes: 9,
-    polls: [1, 10],
-    handsOver: true,
-  },
-  'large-crowd': {
-    title: '10,000 waiters on one key',
-    because: 'only the first caller of a process asks Redis',
-    callers: 10_000,
-    polls: [1_000],
-    ms: 3_000,
-  },
+  killed: { title: 'The holder is killed, with a lease of 500 ms', processes: 1, tunedPoll: 10, play: killHolder },
 };
-for (const [name, scene] of Object.entries(SCENES))
-  SCENES[name] = { processes: 1, callers: 1, against: LIBRARIES, polls: [1], ms: 1_000, handsOver: false, ...scene };
+
+function ownKeys(callers, isNear = false) {
+  const who = callers === 1 ? 'One caller' : `${callers} callers with a key each`;
+  return {
+    title: `${who}, no work${isNear ? ', Redis on loopback' : ''}`,
+    processes: 1,
+    isNear,
+    async play({ key, workers: [worker] }) {
+      const { locks, tookMs, cpuUs } = await worker.ask('useOwnKeys', { key, callers, ms: 400 });
+      return { rate: (1_000 * locks) / tookMs, cpu: cpuUs / locks };
+    },
+  };
+}
+
+async function clickTwice({ key, poll, workers }) {
+  const delays = [];
+  for (let click = 0; click < 3; click += 1) {
+    const terms = { key: `${key}:${click}`, workMs: 5, poll, startAt: now() + BARRIER_MS };
+    const [, second] = inOrder(await Promise.all(workers.map((worker) => worker.ask('workOnce', terms))));
+    delays.push(second.from - second.askedAt);
+  }
+  return { delay: median(delays) };
+}
+
+async function compete({ key, poll, workers }, { callers, workMs, ms }) {
+  const startAt = now() + BARRIER_MS;
+  const terms = { key, callers, workMs, poll, startAt, endAt: startAt + ms };
+  const parts = await Promise.all(workers.map((worker) => worker.ask('compete', terms)));
+
+  const locks = inOrder(parts.flatMap(({ holds }) => holds)).filter(({ from }) => from < terms.endAt).length;
+  if (locks === 0) throw new Error('nobody got the lock');
+
+  const waits = Float64Array.from(parts.flatMap((part) => part.waits)).sort();
+  return {
+    rate: (1_000 * locks) / ms,
+    slowest: waits[Math.floor(0.99 * waits.length)],
+    commands: parts.reduce((sum, { commands }) => sum + commands, 0) / locks,
+  };
+}
+
+async function killHolder({ key, poll, workers: [waiter], startWorker }) {
+  const holder = await startWorker();
+  await holder.ask('hold', { key, ttl: 500, poll });
+  const waiting = waiter.ask('workOnce', { key, workMs: 0, poll, startAt: 0 });
+
+  // At a random moment, which fits no polling interval, and before any library renews the lease.
+  await sleep(20 + 50 * Math.random());
+  holder.kill();
+  const killedAt = now();
+
+  const { from } = await waiting;
+  if (from < killedAt) throw new Error('two callers had the lock at once');
+  return { takeover: from - killedAt };
+}
+
+function inOrder(holds) {
+  const sorted = holds.toSorted((one, other) => one.from - other.from);
+  const overlaps = sorted.slice(1).some(({ from }, index) => from < sorted[index].to);
+  if (overlaps) throw new Error('two callers had the lock at once');
+  return sorted;
+}

@@ -1,26 +1,43 @@
-import { digits, table } from '../../test/support/markdown.mjs';
+import { table } from '../../test/support/markdown.mjs';
 import { CONTESTANTS } from './contestants/index.mjs';
-import { SCENES } from './scenes.mjs';
+import { FIGURES, SCENES } from './scenes.mjs';
 
-const factor = (value) => value.toLocaleString('en-US', { minimumSignificantDigits: 2, maximumSignificantDigits: 2 });
+/** A third digit would not repeat in the next run. */
+const twoDigits = (value) => value.toLocaleString('en-US', { maximumSignificantDigits: 2 });
 
-/** `ratio`: how many times as fast our package is. It only counts if the rounds agree on who is faster. */
-function comparison({ median, low, high }) {
-  if (low <= 1 && high >= 1) return `no difference seen (${factor(low)} to ${factor(high)} × as fast)`;
-  return median < 1 ? `takes ${factor(1 / median)} × as long` : `is ${factor(median)} × as fast`;
+/** The median, and the range if that shows in two digits. */
+export function describeSpread({ median, low, high }) {
+  const [typical, from, to] = [median, low, high].map(twoDigits);
+  return from === to ? typical : `${typical} (${from}–${to})`;
 }
 
-/** The table for docs/benchmarks.md. */
-export function toMarkdown({ about: { redis, node, cores, rounds }, scenes }) {
-  const rows = Object.entries(scenes).map(([name, { best, ratio, commands }]) => [
-    SCENES[name].title,
-    CONTESTANTS[best],
-    comparison(ratio),
-    commands.map(digits).join(' / '),
-    SCENES[name].because,
-  ]);
-  const headings = ['Scenario', 'Compared with', 'nestjs-redis-lock', 'Commands per lock, ours / theirs', 'Why'];
-  return `${table('lllrl', headings, rows)}
+/** The tables for docs/benchmarks.md. */
+export function toMarkdown({ about: { redis, node, cores, rounds, roundTripMs }, scenes }) {
+  const rowsOf = ([name, { ours, atDefaults, tuned }]) =>
+    Object.keys(ours.figures).map((figure, index) => {
+      const nameOf = ({ contestant }) =>
+        index > 0 || contestant === 'by-hand' ? '' : `, ${CONTESTANTS[contestant].title}`;
+      const compared = hasWaiters(name) ? tuned : atDefaults;
+      return [
+        index === 0 ? SCENES[name].title : '',
+        FIGURES[figure].title,
+        describeSpread(ours.figures[figure]),
+        ...[atDefaults, tuned].map((column) => describeSpread(column.figures[figure]) + nameOf(column)),
+        describeSpread(compared.figures[figure].ratio),
+      ];
+    });
+  const tableOf = (withWaiters, headings) => {
+    const chosen = Object.entries(scenes).filter(([name]) => hasWaiters(name) === withWaiters);
+    return table('llrrrr', ['Scenario', 'Figure', CONTESTANTS.ours.title, ...headings], chosen.flatMap(rowsOf));
+  };
 
-Redis ${redis}, Node ${node}, ${cores} cores, medians of ${rounds} rounds in which the libraries take turns.`;
+  return `${tableOf(false, ['Best other library', CONTESTANTS['by-hand'].title, 'Ours ÷ other library'])}
+
+${tableOf(true, ['Best other library, at its default', 'Best other library, tuned', 'Ours ÷ tuned'])}
+
+Redis ${redis} with a round trip of ${twoDigits(roundTripMs)} ms, Node ${node}, ${cores} cores. Each figure is the median of ${rounds} rounds in which the libraries take turns. The range is that of the middle half of the rounds.`;
+}
+
+function hasWaiters(name) {
+  return SCENES[name].tunedPoll !== undefined;
 }

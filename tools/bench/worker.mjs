@@ -1,54 +1,85 @@
-// `new Worker('worker.mjs', CONTESTANT, URL)`: a process whose callers want one lock.
+// `new Worker('worker.mjs', CONTESTANT, URL)`: a process whose callers want locks.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { now } from '../../test/chaos/harness/clock.mjs';
 import { answer } from './worker-process.mjs';
 
-/** So long that no holder loses its lock. */
-const TTL_MS = 30_000;
-/** After a release, a caller lets others go first for this long, if the hand-over is measured. */
-const REST_MS = 5;
-/** Random, so that it never fits a polling interval. */
-const holdTime = () => 10 + 15 * Math.random();
+/** So long that no holder loses its lock, and no caller gives up. */
+const LONG_MS = 30_000;
 
 const [contestant, url] = process.argv.slice(2);
 
 let commands = 0;
-const onCommand = () => void (commands += 1);
 const { sendCommand } = Redis.prototype;
 // Counts on the prototype, so this includes the clients that a library makes.
 Redis.prototype.sendCommand = function (...args) {
-  onCommand();
+  commands += 1;
   return sendCommand.apply(this, args);
 };
 
 const { setup } = await import(`./contestants/${contestant}.mjs`);
-const acquire = await setup(new Redis(url), onCommand);
+const acquire = await setup(new Redis(url));
+
+const sleepUntil = (time) => sleep(Math.max(0, time - now()));
+const crowdOf = (callers, caller) => Promise.all(Array.from({ length: callers }, (_, index) => caller(index)));
+
+/** Resolves with when the caller asked for the lock, and from when until when it worked. */
+async function work(key, { workMs, wait = LONG_MS, poll }) {
+  const askedAt = now();
+  const release = await acquire(key, { ttl: LONG_MS, wait, poll });
+  const from = now();
+  await sleep(workMs);
+  const to = now();
+  await release();
+  return { askedAt, from, to };
+}
 
 answer({
-  /** Resolves with when each caller had the lock. Libraries that poll may leave a whole process without one. */
-  async compete({ key, callers, poll, startAt, endAt, handsOver }) {
+  /** Each caller acquires and releases a key of its own, without work, for as long as the round lasts. */
+  async useOwnKeys({ key, callers, ms }) {
+    const [begin, cpuBefore] = [now(), process.cpuUsage()];
+    let locks = 0;
+
+    await crowdOf(callers, async (index) => {
+      while (now() < begin + ms) {
+        const release = await acquire(`${key}:${index}`, { ttl: LONG_MS, wait: 1_000, poll: 10 });
+        await release();
+        locks += 1;
+      }
+    });
+    const { user, system } = process.cpuUsage(cpuBefore);
+    return { locks, tookMs: now() - begin, cpuUs: user + system };
+  },
+
+  /** All callers want one key, again and again. A caller that still waits when the round ends gives up. */
+  async compete({ key, callers, workMs, poll, startAt, endAt }) {
+    await sleepUntil(startAt);
+    const commandsBefore = commands;
+    const commandsInRound = sleepUntil(endAt).then(() => commands - commandsBefore);
     const holds = [];
-    let failure;
-    const call = async () => {
-      const release = await acquire(key, { ttl: TTL_MS, wait: Math.max(1, Math.ceil(endAt - now())), poll });
-      const from = now();
-      // Otherwise no other caller of this process could run, even if it had the lock too.
-      await (handsOver ? sleep(holdTime()) : undefined);
-      holds.push([from, now()]);
-      await release();
-      if (handsOver) await sleep(REST_MS);
-    };
-    const caller = async () => {
-      while (now() < endAt)
-        await call().catch((error) => {
-          failure = error;
-          return sleep(poll);
+    const waits = [];
+
+    await crowdOf(callers, async () => {
+      for (let askedAt = now(); askedAt < endAt; askedAt = now()) {
+        const wait = Math.ceil(endAt - askedAt) + poll;
+        const hold = await work(key, { workMs, wait, poll }).catch((error) => {
+          // Libraries that count their attempts and add a jitter may give up early.
+          if (now() < askedAt + wait / 4) throw error;
         });
-    };
-    await sleep(Math.max(0, startAt - now()));
-    const before = commands;
-    await Promise.all(Array.from({ length: callers }, caller));
-    return { holds, commands: commands - before, failure: String(failure) };
+        if (hold !== undefined) holds.push(hold);
+        waits.push(Math.min(hold?.from ?? now(), endAt) - askedAt);
+      }
+    });
+    return { holds, waits, commands: await commandsInRound };
+  },
+
+  async workOnce({ key, workMs, poll, startAt }) {
+    await sleepUntil(startAt);
+    return work(key, { workMs, poll });
+  },
+
+  /** Never releases the lock. */
+  async hold({ key, ttl, poll }) {
+    await acquire(key, { ttl, wait: 1_000, poll });
   },
 });

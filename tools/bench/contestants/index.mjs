@@ -1,13 +1,16 @@
 /**
- * What takes part, with the name for the tables. The module with the same name exports `setup(client, onCommand)`, which resolves with
- * `acquire(key, { ttl, wait, poll })`. That acquires the lock and resolves with a function that releases it. Times are in ms.
+ * What takes part. The module with the same name exports `setup(client)`, which resolves with `acquire(key, { ttl, wait, poll })`.
+ * That acquires the lock and resolves with a function that releases it. Times are in ms.
+ *
+ * `poll` is the default polling interval of the version in package.json.
  */
 export const CONTESTANTS = {
-  ours: 'nestjs-redis-lock',
-  redlock: 'redlock',
-  'redlock-universal': 'redlock-universal',
-  'redis-semaphore': 'redis-semaphore',
-  verrou: '@verrou/core',
-  'by-hand': '`SET NX PX` by hand',
-  postgres: '`pg_advisory_lock()` of PostgreSQL',
+  ours: { title: 'nestjs-redis-lock' },
+  redlock: { title: 'redlock', poll: 200 },
+  'redlock-universal': { title: 'redlock-universal', poll: 100 },
+  'redis-semaphore': { title: 'redis-semaphore', poll: 10 },
+  verrou: { title: '@verrou/core', poll: 250 },
+  'by-hand': { title: '`SET NX PX` by hand' },
 };
+
+export const LIBRARIES = Object.keys(CONTESTANTS).filter((name) => CONTESTANTS[name].poll !== undefined);

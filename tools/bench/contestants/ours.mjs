@@ -1,9 +1,9 @@
 import 'reflect-metadata';
 import { NestFactory } from '@nestjs/core';
-import { RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
 
 /** It is woken by messages, so it ignores the polling interval. */
-export async function setup(connection) {
+export async function setup(connection, packageName = 'nestjs-redis-lock') {
+  const { RedisLockModule, RedisLockService } = await import(packageName);
   const module = RedisLockModule.forRoot({ connection });
   const app = await NestFactory.createApplicationContext(module, { logger: ['error', 'warn'] });
   const locks = app.get(RedisLockService);
