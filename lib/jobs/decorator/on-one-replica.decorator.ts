@@ -24,18 +24,13 @@ const RULES = { ...WITH_LOCK_RULES, ...JOB_RULES, wait: refuse, permits: refuse,
  *
  * @publicApi
  */
-export type OnOneReplicaDecorator = WithLockDecoratorFor<[]> &
-  (<
-    /** The decorated method. */
-    Method extends (...args: any[]) => unknown,
-  >(
-    target: object,
-    propertyKey: string | symbol,
-    descriptor: TypedPropertyDescriptor<Method>,
-  ) => {
-    /** What the method returns instead. */
-    readonly 'a method under @OnOneReplica() must be async and return a promise, not': ReturnType<Method>;
-  });
+export type OnOneReplicaDecorator = WithLockDecoratorFor<[]> & RefusesOtherMethods;
+
+type RefusesOtherMethods = <Method extends (...args: any[]) => unknown>(
+  target: object,
+  propertyKey: string | symbol,
+  descriptor: TypedPropertyDescriptor<Method>,
+) => { readonly 'a method under @OnOneReplica() must be async and return a promise, not': ReturnType<Method> };
 
 /**
  * Runs a method under `@Cron()`, `@Interval()` or `@Timeout()` on one replica, while the others skip it. Each tick runs
