@@ -116,6 +116,17 @@ export function decideReleased(votes: Votes<ReleaseOutcome>): ReleaseOutcome | u
   return decideLost(votes) ?? (votes.pending === 0 ? 'released' : undefined);
 }
 
+/**
+ * Whether any server has removed a value. The first one to do so notifies the holder, whose own release may then reach
+ * the other servers before this command. So a majority that has found nothing does not decide while votes are pending.
+ */
+export function decideForceReleased(votes: Votes<boolean[]>): boolean | undefined {
+  if (votes.replies.size < votes.majority) return undefined;
+  if (votes.count((removed) => removed.includes(true)) > 0) return true;
+
+  return votes.pending === 0 ? false : undefined;
+}
+
 /** The lock that a majority stores, or `null` if there is none. */
 export function decideStored(votes: Votes<StoredLock | null>): { readonly lock: StoredLock | null } | undefined {
   const copies = mostCommonLock([...votes.replies.values()].filter((lock) => lock !== null));
