@@ -30,6 +30,6 @@ export async function mustRun(command, args, options) {
 
 /** Installs the packages of the package.json in `dir`. `args`: more arguments of `npm install`. */
 export function npmInstall(dir, ...args) {
-  const quietly = ['--prefer-offline', '--no-audit', '--no-fund', '--package-lock=false', '--loglevel=error'];
+  const quietly = ['--prefer-offline', '--no-audit', '--no-fund', '--loglevel=error'];
   return mustRun('npm', ['install', ...quietly, ...args], { cwd: dir });
 }

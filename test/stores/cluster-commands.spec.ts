@@ -15,7 +15,7 @@ let cluster: TestCluster;
 let client: Cluster;
 let store: RedisStore;
 
-const acquire = (key: string) => store.acquire({ key, value: 'a', ttl: 10_000, tokens: 1 });
+const acquire = (key: string) => store.acquire({ key, value: 'a', ttl: 600_000, tokens: 1 });
 const release = (key: string) => store.release(key, 'a', 0);
 const manyKeys = (count = COUNT): string[] => Array.from({ length: count }, () => uniqueKey());
 
@@ -49,7 +49,7 @@ it('the commands of one turn of the event loop reach each node of a Cluster in a
 it('the Cluster is found if the first node in the options has left it', async () => {
   const former = await startRedis({ args: ['--cluster-enabled', 'yes'] });
   const found = clusterStoreOn({ cluster: [{ host: '127.0.0.1', port: former.port }, ...cluster.connection.cluster] });
-  const request = { key: uniqueKey(), value: 'a', ttl: 10_000, tokens: 1 };
+  const request = { key: uniqueKey(), value: 'a', ttl: 600_000, tokens: 1 };
   await eventually(() => found.acquire(request).then(({ status }) => status === 'acquired'));
 });
 

@@ -10,7 +10,7 @@ describeLockStore(
     return {
       store,
       expire: (key) => onAll((node) => node.expire(key)),
-      age: (key) => onAll(({ client }) => client.pexpire(`lock:${key}`, 4_000)),
+      age: (key) => onAll(({ client }) => client.pexpire(`lock:${key}`, 29_000)),
     };
   },
   true,

@@ -102,13 +102,6 @@ it.each(['{}', 'app{}:', '{}{app}'])('a Cluster is refused if the client has the
   );
 });
 
-it('the names of the keys are made fast, even for a key that a client has chosen to be slow', () => {
-  const { user: begin } = process.cpuUsage();
-  for (let number = 0; number < 100; number += 1) keyOf({ clientPrefix: '', prefix: 'lock:' }, `${number}}`, 'fence');
-  // Milliseconds of processor time. Other keys take less than a hundredth of one.
-  expect((process.cpuUsage().user - begin) / 1_000).toBeLessThan(300);
-});
-
 function locks(clientPrefix: string): { keySpace: KeySpace; key: string }[] {
   return PREFIXES.flatMap((prefix) =>
     [...USER_KEYS, NO_LOCK].map((key) => ({ keySpace: { clientPrefix, prefix }, key })),

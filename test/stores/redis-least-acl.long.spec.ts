@@ -27,7 +27,7 @@ function storeOn({ command }: RedisServer, store: LockStore, clientPrefix = ''):
       await command('PEXPIRE', `${clientPrefix}lock:${key}`, 1);
       await eventually(async () => (await command('EXISTS', `${clientPrefix}lock:${key}`)) === 0);
     },
-    age: async (key) => void (await command('PEXPIRE', `${clientPrefix}lock:${key}`, 4_000)),
+    age: async (key) => void (await command('PEXPIRE', `${clientPrefix}lock:${key}`, 29_000)),
   };
 }
 

@@ -7,6 +7,7 @@ import { Redis } from 'ioredis';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore, openRedisStore, type TestRedisStore } from '../support/redis-store.js';
 import { openSubscriber } from './open-subscriber.js';
+import { LONG_TIMEOUTS } from '../support/timeouts.mjs';
 
 const TTL = 60_000;
 const KINDS = { plain: 'host:1:a#1', permits: '.2.host:1:a#1', shared: '.0.host:1:a#1' };
@@ -21,7 +22,10 @@ describe('a permission that is missing takes no lock from its holder', () => {
   /** Opens a store for a user with these permissions. */
   const open = async (user: string, rules: readonly string[]): Promise<RedisStore> => {
     await grant(server, rules, user);
-    return makeRedisStore({ clients: clientsLike(new Redis(urlFor(server, user), { lazyConnect: true })) });
+    return makeRedisStore({
+      ...LONG_TIMEOUTS,
+      clients: clientsLike(new Redis(urlFor(server, user), { lazyConnect: true })),
+    });
   };
   const wait = (key: string, value: string) =>
     other.store.acquireOrQueue({ key, value, ttl: TTL, tokens: 1, nextPollInMs: undefined });

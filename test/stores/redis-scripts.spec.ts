@@ -5,7 +5,7 @@ import type { Script } from '../../lib/stores/connection/script.interface.js';
 import { useAppClient } from '../support/use-app-client.js';
 import { uniqueKey } from '../support/unique-key.js';
 
-const TTL = '10000';
+const TTL = '600000';
 
 /** Details that neither `lock-store.ts` nor the simulation show, which runs these scripts too. */
 describe('the scripts on a real server', () => {
@@ -50,10 +50,10 @@ describe('the scripts on a real server', () => {
     ])(
       'replies -2 - 2 * ms for a lock with the value $holder, or one less if its release wakes nobody (wakes: $wakes)',
       async ({ holder, wakes }) => {
-        await client.set(lock, holder, 'PX', 5_000);
+        await client.set(lock, holder, 'PX', 500_000);
         const reply = await acquire('a');
-        expect(reply).toBeLessThan(-2 - 2 * 3_000);
-        expect(reply).toBeGreaterThanOrEqual(-3 - 2 * 5_000);
+        expect(reply).toBeLessThan(-2 - 2 * 300_000);
+        expect(reply).toBeGreaterThanOrEqual(-3 - 2 * 500_000);
         expect(reply % 2 === 0).toBe(wakes);
       },
     );

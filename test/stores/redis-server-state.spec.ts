@@ -4,7 +4,7 @@ import { openRedisStore, type TestRedisStore } from '../support/redis-store.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { rejection } from '../support/watch.js';
 
-const TTL = 10_000;
+const TTL = 60_000;
 
 describe('RedisStore, depending on the state of its server', () => {
   let server: RedisServer;
@@ -45,7 +45,6 @@ describe('RedisStore, depending on the state of its server', () => {
     ['data of another type', 'WRONGTYPE', false, 'no', 'HSET', 'lock:a', 'f', 'v'],
     ['a full server', 'OOM', true, 'unknown', 'CONFIG', 'SET', 'maxmemory', '1'],
     ['a replica', 'READONLY', true, 'unknown', 'REPLICAOF', '127.0.0.1', '1'],
-    ['a server that wants replicas', 'NOREPLICAS', true, 'unknown', 'CONFIG', 'SET', 'min-replicas-to-write', '1'],
     ['a user without permissions', 'NOPERM', false, 'unknown', 'ACL', 'SETUSER', 'default', '-evalsha'],
   ])('%s causes a failure with the text %s (transient: %s)', async (_, code, transient, applied, ...command) => {
     await loadScripts();
@@ -54,6 +53,15 @@ describe('RedisStore, depending on the state of its server', () => {
     expect(failure).toBeInstanceOf(StoreFailure);
     expect(failure).toMatchObject({ transient, applied });
     expect(`${failure.message} ${failure.cause?.message ?? ''}`).toContain(code);
+  });
+
+  it('a server that wants replicas causes a transient failure, except Redis 6, which lets the script write', async () => {
+    const isRedis6 = String(await server.command('INFO', 'server')).includes('redis_version:6.');
+    await loadScripts();
+    await server.command('CONFIG', 'SET', 'min-replicas-to-write', '1');
+
+    const failure = { transient: true, applied: 'unknown', cause: { message: expect.stringContaining('NOREPLICAS') } };
+    expect(await acquire().catch((error: unknown) => error)).toMatchObject(isRedis6 ? { status: 'acquired' } : failure);
   });
 
   it("renew and release report 'stolen' for data of another type", async () => {

@@ -21,7 +21,7 @@ const SETTINGS: Record<string, ClientSettings> = {
 for (const [name, options] of Object.entries(SETTINGS)) {
   describeLockStore(`RedisStore on ${name}`, async () => {
     const { store, client, expire } = await openRedisStore(url, options);
-    return { store, expire, age: async (key) => void (await client.pexpire(`lock:${key}`, 4_000)) };
+    return { store, expire, age: async (key) => void (await client.pexpire(`lock:${key}`, 29_000)) };
   });
 }
 

@@ -2,7 +2,6 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { RedisServer } from './redis-server.js';
 
-const SECTION = /\n## Rights\n(.*?)\n## /su;
 const COMMAND = /^ACL SETUSER \S+ (.*)$/gmu;
 
 export const PASSWORD = 'hunter2';
@@ -27,7 +26,7 @@ export const urlFor = ({ url }: Pick<RedisServer, 'url'>, user = 'locks'): strin
 
 function readRules(): Record<'server' | 'cluster', readonly string[]> {
   const page = readFileSync(join(import.meta.dirname, '..', '..', 'docs/redis.md'), 'utf8');
-  const [server = [], cluster = []] = [...(SECTION.exec(page)?.[1] ?? '').matchAll(COMMAND)].map(([, rules = '']) =>
+  const [server = [], cluster = []] = [...page.matchAll(COMMAND)].map(([, rules = '']) =>
     rules.split(' ').map((rule) => (rule.startsWith('>') ? `>${PASSWORD}` : rule)),
   );
   return { server, cluster: [...server, ...cluster] };

@@ -1,4 +1,4 @@
-/** A program that some of the long specs need. `.ci/run` installs them all. */
+/** A program that some specs need besides Redis. */
 export interface Program {
   /** Its description for the message. */
   readonly what: string;

@@ -10,6 +10,8 @@ export interface SampleProcess {
   readonly shopPids: readonly number[];
   /** The process of the Redis that it started. */
   redisPid(): Promise<number>;
+  /** Freezes the first processes of the shops while `work` runs. A sale that opens meanwhile stays open. */
+  whileShopsAreFrozen(work: () => Promise<void>): Promise<void>;
   /** What it has printed so far. */
   output(): string;
   /** Returns the exit code. */
@@ -42,9 +44,18 @@ export async function startSample(
   await eventually(() => !isSilent(), HANG_TIMEOUT_MS).catch(() => send('SIGKILL'));
   const url = /http:\/\/localhost:\d+/.exec(text)?.[0];
   if (url === undefined) throw new Error(`The sample did not start:\n${text}`);
+  const shopPids = [...text.matchAll(/\(pid (\d+)\)/g)].map(([, pid]) => Number(pid));
   return {
     url,
-    shopPids: [...text.matchAll(/\(pid (\d+)\)/g)].map(([, pid]) => Number(pid)),
+    shopPids,
+    async whileShopsAreFrozen(work) {
+      for (const pid of shopPids) process.kill(pid, 'SIGSTOP');
+      try {
+        await work();
+      } finally {
+        for (const pid of shopPids) process.kill(pid, 'SIGCONT');
+      }
+    },
     redisPid: async () => {
       const port = /private Redis on port (\d+)/.exec(text)?.[1] ?? '';
       const info = String(await sendCommand(`redis://127.0.0.1:${port}`, 'INFO', 'server'));

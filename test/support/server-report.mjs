@@ -1,5 +1,5 @@
-// A reporter of jest. Prints what is still running if nothing else has been printed for a while, which servers a run
-// used, and which tests it retried.
+// A reporter of jest. Prints what is still running if nothing else has been printed for a while, and which servers a
+// run used.
 import { existsSync, readFileSync } from 'node:fs';
 import { basename } from 'node:path';
 import { versionOf } from '../../tools/servers/version.mjs';
@@ -32,10 +32,6 @@ export default class ServerReport {
         `\n${name} ${version} (${binary}): started ${count} times, ${numTotalTestSuites} suites, ${numPassedTests} tests passed, ${numFailedTests} failed.\n`,
       );
     }
-
-    // .ci/run adds up these counts.
-    const retries = linesOf(process.env.TEST_RETRIES);
-    process.stdout.write(`Retries: ${retries.length}\n${retries.map((test) => `  ${test}\n`).join('')}`);
   }
 }
 

@@ -1,5 +1,5 @@
 // Time limits that only show that something hangs. They leave room for a busy machine, and still let a regression fail
-// within minutes. Limits that prove something are in their tests, and grow with the delay that delay.ts measures.
+// within minutes. Limits that prove something are in the timed specs.
 
 /** For another process to start, to end or to print something. */
 export const HANG_TIMEOUT_MS = 120_000;

@@ -5,10 +5,7 @@ const number = (value) => value.toLocaleString('en-US');
 /** The table for the terminal and docs/how-it-is-tested.md. */
 export const table = ({ servers }) =>
   markdown(
-    'lrrr',
-    ['Server', 'Tests passed', 'At the second try', 'Failed'],
-    servers.map(({ name, version, passed, again, failed }) => [
-      `${name} ${version}`,
-      ...[passed, again, failed.length].map(number),
-    ]),
+    'lrr',
+    ['Server', 'Tests passed', 'Failed'],
+    servers.map(({ name, version, passed, failed }) => [`${name} ${version}`, ...[passed, failed.length].map(number)]),
   );

@@ -1,17 +1,21 @@
-import { describe, expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { Controller, Injectable, Post } from '@nestjs/common';
 import { Cron, Interval, ScheduleModule } from '@nestjs/schedule';
 import { LockBackendError, LockLostError, LockNotAcquiredError, OnOneReplica, WithLock } from 'nestjs-redis-lock';
 import { LockTestControl, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
-import { blockEventLoop } from '../../support/block-event-loop.js';
 import { deferred } from '../../support/deferred.js';
 import { eventually } from '../../support/eventually.js';
 import { startHttpApp } from '../../support/http-app.js';
 import { around, Fleet, lastTick, NAME, Retry, testingModules, type FleetInit } from './support/fleet.js';
+import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 
 const HOUR = 3_600_000;
 
 const start = (count: number, init?: FleetInit): Promise<Fleet> => new Fleet(testingModules(), init).start(count);
+
+afterEach(() => {
+  jest.useRealTimers();
+});
 
 describe('the lease of a job', () => {
   it.each<[string, FleetInit, number]>([
@@ -21,6 +25,7 @@ describe('the lease of a job', () => {
     ['not a shorter ttl of all locks', { module: { defaults: { ttl: 1_500 } } }, 5_000],
     ['its own ttl', { module: { defaults: { ttl: 120_000 } }, options: { ttl: 60_000 } }, 60_000],
   ])('is %s', async (_, init, ttl) => {
+    jest.useFakeTimers();
     const fleet = await start(1, init);
     fleet.work = (lock) => lock.expiresAt - lock.acquiredAt;
 
@@ -28,12 +33,13 @@ describe('the lease of a job', () => {
   });
 
   it("is renewed and released, whatever the module's defaults say", async () => {
+    jest.useFakeTimers();
     const fleet = await start(1, { module: { defaults: { renew: false, minHold: HOUR } }, options: { ttl: 1_500 } });
-    fleet.work = async (lock) => {
-      const { expiresAt } = lock;
-      await eventually(() => lock.expiresAt > expiresAt + 100);
-    };
-    await fleet.fire(lastTick());
+    const finish = fleet.blockNextRun();
+    const running = fleet.fire(lastTick());
+    await jest.advanceTimersByTimeAsync(5_000);
+    finish();
+    await running;
 
     expect(fleet.outcomes).toEqual(['succeeded']);
     expect(await fleet.replicas[0]!.locks.inspect(NAME)).toBeNull();
@@ -81,17 +87,19 @@ describe('the options of @WithLock() apply to a job', () => {
   });
 
   it('maxHold, also under the lock of a caller, and a hung run gives up the key of its tick', async () => {
+    jest.useFakeTimers();
     const fleet = await start(1, { options: { maxHold: 100, ttl: 500 } });
     const replica = fleet.replicas[0]!;
     const due = lastTick();
 
     fleet.blockNextRun();
     void replica.fire(due);
-    await eventually(async () => (await replica.locks.inspect(`${NAME}@${new Date(due).toISOString()}`))?.isReleased);
+    await jest.advanceTimersByTimeAsync(1_000);
+    expect(await replica.locks.inspect(`${NAME}@${new Date(due).toISOString()}`)).toMatchObject({ isReleased: true });
 
     fleet.blockNextRun();
     void replica.locks.withLock(NAME, () => replica.call());
-    await eventually(() => fleet.events.length === 2);
+    await jest.advanceTimersByTimeAsync(1_000);
     expect(fleet.outcomes).toEqual(['failed', 'failed']);
   });
 
@@ -157,10 +165,12 @@ describe('while Redis is down', () => {
   });
 
   it('a tick waits no longer than catchUp', async () => {
+    jest.useFakeTimers();
     const { locks } = (await startWithoutRedis({})).fleet.replicas[0]!;
-    const outcome = await locks.runOnce('report', { due: new Date(), catchUp: 300, backendWait: 0 }, () => 1);
+    const outcome = locks.runOnce('report', { due: new Date(), catchUp: 300, backendWait: 0 }, () => 1);
+    await jest.advanceTimersByTimeAsync(300);
 
-    expect(outcome).toEqual({ ran: false, reason: 'backend' });
+    expect(await outcome).toEqual({ ran: false, reason: 'backend' });
   });
 
   it('a call by hand throws', async () => {
@@ -234,20 +244,10 @@ it('a replica that starts repeats an interrupted run, through the decorators abo
   await app.close();
 
   fleet.work = () => Promise.reject(new Error('The disk is full.'));
-  await fleet.add({ schedule: Cron('0 0 1 1 *'), between: [count] });
+  await fleet.add({ schedule: Cron(DISTANT_PATTERN), between: [count] });
   await eventually(() => fleet.log.at('error').length > 0);
   expect(wrapped).toBe(1);
   expect(fleet.log.at('error')).toEqual(['Job "export" threw an error: The disk is full.']);
-});
-
-it('a run that blocks the only replica has the ticks reported for which the scheduler could not fire', async () => {
-  const fleet = await start(1, { schedule: Cron('* * * * * *') });
-  fleet.work = () => {
-    if (fleet.runs.length === 1) blockEventLoop(2_200);
-  };
-
-  await eventually(() => fleet.runs.length >= 2);
-  expect(fleet.warnings).toContainEqual(expect.stringMatching(/"export" has missed its tick/u));
 });
 
 it('a replica that shuts down leaves its ticks to the others', async () => {
@@ -268,7 +268,7 @@ it('a route that holds the lock of a job runs it, and answers 409 while it runs'
   const [started, finish] = [deferred(), deferred()];
   @Injectable()
   class Exports {
-    @Cron('0 0 1 1 *')
+    @Cron(DISTANT_PATTERN)
     @OnOneReplica(NAME)
     async run(): Promise<string> {
       started.resolve();

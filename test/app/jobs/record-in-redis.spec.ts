@@ -5,6 +5,7 @@ import { eventually } from '../../support/eventually.js';
 import { startFaultProxy } from '../../support/fault-proxy.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
 import { Fleet, lastTick, modulesOn, NAME, type FleetInit } from './support/fleet.js';
+import { WARM_UP } from '../../support/timeouts.mjs';
 
 const HOUR = 3_600_000;
 const WEEK = 7 * 24 * HOUR;
@@ -13,7 +14,8 @@ const RECORD = `{lock:${NAME}}lock:${NAME}\u001fjob`;
 async function start(count: number, init: FleetInit = {}) {
   const server = await startRedis();
   const proxy = await startFaultProxy(server.port);
-  const fleet = await new Fleet(modulesOn(proxy.url), { ...init, module: { keyPrefix: 'lock:' } }).start(count);
+  const module = { keyPrefix: 'lock:', defaults: { ...WARM_UP, ttl: 60_000 } };
+  const fleet = await new Fleet(modulesOn(proxy.url), { ...init, module }).start(count);
   return { server, proxy, fleet };
 }
 

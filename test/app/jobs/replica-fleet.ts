@@ -254,10 +254,7 @@ export class ProcessFleet {
   }
 }
 
-/**
- * Pass this to `afterEach()`. It checks each fleet that the test has made, so a double run also fails the test if
- * `atAnySpeed()` or `startBeforeTick()` has given up that attempt for another reason.
- */
+/** Pass this to `afterEach()`. It checks each fleet that the test has made. */
 export function expectNoTickTwice(): void {
   const doubleRuns = fleets.splice(0).flatMap((fleet) => fleet.jobs.flatMap((job) => fleet.doubleRunsOf(job)));
   expect({ doubleRuns }).toEqual({ doubleRuns: [] });
@@ -269,35 +266,29 @@ export function expectTicksToAddUp(fleet: ProcessFleet, job: string): void {
   expect({ job, ticks: inOrder([...ran, ...missed]) }).toEqual({ job, ticks: all });
 }
 
-/** How long replicas get to start. It follows the time that the last ones have needed. */
-let startTime = 3_000;
+/** How long replicas get to start. */
+const START_MS = 7_000;
 
 /**
  * Makes a fleet whose jobs are daily unless they have a schedule, and calls `start` before the daily tick. Returns when
- * that tick is due. If `start` ends too late, it begins again with a new fleet and a later tick.
+ * that tick is due.
  */
 export async function startBeforeTick(
   jobs: readonly (Omit<JobPlan, 'schedule'> & Partial<JobPlan>)[],
   start: (fleet: ProcessFleet) => Promise<unknown>,
   options: Partial<RedisLockModuleOptions> = {},
 ): Promise<{ fleet: ProcessFleet; due: number }> {
-  for (;;) {
-    const begin = Date.now();
-    const due = Math.ceil((begin + startTime) / 1_000) * 1_000;
-    const date = new Date(due);
-    const pattern = `${date.getUTCSeconds()} ${date.getUTCMinutes()} ${date.getUTCHours()} * * *`;
+  const due = Math.ceil((Date.now() + START_MS) / 1_000) * 1_000;
+  const date = new Date(due);
+  const pattern = `${date.getUTCSeconds()} ${date.getUTCMinutes()} ${date.getUTCHours()} * * *`;
 
-    const scheduled = jobs.map((job) => ({ schedule: pattern, ...job }));
-    const fleet = await ProcessFleet.of(scheduled, options);
-    await start(fleet);
+  const scheduled = jobs.map((job) => ({ schedule: pattern, ...job }));
+  const fleet = await ProcessFleet.of(scheduled, options);
+  await start(fleet);
 
-    startTime = 1.5 * (Date.now() - begin);
-    if (Date.now() + HEAD_START_MS < due) {
-      await eventually(() => Date.now() > due, HANG_TIMEOUT_MS);
-      return { fleet, due };
-    }
-    await fleet.stopAll('SIGKILL');
-  }
+  if (Date.now() + HEAD_START_MS >= due) throw new Error(`The replicas were not ready within ${START_MS} ms.`);
+  await eventually(() => Date.now() > due);
+  return { fleet, due };
 }
 
 function inOrder(ticks: number[]): number[] {

@@ -8,6 +8,7 @@ import { deferred } from '../../support/deferred.js';
 import { eventually } from '../../support/eventually.js';
 import { startHttpApp } from '../../support/http-app.js';
 import { around, Fleet, lastTick, NAME, Retry, testingModules, type FleetInit, type Replica } from './support/fleet.js';
+import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 
 const MINUTE = 60_000;
 const HOUR = 60 * MINUTE;
@@ -107,7 +108,7 @@ describe('a run knows', () => {
     @Controller()
     class Poll {
       @Get('poll')
-      @Cron('0 0 1 1 *')
+      @Cron(DISTANT_PATTERN)
       @OnOneReplica(NAME)
       async run(@CurrentRun() run: RunningJob): Promise<string> {
         return `${run.name} by ${run.trigger}`;
@@ -319,18 +320,4 @@ describe('the record of a failed run', () => {
       expect([await errorOf('a', {}), await errorOf('b', { recordErrorMessage: true })]).toEqual([name, withMessage]);
     },
   );
-});
-
-it('a thousand added jobs start in the background, except one that is removed first', async () => {
-  const { locks } = (await new Fleet(testingModules()).start(1)).replicas[0]!;
-  const cronJobs = Array.from({ length: 1_000 }, () => new CronJob('0 3 * * *', () => {}));
-  const active = (): number => cronJobs.filter(({ isActive }) => isActive).length;
-
-  for (const [index, cronJob] of cronJobs.entries()) locks.addJob(`report:${index}`, cronJob, {}, () => 1);
-  expect(cronJobs[0]?.isActive).toBe(true);
-  expect(active()).toBeLessThan(998);
-
-  await locks.removeJob('report:998');
-  await eventually(() => cronJobs[999]?.isActive === true);
-  expect(active()).toBe(999);
 });

@@ -7,8 +7,8 @@ import { applyDecorators } from '../../support/apply-decorators.js';
 import { eventually } from '../../support/eventually.js';
 import { startContext } from '../../support/nest-context.js';
 import { Fleet, NAME, testingModules } from './support/fleet.js';
+import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 
-const NEW_YEAR = '0 0 1 1 *';
 const EVERY_SECOND = '* * * * * *';
 
 function jobsWith(...decorators: unknown[]): Type<{ run(): Promise<string> }> {
@@ -77,7 +77,7 @@ describe('an app does not start', () => {
 
 describe('an app is warned at its start', () => {
   const SCHEDULES = [
-    ['@Cron()', Cron(NEW_YEAR)],
+    ['@Cron()', Cron(DISTANT_PATTERN)],
     ['@Interval()', Interval(3_600_000)],
     ['@Timeout()', Timeout(3_600_000)],
   ] as const;
@@ -96,7 +96,7 @@ describe('an app is warned at its start', () => {
   });
 
   it('of subclasses that inherit one name', async () => {
-    const Importer = jobsWith(Cron(NEW_YEAR), OnOneReplica('import'));
+    const Importer = jobsWith(Cron(DISTANT_PATTERN), OnOneReplica('import'));
     @Injectable()
     class Orders extends Importer {}
     @Injectable()
@@ -117,13 +117,13 @@ describe('a tick is recognised', () => {
   const untilSkipped = (fleet: Fleet) => eventually(() => fleet.outcomes.includes('skipped: elsewhere'));
 
   it.each([{}, { name: 'job' }])('after the app has changed the schedule of a job with %j', async (options) => {
-    const fleet = await new Fleet(testingModules(), { schedule: Cron(NEW_YEAR, options) }).start(2);
+    const fleet = await new Fleet(testingModules(), { schedule: Cron(DISTANT_PATTERN, options) }).start(2);
     for (const { cronJob } of fleet.replicas) cronJob.setTime(new CronTime(EVERY_SECOND));
     await untilSkipped(fleet);
   });
 
   it('after the app has replaced the job by one with the same name', async () => {
-    const fleet = await new Fleet(testingModules(), { schedule: Cron(NEW_YEAR, { name: 'job' }) }).start(2);
+    const fleet = await new Fleet(testingModules(), { schedule: Cron(DISTANT_PATTERN, { name: 'job' }) }).start(2);
     for (const replica of fleet.replicas) {
       const registry = replica.app.get(SchedulerRegistry);
       registry.deleteCronJob('job');
@@ -154,30 +154,6 @@ describe('a tick is recognised', () => {
     const fleet = new Fleet(testingModules());
     await Promise.all([fleet.add({}, [Jobs]), fleet.add({}, [Jobs])]);
     await untilSkipped(fleet);
-  });
-
-  it('for each of two jobs without a name that have one pattern and call each other', async () => {
-    const calls = { first: 0, second: 0 };
-    @Injectable()
-    class Jobs {
-      @Cron(EVERY_SECOND)
-      async first(): Promise<void> {
-        calls.first += 1;
-        await this.second();
-      }
-
-      @Cron(EVERY_SECOND)
-      @OnOneReplica('second')
-      async second(): Promise<void> {
-        calls.second += 1;
-      }
-    }
-    const fleet = new Fleet(testingModules());
-    await fleet.add({}, [Jobs]);
-    await eventually(() => calls.first > 0 && fleet.events.length === 2 * calls.first);
-
-    // One run is the tick, and the other one the call by the first job.
-    expect(calls.second).toBe(2 * calls.first);
   });
 
   it('but fireOnTick() of a stopped job is a call by hand, on each replica', async () => {

@@ -13,12 +13,14 @@ import { leaveJobRecord } from '../../support/job-records.js';
 import { startContext } from '../../support/nest-context.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
 import { rejection } from '../../support/watch.js';
+import { DISTANT_PATTERN, DISTANT_TICK } from '../../support/distant-tick.js';
+import { WARM_UP } from '../../support/timeouts.mjs';
 
 const HOUR_MS = 3_600_000;
 
 @Injectable()
 class Reports {
-  @Cron('0 0 1 1 *', { timeZone: 'UTC' })
+  @Cron(DISTANT_PATTERN, { timeZone: 'UTC' })
   @OnOneReplica('yearly')
   async yearly(): Promise<void> {}
 }
@@ -30,7 +32,7 @@ describe('the jobs on the dashboard', () => {
 
   beforeEach(async () => {
     redis = await startRedis();
-    lock = { connection: redis.url, keyPrefix: 'lock:' };
+    lock = { connection: redis.url, keyPrefix: 'lock:', defaults: { ...WARM_UP, ttl: HOUR_MS } };
     const dashboard = RedisLockDashboardModule.forRoot({ guards: [{ canActivate: () => true }] });
     app = await startHttpApp({ lock, imports: [dashboard] });
   });
@@ -67,7 +69,7 @@ describe('the jobs on the dashboard', () => {
       { name: 'mail', nextTick: null, overdueMs: 0, lastRun: { ...run, state: 'failed', error: 'Error' } },
       { name: 'backup', nextTick: null, overdueMs: 0, lastRun: { ...run, state: 'running' } },
       { name: 'export', nextTick: null, overdueMs: 0, lastRun: { ...run, state: 'succeeded' } },
-      { name: 'yearly', nextTick: Date.UTC(due.getUTCFullYear() + 1, 0), overdueMs: 0, lastRun: null },
+      { name: 'yearly', nextTick: DISTANT_TICK.getTime(), overdueMs: 0, lastRun: null },
     ]);
     expect(jobs).toMatchObject({ total: 4, overdue: 0, isCut: false });
 

@@ -277,7 +277,7 @@ describe('nestjs-redis-lock/dashboard', () => {
     const redis = await startRedis();
     const app = await startHttpApp({
       imports: [RedisLockDashboardModule.forRoot(GUARDED)],
-      lock: { connection: redis.url, commandTimeout: 200, defaults: {} },
+      lock: { connection: redis.url, defaults: {} },
     });
     const problem = async (): Promise<unknown> => {
       const answer = (await (await fetch(`${app.url}/locks/data`, { headers: ALICE })).json()) as DashboardData;

@@ -7,6 +7,7 @@ import { RedisLockTestingModule, useLocksInMemory } from 'nestjs-redis-lock/test
 import { cleanUp } from '../../support/clean-up.js';
 import { startContext } from '../../support/nest-context.js';
 import { rejection } from '../../support/watch.js';
+import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 
 const HOUR_MS = 3_600_000;
 
@@ -61,7 +62,7 @@ it('jobs take durations', async () => {
   class Jobs {
     constructor(private readonly locks: RedisLockService) {}
 
-    @Cron('0 3 1 1 *', { timeZone: 'UTC' })
+    @Cron(DISTANT_PATTERN, { timeZone: 'UTC' })
     @OnOneReplica('nightly', { ttl: '2h', catchUp: '1d', minHold: '5m', onInterrupted: 'repeat' })
     async nightly(): Promise<number> {
       return hoursOf(this.locks, this.locks.current()?.key ?? '');

@@ -146,13 +146,13 @@ it.each([
 describe.each(['http', 'job'])('a handler that a package calls in a context of type %s, without a server', (type) => {
   it('releases the lock when it returns a stream, because no response shows when the stream ends', async () => {
     await callAs(type, 'generator', []);
-    await eventually(async () => (await nest.locks.inspect('generator')) === null, 1_000);
+    await eventually(async () => (await nest.locks.inspect('generator')) === null);
   });
 
   it('is locked until the Node stream that it returned has ended', async () => {
     const stream = (await callAs(type, 'readable', [])) as Readable;
     expect(await nest.locks.inspect('readable')).not.toBeNull();
     stream.resume();
-    await eventually(async () => (await nest.locks.inspect('readable')) === null, 1_000);
+    await eventually(async () => (await nest.locks.inspect('readable')) === null);
   });
 });

@@ -36,7 +36,8 @@ describe('the connection of RedisLockModule', () => {
   it('is not opened before the app starts', async () => {
     const imports = [RedisLockModule.forRoot({ connection: OWNED['a URL']! })];
     const module = await Test.createTestingModule({ imports }).compile();
-    await new Promise((resolve) => setTimeout(resolve, 20));
+    // An app that is made later has connected by then.
+    await (await startContext({})).locks.inspect('it');
     expect(await connections()).toBe(0);
     await module.close();
   });

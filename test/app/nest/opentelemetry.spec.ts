@@ -162,7 +162,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
 
   it('counts a lock once whose release finds another owner', async () => {
     const lock = await nest.locks.acquire(key, { label: 'order', ttl: 60_000 });
-    await sendCommand(url, 'SET', `lock:${key}`, 'a stranger', 'PX', 1_000);
+    await sendCommand(url, 'SET', `lock:${key}`, 'a stranger', 'PX', 60_000);
     expect(await lock.release()).toBe('stolen');
     expect(await pointsOf('held')).toEqual([[label, 0]]);
     expect(await pointsOf('losses')).toEqual([[{ ...label, 'nestjs_redis_lock.reason': 'stolen' }, 1]]);

@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, describe, expect, it } from '@jest/globals';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as afterPromises } from 'node:timers/promises';
 import {
   Controller,
   Get,
@@ -138,7 +138,7 @@ it('a holder gets the locks of another module until it has finished', async () =
   const closed = app.close();
   await stage.work.arrived();
   // Meanwhile, the idle module could close.
-  await sleep(50);
+  await afterPromises();
   stage.work.open();
   expect(await job).toBe('took both');
   await closed;
@@ -200,7 +200,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
       const closed = watch(app.close());
       await stage.draining.arrived();
       // Meanwhile, Nest calls the other hooks of this kind.
-      await sleep(50);
+      await afterPromises();
       expect((await get('pay')).status).toBe(200);
       const waiter = get('work');
       await untilWaiting(app.get(RedisLockService), 'work');

@@ -53,17 +53,14 @@ describe('mutual exclusion', () => {
     await Promise.all(Array.from({ length: 50 }, caller));
   });
 
-  it('an uncontended lock costs two commands: no PING, no EVAL, nothing while it is held', () =>
-    // If a reply took long, the process makes another connection. That costs more commands, but only once.
-    eventually(async () => {
-      await resetCommandCounts(server.url);
-      for (let turn = 0; turn < 10; turn += 1) await one.locks.withLock('a', enter);
-      const counts = await commandCounts(server.url);
-      expect(counts.evalsha).toBe(20);
-      for (const name of ['eval', 'ping', 'subscribe', 'publish', 'client|setname', 'script|load', 'scan', 'exists'])
-        expect(counts[name]).toBeUndefined();
-      return true;
-    }));
+  it('an uncontended lock costs two commands: no PING, no EVAL, nothing while it is held', async () => {
+    await resetCommandCounts(server.url);
+    for (let turn = 0; turn < 10; turn += 1) await one.locks.withLock('a', enter);
+    const counts = await commandCounts(server.url);
+    expect(counts.evalsha).toBe(20);
+    for (const name of ['eval', 'ping', 'subscribe', 'publish', 'client|setname', 'script|load', 'scan', 'exists'])
+      expect(counts[name]).toBeUndefined();
+  });
 
   it('a hand-over costs three commands if two processes alternate', async () => {
     const turns = async ({ locks }: NestContext, count: number): Promise<void> => {

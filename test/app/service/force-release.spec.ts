@@ -14,7 +14,7 @@ const KINDS: Record<string, LockOptions> = {
   'on several keys': {},
 };
 
-/** `liveness/cluster-resharding.spec.ts` tries it while a slot moves. Without a message, the holder would only notice at its next renewal, with the reason `expired` or `stolen`. */
+/** `liveness/cluster-resharding.timed.spec.ts` tries it while a slot moves. Without a message, the holder would only notice at its next renewal, with the reason `expired` or `stolen`. */
 describe.each(Object.entries(BACKENDS))('forceRelease() on %s', (where, open) => {
   let contexts: NestContext[];
   let one: RedisLockService;
@@ -59,9 +59,9 @@ describe.each(Object.entries(BACKENDS))('forceRelease() on %s', (where, open) =>
   });
 
   it.each(Object.entries(KINDS))("notifies the holder with the reason 'forced': a lock %s", async (what, options) => {
-    // Until the process listens, the next renewal notifies the holder, with the reason `expired`.
+    // A process that did not listen yet finds out when it begins to, with the reason `expired`.
     await eventually(async () => {
-      const lock = await one.acquire('heard', { ttl: 300 });
+      const lock = await one.acquire('heard', { ttl: 600_000 });
       await other.forceRelease('heard');
       return (await reasonOf(lock)).reason === 'forced';
     });

@@ -4,7 +4,6 @@ import { CurrentLock, WithLock, type Lock } from 'nestjs-redis-lock';
 import { eventually } from '../../support/eventually.js';
 import { startContext, type NestContext } from '../../support/nest-context.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
-import { warmUp } from '../../support/warm-up.js';
 
 interface Job {
   readonly id: string;
@@ -15,7 +14,7 @@ interface Job {
 class Shipping {
   readonly shipped: { readonly isContinued: boolean; readonly fencingToken: number }[] = [];
 
-  @WithLock('order:{0.id}', { ticket: ({ args: [job] }) => job.ticket, wait: 1_000 })
+  @WithLock('order:{0.id}', { ticket: ({ args: [job] }) => job.ticket, wait: 0 })
   async ship(_: Job, @CurrentLock() lock?: Lock): Promise<void> {
     if (lock !== undefined) this.shipped.push({ isContinued: lock.isContinued, fencingToken: lock.fencingToken });
     await Promise.resolve();
@@ -33,8 +32,6 @@ describe('a lock that is handed off to another process', () => {
     shop = await startContext({ lock: { connection: server.url, keyPrefix: 'lock:' } });
     worker = await startContext({ lock: { connection: server.url, keyPrefix: 'lock:' }, providers: [Shipping] });
     shipping = worker.app.get(Shipping);
-    // Its method waits for a second only.
-    await warmUp(worker.locks);
   });
 
   it('is continued by the method that gets its ticket, once, and is free afterwards', async () => {

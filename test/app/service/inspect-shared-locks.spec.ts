@@ -53,7 +53,7 @@ describe('for a lock with several holders, inspect() and list()', () => {
   it('show all holders with their metadata and leases, and the number of waiting callers', async () => {
     const texts = ['POST /exports/7?a=b c', '.5.x 12/ %zz', 'ключ 🔒 ' + HALF, ''];
     for (const [index, metadata] of texts.entries())
-      await hold(index % 2 === 0 ? one : two, { permits: 5, ttl: (index + 1) * 10_000, metadata });
+      await hold(index % 2 === 0 ? one : two, { permits: 5, ttl: (index + 1) * 600_000, metadata });
     await hold(one, { permits: 6 });
     const stop = new AbortController();
     for (const locks of [one, two, two])
@@ -67,8 +67,8 @@ describe('for a lock with several holders, inspect() and list()', () => {
     );
     for (const [index, metadata] of texts.slice(0, 2).entries()) {
       const { ttl = NaN } = info?.holders.find((holder) => holder.metadata === metadata) ?? {};
-      expect(ttl).toBeGreaterThan(index * 10_000);
-      expect(ttl).toBeLessThanOrEqual((index + 1) * 10_000);
+      expect(ttl).toBeGreaterThan(index * 600_000);
+      expect(ttl).toBeLessThanOrEqual((index + 1) * 600_000);
     }
     const owners = info?.holders.map(({ owner }) => owner) ?? [];
     expect(owners).toEqual([...owners].sort());

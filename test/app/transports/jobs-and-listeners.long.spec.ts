@@ -5,6 +5,7 @@ import { EventEmitter2, EventEmitterModule, OnEvent } from '@nestjs/event-emitte
 import { Cron, Interval, ScheduleModule, SchedulerRegistry } from '@nestjs/schedule';
 import { RedisLockService, WithLock, type WithLockOptions } from 'nestjs-redis-lock';
 import { startContext, type NestContext } from '../../support/nest-context.js';
+import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 
 /** The longest timer. Only the test fires it. */
 const NEVER_MS = 2 ** 31 - 1;
@@ -17,7 +18,7 @@ let ran: (string | undefined)[];
 class Jobs {
   constructor(private readonly locks: RedisLockService) {}
 
-  @Cron('0 0 1 1 *', { name: 'cron', waitForCompletion: true })
+  @Cron(DISTANT_PATTERN, { name: 'cron', waitForCompletion: true })
   @WithLock('order:7', OPTIONS)
   async byCron(): Promise<void> {
     ran.push(this.locks.current()?.key);

@@ -3,8 +3,8 @@ import { HEAVY_WORK_LIMIT_MS } from '../../support/timeouts.mjs';
 import { runProgram } from '../../support/run-program.js';
 import { SEED } from '../../support/seed.js';
 
-/** `npm test` simulates fewer worlds than `npm run test:all`, because they take longer than all other specs. */
-const WORLDS = process.env.TEST_ALL === undefined ? 40 : 450;
+/** `.ci/full simulation` has more worlds, and other seeds. */
+const WORLDS = 40;
 
 /**
  * The simulation checks these invariants after every step of every world:

@@ -4,7 +4,6 @@ import type { Lock } from 'nestjs-redis-lock';
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import type { Browser, BrowserContext, Locator, Page } from 'playwright-core';
 import { violations, violationsInBothColours } from '../../support/accessibility.js';
-import { eventually } from '../../support/eventually.js';
 import { startHttpApp, type HttpApp } from '../../support/http-app.js';
 import { leaveJobRecord } from '../../support/job-records.js';
 import { openBrowser } from '../../support/open-browser.js';
@@ -186,17 +185,17 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
   });
 
   it('can show one process at a time behind a load balancer', async () => {
-    let answers = 0;
+    let host = 'replica-2';
     await page.route('**/data', async (route) => {
       const response = await route.fetch();
       const answer = await response.json();
-      answers += 1;
-      const process = { ...answer.process, host: `replica-${1 + (answers % 2)}`, pid: 1 };
-      await route.fulfill({ response, json: { ...answer, process } });
+      await route.fulfill({ response, json: { ...answer, process: { ...answer.process, host, pid: 1 } } });
     });
     await open();
     const choice = page.getByRole('combobox', { name: 'Process' });
     expect(await choice.isVisible()).toBe(false);
+
+    host = 'replica-1';
     await page.getByRole('searchbox').fill('order');
     await choice.selectOption('replica-1, pid 1');
     expect(await choice.locator('option').allTextContents()).toEqual(['replica-2, pid 1', 'replica-1, pid 1']);
@@ -212,17 +211,20 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
   it('sends no requests while it is hidden, and one as soon as it is visible', async () => {
     await page.clock.install();
     await open();
-    let requests = 0;
-    page.on('request', () => (requests += 1));
-    const setHidden = (isHidden: boolean): Promise<unknown> =>
+    // Counts in the page, from the moment of the change, because the page may poll just before it.
+    const setHidden = (isHidden: boolean): Promise<number> =>
       page.evaluate(`
+        globalThis.realFetch ??= fetch;
+        globalThis.requests = 0;
+        globalThis.fetch = (...args) => ((requests += 1), realFetch(...args));
         Object.defineProperty(document, 'hidden', { configurable: true, value: ${isHidden} });
-        document.dispatchEvent(new Event('visibilitychange'))`);
+        document.dispatchEvent(new Event('visibilitychange'));
+        requests`);
+
     await setHidden(true);
     await page.clock.runFor(60_000);
-    expect(requests).toBe(0);
-    await setHidden(false);
-    await eventually(() => requests === 1);
+    expect(await page.evaluate('requests')).toBe(0);
+    expect(await setHidden(false)).toBe(1);
   });
 
   describe('with jobs', () => {

@@ -1,6 +1,5 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { freePort } from '../../../sample/demo/redis/free-port.js';
-import { ALL_COMBINATIONS } from '../../support/combinations.js';
 import { eventually } from '../../support/eventually.js';
 import { isAlive } from '../../support/is-alive.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
@@ -11,7 +10,7 @@ describe('npm start', () => {
 
   afterEach(() => sample.stop('SIGKILL'));
 
-  it.each(ALL_COMBINATIONS ? (['SIGTERM', 'SIGINT', 'SIGHUP'] as const) : (['SIGTERM'] as const))(
+  it.each(['SIGTERM', 'SIGINT', 'SIGHUP'] as const)(
     'listens at PORT, refuses a port that is in use, and shuts down cleanly on %s during a sale',
     async (signal) => {
       const port = String(await freePort());

@@ -1,12 +1,16 @@
 import { readFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import type { Browser, BrowserContext, Locator, Page } from 'playwright-core';
+import type { NewsItem } from '../../../sample/demo/stage/news.js';
 import { violations, violationsInBothColours } from '../../support/accessibility.js';
 import { eventually } from '../../support/eventually.js';
 import { isAlive } from '../../support/is-alive.js';
 import { openBrowser } from '../../support/open-browser.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 import { startSample, type SampleProcess } from '../../support/sample-process.js';
+import { only } from '../../support/sample-sales.js';
+import { openEvents } from '../../support/server-sent-events.js';
+import { allowSteps, inSteps } from './in-steps.js';
 
 const SHOPS = ['shop-1', 'shop-2'];
 
@@ -22,6 +26,7 @@ describe('the page', () => {
     [browser, sample] = await Promise.all([openBrowser(), startSample()]);
     context = await browser.newContext({ reducedMotion: 'reduce' });
     context.setDefaultTimeout(HANG_TIMEOUT_MS);
+    await allowSteps(context);
     page = await open();
   });
 
@@ -77,17 +82,13 @@ describe('the page', () => {
       globalThis.holders = [];
       const holder = document.querySelector('#with [data-field=holder]');
       new MutationObserver(() => holders.push(holder.textContent)).observe(holder, { childList: true })`);
-    await act.getByRole('button').click();
-    await act
-      .locator('[data-field=holder]')
-      .getByText(/^shop-\d, for buyer \d+$/)
-      .waitFor();
-    for (const name of SHOPS)
-      await act
-        .locator('.shop', { hasText: name })
-        .getByText(/^\d+ waiting$/)
-        .waitFor();
-    await act.locator('.shop.holder').getByText('holds the lock').waitFor();
+    await inSteps(page, async (stepUntil) => {
+      await act.getByRole('button').click();
+      await stepUntil(act.locator('[data-field=holder]').getByText(/^shop-\d, for buyer \d+$/));
+      await stepUntil(act.locator('.shop.holder').getByText('holds the lock'));
+      for (const name of SHOPS) await stepUntil(act.locator('.shop', { hasText: name }).getByText(/^\d+ waiting$/));
+      expect(await violations(page)).toEqual([]);
+    });
     await act.getByText('Sold out: exactly 10 of 10.').waitFor();
     expect(await score(act)).toEqual({ delivered: 10, sold: 10, oversold: 0 });
     // Not even between two holders, because a buyer may be paying then.
@@ -156,13 +157,13 @@ describe('the page', () => {
   it('works by keyboard, keeps the focus, and shows the sale to another visitor, even after a reload', async () => {
     const other = await open();
     await page.locator('#with').getByRole('button').focus();
-    await page.keyboard.press('Enter');
-    await other.locator('#with .shop.holder').waitFor();
-    await other.reload();
-    await other.locator('#with').getByText('The sale is on…').waitFor();
-    expect(await other.locator('#without').getByRole('button').isDisabled()).toBe(true);
-    await page.locator('#with .shop.holder').waitFor();
-    expect(await violations(page)).toEqual([]);
+    await sample.whileShopsAreFrozen(async () => {
+      await page.keyboard.press('Enter');
+      await other.locator('#with').getByText('The sale is on…').waitFor();
+      await other.reload();
+      for (const each of [page, other]) await each.locator('#with').getByText('The sale is on…').waitFor();
+      expect(await other.locator('#without').getByRole('button').isDisabled()).toBe(true);
+    });
     for (const each of [page, other])
       await each
         .locator('#with')
@@ -175,12 +176,11 @@ describe('the page', () => {
 
   it('describes a frozen shop: the next holder, the lost lock, and the late write that is refused', async () => {
     await page.setViewportSize({ width: 390, height: 800 });
-    await page.getByRole('button', { name: 'Freeze a shop' }).click();
-    await page.locator('#parts').getByText('is frozen').waitFor();
-    await page
-      .locator('#with')
-      .getByText(/^shop-\d \(frozen\), until its lease expires$/)
-      .waitFor();
+    await inSteps(page, async (stepUntil) => {
+      await page.getByRole('button', { name: 'Freeze a shop' }).click();
+      await stepUntil(page.locator('#parts').getByText('is frozen'));
+      await stepUntil(page.locator('#with').getByText(/^shop-\d \(frozen\), until its lease expires$/));
+    });
     const story = page.locator('#story');
     for (const sentence of [
       'It keeps the lock, so everyone waits until the lease expires.',
@@ -204,8 +204,11 @@ describe('the page', () => {
     const { port } = new URL(sample.url);
     const pids = [...sample.shopPids, await sample.redisPid()];
     // A frozen process cannot notice that the others have ended.
+    const news = await openEvents<NewsItem>(`${sample.url}/events`);
+    const clickedAt = Date.now();
     await page.getByRole('button', { name: 'Freeze a shop' }).click();
-    await page.locator('#parts').getByText('is frozen').waitFor();
+    await eventually(() => only(news.events, 'broken').some(({ at }) => at >= clickedAt), HANG_TIMEOUT_MS);
+    news.close();
     await sample.stop('SIGKILL');
     await eventually(() => !pids.some(isAlive), HANG_TIMEOUT_MS);
     await page.getByRole('alert').getByText('The sample does not respond.').waitFor();

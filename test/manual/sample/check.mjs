@@ -1,10 +1,11 @@
-// Checks `npm start` and `npm test` as users run them, in a copy of the sources: with an installed Redis server, with a
-// downloaded one, and with none.
+// Checks `npm start` as users run it, in a copy of the sources, and sells the stock under `@WithLock()`.
+//   --all    also `npm start` and `npm test` with each Redis server that they can download, and with none
 import assert from 'node:assert';
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
+import { parseArgs } from 'node:util';
 import { CONDA_FORGE } from '../../../sample/demo/redis/conda-forge.ts';
 import { DEBIAN_PACKAGE } from '../../../sample/demo/redis/debian-package.ts';
 import { howToInstallRedis } from '../../../sample/demo/redis/install-redis.ts';
@@ -15,6 +16,8 @@ import { eventually } from '../../support/eventually.ts';
 import { isAlive } from '../../support/is-alive.ts';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 import { startSample } from '../../support/sample-process.ts';
+import { only, postTo, salesOf } from '../../support/sample-sales.ts';
+import { openEvents } from '../../support/server-sent-events.ts';
 
 const ROOT = join(import.meta.dirname, '../../..');
 const COPIED = ['lib', 'sample', 'test', 'tools', 'jest.config.js', 'package.json'];
@@ -70,6 +73,7 @@ async function checkSample(variables, shops, ...texts) {
     for (const text of texts) assert.ok(sample.output().includes(text), `It does not print "${text}".`);
     assert.equal(sample.shopPids.length, shops, `The shop does not run as ${shops} processes.`);
     await answers(sample.url);
+    await checkSale(sample.url);
     void sample.stop('SIGTERM');
     await eventually(() => hasEnded(sample), HANG_TIMEOUT_MS).catch(() => assert.fail('It did not end after SIGTERM.'));
     await assert.rejects(fetch(sample.url), 'It has ended, but something still answers at its address.');
@@ -89,30 +93,57 @@ async function answers(url) {
   assert.ok(reply.ok, `It answers ${reply.status}.`);
 }
 
+/** The fencing token keeps the count right even if a slow machine lets a lease of the sample expire. */
+async function checkSale(url) {
+  const page = await openEvents(`${url}/events`);
+  try {
+    assert.equal((await postTo(`${url}/sales/locked`)).status, 204);
+    const sale = await eventually(() => salesOf(page)[0], HANG_TIMEOUT_MS);
+
+    const { delivered, sold, stock } = only(sale, 'books').at(-1).ledger;
+    assert.deepStrictEqual({ delivered, sold, stock }, { delivered: 10, sold: 10, stock: 0 });
+  } finally {
+    page.close();
+  }
+}
+
+const { values: options } = parseArgs({ options: { all: { type: 'boolean' } } });
 const report = new Report();
 const scratch = mkdtempSync(join(tmpdir(), 'sample-'));
 process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(1));
 
+// Outside the copy, so that a server in the cache is not downloaded again.
+const server = requireRedisServer();
 enterCopy();
 
-await report.check('npm start', () => checkSample({ REDIS_SERVER_BIN: requireRedisServer() }, 2, 'private Redis'));
-
-const usable = SOURCES.filter(({ tools }) => findOnPath(tools, process.env) !== undefined);
-console.log(`This machine can download: ${usable.map(({ description }) => description).join(', ') || 'nothing'}.`);
-for (const source of usable) {
-  const machine = machineWith(source);
-  const binary = join('.cache/redis', source.name, source.binary);
-  await report.check(`npm start, with ${source.description}`, () => checkSample(machine, 2, 'Downloading', binary));
-  await report.check(`npm test, with ${source.description}`, () => checkTests(machine, [SPEC_WITH_SERVER], 0, binary));
+await report.check('npm start', () => checkSample({ REDIS_SERVER_BIN: server }, 2, 'private Redis'));
+if (options.all) {
+  await checkDownloads();
+  await checkWithoutServer();
 }
-
-const bare = machineWith();
-await report.check('npm start, without a server', () => checkSample(bare, 1, 'in memory', howToInstallRedis()));
-await report.check('npm test, without a server', () => {
-  const texts = [`PASS ${SPEC_WITHOUT_SERVER}`, '1 spec needs a Redis server', howToInstallRedis()];
-  checkTests(bare, [SPEC_WITH_SERVER, SPEC_WITHOUT_SERVER], 1, ...texts);
-});
-await report.check('npm test of a spec that needs no server', () => checkTests(bare, [SPEC_WITHOUT_SERVER], 0));
 console.log(report.summary);
 process.exitCode = report.failed === 0 ? 0 : 1;
+
+async function checkDownloads() {
+  const usable = SOURCES.filter(({ tools }) => findOnPath(tools, process.env) !== undefined);
+  console.log(`This machine can download: ${usable.map(({ description }) => description).join(', ') || 'nothing'}.`);
+  for (const source of usable) {
+    const machine = machineWith(source);
+    const binary = join('.cache/redis', source.name, source.binary);
+    await report.check(`npm start, with ${source.description}`, () => checkSample(machine, 2, 'Downloading', binary));
+    await report.check(`npm test, with ${source.description}`, () =>
+      checkTests(machine, [SPEC_WITH_SERVER], 0, binary),
+    );
+  }
+}
+
+async function checkWithoutServer() {
+  const bare = machineWith();
+  await report.check('npm start, without a server', () => checkSample(bare, 1, 'in memory', howToInstallRedis()));
+  await report.check('npm test, without a server', () => {
+    const texts = [`PASS ${SPEC_WITHOUT_SERVER}`, '1 spec needs a Redis server', howToInstallRedis()];
+    checkTests(bare, [SPEC_WITH_SERVER, SPEC_WITHOUT_SERVER], 1, ...texts);
+  });
+  await report.check('npm test of a spec that needs no server', () => checkTests(bare, [SPEC_WITHOUT_SERVER], 0));
+}

@@ -12,6 +12,8 @@ const EVERY_SECOND = ['named', 'unnamed'];
 const DAILY = ['named daily', 'unnamed daily'];
 /** Only shows that something hangs. */
 const TIMEOUT_MS = 120_000;
+/** How long before the tick of the daily jobs the first replicas start. */
+const LEAD_MS = 8_000;
 
 interface Parts {
   readonly scheduler: DynamicModule;
@@ -117,13 +119,14 @@ class InstalledFleet {
   }
 }
 
-/** Runs a fleet, and stops it before the tick of its daily jobs. A busy machine needs a later tick for that. */
-async function stopBeforeTick(layout: string, lead = 4_000): Promise<InstalledFleet> {
-  const fleet = new InstalledFleet(layout, Math.ceil((Date.now() + lead) / 1_000) * 1_000);
+/** Runs a fleet, and stops it before the tick of its daily jobs. */
+async function stopBeforeTick(layout: string): Promise<InstalledFleet> {
+  const fleet = new InstalledFleet(layout, Math.ceil((Date.now() + LEAD_MS) / 1_000) * 1_000);
   await fleet.start();
   await fleet.untilRuns(EVERY_SECOND, 2);
   await fleet.stop();
-  return Date.now() < fleet.due ? fleet : stopBeforeTick(layout, lead * 3);
+  assert.ok(Date.now() < fleet.due, `${layout}: the replicas have not run and stopped within ${LEAD_MS} ms`);
+  return fleet;
 }
 
 async function check(layout: string): Promise<void> {

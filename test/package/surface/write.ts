@@ -4,6 +4,5 @@ import { readSurface } from './read-surface.js';
 
 await writeFile(new URL('./surface.json', import.meta.url), await readSurface());
 await writeFile(API_PAGE, renderApiPage());
-await import('../messages/write-messages.js');
 // Its apps still hold locks.
 process.exit();

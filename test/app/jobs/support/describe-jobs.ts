@@ -307,23 +307,19 @@ export function describeJobs(store: string, newModules: () => LockModules): void
   describe(`${store}: after all replicas were down at a tick`, () => {
     /** Starts and stops a replica before a job's only tick of the day, and returns when that is over. */
     async function missTick(options: FleetInit['options']) {
-      const modules = newModules();
-      for (let lead = 1_000; ; lead *= 2) {
-        const due = new Date(lastTick() + 1_000 + lead);
-        const pattern = `${due.getUTCSeconds()} ${due.getUTCMinutes()} ${due.getUTCHours()} * * *`;
-        const fleet = new Fleet(lead === 1_000 ? modules : newModules(), {
-          schedule: Cron(pattern, { timeZone: 'UTC' }),
-          options,
-        });
-        const { app, locks } = await fleet.add();
-        await eventually(async () => (await locks.internals.jobs.records.list(1)).length === 1);
-        await app.close();
+      const due = new Date(lastTick() + 2_000);
+      const pattern = `${due.getUTCSeconds()} ${due.getUTCMinutes()} ${due.getUTCHours()} * * *`;
+      const fleet = new Fleet(newModules(), {
+        schedule: Cron(pattern, { timeZone: 'UTC' }),
+        options,
+      });
+      const { app, locks } = await fleet.add();
+      await eventually(async () => (await locks.internals.jobs.records.list(1)).length === 1);
+      await app.close();
 
-        // On a busy machine, the replica may not be gone in time.
-        if (Date.now() >= due.getTime()) continue;
-        await eventually(() => Date.now() > due.getTime());
-        return { fleet, due: due.getTime() };
-      }
+      expect(Date.now()).toBeLessThan(due.getTime());
+      await eventually(() => Date.now() > due.getTime());
+      return { fleet, due: due.getTime() };
     }
 
     it('the tick runs once with catchUp', async () => {

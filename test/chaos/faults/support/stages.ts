@@ -41,9 +41,9 @@ const LEAVING_TTL = 2_000;
 
 /** Gets a lock as soon as there is a server. After a failover, that takes two seconds at most and uses the new master. */
 const idle: Stage = async (scene) => {
-  const { world, app, fault, key, reportLate } = scene;
+  const { world, app, fault, key, report } = scene;
   const { lasts, worksAfter = lasts + RECOVERY } = fault;
-  const limit = fault.isTakenOver === true ? FREE_MS : world.scaled(worksAfter);
+  const limit = fault.isTakenOver === true ? FREE_MS : worksAfter;
   const work = (): Promise<boolean> =>
     app.locks.withLock(key, { wait: limit, backendWait: limit }, async (lock) => {
       await lock.extend();
@@ -51,43 +51,42 @@ const idle: Stage = async (scene) => {
     });
   let call: Call<boolean> | undefined;
   return {
-    during: () => void (call = watchCall(scene, key, eventually(work, limit + RECOVERY))),
+    during: () => void (call = watchCall(key, eventually(work, limit + RECOVERY))),
     check: async () => {
       const { code } = await untilSettled(scene, call as Call<boolean>, limit);
-      if (code !== undefined) reportLate(`${key}: does not work again: ${code}`);
+      if (code !== undefined) report(`${key}: does not work again: ${code}`);
     },
   };
 };
 
 const acquiring: Stage = async (scene) => {
-  const { world, app, fault, key, reportWrong, reportLate } = scene;
-  const wait = world.scaled(WAIT);
+  const { app, fault, key, report } = scene;
   const calls: [string, Call<Lock>][] = [];
   const holds = new Map<string, Hold>();
   const acquire = (name: string): void => {
     // Watched from the first moment, because the lock may be lost before the fault ends.
-    const acquired = app.locks.acquire(name, { ttl: LONG_TTL, wait }).then((lock) => {
+    const acquired = app.locks.acquire(name, { ttl: LONG_TTL, wait: WAIT }).then((lock) => {
       holds.set(name, watchHold(name, lock));
       return lock;
     });
-    calls.push([name, watchCall(scene, name, acquired)]);
+    calls.push([name, watchCall(name, acquired)]);
   };
   return {
     strike: () => acquire(`${key} before`),
     during: () => acquire(`${key} during`),
     check: async () => {
       for (const [name, pending] of calls) {
-        const { value, code } = await untilSettled(scene, pending, wait);
+        const { value, code } = await untilSettled(scene, pending, WAIT);
         const hold = holds.get(name);
         if (value !== undefined && hold !== undefined) {
-          if (fault.refuses === 'all' && name.endsWith('during')) reportLate(`${name}: a lock that cannot be kept`);
+          if (fault.refuses === 'all' && name.endsWith('during')) report(`${name}: a lock that cannot be kept`);
           await noticeLoss(scene, value);
           await checkHold(scene, hold);
           continue;
         }
         // No other caller wants the lock, so it cannot be taken.
-        if (code !== 'LOCK_BACKEND') reportWrong(`${name}: ${code}`);
-        else if (fault.isHarmless === true) reportLate(`${name}: ${code}`);
+        if (code !== 'LOCK_BACKEND') report(`${name}: ${code}`);
+        else if (fault.isHarmless === true) report(`${name}: ${code}`);
         await checkFree(scene, name);
       }
     },
@@ -103,11 +102,11 @@ async function noticeLoss({ fault }: Scene, lock: Lock): Promise<void> {
  * Returns a function that takes note of a new holder of the scene's key. It checks at that moment that no earlier holder
  * still believes in its lock, so the check does not depend on how the rest of the stage goes.
  */
-function watchHolders({ fault, key, reportWrong }: Scene, first: Lock): (lock: Lock) => Lock {
+function watchHolders({ fault, key, report }: Scene, first: Lock): (lock: Lock) => Lock {
   const holders = [first];
   return (lock) => {
     const hasRival = holders.some(({ isHeld }) => isHeld);
-    if (hasRival && lock.isHeld && fault.losesData === undefined) reportWrong(`${key}: two holders`);
+    if (hasRival && lock.isHeld && fault.losesData === undefined) report(`${key}: two holders`);
     holders.push(lock);
     return lock;
   };
@@ -119,43 +118,32 @@ function isRefusedByRedis({ fault }: Scene, code: string | undefined): boolean {
 }
 
 const waiting: Stage = async (scene) => {
-  const { world, app, fault, key, reportWrong, reportLate } = scene;
-  const [wait, lasts] = [world.scaled(WAIT), world.scaled(fault.lasts)];
-  const holder = await app.outside.acquire(key, { ttl: world.scaled(1_500) });
+  const { app, fault, key, report } = scene;
+  const holder = await app.outside.acquire(key, { ttl: 1_500 });
   const addHolder = watchHolders(scene, holder);
   let isAlone = true;
-  const acquired = app.locks
-    .acquire(key, { ttl: LONG_TTL, wait: world.scaled(15_000), backendWait: Infinity })
-    .then((lock) => {
-      isAlone = !holder.isHeld;
-      return addHolder(lock);
-    });
-  const patient = watchCall(scene, key, acquired);
+  const acquired = app.locks.acquire(key, { ttl: LONG_TTL, wait: 15_000, backendWait: Infinity }).then((lock) => {
+    isAlone = !holder.isHeld;
+    return addHolder(lock);
+  });
+  const patient = watchCall(key, acquired);
   let impatient: Call<Lock> | undefined;
   // Now it is in the queue in Redis, and sleeps.
   await eventually(async () => (await app.outside.inspect(key))?.waitingProcesses === 1);
   return {
     during: () => {
-      impatient = watchCall(
-        scene,
-        `${key}, impatient`,
-        app.locks.acquire(key, { ttl: LONG_TTL, wait }).then(addHolder),
-      );
+      impatient = watchCall(`${key}, impatient`, app.locks.acquire(key, { ttl: LONG_TTL, wait: WAIT }).then(addHolder));
     },
     check: async () => {
       await holder.release().catch(() => undefined);
       const warnings = holder.signal.aborted ? 1 : 0;
-      const { value: lock, code } = await untilSettled(scene, patient, lasts + RECOVERY);
-      if (lock === undefined && !isRefusedByRedis(scene, code)) {
-        // Only the end of its `wait` may be due to a slow machine.
-        const report = code === 'LOCK_NOT_ACQUIRED' ? reportLate : reportWrong;
-        report(`${key}: ${code}`);
-      }
+      const { value: lock, code } = await untilSettled(scene, patient, fault.lasts + RECOVERY);
+      if (lock === undefined && !isRefusedByRedis(scene, code)) report(`${key}: ${code}`);
 
-      const refused = impatient === undefined ? undefined : await untilSettled(scene, impatient, wait);
+      const refused = impatient === undefined ? undefined : await untilSettled(scene, impatient, WAIT);
       if (refused?.value !== undefined) await refused.value.release().catch(() => undefined);
       else if (refused?.code !== 'LOCK_NOT_ACQUIRED' && refused?.code !== 'LOCK_BACKEND')
-        reportWrong(`${key}, impatient: ${refused?.code}`);
+        report(`${key}, impatient: ${refused?.code}`);
 
       if (lock === undefined) {
         await checkFree(scene, key);
@@ -170,45 +158,44 @@ const waiting: Stage = async (scene) => {
 
 /** Holds a lock with a long lease. Replicas already have it when the fault begins. */
 const holding: Stage = async (scene) => {
-  const { app, fault, key, reportLate } = scene;
+  const { app, fault, key, report } = scene;
   const hold = watchHold(key, await app.locks.acquire(key, { ttl: LONG_TTL }));
   return {
     check: async () => {
       await noticeLoss(scene, hold.lock);
       if (hold.loss !== undefined && (fault.losesData === undefined || fault.isTakenOver === true))
-        reportLate(`${key}: lost, and its lease was not over`);
+        report(`${key}: lost, and its lease was not over`);
       await checkHold(scene, hold);
     },
   };
 };
 
 const renewing: Stage = async (scene) => {
-  const hold = watchHold(scene.key, await scene.app.locks.acquire(scene.key, { ttl: scene.world.scaled(SHORT_TTL) }));
+  const hold = watchHold(scene.key, await scene.app.locks.acquire(scene.key, { ttl: SHORT_TTL }));
   return { check: () => checkHold(scene, hold) };
 };
 
 const releasing: Stage = async (scene) => {
-  const { world, app, fault, key, reportWrong, reportLate } = scene;
+  const { world, app, fault, key, report } = scene;
   const names = [`${key} before`, `${key} during`];
   const [first, second] = (await Promise.all(names.map((name) => app.locks.acquire(name, { ttl: LONG_TTL })))) as [
     Lock,
     Lock,
   ];
   const calls: Call<string>[] = [];
-  const release = (lock: Lock): void => void calls.push(watchCall(scene, lock.key, lock.release()));
+  const release = (lock: Lock): void => void calls.push(watchCall(lock.key, lock.release()));
   return {
     strike: () => release(first),
     during: () => release(second),
     check: async () => {
       for (const pending of calls) {
-        const { what, value, code } = await untilSettled(scene, pending, world.scaled(COMMAND_TIMEOUT));
+        const { what, value, code } = await untilSettled(scene, pending, COMMAND_TIMEOUT);
         const isUsual =
           value === 'released' || code === 'LOCK_BACKEND' || (value === 'expired' && fault.losesData !== undefined);
-        if (!isUsual) reportWrong(`${what}: ${value ?? code}`);
-        if (code === 'LOCK_BACKEND' && fault.isHarmless === true) reportLate(`${what}: ${code}`);
+        if (!isUsual) report(`${what}: ${value ?? code}`);
+        if (code === 'LOCK_BACKEND' && fault.isHarmless === true) report(`${what}: ${code}`);
         const warnings = world.loggedLosses(what);
-        if (warnings !== (value === 'expired' ? 1 : 0))
-          reportWrong(`${what}: ${value ?? code}, but ${warnings} warnings`);
+        if (warnings !== (value === 'expired' ? 1 : 0)) report(`${what}: ${value ?? code}, but ${warnings} warnings`);
         await checkFree(scene, what);
       }
     },
@@ -217,13 +204,12 @@ const releasing: Stage = async (scene) => {
 
 /** Works in `withLock()` during the whole fault. */
 const working: Stage = async (scene) => {
-  const { world, app, fault, key, reportWrong } = scene;
+  const { app, fault, key, report } = scene;
   const go = deferred();
   const result = {};
   const work = watchCall(
-    scene,
     key,
-    app.locks.withLock(key, { ttl: world.scaled(SHORT_TTL) }, async () => {
+    app.locks.withLock(key, { ttl: SHORT_TTL }, async () => {
       await go.promise;
       return result;
     }),
@@ -231,17 +217,17 @@ const working: Stage = async (scene) => {
   return {
     during: () => go.resolve(),
     check: async () => {
-      const { value, code } = await untilSettled(scene, work, world.scaled(fault.lasts + COMMAND_TIMEOUT));
-      if (value !== result) reportWrong(`${key}: ${code ?? 'another result'}`);
+      const { value, code } = await untilSettled(scene, work, fault.lasts + COMMAND_TIMEOUT);
+      if (value !== result) report(`${key}: ${code ?? 'another result'}`);
       await checkFree(scene, key);
     },
   };
 };
 
 const shuttingDown: Stage = async (scene) => {
-  const { world, app, fault, key, reportWrong } = scene;
+  const { world, app, fault, key, report } = scene;
   const { app: leaving, locks } = app.leaving;
-  const lock = await locks.acquire(key, { ttl: world.scaled(LEAVING_TTL) });
+  const lock = await locks.acquire(key, { ttl: LEAVING_TTL });
   const { signal } = lock;
   const addHolder = watchHolders(scene, lock);
   let closing: Call<void> | undefined;
@@ -259,23 +245,23 @@ const shuttingDown: Stage = async (scene) => {
   let waiter: Call<Lock> | undefined;
   return {
     during: () => {
-      closing = watchCall(scene, `${key}, close`, leaving.close());
+      closing = watchCall(`${key}, close`, leaving.close());
       // Only now, because other stages may have taken long to begin.
-      waiter = watchCall(scene, `${key}, waiter`, acquired);
+      waiter = watchCall(`${key}, waiter`, acquired);
     },
     check: async () => {
-      if (closing === undefined || waiter === undefined) return reportWrong(`${key}: was not closed`);
+      if (closing === undefined || waiter === undefined) return report(`${key}: was not closed`);
       // The grace period, and a command to clean up in Redis. On a Cluster, which may redirect it, its time limit is twice
       // as long: see `Masters.commandTimeout`. Without a connection, callers first have as long to leave their queues.
       const isCluster = 'cluster' in Object(world.topology.connection);
       const commands = fault.worksAfter === undefined ? 1 + Number(isCluster) : 3;
-      await untilSettled(scene, closing, LEAVE_GRACE + world.scaled(commands * COMMAND_TIMEOUT));
+      await untilSettled(scene, closing, LEAVE_GRACE + commands * COMMAND_TIMEOUT);
       const { value: next, code } = await untilSettled(scene, waiter, LEAVE_GRACE);
       if (code !== 'LOCK_CLOSED' && !isSuccessor && !isRefusedByRedis(scene, code))
-        reportWrong(`${key}: the waiter gets ${code ?? 'the lock'}`);
-      if (next?.isHeld === true) reportWrong(`${key}: the waiter holds it after the shutdown`);
+        report(`${key}: the waiter gets ${code ?? 'the lock'}`);
+      if (next?.isHeld === true) report(`${key}: the waiter holds it after the shutdown`);
       if (lock.isHeld || !['shutdown', 'unreachable', 'expired'].includes(signal.reason?.reason))
-        reportWrong(`${key}: the holder gets the reason ${signal.reason?.reason}`);
+        report(`${key}: the holder gets the reason ${signal.reason?.reason}`);
       await checkFree(scene, key);
     },
   };

@@ -6,7 +6,6 @@ import type { Site } from '../../harness/faults/strike.js';
 import { STARTS, type TopologyName } from '../../harness/servers/start-topology.js';
 import type { RedisNode } from '../../harness/servers/redis-node.js';
 import type { Topology } from '../../harness/servers/topology.js';
-import { watchDelay, type Delay } from '../../../support/delay.js';
 import { startFaultProxy, type FaultProxy } from '../../../support/fault-proxy.js';
 import { startContext, type NestContext } from '../../../support/nest-context.js';
 import { warmUp } from '../../../support/warm-up.js';
@@ -14,7 +13,7 @@ import { blockEventLoop } from '../../../support/block-event-loop.js';
 import { KINDS, type Kind } from './kinds.js';
 
 const PREFIX = 'lock:';
-/** The time limit of the engine for a command, before it is scaled. */
+/** The time limit of the engine for a command. */
 export const COMMAND_TIMEOUT = 1_000;
 const CLOSE_GRACE = 0;
 /** The grace period of apps that shut down. */
@@ -39,15 +38,14 @@ export interface App {
 /** The apps and their servers. */
 export interface World extends Site {
   readonly apps: readonly App[];
-  readonly delay: Delay;
   /** The value of the key on a majority of the servers that store it. */
   valueOf(app: App, key: string): Promise<string | null>;
   /** How often the log says that a lock on this key was lost. */
   loggedLosses(key: string): number;
 }
 
-/** Opens a world for this fault, whose times are all multiplied by `scale`. */
-export type Opener = (scale: number, fault: Fault) => Promise<World>;
+/** Opens a world for this fault. */
+export type Opener = (fault: Fault) => Promise<World>;
 
 /** The servers, and for each kind an app outside the faults. */
 interface Surroundings {
@@ -63,7 +61,7 @@ export async function startOpener(name: TopologyName): Promise<Opener> {
   const startOutside = (kind: Kind) =>
     startContext({ lock: { connection: connectionOf(kind), keyPrefix: PREFIX, shutdownGrace: CLOSE_GRACE } });
   const outside = await Promise.all(KINDS[name].map(startOutside));
-  return async (scale, { needs, isSilent = false }) => {
+  return async ({ needs, isSilent = false }) => {
     if (needs === 'login') await addUser(topology.nodes[0] as RedisNode, FIRST_USER);
     const start = async (node: RedisNode) => [node, await startFaultProxy(node.port)] as const;
     const isOnTheWay = needs === 'proxy' || needs === 'names';
@@ -71,24 +69,22 @@ export async function startOpener(name: TopologyName): Promise<Opener> {
     const { setInterval } = globalThis;
     if (isSilent) globalThis.setInterval = (work: () => void) => setInterval(work, LOOK_MS);
     const user = needs === 'login' ? FIRST_USER : undefined;
-    return openWorld(name, { topology, outside, proxies, user }, scale).finally(
-      () => (globalThis.setInterval = setInterval),
-    );
+    return openWorld(name, { topology, outside, proxies, user }).finally(() => (globalThis.setInterval = setInterval));
   };
 }
 
 async function openWorld(
   name: TopologyName,
   { topology, outside, proxies, user }: Surroundings & Pick<Required<Site>, 'proxies'> & { user: string | undefined },
-  scale: number,
 ): Promise<World> {
   const contexts: NestContext[] = [];
   const appClients: Redis[] = [];
   const logIn = (username: string): void =>
     appClients.forEach(({ options }) => Object.assign(options, { username, password: 'any' }));
-  const commandTimeout = COMMAND_TIMEOUT * scale;
   const open = async (connection: Connection | readonly Connection[], shutdownGrace: number): Promise<NestContext> => {
-    const context = await startContext({ lock: { connection, keyPrefix: PREFIX, shutdownGrace, commandTimeout } });
+    const context = await startContext({
+      lock: { connection, keyPrefix: PREFIX, shutdownGrace, commandTimeout: COMMAND_TIMEOUT },
+    });
     contexts.push(context);
     await warmUp(context.locks, `warm ${contexts.length}`);
     return context;
@@ -101,16 +97,14 @@ async function openWorld(
     return { kind, locks, leaving, outside: (outside[index] as NestContext).locks };
   };
   const apps = await Promise.all(KINDS[name].map(openApp));
-  const delay = watchDelay();
   return {
     name,
     topology,
     proxies,
     apps,
-    delay,
     block: blockEventLoop,
     logIn,
-    scaled: (ms) => ms * scale,
+    scaled: (ms) => ms,
     valueOf: ({ kind }, key) => valueAt(topology, `${kind.keyPrefix ?? ''}${PREFIX}${key}`),
     // All apps of a process share the logger of Nest.
     loggedLosses: (key) =>

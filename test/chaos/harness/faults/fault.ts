@@ -19,7 +19,7 @@ export interface Place {
   block?(ms: number): unknown;
   /** Changes the Redis user in the clients of the apps. Only for faults with `needs: 'login'`. */
   logIn?(user: string): void;
-  /** Converts a duration to the speed of this machine. */
+  /** Varies the length of a fault. The torture draws a factor for each strike. */
   scaled(ms: number): number;
 }
 
@@ -39,8 +39,6 @@ export interface Effects {
   readonly blocksProcess?: boolean;
   /** Nothing breaks, so apps have to look. They do that every 25 s, and in `test/chaos/faults` several times a second. */
   readonly isSilent?: boolean;
-  /** The server answers nobody. */
-  readonly haltsServer?: boolean;
   /** Refuses callers however long they would wait. `all`: nobody may get a lock, because its holder could not keep it. */
   readonly refuses?: 'some' | 'all';
   /** Another server takes over. */

@@ -8,7 +8,6 @@ export const OF_PROCESSES: readonly Fault[] = named({
     on: ['single', 'quorum'],
     lasts: SHORT,
     keepsLocks: true,
-    haltsServer: true,
     begin: ({ server }) => {
       server.freeze();
       return () => server.resume();
@@ -16,7 +15,6 @@ export const OF_PROCESSES: readonly Fault[] = named({
   },
   frozen: {
     lasts: LONG,
-    haltsServer: true,
     takeover: 'abrupt',
     begin: ({ server }) => {
       server.freeze();
@@ -26,7 +24,6 @@ export const OF_PROCESSES: readonly Fault[] = named({
   'killed, and back with its data': {
     on: ['single'],
     lasts: SHORT,
-    haltsServer: true,
     begin: async ({ server }) => {
       await server.kill();
       return () => server.restart();
@@ -35,7 +32,6 @@ export const OF_PROCESSES: readonly Fault[] = named({
   killed: {
     lasts: SHORT,
     losesData: 'all',
-    haltsServer: true,
     takeover: 'abrupt',
     begin: async ({ server }) => {
       await server.kill();

@@ -34,7 +34,6 @@ export const OF_THE_SERVER: readonly Fault[] = named({
     on: WITHOUT_REPLICAS,
     lasts: SHORT,
     keepsLocks: true,
-    haltsServer: true,
     begin: ({ server, scaled }) => server.command('CLIENT', 'PAUSE', scaled(SHORT), 'ALL'),
   },
   'CLIENT KILL': {
@@ -61,7 +60,7 @@ export const OF_THE_SERVER: readonly Fault[] = named({
       return () => server.command('REPLICAOF', 'NO', 'ONE');
     },
   },
-  BUSY: { on: WITHOUT_REPLICAS, lasts: SHORT, keepsLocks: true, haltsServer: true, begin: keepBusy },
+  BUSY: { on: WITHOUT_REPLICAS, lasts: SHORT, keepsLocks: true, begin: keepBusy },
   OOM: { lasts: SHORT, keepsLocks: true, begin: (place) => configure(place, { maxmemory: 1 }) },
   'an ACL permission that is revoked': {
     lasts: SHORT,

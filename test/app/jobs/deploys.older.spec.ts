@@ -1,0 +1,221 @@
+// Jobs during a deploy and a rollback: replicas of an older version share one Redis with replicas of this version.
+// It builds the older versions, so it needs the history of the repository. `-t 0.3.0` selects one of them, and CLONES
+// names a folder with a built clone for each commit, such as `$CLONES/770c85ab`.
+import { join } from 'node:path';
+import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { eventually } from '../../support/eventually.js';
+import { compileOnce } from '../../support/run-compiled.js';
+import { prepare } from '../../chaos/torture/prepare.mjs';
+import {
+  EVERY_SECOND,
+  expectNoTickTwice,
+  ProcessFleet,
+  HEAD_START_MS,
+  startBeforeTick,
+  type JobPlan,
+  type Replica,
+} from './replica-fleet.js';
+import { DISTANT_PATTERN } from '../../support/distant-tick.js';
+
+const VERSIONS = [
+  { version: '0.3.0', commit: '770c85ab', hasNoRecords: false },
+  // It has neither `catchUp` nor intervals.
+  { version: '0.2.0', commit: '3e7680b3', hasNoRecords: true },
+];
+
+const PERIOD_MS = 1_000;
+const CATCH_UP = { catchUp: 3_600_000 };
+const REPEAT = { ...CATCH_UP, onInterrupted: 'repeat' } as const;
+
+const SHORT: readonly JobPlan[] = [
+  { name: 'short', schedule: EVERY_SECOND },
+  { name: 'short-made-up', schedule: EVERY_SECOND, options: CATCH_UP },
+  { name: 'busy', schedule: EVERY_SECOND, work: 600 },
+  { name: 'busy-repeated', schedule: EVERY_SECOND, work: 600, options: REPEAT },
+];
+/** These drop ticks, because a run takes longer than the period. */
+const OVERLONG: readonly JobPlan[] = [
+  { name: 'overlong', schedule: EVERY_SECOND, work: 1_800 },
+  { name: 'overlong-made-up', schedule: EVERY_SECOND, work: 1_800, options: CATCH_UP },
+];
+const INTERVALS: readonly JobPlan[] = [
+  { name: 'interval', schedule: PERIOD_MS },
+  { name: 'interval-made-up', schedule: PERIOD_MS, options: CATCH_UP },
+  { name: 'interval-repeated', schedule: PERIOD_MS, work: 600, options: REPEAT },
+];
+
+type Add = (fleet: ProcessFleet, clockAhead?: number) => Promise<Replica>;
+
+const addNew: Add = (fleet, clockAhead = 0) => fleet.add({ clockAhead });
+
+async function untilMoreRuns(source: ProcessFleet | Replica, count: number, jobs = SHORT): Promise<void> {
+  const wanted = jobs.map(({ name }) => ({ name, runs: source.lines('began', name).length + count }));
+  await eventually(() => wanted.every(({ name, runs }) => source.lines('began', name).length >= runs));
+}
+
+function expectNoTickLost(fleet: ProcessFleet): void {
+  for (const { name } of SHORT) {
+    // Replicas that are still starting may really miss a tick, and report it.
+    const [firstRun = NaN] = fleet.ticksOf(name);
+    const reports = [...fleet.lines('missed', name), ...fleet.lines('interrupted', name)];
+    const found = { name, gaps: fleet.gapsOf(name), reports: reports.filter(({ due = NaN }) => due >= firstRun) };
+    expect(found).toEqual({ name, gaps: [], reports: [] });
+  }
+
+  // When the replica that ran last goes away, up to two periods may pass.
+  for (const { name } of fleet.jobs.filter((job) => INTERVALS.includes(job))) {
+    const pauses = fleet.ticksOf(name).map((due, index, all) => due - (all[index - 1] ?? due));
+    expect({ name, tooLong: pauses.filter((ms) => ms > 2.5 * PERIOD_MS) }).toEqual({ name, tooLong: [] });
+  }
+  expect(fleet.lines('error')).toEqual([]);
+}
+
+beforeAll(() => compileOnce('app/jobs/job-replica.ts'));
+afterEach(expectNoTickTwice);
+
+describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) => {
+  const intervals = hasNoRecords ? [] : INTERVALS;
+  const allJobs = [...SHORT, ...OVERLONG, ...intervals];
+  let older: ReturnType<typeof prepare>;
+
+  beforeAll(() => {
+    const { CLONES } = process.env;
+    older = prepare({ 'no-build': true, package: CLONES === undefined ? commit : join(CLONES, commit) });
+  });
+
+  afterAll(() => older.remove());
+
+  const addOld: Add = (fleet, clockAhead = 0) => {
+    const jobs = hasNoRecords ? fleet.jobs.map(({ options: _options, ...job }) => job) : fleet.jobs;
+    return fleet.add({ library: older.library, hasNoRecords, clockAhead, jobs });
+  };
+
+  it.each([
+    ['the old replicas are first', HEAD_START_MS, 0],
+    ['the new replicas are first', 0, HEAD_START_MS],
+    ['all replicas are due at the same moment', 0, 0],
+  ])(
+    'each tick runs once through a rolling deploy, a rollback and another deploy, if %s',
+    async (_, oldAhead, newAhead) => {
+      const fleet = await ProcessFleet.of(allJobs);
+      const regular = [...SHORT, ...intervals];
+
+      // Each step lasts until the added replica has begun to catch up. At the end, its version runs the jobs alone.
+      const rollTo = async (add: Add, clockAhead: number): Promise<void> => {
+        for (const replica of fleet.running) {
+          await add(fleet, clockAhead);
+          await untilMoreRuns(fleet, 3, regular);
+          await replica.stop();
+        }
+        await untilMoreRuns(fleet, 2, regular);
+      };
+
+      await Promise.all([addOld(fleet, oldAhead), addOld(fleet, oldAhead)]);
+      await untilMoreRuns(fleet, 2, regular);
+      await rollTo(addNew, newAhead);
+      await rollTo(addOld, oldAhead);
+      await rollTo(addNew, newAhead);
+
+      expectNoTickLost(fleet);
+    },
+  );
+
+  it('a new replica that restarts beside old ones neither repeats their ticks nor reports them as missed', async () => {
+    const fleet = await ProcessFleet.of(allJobs);
+    const first = await addNew(fleet);
+    await untilMoreRuns(first, 2);
+    const old = await addOld(fleet, HEAD_START_MS);
+    await untilMoreRuns(old, 2);
+
+    // No new replica sees these ticks.
+    await first.stop();
+    await untilMoreRuns(old, 3);
+    await (await addNew(fleet)).settle();
+
+    expectNoTickLost(fleet);
+  });
+
+  // With a tick in each second, the next tick makes the record right again. A daily job has no such help.
+  it.each([
+    ['has seen the tick', false],
+    ['was down at the tick', true],
+  ])(
+    'a daily tick that an old replica has run is neither repeated nor missed, if the new replica %s',
+    async (_, isDown) => {
+      const jobs = [
+        { name: 'short' },
+        { name: 'short-made-up', options: CATCH_UP },
+        { name: 'long', work: 2_000 },
+        { name: 'long-made-up', work: 2_000, options: CATCH_UP },
+      ];
+      const { fleet, due } = await startBeforeTick(jobs, async (starting) => {
+        const [, added] = await Promise.all([addOld(starting, HEAD_START_MS), addNew(starting)]);
+        await starting.untilRecorded();
+        if (isDown) await added.stop();
+      });
+      await eventually(() => jobs.every(({ name }) => fleet.lines('finished', name).length > 0));
+
+      // The key of the tick is the only trace of a replica without records. It expires after a minute.
+      if (isDown) await addNew(fleet);
+      await fleet.settle();
+      await fleet.stopAll();
+      await fleet.server.command('DEL', 'none', ...((await fleet.server.command('KEYS', 'lock:*@*')) as string[]));
+      await (await addNew(fleet)).settle();
+
+      const found = jobs.map(({ name }) => ({ name, ticks: fleet.ticksOf(name), warnings: fleet.warningsAbout(name) }));
+      expect(found).toEqual(jobs.map(({ name }) => ({ name, ticks: [due], warnings: [] })));
+    },
+  );
+
+  if (!hasNoRecords) {
+    describe.each([
+      ['a deploy', addOld, addNew],
+      ['a rollback', addNew, addOld],
+    ])('after %s', (_, addBefore, addAfter) => {
+      it('a daily tick for which no replica was up is made up for once', async () => {
+        const { fleet, due } = await startBeforeTick([{ name: 'made-up', options: CATCH_UP }], async (starting) => {
+          await addBefore(starting);
+          await starting.untilRecorded();
+          await starting.stopAll();
+        });
+
+        await addAfter(fleet);
+        await eventually(() => fleet.lines('succeeded', 'made-up').length > 0);
+        await fleet.stopAll();
+        await (await addBefore(fleet)).settle();
+
+        expect(fleet.ticksOf('made-up')).toEqual([due]);
+      });
+
+      it('a run that the shutdown has cut off is repeated once', async () => {
+        const job = { name: 'repeated', work: 'hangs in its first attempt', options: REPEAT } as const;
+        const { fleet, due } = await startBeforeTick([job], addBefore, { shutdownGrace: 100 });
+        await eventually(() => fleet.ticksOf('repeated').length > 0);
+
+        await Promise.all([fleet.stopAll(), addAfter(fleet)]);
+        await eventually(() => fleet.lines('succeeded', 'repeated').length > 0);
+        await fleet.stopAll();
+        await (await addBefore(fleet)).settle();
+
+        expect(fleet.lines('began', 'repeated')).toMatchObject([1, 2].map((attempt) => ({ due, attempt })));
+      });
+    });
+  }
+
+  it.each(['lock:', ''])('its list() shows no record as a lock, with the keyPrefix %j', async (prefix) => {
+    // They have a record, but no tick and so no lock.
+    const jobs = [{ name: 'yearly', schedule: DISTANT_PATTERN }];
+    const fleet = await ProcessFleet.of(jobs, { keyPrefix: prefix });
+    await fleet.server.command('ACL', 'SETUSER', 'locks', '+scan', ...(prefix === '' ? ['~*', '&*'] : []));
+    await (await addNew(fleet)).settle();
+    await fleet.untilRecorded();
+
+    const old = await fleet.add({ library: older.library, hasNoRecords, jobs: [] });
+    old.program.kill('SIGUSR2');
+    await old.program.printed(/"list".*\n/u);
+
+    const keys = old.lines('list')[0]?.keys ?? [];
+    expect(keys).toContainEqual(expect.stringMatching(/^pulse@/u));
+    expect(keys.filter((key) => !/^pulse(?:@[\d:.TZ-]+)?$/u.test(key))).toEqual([]);
+  });
+});

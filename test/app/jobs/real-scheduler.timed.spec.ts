@@ -1,0 +1,58 @@
+import { expect, it } from '@jest/globals';
+import { Injectable } from '@nestjs/common';
+import { Cron } from '@nestjs/schedule';
+import { CronJob } from 'cron';
+import { OnOneReplica } from 'nestjs-redis-lock';
+import { blockEventLoop } from '../../support/block-event-loop.js';
+import { eventually } from '../../support/eventually.js';
+import { Fleet, testingModules } from './support/fleet.js';
+
+const EVERY_SECOND = '* * * * * *';
+
+it('a run that blocks the only replica has the ticks reported for which the scheduler could not fire', async () => {
+  const fleet = await new Fleet(testingModules(), { schedule: Cron(EVERY_SECOND) }).start(1);
+  fleet.work = () => {
+    if (fleet.runs.length === 1) blockEventLoop(2_200);
+  };
+
+  await eventually(() => fleet.runs.length >= 2);
+  expect(fleet.warnings).toContainEqual(expect.stringMatching(/"export" has missed its tick/u));
+});
+
+it('a tick is recognised for each of two jobs without a name that have one pattern and call each other', async () => {
+  const calls = { first: 0, second: 0 };
+  @Injectable()
+  class Jobs {
+    @Cron(EVERY_SECOND)
+    async first(): Promise<void> {
+      calls.first += 1;
+      await this.second();
+    }
+
+    @Cron(EVERY_SECOND)
+    @OnOneReplica('second')
+    async second(): Promise<void> {
+      calls.second += 1;
+    }
+  }
+  const fleet = new Fleet(testingModules());
+  await fleet.add({}, [Jobs]);
+  await eventually(() => calls.first > 0 && fleet.events.length === 2 * calls.first);
+
+  // One run is the tick, and the other one the call by the first job.
+  expect(calls.second).toBe(2 * calls.first);
+});
+
+it('a thousand added jobs start in the background, except one that is removed first', async () => {
+  const { locks } = (await new Fleet(testingModules()).start(1)).replicas[0]!;
+  const cronJobs = Array.from({ length: 1_000 }, () => new CronJob('0 3 * * *', () => {}));
+  const active = (): number => cronJobs.filter(({ isActive }) => isActive).length;
+
+  for (const [index, cronJob] of cronJobs.entries()) locks.addJob(`report:${index}`, cronJob, {}, () => 1);
+  expect(cronJobs[0]?.isActive).toBe(true);
+  expect(active()).toBeLessThan(998);
+
+  await locks.removeJob('report:998');
+  await eventually(() => cronJobs[999]?.isActive === true);
+  expect(active()).toBe(999);
+});

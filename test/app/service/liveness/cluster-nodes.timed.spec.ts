@@ -1,0 +1,161 @@
+import { beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { faultNamed } from '../../../chaos/harness/faults/faults.js';
+import { startCluster, type TestCluster } from '../../../chaos/harness/servers/redis-cluster.js';
+import type { RedisNode } from '../../../chaos/harness/servers/redis-node.js';
+import { eventually } from '../../../support/eventually.js';
+import { startContext, type NestContext } from '../../../support/nest-context.js';
+import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
+
+/**
+ * The lease outlasts every limit, so the test fails if a caller has to wait for its end. With a longer `wait`, the manual
+ * would allow 25 s for a lost wake-up.
+ */
+const TERMS = { ttl: 30_000, wait: 60_000, backendWait: HANG_TIMEOUT_MS };
+/** What a lost wake-up may cost, plus a wake-up and a try. */
+const FREE_MS = 2_000 + 100;
+/** Less than the shortest time after which a process looks by itself, which is a second. */
+const WOKEN_MS = 900 + 100;
+/** About twice the time in which a waiting process asks its inbox, asks the master, and tries a new connection. */
+const LOGGED_MS = 15_000;
+
+describe('if the Cluster node that would wake a process', () => {
+  let cluster: TestCluster;
+  let holder: NestContext;
+  let waiter: NestContext;
+  let keys = 0;
+
+  beforeAll(async () => {
+    cluster = await startCluster();
+  });
+
+  // A process that has logged an outage of a node in one test must not pass the next one with that line.
+  beforeEach(async () => {
+    [holder, waiter] = await Promise.all([open(), open()]);
+  });
+
+  const open = (): Promise<NestContext> =>
+    startContext({
+      lock: { connection: cluster.connection, keyPrefix: 'lock:', shutdownGrace: 0, commandTimeout: 1_500 },
+    });
+  it('is still unknown when the app closes, no outage is logged', async () => {
+    for (const node of cluster.nodes) node.freeze();
+    const { app, log, locks } = await open();
+    const inspecting = locks.inspect('key').catch(() => undefined);
+    const closing = app.close();
+    for (const node of cluster.nodes) node.resume();
+    await Promise.all([inspecting, closing]);
+
+    expect(log.at('warn', 'error')).toEqual([]);
+  });
+
+  /** An idle process asks a node for the slots every 10 s, and may find a frozen one by chance. This app never asks. */
+  const openWithoutPeriodicChecks = async (): Promise<NestContext> => {
+    const { setInterval } = globalThis;
+    const spy = jest.spyOn(globalThis, 'setInterval').mockImplementation((_, ms) => setInterval(() => undefined, ms));
+    try {
+      const context = await open();
+      expect(spy).toHaveBeenCalled();
+      return context;
+    } finally {
+      spy.mockRestore();
+    }
+  };
+
+  /** Returns a new key on a master that `isRight` accepts. */
+  const keyOf = async (isRight: (master: RedisNode) => boolean): Promise<string> => {
+    for (;;) {
+      const key = `key-${(keys += 1)}`;
+      if (isRight(await cluster.ownerOf(`lock:${key}`))) return key;
+    }
+  };
+  /** Waits until the process listens on another node than `struck`, and returns that node. */
+  const inboxBeside = async (struck?: RedisNode, channels = '*inbox*'): Promise<RedisNode> => {
+    const nodes = cluster.nodes.filter((node) => node !== struck && node.state === 'running');
+    const found = await eventually(async () => {
+      const inboxes = await Promise.all(nodes.map((node) => node.command('PUBSUB', 'CHANNELS', channels)));
+      return nodes.find((_, index) => (inboxes[index] as string[]).length > 0);
+    }, HANG_TIMEOUT_MS);
+    return found as RedisNode;
+  };
+  /** Releases a lock after `meanwhile`. The waiting process has to get it within `limit`. */
+  const handOver = async (key: string, limit: number, meanwhile: () => unknown): Promise<void> => {
+    const lock = await holder.locks.acquire(key, TERMS);
+    const next = waiter.locks.acquire(key, TERMS);
+    await eventually(async () => (await holder.locks.inspect(key))?.waitingProcesses === 1, HANG_TIMEOUT_MS);
+    await meanwhile();
+    await lock.release();
+    const free = performance.now();
+    await (await next).release();
+    expect(performance.now() - free).toBeLessThan(limit);
+  };
+  /** Keeps a caller waiting for a taken key until its process logs this text. */
+  const waitUntilLogged = async (key: string, text: string): Promise<void> => {
+    const begin = performance.now();
+    const isLogged = (): boolean => waiter.log.at('warn').some((line) => line.includes(text));
+    while (!isLogged() && performance.now() < begin + LOGGED_MS)
+      await waiter.locks.acquire(key, { ...TERMS, wait: 200 }).catch(() => undefined);
+    expect(waiter.log.at('warn')).toContainEqual(expect.stringContaining(text));
+  };
+  const openSubscriber = async (): Promise<RedisNode> => {
+    let node: RedisNode | undefined;
+    // Connections that only receive grants do not subscribe to the news.
+    const find = async (): Promise<unknown> => (node = await inboxBeside(undefined, '*inbox*news'));
+    await handOver(await keyOf(() => true), HANG_TIMEOUT_MS, find);
+    return node as RedisNode;
+  };
+
+  it.each(['killed', 'frozen'])(
+    'is %s, the lock is taken within two seconds, another node sends the next wake-ups, and the log names the node',
+    async (name) => {
+      const struck = await openSubscriber();
+      const key = await keyOf((master) => master !== struck);
+      // Otherwise all masters refuse all commands while one of them is replaced.
+      for (const node of cluster.nodes) await node.command('CONFIG', 'SET', 'cluster-require-full-coverage', 'no');
+      let end: unknown;
+      await handOver(key, FREE_MS, async () => {
+        end = await faultNamed(name).begin({ topology: cluster, server: struck, scaled: (ms) => ms });
+      });
+      await handOver(key, WOKEN_MS, () => inboxBeside(struck));
+      const outage = `connection to Redis failed: node ${struck.host}:${struck.port}: `;
+      const lock = await holder.locks.acquire(key, TERMS);
+      await waitUntilLogged(key, outage);
+      await lock.release();
+      await (end as () => Promise<void>)();
+      await cluster.untilSettled();
+    },
+  );
+
+  it('is frozen and gets no commands, a waiting process notices that through its subscriber', async () => {
+    // All apps of a process share the logger of Nest, so no other app may find the node either.
+    await Promise.all([holder.app.close(), waiter.app.close()]);
+    waiter = await openWithoutPeriodicChecks();
+    // A new connection also tests the inbox, so the process connects to all masters before the fault.
+    const takenKeys = new Map<RedisNode, string>();
+    for (const tag of ['{a}', '{b}', '{c}']) {
+      const master = await cluster.ownerOf(`lock:${tag}`);
+      await master.command('SET', `lock:${tag}`, 'a program', 'PX', HANG_TIMEOUT_MS);
+      await expect(waiter.locks.acquire(tag, { ...TERMS, wait: 200 })).rejects.toThrow();
+      takenKeys.set(master, tag);
+    }
+    const struck = await inboxBeside(undefined, '*inbox*news');
+    const [, key = ''] = [...takenKeys].find(([master]) => master !== struck) ?? [];
+    // By then, the process has finished the handshake of its inbox.
+    await expect(waiter.locks.acquire(key, { ...TERMS, wait: 2_000 })).rejects.toThrow();
+    for (const node of cluster.nodes) await node.command('CONFIG', 'SET', 'cluster-require-full-coverage', 'no');
+
+    const end = await faultNamed('frozen').begin({ topology: cluster, server: struck, scaled: (ms) => ms });
+    try {
+      await waitUntilLogged(key, `connection to Redis failed: node ${struck.host}:${struck.port}: `);
+    } finally {
+      await (end as () => Promise<void>)();
+      await cluster.untilSettled();
+    }
+  });
+
+  it('becomes a replica that still replies, the new master sends the wake-ups', async () => {
+    const struck = await openSubscriber();
+    const key = await keyOf((master) => master === struck);
+    await handOver(key, WOKEN_MS, () => cluster.replace(struck));
+    await handOver(key, WOKEN_MS, () => inboxBeside(struck));
+  });
+});

@@ -1,0 +1,74 @@
+import { expect, it } from '@jest/globals';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { Lock } from 'nestjs-redis-lock';
+import { freePort } from '../../../sample/demo/redis/free-port.js';
+import { startFaultProxy, type FaultProxy } from '../../support/fault-proxy.js';
+import { startContext, type NestContext } from '../../support/nest-context.js';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
+import { startRedis, type RedisServer } from '../../support/redis-server.js';
+import { warmUp } from '../../support/warm-up.js';
+import { rejection } from '../../support/watch.js';
+
+/** Longer than the first try, which every caller gets. */
+const WAIT = 1_400;
+/** How much longer than `wait` a call may take. */
+const TOLERANCE = 50;
+/** How long a command may take, and so a single try. */
+const TRY = 1_000;
+/** After this time, callers sleep for as long as they ever do: up to 1.75 s, each at its own pace. */
+const AWAY_MS = 4_000;
+/** How long one attempt takes. */
+const TOGETHER_MS = 300;
+
+let server: RedisServer;
+let context: NestContext;
+
+const start = async (connection: string): Promise<void> => {
+  context = await startContext({ lock: { connection, keyPrefix: 'lock:', shutdownGrace: 0, commandTimeout: TRY } });
+};
+
+it.each<[string, (proxy: FaultProxy) => unknown]>([
+  ['refuses connections', () => server.stop('SIGKILL')],
+  ['does not reply', (proxy) => proxy.set('black-hole')],
+  [
+    'has never replied',
+    async (proxy) => {
+      await context.app.close();
+      proxy.set('black-hole');
+      await start(proxy.url);
+    },
+  ],
+])('acquire() rejects within wait + 50 ms if Redis %s, and a first try within a second', async (_, disturb) => {
+  server = await startRedis();
+  const proxy = await startFaultProxy(server.port);
+  await start(proxy.url);
+  await warmUp(context.locks);
+  await disturb(proxy);
+  const judge = async (limit: number, call: Promise<Lock>): Promise<{ code: unknown; isLate: boolean }> => {
+    const begin = performance.now();
+    const { code } = await rejection(call);
+    return { code, isLate: performance.now() - begin > limit + TOLERANCE };
+  };
+  const calls = await Promise.all([
+    judge(WAIT, context.locks.acquire('a', { wait: WAIT })),
+    // The first try for several keys takes two commands.
+    judge(2 * TRY, context.locks.acquire(['b', 'c'], { wait: WAIT })),
+    judge(TRY, context.locks.acquire('d', { wait: 0 })),
+    judge(TRY, context.locks.acquire('e', { wait: 400 })),
+  ]);
+  expect(calls).toEqual(calls.map(() => ({ code: 'LOCK_BACKEND', isLate: false })));
+});
+
+it('an app that started without Redis gives all waiting callers their free locks as soon as it reaches Redis', async () => {
+  const port = await freePort();
+  await start(`redis://127.0.0.1:${port}`);
+  const terms = { wait: HANG_TIMEOUT_MS, backendWait: HANG_TIMEOUT_MS };
+  const calls = Array.from({ length: 50 }, (_, index) =>
+    context.locks.withLock(`a-${index}`, terms, () => performance.now()),
+  );
+  await sleep(AWAY_MS);
+  server = await startRedis({ port });
+  const times = await Promise.all(calls);
+  const first = Math.min(...times);
+  expect(Math.max(...times) - first).toBeLessThan(TOGETHER_MS);
+});

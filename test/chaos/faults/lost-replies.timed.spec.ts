@@ -1,0 +1,167 @@
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import type { Script } from '../../../lib/stores/connection/script.interface.js';
+import { ACQUIRE } from '../../../lib/stores/scripts/acquire.script.js';
+import { FORCE_RELEASE } from '../../../lib/stores/scripts/force-release.script.js';
+import { RELEASE } from '../../../lib/stores/scripts/release.script.js';
+import { RENEW, RENEW_QUANTUM } from '../../../lib/stores/scripts/renew.script.js';
+import { Checkpoint } from '../../support/checkpoint.js';
+import { eventually } from '../../support/eventually.js';
+import { startFaultProxy, type FaultProxy } from '../../support/fault-proxy.js';
+import { startContext, type NestContext } from '../../support/nest-context.js';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
+import { startRedis, type RedisServer } from '../../support/redis-server.js';
+import { warmUp } from '../../support/warm-up.js';
+import { rejection } from '../../support/watch.js';
+
+const TTL = 60_000;
+
+/** `single.faults.spec.ts` lets servers execute commands of all kinds and disconnect, or execute them twice. */
+describe('a command whose reply was lost with its connection', () => {
+  let server: RedisServer;
+  let proxy: FaultProxy;
+  /** Behind the proxy. */
+  let one: NestContext;
+  let two: NestContext;
+
+  const valueOf = (key = 'a'): Promise<unknown> => server.command('GET', `lock:${key}`);
+  /** Breaks the connection after the next command of this script, before the reply. Resolves when the command was sent. */
+  const loseReply = ({ sha }: Script): Promise<void> => {
+    proxy.loseReplies(1, sha);
+    return proxy.passed(sha);
+  };
+
+  beforeAll(async () => {
+    server = await startRedis();
+    proxy = await startFaultProxy(server.port);
+    // Connections break here, so no command has to time out.
+    const lock = { keyPrefix: 'lock:', shutdownGrace: 0, commandTimeout: HANG_TIMEOUT_MS, quantum: { handOvers: 0 } };
+    one = await startContext({ lock: { ...lock, connection: proxy.url } });
+    two = await startContext({ lock: { ...lock, connection: server.url } });
+    for (const { locks } of [one, two]) await warmUp(locks);
+  });
+  afterEach(async () => {
+    proxy.loseReplies(0, '');
+    await eventually(async () => (await valueOf()) === null || (await server.command('DEL', 'lock:a')));
+    await eventually(() => one.locks.withLock('works', () => true));
+  });
+
+  it('a holder keeps its key for six ttls although every second renewal loses its reply, and no other caller gets it', async () => {
+    const ttl = 1_200;
+    const key = 'kept';
+    let renewals = 0;
+    const calmDown = proxy.onCommand(RENEW.sha, () => {
+      renewals += 1;
+      if (renewals % 2 === 0) proxy.loseReplies(1, RENEW.sha);
+    });
+    const lock = await one.locks.acquire(key, { ttl });
+    try {
+      const owner = await valueOf(key);
+      const contender = two.locks.acquire(key, { wait: ttl * 6 }).then(
+        () => 'a second holder',
+        (error) => error.code as string,
+      );
+      const end = performance.now() + ttl * 6;
+      while (performance.now() < end) {
+        expect(await valueOf(key)).toBe(owner);
+        await sleep(50);
+      }
+      const outcome = await contender;
+      const released = await lock.release();
+      expect([outcome, released]).toEqual(['LOCK_NOT_ACQUIRED', 'released']);
+      expect(renewals).toBeGreaterThanOrEqual(6);
+      expect(one.log.at('warn').filter((text) => text.includes(key))).toEqual([]);
+    } finally {
+      calmDown();
+    }
+  });
+
+  it('a forceRelease() is not sent again, because that would take the lock from the next holder', async () => {
+    // The connection has to know the script already.
+    await one.locks.forceRelease('a');
+    await two.locks.acquire('a', { ttl: TTL });
+    const passed = loseReply(FORCE_RELEASE);
+    const forced = one.locks.forceRelease('a').catch((error) => error.code as string);
+    await passed;
+    expect(await forced).toBe('LOCK_BACKEND');
+    expect(await valueOf()).toBeNull();
+  });
+
+  it('a release is sent again, and does not count as a loss', async () => {
+    // The server has to know the script already.
+    await one.locks.withLock('a', () => undefined);
+    const lock = await one.locks.acquire('a', { ttl: TTL });
+    const passed = loseReply(RELEASE);
+    expect(await lock.release()).toBe('released');
+    await passed;
+  });
+
+  it('if the request for the next quantum is sent twice, the next caller gets the lock once', async () => {
+    // The server has to know the script already.
+    await Promise.all([one.locks.withLock('a', () => undefined), one.locks.withLock('a', () => undefined)]);
+    const holder = await one.locks.acquire('a', { ttl: TTL });
+    const waiting = one.locks.acquire('a', { ttl: TTL, wait: 10_000, backendWait: Infinity });
+    const passed = loseReply(RENEW_QUANTUM);
+    await holder.release();
+    const lock = await waiting;
+    await passed;
+    expect(lock.fencingToken).toBeGreaterThan(holder.fencingToken);
+    expect(await two.locks.tryAcquire('a')).toBeNull();
+    expect(await lock.release()).toBe('released');
+    await eventually(async () => (await valueOf()) === null);
+  });
+
+  it.each<[string, (abort: AbortController) => unknown]>([
+    ['cut off while it is sent, and aborted', (abort) => [proxy.cut(), abort.abort()]],
+    [
+      'executed, disconnected and aborted',
+      (abort) => {
+        const replies = new Checkpoint();
+        proxy.loseReplies(1, ACQUIRE.sha);
+        // The client connects again at once. It must not get the reply before the signal aborts.
+        proxy.holdReplies(replies);
+        void replies.arrived().finally(() => {
+          abort.abort();
+          replies.open();
+        });
+      },
+    ],
+  ])('an acquire that is %s leaves no key', async (what, act) => {
+    // A new key, because nobody has waited for it. Otherwise the command would not be an acquire.
+    const key = what.replaceAll(/[^a-z]+/gu, '-');
+    const abort = new AbortController();
+    const stop = proxy.onCommand(ACQUIRE.sha, () => {
+      stop();
+      act(abort);
+    });
+    const terms = { ttl: TTL, wait: 10_000, backendWait: Infinity, signal: abort.signal };
+    expect(await rejection(one.locks.acquire(key, terms))).toMatchObject({ name: 'AbortError' });
+    expect(await (await two.locks.acquire(key, { wait: 3_000 })).release()).toBe('released');
+    // The key stays free, also after the client has sent everything.
+    await eventually(() => one.locks.withLock('last', () => true));
+    await eventually(async () => (await valueOf(key)) === null);
+  });
+
+  it.each<[string, Script, [string, ...string[]]]>([
+    ['one key', ACQUIRE, ['late']],
+    ['several keys', ACQUIRE, ['late-1', 'late-2']],
+  ])('an acquire that arrives again after the release leaves no key: %s', async (_, { sha }, keys) => {
+    // The connection has to know the script already.
+    await one.locks.withLock(keys, () => undefined);
+    let bytes = '';
+    const stop = proxy.onCommand(sha, (command) => {
+      stop();
+      bytes = command;
+      proxy.cut();
+    });
+    const lock = await one.locks.acquire(keys, { ttl: TTL, wait: 10_000, backendWait: Infinity });
+    expect(await lock.release()).toBe('released');
+    const socket = connect(server.port, '127.0.0.1');
+    socket.write(bytes, 'latin1');
+    await once(socket, 'data');
+    socket.destroy();
+    await eventually(async () => (await Promise.all(keys.map(valueOf))).every((value) => value === null), TTL / 4);
+  });
+});

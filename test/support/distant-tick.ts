@@ -1,0 +1,7 @@
+const today = new Date();
+
+/** The first day of the month that is half a year away, in UTC. */
+export const DISTANT_TICK = new Date(Date.UTC(today.getUTCFullYear(), today.getUTCMonth() + 6));
+
+/** A yearly pattern for a job on the real clock that must not fire during a test, whatever the date is. */
+export const DISTANT_PATTERN = `0 0 1 ${DISTANT_TICK.getUTCMonth() + 1} *`;
