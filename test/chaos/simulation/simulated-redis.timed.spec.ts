@@ -20,8 +20,6 @@ import { NEWS, readMessage, SimulatedRedis, SPACE, type Message, type ScriptCall
 
 const ROUNDS = 40;
 const CALLS = 40;
-/** How often the same calls are made if the servers differ. */
-const TRIES = 4;
 /** Shorter than anything that expires. In a round that took longer, the servers may rightly differ. */
 const ROUND_MS = 200;
 const TTL = 1_000_000;
@@ -86,6 +84,11 @@ function split(seen: object): readonly [text: string, numbers: readonly number[]
   return [text.replaceAll(/\d{3,}/gu, 'N'), (text.match(/\d{3,}/gu) ?? []).map(Number)];
 }
 
+/** Both servers have to read the same time, because the order of a queue depends on the very millisecond. */
+function withClockAt(ms: number, lua: string): string {
+  return lua.replaceAll("= redis.call('TIME')", `= {'${Math.floor(ms / 1_000)}', '${(ms % 1_000) * 1_000}'}`);
+}
+
 function attempt({ script }: ScriptCall, ask: () => unknown): unknown {
   try {
     const reply = ask();
@@ -100,27 +103,20 @@ it.each([
   ['several holders', [...SHARED, 'host:1:a#1'], false],
   ['a quorum', PLAIN, true],
 ])(`the simulated server replies and notifies as Redis does: %s (SEED=${SEED})`, async (_, values, isInQuorum) => {
-  let [calls, full]: [ScriptCall[], boolean[]] = [[], []];
-  for (let round = 0, tries = 0; round < ROUNDS;) {
+  for (let round = 0; round < ROUNDS; round += 1) {
     await client.flushall();
-    if (tries === 0) {
-      calls = Array.from({ length: CALLS }, () => draw(['one', 'two'], values, isInQuorum));
-      full = calls.map(() => random() < 0.2);
-    }
+    const calls = Array.from({ length: CALLS }, () => draw(['one', 'two'], values, isInQuorum));
+    const full = calls.map(() => random() < 0.2);
+    const begin = Date.now();
     const batch = client.pipeline();
     calls.forEach(({ script, keys, args }, index) => {
-      batch.config('SET', 'maxmemory', full[index] ? 1 : 0).time();
-      batch.eval(script.lua, keys.length, ...keys, ...args);
+      batch.config('SET', 'maxmemory', full[index] ? 1 : 0);
+      batch.eval(withClockAt(begin + index, script.lua), keys.length, ...keys, ...args);
     });
-    const replies = (await batch.config('SET', 'maxmemory', 0).time().exec()) ?? [];
+    const replies = (await batch.config('SET', 'maxmemory', 0).exec()) ?? [];
     // The server has sent all messages before it answers.
     await subscriber.ping();
     const messages = heard.splice(0);
-    const timeAt = (index: number): number => {
-      const time = replies[index]?.[1] as readonly [string, string] | undefined;
-      return Number(time?.[0]) * 1_000 + Number(time?.[1]) / 1_000;
-    };
-    if (timeAt(replies.length - 1) - timeAt(1) > ROUND_MS) continue;
     // Only the marker of a quorum lasts for ever.
     const left = (await client.keys('*')).filter((name) => name !== markerOf(SPACE));
     expect(await Promise.all(left.map((name) => client.pttl(name)))).not.toContain(-1);
@@ -134,8 +130,8 @@ it.each([
         if (message.takenAway === undefined || inbox === NEWS) received.push(message);
       });
     const seen = calls.map((call, index) => {
-      const [failure, reply] = replies[3 * index + 2] ?? [];
-      now = timeAt(3 * index + 1);
+      const [failure, reply] = replies[2 * index + 1] ?? [];
+      now = begin + index;
       simulated.roomSince = full[index] ? Infinity : 0;
       const real = attempt(call, () => {
         if (failure) throw failure;
@@ -145,11 +141,7 @@ it.each([
     });
     const [expected, times] = split([...seen.map(({ call, real }) => [call, real]), messages]);
     const [text, ownTimes] = split([...seen.map(({ call, own }) => [call, own]), received]);
-    // A millisecond may end between TIME and the script. Other differences come again.
-    tries += 1;
-    if (text !== expected && tries < TRIES) continue;
     expect(text).toBe(expected);
-    [round, tries] = [round + 1, 0];
     // A token is a time in microseconds.
     times.forEach((time, index) =>
       expect(Math.abs(time - (ownTimes[index] ?? NaN))).toBeLessThan(2 * ROUND_MS + time / 4e9),
