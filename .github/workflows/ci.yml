@@ -1,4 +1,4 @@
-# Everything that a change has to pass, by the script that passes anywhere.
+# What each change has to pass. The workflow `full` has the checks that take long or depend on real time.
 name: ci
 on:
   push: { branches: [main] }
@@ -9,10 +9,8 @@ concurrency: { group: 'ci-${{ github.ref }}', cancel-in-progress: true }
 jobs:
   ci:
     runs-on: ubuntu-latest
-    # As root on Debian, .ci/run installs the programs that the long tests need.
     container: node:24-bookworm
-    # .ci/run ends itself after 45 minutes (DEADLINE), and still prints its results.
-    timeout-minutes: 50
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
       # In a container, the checkout belongs to another user, and git refuses to read or clone it.

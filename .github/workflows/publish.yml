@@ -8,8 +8,11 @@ jobs:
   ci:
     uses: ./.github/workflows/ci.yml
 
+  full:
+    uses: ./.github/workflows/full.yml
+
   publish:
-    needs: ci
+    needs: [ci, full]
     runs-on: ubuntu-latest
     timeout-minutes: 20
     environment: npm

@@ -19,8 +19,6 @@ const { values } = parseArgs({
   options: {
     seeds: { type: 'string', default: '20000' },
     from: { type: 'string' },
-    /** Begins no world after this time. */
-    seconds: { type: 'string', default: 'Infinity' },
     /** Prints each seed with the hash of its world. If a change leaves the hashes equal, these worlds behave as before. */
     digest: { type: 'boolean', default: false },
     /** Searches for a violation of this invariant, and passes over others. Needs `--json`, whose result lists those. */
@@ -75,8 +73,6 @@ const given: WorldOptions = {
 /** Digests are compared between runs, so they always begin at the same seed. */
 const from = readNumber('from', values.from ?? String(values.digest ? 1 : Date.now() % 1_000_000));
 const count = readNumber('seeds', values.seeds, 1);
-/** Counted from the start of this process. */
-const endsAt = readNumber('seconds', values.seconds) * 1_000;
 const named = [...WEATHERS, ...MORE_WEATHERS].find(({ name }) => name === values.weather);
 
 // These numbers have no common factor with the numbers of weathers, so all combinations occur.
@@ -149,8 +145,6 @@ const passedOver = new Set<Invariant>();
 let finding: Finding | undefined;
 
 for (let seed = from; seed < from + count && finding === undefined; seed += 1) {
-  if (worlds > 0 && performance.now() >= endsAt) break;
-
   digest = undefined;
   const trace = new Trace(() => world.time.now());
   const logTo = values.trace ? () => trace.log : undefined;

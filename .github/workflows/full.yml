@@ -1,28 +1,34 @@
-# What is too long for each change: each Node with each NestJS and ioredis that the package supports, each server, and the search for rare faults.
-name: matrix
+# What a release has to pass besides the workflow `ci`: the parts of .ci/full, each on a machine of its own.
+name: full
 on:
   workflow_dispatch:
   schedule: [{ cron: '17 3 * * 1' }]
-  push: { tags: ['v*'] }
+  workflow_call:
 permissions: { contents: read }
 jobs:
-  package:
-    name: Node ${{ matrix.node }}, each NestJS and ioredis
+  part:
+    name: ${{ matrix.part }}, Node ${{ matrix.node }}
     runs-on: ubuntu-latest
+    # As root on Debian, .ci/full installs the programs that a part needs.
     container: node:${{ matrix.node }}-bookworm
     timeout-minutes: 60
     strategy:
       fail-fast: false
-      matrix: { node: [20, 22, 24, 26] }
+      matrix:
+        node: [24]
+        part: [heavy, timed, faults, browser, sample, package, torture, older, simulation, mutations]
+        include:
+          - { node: 20, part: package }
+          - { node: 22, part: package }
+          - { node: 26, part: package }
     steps:
       - uses: actions/checkout@v4
+        with: { fetch-depth: 0 }
       # In a container, the checkout belongs to another user, and git refuses to read or clone it.
       - run: git config --global --add safe.directory '*'
-      - run: apt-get -qq update && apt-get -qq -y --no-install-recommends install redis-server
-      - run: npm install
-      # Its last lines are the table of what works with what.
-      - run: npm run test:package -- --all
+      - run: .ci/full ${{ matrix.part }}
 
+  # In place of the part `servers`: more specs, on the official images.
   servers:
     name: ${{ matrix.server }}, Node ${{ matrix.node }}
     runs-on: ubuntu-latest
@@ -56,33 +62,3 @@ jobs:
           "$program" --version
           echo "REDIS_SERVER_BIN=$program" >>"$GITHUB_ENV"
       - run: npm run test:all -- test/stores test/app/service test/chaos/faults
-
-  faults:
-    name: ${{ matrix.run }}
-    runs-on: ubuntu-latest
-    container: node:24-bookworm
-    timeout-minutes: 60
-    strategy:
-      fail-fast: false
-      matrix:
-        run:
-          - test:all -- test/chaos/faults many-locks
-          - test:browser
-          # The simulation, the torture on each topology and some mutations. It ends in time on a machine of any speed.
-          - test:long -- --minutes 45
-          - test:mutations
-          # A deployment: processes with each format of data share one Redis.
-          - test:torture -- --seconds 120 --other c4dce59
-          - test:torture -- --seconds 120 --other c38847e --permits 5
-          - test:torture -- --seconds 120 --other f3cbc843
-          # A deployment: replicas of 0.2.0 and of 0.3.0 share their jobs with this version, and each tick runs once.
-          - test:all -- --testMatch '**/test/app/jobs/*.weekly.ts'
-    steps:
-      - uses: actions/checkout@v4
-        with: { fetch-depth: 0 }
-      # In a container, the checkout belongs to another user, and git refuses to read or clone it.
-      - run: git config --global --add safe.directory '*'
-      - run: apt-get -qq update && apt-get -qq -y --no-install-recommends install redis-server chromium
-      - run: npm install
-      - run: npm run ${{ matrix.run }}
-        env: { COMBINATIONS: all }
