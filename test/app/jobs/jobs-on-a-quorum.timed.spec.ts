@@ -10,4 +10,4 @@ beforeAll(async () => {
   servers = await STARTS.quorum();
 });
 
-describeJobs('a quorum', () => modulesOn(servers.connection));
+describeJobs('a quorum', () => modulesOn(servers.connection), { isQuorum: true });

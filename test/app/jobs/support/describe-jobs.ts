@@ -12,7 +12,7 @@ const REPEAT = { catchUp: HOUR, onInterrupted: 'repeat' } as const;
 const ONE_OF_THREE = ['skipped: elsewhere', 'skipped: elsewhere', 'succeeded'];
 
 /** What jobs do on every store. `newModules` makes the lock modules of a fleet that has seen no job yet. */
-export function describeJobs(store: string, newModules: () => LockModules): void {
+export function describeJobs(store: string, newModules: () => LockModules, { isQuorum = false } = {}): void {
   const start = (count: number, init?: FleetInit): Promise<Fleet> => new Fleet(newModules(), init).start(count);
 
   describe.each([
@@ -87,7 +87,8 @@ export function describeJobs(store: string, newModules: () => LockModules): void
 
     it('is followed by the latest tick only, with catchUp', async () => {
       const { fleet, due, finish, running, other } = await startLongRun(CATCH_UP, nextTick);
-      const second = fleet.fire(due + 1_000);
+      // On a quorum, the manual allows a doubled or lost report if two replicas write it at the same moment.
+      const second = fleet.fire(due + 1_000, isQuorum ? [other] : fleet.replicas);
       const third = fleet.fire(due + 2_000);
       await second;
       // These ticks fire early. By the clock, the dropped one has to fall into the run, as it does with a scheduler.
