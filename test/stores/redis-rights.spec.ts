@@ -65,11 +65,13 @@ describe('a permission that is missing takes no lock from its holder', () => {
       await store.acquire({ key, value: '.2.host:1:a#2', ttl: 500, tokens: 1 });
       await wait(key, '.2.host:2:b#1');
       await server.command('ACL', 'SETUSER', user, permission.replace('+', '-'));
+      const renewals = new Set<unknown>();
       // Until the lease of the second holder has ended.
       await eventually(async () => {
-        expect(await store.renew(key, KINDS.permits, TTL)).toBe('renewed');
+        renewals.add(await store.renew(key, KINDS.permits, TTL).catch((error: unknown) => error));
         return (await other.store.inspect(key))?.value.includes('a#2') === false;
       });
+      expect([...renewals]).toEqual(['renewed']);
       expect(await store.release(key, KINDS.permits, 0)).toBe('released');
     },
   );

@@ -45,7 +45,7 @@ describe('if one address leads to several servers, the subscriber of a RedisStor
     await eventually(async () => {
       await acquireOrQueue(store);
       return (await listensOn(other)) && !(await listensOn(one));
-    }, 20_000);
+    });
   });
 
   it('does not listen on a replica', async () => {
@@ -54,7 +54,7 @@ describe('if one address leads to several servers, the subscriber of a RedisStor
     leadsTo = (isSubscriber) => (isSubscriber && (refused += 1) < 3 ? other : one);
     listen();
     await acquireOrQueue(store);
-    await eventually(() => listensOn(one), 20_000);
+    await eventually(() => listensOn(one));
     expect(refused).toBeGreaterThanOrEqual(3);
     expect(await listensOn(other)).toBe(false);
   });
@@ -64,7 +64,7 @@ describe('if one address leads to several servers, the subscriber of a RedisStor
     leadsTo = (isSubscriber) => (isSubscriber && (dials += 1) === 1 ? other : one);
     listen();
     await acquireOrQueue(store);
-    await eventually(async () => (await listensOn(one)) && !(await listensOn(other)), 20_000);
+    await eventually(async () => (await listensOn(one)) && !(await listensOn(other)));
     expect(dials).toBe(2);
   });
 });
