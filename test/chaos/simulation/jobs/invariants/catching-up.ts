@@ -70,7 +70,8 @@ function limitsOfChance(inquiry: Inquiry, due: number, chance: Chance): Excuses 
   const isDeleted = history.deletions.some((at) => due - spread <= at && at <= chance.to);
   // If the first write of a new job may only have reached a minority, the record seems to have been deleted again.
   const [first] = history.writes;
-  const isOnMinority = inquiry.plan.servers > 1 && first?.mark === due && isStruckAt(inquiry, first);
+  const isOnMinority =
+    inquiry.plan.servers > 1 && first !== undefined && (first.mark ?? first.next) === due && isStruckAt(inquiry, first);
   return {
     releasedByForce: isStopped || inquiry.runsOf(due).some(({ lost }) => lost?.reason === 'forced'),
     noRecord: isUnknown || isDeleted || isOnMinority || inquiry.losesData(starts[0]?.at ?? Infinity, chance.to),
