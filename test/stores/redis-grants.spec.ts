@@ -226,6 +226,24 @@ describe('a lock that is granted to a waiting process', () => {
     expect(received).toEqual([key]);
   });
 
+  it.each([
+    ['.2.', 'taken'],
+    ['.0.', 'acquired'],
+  ])(
+    'is shared as usual if a version without shared locks has granted it (%j before its value)',
+    async (mark, third) => {
+      const join = async (name: string): Promise<string> =>
+        (await holder.store.acquire({ key, value: mark + name, ttl: TTL, tokens: 1 })).status;
+      // Such a version stores the offered value alone, without the end of its lease.
+      await command('SET', `lock:${key}`, `${mark}first`, 'PX', TTL);
+
+      expect([await join('second'), await join('third')]).toEqual(['acquired', third]);
+      expect(await waiter.store.renew(key, `${mark}first`, TTL)).toBe('renewed');
+      expect(await waiter.store.release(key, `${mark}first`, 0)).toBe('released');
+      expect(await holder.store.release(key, `${mark}second`, 0)).toBe('released');
+    },
+  );
+
   it('may have a key with spaces, and with a text that looks like part of a grant', async () => {
     key = `${uniqueKey()} with spaces \u{1f512} a 7.0.0 12`;
     await acquire('holder');

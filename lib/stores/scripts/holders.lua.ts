@@ -78,10 +78,12 @@ export const READ_HOLDERS = lua`
   local function readHolders()
     if not stored then return {} end
 
+    -- A value alone ends with the key. Versions without shared locks also grant a shared one in that form.
     local isList = string.find(stored, '^%.%d+%.%S+ %d')
     if not isList then
       local remaining = redis.call('PTTL', key)
-      return { { value = stored, endsAt = remaining < 0 and math.huge or now + remaining, storedEnd = 'unchanged' } }
+      local endsAt = remaining < 0 and math.huge or now + remaining
+      return { { value = stored, endsAt = endsAt, storedEnd = string.format('%.0f', endsAt) } }
     end
 
     -- The list is 'value end value end ...'. Values can be long, and a plain search is much faster than a pattern.
