@@ -1,5 +1,5 @@
 import type { Lock } from 'nestjs-redis-lock';
-import { LONG, type Effects } from '../../harness/faults/fault.js';
+import type { Effects } from '../../harness/faults/fault.js';
 import { eventually } from '../../../support/eventually.js';
 import type { App, World } from './world.js';
 
@@ -60,14 +60,11 @@ export function watchCall<T>(what: string, promise: Promise<T>): Call<T> {
   return call;
 }
 
-/** How long the fault keeps this process from running. No call can settle meanwhile. */
-const blockedMs = ({ blocksProcess }: Effects): number => (blocksProcess === true ? LONG : 0);
-
 /** Waits for a call, which must settle within `limit`. */
-export async function untilSettled<T>({ fault, report }: Scene, call: Call<T>, limit: number): Promise<Call<T>> {
+export async function untilSettled<T>({ world, report }: Scene, call: Call<T>, limit: number): Promise<Call<T>> {
   await eventually(() => call.took !== undefined, limit + 5_000).catch(() => report(`${call.what} hangs`));
   const { what, took = 0 } = call;
-  if (took > limit + SLACK + blockedMs(fault)) report(`${what} settled after ${Math.round(took)} ms`);
+  if (took > limit + SLACK + world.blockedMs()) report(`${what} settled after ${Math.round(took)} ms`);
   return call;
 }
 
@@ -94,7 +91,7 @@ export async function checkHold(scene: Scene, hold: Hold, warningsBefore = 0): P
   await checkFree(scene, key);
 }
 
-function checkLoss({ fault, report }: Scene, { key, lock, hasRival, loss }: Hold): void {
+function checkLoss({ world, fault, report }: Scene, { key, lock, hasRival, loss }: Hold): void {
   if (loss === undefined) return;
   const { reason, late } = loss;
   if (lock.isHeld) report(`${key}: isHeld after it was lost`);
@@ -104,7 +101,7 @@ function checkLoss({ fault, report }: Scene, { key, lock, hasRival, loss }: Hold
     report(`${key}: lost as expired`);
   if (!['expired', 'unreachable', ...(hasRival ? ['stolen'] : [])].includes(reason))
     report(`${key}: lost as ${reason}`);
-  if (late > SLACK / 2 + blockedMs(fault)) report(`${key}: notified ${late} ms after the end of the lease`);
+  if (late > SLACK / 2 + world.blockedMs()) report(`${key}: notified ${late} ms after the end of the lease`);
 }
 
 /** Checks that no other caller gets the lock while its holder still believes in it. */

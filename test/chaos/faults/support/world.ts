@@ -38,6 +38,8 @@ export interface App {
 /** The apps and their servers. */
 export interface World extends Site {
   readonly apps: readonly App[];
+  /** How long the fault has blocked this process on purpose. No call can settle meanwhile. */
+  blockedMs(): number;
   /** The value of the key on a majority of the servers that store it. */
   valueOf(app: App, key: string): Promise<string | null>;
   /** How often the log says that a lock on this key was lost. */
@@ -97,12 +99,17 @@ async function openWorld(
     return { kind, locks, leaving, outside: (outside[index] as NestContext).locks };
   };
   const apps = await Promise.all(KINDS[name].map(openApp));
+  let blockedMs = 0;
   return {
     name,
     topology,
     proxies,
     apps,
-    block: blockEventLoop,
+    block: (ms) => {
+      blockedMs += ms;
+      blockEventLoop(ms);
+    },
+    blockedMs: () => blockedMs,
     logIn,
     scaled: (ms) => ms,
     valueOf: ({ kind }, key) => valueAt(topology, `${kind.keyPrefix ?? ''}${PREFIX}${key}`),
