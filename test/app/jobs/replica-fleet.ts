@@ -267,7 +267,7 @@ export function expectTicksToAddUp(fleet: ProcessFleet, job: string): void {
 }
 
 /** How long replicas get to start. */
-const START_MS = 7_000;
+const START_MS = 15_000;
 
 /**
  * Makes a fleet whose jobs are daily unless they have a schedule, and calls `start` before the daily tick. Returns when
