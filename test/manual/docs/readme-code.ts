@@ -52,9 +52,7 @@ export const nameOf = (member: string): string => /^(?:readonly )?(\w+)/u.exec(m
 /** Returns `name = default` for each option, or the name alone if the default is described in words. */
 export function optionsOf(type: string): string[] {
   return membersOf(type).map((member) => {
-    const value = member.slice(member.lastIndexOf(' = ') + 3);
-    return /^(?:'.*'|[\d_]+|true|false|Infinity|\{.*\})$/u.test(value)
-      ? `${nameOf(member)} = ${value}`
-      : nameOf(member);
+    const [, value] = member.split(' = ');
+    return value === undefined ? nameOf(member) : `${nameOf(member)} = ${value}`;
   });
 }

@@ -8,6 +8,7 @@ const ROOT = resolve(import.meta.dirname, '../../..');
 const LIB = join(ROOT, 'lib');
 const { NoTruncation, UseSingleQuotesForStringLiteralType } = ts.TypeFormatFlags;
 const FORMAT = (NoTruncation | UseSingleQuotesForStringLiteralType) as ts.TypeFormatFlags;
+const LEADING_LITERAL = /^(?:'[^']*'|[\d_]+|true|false|Infinity|\{.*\})/u;
 
 const printer = ts.createPrinter({ removeComments: true });
 
@@ -93,9 +94,11 @@ export class ExportReader {
     return [`${isReadonly ? 'readonly ' : ''}${name}: ${meaning}${this.#defaultOf(member)}`];
   }
 
+  /** Only the value that `@default` begins with, so the words of a docstring are free to change. */
   #defaultOf(member: ts.Symbol): string {
     const tag = member.getJsDocTags(this.#checker).find(({ name }) => name === 'default');
-    return tag === undefined ? '' : ` = ${ts.displayPartsToString(tag.text)}`;
+    const [value] = LEADING_LITERAL.exec(ts.displayPartsToString(tag?.text)) ?? [];
+    return value === undefined ? '' : ` = ${value}`;
   }
 }
 

@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { eventually } from '../../support/eventually.js';
 import { startContext } from '../../support/nest-context.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
@@ -9,7 +10,7 @@ export interface SurfaceInRedis {
   readonly keys: Record<string, string>;
   /** Names of channels. */
   readonly channels: readonly string[];
-  /** SHA-1 of each script, by name. */
+  /** SHA-1 of the code of each script, by name. */
   readonly scripts: Record<string, string>;
 }
 
@@ -30,8 +31,14 @@ export async function readSurfaceInRedis(): Promise<SurfaceInRedis> {
   return {
     keys,
     channels: [...new Set(channels.map(maskChance))].sort(),
-    scripts: Object.fromEntries(scripts.map(({ name, sha }) => [name, sha])),
+    scripts: Object.fromEntries(scripts.map(({ name, lua }) => [name, hashOfCode(lua)])),
   };
+}
+
+/** Leaves out the comments, so their words are free to change. No string in a script has two hyphens in a row. */
+function hashOfCode(lua: string): string {
+  const code = lua.replaceAll(/\s*--.*/gu, '').trim();
+  return createHash('sha1').update(code).digest('hex');
 }
 
 /** @throws while a process still polls, because its inbox is not open yet. */

@@ -1,12 +1,10 @@
-import { createHash } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { expect, it } from '@jest/globals';
+import { ACQUIRE } from '../../../lib/stores/scripts/acquire.script.js';
 import { runProgram } from '../../support/run-program.js';
-import type { SurfaceInRedis } from './in-redis.js';
 import { readSurface } from './read-surface.js';
 
 const written = await readFile(new URL('./surface.json', import.meta.url), 'utf8');
-const { scripts } = (JSON.parse(written) as { readonly redis: SurfaceInRedis }).redis;
 
 it('the public surface is that in surface.json. After a deliberate change: npm run surface, and a line in CHANGELOG.md', async () => {
   expect(await readSurface()).toBe(written);
@@ -15,5 +13,5 @@ it('the public surface is that in surface.json. After a deliberate change: npm r
 it('npm run lua prints a script exactly as Redis gets it', async () => {
   const program = runProgram('package/surface/print-lua.ts', {}, 'acquire');
   expect(await program.exited).toMatchObject({ code: 0 });
-  expect(createHash('sha1').update(program.output()).digest('hex')).toBe(scripts['acquire']);
+  expect(program.output()).toBe(ACQUIRE.lua);
 });
