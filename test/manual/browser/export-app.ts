@@ -8,9 +8,13 @@ import { CurrentRun, OnOneReplica, RedisLockModule, RedisLockService, type Runni
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import { ExportController } from '../../../sample/recipes/nightly-job/export.controller.js';
 
+const LAST_NIGHT = new Date(process.env.LAST_NIGHT ?? '');
+/** The pattern only has the date of that night, so no other tick falls into the test. */
+const PATTERN = `0 22 ${LAST_NIGHT.getUTCDate()} ${LAST_NIGHT.getUTCMonth() + 1} *`;
+
 @Injectable()
 class DailyExport {
-  @Cron('0 22 * * *', { name: 'export', timeZone: 'UTC' })
+  @Cron(PATTERN, { name: 'export', timeZone: 'UTC' })
   @OnOneReplica('daily-export', { catchUp: '2d', recordErrorMessage: true })
   async run(@CurrentRun() { due, trigger }: RunningJob): Promise<void> {
     console.log(`exports ${due.toISOString()}`);
@@ -37,7 +41,7 @@ for (const order of [1, 2, 3]) await locks.acquire(`order:${process.pid}:${order
 
 process.on('SIGUSR2', () => {
   const cronJob = app.get(SchedulerRegistry).getCronJob('export');
-  cronJob.lastExecution = new Date(process.env.LAST_NIGHT ?? '');
+  cronJob.lastExecution = LAST_NIGHT;
   cronJob.waitForCompletion = true;
   void cronJob.fireOnTick().then(() => console.log('has fired'));
 });

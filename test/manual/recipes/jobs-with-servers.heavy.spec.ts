@@ -14,11 +14,14 @@ import { uniqueKey } from '../../support/unique-key.js';
 
 // The examples of jobs that need an HTTP server or a database. test/manual/docs/jobs-page.spec.ts has the others.
 
+/** Only the tests start these jobs, whatever the time of day is. */
+const withoutTicks = () => ScheduleModule.forRoot({ cronJobs: false });
+
 it('the route of the admin responds with a 409 while the job runs on another replica, and runs it otherwise', async () => {
   const exporting = new Checkpoint();
   const replica = {
     lock: { keyPrefix: `${uniqueKey('app')}:` },
-    imports: [ScheduleModule.forRoot()],
+    imports: [withoutTicks()],
     providers: [DailyExport, { provide: Warehouse, useValue: { exportDay: () => exporting.pass() } }],
   };
   const { locks: other } = await startContext(replica);
@@ -45,7 +48,7 @@ it('PostgreSQL refuses the total of a run that has lost its lock to a later one'
   const lock = { keyPrefix: `${uniqueKey('app')}:` };
   const startReplica = async (countStock: Warehouse['countStock']) => {
     const providers = [StockTotal, { provide: Warehouse, useValue: { countStock } }, { provide: Pool, useValue: db }];
-    const { app, locks } = await startContext({ lock, imports: [ScheduleModule.forRoot()], providers });
+    const { app, locks } = await startContext({ lock, imports: [withoutTicks()], providers });
     // The decorator passes the lock.
     return { locks, job: app.get<{ run(): Promise<void> }>(StockTotal) };
   };
