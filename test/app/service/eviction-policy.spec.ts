@@ -35,7 +35,7 @@ describe('a server that evicts keys', () => {
     const { locks, log } = await start(server.url);
     await eventually(() => log.at('warn').length > 0);
     await server.command('CLIENT', 'KILL', 'TYPE', 'normal', 'SKIPME', 'yes');
-    await eventually(() => locks.withLock('a', () => true));
+    await locks.withLock('a', () => undefined);
     const expected = expect.stringMatching(
       new RegExp(`maxmemory-policy ${policy}\\b.*Set maxmemory-policy noeviction`),
     );

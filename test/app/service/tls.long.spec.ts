@@ -111,5 +111,5 @@ it('locks work on a Cluster whose certificates are for host names, as those of m
   const tls = { ca: readFileSync(certificates.ca.cert) };
   const connection = { cluster: [{ host: 'localhost', port }], options: { redisOptions: { tls } } };
   const { locks } = await startContext({ lock: { connection, shutdownGrace: 0 } });
-  expect(await locks.withLock('a', { backendWait: 5_000 }, () => 'a lock')).toBe('a lock');
+  expect(await locks.withLock('a', () => 'a lock')).toBe('a lock');
 });
