@@ -42,7 +42,7 @@ beforeAll(async () => {
   cleanUp(() => client.close());
 });
 
-/** `locked-handlers.spec.ts` has the call with one response. */
+/** `locked-handlers.long.spec.ts` has the call with one response. */
 it.each([
   { method: 'Stream', free: [{ key: 'first' }, { key: 'second' }] },
   { method: 'Call', free: [] },
