@@ -265,13 +265,23 @@ describe('the checker of the torture: how long a lock was free while somebody wa
 
   it('measures how long calls took beyond their time limit, without the pauses of their process', () => {
     const wants = new Map([
-      ['1', want(1, { until: 1_000 })],
+      ['1', want(1, { until: 3_000 })],
       ['2', want(1, { until: 100, to: 900 })],
       ['3', want(1)],
     ]);
-    const record = { wants, pauses: new Map([['a', [[500, 2_000] as const]]]) };
-    expect(findLongestWait(historyOf([], record), false)).toMatchObject({ ms: 2_000, want: { until: 1_000 } });
+    const record = { wants, pauses: new Map([['a', [[500, 2_000] as const, [3_200, 3_400] as const]]]) };
+    expect(findLongestWait(historyOf([], record), false)).toMatchObject({ ms: 800, want: { until: 3_000 } });
     expect(findLongestWait(historyOf([], record), true)).toMatchObject({ ms: 400, want: { until: 100 } });
+  });
+
+  it.each([
+    { keys: ['k'], pause: 0, ms: 2_900 },
+    { keys: ['k', 'l'], pause: 0, ms: 1_900 },
+    { keys: ['k', 'l'], pause: 1_500, ms: 400 },
+  ])('lets a short wait for $keys finish its first attempt, with a pause of $pause ms', ({ keys, pause, ms }) => {
+    const wants = new Map([['1', want(1, { keys, until: 150 })]]);
+    const pauses = new Map([['a', [[500, 500 + pause] as const]]]);
+    expect(findLongestWait(historyOf([], { wants, pauses }), false).ms).toBe(ms);
   });
 });
 

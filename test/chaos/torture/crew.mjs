@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { COMMAND_TIMEOUT_MS } from '../harness/checker/free-time.ts';
 import { WorkerProcess } from '../harness/workers/worker-process.ts';
 import { longKeysOf } from './keys.mjs';
 import { randomFrom } from './random.mjs';
@@ -97,6 +98,7 @@ export class Crew {
     const name = `${index}.${this.started}`;
     const worker = new WorkerProcess({
       ...{ name, library, connection, history, register, shutdownGrace: SHUTDOWN_GRACE_MS, role: ROLE },
+      commandTimeout: COMMAND_TIMEOUT_MS,
       defaults: { ttl: 500, wait: 2_000, backendWait: options.backendWait },
       settings: {
         ...{ seed: this.#random.below(2 ** 31), callers: CALLERS, longWaitCallers: LONG_WAIT_CALLERS },

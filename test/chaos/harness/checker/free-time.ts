@@ -85,8 +85,8 @@ function firstOfEach(waiting: readonly Want[]): Want[] {
   return [...first.values(), ...waiting.filter(({ keys }) => keys.length > 1)];
 }
 
-/** The default `commandTimeout`. */
-const COMMAND_TIMEOUT_MS = 1_000;
+/** The torture sets this `commandTimeout`. The default grows after slow replies, so a wait would have no known limit. */
+export const COMMAND_TIMEOUT_MS = 1_000;
 
 /**
  * The call that took longest beyond its own time limit. Leaves out the times in which its process did not run. `areTries`:
@@ -95,12 +95,13 @@ const COMMAND_TIMEOUT_MS = 1_000;
 export function findLongestWait({ wants, pauses }: Pick<History, 'wants' | 'pauses'>, areTries: boolean) {
   let longest: { readonly ms: number; readonly want?: Want } = { ms: 0 };
   for (const want of wants.values()) {
-    const { worker, from, until, to } = want;
+    const { worker, keys, from, until, to } = want;
     if ((from === until) !== areTries || to <= until) continue;
 
-    // A caller whose `wait` is shorter than a command may take still gets the reply to its first try.
-    const limit = areTries ? until : Math.max(until, from + COMMAND_TIMEOUT_MS);
-    const ms = to - limit - lengthWithin(limit, to, pauses.get(worker) ?? []);
+    const runningSince = (time: number): number => to - time - lengthWithin(time, to, pauses.get(worker) ?? []);
+    // However short its `wait`, a caller gets one complete attempt, with a command for each key.
+    const firstAttemptMs = areTries ? 0 : keys.length * COMMAND_TIMEOUT_MS;
+    const ms = Math.min(runningSince(until), runningSince(from) - firstAttemptMs);
     if (ms > longest.ms) longest = { ms, want };
   }
   return longest;

@@ -15,6 +15,8 @@ export interface WorkerOptions {
   readonly connection: unknown;
   /** How long holders may continue after SIGTERM, in ms. Default: 0. */
   readonly shutdownGrace?: number;
+  /** For the option `commandTimeout` of the module. */
+  readonly commandTimeout?: number;
   /** For the option `defaults` of the module. */
   readonly defaults?: object;
   /** The module that starts its callers. Default: `crowd.mjs`. */
@@ -40,11 +42,11 @@ export class WorkerProcess {
   readonly #options: WorkerOptions;
 
   constructor(options: WorkerOptions) {
-    const { name, library, connection, shutdownGrace = 0, defaults = {}, settings, history } = options;
+    const { name, library, connection, shutdownGrace = 0, commandTimeout, defaults = {}, settings, history } = options;
     const { role = new URL('./crowd.mjs', import.meta.url).href } = options;
     this.#options = options;
     this.name = name;
-    const init = JSON.stringify({ name, library, connection, shutdownGrace, defaults, role, settings });
+    const init = JSON.stringify({ name, library, connection, shutdownGrace, commandTimeout, defaults, role, settings });
     this.child = fork(WORKER, [init], { stdio: ['ignore', 2, 2, 'ipc'], execArgv: [] });
     this.pid = this.child.pid ?? 0;
     // The worker ends with this process at the latest.

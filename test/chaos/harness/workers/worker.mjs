@@ -7,8 +7,8 @@ import { Caller } from './caller.mjs';
 import { on, report } from './link.mjs';
 import { Pulse } from './pulse.mjs';
 
-/** `role`: the module that starts the callers. */
-const { name: worker, library, connection, shutdownGrace, defaults, role, settings } = JSON.parse(process.argv[2]);
+/** `role` is the module that starts the callers. The remaining fields are options of `RedisLockModule`. */
+const { name: worker, library, role, settings, ...options } = JSON.parse(process.argv[2]);
 for (const event of ['unhandledRejection', 'uncaughtException']) {
   process.on(event, (error) => report({ type: 'trouble', text: `${event}: ${error?.stack ?? error}` }));
 }
@@ -22,7 +22,7 @@ class AppModule {
     for (const caller of running) caller.isClosed = true;
   }
 }
-Module({ imports: [RedisLockModule.forRoot({ connection, shutdownGrace, defaults })] })(AppModule);
+Module({ imports: [RedisLockModule.forRoot(options)] })(AppModule);
 
 const app = await NestFactory.createApplicationContext(AppModule, { logger: false });
 app.enableShutdownHooks();
