@@ -113,6 +113,21 @@ export interface AddableCronJob extends CronJobLike {
 export type AddJobOptions = InputOf<Omit<RunOnceOptions, 'due' | 'signal'>>;
 
 /**
+ * Options of `removeJob()`.
+ *
+ * @publicApi
+ */
+export interface RemoveJobOptions {
+  /**
+   * Whether the job only ends on this replica. Its record stays in Redis, so a job that is added under the same name
+   * still catches up on a missed tick, and repeats an interrupted run.
+   *
+   * @default false
+   */
+  keepRecord?: boolean | undefined;
+}
+
+/**
  * Options of `runNow()`.
  *
  * @publicApi

@@ -7,6 +7,7 @@ import type {
   AddableCronJob,
   AddJobOptions,
   CronJobLike,
+  RemoveJobOptions,
   RunNowOptions,
   RunOnceOptionsInput,
 } from '../interfaces/job-options.interface.js';
@@ -18,7 +19,13 @@ import { DATES, type Job, type JobOutcome, type KnownSchedule, type Tick } from 
 import type { JobBody } from './core/run.js';
 import type { JobRunner } from './core/runner.js';
 import type { StoredRecords } from './core/stored-records.js';
-import { checkAddedJob, checkRunNowOptions, checkRunOnceOptions, resolveJob } from './job-options.js';
+import {
+  checkAddedJob,
+  checkRemoveJobOptions,
+  checkRunNowOptions,
+  checkRunOnceOptions,
+  resolveJob,
+} from './job-options.js';
 import type { CheckedJobOptions, HandCall, JobDefaults } from './job-options.js';
 import { CronFirings } from './schedules/cron-firings.js';
 
@@ -98,7 +105,8 @@ export class AppJobs {
     this.#starts.run(() => added.start());
   }
 
-  async removeJob(name: string): Promise<void> {
+  async removeJob(name: string, given: RemoveJobOptions): Promise<void> {
+    const { keepRecord = false } = withCallContext('removeJob()', checkRemoveJobOptions, given);
     const job = this.#known.get(name);
     if (job !== undefined && !(job instanceof AddedJob)) {
       throw nameError(name, 'removeJob() cannot remove a method under @OnOneReplica(); stop it in SchedulerRegistry');
@@ -106,6 +114,7 @@ export class AppJobs {
 
     this.#known.delete(name);
     job?.remove();
+    if (keepRecord) return;
 
     // A run that is still going enters its end. This call cannot wait for that, because it may come from that run.
     if (job !== undefined && job.work.count > 0) void job.work.wait().then(() => this.#removeRecordAgain(name));

@@ -6,6 +6,7 @@ import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import type {
   AddJobOptions,
   JobOptions,
+  RemoveJobOptions,
   RunNowOptions,
   RunOnceOptions,
   RunOnceOptionsInput,
@@ -102,6 +103,11 @@ export function checkAddedJob(cronJob: unknown, given: AddJobOptions, now: numbe
   const options = rules.readOptions<CheckedJobOptions>(given, ADD_JOB_RULES);
   checkRepeat(options);
   return options;
+}
+
+/** @throws {RedisLockOptionsError} when an option is unknown or has a wrong value. */
+export function checkRemoveJobOptions(given: RemoveJobOptions): RemoveJobOptions {
+  return rules.readOptions<RemoveJobOptions>(given, { keepRecord: rules.flag });
 }
 
 /** @throws {RedisLockOptionsError} when an option is unknown or out of range. */

@@ -58,7 +58,7 @@ export const API_SECTIONS: readonly ApiSection[] = [
     path: '',
     guide:
       '[scheduled jobs](jobs.md), whose [table of options](jobs.md#options) has the defaults that differ from those of a lock',
-    names: `OnOneReplica CurrentRun RunningJob JobOptions OnOneReplicaOptions AddJobOptions RunNowOptions RunOnceOptions
+    names: `OnOneReplica CurrentRun RunningJob JobOptions OnOneReplicaOptions AddJobOptions RemoveJobOptions RunNowOptions RunOnceOptions
       RunOnceResult JobSkipReason JobRun CronJobLike AddableCronJob OnOneReplicaDecorator`,
   },
   {
