@@ -3,7 +3,7 @@ import { Controller, Get, Param, ParseIntPipe, Query as QueryOfUrl, UsePipes, Va
 import { MessagePattern, Payload } from '@nestjs/microservices';
 import { Args, Query, ResolveField, Resolver, Subscription } from '@nestjs/graphql';
 import { MessageBody, SubscribeMessage } from '@nestjs/websockets';
-import { RedisLockModule, RedisLockService, WithLock } from 'nestjs-redis-lock';
+import { OnOneReplica, RedisLockModule, RedisLockService, WithLock } from 'nestjs-redis-lock';
 import { applyDecorators, naive } from '../../support/apply-decorators.js';
 import { startContext } from '../../support/nest-context.js';
 import { rejection } from '../../support/watch.js';
@@ -103,13 +103,17 @@ describe('the check of all methods at start-up', () => {
     expect((await startContext({ providers: [Overriding] })).log.at('warn')).toEqual([]);
   });
 
-  it('stops the app if a subscription has a lock', async () => {
+  it.each([
+    ['@WithLock()', lock('orders')],
+    ['@OnOneReplica()', OnOneReplica('orders') as MethodDecorator],
+  ])('stops the app if a subscription has %s', async (name, decorator) => {
     const type = classWith(
       Subscription(() => String),
-      lock('orders'),
+      decorator,
     );
     const error = await rejection(startContext({ providers: [type] }));
     expect(error.message).toMatch(/Orders\.handle.*subscription.*RedisLockService/);
+    expect(error.message).toContain(name);
   });
 
   it('warns once if a decorator above hides the lock of a handler from Nest, also with two modules', async () => {
