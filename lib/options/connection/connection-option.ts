@@ -1,4 +1,5 @@
 import { unwrap } from '../../engine/util/unwrap.js';
+import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import type { RedisLockModuleOptions } from '../../interfaces/module-options.interface.js';
 import type { RedisClient } from '../../interfaces/redis-client.interface.js';
 import { DEFAULT_CONNECTION } from '../../redis-lock.constants.js';
@@ -45,6 +46,20 @@ const IDENTIFYING_OPTIONS = [
   'Connector',
 ];
 
+/** The usual settings of a Redis client. Other modules take them directly, so users also pass them to this one. */
+const CLIENT_SETTINGS = new Set([
+  ...IDENTIFYING_OPTIONS,
+  ...FOREIGN_OPTIONS,
+  'cluster',
+  'sentinelUsername',
+  'sentinelPassword',
+  'sentinelTLS',
+  'enableTLSForSentinelMode',
+  'natMap',
+  'connectionName',
+  'connectTimeout',
+]);
+
 const WHAT_TO_PASS =
   'pass a redis:// URL, ioredis options, { cluster: [...] }, a client of ioredis or node-redis, ' +
   'or an array of them for a quorum';
@@ -69,6 +84,21 @@ export function endpointOf(options: RedisLockModuleOptions): Endpoint {
   const endpoint = toEndpoint(connection);
   checkClientPrefix(endpoint);
   return endpoint;
+}
+
+/**
+ * @param unknownOptions - the names of the options that the module got, but does not have.
+ * @throws {RedisLockOptionsError} when one of them belongs in `connection`.
+ */
+export function assertNoClientSettings(unknownOptions: readonly string[]): void {
+  const option = unknownOptions.find((name) => CLIENT_SETTINGS.has(name));
+  if (option === undefined) return;
+
+  // The value is not printed, because it may contain a password.
+  const message =
+    `Unknown option "${option}" of the lock module. Put it into "connection", ` +
+    "as in { connection: { host, port, password } } or { connection: 'redis://localhost:6379' }.";
+  throw new RedisLockOptionsError({ option, message });
 }
 
 /**

@@ -38,6 +38,18 @@ describe('the error names the remedy for', () => {
     }
   });
 
+  it('settings of Redis outside of connection', async () => {
+    const options = { connection: 'memory:', password: 'secret' };
+    for (const module of [
+      RedisLockModule.forRoot(options),
+      RedisLockModule.forRootAsync({ useFactory: () => options }),
+    ]) {
+      const message = await remedyOf(() => Test.createTestingModule({ imports: [module] }).compile());
+      expect(message).toMatch(/"password".*connection:/u);
+      expect(message).not.toContain('secret');
+    }
+  });
+
   it('forRootAsync() with an object as useFactory or useClass', async () => {
     expect(await remedyOf(() => RedisLockModule.forRootAsync({ useFactory: {} as never }))).toContain('a function');
     expect(await remedyOf(() => RedisLockModule.forRootAsync({ useClass: {} as never }))).toContain('exactly one of');
@@ -102,5 +114,5 @@ it.each<[form: string, options: RedisLockModuleAsyncOptions]>([
   ['useClass', { useClass: Tenant }],
 ])('request-scoped options stop the app, and the error says what to do: %s', async (_, form) => {
   const module = await Test.createTestingModule({ imports: [RedisLockModule.forRootAsync(form)] }).compile();
-  expect(await remedyOf(() => module.init())).toMatch(/need a request-scoped provider.*Inject only singletons/u);
+  expect(await remedyOf(() => module.init())).toMatch(/forRootAsync\(\).*request-scoped/u);
 });

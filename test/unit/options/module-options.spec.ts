@@ -45,6 +45,21 @@ describe('the options of the module', () => {
     }
   });
 
+  it.each(['host', 'port', 'url', 'password', 'tls', 'db', 'sentinels', 'sentinelPassword', 'cluster', 'client'])(
+    '%s is rejected with an example of connection, and without its value',
+    (option) => {
+      const error = errorFor({ keyPrefix: 'app:', retryStrategy: () => 1, [option]: SECRET });
+
+      expect(error.option).toBe(option);
+      expect(error.message).toContain('connection:');
+      expect(error.message).not.toContain(SECRET);
+    },
+  );
+
+  it('a setting of Redis that is undefined is ignored, like any other unknown option', () => {
+    expect(resolve({ connection: 'memory:', password: undefined }).endpoint.kind).toBe('memory');
+  });
+
   it('minReplicas is rejected on a Cluster, unless it is 0', () => {
     const cluster = new Cluster([{ port: 1 }], { lazyConnect: true });
     for (const connection of [cluster, { cluster: [{ port: 1 }] }]) {
