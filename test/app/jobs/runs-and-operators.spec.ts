@@ -302,7 +302,7 @@ describe('the record of a failed run', () => {
   it.each<[thrown: unknown, name: string, withMessage: string]>([
     [new TypeError('a secret'), 'TypeError', 'TypeError: a secret'],
     [new DiskError('two\nlines'), 'DiskError', 'DiskError: two lines'],
-    [new Error('x'.repeat(5_000)), 'Error', `Error: ${'x'.repeat(192)}…`],
+    [new Error('x'.repeat(5_000)), 'Error', `Error: ${'x'.repeat(73)}…${'x'.repeat(119)}`],
     ['a secret', 'Thrown string', 'Thrown string: a secret'],
     [undefined, 'Thrown undefined', 'Thrown undefined'],
     [{ name: 'Ada' }, 'Object', 'Object'],
