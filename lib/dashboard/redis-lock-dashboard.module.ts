@@ -1,6 +1,7 @@
 import {
   Controller,
   Module,
+  SetMetadata,
   UseGuards,
   VERSION_NEUTRAL,
   type CanActivate,
@@ -84,6 +85,12 @@ const RULES: OptionRules = {
   name: nameRule,
 };
 
+/**
+ * `@ApiExcludeController()` writes `[true]` under this key, and `@nestjs/swagger` then skips the controller. Checked
+ * against its versions 7.0, 8.1, 11.4 and 12.1. No test runs that package. If the key changes, the routes are listed.
+ */
+const EXCLUDED_FROM_SWAGGER = 'swagger/apiExcludeController';
+
 const PATH = Symbol.for('nestjs-redis-lock:dashboard-path');
 
 /**
@@ -112,6 +119,7 @@ export class RedisLockDashboardModule {
     /** Each page has its own class, because it has its own decorators. */
     @Controller({ path, version: VERSION_NEUTRAL })
     @UseGuards(...guards)
+    @SetMetadata(EXCLUDED_FROM_SWAGGER, [true])
     class RedisLockDashboardController extends DashboardController {}
     for (const decorate of decorators) decorate(RedisLockDashboardController);
 

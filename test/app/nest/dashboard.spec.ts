@@ -289,6 +289,18 @@ describe('nestjs-redis-lock/dashboard', () => {
     await eventually(async () => (await problem()) === undefined);
   });
 
+  it('is excluded from Swagger, unless a decorator includes it', () => {
+    // What `@ApiExcludeController()` writes.
+    const key = 'swagger/apiExcludeController';
+    const exclusionsWith = (...decorators: ClassDecorator[]): unknown => {
+      const { controllers } = RedisLockDashboardModule.forRoot({ ...GUARDED, decorators });
+      return controllers?.map((controller): unknown => Reflect.getMetadata(key, controller));
+    };
+
+    expect(exclusionsWith()).toEqual([[true]]);
+    expect(exclusionsWith(SetMetadata(key, [false]))).toEqual([[false]]);
+  });
+
   class NoGuard {}
 
   it.each([
