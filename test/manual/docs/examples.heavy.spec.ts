@@ -39,13 +39,24 @@ async function startExample(module: Type): Promise<INestApplication> {
   return app;
 }
 
+/** Adds the module of an example to an app that already has its lock module. */
+async function startAppWith(module: Type): Promise<INestApplication> {
+  const imports = [RedisLockModule.forRoot({ connection: url }), module];
+  const app = await NestFactory.create(
+    { module: class RootModule {}, imports },
+    { logger: false, abortOnError: false },
+  );
+  cleanUp(() => app.close());
+  return app;
+}
+
 it('OpenTelemetry: starts without an SDK', async () => {
-  const app = await startExample(ObservedModule);
+  const app = await startAppWith(ObservedModule);
   expect(await app.get(RedisLockService).withLock(uniqueKey(), async () => 'done')).toBe('done');
 });
 
 it('health: is up', async () => {
-  const app = await startExample(HealthModule);
+  const app = await startAppWith(HealthModule);
   await app.listen(0, '127.0.0.1');
   const response = await fetch(`${await app.getUrl()}/health`);
   expect([response.status, await response.json()]).toMatchObject([

@@ -1,6 +1,5 @@
 import { Controller, Get, Module } from '@nestjs/common';
 import { HealthCheck, HealthCheckService, TerminusModule } from '@nestjs/terminus';
-import { RedisLockModule } from 'nestjs-redis-lock';
 import { RedisLockHealthIndicator } from 'nestjs-redis-lock/terminus';
 
 @Controller('health')
@@ -18,7 +17,7 @@ export class HealthController {
 }
 
 @Module({
-  imports: [RedisLockModule.forRoot(), TerminusModule],
+  imports: [TerminusModule],
   controllers: [HealthController],
   providers: [RedisLockHealthIndicator],
 })

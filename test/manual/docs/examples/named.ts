@@ -14,6 +14,7 @@ export class Stock {
 
 @Module({
   imports: [
+    // The import that your app already has. Only one may be without a name.
     RedisLockModule.forRootAsync({
       useFactory: () => ({ connection: process.env.REDIS_URL ?? 'redis://localhost:6379' }),
     }),

@@ -2,7 +2,6 @@ import { createHash, timingSafeEqual } from 'node:crypto';
 import type { IncomingMessage } from 'node:http';
 import { Injectable, Module, UnauthorizedException, type CanActivate, type ExecutionContext } from '@nestjs/common';
 import { HttpAdapterHost } from '@nestjs/core';
-import { RedisLockModule } from 'nestjs-redis-lock';
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 
 const sha256 = (text: string) => createHash('sha256').update(text).digest();
@@ -27,6 +26,6 @@ export class OperatorGuard implements CanActivate {
 }
 
 @Module({
-  imports: [RedisLockModule.forRoot(), RedisLockDashboardModule.forRoot({ guards: [OperatorGuard] })], // at /locks
+  imports: [RedisLockDashboardModule.forRoot({ guards: [OperatorGuard] })], // at /locks
 })
 export class DashboardModule {}
