@@ -38,7 +38,8 @@ const COMMANDS = {
   check: { key: 'none', options: [] },
 } as const;
 
-const SEE_HELP = 'Run nestjs-redis-lock --help for more.';
+/** `npx --no` keeps the options before the first word for itself, so `--help` alone would print the help of npm. */
+const SEE_HELP = 'To see all commands and options, pass help as the only argument.';
 
 type Command = keyof typeof COMMANDS;
 
@@ -64,7 +65,9 @@ export function parseArguments(args: readonly string[]): Invocation | 'help' | '
   if (flags.version === true) return 'version';
 
   if (!Object.hasOwn(COMMANDS, name)) {
-    throw new UsageError(`Name one of the commands ${Object.keys(COMMANDS).join(', ')}. ${SEE_HELP}`);
+    throw new UsageError(
+      `Name one of the commands ${Object.keys(COMMANDS).join(', ')}, before any option. ${SEE_HELP}`,
+    );
   }
   const command = name as Command;
   for (const option of OWN_OPTIONS) {
@@ -110,7 +113,7 @@ function readKey(command: Command, [key, ...more]: readonly string[]): string {
   }
   if (need === 'required' && key === undefined) {
     const [what, example] = command === 'forget' ? ['the name of a job', 'export'] : ['a key', 'order:42'];
-    throw new UsageError(`The command ${command} needs ${what}, as in: nestjs-redis-lock ${command} ${example}`);
+    throw new UsageError(`The command ${command} needs ${what}, as in: ${command} ${example}`);
   }
 
   const isLeftOut = key === undefined || (key === '' && need === 'optional');

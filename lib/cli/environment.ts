@@ -1,35 +1,59 @@
-import { readFileSync } from 'node:fs';
-import { parseEnv } from 'node:util';
+import { existsSync, readFileSync } from 'node:fs';
+import { parse } from 'dotenv';
 import type { Flags } from './arguments.js';
+import { HOST_VARIABLES } from './host-variables.js';
+import { UsageError } from './report.js';
 
 /** The environment from which the command takes its server. */
 export interface Environment {
   readonly variables: NodeJS.ProcessEnv;
-  /** Whether `REDIS_URL` is from the file. The operator has to be told, because it may lead to production. */
-  readonly isFromFile: boolean;
+  /** The variables of the server that come from the file. The operator has to know, because it may be production. */
+  readonly namesFromFile: readonly string[];
 }
 
-/** If no server is named, this adds the variables of the file `.env` in the current folder. Real ones come first. */
-export function readEnvironment(flags: Flags, variables: NodeJS.ProcessEnv): Environment {
-  const isServerNamed = flags.url !== undefined || hasUrl(variables);
-  const ofFile = isServerNamed ? {} : readEnvFile();
-  if (!hasUrl(ofFile)) return { variables, isFromFile: false };
+/**
+ * Adds the variables of the file `.env` in the current folder, unless `--url` or a real `REDIS_URL` names the server.
+ * As in `@nestjs/config`, a real variable hides that of the file, even if it is empty. Only an empty `REDIS_URL` counts
+ * as not set.
+ *
+ * @throws {UsageError} when the file exists, but cannot be read.
+ */
+export function readEnvironment(flags: Flags, real: NodeJS.ProcessEnv): Environment {
+  if (flags.url !== undefined || hasUrl(real)) return { variables: real, namesFromFile: [] };
 
-  return { variables: { ...ofFile, ...variables, REDIS_URL: ofFile.REDIS_URL }, isFromFile: true };
+  const ofFile = readEnvFile();
+  const variables = { ...ofFile, ...real };
+  if (hasUrl(ofFile)) return { variables: { ...variables, REDIS_URL: ofFile.REDIS_URL }, namesFromFile: ['REDIS_URL'] };
+
+  const names = variables.REDIS_HOST === undefined ? [] : HOST_VARIABLES;
+  return { variables, namesFromFile: names.filter((name) => name in ofFile && !(name in real)) };
+}
+
+/** The line that says which variables come from the file, or no line if none does. */
+export function describeSource({ namesFromFile }: Environment): string[] {
+  if (namesFromFile.length === 0) return [];
+
+  const verb = namesFromFile.length === 1 ? 'is' : 'are';
+  return [`${namesFromFile.join(', ')} ${verb} taken from the file .env in this folder.`];
 }
 
 function hasUrl({ REDIS_URL = '' }: NodeJS.ProcessEnv): boolean {
   return REDIS_URL.trim() !== '';
 }
 
-/** A file that cannot be read counts as empty, and the command then asks for a server. */
 function readEnvFile(): NodeJS.ProcessEnv {
+  if (!existsSync('.env')) return {};
+
+  let bytes: Buffer;
   try {
-    const bytes = readFileSync('.env');
-    // PowerShell writes UTF-16, and Notepad a byte order mark, which the decoder removes.
-    const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
-    return parseEnv(new TextDecoder(isUtf16 ? 'utf-16le' : 'utf-8').decode(bytes));
-  } catch {
-    return {};
+    bytes = readFileSync('.env');
+  } catch (error) {
+    // The file may have a URL or a port. Without it, the real variables could lead to another server than the app's.
+    const { code = 'unknown error' } = error as NodeJS.ErrnoException;
+    throw new UsageError(`The file .env cannot be read (${code}). Make it readable, set REDIS_URL, or pass --url.`);
   }
+
+  // PowerShell writes UTF-16, and Notepad a byte order mark, which the decoder removes.
+  const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
+  return parse(new TextDecoder(isUtf16 ? 'utf-16le' : 'utf-8').decode(bytes));
 }

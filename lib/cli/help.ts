@@ -7,6 +7,7 @@ Commands:
   jobs [NAME]           Show the last run and the next tick of each job, or of one
   forget NAME           Delete the record of a job that no app has any more
   check                 Check whether locks work on the server
+  help                  Print this text
 
 The server:
   --url URL             redis://… or rediss://…; may be repeated (default: REDIS_URL)
@@ -29,12 +30,15 @@ Other options:
   --json                Print one JSON object
   --help, -h            Print this text
   --version             Print the version
+  Put options after the command, because npx --no keeps those before it for itself.
 
 Environment:
   REDIS_URL             One URL, or several with spaces between them. Put passwords here.
+  REDIS_HOST, REDIS_PORT, REDIS_PASSWORD
+                        One server, if there is no URL
   REDIS_SENTINEL_USERNAME, REDIS_SENTINEL_PASSWORD
                         The login of the Sentinels. The URL has the login of the master.
-  Without --url and REDIS_URL, these are read from the file .env in this folder.
+  Without --url and REDIS_URL, the file .env in this folder adds the variables that are not set.
 
 Exit codes:
   0  Success

@@ -6,7 +6,7 @@ import { MAX_TIMER_MS } from '../redis-lock.constants.js';
 import { SERVERNAME_ADVICE } from '../stores/connection/socket.js';
 import { hintAtUrl, parseArguments, type Invocation } from './arguments.js';
 import { check } from './check/check.js';
-import { readEnvironment } from './environment.js';
+import { describeSource, readEnvironment } from './environment.js';
 import { HELP } from './help.js';
 import { forgetJob, listJobs } from './list-jobs.js';
 import { inspectLock, listLocks } from './list-locks.js';
@@ -26,11 +26,13 @@ async function run(args: readonly string[]): Promise<Report> {
     if (invocation === 'version') return version();
 
     // These come first, because `release` may ask a question, and because they may explain an error.
-    const { variables, isFromFile } = readEnvironment(invocation.flags, process.env);
-    const source = isFromFile ? ['REDIS_URL is taken from the file .env in this folder.'] : [];
+    const environment = readEnvironment(invocation.flags, process.env);
+    const source = describeSource(environment);
     await write(process.stderr, toText([...source, ...hintAtUrl(invocation)]));
 
-    target = readTarget(invocation.flags, variables);
+    target = readTarget(invocation.flags, environment.variables);
+    if (source.length > 0) await write(process.stderr, toText([`Connecting to ${target.addresses.join(', ')}.`]));
+
     return await execute(invocation, target);
   } catch (error) {
     const isUsage = error instanceof UsageError || error instanceof LockKeyError;

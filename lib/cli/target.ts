@@ -9,12 +9,15 @@ import { resolveOptions } from '../options/module-options.js';
 import { readServer } from '../options/connection/redis-address.js';
 import type { QuorumEndpoint, RedisEndpoint } from '../stores/connection/endpoint.js';
 import type { Flags } from './arguments.js';
+import { readHostVariables } from './host-variables.js';
 import { UsageError } from './report.js';
 
 /** The servers that a command works on. */
 export interface Target {
   readonly endpoint: RedisEndpoint | QuorumEndpoint;
   readonly keyPrefix: string;
+  /** Each server as it was named, without its login. */
+  readonly addresses: readonly string[];
   readonly passwords: readonly string[];
 }
 
@@ -41,7 +44,7 @@ const FLAG_WORDS: readonly (readonly [RegExp, string])[] = [
 /**
  * Turns the flags into the option `connection`, and lets the module check it.
  *
- * @throws {UsageError} when no server is named, or a flag is wrong.
+ * @throws {UsageError} when no server is named, or a flag or a variable is wrong.
  */
 export function readTarget(flags: Flags, env: NodeJS.ProcessEnv): Target {
   try {
@@ -52,10 +55,12 @@ export function readTarget(flags: Flags, env: NodeJS.ProcessEnv): Target {
 
     const secrets = servers.flatMap(({ password, sentinelPassword }) => [password, sentinelPassword]);
     const passwords = [...secrets, env.REDIS_SENTINEL_PASSWORD].flatMap((password) => unlessEmpty(password) ?? []);
-    return { endpoint: endpoint as Target['endpoint'], keyPrefix, passwords };
+    return { endpoint: endpoint as Target['endpoint'], keyPrefix, addresses: servers.map(addressOf), passwords };
   } catch (error) {
-    if (!(error instanceof RedisLockOptionsError)) throw error;
-    throw new UsageError(FLAG_WORDS.reduce((text, [words, flag]) => text.replace(words, flag), error.message));
+    if (!(error instanceof RedisLockOptionsError || error instanceof UsageError)) throw error;
+
+    const message = FLAG_WORDS.reduce((text, [words, flag]) => text.replace(words, flag), error.message);
+    throw new UsageError(flags.url === undefined ? message.replace(/\bthe URL\b/iu, 'REDIS_URL') : message);
   }
 }
 
@@ -66,23 +71,36 @@ export function withoutPasswords(text: string, target: Target | undefined): stri
 }
 
 function readServers(flags: Flags, env: NodeJS.ProcessEnv): RedisOptions[] {
-  const urls = flags.url ?? unlessEmpty(env.REDIS_URL?.trim())?.split(URL_SEPARATOR);
-  if (urls === undefined) {
-    throw new UsageError('No server is named. Set REDIS_URL, or pass --url, as in --url redis://localhost:6379.');
-  }
-  if (urls.some((url) => /^\W*memory:/iu.test(url))) {
-    throw new UsageError("The URL is 'memory:', and only the app itself can see locks in its memory. Name a server.");
+  const connections = readUrls(flags, env) ?? readHostVariables(env);
+  if (connections === undefined) {
+    throw new UsageError(
+      'No server is named. Set REDIS_URL or REDIS_HOST, or pass --url, as in --url redis://localhost:6379.',
+    );
   }
 
   const tlsOfFlags = readTlsFlags(flags);
   const keyPrefix = flags['client-prefix'];
-  return urls.map((url) => {
-    const server = readServer(url, 'connection');
+  return [connections].flat().map((connection) => {
+    const server = readServer(connection, 'connection');
     checkQuery(server);
 
     const tls = tlsOf(server, tlsOfFlags, flags);
     return { ...server, ...(tls && { tls }), ...(keyPrefix !== undefined && { keyPrefix }) };
   });
+}
+
+function readUrls(flags: Flags, env: NodeJS.ProcessEnv): string[] | undefined {
+  const urls = flags.url ?? unlessEmpty(env.REDIS_URL?.trim())?.split(URL_SEPARATOR);
+  if (urls?.some((url) => /^\W*memory:/iu.test(url))) {
+    throw new UsageError("The URL is 'memory:', and only the app itself can see locks in its memory. Name a server.");
+  }
+  return urls;
+}
+
+function addressOf({ path, host = 'localhost', port }: RedisOptions): string {
+  if (path !== undefined) return path;
+  if (port === undefined) return host;
+  return isIP(host) === 6 ? `[${host}]:${port}` : `${host}:${port}`;
 }
 
 /** Other clients have options such as `ssl_cert_reqs`. ioredis would ignore them, and the error would not say why. */

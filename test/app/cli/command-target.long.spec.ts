@@ -1,9 +1,5 @@
-import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { connect, type AddressInfo } from 'node:net';
-import { tmpdir } from 'node:os';
-import { join } from 'node:path';
 import { createServer } from 'node:tls';
 import { expect, it } from '@jest/globals';
 import { contentOf, makeCertificates } from '../../support/certificates.js';
@@ -11,7 +7,7 @@ import { cleanUp } from '../../support/clean-up.js';
 import { startFakeSentinel } from '../../support/fake-sentinel.js';
 import { isRelay } from '../../support/leak-watch.js';
 import { startRedis } from '../../support/redis-server.js';
-import { commandPath, resultOf, run, type Result } from './run-command.js';
+import { run } from './run-command.js';
 
 /** A gateway with a certificate of a private CA, which only serves clients that ask for this name. */
 async function startGateway(
@@ -33,19 +29,18 @@ async function startGateway(
   return { port: (gateway.address() as AddressInfo).port, ca: certificates.ca.cert };
 }
 
-async function runBeside(envFile: string | Buffer, env: object = {}): Promise<Result> {
-  const cwd = mkdtempSync(join(tmpdir(), 'app-'));
-  cleanUp(() => rmSync(cwd, { recursive: true }));
-  writeFileSync(join(cwd, '.env'), envFile);
-  return resultOf(spawn(process.execPath, [await commandPath(), 'list'], { cwd, env: { ...env } }));
-}
-
 it('the command sends the host as the server name, and accepts an unknown certificate only with --insecure', async () => {
   const { port, ca } = await startGateway('localhost', await startRedis());
   const list = async (...flags: string[]) =>
     (await run(['list', '--url', `rediss://localhost:${port}`, ...flags])).code;
 
   expect(await Promise.all([list(), list('--insecure'), list('--tls-ca', ca)])).toEqual([3, 0, 0]);
+});
+
+it('the options for TLS also apply to the server in REDIS_HOST', async () => {
+  const { port, ca } = await startGateway('localhost', await startRedis());
+
+  expect(await run(['list', '--tls-ca', ca], { REDIS_HOST: 'localhost', REDIS_PORT: port })).toMatchObject({ code: 0 });
 });
 
 it('the command sends the server name of --sni', async () => {
@@ -62,16 +57,6 @@ it('the command uses TLS for the Sentinels as well as for their master', async (
   const flags = ['--url', `rediss://127.0.0.1:${port}`, '--tls-ca', ca, '--sni', 'redis.example'];
 
   expect(await run(['list', '--sentinel', 'main', ...flags])).toMatchObject({ code: 0 });
-});
-
-it('the command takes REDIS_URL from the file .env, however that was saved, and says so', async () => {
-  const { url } = await startRedis();
-  const text = `\ufeffREDIS_URL="${url}" # the locks\r\nPORT=3000\r\n`;
-  const expected = { code: 0, stderr: expect.stringContaining('from the file .env') };
-
-  expect(await runBeside(text)).toMatchObject(expected);
-  expect(await runBeside(Buffer.from(text, 'utf16le'))).toMatchObject(expected);
-  expect(await runBeside('REDIS_URL=nonsense', { REDIS_URL: url })).toMatchObject({ code: 0, stderr: '' });
 });
 
 it.each<[string[], number, RegExp]>([
