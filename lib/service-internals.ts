@@ -25,6 +25,16 @@ export interface RedisLockServiceInit {
   readonly modules?: ModulesContainer | undefined;
   /** @internal Called when `lead()` begins. Returns a function to call when it has ended. */
   readonly onLead?: (key: string) => (() => void) | undefined;
+  /** @internal */
+  readonly keyChecker?: KeyChecker;
+}
+
+/** @internal Compares the keys of a service with the templates of its app, and logs what is probably a mistake. */
+export interface KeyChecker {
+  /** Finds the templates of the app, and warns about mistakes in them. May be called more than once. */
+  readTemplates(): void;
+  /** @param key - a valid key. */
+  check(key: string): void;
 }
 
 /**

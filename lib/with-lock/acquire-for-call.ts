@@ -12,7 +12,7 @@ import { freezeChecked, LOCK_OPTION_RULES } from '../options/lock-options.js';
 import { checkOptions } from '../options/option-rules.js';
 import { MAX_METADATA_LENGTH } from '../redis-lock.constants.js';
 import { lockLog } from '../redis-lock.logger.js';
-import type { ServiceInternals } from '../service-internals.js';
+import type { KeyChecker, ServiceInternals } from '../service-internals.js';
 import { withRequest } from './key/key-context.js';
 import type { LockedMethod } from './locked-method.js';
 import { warnOfProxy } from './proxy-address.js';
@@ -30,6 +30,9 @@ export interface DecoratorLockService {
     readonly isPassThrough: unknown;
     readonly engine: ServiceInternals['engine'];
     readonly events?: ServiceInternals['events'];
+    readonly keyChecker?: Partial<KeyChecker> & {
+      checkCall?(method: LockedMethod, key: string | readonly string[]): void;
+    };
   };
 }
 
@@ -62,6 +65,7 @@ export function acquireForCall(
     }
 
     const key = keyOf(method, context);
+    internals?.keyChecker?.checkCall?.(method, key);
     const acquired = service.acquire?.(key, optionsOf(method, context), cancellation);
     if (!isThenable(acquired)) throw mockedServiceError(method);
 

@@ -1,5 +1,5 @@
 import { Injectable } from '@nestjs/common';
-import { RedisLockService } from 'nestjs-redis-lock';
+import { lockKey, RedisLockService } from 'nestjs-redis-lock';
 import type { PoolClient } from 'pg';
 import { Database } from './database.js';
 
@@ -14,7 +14,9 @@ export class Seats {
 
   /** Returns whether there was a seat left for the guest. */
   book(event: string, guest: string): Promise<boolean> {
-    return this.locks.withLock(`event:${event}`, () => this.db.transaction((sql) => this.take(sql, event, guest)));
+    return this.locks.withLock(lockKey`event:${event}`, () =>
+      this.db.transaction((sql) => this.take(sql, event, guest)),
+    );
   }
 
   async take(sql: PoolClient, event: string, guest: string): Promise<boolean> {

@@ -1,5 +1,5 @@
 import { ConflictException, Injectable } from '@nestjs/common';
-import { RedisLockService } from 'nestjs-redis-lock';
+import { lockKey, RedisLockService } from 'nestjs-redis-lock';
 import { Pool } from 'pg';
 
 const READ = 'update account set token = $2 where id = $1 and token < $2 returning balance';
@@ -14,7 +14,7 @@ export class Accounts {
 
   /** Reads the balance, calls `change`, which may take long, and writes its result. */
   change(id: string, change: (balance: number) => Promise<number>): Promise<number> {
-    return this.locks.withLock(`account:${id}`, async ({ fencingToken }) => {
+    return this.locks.withLock(lockKey`account:${id}`, async ({ fencingToken }) => {
       const { rows } = await this.db.query<{ balance: number }>(READ, [id, fencingToken]);
       if (!rows[0]) throw new ConflictException(`There is no account ${id}, or a later holder has it`);
       const balance = await change(rows[0].balance);

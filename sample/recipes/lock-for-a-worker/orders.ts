@@ -1,7 +1,7 @@
 import { InjectQueue, Processor, WorkerHost } from '@nestjs/bullmq';
 import { Injectable } from '@nestjs/common';
 import type { Job, Queue } from 'bullmq';
-import { RedisLockService, WithLock } from 'nestjs-redis-lock';
+import { lockKey, RedisLockService, WithLock } from 'nestjs-redis-lock';
 
 export interface Shipment {
   order: number;
@@ -22,7 +22,7 @@ export class Orders {
   ) {}
 
   async buy(order: number): Promise<void> {
-    await this.locks.withLock(`order:${order}`, async (lock) => {
+    await this.locks.withLock(lockKey`order:${order}`, async (lock) => {
       await this.shop.pay(order);
       await this.shipments.add('ship', { order, ticket: await lock.handOff(60_000) });
     });
