@@ -1,11 +1,13 @@
 import type { JobRun } from '../interfaces/job.interface.js';
-import { durationOf, isInTrouble, overdueMsOf } from '../jobs/core/job-health.js';
+import { durationOf, isInTrouble, lacksErrorMessage, overdueMsOf } from '../jobs/core/job-health.js';
 import type { JobInfo } from '../jobs/core/stored-records.js';
 import { formatProcess, processOf, type ProcessView } from './lock-view.js';
 import type { Line } from './report.js';
 import { formatDuration, formatTime } from './terminal-text.js';
 
-export const JOB_HEADER = ['JOB', 'LAST RUN', 'STARTED', 'DURATION', 'REPLICA', 'NEXT TICK', 'ERROR'];
+export const JOB_HEADER = ['JOB', 'LAST RUN', 'STARTED', 'DURATION', 'REPLICA', 'NEXT TICK', 'PROBLEM'];
+
+const MESSAGE_HINT = 'To see the message of an error here, give its job the option recordErrorMessage: true.';
 
 /** A job as the command shows it. */
 export interface JobView {
@@ -13,6 +15,8 @@ export interface JobView {
   readonly nextTick: string | null;
   /** How long ago the next tick should have begun; 0 if it is not overdue. */
   readonly overdueMs: number;
+  /** The latest tick, if it was missed and the job has not run since. */
+  readonly missedTick: string | null;
   readonly lastRun: RunView | null;
   readonly isInTrouble: boolean;
 }
@@ -25,11 +29,12 @@ interface RunView extends ProcessView, Pick<JobRun, 'state' | 'attempt'> {
   readonly error: string | null;
 }
 
-export function viewOfJob({ name, nextTick, lastRun }: JobInfo, now: number): JobView {
+export function viewOfJob({ name, nextTick, missedTick, lastRun }: JobInfo, now: number): JobView {
   const job = {
     name,
     nextTick: formatTime(nextTick),
     overdueMs: overdueMsOf(nextTick, now),
+    missedTick: formatTime(missedTick),
     lastRun: lastRun === null ? null : viewOfRun(lastRun, now),
   };
   return { ...job, isInTrouble: isInTrouble(job) };
@@ -43,29 +48,34 @@ function viewOfRun(run: JobRun, now: number): RunView {
 
 /** The cells below `JOB_HEADER`. */
 export function rowOfJob(job: JobView): readonly string[] {
-  const { name, lastRun } = job;
-  if (lastRun === null) return [name, 'none', '-', '-', '-', nextTickOf(job), ''];
+  const { name, missedTick, lastRun } = job;
+  const problem = [missedTick && `missed the tick of ${missedTick}`, lastRun?.error].filter(Boolean).join('; ');
+  if (lastRun === null) return [name, 'none', '-', '-', '-', nextTickOf(job), problem];
 
-  const { startedAt, durationMs, error } = lastRun;
+  const { startedAt, durationMs } = lastRun;
   const duration = durationMs === null ? '-' : formatDuration(durationMs);
-  return [name, outcomeOf(lastRun), startedAt ?? '-', duration, formatProcess(lastRun), nextTickOf(job), error ?? ''];
+  return [name, outcomeOf(lastRun), startedAt ?? '-', duration, formatProcess(lastRun), nextTickOf(job), problem];
 }
 
 /** One row for each fact. */
 export function describeJob(job: JobView): Line[] {
-  const { name, lastRun } = job;
-  const rows: Line[] = [
-    ['Job', name],
-    ['Last run', lastRun === null ? 'none' : outcomeOf(lastRun)],
-  ];
+  const { name, missedTick, lastRun } = job;
+  const rows: Line[] = [['Job', name]];
+  if (missedTick !== null) rows.push(['Missed tick', missedTick]);
 
+  rows.push(['Last run', lastRun === null ? 'none' : outcomeOf(lastRun)]);
   if (lastRun !== null) {
     if (lastRun.error !== null) rows.push(['Error', lastRun.error]);
     rows.push(['Its tick', lastRun.due ?? '-'], ['Started', lastRun.startedAt ?? '-']);
     if (lastRun.durationMs !== null) rows.push(['Duration', formatDuration(lastRun.durationMs)]);
     rows.push(['Replica', formatProcess(lastRun)]);
   }
-  return [...rows, ['Next tick', nextTickOf(job)]];
+  return [...rows, ['Next tick', nextTickOf(job)], ...hintsFor([job])];
+}
+
+/** The lines that follow these jobs. */
+export function hintsFor(jobs: readonly JobView[]): Line[] {
+  return jobs.some(({ lastRun }) => lastRun !== null && lacksErrorMessage(lastRun)) ? ['', MESSAGE_HINT] : [];
 }
 
 function outcomeOf({ state, attempt }: RunView): string {

@@ -1,7 +1,7 @@
 import { printValue } from '../errors/print-value.js';
 import { byUrgency } from '../jobs/core/job-health.js';
 import { MAX_LIST_LIMIT } from '../redis-lock.constants.js';
-import { describeJob, JOB_HEADER, rowOfJob, viewOfJob, type JobView } from './job-view.js';
+import { describeJob, hintsFor, JOB_HEADER, rowOfJob, viewOfJob, type JobView } from './job-view.js';
 import { prefixHint } from './list-locks.js';
 import type { OperatorStore } from './operator-store.js';
 import { EXIT, type Report } from './report.js';
@@ -32,11 +32,12 @@ export async function listJobs(store: OperatorStore, { name, limit, failsOnTroub
   const all = (await store.jobs.list(MAX_LIST_LIMIT + 1)).map((job) => viewOfJob(job, now)).sort(byUrgency);
   const jobs = all.slice(0, limit);
   const isCut = all.length > limit;
+  const table = [JOB_HEADER, ...jobs.map(rowOfJob), ...hintsFor(jobs)];
 
   return {
     exitCode: exitCodeFor(jobs),
     json: { jobs, isCut },
-    lines: jobs.length === 0 ? [`No jobs were found. ${prefixHint(store)}`] : [JOB_HEADER, ...jobs.map(rowOfJob)],
+    lines: jobs.length === 0 ? [`No jobs were found. ${prefixHint(store)}`] : table,
     notes: isCut ? [`The list was cut at ${limit} jobs, and there are more. Raise --limit.`] : [],
   };
 }

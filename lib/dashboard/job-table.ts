@@ -1,5 +1,5 @@
 import type { JobRun } from '../interfaces/job.interface.js';
-import { byUrgency, durationOf, overdueMsOf } from '../jobs/core/job-health.js';
+import { byUrgency, durationOf, lacksErrorMessage, overdueMsOf } from '../jobs/core/job-health.js';
 import type { RedisLockService } from '../redis-lock.service.js';
 import { holderOf, type ProcessId } from './lock-table.js';
 import { ListCache } from './list-cache.js';
@@ -21,6 +21,8 @@ export interface JobRow {
   readonly nextTick: number | null;
   /** How long ago the next tick should have begun; 0 if it is not overdue. */
   readonly overdueMs: number;
+  /** The latest tick, if it was missed and the job has not run since. */
+  readonly missedTick: number | null;
   readonly lastRun: RunCells | null;
 }
 
@@ -30,6 +32,7 @@ interface RunCells extends Pick<JobRun, 'due' | 'startedAt' | 'state' | 'attempt
   /** The owner token stays on the server. `null` if the record has none that this package made. */
   readonly replica: ProcessId | null;
   readonly error: string | null;
+  readonly lacksErrorMessage: boolean;
 }
 
 /** Lists the records of jobs in Redis, so it also finds the jobs that only other processes have. */
@@ -43,27 +46,34 @@ export class JobListCache extends ListCache<FoundJobs> {
     const now = Date.now();
     const found = await this.locks.internals.jobs.records.list(MAX_JOBS + 1);
 
-    const rows = found.slice(0, MAX_JOBS).map(({ name, nextTick, lastRun }) => ({
+    const rows = found.slice(0, MAX_JOBS).map(({ name, nextTick, missedTick, lastRun }) => ({
       name,
       nextTick: nextTick ?? null,
       overdueMs: overdueMsOf(nextTick, now),
+      missedTick: missedTick ?? null,
       lastRun: lastRun === null ? null : cellsOf(lastRun, now),
     }));
     return { jobs: rows.sort(byUrgency), isCut: found.length > MAX_JOBS };
   }
 }
 
-/** Finds jobs with this text in the name, or in the state, error, host or pid of the last run, in upper or lower case. */
+/**
+ * Finds jobs with this text in the name, or in the state, error, host or pid of the last run, in upper or lower case.
+ * "missed" finds those with a missed tick.
+ */
 export function findJobs(rows: readonly JobRow[], text: string): readonly JobRow[] {
   const wanted = text.trim().toLowerCase();
 
-  return rows.filter(({ name, lastRun }) => {
-    const parts = [name, lastRun?.state, lastRun?.error, lastRun?.replica?.host, lastRun?.replica?.pid];
+  return rows.filter(({ name, missedTick, lastRun }) => {
+    const missed = missedTick === null ? '' : 'missed';
+    const parts = [name, missed, lastRun?.state, lastRun?.error, lastRun?.replica?.host, lastRun?.replica?.pid];
     return parts.join('\n').toLowerCase().includes(wanted);
   });
 }
 
 function cellsOf(run: JobRun, now: number): RunCells {
   const { due, startedAt, state, attempt, owner, error = null } = run;
-  return { due, startedAt, state, attempt, durationMs: durationOf(run, now), replica: holderOf(owner) ?? null, error };
+  const durationMs = durationOf(run, now);
+  const replica = holderOf(owner) ?? null;
+  return { due, startedAt, state, attempt, durationMs, replica, error, lacksErrorMessage: lacksErrorMessage(run) };
 }

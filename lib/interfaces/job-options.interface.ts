@@ -46,8 +46,8 @@ export interface JobOptions {
   ttl?: number;
 
   /**
-   * Whether the record of a failed run has the message of its error, and not only the name. Everybody who can read Redis
-   * or the dashboard sees it, so leave this off if messages may contain secrets.
+   * Whether the record of a failed run has the messages of its error and of that error's causes, and not only the name.
+   * Everybody who can read Redis or the dashboard sees them, so leave this off if messages may contain secrets.
    *
    * @default false
    */

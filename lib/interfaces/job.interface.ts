@@ -54,7 +54,8 @@ export interface JobRun {
   readonly owner: string;
   /**
    * Why the run has failed or was interrupted, if that is known: the name of the error, such as `TypeError`. With the
-   * option `recordErrorMessage`, a colon and the message follow. It is one line of at most 200 characters.
+   * option `recordErrorMessage`, the messages of the error and of its causes follow, each after a colon. It is one line
+   * of at most 200 characters. A longer text loses its middle.
    */
   readonly error?: string | undefined;
 }

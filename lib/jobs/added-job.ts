@@ -7,7 +7,7 @@ import type { JobBody } from './core/run.js';
 import type { JobRunner } from './core/runner.js';
 import { byHand, type HandCall } from './job-options.js';
 import { CronFirings } from './schedules/cron-firings.js';
-import { activeScheduleOf } from './schedules/cron-schedule.js';
+import { activeScheduleOf, CronSchedule, onlyTickOf } from './schedules/cron-schedule.js';
 
 export interface AddedJobInit {
   readonly runner: JobRunner;
@@ -25,27 +25,24 @@ export class AddedJob {
   readonly #removed = newAbortController();
   readonly #firings = new CronFirings();
   readonly #job: Job;
-  #isStopped = false;
 
   constructor(private readonly init: AddedJobInit) {
-    this.#job = { ...init.job, lock: { ...init.job.lock, signal: this.#removed.signal } };
+    // The timer has the async context of `addJob()`, whose caller may hold the lock of the job. No tick shares that.
+    this.#job = { ...init.job, lock: { ...init.job.lock, signal: this.#removed.signal, reentry: 'wait' } };
   }
 
-  /** Never throws, because the caller of `addJob()` may have returned. */
+  /** Never throws: a pattern that never occurs is logged, so that one tenant cannot keep the app from starting. */
   start(): void {
-    const { cronJob, findOwedTick, log } = this.init;
-    if (this.#isStopped) return;
+    const { cronJob, log } = this.init;
+    cronJob.addCallback(() => this.#run(this.#firings.takeTick(cronJob, this.#job.name)));
 
     try {
       cronJob.start();
+      this.#catchUp(() => activeScheduleOf(cronJob));
     } catch (error) {
-      log.jobFailed(this.#job.name, error);
-      return;
+      if (onlyTickOf(cronJob) === undefined) log.jobFailed(this.#job.name, error);
+      else this.#catchUpOnPastDate();
     }
-    cronJob.addCallback(() => this.#run(this.#firings.takeTick(cronJob, this.#job.name)));
-
-    const search = findOwedTick(this.#job, () => activeScheduleOf(cronJob));
-    void this.work.track(search.then((tick) => tick && this.#run(tick)));
   }
 
   /** Also ends the calls that wait. A run goes on. */
@@ -55,7 +52,6 @@ export class AddedJob {
   }
 
   stopTimer(): void {
-    this.#isStopped = true;
     void this.init.cronJob.stop();
   }
 
@@ -63,6 +59,20 @@ export class AddedJob {
   runByHand(call: HandCall): Promise<JobOutcome<unknown>> {
     const { runner, job, body } = this.init;
     return this.work.track(runner.runByHand(byHand(job, call), call.due, body));
+  }
+
+  #catchUp(activeSchedule: () => KnownSchedule | undefined): void {
+    const search = this.init.findOwedTick(this.#job, activeSchedule);
+    void this.work.track(search.then((tick) => tick && this.#run(tick)));
+  }
+
+  /** `cron` refuses to start a job whose date has passed. That tick can still be made up for, or reported. */
+  #catchUpOnPastDate(): void {
+    const { cronJob } = this.init;
+
+    // Version 4.4 of `cron` counts such a job as active, and so shows if the app stops it. Version 3 does not.
+    const showsStop = activeScheduleOf(cronJob) !== undefined;
+    this.#catchUp(() => (showsStop ? activeScheduleOf(cronJob) : new CronSchedule(cronJob)));
   }
 
   /** Never rejects. */

@@ -1,6 +1,5 @@
 import { types } from 'node:util';
 import type { Clock } from '../engine/time/clock.js';
-import { TimeSlices } from '../engine/time/time-slices.js';
 import { printValue } from '../errors/print-value.js';
 import { RedisLockOptionsError, withCallContext } from '../errors/redis-lock-options.error.js';
 import type {
@@ -56,13 +55,11 @@ export class AppJobs {
   /** The methods under `@OnOneReplica()`, and the jobs of `addJob()`. */
   readonly #known = new Map<string, KnownJob>();
   readonly #firings = new CronFirings();
-  readonly #starts: TimeSlices;
   #isClosing = false;
 
   constructor(private readonly init: AppJobsInit) {
     this.runner = init.runner;
     this.records = init.runner.records;
-    this.#starts = new TimeSlices(init.clock);
   }
 
   /** Adds the defaults to checked options. */
@@ -93,16 +90,14 @@ export class AppJobs {
     const options = withCallContext('addJob()', () => checkAddedJob(cronJob, given, clock.epoch()));
     if (this.#isClosing) throw new LockClosedError(name);
     if (this.#known.has(name)) {
-      const remedy = 'this app has such a job already; to change its pattern, call setTime() of its CronJob';
+      const remedy = 'this app has such a job already; to change it, first call removeJob(name, { keepRecord: true })';
       throw nameError(name, remedy);
     }
 
     const job = this.define(name, options);
     const added = new AddedJob({ runner, log, job, cronJob, body, findOwedTick: this.findOwedTick.bind(this) });
     this.#known.set(name, added);
-
-    // Performance: `cron` needs about a millisecond to start a job, and an app may add thousands while it starts.
-    this.#starts.run(() => added.start());
+    added.start();
   }
 
   async removeJob(name: string, given: RemoveJobOptions): Promise<void> {

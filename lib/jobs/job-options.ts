@@ -94,14 +94,15 @@ export function checkAddedJob(cronJob: unknown, given: AddJobOptions, now: numbe
     throw new RedisLockOptionsError({ option: 'cronJob', value: printValue(cronJob), remedy });
   }
 
-  const date = onlyTickOf(cronJob);
-  if (date !== undefined && date < now) {
-    const value = `a CronJob for ${new Date(date).toISOString()}`;
-    throw new RedisLockOptionsError({ option: 'cronJob', value, remedy: 'pass a date in the future, or a pattern' });
-  }
-
   const options = rules.readOptions<CheckedJobOptions>(given, ADD_JOB_RULES);
   checkRepeat(options);
+
+  const date = onlyTickOf(cronJob);
+  if (date !== undefined && date < now && (options.catchUp ?? 0) === 0) {
+    const value = `a CronJob for ${new Date(date).toISOString()}`;
+    const remedy = 'pass a date in the future, or set catchUp to make up for one that has passed';
+    throw new RedisLockOptionsError({ option: 'cronJob', value, remedy });
+  }
   return options;
 }
 

@@ -14,7 +14,7 @@ import { MAX_METADATA_LENGTH } from '../redis-lock.constants.js';
 import { lockLog } from '../redis-lock.logger.js';
 import type { KeyChecker, ServiceInternals } from '../service-internals.js';
 import { withRequest } from './key/key-context.js';
-import type { LockedMethod } from './locked-method.js';
+import { decoratorOf, type LockedMethod } from './locked-method.js';
 import { warnOfProxy } from './proxy-address.js';
 import { ignoreFailure, isThenable } from '../nest/thenable.js';
 
@@ -90,9 +90,9 @@ export function lossOf({ policy }: LockedMethod, lock: Lock): Error | undefined 
   return policy.onLost === 'reject' && lock.signal.aborted ? (lock.signal.reason as Error) : undefined;
 }
 
-function mockedServiceError({ target }: LockedMethod): RedisLockOptionsError {
+function mockedServiceError(method: LockedMethod): RedisLockOptionsError {
   const message =
-    `@WithLock() on ${target} got a lock service that returns no lock. ` +
+    `${decoratorOf(method)} on ${method.target} got a lock service that returns no lock. ` +
     'Do not mock RedisLockService: use RedisLockTestingModule or useLocksInMemory() from nestjs-redis-lock/testing, ' +
     'with passThrough if locks do not matter.';
   return new RedisLockOptionsError({ option: 'RedisLockService', message });
@@ -125,7 +125,8 @@ function keyOf(method: LockedMethod, context: LockKeyContext): string | readonly
  *
  * @throws {RedisLockOptionsError} when such a function returns something other than a string.
  */
-export function optionsOf({ lockOptions, target }: LockedMethod, context: LockKeyContext): LockOptions {
+export function optionsOf(method: LockedMethod, context: LockKeyContext): LockOptions {
+  const { lockOptions, target } = method;
   const { metadata, ticket } = lockOptions;
   if (typeof metadata !== 'function' && typeof ticket !== 'function') return lockOptions as LockOptions;
 
@@ -133,7 +134,8 @@ export function optionsOf({ lockOptions, target }: LockedMethod, context: LockKe
     const option = lockOptions[name];
     const value = typeof option === 'function' ? sanitize(name, option(withRequest(context))) : option;
     ignoreFailure(value);
-    withCallContext(`@WithLock() on ${target}`, () => checkOptions({ [name]: value ?? undefined }, LOCK_OPTION_RULES));
+    const callSite = `${decoratorOf(method)} on ${target}`;
+    withCallContext(callSite, () => checkOptions({ [name]: value ?? undefined }, LOCK_OPTION_RULES));
     return value;
   };
   return freezeChecked({ ...lockOptions, metadata: evaluate('metadata'), ticket: evaluate('ticket') } as LockOptions);

@@ -2,6 +2,9 @@
 export const JOBS = /* js */ `
 const JOB_STATES = { running: 'Running', succeeded: 'Succeeded', failed: 'Failed', interrupted: 'Interrupted' };
 
+/** A longer table scrolls in a box, so that the rest of the page stays within reach. */
+const MAX_UNBOXED_JOBS = 20;
+
 /** Performance: toLocaleString() would make a new formatter for each of up to 1,000 cells. */
 const DATE_AND_TIME = new Intl.DateTimeFormat([], { dateStyle: 'medium', timeStyle: 'medium' });
 
@@ -38,9 +41,16 @@ function describeNextTick({ nextTick, overdueMs }, now) {
 }
 
 /** The tick is what an operator needs to run it again. */
+const makeTick = (due) => make('span.more', 'Tick: ' + new Date(due).toISOString());
+
+function describeMiss({ missedTick }) {
+  return missedTick ? [make('strong', 'Missed its latest tick'), makeTick(missedTick)] : [];
+}
+
 function describeError({ lastRun }) {
   if (!lastRun?.error) return [];
-  return [make('bdi.error', visible(lastRun.error)), make('span.more', 'Tick: ' + new Date(lastRun.due).toISOString())];
+  const hint = lastRun.lacksErrorMessage ? [make('span.more', 'Set recordErrorMessage to see the message.')] : [];
+  return [make('bdi.error', visible(lastRun.error)), ...hint, makeTick(lastRun.due)];
 }
 
 /** The columns after the name. */
@@ -58,7 +68,7 @@ function makeJobRow(job, now) {
   return make(
     'tr',
     { 'data-key': job.name },
-    make('th', { scope: 'row' }, make('bdi', { title: name }, name), ...describeError(job)),
+    make('th', { scope: 'row' }, make('bdi', { title: name }, name), ...describeMiss(job), ...describeError(job)),
     ...JOB_COLUMNS.map(([column, describe]) => make('td', { 'data-column': column }, ...describe(job, now))),
   );
 }
@@ -68,17 +78,19 @@ function makeJobTable({ jobs, problem }, now) {
   const rows = jobs.map((job) => makeJobRow(job, now));
   const table = { id: 'jobs', 'aria-labelledby': 'jobs-title' };
   return make(
-    'div.scroll',
+    jobs.length > MAX_UNBOXED_JOBS ? 'div.scroll' : 'div.whole',
     { role: 'region', 'aria-label': 'Table of jobs', tabindex: 0 },
     make(problem ? 'table.old' : 'table', table, make('thead', make('tr', ...columns)), make('tbody', ...rows)),
   );
 }
 
-function describeJobTotal({ jobs, total, overdue, inTrouble, isCut }, isFiltered) {
+/** During a deploy, the response may come from a version that does not count missed ticks. */
+function describeJobTotal({ jobs, total, overdue, missed = 0, inTrouble, isCut }, isFiltered) {
   const found = count(total, 'job', 'jobs') + (isFiltered ? ' found' : '');
-  const late = overdue > 0 ? ', ' + overdue.toLocaleString('en') + ' overdue' : '';
-  const failed = inTrouble > overdue ? ', ' + (inTrouble - overdue).toLocaleString('en') + ' failed or interrupted' : '';
-  const shown = total > jobs.length ? '. The table shows ' + jobs.length + ', overdue and failed ones first' : '';
+  const part = (number, words) => (number > 0 ? ', ' + number.toLocaleString('en') + ' ' + words : '');
+  const late = part(overdue, 'overdue') + part(missed, 'with a missed tick');
+  const failed = part(inTrouble - overdue - missed, 'failed or interrupted');
+  const shown = total > jobs.length ? '. The table shows ' + jobs.length + ', those in trouble first' : '';
   const more = isCut ? '. Redis has more jobs, which were not searched' : '';
   return 'All processes: ' + found + late + failed + shown + more;
 }

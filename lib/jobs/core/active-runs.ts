@@ -53,6 +53,13 @@ export class ActiveRuns {
     return findMarker(isOwn)?.job;
   }
 
+  /** Whether the running code has the async context of a run of this job, which may have ended. */
+  isInContextOf(name: string): boolean {
+    const isOfJob = (marker: ScopeMarker): marker is ActiveRun =>
+      marker instanceof ActiveRun && marker.owner === this && marker.facts.name === name;
+    return findMarker(isOfJob) !== undefined;
+  }
+
   /**
    * Calls `work` as a run, until its promise has settled.
    *

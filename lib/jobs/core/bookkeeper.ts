@@ -6,7 +6,7 @@ import { WaitGroup } from '../../engine/util/wait-group.js';
 import type { JobRun } from '../../interfaces/job.interface.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import { toleranceOf, type Job } from './job.js';
-import { crashOf, endRun, type Entry, type Report, type RunEnd, type View } from './ledger.js';
+import { crashOf, endRun, restoreStart, type Entry, type Report, type RunEnd, type View } from './ledger.js';
 import { withoutTicksOfOldReplicas } from './old-replicas.js';
 import { idOf, type JobRecord } from './record-format.js';
 import type { JobReporter } from './reporter.js';
@@ -56,7 +56,8 @@ export class Bookkeeper {
 
     const sentAt = clock.epoch();
     const { record, now } = await records.read(job.name);
-    return { record, redisNow: now, lead: sentAt - now, reportedHere: reporter.reportedWithoutRedis(job) };
+    const reportedHere = reporter.reportedWithoutRedis(job);
+    return { record: this.#withOwnEnding(record), redisNow: now, lead: sentAt - now, reportedHere };
   }
 
   /**
@@ -93,13 +94,13 @@ export class Bookkeeper {
    * Enters the end of a run of this process. Without that entry, the run would look crashed. Resolves when it is
    * entered, or when the caller should not wait any longer, and then goes on in the background. Never rejects.
    *
-   * @param known - the record that the run has written at its start, if Redis has confirmed that.
+   * @param started - the record that the run has written at its start, if Redis has confirmed that.
    */
-  async enterEnd(job: Job, end: RunEnd, lock: Lock, known: JobRecord | undefined): Promise<void> {
+  async enterEnd(job: Job, end: RunEnd, lock: Lock, started: JobRecord | undefined): Promise<void> {
     const { clock, reporter } = this.init;
     const { ttl, backendWait } = job.lock;
     const runId = idOf(end.run);
-    const enter = (): Promise<void> => this.#writeEnd(job, end, lock, known);
+    const enter = (): Promise<void> => this.#writeEnd(job, end, lock, started);
 
     // While the caller waits, the lock keeps other replicas from repeating the run.
     const until = clock.epoch() + (job.repeatsInterrupted ? ttl : Math.min(ttl, backendWait));
@@ -119,9 +120,21 @@ export class Bookkeeper {
     return this.#unfinished.wait();
   }
 
-  async #writeEnd(job: Job, end: RunEnd, lock: Lock, known: JobRecord | undefined): Promise<void> {
-    let record = known ?? (await this.read(job)).record;
-    while ((await this.tryWrite(job, endRun(record, end), lock)) === undefined) ({ record } = await this.read(job));
+  /** This process knows how its own run has ended, and so whether the tick is still owed, before the record shows it. */
+  #withOwnEnding(record: JobRecord): JobRecord {
+    const { progress } = record;
+    if (progress === undefined || progress.ending !== undefined) return record;
+
+    return { ...record, progress: { ...progress, ending: this.#unenteredEnds.get(progress.runId)?.ending } };
+  }
+
+  /** The record is read anew. A server that has lost or missed later entries would accept the one from the start. */
+  async #writeEnd(job: Job, end: RunEnd, lock: Lock, started: JobRecord | undefined): Promise<void> {
+    let written: JobRecord | undefined;
+    while (written === undefined) {
+      const { record } = await this.read(job);
+      written = await this.tryWrite(job, endRun(restoreStart(record, started), end), lock);
+    }
 
     this.init.reporter.recordWritten(job);
   }

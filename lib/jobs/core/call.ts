@@ -7,13 +7,14 @@ import { LockQueueFullError } from '../../errors/lock-queue-full.error.js';
 import type { RunningJob } from '../../interfaces/job.interface.js';
 import type { JobContext } from './context.js';
 import { closedSkip, decide, isAheadOfRedis, latestStartOf, waitsForRedisUntil, type CallState } from './decide.js';
-import { ELSEWHERE, PREVIOUS_RUN_WAIT_MS, type Job, type Skip, type Tick } from './job.js';
+import { ELSEWHERE, PREVIOUS_RUN_WAIT_MS, toleranceOf, type Job, type Skip, type Tick } from './job.js';
 import { positionOf, type View } from './ledger.js';
 import { entryForOldReplica } from './old-replicas.js';
 import { isOvertaken } from './pending-calls.js';
 import { idOf } from './record-format.js';
-import { retryUntil, sleep } from './retry.js';
+import { retryUntil, sleep, type Waiting } from './retry.js';
 import { Run } from './run.js';
+import { StallWatch } from './stall-watch.js';
 import { claimTick, type TickClaim } from './tick-key.js';
 
 export type Decision =
@@ -229,8 +230,11 @@ export class Call {
     const wait = isFirstWait ? job.lock.wait : Math.max(PREVIOUS_RUN_WAIT_MS, furtherWait);
     const signal = isFirstWait ? job.lock.signal : stop;
 
+    // A run that sets the scheduler's timer passes its async context on to later ticks. They are not part of that run.
+    const reentry = this.#tick !== undefined && runs.isInContextOf(job.name) ? 'wait' : job.lock.reentry;
+
     try {
-      const lock = await engine.acquire([job.name], { ...job.lock, wait, signal });
+      const lock = await engine.acquire([job.name], { ...job.lock, wait, signal, reentry });
       const run = runs.runUnder(job.name, lock);
       if (run !== undefined) return { is: 'nested', lock, run };
 
@@ -263,7 +267,8 @@ export class Call {
     holding.run ??= new Run(this.#context, { job, tick, lock, due: tick?.due ?? this.#due });
     if (!(await holding.run.tryEnterStart(view))) return undefined;
 
-    // The process may have been paused since the decision.
+    // Since the decision, other runs may have computed for a long time, or the process may have been paused.
+    await holding.run.waitForTurn();
     const isInTime = tick === undefined || this.#now <= latestStartOf(job, tick);
     if (!lock.isHeld || !isInTime) return this.#unlock();
 
@@ -273,12 +278,30 @@ export class Call {
 
   // Failures
 
-  /** Repeats a step while Redis does not work, for as long as `backendWait` and `catchUp` allow. */
-  #retry<T>(step: () => Promise<T>): Promise<T> {
-    this.#throwIfCallerAborted();
+  /**
+   * Repeats a step while Redis does not work, for as long as `backendWait` and `catchUp` allow.
+   *
+   * While the process stalls, leases and timeouts run out although Redis works. So a failure after a stall does not
+   * count. That ends with the tolerance, or a process that keeps stalling would never report an outage.
+   */
+  async #retry<T>(step: () => Promise<T>): Promise<T> {
+    const { clock } = this.#context;
+    const until = waitsForRedisUntil(this.#job, this.#tick, this.#calledAt);
+    const waiting: Waiting = { clock, stop: this.#stop, keepAlive: 'process' };
 
-    const until = waitsForRedisUntil(this.#job, this.#tick, this.#calledAt) + this.#jumpedMs;
-    return retryUntil(until, { clock: this.#context.clock, stop: this.#stop, keepAlive: 'process' }, step);
+    for (;;) {
+      this.#throwIfCallerAborted();
+      const excusesStall = this.#now <= Math.max(until, this.#calledAt + toleranceOf(this.#job));
+      const watch = new StallWatch(clock);
+      try {
+        return await retryUntil(until + this.#jumpedMs, waiting, step);
+      } catch (error) {
+        const isExcused = error instanceof LockBackendError && excusesStall && watch.hasStalled;
+        if (!isExcused) throw error;
+      } finally {
+        watch.stop();
+      }
+    }
   }
 
   /** Rethrows errors that are not about Redis or a shutdown. */

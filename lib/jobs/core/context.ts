@@ -4,6 +4,7 @@ import type { ActiveRuns } from './active-runs.js';
 import type { Bookkeeper } from './bookkeeper.js';
 import type { PendingCalls } from './pending-calls.js';
 import type { JobReporter } from './reporter.js';
+import type { RunStarts } from './run-starts.js';
 
 /** What all jobs of one lock service share. */
 export interface JobContext {
@@ -12,5 +13,6 @@ export interface JobContext {
   readonly books: Bookkeeper;
   readonly reporter: JobReporter;
   readonly calls: PendingCalls;
+  readonly starts: RunStarts;
   readonly runs: ActiveRuns;
 }

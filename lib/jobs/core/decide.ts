@@ -4,10 +4,12 @@ import { LockClosedError } from '../../errors/lock-closed.error.js';
 import type { JobRun } from '../../interfaces/job.interface.js';
 import { DATES, ELSEWHERE, isTimer, toleranceOf, type Job, type Schedule, type Skip, type Tick } from './job.js';
 import { mayRunAgain, missTick, positionOf, type Entry, type View } from './ledger.js';
-import { idOf } from './record-format.js';
+import { idOf, type JobRecord } from './record-format.js';
 
 /** How long the owner of a run that has lost its lock has to enter why, before the run counts as crashed. */
 const LAST_WORD_MS = 500;
+
+const WRONG_CLOCK: Skip = { ran: false, reason: 'clock' };
 
 /** What a call knows besides the record. */
 export interface CallState {
@@ -74,14 +76,19 @@ export function decide(job: Job, view: View, call: CallState): Step {
 /** No replica has begun the tick or reported it. */
 function decideTickAfterMark(job: Job, view: View, call: TickCall): Step {
   const { tick, now } = call;
-  const miss = (skip: Skip): Step => ({ do: 'miss', entry: missTick(job, view, tick, skip), skip });
   const waitsUntil = call.isOvertaken ? now : catchUpUntil(job, tick);
+
+  // A miss is final for all replicas. So a replica whose clock is wrong leaves a tick alone while the others have time.
+  const missAfter = (deadline: number, skip: Skip): Step => {
+    const haveOthersTime = !isTimer(tick) && view.redisNow <= deadline && isAloneAheadOfRedis(job, view);
+    return haveOthersTime ? leave(WRONG_CLOCK) : { do: 'miss', entry: missTick(job, view, tick, skip), skip };
+  };
 
   // The tick only looks owed because its record was deleted.
   if (call.isElsewhere) return leave(ELSEWHERE);
-  if (isClockOfReplicaWrong(job, view, tick)) return leave({ ran: false, reason: 'clock' });
-  if (isLockTaken(call) && now >= waitsUntil) return miss(overlapOf(view, call));
-  if (now > latestStartOf(job, tick)) return miss({ ran: false, reason: 'late' });
+  if (isClockOfReplicaWrong(job, view, tick)) return leave(WRONG_CLOCK);
+  if (isLockTaken(call) && now >= waitsUntil) return missAfter(catchUpUntil(job, tick), overlapOf(view, call));
+  if (now > latestStartOf(job, tick)) return missAfter(latestStartOf(job, tick), { ran: false, reason: 'late' });
 
   // The other replicas may have left the tick to its claimant, so a shutdown does not cancel the first try.
   const isFirstTryOfClaimant = call.isClaimant && call.lockTimeout === undefined;
@@ -188,6 +195,15 @@ export function isAheadOfRedis(job: Job, { redisNow }: View, tick: Tick): boolea
   return !isTimer(tick) && tick.due > redisNow + toleranceOf(job);
 }
 
+/** Whether the clock of this replica is far ahead of Redis, and the record shows no replica that agrees with it. */
+function isAloneAheadOfRedis(job: Job, { record, lead }: View): boolean {
+  return lead > toleranceOf(job) && !wasWriterAheadOfRedis(job, record);
+}
+
+function wasWriterAheadOfRedis(job: Job, { tick: mark = -Infinity, calledAt = mark }: JobRecord): boolean {
+  return mark > calledAt + toleranceOf(job);
+}
+
 /** Redis is taken to be wrong, unless the job is kept up to date by replicas that agree with Redis. */
 function isClockOfReplicaWrong(job: Job, view: View, tick: Tick): boolean {
   if (!isAheadOfRedis(job, view, tick)) return false;
@@ -200,8 +216,7 @@ function isClockOfReplicaWrong(job: Job, view: View, tick: Tick): boolean {
   if (mark === undefined) return false;
 
   const { calledAt = mark, next = mark } = view.record;
-  const lastWriterAgreedWithRedis = mark <= calledAt + tolerance;
   const isUpToDate = view.redisNow <= next + tolerance;
   const wasRedisSetBack = calledAt > view.redisNow + tolerance;
-  return lastWriterAgreedWithRedis && isUpToDate && !wasRedisSetBack;
+  return !wasWriterAheadOfRedis(job, view.record) && isUpToDate && !wasRedisSetBack;
 }

@@ -7,6 +7,8 @@ const OVERDUE_AFTER_MS = 5_000;
 export interface JobHealth {
   readonly name: string;
   readonly overdueMs: number;
+  /** A time in any form, or `null` if the latest tick was not missed. */
+  readonly missedTick: number | string | null;
   readonly lastRun: Pick<JobRun, 'state'> | null;
 }
 
@@ -22,7 +24,15 @@ export function durationOf({ state, startedAt, endedAt }: JobRun, now: number): 
   return until === undefined ? null : Math.max(0, until - startedAt);
 }
 
-/** Whether the job is overdue, or its last run has failed or was interrupted. */
+/** Whether the record only has the name of the error, so that the operator should learn of `recordErrorMessage`. */
+export function lacksErrorMessage({
+  state,
+  error,
+}: Pick<JobRun, 'state'> & { readonly error?: string | null | undefined }): boolean {
+  return state === 'failed' && error?.includes(': ') !== true;
+}
+
+/** Whether the job is overdue or has missed its latest tick, or its last run has failed or was interrupted. */
 export function isInTrouble(job: JobHealth): boolean {
   return urgencyOf(job) > 0;
 }
@@ -32,7 +42,7 @@ export function byUrgency(one: JobHealth, other: JobHealth): number {
   return urgencyOf(other) - urgencyOf(one) || (one.name < other.name ? -1 : 1);
 }
 
-function urgencyOf({ overdueMs, lastRun }: JobHealth): number {
-  if (overdueMs > 0) return 2;
+function urgencyOf({ overdueMs, missedTick, lastRun }: JobHealth): number {
+  if (overdueMs > 0 || missedTick !== null) return 2;
   return lastRun?.state === 'failed' || lastRun?.state === 'interrupted' ? 1 : 0;
 }

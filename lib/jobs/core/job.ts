@@ -29,6 +29,8 @@ export interface Schedule {
    * - `timer`: each replica counts from its own start. All calls within `minHold` count as one tick.
    */
   readonly kind: 'calendar' | 'timer';
+  /** Whether a single date is the whole schedule. The app has named that tick, so it is owed even without a record. */
+  readonly isOneDate?: boolean;
   /** The first tick after `time`, or `Infinity` if none is known. */
   nextAfter(time: number): number;
 }

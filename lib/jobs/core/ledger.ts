@@ -10,6 +10,9 @@ const MAX_CRASHES = 2;
 /** How many ticks `JobRecord.begun` has. */
 const REMEMBERED_TICKS = 8;
 
+/** The `calledAt` of a timer that has only missed ticks so far. */
+const NEVER_CALLED = 0;
+
 /** The record, as one replica has read it. */
 export interface View {
   readonly record: JobRecord;
@@ -72,10 +75,18 @@ export function firstOwedTick(job: Job, { record, lead }: View, schedule: Schedu
   const { tick: mark = -Infinity, calledAt = mark, next } = record;
   if (schedule.kind === 'timer') return Math.max(next ?? Infinity, tickAfter(job, schedule, calledAt)) + lead;
   if (schedule === DATES) return plannedTick(record);
+  if (schedule.isOneDate === true) return schedule.nextAfter(mark);
 
   // The schedule may have changed. A new one owes nothing from before the next tick of the old one.
   const settledUntil = Math.max(mark, (next ?? -Infinity) - 1);
   return settledUntil === -Infinity ? Infinity : schedule.nextAfter(settledUntil);
+}
+
+/** The tick at the mark if it was missed, and the job has not run since it was due, not even by hand. */
+export function missedTickOf({ tick: mark, progress, begun = [], run }: JobRecord): number | undefined {
+  if (mark === undefined || progress !== undefined || begun.includes(mark)) return undefined;
+
+  return run !== undefined && run.startedAt >= mark ? undefined : mark;
 }
 
 /** The next tick of a calendar, by the schedule of the replica that wrote the record. */
@@ -143,8 +154,10 @@ export function missTick(job: Job, view: View, tick: Tick, skip: Skip): Entry {
 /** Gives up the ticks from `first` to `last`, for which no replica was called. */
 export function missTicks(job: Job, view: View, first: number, last: Tick): Entry {
   const moved = moveMark(job, view, last).record;
-  // The mark of a timer stays. Otherwise, its next call would count as the missed tick, and would not run either.
-  const record = isTimer(last) ? { ...view.record, next: moved.next } : moved;
+  // A timer goes on counting from its last call. Otherwise, its next call would count as the missed tick, and would not
+  // run either.
+  const { tick: mark, calledAt = mark ?? NEVER_CALLED } = view.record;
+  const record = isTimer(last) ? { ...moved, calledAt } : moved;
   return { record, reports: [{ kind: 'down', due: first }] };
 }
 
@@ -162,16 +175,15 @@ export function beginRun(job: Job, view: View, tick: Tick | undefined, newRun: N
   const first: JobRun = { ...newRun, endedAt: undefined, state: 'running', attempt: 1 };
   if (tick === undefined) return withRun({ record: view.record, reports: [] }, first, view.record.progress);
 
-  const { begun = [], progress } = view.record;
-  const withTick = (record: JobRecord): JobRecord => ({
-    ...record,
-    begun: [tick.due, ...begun].slice(0, REMEMBERED_TICKS),
-  });
-
+  const { progress } = view.record;
   switch (positionOf(job, view, tick)) {
     case 'after the mark': {
       const { record, reports } = moveMark(job, view, tick);
-      return withRun({ record: withTick(record), reports }, first, { runId: idOf(first), attempt: 1, crashes: 0 });
+      return withRun({ record: withBegun(record, tick), reports }, first, {
+        runId: idOf(first),
+        attempt: 1,
+        crashes: 0,
+      });
     }
     case 'at the mark': {
       const attempt = (progress?.attempt ?? 0) + 1;
@@ -180,8 +192,12 @@ export function beginRun(job: Job, view: View, tick: Tick | undefined, newRun: N
       return withRun({ record: view.record, reports: [] }, again, { runId: idOf(again), attempt, crashes });
     }
     case 'before the mark':
-      return withRun({ record: withTick(view.record), reports: [] }, first, progress);
+      return withRun({ record: withBegun(view.record, tick), reports: [] }, first, progress);
   }
+}
+
+export function withBegun(record: JobRecord, { due }: Tick): JobRecord {
+  return { ...record, begun: [due, ...(record.begun ?? [])].slice(0, REMEMBERED_TICKS) };
 }
 
 function withRun({ record, reports }: Entry, run: JobRun, progress: Progress | undefined): Entry & { run: JobRun } {
@@ -205,6 +221,21 @@ export function endRun(record: JobRecord, end: RunEnd): Entry {
     record: { ...record, run: isLastRun ? end.run : record.run, progress: progress ?? record.progress },
     reports: isNewInterruption ? [{ kind: 'interrupted', end, progress }] : [],
   };
+}
+
+/**
+ * Puts the start of a run back if Redis has lost it, so that its end can be entered. A later run or a later mark stays.
+ *
+ * @param started - the record that the run has written at its start.
+ */
+export function restoreStart(record: JobRecord, started: JobRecord | undefined): JobRecord {
+  if (started?.run === undefined || record.version >= started.version) return record;
+
+  const { run, runFormat, tick: startedMark = -Infinity } = started;
+  if ((record.run?.startedAt ?? -Infinity) >= run.startedAt) return record;
+
+  const hasLaterMark = (record.tick ?? -Infinity) > startedMark;
+  return hasLaterMark ? { ...record, run, runFormat } : { ...started, version: record.version };
 }
 
 /** The end of a run that has lost its lock, and whose owner has not said why. */

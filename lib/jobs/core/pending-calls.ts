@@ -38,7 +38,8 @@ export class PendingCalls {
     if (this.#isClosing) call.stop.cancel(CLOSING);
     for (const other of calls) {
       if (isEarlier(other, call)) other.stop.cancel(OVERTAKEN);
-      if (isEarlier(call, other)) call.stop.cancel(OVERTAKEN);
+      // The call of a job that was removed must not stop the job that was added in its place.
+      if (isEarlier(call, other) && !other.stop.aborted) call.stop.cancel(OVERTAKEN);
     }
 
     this.#byJob.set(name, calls.add(call));

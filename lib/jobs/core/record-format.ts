@@ -60,7 +60,7 @@ export interface JobRecord {
   readonly progress?: Progress | undefined;
   /** The first tick that is owed, by the schedule of the last writer. For a timer, by the clock of Redis. */
   readonly next?: number | undefined;
-  /** The last few ticks that have begun, the most recent first. They show whether a tick before the mark has run. */
+  /** The last few ticks that have begun, the most recent first. They tell a tick that has run from a missed one. */
   readonly begun?: readonly number[] | undefined;
   /** The last run, of a tick or of a call by hand. `lastRun()` returns it. */
   readonly run?: JobRun | undefined;
@@ -87,6 +87,8 @@ export function decodeRecord({ version, text }: StoredRecord): JobRecord {
   const run = decodeRun(fields.run);
   const runFormat = fields.runFormat === 4 ? 4 : undefined;
   const isOldRunOfMark = runFormat === undefined && run !== undefined && run.due === tick;
+  // In format 3, the mark is a tick that has begun. In format 4, it comes with `calledAt`, and may have been missed.
+  const begun = fields.begun ?? (fields.calledAt === undefined ? [tick] : []);
 
   return {
     version,
@@ -94,7 +96,7 @@ export function decodeRecord({ version, text }: StoredRecord): JobRecord {
     calledAt: timeOf(fields.calledAt),
     progress: decodeProgress(fields.progress) ?? (isOldRunOfMark ? progressOfOldRun(run) : undefined),
     next: timeOf(fields.next),
-    begun: listOf(fields.begun ?? [tick]).flatMap((due) => timeOf(due) ?? []),
+    begun: listOf(begun).flatMap((due) => timeOf(due) ?? []),
     run,
     runFormat,
     receipts: listOf(fields.receipts).filter((receipt) => typeof receipt === 'string'),

@@ -62,6 +62,7 @@ export class JobReporter {
   /** A run has succeeded or failed. */
   completed(job: Job, end: RunEnd): void {
     this.#onRecovered(job);
+    if (end.run.state === 'failed') this.log.jobRunFailed(job.name, end.run);
     this.#publishEnd(job, end);
   }
 

@@ -39,6 +39,7 @@ export class Run {
   #run: JobRun;
   /** The record with the start, once Redis has confirmed it. */
   #startedRecord: JobRecord | undefined;
+  #passTurnOn: (() => void) | undefined;
   #end: { readonly ending: Ending; readonly entered: Promise<void> } | undefined;
 
   constructor(
@@ -78,8 +79,14 @@ export class Run {
     return this.#startedRecord !== undefined;
   }
 
+  /** No other run of this process begins until this one has, or is taken back. */
+  async waitForTurn(): Promise<void> {
+    this.#passTurnOn = await this.context.starts.waitForTurn();
+  }
+
   /** Ends the run without calling the job. Never rejects. */
   takeBack(): Promise<void> {
+    this.#passTurnOn?.();
     return this.#finish('not begun');
   }
 
@@ -120,7 +127,10 @@ export class Run {
     lock.signal.addEventListener('abort', finishIfLost);
 
     try {
-      const result = await runs.track(facts, lock, (run) => body(lock, run));
+      const running = runs.track(facts, lock, (run) => body(lock, run));
+      this.#passTurnOn?.();
+
+      const result = await running;
       finishIfLost();
       await this.#finish('succeeded');
       return result;

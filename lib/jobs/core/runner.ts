@@ -21,7 +21,7 @@
  *
  * - The clocks of the replicas and of Redis are assumed to differ by less than `minHold`, the *tolerance*.
  * - Whether a tick is late is decided by the clock of the replica. The times of timers are compared by that of Redis.
- * - If a tick is far ahead of Redis, the record shows which of the two clocks the other replicas agree with.
+ * - If a replica is far ahead of Redis, the record shows which of the two clocks the other replicas agree with.
  * - A process may be paused at any moment, for any time.
  *
  * docs/guarantees.md has the exact promises and their limits.
@@ -55,6 +55,7 @@ import type { JobLog } from './job-log.interface.js';
 import type { Job, JobOutcome, Tick } from './job.js';
 import { PendingCalls } from './pending-calls.js';
 import { JobReporter, type JobEvent } from './reporter.js';
+import { RunStarts } from './run-starts.js';
 import type { JobBody, Run } from './run.js';
 import { StoredRecords } from './stored-records.js';
 import { watchWithheldTicks } from './withheld-ticks.js';
@@ -77,10 +78,11 @@ export class JobRunner {
     const records = new StoredRecords(store, engine, clock);
     const reporter = new JobReporter(log, publish);
     const books = new Bookkeeper({ records, reporter, engine, clock });
+    const starts = new RunStarts(clock);
 
     this.records = records;
     this.#log = log;
-    this.#context = { engine, clock, books, reporter, calls: new PendingCalls(), runs: new ActiveRuns() };
+    this.#context = { engine, clock, books, reporter, starts, calls: new PendingCalls(), runs: new ActiveRuns() };
   }
 
   /**

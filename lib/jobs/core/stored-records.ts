@@ -4,7 +4,7 @@ import type { RecordStore } from '../../engine/store/record-store.interface.js';
 import type { Clock } from '../../engine/time/clock.js';
 import { LockBackendError } from '../../errors/lock-backend.error.js';
 import type { JobRun } from '../../interfaces/job.interface.js';
-import { crashOf, nextVersion, stopRun } from './ledger.js';
+import { crashOf, missedTickOf, nextVersion, stopRun } from './ledger.js';
 import { decodeRecord, encodeRecord, idOf, NO_RECORD, type JobRecord } from './record-format.js';
 
 /** A record expires this long after the next tick, so a job that was removed leaves nothing behind. */
@@ -18,6 +18,8 @@ export interface JobInfo {
   readonly name: string;
   /** Milliseconds since 1970; `undefined` if no further tick is known. In the past if that tick is overdue. */
   readonly nextTick: number | undefined;
+  /** The latest tick, if it was missed and the job has not run since. */
+  readonly missedTick: number | undefined;
   readonly lastRun: JobRun | null;
 }
 
@@ -114,6 +116,6 @@ export class StoredRecords {
   }
 }
 
-function infoOf(name: string, { next, run }: JobRecord): JobInfo {
-  return { name, nextTick: next, lastRun: run ?? null };
+function infoOf(name: string, record: JobRecord): JobInfo {
+  return { name, nextTick: record.next, missedTick: missedTickOf(record), lastRun: record.run ?? null };
 }

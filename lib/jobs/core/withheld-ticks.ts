@@ -1,5 +1,7 @@
-import type { Clock, Timer } from '../../engine/time/clock.js';
+import type { Clock } from '../../engine/time/clock.js';
+import { CancellationToken } from '../../engine/util/cancellation-token.js';
 import type { Tick } from './job.js';
+import { sleep } from './retry.js';
 
 /** How long after a tick the scheduler has certainly fired for it. */
 const FIRING_MS = 100;
@@ -20,19 +22,21 @@ export function watchWithheldTicks(clock: Clock, tick: Tick | undefined, onTick:
     if (withheld !== undefined) onTick({ ...withheld, takeWithheld: undefined });
   };
 
-  let timer: Timer;
-  const lookAfterNextTick = (): void => {
-    const delay = schedule.nextAfter(clock.epoch() - FIRING_MS) + FIRING_MS - clock.epoch();
-    if (delay !== Infinity) timer = clock.setTimer(delay, look, 'background');
-  };
-  const look = (): void => {
-    lookAfterNextTick();
-    passOn();
+  // The callback of a timer may have the async context of another job. The code after an `await` keeps its own.
+  const stop = new CancellationToken();
+  const lookAfterEachTick = async (): Promise<void> => {
+    while (!stop.aborted) {
+      const delay = schedule.nextAfter(clock.epoch() - FIRING_MS) + FIRING_MS - clock.epoch();
+      if (delay === Infinity) return;
+
+      await sleep(delay, { clock, stop, keepAlive: 'background' });
+      if (!stop.aborted) passOn();
+    }
   };
 
-  lookAfterNextTick();
+  void lookAfterEachTick();
   return () => {
-    clock.clearTimer(timer);
+    stop.cancel(undefined);
     passOn();
   };
 }

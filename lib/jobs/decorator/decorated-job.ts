@@ -81,7 +81,7 @@ export class DecoratedJob {
     let tick = this.#takeTick(service, own);
     await Promise.resolve();
     tick ??= this.#takeTick(service, own);
-    const hand = own?.hand;
+    const hand = tick === undefined ? own?.hand : undefined;
 
     const { runner } = service.internals.jobs;
     const facts = this.#factsOf(tick, hand);
@@ -100,7 +100,7 @@ export class DecoratedJob {
       if (loss !== undefined) throw loss;
       return outcome.result.result;
     }
-    if (own?.hand !== undefined) {
+    if (own !== undefined && hand !== undefined) {
       own.skip = outcome;
       return undefined;
     }
@@ -128,9 +128,11 @@ export class DecoratedJob {
   }
 
   #takeTick(service: RedisLockService, own: ModuleCall | undefined): Tick | undefined {
-    if (own !== undefined) return own.takeTick();
+    const { runner } = service.internals.jobs;
+    // A run that sets the scheduler's timer passes its async context on to later ticks, and `own` with it.
+    if (own !== undefined && runner.currentRun?.name !== this.name) return own.takeTick();
 
-    const caller = service.internals.jobs.runner.isHeldByCaller(this.name) ? 'holds the lock' : 'holds nothing';
+    const caller = runner.isHeldByCaller(this.name) ? 'holds the lock' : 'holds nothing';
     for (const source of this.sourcesIn(service).values()) {
       const tick = source.takeTick(caller);
       if (tick !== undefined) return tick;

@@ -1,6 +1,6 @@
 import { Injectable } from '@nestjs/common';
 import { CronJob } from 'cron';
-import { RedisLockService } from 'nestjs-redis-lock';
+import { lockKey, RedisLockService } from 'nestjs-redis-lock';
 import { Warehouse } from './warehouse.js';
 
 @Injectable()
@@ -13,10 +13,15 @@ export class TenantReports {
   schedule(tenantId: string, pattern: string): void {
     const cronJob = CronJob.from({ cronTime: pattern, timeZone: 'UTC', onTick: () => {} });
     const options = { catchUp: '6h', label: 'report' } as const;
-    this.locks.addJob(`report:${tenantId}`, cronJob, options, () => this.warehouse.sendReport(tenantId));
+    this.locks.addJob(lockKey`report:${tenantId}`, cronJob, options, () => this.warehouse.sendReport(tenantId));
+  }
+
+  async reschedule(tenantId: string, pattern: string): Promise<void> {
+    await this.locks.removeJob(lockKey`report:${tenantId}`, { keepRecord: true });
+    this.schedule(tenantId, pattern);
   }
 
   cancel(tenantId: string): Promise<void> {
-    return this.locks.removeJob(`report:${tenantId}`);
+    return this.locks.removeJob(lockKey`report:${tenantId}`);
   }
 }

@@ -33,6 +33,30 @@ it('jobs shows those in trouble first, with their errors, and tells a script if 
   expect((await Promise.all(codes)).map((result) => result.code)).toEqual([1, 1, 0, 1]);
 });
 
+it('jobs names a missed tick, and tells a script until the job has run again', async () => {
+  const missedTick = new Date(Math.floor(Date.now() / HOUR) * HOUR - HOUR);
+  await locks.runOnce('export', { due: missedTick }, () => undefined);
+
+  const { jobs } = (await runJson(['jobs'], env)) as { jobs: [{ missedTick: string }] };
+  expect(new Date(jobs[0].missedTick)).toEqual(missedTick);
+  for (const name of [[], ['export']]) {
+    const found = await run(['jobs', '--exit-code', ...name], env);
+    expect(found).toMatchObject({ code: 1, stdout: expect.stringContaining(jobs[0].missedTick) });
+  }
+
+  await locks.runOnce('export', { due: new Date() }, () => undefined);
+  expect(await runJson(['jobs', '--exit-code'], env)).toMatchObject({ code: 0, jobs: [{ missedTick: null }] });
+});
+
+it('jobs points to recordErrorMessage if a failed run has only the name of its error', async () => {
+  await leaveJobRecord(locks, 'mail', { next: Date.now() + HOUR, state: 'failed', error: 'Error: refused' });
+  expect((await run(['jobs'], env)).stdout).not.toContain('recordErrorMessage');
+
+  await leaveJobRecord(locks, 'export', { next: Date.now() + HOUR, state: 'failed', error: 'Error' });
+  for (const name of [[], ['export']])
+    expect((await run(['jobs', ...name], env)).stdout).toContain('recordErrorMessage');
+});
+
 it('inspect takes the name of a job, and forget deletes its record', async () => {
   await leaveJobRecord(locks, 'export', { next: Date.now() + HOUR, state: 'failed', error: 'TypeError' });
 

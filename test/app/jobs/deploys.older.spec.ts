@@ -18,6 +18,8 @@ import {
 import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 
 const VERSIONS = [
+  // It has format 4.
+  { version: '9d14f57b', commit: '9d14f57b', hasNoRecords: false },
   { version: '0.3.0', commit: '770c85ab', hasNoRecords: false },
   // It has neither `catchUp` nor intervals.
   { version: '0.2.0', commit: '3e7680b3', hasNoRecords: true },

@@ -1,6 +1,8 @@
-import { expect, it } from '@jest/globals';
+import { expect, it, jest } from '@jest/globals';
 import { Cron } from '@nestjs/schedule';
 import { WRITE_RECORD } from '../../../lib/stores/scripts/write-record.script.js';
+import { cleanUp } from '../../support/clean-up.js';
+import { deferred } from '../../support/deferred.js';
 import { eventually } from '../../support/eventually.js';
 import { startFaultProxy } from '../../support/fault-proxy.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
@@ -52,6 +54,40 @@ it('a run whose process has died is interrupted, and the next tick reports that 
   expect(await fleet.replicas[0]!.locks.lastRun(NAME)).toEqual({ ...run, state: 'interrupted' });
   for (const tick of [1, 2]) await fleet.fire(due + tick * 1_000);
   expect(fleet.warnings).toEqual([expect.stringMatching(/"export".* on host:1 was interrupted/u)]);
+});
+
+it('the end of a run keeps what was entered after Redis has lost its data', async () => {
+  const { server, fleet } = await start(2);
+  const [first, second] = fleet.replicas.map(({ locks }) => locks);
+  const [earlier, later] = [new Date(Date.now() - 2 * HOUR), new Date(Date.now() - HOUR)];
+  const [started, finish] = [deferred(), deferred()];
+  const running = first!.runOnce('mail', { due: earlier, catchUp: WEEK }, () => {
+    started.resolve();
+    return finish.promise;
+  });
+  await started.promise;
+
+  await server.command('FLUSHALL');
+  expect(await second!.runOnce('mail', { due: later }, () => 1)).toEqual({ ran: false, reason: 'late' });
+  finish.resolve();
+  await running;
+
+  const again = await second!.runOnce('mail', { due: later, catchUp: WEEK }, () => 1);
+  expect(again).toEqual({ ran: false, reason: 'elsewhere' });
+  expect(await second!.lastRun('mail')).toMatchObject({ due: earlier.getTime(), state: 'succeeded' });
+});
+
+it('a replica whose clock jumps ahead leaves the tick to the others', async () => {
+  const { fleet } = await start(2);
+  const [wrong, right] = fleet.replicas.map(({ locks }) => locks);
+  const due = new Date();
+
+  const clock = jest.spyOn(Date, 'now').mockImplementation(() => new Date().getTime() + 2 * HOUR);
+  cleanUp(() => clock.mockRestore());
+  expect(await wrong!.runOnce('mail', { due }, () => 1)).toEqual({ ran: false, reason: 'clock' });
+  clock.mockRestore();
+
+  expect(await right!.runOnce('mail', { due }, () => 1)).toEqual({ ran: true, result: 1 });
 });
 
 it('the next tick reports ticks that no replica has run', async () => {

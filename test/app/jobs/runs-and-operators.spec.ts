@@ -2,6 +2,7 @@ import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { Controller, Get } from '@nestjs/common';
 import { Cron, Interval, ScheduleModule, Timeout } from '@nestjs/schedule';
 import { CronJob } from 'cron';
+import { CronJob as CronJob3 } from 'cron3';
 import { CurrentRun, LockClosedError, LockLostError, OnOneReplica, type RunningJob } from 'nestjs-redis-lock';
 import { LockTestControl, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { deferred } from '../../support/deferred.js';
@@ -121,6 +122,63 @@ describe('a run knows', () => {
     expect(await locks.runNow(NAME)).toEqual({ ran: true, result: 'export by hand' });
     expect(await locks.runOnce('other', { due }, (_, run) => run.due)).toEqual({ ran: true, result: due });
   });
+});
+
+describe('a tick that inherits the async context of a run, as after setTime(),', () => {
+  it.each([
+    ['a tick', (first: Replica) => first.fire(Date.now() - 1_000)],
+    ['runNow()', (first: Replica) => first.locks.runNow(NAME)],
+  ])('is not a part of that run, which %s has begun', async (_, begin) => {
+    const { fleet, first } = await startAtNight(1, { schedule: Cron('* * * * * *', { disabled: true }) });
+    fleet.work = () => (fleet.runs.length === 1 ? first.fire(Date.now()) : undefined);
+    void begin(first);
+    await pass(MINUTE);
+
+    expect(fleet.outcomes).toEqual(['missed: overlap', 'succeeded']);
+    expect(fleet.runs).toHaveLength(1);
+  });
+});
+
+describe('an operator sees the latest tick as missed until the job runs again,', () => {
+  const missedTickOf = async ({ locks }: Replica) => (await locks.internals.jobs.records.describe(NAME))?.missedTick;
+  const SCHEDULES = [
+    ['@Cron()', () => Cron('0 * * * *', { timeZone: 'UTC' })],
+    ['@Interval()', () => Interval(HOUR)],
+  ] as const;
+
+  it.each(SCHEDULES)('if a run under %s hangs', async (_, schedule) => {
+    const { fleet, first } = await startAtNight(1, { schedule: schedule() });
+    const finish = fleet.blockNextRun();
+    await pass(3 * HOUR + MINUTE);
+    finish();
+    await pass(MINUTE);
+    expect(await missedTickOf(first)).toBe(THREE.getTime() + 2 * HOUR);
+
+    await pass(HOUR);
+    expect(await missedTickOf(first)).toBeUndefined();
+  });
+
+  it.each(SCHEDULES)('if no replica was up for a job under %s', async (_, schedule) => {
+    const { fleet, first } = await startAtNight(1, { schedule: schedule() });
+    await first.app.close();
+    await pass(HOUR + 10 * MINUTE);
+    const second = await fleet.add();
+    await pass(MINUTE);
+    expect(await missedTickOf(second)).toBe(THREE.getTime());
+
+    await second.locks.runNow(NAME);
+    expect(await missedTickOf(second)).toBeUndefined();
+    await pass(HOUR);
+    expect(fleet.runs).toHaveLength(2);
+  });
+});
+
+it('the log names the job and the tick of a failed run', async () => {
+  const { fleet } = await startAtNight(2);
+  fleet.work = () => Promise.reject(new TypeError('The disk is full.'));
+  await pass(HOUR);
+
+  expect(fleet.warnings).toEqual([expect.stringMatching(`"${NAME}".*${THREE.toISOString()}.*TypeError`)]);
 });
 
 describe('at the signal of a shutdown, a job that', () => {
@@ -281,6 +339,81 @@ describe('a job of addJob()', () => {
     finish.resolve();
     await pass(HOUR);
     expect(work).toHaveBeenCalledTimes(1);
+  });
+
+  it('is caught up after it was removed with keepRecord in a shutdown', async () => {
+    const { fleet, first } = await startEmpty(1);
+    const work = jest.fn();
+    add(first, work);
+    await pass(MINUTE);
+    await first.locks.removeJob('report', { keepRecord: true });
+    await pass(2 * HOUR);
+    expect(work).not.toHaveBeenCalled();
+
+    add(await fleet.add(), work);
+    await pass(MINUTE);
+    expect(work).toHaveBeenCalledTimes(1);
+  });
+
+  it('runs the tick that was waiting when it was removed with keepRecord and added again', async () => {
+    const { first } = await startEmpty(1);
+    const work = jest.fn();
+    add(first, work);
+    await first.locks.withLock('report', { minHold: '2h' }, () => {});
+    await pass(HOUR + MINUTE);
+
+    await first.locks.removeJob('report', { keepRecord: true });
+    add(first, work);
+    await pass(2 * HOUR);
+    expect(work).toHaveBeenCalledTimes(1);
+  });
+
+  it('is removed by removeJob() as the callback of map(), which refuses other second arguments', async () => {
+    const { locks } = (await startEmpty(1)).first;
+    locks.addJob('report', nightly(), {}, () => 1);
+
+    await expect(locks.removeJob('report', true as never)).rejects.toThrow('pass an object');
+    await expect(locks.removeJob('report', { keep: true } as never)).rejects.toThrow('keepRecord');
+    await Promise.all(['report'].map(locks.removeJob.bind(locks)));
+    await expect(locks.runNow('report')).rejects.toThrow('no such job');
+  });
+
+  describe.each([
+    ['4', () => new CronJob(THREE, () => {})],
+    ['3', () => new CronJob3(THREE, () => {})],
+  ])('for a date that has passed, with version %s of cron,', (_, newCronJob) => {
+    const remind = ({ locks }: Replica): void =>
+      locks.addJob('reminder', newCronJob(), { catchUp: '6h' }, () => undefined);
+
+    it.each([
+      ['runs once within catchUp', 2, true, 'succeeded'],
+      ['runs once if it is new', 2, false, 'succeeded'],
+      ['is reported once after catchUp', 8, true, 'missed: down'],
+      ['is reported once if it is new', 8, false, 'missed: down'],
+    ])('%s', async (_title, hours, wasAdded, outcome) => {
+      const { fleet, first } = await startEmpty(1);
+      if (wasAdded) remind(first);
+      await pass(MINUTE);
+      await first.app.close();
+      await pass(hours * HOUR);
+
+      for (let deploys = 0; deploys < 2; deploys += 1) {
+        remind(await fleet.add());
+        await pass(MINUTE);
+      }
+      expect(fleet.outcomes).toEqual([outcome]);
+      expect(fleet.log.at('error')).toEqual([]);
+    });
+  });
+
+  it('does not run for a date that has passed if its CronJob is stopped', async () => {
+    const { fleet, first } = await startEmpty(1);
+    const cronJob = new CronJob(YESTERDAY, () => {});
+    first.locks.addJob('reminder', cronJob, { catchUp: '2d' }, () => undefined);
+    void cronJob.stop();
+    await pass(MINUTE);
+
+    expect(fleet.outcomes).toEqual([]);
   });
 
   it('is refused twice, without a CronJob, and with wrong options', async () => {

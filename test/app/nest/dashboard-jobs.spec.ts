@@ -64,12 +64,19 @@ describe('the jobs on the dashboard', () => {
       attempt: 1,
       replica,
       error: null,
+      lacksErrorMessage: false,
     };
+    const onTime = { overdueMs: 0, missedTick: null };
     expect(jobs.jobs).toEqual([
-      { name: 'mail', nextTick: null, overdueMs: 0, lastRun: { ...run, state: 'failed', error: 'Error' } },
-      { name: 'backup', nextTick: null, overdueMs: 0, lastRun: { ...run, state: 'running' } },
-      { name: 'export', nextTick: null, overdueMs: 0, lastRun: { ...run, state: 'succeeded' } },
-      { name: 'yearly', nextTick: DISTANT_TICK.getTime(), overdueMs: 0, lastRun: null },
+      {
+        name: 'mail',
+        nextTick: null,
+        ...onTime,
+        lastRun: { ...run, state: 'failed', error: 'Error', lacksErrorMessage: true },
+      },
+      { name: 'backup', nextTick: null, ...onTime, lastRun: { ...run, state: 'running' } },
+      { name: 'export', nextTick: null, ...onTime, lastRun: { ...run, state: 'succeeded' } },
+      { name: 'yearly', nextTick: DISTANT_TICK.getTime(), ...onTime, lastRun: null },
     ]);
     expect(jobs).toMatchObject({ total: 4, overdue: 0, isCut: false });
 
@@ -96,6 +103,19 @@ describe('the jobs on the dashboard', () => {
     expect((await look('interrupted')).jobs).toMatchObject({ jobs: [{ name: 'b' }], overdue: 0 });
     expect((await look('worker-1')).jobs.total).toBe(2);
     expect((await look('nothing')).jobs).toMatchObject({ total: 0, hasAny: true });
+  });
+
+  it('are in trouble if their latest tick was missed', async () => {
+    const missedTick = Date.now() - HOUR_MS;
+    await app.locks.runOnce('a', { due: new Date() }, () => undefined);
+    await app.locks.runOnce('b', { due: new Date(missedTick) }, () => undefined);
+
+    expect((await look()).jobs).toMatchObject({
+      jobs: [{ name: 'b', missedTick }, { name: 'a' }],
+      missed: 1,
+      inTrouble: 1,
+    });
+    expect((await look('missed')).jobs.total).toBe(1);
   });
 
   it.each([

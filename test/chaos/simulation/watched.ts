@@ -27,6 +27,8 @@ export type Invariant =
   | 'made up for'
   | 'keeps running'
   | 'lastRun'
+  | 'ledger'
+  | 'operator'
   | 'knows itself'
   | 'removed';
 

@@ -257,6 +257,19 @@ describe('the reports of tenants', () => {
     expect(sendReport.mock.calls.flat().sort()).toEqual(['ada', 'bob']);
   });
 
+  it('are made up for at their new time after a tenant has changed it', async () => {
+    const replicas = await deploy();
+    await advanceTo('01T03:30');
+    for (const replica of replicas) await replica.get(TenantReports).reschedule('ada', '0 5 * * *');
+    await advanceTo('01T04:00');
+    await stop(...replicas);
+
+    await advanceTo('01T06:00');
+    (await start(TenantReports, { sendReport })).get(TenantReports).schedule('ada', '0 5 * * *');
+    await advanceTo('01T06:01');
+    expect(sendReport.mock.calls.flat().sort()).toEqual(['ada', 'ada', 'bob']);
+  });
+
   it('end for a tenant that has cancelled', async () => {
     for (const replica of await deploy()) await replica.get(TenantReports).cancel('ada');
     await advanceTo('01T03:30');

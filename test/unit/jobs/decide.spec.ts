@@ -101,6 +101,28 @@ describe('a tick that is far ahead of Redis', () => {
   )('%s', (_, row) => check(...row));
 });
 
+describe('a tick whose time is over by a clock that is far ahead of Redis', () => {
+  const byWrongClock = { ...OWED, calledAt: T - 3 * HOUR };
+  const later = { now: T + 2 * HOUR };
+
+  it.each(
+    table([
+      ['is left to the other replicas', {}, OWED, later, 'leave: clock', 2 * HOUR],
+      ['is left to them without a record', {}, { version: 0 }, later, 'leave: clock', 2 * HOUR],
+      [
+        'is left to those that wait for the lock',
+        CATCH_UP,
+        OWED,
+        { ...later, ...TIMED_OUT },
+        'leave: clock',
+        110 * MINUTE,
+      ],
+      ['is missed if Redis agrees that it is late', {}, OWED, later, 'miss: late', HOUR],
+      ['is missed if the last run was ahead too', {}, byWrongClock, later, 'miss: late', 2 * HOUR],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
 describe('the tick at the mark', () => {
   it.each(
     table([

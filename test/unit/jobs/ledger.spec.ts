@@ -1,6 +1,16 @@
 import { describe, expect, it } from '@jest/globals';
 import { DATES, type Tick } from '../../../lib/jobs/core/job.js';
-import { beginRun, crashOf, endRun, moveMark, nextVersion, stopRun } from '../../../lib/jobs/core/ledger.js';
+import {
+  beginRun,
+  crashOf,
+  endRun,
+  missedTickOf,
+  moveMark,
+  nextVersion,
+  restoreStart,
+  stopRun,
+} from '../../../lib/jobs/core/ledger.js';
+import { entryForOldReplica } from '../../../lib/jobs/core/old-replicas.js';
 import type { RunEnd, TickRange } from '../../../lib/jobs/core/ledger.js';
 import { decodeRecord, encodeRecord, idOf, type Ending, type JobRecord } from '../../../lib/jobs/core/record-format.js';
 import { afterRun, HOUR, jobWith, RUN, T, tickAt, TIMER, viewOf } from './ledgers.js';
@@ -87,6 +97,35 @@ describe('the end of a run', () => {
 
   it('is not changed by a forced release', () => {
     expect([stopRun(DONE), stopRun({ version: 0 })]).toEqual([undefined, undefined]);
+  });
+});
+
+describe('a start that Redis has lost', () => {
+  const later = { ...afterRun(hours(1), 'succeeded'), version: 2 };
+
+  it.each<[string, stored: JobRecord, restored: JobRecord]>([
+    ['is put back if there is no record', { version: 0 }, { ...RUNNING, version: 0 }],
+    ['replaces an older record', { ...afterRun(hours(-1), 'failed'), version: 2 }, { ...RUNNING, version: 2 }],
+    ['keeps a later mark', { version: 1, tick: hours(1) }, { version: 1, tick: hours(1), run: RUN, runFormat: 4 }],
+    ['keeps a later run', later, later],
+  ])('%s', (_, stored, restored) => {
+    expect(restoreStart(stored, RUNNING)).toEqual(restored);
+  });
+});
+
+describe('the tick at the mark', () => {
+  const missed = moveMark(JOB, viewOf(RUNNING), tickAt(hours(1))).record;
+  const ofOldReplica = entryForOldReplica(JOB, viewOf(DONE, hours(1)), tickAt(hours(1)))!.record;
+
+  it.each<[string, JobRecord, number | undefined]>([
+    ['was missed if it has not begun', missed, hours(1)],
+    ['was missed if it is the first entry', moveMark(JOB, viewOf({ version: 0 }), tickAt(T)).record, T],
+    ['was not missed if it has begun', DONE, undefined],
+    ['does not count after a later run by hand', { ...missed, run: { ...RUN, startedAt: hours(1.5) } }, undefined],
+    ['was not missed if a replica without records has claimed it', ofOldReplica, undefined],
+    ['was not missed in format 3', { version: 1, tick: T, run: { ...RUN, due: 1, startedAt: 1 } }, undefined],
+  ])('%s', (_, record, missedTick) => {
+    expect(missedTickOf(decodeRecord(encodeRecord(record)))).toBe(missedTick);
   });
 });
 

@@ -45,17 +45,17 @@ export class AddedJobOwner {
   }
 
   /** Adds the job again after `ms`. */
-  remove(ms: number): void {
+  remove(ms: number, keepsRecord: boolean): void {
     const { stage, replica } = this;
     if (!this.#hasJob) return;
 
-    const removal = { from: stage.now, to: Infinity };
+    const removal = { from: stage.now, to: Infinity, keepsRecord };
     replica.life.removals.push(removal);
     stage.staysBusyFor(ms + Math.min(stage.plan.catchUpDelay, replica.life.period));
-    stage.log?.(replica.life.name, 'REMOVES the job');
+    stage.log?.(replica.life.name, keepsRecord ? 'REMOVES the job, and keeps its record' : 'REMOVES the job');
 
     this.#hasJob = false;
-    replica.jobs.removeJob(JOB).catch((error: unknown) => {
+    replica.jobs.removeJob(JOB, { keepRecord: keepsRecord }).catch((error: unknown) => {
       if (!(error instanceof LockBackendError)) replica.onError(error);
     });
 
@@ -64,6 +64,7 @@ export class AddedJobOwner {
       stage.log?.(replica.life.name, 'ADDS the job');
       this.start();
     };
-    replica.clock.setTimer(ms, addAgain, 'process');
+    if (ms === 0) addAgain();
+    else replica.clock.setTimer(ms, addAgain, 'process');
   }
 }

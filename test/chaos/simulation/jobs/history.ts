@@ -20,8 +20,12 @@ export interface Life extends Span, Pick<Release, 'period' | 'version'> {
   hasShutDown?: boolean;
   /** When it was frozen, or could not use Redis. */
   readonly troubles: (Span & { readonly isPause: boolean })[];
-  /** From each call of `removeJob()` until the job was added again. */
-  readonly removals: Span[];
+  readonly removals: Removal[];
+}
+
+/** From a call of `removeJob()` until the job was added again. */
+export interface Removal extends Span {
+  readonly keepsRecord: boolean;
 }
 
 /** A call of the job for a tick. */
@@ -72,9 +76,11 @@ export interface Report extends Pick<JobEvent, 'outcome' | 'due' | 'reason' | 'a
   readonly life: Life;
 }
 
-/** A call of `lastRun()`. */
+/** What `lastRun()`, the dashboard and the command say about the job. */
 export interface Look extends Span {
   readonly run: JobRun | null;
+  readonly missedTick: number | undefined;
+  readonly isInTrouble: boolean;
 }
 
 /** The time in which one server has one value in the key of the job's lock. */

@@ -200,6 +200,37 @@ export const JOB_MUTATIONS = mutations([], {
     replace: '{ ...again, run: crashOf(run).run }',
     firstSeed: 140,
   },
+  'jobs: a missed tick is no trouble': {
+    invariant: 'operator',
+    file: `${CORE}/job-health.ts`,
+    find: ' || missedTick !== null',
+    replace: " || missedTick === ''",
+  },
+  'jobs: a missed tick still shows after a run by hand': {
+    invariant: 'operator',
+    file: `${CORE}/ledger.ts`,
+    find: 'run.startedAt >= mark ?',
+    replace: 'run.startedAt >= mark + 1e9 ?',
+    weather: ADDED,
+  },
+  'jobs: the end of a run writes the record of its start': {
+    invariant: 'ledger',
+    file: `${CORE}/bookkeeper.ts`,
+    find: 'endRun(restoreStart(record, started), end)',
+    replace: 'endRun({ ...restoreStart(record, started), ...started, version: record.version }, end)',
+  },
+  'jobs: a stall of the process is an outage': {
+    invariant: 'no false report',
+    file: `${CORE}/call.ts`,
+    find: 'if (!isExcused) throw error;',
+    replace: 'if (!isExcused || until > 0) throw error;',
+  },
+  'jobs: the lead of a clock has the wrong sign': {
+    file: `${CORE}/bookkeeper.ts`,
+    find: 'lead: sentAt - now',
+    replace: 'lead: now - sentAt',
+    spec: 'app/jobs/record-in-redis.spec.ts',
+  },
   'added jobs: a run by hand uses up its tick': {
     invariant: 'reported',
     file: `${CORE}/ledger.ts`,

@@ -219,13 +219,14 @@ function withOldVersion(ordinary: Plan, dice: Dice): Plan {
   ]);
 }
 
-/** An operator runs ticks by hand. In half of these worlds, the app also removes the job for a while. */
+/** An operator runs ticks by hand. In most of these worlds, the app also removes the job for a while. */
 function withAddedJob(ordinary: Plan, dice: Dice): Plan {
   const base = dice.chance(0.5) ? withCatchUp(ordinary, dice) : ordinary;
   const added = { ...base, scheduler: 'cron', isAdded: true } as const;
   const plan = withFaults(dice.chance(0.2) ? onQuorum(added, dice) : added, dice, 3, ['is called by hand']);
 
-  return withFaults(plan, dice, dice.pick(0, 0, 1, 2), ['removes the job', 'all remove the job']);
+  const removed = withFaults(plan, dice, dice.pick(0, 0, 1, 2), ['removes the job', 'all remove the job']);
+  return withFaults(removed, dice, dice.pick(0, 1, 3), ['adds the job anew']);
 }
 
 function withReleases(plan: Plan, dice: Dice, releases: readonly Release[]): Plan {

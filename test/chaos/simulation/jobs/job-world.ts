@@ -54,6 +54,7 @@ export class JobWorld {
 
     const calm = { from: calmFrom(), to: calmFrom() + this.#calmMs() };
     stage.history.calm = calm;
+    operator.planLastLook(calm.to - 1_000);
     await stage.runUntil(() => calm.to);
     return checkInvariants(plan, stage.history);
   }

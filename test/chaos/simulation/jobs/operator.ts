@@ -1,13 +1,14 @@
+import { viewOfJob } from '../../../../lib/cli/job-view.js';
 import { LockBackendError } from '../../../../lib/errors/lock-backend.error.js';
 import { Dice } from './dice.js';
 import { sinceFirstTick, type JobServers } from './job-servers.js';
-import { JOB, STORM_TICKS } from './plan.js';
+import { FIRST_TICK, JOB, STORM_TICKS } from './plan.js';
 import { Replica } from './replica.js';
 import type { Stage } from './stage.js';
 
 const LOOKS = 8;
 
-/** A process without a scheduler, which calls `lastRun()` and `forceRelease()`. Only faults of Redis affect it. */
+/** A process without a scheduler, which looks at the job and calls `forceRelease()`. Only faults of Redis affect it. */
 export class Operator {
   readonly replica: Replica;
 
@@ -29,6 +30,11 @@ export class Operator {
     }
   }
 
+  /** Looks once more, when all is well again. */
+  planLastLook(at: number): void {
+    this.stage.at(at, () => this.#do(() => this.#look()));
+  }
+
   /** As `RedisLockService.forceRelease()`. */
   forceRelease(): void {
     const { stage, replica } = this;
@@ -48,9 +54,17 @@ export class Operator {
   async #look(): Promise<void> {
     const { stage, replica } = this;
     const from = stage.now;
+    const now = replica.clock.epoch();
 
-    const { lastRun = null } = (await replica.jobs.records.describe(JOB)) ?? {};
-    stage.history.looks.push({ from, to: stage.now, run: lastRun && sinceFirstTick(lastRun) });
+    const job = await replica.jobs.records.describe(JOB);
+    const { lastRun = null, missedTick } = job ?? {};
+    stage.history.looks.push({
+      from,
+      to: stage.now,
+      run: lastRun && sinceFirstTick(lastRun),
+      missedTick: missedTick === undefined ? undefined : missedTick - FIRST_TICK,
+      isInTrouble: job !== undefined && viewOfJob(job, now).isInTrouble,
+    });
   }
 
   #do(work: () => Promise<void>): void {

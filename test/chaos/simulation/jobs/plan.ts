@@ -32,6 +32,7 @@ export type FaultKind =
   | 'the lock is released by force'
   | 'is called by hand'
   | 'removes the job'
+  | 'adds the job anew'
   | 'all remove the job';
 
 export interface Fault {

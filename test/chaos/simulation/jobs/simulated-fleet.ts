@@ -59,9 +59,9 @@ export class SimulatedFleet {
     member?.replica.process.post('user', () => member.scheduler?.callByHand());
   }
 
-  removeJob(slot: number, ms: number): void {
+  removeJob(slot: number, ms: number, keepsRecord = false): void {
     const { replica, scheduler } = this.#slots[slot] ?? {};
-    if (scheduler instanceof AddedJobOwner) replica?.process.post('user', () => scheduler.remove(ms));
+    if (scheduler instanceof AddedJobOwner) replica?.process.post('user', () => scheduler.remove(ms, keepsRecord));
   }
 
   shutDown(replica: Replica, restartsIn: number): void {

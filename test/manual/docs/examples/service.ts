@@ -1,19 +1,19 @@
 import { Injectable } from '@nestjs/common';
-import { RedisLockService } from 'nestjs-redis-lock';
+import { lockKey, RedisLockService } from 'nestjs-redis-lock';
 
 @Injectable()
 export class Invoices {
   constructor(private readonly locks: RedisLockService) {}
 
   async send(id: string, deliver: (fencingToken: number) => Promise<string>) {
-    return this.locks.withLock(`invoice:${id}`, { ttl: 10_000, wait: 2_000 }, async (lock) => {
+    return this.locks.withLock(lockKey`invoice:${id}`, { ttl: 10_000, wait: 2_000 }, async (lock) => {
       lock.signal.throwIfAborted(); // right before each write: another process may have the lock by now
       return deliver(lock.fencingToken); // let the storage refuse smaller ones
     });
   }
 
   async sendUnlessSomebodyDoes(id: string, deliver: () => Promise<void>) {
-    await using lock = await this.locks.tryAcquire(`invoice:${id}`); // null if the lock is taken
+    await using lock = await this.locks.tryAcquire(lockKey`invoice:${id}`); // null if the lock is taken
     if (lock) await deliver();
   }
 }

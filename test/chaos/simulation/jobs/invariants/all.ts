@@ -3,7 +3,9 @@ import { hasTimer, type Plan } from '../plan.js';
 import { checkMadeUp, checkRepeated } from './catching-up.js';
 import { Inquiry, type JobViolation } from './inquiry.js';
 import { checkLastRun } from './last-run.js';
+import { checkMark } from './mark.js';
 import { checkOnce } from './once.js';
+import { checkMissedTick, checkTickWithoutRun } from './operator-view.js';
 import { checkRemoval } from './removal.js';
 import { checkReportOfRun, checkReportsOfTick } from './reports.js';
 import { checkKnowsItself, checkNoOverlap, checkOwed } from './runs.js';
@@ -14,7 +16,11 @@ export function checkInvariants(plan: Plan, history: History): JobViolation[] {
   const inquiry = new Inquiry(plan, history);
 
   for (const error of history.errors) inquiry.report('no crash', 'an unexpected error', error);
-  for (const look of history.looks) checkLastRun(inquiry, look);
+  for (const look of history.looks) {
+    checkLastRun(inquiry, look);
+    checkMissedTick(inquiry, look);
+  }
+  for (const write of history.writes) checkMark(inquiry, write);
   for (const run of history.runs) {
     checkNoOverlap(inquiry, run);
     checkKnowsItself(inquiry, run);
@@ -38,6 +44,7 @@ function checkCalendar(inquiry: Inquiry): void {
 
   for (const due of ticksOf(inquiry)) {
     checkReportsOfTick(inquiry, due);
+    checkTickWithoutRun(inquiry, due);
     checkTickRuns(inquiry, due);
     checkMadeUp(inquiry, due);
     checkRepeated(inquiry, due);

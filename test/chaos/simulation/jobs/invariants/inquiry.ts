@@ -15,8 +15,10 @@ export type Excuses = Partial<Record<Limit, boolean>>;
 /** How long a replica may need to reconnect, to wake from its longest retry delay, and to start a run. */
 export const REACTION_MS = 6_000;
 
+const COMMAND_TIMEOUT_MS = 2_000;
+
 /** How long a command that was sent before a trouble may still fail after it. */
-const AFTERMATH_MS = 2_200;
+const AFTERMATH_MS = COMMAND_TIMEOUT_MS + 200;
 
 /** The questions that several invariants ask about a history, and the violations that they have found. */
 export class Inquiry {
@@ -68,13 +70,21 @@ export class Inquiry {
     return this.history.dataLosses.some((at) => from <= at && at <= to);
   }
 
-  /** Whether Redis loses its data in this time, or a run from before a loss puts its old record back. */
+  /** Whether Redis loses its data in this time, or a record that was read before a loss is written back. */
   forgets(from: number, to: number): boolean {
-    const { writes, starts } = this.history;
-    const isFromBeforeLoss = ({ run, at }: Write): boolean =>
-      starts.some((start) => isSameRun(start.run, run) && this.losesData(start.at, at));
+    const writes = this.history.writes.filter(({ at }) => from < at && at < to);
+    return this.losesData(from, to) || writes.some((write) => this.losesData(this.earliestReadFor(write), write.at));
+  }
 
-    return this.losesData(from, to) || writes.filter(({ at }) => from < at && at < to).some(isFromBeforeLoss);
+  /** A write follows its read at once. But the process may be paused in between, and a command may be under way for a while. */
+  earliestReadFor({ life, at }: Write): number {
+    const lately = { from: at - this.commandsMs, to: at };
+    const beginOf = (spans: readonly Span[]): number =>
+      Math.min(at, ...spans.filter((span) => meets(span, lately)).map(({ from }) => from));
+
+    const { outages, serverOutages } = this.history;
+    const pausedAt = beginOf([...life.troubles.filter(({ isPause }) => isPause), ...outages, ...serverOutages]);
+    return Math.min(pausedAt, Math.max(beginOf(life.troubles), at - COMMAND_TIMEOUT_MS)) - this.commandsMs;
   }
 
   /** Holders that only read the record do not count. */
@@ -94,14 +104,17 @@ export class Inquiry {
     return [...processes, ...runs].some((each) => meets(each, span));
   }
 
+  hasMajority({ servers }: Write): boolean {
+    return servers.size > this.plan.servers / 2;
+  }
+
   /** Whether a write that has only reached a minority of a quorum could be read in this time. */
-  hasMinorityWrite(span: Span): boolean {
+  hasMinorityWrite(span: Span, except?: Write): boolean {
     const { writes } = this.history;
-    const hasMajority = ({ servers }: Write): boolean => servers.size > this.plan.servers / 2;
 
     return writes.some((write) => {
-      if (hasMajority(write)) return false;
-      const replacement = writes.find((later) => later.version > write.version && hasMajority(later));
+      if (write === except || this.hasMajority(write)) return false;
+      const replacement = writes.find((later) => later.version > write.version && this.hasMajority(later));
       return meets({ from: write.at, to: Math.max(write.at, replacement?.at ?? Infinity) }, span);
     });
   }
@@ -184,14 +197,16 @@ export class Inquiry {
     return isForced || this.losesLocks(from, to);
   }
 
-  /** Whether a replica has given up the tick for an outage, although only a minority of a quorum did not respond. */
+  /** Whether a replica has given up the tick for an outage, although only a minority of a quorum or a rival did not respond. */
   hasSplitClaim(due: number): boolean {
     const { reports, serverOutages, calls } = this.history;
-    const hasRivals = calls.filter((call) => call.due === due).length > 1;
+    const rivals = calls.filter((call) => call.due === due);
+    const silences = [...serverOutages, ...rivals.flatMap(({ life }) => life.troubles)];
 
     const failures = reports.filter((report) => report.due === due && report.reason === 'backend');
     const spans = failures.map(({ at }) => ({ from: due - this.spread, to: at }));
-    return hasRivals && serverOutages.some((outage) => spans.some((span) => meets(outage, span)));
+    const isSilent = silences.some((silence) => spans.some((span) => meets(silence, span)));
+    return this.plan.servers > 1 && rivals.length > 1 && isSilent;
   }
 }
 

@@ -25,13 +25,13 @@ export type Limit =
   | 'reportOfForgottenDate'
   /** A report is lost if its process ends before Redis has confirmed the entry in the record. */
   | 'reportLostWithProcess'
-  /** If Redis loses its data, the reports of the ticks and runs at that time may be doubled, lost or wrong. That includes all ticks during such a run. */
+  /** If Redis loses its data, the reports of the ticks and runs at that time may be doubled, lost or wrong. */
   | 'reportAfterDataLoss'
   /** On a quorum, a report may be doubled, lost or wrong if a write of the record reaches only a minority of the servers. */
   | 'reportOnQuorum'
   /** If a process dies under @Timeout(), that is only reported when the job runs again. */
   | 'reportOfTimeout'
-  /** On a quorum, replicas that claim a tick together may split the servers while one of them does not respond. */
+  /** On a quorum, replicas that claim a tick together may split the servers while a server or one of those replicas does not respond. */
   | 'splitClaim'
   /** A run whose end Redis has not recorded counts as interrupted. */
   | 'unrecordedEnd'

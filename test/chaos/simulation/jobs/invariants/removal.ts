@@ -1,8 +1,8 @@
-// "removeJob() stops the job on this replica, and deletes its record."
-import { meets, type Life, type Span } from '../history.js';
+// "removeJob() stops the job on this replica, and deletes its record" unless it gets `keepRecord`.
+import { meets, type Life, type Removal } from '../history.js';
 import { describeRun, REACTION_MS, type Inquiry } from './inquiry.js';
 
-export function checkRemoval(inquiry: Inquiry, life: Life, removal: Span): void {
+export function checkRemoval(inquiry: Inquiry, life: Life, removal: Removal): void {
   const { history } = inquiry;
   const runs = history.runs.filter((run) => run.life === life);
 
@@ -11,6 +11,8 @@ export function checkRemoval(inquiry: Inquiry, life: Life, removal: Span): void 
     const beginsMeanwhile = removal.from < inquiry.lockedAt(run) && run.from < removal.to;
     if (run.due !== undefined && beginsMeanwhile) inquiry.report('removed', 'a removed job runs', describeRun(run));
   }
+
+  if (removal.keepsRecord) return;
 
   // Once all work of the replica has ended, its last word is the deletion.
   const end = Math.min(removal.to, life.to, history.calm.to);

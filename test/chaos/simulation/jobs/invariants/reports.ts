@@ -1,7 +1,7 @@
 // Each tick and each run is reported once, and as what it was.
-import type { Report, Run, Write } from '../history.js';
+import { meets, type Report, type Run, type Write } from '../history.js';
 import { isSameRun } from '../job-servers.js';
-import { describeRun, isCutOffByShutdown, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
+import { describeRun, isCutOffByShutdown, isOld, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
 
 /** "A tick that does not run is reported once, and a tick that runs is not." For calendars. */
 export function checkReportsOfTick(inquiry: Inquiry, due: number): void {
@@ -22,6 +22,13 @@ export function checkReportsOfTick(inquiry: Inquiry, due: number): void {
     };
     if (hasRun) inquiry.report('no false report', `a tick that runs is missed: ${miss.reason}`, what, excuses);
     else inquiry.report('counted once', `a miss is reported twice: ${miss.reason}`, what, excuses);
+  }
+
+  for (const miss of misses.filter((each) => each.reason === 'backend' && isOnlyPaused(inquiry, each))) {
+    inquiry.report('no false report', 'a pause is taken for an outage', `${what}, at ${miss.at.toFixed(0)}`, {
+      splitClaim: inquiry.hasSplitClaim(due),
+      besideOldVersion: isOld(miss),
+    });
   }
 
   if (!hasRun && misses.length === 0 && !isCoveredByEarlierReport(inquiry, due)) reportSilence(inquiry, due);
@@ -79,18 +86,9 @@ export function outcomeOf(run: Run): 'succeeded' | 'failed' | 'interrupted' {
 /** The limits of each report that depends on the record. */
 function limitsOfRecord(inquiry: Inquiry, due: number): Excuses {
   const span = inquiry.timeOf(due);
-  const { writes, starts } = inquiry.history;
-
-  // On a server that has lost or missed the later entries, the end of a run brings back the record of its start.
-  const passedAt = writes.find(({ mark = -Infinity }) => mark >= due)?.at ?? Infinity;
-  const lastBefore = writes.findLast(({ at, mark }) => at < passedAt && mark !== undefined)?.at ?? passedAt;
-  const isEarlier = ({ mark, run }: Write): boolean => (mark === undefined ? run !== undefined : mark < due);
-  const rewinding = writes.findLast((write) => write.at > passedAt && isEarlier(write));
-  const rewoundAt = rewinding?.at ?? -Infinity;
-  const since = Math.min(lastBefore, starts.find(({ run }) => isSameRun(run, rewinding?.run))?.at ?? Infinity);
   return {
-    reportAfterDataLoss: inquiry.losesData(span.from, span.to) || inquiry.losesData(since, rewoundAt),
-    reportOnQuorum: inquiry.hasMinorityWrite({ from: span.from, to: Math.max(span.to, rewoundAt) }),
+    reportAfterDataLoss: inquiry.forgets(span.from, span.to),
+    reportOnQuorum: inquiry.hasMinorityWrite(span),
     besideOldVersion: inquiry.hasOldReplica(span),
     wrongClock: inquiry.isPassedEarly(due),
   };
@@ -120,6 +118,15 @@ function hasCause(inquiry: Inquiry, { reason, life, due, at }: Report): boolean 
   if (reason === 'clock') return inquiry.hasWrongClock(life, at);
 
   return !inquiry.works(life, { from: Math.max(life.from, due - life.skew), to: at });
+}
+
+/** "A stall of the process extends backendWait." Whether the replica was paused once, and Redis worked for it. */
+function isOnlyPaused({ history }: Inquiry, { life, due, at }: Report): boolean {
+  const span = { from: due - life.skew - REACTION_MS, to: at };
+  const [pause, ...others] = [...life.troubles, ...history.outages, ...history.serverOutages].filter((each) =>
+    meets(each, span),
+  );
+  return others.length === 0 && pause !== undefined && 'isPause' in pause && pause.isPause === true;
 }
 
 function isOfOvertakenDate({ plan, history }: Inquiry, { reason, due, at }: Report): boolean {

@@ -1,0 +1,24 @@
+// "The mark only moves forward."
+import type { Write } from '../history.js';
+import { hasTimer } from '../plan.js';
+import { isOld, type Inquiry } from './inquiry.js';
+
+export function checkMark(inquiry: Inquiry, write: Write): void {
+  const { history, plan } = inquiry;
+  const readAt = inquiry.earliestReadFor(write);
+  // A single server refuses a write whose read is out of date. A server of a quorum that is behind may accept it.
+  const knownUntil = plan.servers === 1 ? write.at : readAt;
+  const known = history.writes.findLast((each) => each.at < knownUntil && inquiry.hasMajority(each));
+  if (known === undefined || (write.mark ?? -Infinity) >= (known.mark ?? -Infinity)) return;
+
+  // The ticks of a timer are by the clocks of different replicas. So a mark only counts as earlier if it comes back.
+  if (hasTimer(plan) && !history.writes.some(({ at, mark }) => at < known.at && mark === write.mark)) return;
+
+  const span = { from: known.at, to: write.at };
+  const what = `from ${known.mark} to ${write.mark}, by ${write.life.name} at ${write.at.toFixed(0)}`;
+  inquiry.report('ledger', 'the mark moves back', what, {
+    twiceAfterDataLoss: inquiry.losesData(Math.min(known.at, readAt), write.at),
+    reportOnQuorum: inquiry.hasMinorityWrite(span, write),
+    faultsOfOldVersion: isOld(write) || inquiry.hasOldWrite(span),
+  });
+}
