@@ -6,7 +6,7 @@ export async function leaveJobRecord(
   name: string,
   { next, ...run }: Partial<JobRun> & { readonly next: number },
 ): Promise<void> {
-  const due = Date.now() - 3_600_000;
+  const { due = Date.now() - 3_600_000 } = run;
   const usual = { due, startedAt: due, endedAt: due + 1_500, attempt: 1, owner: 'worker-1:7:abc#1' };
 
   await locks.internals.jobs.records.tryReplace(name, {

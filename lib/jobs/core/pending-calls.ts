@@ -7,6 +7,7 @@ const CLOSING = Symbol('the app is shutting down');
 
 interface PendingCall {
   readonly due: number | undefined;
+  readonly signal: AbortSignalLike | undefined;
   readonly stop: CancellationToken;
 }
 
@@ -33,13 +34,12 @@ export class PendingCalls {
     work: (stop: CancellationToken) => Promise<T>,
   ): Promise<T> {
     const calls = this.#byJob.get(name) ?? new Set();
-    const call = { due, stop: new CancellationToken() };
+    const call = { due, signal, stop: new CancellationToken() };
 
     if (this.#isClosing) call.stop.cancel(CLOSING);
     for (const other of calls) {
-      if (isEarlier(other, call)) other.stop.cancel(OVERTAKEN);
-      // The call of a job that was removed must not stop the job that was added in its place.
-      if (isEarlier(call, other) && !other.stop.aborted) call.stop.cancel(OVERTAKEN);
+      if (overtakes(call, other)) other.stop.cancel(OVERTAKEN);
+      if (overtakes(other, call)) call.stop.cancel(OVERTAKEN);
     }
 
     this.#byJob.set(name, calls.add(call));
@@ -63,6 +63,8 @@ export function isOvertaken(stop: CancellationToken): boolean {
   return stop.reason === OVERTAKEN;
 }
 
-function isEarlier(one: PendingCall, other: PendingCall): boolean {
-  return one.due !== undefined && other.due !== undefined && one.due < other.due;
+/** A call whose caller has given up overtakes nothing. Its job may have been removed, and added again since. */
+function overtakes({ due, signal }: PendingCall, other: PendingCall): boolean {
+  const isLater = due !== undefined && other.due !== undefined && due > other.due;
+  return isLater && signal?.aborted !== true;
 }

@@ -50,8 +50,7 @@ export function checkReportOfRun(inquiry: Inquiry, run: Run): void {
   const end = inquiry.endOf(start);
   const span = { from: start.at, to: Math.max(end?.at ?? Infinity, run.lost?.at ?? run.to) + inquiry.commandsMs };
   const what = `${describeRun(run)} is ${truth}, and reported as ${outcomes.join(' and ') || 'nothing'}`;
-  const lastEntryAt =
-    history.writes.findLast((write) => write.life === life && isSameRun(start.run, write.run))?.at ?? 0;
+  const lastEntryAt = history.writes.findLast((write) => isSameRun(start.run, write.run))?.at ?? 0;
   const limits: Excuses = {
     reportAfterDataLoss: inquiry.losesData(span.from, Math.max(span.to, lastEntryAt)),
     reportOnQuorum: inquiry.hasMinorityWrite(span),
