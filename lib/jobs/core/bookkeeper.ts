@@ -132,8 +132,8 @@ export class Bookkeeper {
   async #writeEnd(job: Job, end: RunEnd, lock: Lock, started: JobRecord | undefined): Promise<void> {
     let written: JobRecord | undefined;
     while (written === undefined) {
-      const { record } = await this.read(job);
-      written = await this.tryWrite(job, endRun(restoreStart(record, started), end), lock);
+      const record = restoreStart(await this.read(job), started);
+      written = await this.tryWrite(job, endRun(record, end), lock);
     }
 
     this.init.reporter.recordWritten(job);

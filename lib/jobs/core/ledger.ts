@@ -224,18 +224,19 @@ export function endRun(record: JobRecord, end: RunEnd): Entry {
 }
 
 /**
- * Puts the start of a run back if Redis has lost it, so that its end can be entered. A later run or a later mark stays.
+ * Puts the start of a run back if Redis has lost it, so that its end can be entered. A later run stays. The mark only
+ * comes back if no later tick has come, because that one may have been entered or reported already.
  *
  * @param started - the record that the run has written at its start.
  */
-export function restoreStart(record: JobRecord, started: JobRecord | undefined): JobRecord {
+export function restoreStart({ record, redisNow }: View, started: JobRecord | undefined): JobRecord {
   if (started?.run === undefined || record.version >= started.version) return record;
 
-  const { run, runFormat, tick: startedMark = -Infinity } = started;
+  const { run, runFormat, tick: startedMark = -Infinity, next = Infinity } = started;
   if ((record.run?.startedAt ?? -Infinity) >= run.startedAt) return record;
 
-  const hasLaterMark = (record.tick ?? -Infinity) > startedMark;
-  return hasLaterMark ? { ...record, run, runFormat } : { ...started, version: record.version };
+  const hasLaterTick = (record.tick ?? -Infinity) > startedMark || next <= redisNow;
+  return hasLaterTick ? { ...record, run, runFormat } : { ...started, version: record.version };
 }
 
 /** The end of a run that has lost its lock, and whose owner has not said why. */

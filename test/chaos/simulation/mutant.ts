@@ -9,7 +9,7 @@ import { simulate } from './simulate.js';
 export const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const PARTS = ['lib', 'test/chaos/simulation', 'test/support', 'jest.config.js', 'package.json'];
 /** What jest also needs, to start its servers. */
-const FOR_SPECS = ['test/chaos/harness', 'tools/servers', 'test/unit', 'sample'];
+const FOR_SPECS = ['test/chaos/harness', 'tools/servers', 'test/unit', 'test/app/jobs', 'sample'];
 
 const DEFAULT_SEEDS = 900;
 

@@ -109,7 +109,11 @@ describe('a start that Redis has lost', () => {
     ['keeps a later mark', { version: 1, tick: hours(1) }, { version: 1, tick: hours(1), run: RUN, runFormat: 4 }],
     ['keeps a later run', later, later],
   ])('%s', (_, stored, restored) => {
-    expect(restoreStart(stored, RUNNING)).toEqual(restored);
+    expect(restoreStart(viewOf(stored), RUNNING)).toEqual(restored);
+  });
+
+  it('comes back without its mark once the next tick is due', () => {
+    expect(restoreStart(viewOf({ version: 0 }, hours(1)), RUNNING)).toEqual({ version: 0, run: RUN, runFormat: 4 });
   });
 });
 

@@ -86,14 +86,14 @@ export const JOB_MUTATIONS = mutations([], {
     file: `${CORE}/ledger.ts`,
     find: "isLastRun && record.run.state === 'running' &&",
     replace: 'isLastRun &&',
-    firstSeed: 57,
+    firstSeed: 83,
   },
   'jobs: a write without a reply is forgotten': {
     invariant: 'reported',
     file: `${CORE}/bookkeeper.ts`,
     find: 'if (wasAccepted) reporter.reportAll(job, doubt.reports);',
     replace: '',
-    firstSeed: 30,
+    firstSeed: 57,
   },
   'jobs: the ticks that the mark passes are not reported': {
     invariant: 'reported',
@@ -107,7 +107,7 @@ export const JOB_MUTATIONS = mutations([], {
     file: `${CORE}/run.ts`,
     find: "calls.isClosing ? 'shut down' : 'failed'",
     replace: "'failed'",
-    firstSeed: 37,
+    firstSeed: 176,
   },
   'jobs: a shutdown counts as a crash': {
     invariant: 'made up for',
@@ -151,7 +151,7 @@ export const JOB_MUTATIONS = mutations([], {
     replace: 'now - latestOwed < 0',
     weather: 'jobs that catch up',
     worlds: 3_000,
-    firstSeed: 253,
+    firstSeed: 325,
   },
   'jobs: a withheld tick is dropped': {
     invariant: 'made up for',
@@ -198,7 +198,7 @@ export const JOB_MUTATIONS = mutations([], {
     file: `${CORE}/stored-records.ts`,
     find: 'isStillOpen ? { ...again, run: crashOf(run).run } : again',
     replace: '{ ...again, run: crashOf(run).run }',
-    firstSeed: 140,
+    firstSeed: 218,
   },
   'jobs: a missed tick is no trouble': {
     invariant: 'operator',
@@ -211,19 +211,21 @@ export const JOB_MUTATIONS = mutations([], {
     file: `${CORE}/ledger.ts`,
     find: 'run.startedAt >= mark ?',
     replace: 'run.startedAt >= mark + 1e9 ?',
-    weather: ADDED,
+    worlds: 3_000,
   },
   'jobs: the end of a run writes the record of its start': {
     invariant: 'ledger',
     file: `${CORE}/bookkeeper.ts`,
-    find: 'endRun(restoreStart(record, started), end)',
-    replace: 'endRun({ ...restoreStart(record, started), ...started, version: record.version }, end)',
+    find: 'job, endRun(record, end), lock);\n    }',
+    replace: 'job, endRun({ ...record, ...started, version: record.version }, end), lock);\n    }',
   },
   'jobs: a stall of the process is an outage': {
     invariant: 'no false report',
     file: `${CORE}/call.ts`,
     find: 'if (!isExcused) throw error;',
     replace: 'if (!isExcused || until > 0) throw error;',
+    worlds: 3_000,
+    firstSeed: 710,
   },
   'jobs: the lead of a clock has the wrong sign': {
     file: `${CORE}/bookkeeper.ts`,

@@ -141,7 +141,7 @@ export class Inquiry {
 
     const lastEnd = Math.max(...runs.filter((run) => run.due === due).map(({ to }) => to));
     const lastCall = Math.max(...this.history.calls.filter((call) => call.due === due).map(({ at }) => at));
-    return { from: due - this.spread, to: Math.max(passedAt, lastEnd, lastCall) + this.commandsMs };
+    return { from: due - this.spread, to: Math.max(passedAt, lastEnd, lastCall, due + this.spread) + this.commandsMs };
   }
 
   runsOf(due: number): Run[] {

@@ -60,6 +60,7 @@ export function checkReportOfRun(inquiry: Inquiry, run: Run): void {
   if (!outcomes.includes(truth)) {
     inquiry.report('reported', `the end of a run is not: ${truth}`, what, {
       ...limits,
+      ...(isLostBeforeReply(inquiry, end) && { reportAfterDataLoss: true }),
       reportLostWithProcess: truth === 'interrupted' && hasEndedBeforeReply(inquiry, end),
       reportOfTimeout: plan.scheduler === 'timeout' && life.endedAt < Infinity && end === undefined,
     });
@@ -121,11 +122,13 @@ function hasCause(inquiry: Inquiry, { reason, life, due, at }: Report): boolean 
 
 /** "A stall of the process extends backendWait." Whether the replica was paused once, and Redis worked for it. */
 function isOnlyPaused({ history }: Inquiry, { life, due, at }: Report): boolean {
-  const span = { from: due - life.skew - REACTION_MS, to: at };
-  const [pause, ...others] = [...life.troubles, ...history.outages, ...history.serverOutages].filter((each) =>
-    meets(each, span),
-  );
-  return others.length === 0 && pause !== undefined && 'isPause' in pause && pause.isPause === true;
+  const pause = life.troubles.find((each) => each.isPause && meets(each, { from: due - life.skew, to: at }));
+  if (pause === undefined) return false;
+
+  // A connection that breaks during the pause is only made anew after it.
+  const span = { from: Math.min(pause.from, due - life.skew) - REACTION_MS, to: at };
+  const troubles = [...life.troubles, ...history.outages, ...history.serverOutages];
+  return troubles.every((each) => each === pause || !meets(each, span));
 }
 
 function isOfOvertakenDate({ plan, history }: Inquiry, { reason, due, at }: Report): boolean {
@@ -158,6 +161,15 @@ function hasEndedBeforeReply(inquiry: Inquiry, entry: Write | undefined): boolea
     if (hadTime(from, REACTION_MS)) return false;
   }
   return !hadTime(at, 2 * inquiry.plan.latency);
+}
+
+/** Whether Redis has lost the entry, and its receipt, while the writer was still kept from the reply. */
+function isLostBeforeReply(inquiry: Inquiry, entry: Write | undefined): boolean {
+  if (entry === undefined) return false;
+
+  const moment = { from: entry.at, to: entry.at + inquiry.commandsMs };
+  const troubles = [...entry.life.troubles, ...inquiry.history.outages].filter((trouble) => meets(trouble, moment));
+  return troubles.some(({ to }) => inquiry.losesData(entry.at, to + REACTION_MS));
 }
 
 /** Whether the writer has died, was paused, or has lost Redis or its lock between its write and the reply. */
