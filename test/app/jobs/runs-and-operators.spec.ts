@@ -2,7 +2,6 @@ import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { Controller, Get } from '@nestjs/common';
 import { Cron, Interval, ScheduleModule, Timeout } from '@nestjs/schedule';
 import { CronJob } from 'cron';
-import { CronJob as CronJob3 } from 'cron3';
 import { CurrentRun, LockClosedError, LockLostError, OnOneReplica, type RunningJob } from 'nestjs-redis-lock';
 import { LockTestControl, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { deferred } from '../../support/deferred.js';
@@ -378,12 +377,9 @@ describe('a job of addJob()', () => {
     await expect(locks.runNow('report')).rejects.toThrow('no such job');
   });
 
-  describe.each([
-    ['4', () => new CronJob(THREE, () => {})],
-    ['3', () => new CronJob3(THREE, () => {})],
-  ])('for a date that has passed, with version %s of cron,', (_, newCronJob) => {
+  describe('for a date that has passed', () => {
     const remind = ({ locks }: Replica): void =>
-      locks.addJob('reminder', newCronJob(), { catchUp: '6h' }, () => undefined);
+      locks.addJob('reminder', new CronJob(THREE, () => {}), { catchUp: '6h' }, () => undefined);
 
     it.each([
       ['runs once within catchUp', 2, true, 'succeeded'],
