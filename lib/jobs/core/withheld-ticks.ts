@@ -25,12 +25,13 @@ export function watchWithheldTicks(clock: Clock, tick: Tick | undefined, onTick:
   // The callback of a timer may have the async context of another job. The code after an `await` keeps its own.
   const stop = new CancellationToken();
   const lookAfterEachTick = async (): Promise<void> => {
-    while (!stop.aborted) {
+    for (;;) {
       const delay = schedule.nextAfter(clock.epoch() - FIRING_MS) + FIRING_MS - clock.epoch();
       if (delay === Infinity) return;
 
       await sleep(delay, { clock, stop, keepAlive: 'background' });
-      if (!stop.aborted) passOn();
+      if (stop.aborted) return;
+      passOn();
     }
   };
 
