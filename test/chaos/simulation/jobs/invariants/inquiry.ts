@@ -137,7 +137,9 @@ export class Inquiry {
   /** From when the fastest clock reaches the tick, until the record has moved on and no call can run it any more. */
   timeOf(due: number): Span {
     const { writes, runs } = this.history;
-    const passedAt = writes.find(({ mark = -Infinity }) => mark > due)?.at ?? Infinity;
+    // After a loss of data, an older record may come back. Its mark then passes the tick a second time.
+    const laterWrites = writes.slice(writes.findLastIndex(({ mark = Infinity }) => mark <= due) + 1);
+    const passedAt = laterWrites.find(({ mark = -Infinity }) => mark > due)?.at ?? Infinity;
 
     const lastEnd = Math.max(...runs.filter((run) => run.due === due).map(({ to }) => to));
     const lastCall = Math.max(...this.history.calls.filter((call) => call.due === due).map(({ at }) => at));

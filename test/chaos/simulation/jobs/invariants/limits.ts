@@ -25,7 +25,7 @@ export type Limit =
   | 'reportOfForgottenDate'
   /** A report is lost if its process ends before Redis has confirmed the entry in the record. */
   | 'reportLostWithProcess'
-  /** If Redis loses its data, the reports of the ticks and runs at that time may be doubled, lost or wrong. */
+  /** If Redis loses its data, the reports of the ticks and runs at that time may be doubled, lost or wrong. A delayed write can then bring an older record back, and the ticks since that record count as missed. */
   | 'reportAfterDataLoss'
   /** On a quorum, a report may be doubled, lost or wrong if a write of the record reaches only a minority of the servers. */
   | 'reportOnQuorum'
