@@ -4,7 +4,7 @@ import { LockClosedError } from '../../errors/lock-closed.error.js';
 import type { JobRun } from '../../interfaces/job.interface.js';
 import { DATES, ELSEWHERE, isTimer, toleranceOf, type Job, type Schedule, type Skip, type Tick } from './job.js';
 import { mayRunAgain, missTick, positionOf, type Entry, type View } from './ledger.js';
-import { idOf, type JobRecord } from './record-format.js';
+import { idOf } from './record-format.js';
 
 /** How long the owner of a run that has lost its lock has to enter why, before the run counts as crashed. */
 const LAST_WORD_MS = 500;
@@ -195,13 +195,16 @@ export function isAheadOfRedis(job: Job, { redisNow }: View, tick: Tick): boolea
   return !isTimer(tick) && tick.due > redisNow + toleranceOf(job);
 }
 
-/** Whether the clock of this replica is far ahead of Redis, and the record shows no replica that agrees with it. */
-function isAloneAheadOfRedis(job: Job, { record, lead }: View): boolean {
-  return lead > toleranceOf(job) && !wasWriterAheadOfRedis(job, record);
+/** Whether the clock of this replica is far ahead of Redis, and nothing in the record says that Redis is wrong. */
+function isAloneAheadOfRedis(job: Job, view: View): boolean {
+  return view.lead > toleranceOf(job) && !showsRedisBehind(job, view);
 }
 
-function wasWriterAheadOfRedis(job: Job, { tick: mark = -Infinity, calledAt = mark }: JobRecord): boolean {
-  return mark > calledAt + toleranceOf(job);
+function showsRedisBehind(job: Job, { record, redisNow }: View): boolean {
+  const { tick: mark = -Infinity, calledAt = mark } = record;
+  const wasWriterAhead = mark > calledAt + toleranceOf(job);
+  const wasRedisSetBack = calledAt > redisNow + toleranceOf(job);
+  return wasWriterAhead || wasRedisSetBack;
 }
 
 /** Redis is taken to be wrong, unless the job is kept up to date by replicas that agree with Redis. */
@@ -215,8 +218,7 @@ function isClockOfReplicaWrong(job: Job, view: View, tick: Tick): boolean {
   const { tick: mark } = view.record;
   if (mark === undefined) return false;
 
-  const { calledAt = mark, next = mark } = view.record;
+  const { next = mark } = view.record;
   const isUpToDate = view.redisNow <= next + tolerance;
-  const wasRedisSetBack = calledAt > view.redisNow + tolerance;
-  return !wasWriterAheadOfRedis(job, view.record) && isUpToDate && !wasRedisSetBack;
+  return isUpToDate && !showsRedisBehind(job, view);
 }

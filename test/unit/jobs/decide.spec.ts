@@ -119,6 +119,7 @@ describe('a tick whose time is over by a clock that is far ahead of Redis', () =
       ],
       ['is missed if Redis agrees that it is late', {}, OWED, later, 'miss: late', HOUR],
       ['is missed if the last run was ahead too', {}, byWrongClock, later, 'miss: late', 2 * HOUR],
+      ['is missed if Redis is behind the last run', {}, OWED, later, 'miss: late', 4 * HOUR],
     ]),
   )('%s', (_, row) => check(...row));
 });

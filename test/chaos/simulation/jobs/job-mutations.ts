@@ -165,7 +165,7 @@ export const JOB_MUTATIONS = mutations([], {
   'jobs: a clock of Redis that was set back counts as right': {
     invariant: 'keeps running',
     file: `${CORE}/decide.ts`,
-    find: ' && !wasRedisSetBack',
+    find: ' || wasRedisSetBack',
     replace: '',
     weather: 'jobs with wrong clocks',
     worlds: 3_000,
