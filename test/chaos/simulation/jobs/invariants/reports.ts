@@ -104,6 +104,7 @@ function reportSilence(inquiry: Inquiry, due: number): void {
 
   inquiry.report('reported', 'a tick neither runs nor is reported', `tick ${due}`, {
     ...limitsOfRecord(inquiry, due),
+    ...(entries.some((entry) => isLostBeforeReply(inquiry, entry)) && { reportAfterDataLoss: true }),
     startWithoutRun: isInterrupted && starts.some((start) => isStruckAt(inquiry, start)),
     reportLostWithProcess: entries.some((entry) => hasEndedBeforeReply(inquiry, entry)),
     unknownTicks: !isKnownToRecord(inquiry, due, passing?.at ?? Infinity) || isBetweenDates(inquiry, due, passing),
