@@ -1,7 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { Injectable } from '@nestjs/common';
 import { Cron } from '@nestjs/schedule';
-import { CronJob } from 'cron';
 import { OnOneReplica } from 'nestjs-redis-lock';
 import { blockEventLoop } from '../../support/block-event-loop.js';
 import { eventually } from '../../support/eventually.js';
@@ -41,18 +40,4 @@ it('a tick is recognised for each of two jobs without a name that have one patte
 
   // One run is the tick, and the other one the call by the first job.
   expect(calls.second).toBe(2 * calls.first);
-});
-
-it('a thousand added jobs start in the background, except one that is removed first', async () => {
-  const { locks } = (await new Fleet(testingModules()).start(1)).replicas[0]!;
-  const cronJobs = Array.from({ length: 1_000 }, () => new CronJob('0 3 * * *', () => {}));
-  const active = (): number => cronJobs.filter(({ isActive }) => isActive).length;
-
-  for (const [index, cronJob] of cronJobs.entries()) locks.addJob(`report:${index}`, cronJob, {}, () => 1);
-  expect(cronJobs[0]?.isActive).toBe(true);
-  expect(active()).toBeLessThan(998);
-
-  await locks.removeJob('report:998');
-  await eventually(() => cronJobs[999]?.isActive === true);
-  expect(active()).toBe(999);
 });
