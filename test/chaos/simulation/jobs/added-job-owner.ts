@@ -27,10 +27,7 @@ export class AddedJobOwner {
     const waitForCompletion = stage.plan.waitsForCompletion;
     const cronJob = new SimulatedCronJob({ clock, period: life.period, waitForCompletion, onTick });
 
-    jobs.addJob(JOB, cronJob, stage.plan.options, (lock, run) => {
-      const due = run.trigger === 'hand' ? undefined : run.due.getTime() - FIRST_TICK;
-      return method.run(replica, lock, due, run);
-    });
+    jobs.addJob(JOB, cronJob, stage.plan.options, (lock, run) => method.run(replica, lock, run));
     this.#hasJob = true;
   }
 

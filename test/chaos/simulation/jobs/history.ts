@@ -2,7 +2,6 @@
 // on. `from`, `to` and `at` are true times.
 import type { JobRun } from '../../../../lib/interfaces/job.interface.js';
 import type { JobEvent } from '../../../../lib/jobs/core/reporter.js';
-import type { Release } from './plan.js';
 
 export interface Span {
   readonly from: number;
@@ -12,8 +11,9 @@ export interface Span {
 export const meets = (one: Span, other: Span): boolean => one.from <= other.to && other.from <= one.to;
 
 /** One process of a replica. `to` is when it died, or began to shut down. */
-export interface Life extends Span, Pick<Release, 'period' | 'version'> {
+export interface Life extends Span {
   readonly name: string;
+  readonly period: number;
   readonly skew: number;
   endedAt: number;
   /** Whether it has finished a shutdown, instead of dying. */
@@ -43,8 +43,8 @@ export interface Run extends Span {
   /** The write that has entered its start, if Redis had accepted one when the method began. */
   readonly start: Start | undefined;
   readonly hadLock: boolean;
-  /** What its `RunningJob` says. Version 0.3.0 has none. */
-  readonly told: Pick<JobRun, 'due' | 'attempt'> | undefined;
+  /** What its `RunningJob` says. */
+  readonly told: Pick<JobRun, 'due' | 'attempt'>;
   /** The runs that believed that they held the lock of the job when this one began. */
   readonly beside: readonly Run[];
   /** When it lost its lock or its process, and why. */

@@ -16,10 +16,10 @@ export class JobMethod {
     private readonly kill: (replica: Replica, ms: number) => void,
   ) {}
 
-  async run(replica: Replica, lock: Lock, due: number | undefined, running: RunningJob | undefined): Promise<void> {
+  async run(replica: Replica, lock: Lock, running: RunningJob): Promise<void> {
     const { stage } = this;
     const work = this.#nextWork();
-    const run = this.#begin(replica, lock, due, running);
+    const run = this.#begin(replica, lock, running);
     if (work !== QUICK) stage.staysBusyFor(work.ms);
 
     const stopped = new Promise<void>((resolve) => {
@@ -63,7 +63,7 @@ export class JobMethod {
     return work.ends === 'hangs' ? { ...work, ms: stormLeft } : work;
   }
 
-  #begin(replica: Replica, lock: Lock, calledFor: number | undefined, running: RunningJob | undefined): Run {
+  #begin(replica: Replica, lock: Lock, running: RunningJob): Run {
     const { plan, history, now, log } = this.stage;
     const { life } = replica;
 
@@ -73,9 +73,8 @@ export class JobMethod {
     );
     const start = hasMajority ? history.starts.findLast(({ run }) => run.owner === owner) : undefined;
 
-    // Version 0.3.0 does not tell the method if it runs another tick than that of the call.
-    const told = running && { due: running.due.getTime() - FIRST_TICK, attempt: running.attempt };
-    const due = calledFor === undefined ? undefined : (told?.due ?? start?.run.due ?? calledFor);
+    const told = { due: running.due.getTime() - FIRST_TICK, attempt: running.attempt };
+    const due = running.trigger === 'hand' ? undefined : told.due;
 
     const holders = [...this.#running].filter(([, other]) => other.replica.process.isAtRest && other.lock.isHeld);
     const beside = holders.map(([other]) => other);

@@ -180,12 +180,10 @@ export const JOB_MUTATIONS = mutations([], {
     firstSeed: 157,
   },
   'jobs: the mark of version 0.3.0 is not read': {
-    invariant: 'once',
     file: `${CORE}/record-format.ts`,
     find: 'const tick = timeOf(fields.tick);',
     replace: "const tick = 'calledAt' in fields ? timeOf(fields.tick) : undefined;",
-    weather: 'jobs beside version 0.3.0',
-    worlds: 3_000,
+    spec: 'unit/jobs/ledger.spec.ts',
   },
   'jobs: lastRun() believes a dead run': {
     invariant: 'lastRun',

@@ -1,8 +1,8 @@
 import type { Job, KnownSchedule, Tick } from '../../../../lib/jobs/core/job.js';
+import type { JobBody } from '../../../../lib/jobs/core/run.js';
 import type { TickSource } from '../../../../lib/jobs/schedules/tick-source.js';
 import { IntervalTicks, TimeoutTicks } from '../../../../lib/jobs/schedules/timer-ticks.js';
 import type { JobMethod } from './job-method.js';
-import type { Body } from './job-versions.js';
 import { FIRST_TICK, JOB } from './plan.js';
 import type { Replica } from './replica.js';
 import type { Stage } from './stage.js';
@@ -97,26 +97,26 @@ export class JobScheduler {
   }
 
   async #catchUp(schedule: KnownSchedule): Promise<void> {
-    const tick = await this.replica.version.findOwedTick(this.#job, schedule);
+    const tick = await this.replica.jobs.findOwedTick(this.#job, () => schedule);
     if (tick !== undefined) await this.#run(tick);
   }
 
   #run(tick: Tick | undefined): Promise<void> {
-    return this.#call(tick?.due, (body) => this.replica.version.run(this.#job, tick, body));
+    return this.#call(tick?.due, (body) => this.replica.jobs.runner.run(this.#job, tick, body));
   }
 
   #runOnce(due: number): Promise<void> {
-    return this.#call(due, (body) => this.replica.version.runOnce(this.stage.plan.options, due, body));
+    const options = { ...this.stage.plan.options, due: new Date(due) };
+    return this.#call(due, (body) => this.replica.jobs.runOnce(JOB, options, body));
   }
 
-  async #call(time: number | undefined, call: (body: Body) => Promise<unknown>): Promise<void> {
+  async #call(time: number | undefined, call: (body: JobBody<void>) => Promise<unknown>): Promise<void> {
     const { stage, replica } = this;
     const due = time === undefined ? undefined : time - FIRST_TICK;
 
     stage.log?.(replica.life.name, `CALL ${due ?? 'by hand'}`);
     if (due !== undefined) stage.history.calls.push({ life: replica.life, due, at: stage.now });
 
-    const body: Body = (lock, run) => this.method.run(replica, lock, due, run);
-    await call(body).catch((error: unknown) => replica.onError(error));
+    await call((lock, run) => this.method.run(replica, lock, run)).catch((error: unknown) => replica.onError(error));
   }
 }

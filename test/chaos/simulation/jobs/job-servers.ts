@@ -72,8 +72,7 @@ export class JobServers {
     if (script === FORCE_RELEASE && hold?.to === this.stage.now) hold.forcedAt = hold.to;
     if (script === REMOVE_RECORD) this.#noteDeletion(life);
 
-    // The script of version 0.3.0 has the same name, and replies the same if it has written.
-    const hasWritten = script.name === WRITE_RECORD.name && WRITE_RECORD.decode(reply, false) === 'written';
+    const hasWritten = script === WRITE_RECORD && WRITE_RECORD.decode(reply, false) === 'written';
     if (hasWritten) this.#noteWrite(index, life, args);
     return reply;
   }

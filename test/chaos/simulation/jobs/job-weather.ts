@@ -27,7 +27,7 @@ const WEATHERS = {
   'jobs whose schedule changes': withNewSchedule,
   'jobs in many deploys': withDeploys,
   'jobs with wrong clocks': withWrongClock,
-  'jobs beside version 0.3.0': withOldVersion,
+  'jobs in one rolling deploy': withOneDeploy,
   'jobs that are added and removed': withAddedJob,
 } satisfies Record<string, (plan: Plan, dice: Dice) => Plan>;
 
@@ -62,7 +62,7 @@ function ordinaryPlan(seed: number, dice: Dice): Plan {
   // A world lasts until the slowest clock has caught up, so the clocks differ by a few periods at most.
   const range = Math.min(3 * period, dice.pick(0, 0, 40, 800, toleranceOf(options) / 10, 0.8 * toleranceOf(options)));
   const calm: Plan = {
-    ...{ seed, scheduler, isAdded: false, period, options, releases: [], servers: 1, works: [], faults: [], traps: [] },
+    ...{ seed, scheduler, isAdded: false, period, options, servers: 1, works: [], faults: [], traps: [] },
     waitsForCompletion: (scheduler === 'cron' || scheduler === 'recipe') && dice.chance(0.15),
     catchUpDelay: dice.pick(0, 2_000, 2_000, 2_000, 8_000, Infinity),
     skews: dice.times(dice.pick(1, 2, 2, 3, 3), () => dice.below(range) - range / 2),
@@ -171,7 +171,7 @@ function withNewSchedule(plan: Plan, dice: Dice): Plan {
   const options = scheduler === 'interval' ? withoutMinHold : plan.options;
 
   const skews = plan.skews.map((skew) => skew % (4 * period));
-  return withReleases({ ...plan, scheduler, options, skews }, dice, [{ from, period, version: 'present' }]);
+  return withRelease({ ...plan, scheduler, options, skews }, dice, { from, period });
 }
 
 /** A run outlasts the grace period, and one deploy follows the other. */
@@ -207,16 +207,10 @@ function withWrongClock(plan: Plan, dice: Dice): Plan {
   return { ...plan, options, skews, faults: [...plan.faults, setBack] };
 }
 
-/** An upgrade, or a rollback that is followed by one. */
-function withOldVersion(ordinary: Plan, dice: Dice): Plan {
+/** Unlike in `withDeploys()`, the job has any scheduler and any options. */
+function withOneDeploy(ordinary: Plan, dice: Dice): Plan {
   const plan = dice.chance(0.3) ? withCatchUp(ordinary, dice) : ordinary;
-  const { period } = plan;
-  const half = stormEndOf(plan) / 2;
-
-  return withReleases(plan, dice, [
-    { from: dice.pick(-Infinity, dice.below(half)), period, version: '0.3.0' },
-    { from: half + dice.below(half), period, version: 'present' },
-  ]);
+  return withRelease(plan, dice, { from: dice.below(stormEndOf(plan)), period: plan.period });
 }
 
 /** An operator runs ticks by hand. In most of these worlds, the app also removes the job for a while. */
@@ -229,11 +223,9 @@ function withAddedJob(ordinary: Plan, dice: Dice): Plan {
   return withFaults(removed, dice, dice.pick(0, 1, 3), ['adds the job anew']);
 }
 
-function withReleases(plan: Plan, dice: Dice, releases: readonly Release[]): Plan {
-  const deploys = releases.flatMap(({ from }) =>
-    from === -Infinity ? [] : rollingDeploy(plan, dice, from, dice.pick(300, 3_000, plan.period)),
-  );
-  return { ...plan, releases, faults: [...plan.faults, ...deploys] };
+function withRelease(plan: Plan, dice: Dice, release: Release): Plan {
+  const deploy = rollingDeploy(plan, dice, release.from, dice.pick(300, 3_000, plan.period));
+  return { ...plan, release, faults: [...plan.faults, ...deploy] };
 }
 
 function rollingDeploy({ skews }: Plan, dice: Dice, from: number, step = 2_000): Fault[] {

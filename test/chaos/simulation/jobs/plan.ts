@@ -50,11 +50,10 @@ export interface Trap extends Pick<Fault, 'kind' | 'ms'> {
   readonly write: number;
 }
 
-/** The code of the replicas that start from this time on. */
+/** The period of the replicas that start from this time on. */
 export interface Release {
   readonly from: number;
   readonly period: number;
-  readonly version: 'present' | '0.3.0';
 }
 
 /** Everything that happens in a world, as plain data, so that parts of it can be left out. */
@@ -65,8 +64,7 @@ export interface Plan {
   readonly isAdded: boolean;
   /** The period of the first replicas. */
   readonly period: number;
-  /** In the order of their times. Before the first one, replicas have `period` and the present version. */
-  readonly releases: readonly Release[];
+  readonly release?: Release | undefined;
   readonly waitsForCompletion: boolean;
   readonly options: {
     readonly catchUp?: number;
@@ -102,6 +100,6 @@ export const stormEndOf = ({ period }: Plan): number => STORM_TICKS * period;
 /** How far a clock is from the true time at most. */
 export const spreadOf = ({ skews }: Plan): number => Math.max(...skews.map(Math.abs));
 
-export function releaseAt({ releases, period }: Plan, time: number): Release {
-  return releases.findLast(({ from }) => from <= time) ?? { from: -Infinity, period, version: 'present' };
+export function periodAt({ release, period }: Plan, time: number): number {
+  return release !== undefined && release.from <= time ? release.period : period;
 }

@@ -16,8 +16,7 @@ import { SPACE } from '../simulated-redis.js';
 import { CALM } from '../weather.js';
 import type { Life } from './history.js';
 import type { JobServers } from './job-servers.js';
-import { oldVersion, presentVersion, type JobVersion } from './job-versions.js';
-import { FIRST_TICK, releaseAt, SHUTDOWN_GRACE_MS } from './plan.js';
+import { FIRST_TICK, periodAt, SHUTDOWN_GRACE_MS } from './plan.js';
 import type { Stage } from './stage.js';
 
 /** Performance: outages last for minutes here, and each attempt to connect is an event. */
@@ -40,8 +39,6 @@ export class Replica {
   readonly links: readonly SimulatedLink[];
   readonly engine: LockEngine;
   readonly jobs: AppJobs;
-  /** The jobs of the release that this process belongs to. */
-  readonly version: JobVersion;
   #cutOffUntil = -Infinity;
 
   constructor(
@@ -50,8 +47,8 @@ export class Replica {
     { name, skew }: Pick<Life, 'name' | 'skew'>,
   ) {
     const { time, plan, history, now } = stage;
-    const { period, version } = releaseAt(plan, now);
-    this.life = { name, skew, period, version, from: now, to: Infinity, endedAt: Infinity, troubles: [], removals: [] };
+    const period = periodAt(plan, now);
+    this.life = { name, skew, period, from: now, to: Infinity, endedAt: Infinity, troubles: [], removals: [] };
 
     // Each process has its own random numbers, so that a simpler plan changes little else.
     const random = randomFrom(plan.seed + 7_919 * history.lives.length);
@@ -73,8 +70,6 @@ export class Replica {
     const runner = new JobRunner({ engine, store: store.records, clock, log, publish });
     const defaults = { lock: DEFAULT_OPTIONS, hasOwnTtl: false };
     this.jobs = new AppJobs({ runner, clock, log, defaults, catchUpDelay: plan.catchUpDelay });
-    this.version =
-      version === 'present' ? presentVersion(this.jobs) : oldVersion(this.jobs, { engine, link, clock, publish });
   }
 
   onError(error: unknown): void {
@@ -101,15 +96,15 @@ export class Replica {
 
   /** In the order of `ServiceShutdown`. The process can end when this resolves. */
   async shutDown(): Promise<void> {
-    const { engine, version, stage } = this;
+    const { engine, jobs, stage } = this;
     this.life.to = stage.now;
 
-    version.startDraining();
+    jobs.startDraining();
     engine.shutdown.startDraining();
     await engine.shutdown.drainCurrentHolders();
     await engine.shutdown.drainAllHolders();
     await engine.shutdown.close();
-    await version.close();
+    await jobs.runner.close();
 
     // The real store waits for the replies to its last commands.
     await this.process.sleep(4 * stage.plan.latency);

@@ -8,7 +8,7 @@ export async function shrink(plan: Plan, fails: (plan: Plan) => Promise<boolean>
   return plan;
 }
 
-export function describePlan({ works, faults, traps, releases, options, ...settings }: Plan): string[] {
+export function describePlan({ works, faults, traps, release, options, ...settings }: Plan): string[] {
   const describeWork = ({ ends, ms, obeysSignal }: Plan['works'][number]): string =>
     `${ends} after ${ms} ms${obeysSignal ? '' : ', and ignores its signal'}`;
 
@@ -16,7 +16,7 @@ export function describePlan({ works, faults, traps, releases, options, ...setti
     Object.entries({ ...settings, ...options })
       .map(([name, value]) => `${name} ${String(value)}`)
       .join(', '),
-    ...releases.map(({ from, version, period }) => `from ${from}: version ${version}, period ${period}`),
+    ...(release === undefined ? [] : [`from ${release.from}: period ${release.period}`]),
     ...works.flatMap((work, index) => (work === QUICK ? [] : [`run ${index} ${describeWork(work)}`])),
     ...faults.map(({ at, slot, kind, ms }) => `at ${at}: r${slot} ${kind}, ${ms} ms`),
     ...traps.map(({ write, kind, ms }) => `at write ${write}: ${kind}, ${ms} ms`),
@@ -36,7 +36,7 @@ function* simplerThan(plan: Plan): Generator<Plan> {
   if (last > 0) yield { ...plan, skews: skews.slice(0, last), faults: faults.filter(({ slot }) => slot < last) };
   if (skews.some((skew) => skew !== 0)) yield { ...plan, skews: skews.map(() => 0) };
 
-  if (plan.releases.length > 0) yield { ...plan, releases: [] };
+  if (plan.release !== undefined) yield { ...plan, release: undefined };
   if (plan.waitsForCompletion) yield { ...plan, waitsForCompletion: false };
   if (plan.scheduler === 'recipe' || plan.scheduler === 'date') yield { ...plan, scheduler: 'cron' };
   yield* withFewerOptions(plan);

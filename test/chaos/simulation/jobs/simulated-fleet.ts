@@ -45,7 +45,7 @@ export class SimulatedFleet {
 
     this.#slots[slot] = member;
     stage.history.lives.push(replica.life);
-    stage.log?.(name, `STARTS with version ${replica.life.version}, period ${replica.life.period}`);
+    stage.log?.(name, `STARTS with period ${replica.life.period}`);
 
     replica.process.post('user', () => {
       const Scheduler = stage.plan.isAdded ? AddedJobOwner : JobScheduler;

@@ -79,7 +79,6 @@ function limitsOfChance(inquiry: Inquiry, due: number, chance: Chance): Excuses 
     wrongClock: inquiry.isPassedEarly(due),
     redisFallsBehind: isRedisBehind(inquiry, due),
     changedSchedule: isOfOneSchedule(inquiry, due),
-    faultsOfOldVersion: inquiry.hasOldWrite({ from: due - spread, to: chance.to }),
   };
 }
 
@@ -111,7 +110,7 @@ function findChance(inquiry: Inquiry, due: number, span: Span, lives: readonly L
 
 function isReadyFor(inquiry: Inquiry, due: number, life: Life, time: Span): boolean {
   const { plan, tolerance } = inquiry;
-  const hasTick = due % life.period === 0 && life.version === 'present' && Math.abs(life.skew) <= tolerance;
+  const hasTick = due % life.period === 0 && Math.abs(life.skew) <= tolerance;
   if (!hasTick || life.to < time.to || time.from + life.skew < due) return false;
 
   // "Catching up begins 2 s after the start of the app."

@@ -92,18 +92,6 @@ export class Inquiry {
     return !this.history.holds.some((hold) => hold.to - hold.from > 2 * this.commandsMs && meets(hold, span));
   }
 
-  hasOldWrite({ from, to }: Span): boolean {
-    return this.history.writes.some((write) => isOld(write) && from <= write.at && write.at <= to);
-  }
-
-  /** A replica of version 0.3.0 counts until it has ended, and its last run is closed. */
-  hasOldReplica(span: Span): boolean {
-    const { lives, starts } = this.history;
-    const processes = lives.filter((life) => isOld({ life })).map(({ from, endedAt }) => ({ from, to: endedAt }));
-    const runs = starts.filter(isOld).map((start) => ({ from: start.at, to: this.#replacedAt(start) }));
-    return [...processes, ...runs].some((each) => meets(each, span));
-  }
-
   hasMajority({ servers }: Write): boolean {
     return servers.size > this.plan.servers / 2;
   }
@@ -163,12 +151,6 @@ export class Inquiry {
     return this.history.writes.find((write) => isSameRun(run, write.run) && write.run?.state !== 'running');
   }
 
-  /** When the record stopped showing the run as running. */
-  #replacedAt({ at, run }: Start): number {
-    const isOpenIn = (write: Write): boolean => isSameRun(run, write.run) && write.run?.state === 'running';
-    return this.history.writes.find((write) => write.at > at && !isOpenIn(write))?.at ?? Infinity;
-  }
-
   /** When an operator removed the lock of this run. */
   forcedAt({ start }: Run): number | undefined {
     return (
@@ -215,8 +197,6 @@ export class Inquiry {
 export function isCutOffByShutdown({ lost, end, hasEndedInShutdown = false }: Run): boolean {
   return lost === undefined ? end === 'failed' && hasEndedInShutdown : lost.reason === 'shutdown';
 }
-
-export const isOld = ({ life }: { readonly life: Life }): boolean => life.version === '0.3.0';
 
 export const describeRun = ({ due, life, from }: Run): string =>
   `the run of ${due ?? 'a call by hand'} on ${life.name} at ${from.toFixed(0)}`;

@@ -14,7 +14,6 @@ export function checkLastRun(inquiry: Inquiry, look: Look): void {
   const report = (kind: string, excuses: Excuses = {}): void =>
     inquiry.report('lastRun', kind, `at ${look.from.toFixed(0)}, the run of ${said?.due}`, {
       reportAfterDataLoss: inquiry.losesData(since, look.to),
-      faultsOfOldVersion: inquiry.hasOldWrite({ from: since, to: look.to }),
       ...excuses,
     });
   if (latest !== undefined && (start?.at ?? -Infinity) < latest.at) report('an older run');

@@ -58,8 +58,4 @@ export type Limit =
   /** If the clock of Redis falls behind by more than minHold, the job misses its ticks for up to two periods plus twice minHold. */
   | 'redisFallsBehind'
   /** While a schedule changes, a tick that only the old or only the new schedule has may be dropped without a report. */
-  | 'changedSchedule'
-  /** While replicas of version 0.3.0 or older run beside newer ones, reports may be doubled, lost or wrong, and a shutdown or a forced release may count as a crash. That lasts until their last run is closed in the record. */
-  | 'besideOldVersion'
-  /** A replica of version 0.3.0 keeps the faults of that version: it may run a tick late, out of order, without its lock or without an entry in the record, and it may overwrite newer entries. */
-  | 'faultsOfOldVersion';
+  | 'changedSchedule';

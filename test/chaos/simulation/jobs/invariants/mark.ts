@@ -1,7 +1,7 @@
 // "The mark only moves forward."
 import type { Write } from '../history.js';
 import { hasTimer } from '../plan.js';
-import { isOld, type Inquiry } from './inquiry.js';
+import type { Inquiry } from './inquiry.js';
 
 export function checkMark(inquiry: Inquiry, write: Write): void {
   const { history, plan } = inquiry;
@@ -19,6 +19,5 @@ export function checkMark(inquiry: Inquiry, write: Write): void {
   inquiry.report('ledger', 'the mark moves back', what, {
     twiceAfterDataLoss: inquiry.losesData(Math.min(known.at, readAt), write.at),
     reportOnQuorum: inquiry.hasMinorityWrite(span, write),
-    faultsOfOldVersion: isOld(write) || inquiry.hasOldWrite(span),
   });
 }

@@ -1,6 +1,6 @@
 // "A tick begins once. Only 'repeat' lets it begin again after the job was called."
 import type { Run } from '../history.js';
-import { describeRun, isCutOffByShutdown, isOld, type Excuses, type Inquiry } from './inquiry.js';
+import { describeRun, isCutOffByShutdown, type Excuses, type Inquiry } from './inquiry.js';
 
 export function checkOnce(inquiry: Inquiry, again: Run): void {
   if (again.due === undefined) return;
@@ -15,7 +15,6 @@ export function checkOnce(inquiry: Inquiry, again: Run): void {
       twiceAfterDataLoss: inquiry.forgets(Math.min(inquiry.lockedAt(first), inquiry.lockedAt(again)), again.from),
       twiceAfterEarlyRun:
         earlier.some(({ life }) => life.skew > inquiry.tolerance) && inquiry.isPassedEarly(first.due ?? 0),
-      faultsOfOldVersion: hasOldFault(inquiry, last, again),
       unnoticedLoss: inquiry.isRobbed(again, again.from),
       closedByFormerHolder: inquiry.repeats && inquiry.isClosedByFormerHolder(last),
       ...excuses,
@@ -34,7 +33,6 @@ export function checkOnce(inquiry: Inquiry, again: Run): void {
   if (forcedAt !== undefined && forcedAt <= (last.lost?.at ?? last.to)) {
     report('a repetition after a forced release', {
       twiceAfterUnenteredRelease: !couldEnterRelease(inquiry, last, forcedAt),
-      besideOldVersion: inquiry.hasOldReplica({ from: last.from, to: again.from }),
     });
   }
 }
@@ -44,14 +42,4 @@ function couldEnterRelease({ history, commandsMs }: Inquiry, { start }: Run, for
   const from = history.forcedReleases.find(({ to }) => to >= forcedAt)?.from ?? -Infinity;
   const hasOutage = history.outages.some((outage) => outage.from <= forcedAt && outage.to >= from);
   return start !== undefined && start.at + commandsMs < from && !hasOutage;
-}
-
-/** Version 0.3.0 runs a tick although it has no entry, a later tick has one, or its lock is lost. */
-function hasOldFault({ history }: Inquiry, last: Run, again: Run): boolean {
-  const isUnrecorded = [last, again].some((run) => isOld(run) && run.start === undefined);
-
-  const since = last.start?.at ?? last.from;
-  const writes = history.writes.filter(({ at }) => at > since && at < (again.start?.at ?? again.from));
-  const isOutOfOrder = isOld(again) && writes.some(({ mark = -Infinity }) => mark > (again.due ?? 0));
-  return isUnrecorded || isOutOfOrder || (isOld(again) && !again.hadLock);
 }

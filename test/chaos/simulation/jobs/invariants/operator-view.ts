@@ -70,6 +70,5 @@ function limitsOf(inquiry: Inquiry, span: Span): Excuses {
   return {
     reportAfterDataLoss: inquiry.forgets(span.from, span.to),
     reportOnQuorum: inquiry.hasMinorityWrite(span),
-    besideOldVersion: inquiry.hasOldReplica(span),
   };
 }

@@ -1,7 +1,7 @@
 // Each tick and each run is reported once, and as what it was.
 import { meets, type Report, type Run, type Write } from '../history.js';
 import { isSameRun } from '../job-servers.js';
-import { describeRun, isCutOffByShutdown, isOld, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
+import { describeRun, isCutOffByShutdown, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
 
 /** "A tick that does not run is reported once, and a tick that runs is not." For calendars. */
 export function checkReportsOfTick(inquiry: Inquiry, due: number): void {
@@ -27,7 +27,6 @@ export function checkReportsOfTick(inquiry: Inquiry, due: number): void {
   for (const miss of misses.filter((each) => each.reason === 'backend' && isOnlyPaused(inquiry, each))) {
     inquiry.report('no false report', 'a pause is taken for an outage', `${what}, at ${miss.at.toFixed(0)}`, {
       splitClaim: inquiry.hasSplitClaim(due),
-      besideOldVersion: isOld(miss),
     });
   }
 
@@ -54,7 +53,6 @@ export function checkReportOfRun(inquiry: Inquiry, run: Run): void {
   const limits: Excuses = {
     reportAfterDataLoss: inquiry.losesData(span.from, Math.max(span.to, lastEntryAt)),
     reportOnQuorum: inquiry.hasMinorityWrite(span),
-    besideOldVersion: inquiry.hasOldReplica(span),
   };
 
   if (!outcomes.includes(truth)) {
@@ -89,7 +87,6 @@ function limitsOfRecord(inquiry: Inquiry, due: number): Excuses {
   return {
     reportAfterDataLoss: inquiry.forgets(span.from, span.to),
     reportOnQuorum: inquiry.hasMinorityWrite(span),
-    besideOldVersion: inquiry.hasOldReplica(span),
     wrongClock: inquiry.isPassedEarly(due),
   };
 }

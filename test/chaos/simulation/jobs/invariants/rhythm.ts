@@ -1,7 +1,7 @@
 // A job runs as often as its schedule says: not less often while all is well, and a timer not more often.
 import { meets, type Life, type Run, type Span } from '../history.js';
 import { isRedisBehind } from './catching-up.js';
-import { describeRun, isOld, type Inquiry } from './inquiry.js';
+import { describeRun, type Inquiry } from './inquiry.js';
 import { isOfOneSchedule } from './reports.js';
 
 /** After the storm, each tick of a calendar runs. */
@@ -34,7 +34,6 @@ export function checkTimerGaps(inquiry: Inquiry): void {
     inquiry.report('once', 'two ticks of a timer within minHold', `${describeRun(before)}, and ${describeRun(run)}`, {
       twiceAfterDataLoss: inquiry.forgets(earliest, run.from),
       wrongClock: earliest <= history.setBackAt && history.setBackAt <= run.from,
-      faultsOfOldVersion: isOld(before) || isOld(run),
     });
   }
 }
@@ -61,7 +60,6 @@ export function checkIntervalRuns(inquiry: Inquiry): void {
     inquiry.report('no false report', `a tick of an interval that runs is missed: ${reason}`, `tick ${due}`, {
       reportWithoutRecord: reason === 'backend',
       reportAfterDataLoss: inquiry.losesData(span.from, span.to),
-      besideOldVersion: inquiry.hasOldReplica(span),
     });
   }
 }

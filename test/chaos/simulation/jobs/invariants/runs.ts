@@ -1,16 +1,14 @@
 // When a run may begin.
 import type { Run } from '../history.js';
 import { isSameRun } from '../job-servers.js';
-import { describeRun, isOld, type Inquiry } from './inquiry.js';
+import { describeRun, type Inquiry } from './inquiry.js';
 
 /** "Runs do not overlap. A job only begins while it holds its lock, and after Redis has recorded its start." */
 export function checkNoOverlap(inquiry: Inquiry, run: Run): void {
   const what = describeRun(run);
-  const faultsOfOldVersion = isOld(run);
 
-  if (!run.hadLock) inquiry.report('no overlap', 'a run begins without its lock', what, { faultsOfOldVersion });
-  if (run.start === undefined)
-    inquiry.report('no overlap', 'a run begins without its entry', what, { faultsOfOldVersion });
+  if (!run.hadLock) inquiry.report('no overlap', 'a run begins without its lock', what);
+  if (run.start === undefined) inquiry.report('no overlap', 'a run begins without its entry', what);
 
   for (const other of run.hadLock ? run.beside : []) {
     inquiry.report('no overlap', 'two holders', `${what}, and ${describeRun(other)}`, {
@@ -22,7 +20,7 @@ export function checkNoOverlap(inquiry: Inquiry, run: Run): void {
 /** "A run knows its tick and its attempt", which are those in the record. */
 export function checkKnowsItself(inquiry: Inquiry, run: Run): void {
   const { told, start } = run;
-  if (told === undefined || start === undefined) return;
+  if (start === undefined) return;
 
   // A start whose reply was lost is entered again, and may be another attempt by then.
   const entered = inquiry.history.writes.findLast((write) => write.at <= run.from && isSameRun(start.run, write.run));
@@ -37,10 +35,9 @@ export function checkOwed(inquiry: Inquiry, run: Run): void {
   if (due === undefined) return;
 
   const what = describeRun(run);
-  const faultsOfOldVersion = isOld(run);
   const lateness = Math.floor(from + life.skew) - due;
   if (lateness > Math.max(catchUp, tolerance)) {
-    inquiry.report('only when owed', 'a run begins too late', `${what}, by ${lateness} ms`, { faultsOfOldVersion });
+    inquiry.report('only when owed', 'a run begins too late', `${what}, by ${lateness} ms`);
   }
 
   // Only a replica that starts can learn of a tick before its own clock has reached it, and only to repeat it.
@@ -49,7 +46,7 @@ export function checkOwed(inquiry: Inquiry, run: Run): void {
 
   // "Catching up begins 2 s after the start of the app."
   const isFromBeforeStart = plan.scheduler === 'cron' && due < Math.floor(life.from + life.skew);
-  if (isFromBeforeStart && !isOld(run) && from < life.from + plan.catchUpDelay - 1) {
+  if (isFromBeforeStart && from < life.from + plan.catchUpDelay - 1) {
     inquiry.report('only when owed', 'a replica catches up within catchUpDelay', what);
   }
 
@@ -60,7 +57,6 @@ export function checkOwed(inquiry: Inquiry, run: Run): void {
       twiceAfterDataLoss: inquiry.losesData(later.start?.at ?? later.from, from),
       unnoticedLoss: inquiry.isRobbed(run, from),
       wrongClock: inquiry.isPassedEarly(due),
-      faultsOfOldVersion: isOld(run) || (isOld(later) && later.start === undefined),
     });
   }
 }
