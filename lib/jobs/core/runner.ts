@@ -28,7 +28,7 @@
  *
  * ## The way of a tick
  *
- * 1. ../decorator/decorated-job.ts gets the scheduler's call, and asks ../schedules which tick it is for.
+ * 1. lib/on-one-replica/decorated-job.ts gets the scheduler's call, and finds out which tick it is for.
  * 2. `run()` below makes a call, and call.ts claims the tick (tick-key.ts). The claimant takes the lock.
  * 3. call.ts reads the record, and decide.ts says what to do: wait for the lock, begin, report a miss, or leave. This
  *    step is repeated until the call is settled. ledger.ts makes the entries, and bookkeeper.ts writes them.

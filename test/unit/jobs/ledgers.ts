@@ -3,7 +3,7 @@ import type { JobRun } from '../../../lib/interfaces/job.interface.js';
 import type { Job, KnownSchedule, Schedule, Tick } from '../../../lib/jobs/core/job.js';
 import type { View } from '../../../lib/jobs/core/ledger.js';
 import { idOf, type Ending, type JobRecord } from '../../../lib/jobs/core/record-format.js';
-import { IntervalTicks } from '../../../lib/jobs/schedules/timer-ticks.js';
+import { IntervalTicks } from '../../../lib/on-one-replica/ticks/timer-ticks.js';
 import { DEFAULT_OPTIONS } from '../../../lib/options/lock-options.js';
 
 export const MINUTE = 60_000;

@@ -1,7 +1,7 @@
 import type { Job, KnownSchedule, Tick } from '../../../../lib/jobs/core/job.js';
 import type { JobBody } from '../../../../lib/jobs/core/run.js';
-import type { TickSource } from '../../../../lib/jobs/schedules/tick-source.js';
-import { IntervalTicks, TimeoutTicks } from '../../../../lib/jobs/schedules/timer-ticks.js';
+import type { TickSource } from '../../../../lib/on-one-replica/ticks/tick-source.js';
+import { IntervalTicks, TimeoutTicks } from '../../../../lib/on-one-replica/ticks/timer-ticks.js';
 import type { JobMethod } from './job-method.js';
 import { FIRST_TICK, JOB } from './plan.js';
 import type { Replica } from './replica.js';

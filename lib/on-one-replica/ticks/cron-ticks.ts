@@ -1,9 +1,9 @@
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import type { CronJobLike } from '../../interfaces/job-options.interface.js';
 import type { CronOptions } from '../../nest/schedule-metadata.js';
-import type { Tick } from '../core/job.js';
-import { CronFirings } from './cron-firings.js';
-import { activeScheduleOf, isCronJob, type CronSchedule } from './cron-schedule.js';
+import type { Tick } from '../../jobs/core/job.js';
+import { CronFirings } from '../../jobs/schedules/cron-firings.js';
+import { activeScheduleOf, isCronJob, type CronSchedule } from '../../jobs/schedules/cron-schedule.js';
 import type { Caller, SchedulerRegistry, TickSource } from './tick-source.js';
 
 /** A decorator that passes a tick on does so within this time. It may wait for a lock first. */

@@ -1,6 +1,6 @@
 import { describe, expect, it, jest } from '@jest/globals';
-import { IntervalTicks, TimeoutTicks } from '../../../lib/jobs/schedules/timer-ticks.js';
-import { cleanUp } from '../../support/clean-up.js';
+import { IntervalTicks, TimeoutTicks } from '../../../../lib/on-one-replica/ticks/timer-ticks.js';
+import { cleanUp } from '../../../support/clean-up.js';
 
 describe('the ticks of timers', () => {
   it.each([

@@ -1,6 +1,6 @@
-import { findMarker, runWithMarker, type Scope, type ScopeMarker } from '../../engine/scope/async-scope.js';
-import type { JobOutcome, Skip, Tick } from '../core/job.js';
-import type { HandCall } from '../job-options.js';
+import { findMarker, runWithMarker, type Scope, type ScopeMarker } from '../engine/scope/async-scope.js';
+import type { JobOutcome, Skip, Tick } from '../jobs/core/job.js';
+import type { HandCall } from '../jobs/job-options.js';
 
 /** What the module calls a method for: a missed tick, or `runNow()`. */
 export type Occasion =

@@ -1,18 +1,18 @@
-import { printValue } from '../../errors/print-value.js';
-import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
-import { lockLog } from '../../redis-lock.logger.js';
-import { RedisLockService } from '../../redis-lock.service.js';
-import { lockedMethodsOfClass, type LockedMethod } from '../../with-lock/locked-method.js';
-import type { AppLifecycle } from '../../nest/app-lifecycle.js';
-import { providersWithMethods, singletonsOf } from '../../nest/discovery.js';
-import { scheduleOf, type MethodSchedule } from '../../nest/schedule-metadata.js';
-import { decoratedMethods } from '../../with-lock/startup/decorated-methods.js';
-import type { JobOutcome } from '../core/job.js';
+import { printValue } from '../errors/print-value.js';
+import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
+import { lockLog } from '../redis-lock.logger.js';
+import { RedisLockService } from '../redis-lock.service.js';
+import { lockedMethodsOfClass, type LockedMethod } from '../with-lock/locked-method.js';
+import type { AppLifecycle } from '../nest/app-lifecycle.js';
+import { providersWithMethods, singletonsOf } from '../nest/discovery.js';
+import { scheduleOf, type MethodSchedule } from '../nest/schedule-metadata.js';
+import { decoratedMethods } from '../with-lock/startup/decorated-methods.js';
+import type { JobOutcome } from '../jobs/core/job.js';
 import { DecoratedJob, noSchedule } from './decorated-job.js';
 import { ModuleCall, type Occasion } from './module-call.js';
-import { CronTicks } from '../schedules/cron-ticks.js';
-import type { SchedulerRegistry, TickSource } from '../schedules/tick-source.js';
-import { IntervalTicks, TimeoutTicks } from '../schedules/timer-ticks.js';
+import { CronTicks } from './ticks/cron-ticks.js';
+import type { SchedulerRegistry, TickSource } from './ticks/tick-source.js';
+import { IntervalTicks, TimeoutTicks } from './ticks/timer-ticks.js';
 
 /** A method under `@OnOneReplica()` on an instance that the scheduler calls. */
 interface ScheduledJob {
