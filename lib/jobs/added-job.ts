@@ -2,10 +2,9 @@ import { WaitGroup } from '../engine/util/wait-group.js';
 import { newAbortController } from '../engine/util/cancellation-token.js';
 import type { AddableCronJob } from '../interfaces/job-options.interface.js';
 import type { JobLog } from './core/job-log.interface.js';
-import type { Job, JobOutcome, KnownSchedule, Tick } from './core/job.js';
+import type { Job, JobOutcome, KnownSchedule, ManualCall, Tick } from './core/job.js';
 import type { JobBody } from './core/run.js';
 import type { JobRunner } from './core/runner.js';
-import { byHand, type HandCall } from './job-options.js';
 import { CronFirings } from './schedules/cron-firings.js';
 import { activeScheduleOf, CronSchedule, onlyTickOf } from './schedules/cron-schedule.js';
 
@@ -56,9 +55,9 @@ export class AddedJob {
   }
 
   /** A call that waits when the job is removed still runs: its caller has asked for that run. */
-  runByHand(call: HandCall): Promise<JobOutcome<unknown>> {
+  runManually(call: ManualCall): Promise<JobOutcome<unknown>> {
     const { runner, job, body } = this.init;
-    return this.work.track(runner.runByHand(byHand(job, call), call.due, body));
+    return this.work.track(runner.runManually(job, call, body));
   }
 
   #catchUp(activeSchedule: () => KnownSchedule | undefined): void {

@@ -14,7 +14,7 @@ import type { RunOnceResult } from '../interfaces/job.interface.js';
 import { LockClosedError } from '../errors/lock-closed.error.js';
 import { AddedJob } from './added-job.js';
 import type { JobLog } from './core/job-log.interface.js';
-import { DATES, type Job, type JobOutcome, type KnownSchedule, type Tick } from './core/job.js';
+import { DATES, type Job, type JobOutcome, type KnownSchedule, type ManualCall, type Tick } from './core/job.js';
 import type { JobBody } from './core/run.js';
 import type { JobRunner } from './core/runner.js';
 import type { StoredRecords } from './core/stored-records.js';
@@ -25,7 +25,7 @@ import {
   checkRunOnceOptions,
   resolveJob,
 } from './job-options.js';
-import type { CheckedJobOptions, HandCall, JobDefaults } from './job-options.js';
+import type { CheckedJobOptions, JobDefaults } from './job-options.js';
 import { CronFirings } from './schedules/cron-firings.js';
 
 /** The most jobs that an error names. */
@@ -42,7 +42,7 @@ export interface AppJobsInit {
 
 /** A job that `runNow()` can find by its name. */
 export interface KnownJob {
-  runByHand(call: HandCall): Promise<JobOutcome<unknown>>;
+  runManually(call: ManualCall): Promise<JobOutcome<unknown>>;
 }
 
 /**
@@ -82,7 +82,7 @@ export class AppJobs {
     const job = this.#known.get(name);
     if (job === undefined) throw this.#unknownJobError(name);
 
-    return resultOf(await job.runByHand(call));
+    return resultOf(await job.runManually(call));
   }
 
   addJob(name: string, cronJob: AddableCronJob, given: AddJobOptions, body: JobBody<unknown>): void {

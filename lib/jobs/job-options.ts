@@ -16,7 +16,7 @@ import type { WithLockOptions } from '../interfaces/with-lock-options.interface.
 import { CALL_OPTION_RULES, mergeOptions } from '../options/lock-options.js';
 import * as rules from '../options/option-rules.js';
 import { DEFAULT_TTL_MS, MAX_LABEL_LENGTH } from '../redis-lock.constants.js';
-import { PREVIOUS_RUN_WAIT_MS, type Job } from './core/job.js';
+import { PREVIOUS_RUN_WAIT_MS, type Job, type ManualCall } from './core/job.js';
 import { RECORD_RETENTION_MS } from './core/stored-records.js';
 import { isCronJob, onlyTickOf } from './schedules/cron-schedule.js';
 
@@ -49,12 +49,6 @@ const RUN_ONCE_RULES = {
 } satisfies rules.OptionRules;
 
 const RUN_NOW_RULES = { due: () => undefined, wait: CALL_OPTION_RULES.wait } satisfies rules.OptionRules;
-
-/** The checked options of `runNow()`, in milliseconds. */
-export interface HandCall {
-  readonly due: number | undefined;
-  readonly wait: number | undefined;
-}
 
 export type CheckedJobOptions = JobOptions &
   LockOptions &
@@ -112,16 +106,11 @@ export function checkRemoveJobOptions(given: RemoveJobOptions): RemoveJobOptions
 }
 
 /** @throws {RedisLockOptionsError} when an option is unknown or out of range. */
-export function checkRunNowOptions(given: RunNowOptions): HandCall {
+export function checkRunNowOptions(given: RunNowOptions): ManualCall {
   const { due, wait } = rules.readOptions<{ due?: unknown; wait?: number }>(given, RUN_NOW_RULES);
   if (due === undefined || isValidDate(due)) return { due: due?.getTime(), wait };
 
   throw wrongDue(due, "pass the time of the tick as a Date, as in new Date('2030-01-01T22:00:00Z')");
-}
-
-/** The job, with the wait of a call by hand. */
-export function byHand(job: Job, { wait = job.lock.wait }: HandCall): Job {
-  return { ...job, lock: { ...job.lock, wait } };
 }
 
 function isValidDate(value: unknown): value is Date {

@@ -15,15 +15,15 @@ import type { ParameterFiller } from '../with-lock/current-lock.decorator.js';
 import type { Invoke } from '../with-lock/decoration.js';
 import { AppJobs } from '../jobs/app-jobs.js';
 import type { RunFacts } from '../jobs/core/active-runs.js';
-import type { Job, Skip, Tick } from '../jobs/core/job.js';
-import { byHand, type CheckedJobOptions, type HandCall } from '../jobs/job-options.js';
+import type { Job, ManualCall, Skip, Tick } from '../jobs/core/job.js';
+import type { CheckedJobOptions } from '../jobs/job-options.js';
 import type { TickSource } from './ticks/tick-source.js';
 import { runFiller } from './current-run.decorator.js';
 import { ModuleCall } from './module-call.js';
 
 const jobsByMethod = new WeakMap<LockedMethod, DecoratedJob>();
 
-/** One `@OnOneReplica()` on one method. It turns each call of the method into a tick, or into a call by hand. */
+/** One `@OnOneReplica()` on one method. It turns each call of the method into a tick, or into a manual call. */
 export class DecoratedJob {
   /**
    * For each app that has the class, by the options of the scheduler's decorator. There are several if subclasses
@@ -81,10 +81,10 @@ export class DecoratedJob {
     let tick = this.#takeTick(service, own);
     await Promise.resolve();
     tick ??= this.#takeTick(service, own);
-    const hand = tick === undefined ? own?.hand : undefined;
+    const manual = tick === undefined ? own?.manual : undefined;
 
     const { runner } = service.internals.jobs;
-    const facts = this.#factsOf(tick, hand);
+    const facts = this.#factsOf(tick, manual);
     if (service.internals.isPassThrough) return runner.runUnrecorded(facts, undefined, () => callLocked(call));
 
     // 2. Let the runner decide.
@@ -92,7 +92,7 @@ export class DecoratedJob {
     const context = callContext(method.target, args);
     const job = this.jobIn(service, optionsOf(method, context).metadata);
     const body = async (lock: Lock) => ({ lock, result: await this.#callMethod(call, service, lock, tick) });
-    const outcome = await (hand ? runner.runByHand(byHand(job, hand), hand.due, body) : runner.run(job, tick, body));
+    const outcome = await (manual ? runner.runManually(job, manual, body) : runner.run(job, tick, body));
 
     // 3. Return the result, or apply the options for a call that has not run. `runNow()` returns the reason instead.
     if (outcome.ran) {
@@ -100,7 +100,7 @@ export class DecoratedJob {
       if (loss !== undefined) throw loss;
       return outcome.result.result;
     }
-    if (own !== undefined && hand !== undefined) {
+    if (own !== undefined && manual !== undefined) {
       own.skip = outcome;
       return undefined;
     }
@@ -122,8 +122,8 @@ export class DecoratedJob {
   };
 
   /** For a run that the record does not know. */
-  #factsOf(tick?: Tick, hand?: HandCall): RunFacts {
-    const due = tick?.due ?? hand?.due ?? Date.now();
+  #factsOf(tick?: Tick, manual?: ManualCall): RunFacts {
+    const due = tick?.due ?? manual?.due ?? Date.now();
     return { name: this.name, due, attempt: 1, trigger: tick === undefined ? 'hand' : 'schedule' };
   }
 

@@ -1,11 +1,10 @@
 import { findMarker, runWithMarker, type Scope, type ScopeMarker } from '../engine/scope/async-scope.js';
-import type { JobOutcome, Skip, Tick } from '../jobs/core/job.js';
-import type { HandCall } from '../jobs/job-options.js';
+import type { JobOutcome, ManualCall, Skip, Tick } from '../jobs/core/job.js';
 
 /** What the module calls a method for: a missed tick, or `runNow()`. */
 export type Occasion =
-  | { readonly tick: Tick; readonly hand?: undefined }
-  | { readonly hand: HandCall; readonly tick?: undefined };
+  | { readonly tick: Tick; readonly manual?: undefined }
+  | { readonly manual: ManualCall; readonly tick?: undefined };
 
 /**
  * A call of a job's method that the module makes itself. It passes the decorators above `@OnOneReplica()`, which may be
@@ -13,7 +12,7 @@ export type Occasion =
  */
 export class ModuleCall implements ScopeMarker {
   readonly lock = undefined;
-  readonly hand: HandCall | undefined;
+  readonly manual: ManualCall | undefined;
   scope: Scope | undefined;
   isOver = false;
   /** Set by the decorator if the job has not run. */
@@ -23,10 +22,10 @@ export class ModuleCall implements ScopeMarker {
   /** @param name - the name of the job. */
   constructor(
     readonly name: string,
-    { tick, hand }: Occasion,
+    { tick, manual }: Occasion,
   ) {
     this.#tick = tick;
-    this.hand = hand;
+    this.manual = manual;
   }
 
   /** The call of this job that the running code belongs to, if the module has made it. */
@@ -36,7 +35,7 @@ export class ModuleCall implements ScopeMarker {
     );
   }
 
-  /** Only the first call of the method gets the tick. If a decorator above retries it, that is a call by hand. */
+  /** Only the first call of the method gets the tick. If a decorator above retries it, that is a manual call. */
   takeTick(): Tick | undefined {
     const tick = this.#tick;
     this.#tick = undefined;

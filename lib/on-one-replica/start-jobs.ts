@@ -43,7 +43,7 @@ export function startJobs(app: AppLifecycle): void {
   const registries = registriesOf(app);
   for (const scheduled of jobs) {
     const { job, service } = scheduled;
-    service.internals.jobs.register(job.name, { runByHand: (hand) => callMethod(scheduled, { hand }) });
+    service.internals.jobs.register(job.name, { runManually: (manual) => callMethod(scheduled, { manual }) });
 
     const sources = job.sourcesIn(service);
     // Subclasses that inherit a method share its schedule.
@@ -134,7 +134,7 @@ function attach(scheduled: ScheduledJob, source: TickSource): void {
 
   if (!source.tryAttach()) {
     if (!service.internals.isPassThrough) lockLog.jobNotScheduled(method.target, schedule.decorator);
-    // An app may still add a cron job with the name of this one. Without a timer, each call is a call by hand.
+    // An app may still add a cron job with the name of this one. Without a timer, each call is a manual call.
     if (schedule.decorator !== '@Cron()') job.sourcesIn(service).delete(schedule.options);
     return;
   }

@@ -8,7 +8,7 @@ import type { RunningJob } from '../../interfaces/job.interface.js';
 import type { JobContext } from './context.js';
 import { closedSkip, decide, isAheadOfRedis, latestStartOf, waitsForRedisUntil, type CallState } from './decide.js';
 import { ELSEWHERE, PREVIOUS_RUN_WAIT_MS, toleranceOf, type Job, type Skip, type Tick } from './job.js';
-import { positionOf, type View } from './ledger.js';
+import { positionOf, type View } from './record-rules.js';
 import { entryForOldReplica } from './old-replicas.js';
 import { isOvertaken } from './pending-calls.js';
 import { idOf } from './record-format.js';
@@ -19,19 +19,19 @@ import { claimTick, type TickClaim } from './tick-key.js';
 
 export type Decision =
   /** The start is entered, and the run has the lock of the job. */
-  | { readonly is: 'run'; readonly run: Run }
+  | { readonly kind: 'run'; readonly run: Run }
   /** The call comes from within a run, and is part of that run. It shares its lock. */
-  | { readonly is: 'nested'; readonly lock: LockHandle; readonly run: RunningJob }
+  | { readonly kind: 'nested'; readonly lock: LockHandle; readonly run: RunningJob }
   /** The miss is entered, and so it has been reported. */
-  | { readonly is: 'missed'; readonly skip: Skip }
+  | { readonly kind: 'missed'; readonly skip: Skip }
   /** The call has left without an entry. */
-  | { readonly is: 'left'; readonly skip: Skip; readonly tick: Tick | undefined };
+  | { readonly kind: 'left'; readonly skip: Skip; readonly tick: Tick | undefined };
 
 export interface CallInit {
   readonly job: Job;
-  /** `undefined` for a call by hand. */
+  /** `undefined` for a manual call. */
   readonly tick: Tick | undefined;
-  /** What the run belongs to: the tick, or whatever a call by hand has asked for. */
+  /** What the run belongs to: the tick, or whatever a manual call has asked for. */
   readonly due: number;
   /** Whether this replica has just run the tick, and was interrupted. The tick then needs no claim. */
   readonly followsOwnRun: boolean;
@@ -89,8 +89,8 @@ export class Call {
       decision = await this.#reachDecision().catch((error: unknown) => this.#leave(this.#skipFor(error)));
       return decision;
     } finally {
-      if (this.#claim?.holder === 'this replica') void this.#claim.lock[Symbol.asyncDispose]();
-      if (decision?.is !== 'run') await this.#unlock();
+      if (this.#claim?.kind === 'won') void this.#claim.lock[Symbol.asyncDispose]();
+      if (decision?.kind !== 'run') await this.#unlock();
     }
   }
 
@@ -104,8 +104,8 @@ export class Call {
     // 1. Claim the tick. Without `catchUp`, the other replicas rely on the claimant, which saves them some commands.
     if (tick !== undefined && !this.#followsOwnRun) {
       const claim = await this.#retry(() => this.#claimTick(tick));
-      if (claim.holder === 'an old replica') return this.#retry(() => this.#enterForOldReplica(claim.tick));
-      if (claim.holder === 'another replica' && job.catchUp === 0) return this.#leave(ELSEWHERE);
+      if (claim.kind === 'lost to an old replica') return this.#retry(() => this.#enterForOldReplica(claim.tick));
+      if (claim.kind === 'lost' && job.catchUp === 0) return this.#leave(ELSEWHERE);
     }
 
     // 2. A call that will most likely run takes the lock first, and then has to read the record only once.
@@ -119,7 +119,7 @@ export class Call {
 
   /** Resolves with `undefined` if the call is not decided yet. */
   async #takeStep(): Promise<Decision | undefined> {
-    const { books, clock } = this.#context;
+    const { recordKeeper, clock } = this.#context;
     const job = this.#job;
 
     const view = await this.#read();
@@ -127,20 +127,20 @@ export class Call {
     if (holding?.lock.isHeld === false) return this.#unlock();
 
     const step = decide(job, view, this.#stateAt(view));
-    switch (step.do) {
+    switch (step.kind) {
       case 'lock':
         return this.#waitForLock(step.until);
       case 'begin':
         return this.#begin(view, holding as Holding);
       case 'close':
-        await books.closeRun(job, view, step.run, (holding as Holding).lock);
+        await recordKeeper.closeRun(job, view, step.run, (holding as Holding).lock);
         return undefined;
       case 'wait':
         await sleep(step.until - this.#now, { clock, keepAlive: 'process' });
         return undefined;
       case 'miss': {
-        const written = await books.tryWrite(job, step.entry, holding?.lock);
-        return written === undefined ? undefined : { is: 'missed', skip: step.skip };
+        const written = await recordKeeper.tryWrite(job, step.entry, holding?.lock);
+        return written === undefined ? undefined : { kind: 'missed', skip: step.skip };
       }
       case 'leave':
         return this.#leave(step.skip);
@@ -160,7 +160,7 @@ export class Call {
       lockedAt: this.#holding?.since,
       lockTimeout: this.#lockTimeout,
       ownRunId: this.#holding?.run?.id,
-      isRunningHere: record.tick !== undefined && runs.hasTick(this.#job.name, record.tick),
+      isRunningHere: record.mark !== undefined && runs.hasTick(this.#job.name, record.mark),
       isOvertaken: isOvertaken(this.#stop),
       isClosing: calls.isClosing,
     };
@@ -171,12 +171,12 @@ export class Call {
   }
 
   get #isClaimant(): boolean {
-    return this.#claim?.holder === 'this replica';
+    return this.#claim?.kind === 'won';
   }
 
   async #read(): Promise<View> {
-    const view = await this.#context.books.read(this.#job);
-    const { tick: mark, next = Infinity, run } = view.record;
+    const view = await this.#context.recordKeeper.read(this.#job);
+    const { mark, next = Infinity, run } = view.record;
     // A record that was deleted, or made anew since, knows nothing of the tick. The call goes by what it has seen.
     if (mark === undefined && next > this.#due) return view;
 
@@ -192,7 +192,7 @@ export class Call {
   async #claimTick(tick: Tick): Promise<TickClaim> {
     const isTooLate = this.#now > latestStartOf(this.#job, tick);
     const claim: TickClaim = isTooLate
-      ? { holder: 'nobody', tick }
+      ? { kind: 'inconclusive', tick }
       : await claimTick(this.#context.engine, this.#job, tick, () => this.#now);
 
     this.#claim = claim;
@@ -201,12 +201,13 @@ export class Call {
   }
 
   async #enterForOldReplica(tick: Tick): Promise<Decision> {
-    const { books } = this.#context;
+    const { recordKeeper } = this.#context;
     this.#isElsewhere = true;
 
     for (;;) {
-      const entry = entryForOldReplica(this.#job, await books.read(this.#job), tick);
-      if (entry === undefined || (await books.tryWrite(this.#job, entry)) !== undefined) return this.#leave(ELSEWHERE);
+      const entry = entryForOldReplica(this.#job, await recordKeeper.read(this.#job), tick);
+      if (entry === undefined || (await recordKeeper.tryWrite(this.#job, entry)) !== undefined)
+        return this.#leave(ELSEWHERE);
     }
   }
 
@@ -236,7 +237,7 @@ export class Call {
     try {
       const lock = await engine.acquire([job.name], { ...job.lock, wait, signal, reentry });
       const run = runs.runUnder(job.name, lock);
-      if (run !== undefined) return { is: 'nested', lock, run };
+      if (run !== undefined) return { kind: 'nested', lock, run };
 
       this.#holding = { lock, since: this.#now };
     } catch (error) {
@@ -272,8 +273,9 @@ export class Call {
     const isInTime = tick === undefined || this.#now <= latestStartOf(job, tick);
     if (!lock.isHeld || !isInTime) return this.#unlock();
 
-    if (tick !== undefined && isAheadOfRedis(job, view, tick)) this.#context.reporter.redisIsBehind(job, view.lead);
-    return { is: 'run', run: holding.run };
+    if (tick !== undefined && isAheadOfRedis(job, view, tick))
+      this.#context.reporter.redisIsBehind(job, view.clockSkewMs);
+    return { kind: 'run', run: holding.run };
   }
 
   // Failures
@@ -320,6 +322,6 @@ export class Call {
   }
 
   #leave(skip: Skip): Decision {
-    return { is: 'left', skip, tick: this.#tick };
+    return { kind: 'left', skip, tick: this.#tick };
   }
 }

@@ -36,22 +36,22 @@ async function takeSteps(
   catchesUpAt: number,
   stop: CancellationToken,
 ): Promise<Tick | undefined> {
-  const { books, clock } = context;
+  const { recordKeeper, clock } = context;
   const scheduleToWatch = (): KnownSchedule | undefined => (stop.aborted ? undefined : activeSchedule());
 
   while (scheduleToWatch() !== undefined) {
-    const view = await books.read(job);
+    const view = await recordKeeper.read(job);
     const schedule = scheduleToWatch();
     if (schedule === undefined) break;
 
     const step = decideAtStart(job, view, { schedule, now: clock.epoch(), catchesUpAt });
-    switch (step.do) {
+    switch (step.kind) {
       case 'call':
         return step.tick;
       case 'nothing':
         return undefined;
       case 'write':
-        await books.tryWrite(job, step.entry);
+        await recordKeeper.tryWrite(job, step.entry);
         break;
       case 'wait':
         await sleep(step.until - clock.epoch(), { clock, stop, keepAlive: 'background' });
@@ -65,12 +65,12 @@ async function takeSteps(
 }
 
 /** A run that has not ended when the next holder gets its lock has crashed. */
-function closeRunIfCrashed({ engine, books }: JobContext, job: Job, stop: CancellationToken): Promise<void> {
+function closeRunIfCrashed({ engine, recordKeeper }: JobContext, job: Job, stop: CancellationToken): Promise<void> {
   const options = { ...job.lock, wait: Infinity, reentry: 'wait', maxHold: undefined, signal: stop } as const;
 
   return engine.hold(engine.acquire([job.name], options), async (lock) => {
-    const view = await books.read(job);
+    const view = await recordKeeper.read(job);
     const { run } = view.record;
-    if (run?.state === 'running' && lock.isHeld) await books.closeRun(job, view, run, lock);
+    if (run?.state === 'running' && lock.isHeld) await recordKeeper.closeRun(job, view, run, lock);
   });
 }

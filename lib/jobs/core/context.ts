@@ -1,7 +1,7 @@
 import type { LockEngine } from '../../engine/lock-engine.js';
 import type { Clock } from '../../engine/time/clock.js';
 import type { ActiveRuns } from './active-runs.js';
-import type { Bookkeeper } from './bookkeeper.js';
+import type { RecordKeeper } from './record-keeper.js';
 import type { PendingCalls } from './pending-calls.js';
 import type { JobReporter } from './reporter.js';
 import type { RunStarts } from './run-starts.js';
@@ -10,7 +10,7 @@ import type { RunStarts } from './run-starts.js';
 export interface JobContext {
   readonly engine: LockEngine;
   readonly clock: Clock;
-  readonly books: Bookkeeper;
+  readonly recordKeeper: RecordKeeper;
   readonly reporter: JobReporter;
   readonly calls: PendingCalls;
   readonly starts: RunStarts;

@@ -1,7 +1,15 @@
 // What a replica does about a job from its start until its scheduler first calls the job. These are pure functions.
 import { repeatableUntil } from './decide.js';
 import { MIN_TOLERANCE_MS, PREVIOUS_RUN_WAIT_MS, toleranceOf, type Job, type KnownSchedule, type Tick } from './job.js';
-import { firstOwedTick, missTicks, plannedTick, planNextTick, tickAfter, type Entry, type View } from './ledger.js';
+import {
+  firstOwedTick,
+  missTicks,
+  plannedTick,
+  planNextTick,
+  tickAfter,
+  type Entry,
+  type View,
+} from './record-rules.js';
 
 /** Times are by the clock of this replica. */
 export interface StartState {
@@ -12,12 +20,12 @@ export interface StartState {
 }
 
 export type StartStep =
-  | { readonly do: 'call'; readonly tick: Tick }
-  | { readonly do: 'write'; readonly entry: Entry }
-  | { readonly do: 'wait'; readonly until: number }
+  | { readonly kind: 'call'; readonly tick: Tick }
+  | { readonly kind: 'write'; readonly entry: Entry }
+  | { readonly kind: 'wait'; readonly until: number }
   /** Wait for the lock of the job. If the run has not ended by then, it has crashed. */
-  | { readonly do: 'wait for the run' }
-  | { readonly do: 'nothing' };
+  | { readonly kind: 'wait for the run' }
+  | { readonly kind: 'nothing' };
 
 interface MissedTicks {
   readonly first: number;
@@ -26,7 +34,7 @@ interface MissedTicks {
 
 export function decideAtStart(job: Job, view: View, { schedule, now, catchesUpAt }: StartState): StartStep {
   const { record } = view;
-  const call = (due: number): StartStep => ({ do: 'call', tick: { due, calledAt: now, schedule, isMadeUp: true } });
+  const call = (due: number): StartStep => ({ kind: 'call', tick: { due, calledAt: now, schedule, isMadeUp: true } });
 
   const firstOwed = firstOwedTick(job, view, schedule);
   const latestOwed = firstOwed <= now ? schedule.lastBetween(firstOwed, now) : undefined;
@@ -36,23 +44,24 @@ export function decideAtStart(job: Job, view: View, { schedule, now, catchesUpAt
 
   // 1. The record has to know the next tick. Otherwise, no replica could tell later that it was missed.
   const next = isOverdue ? undefined : nextTickOf(job, view, schedule, now);
-  if (next !== undefined && next !== (record.next ?? Infinity)) return { do: 'write', entry: planNextTick(view, next) };
-  if (now < catchesUpAt) return { do: 'wait', until: catchesUpAt };
+  if (next !== undefined && next !== (record.next ?? Infinity))
+    return { kind: 'write', entry: planNextTick(view, next) };
+  if (now < catchesUpAt) return { kind: 'wait', until: catchesUpAt };
 
   // 2. Make up for the latest tick: one that is owed, or one whose run may not finish.
   if (latestOwed !== undefined && now - latestOwed < job.catchUp) return call(latestOwed);
   const mayRepeat = latestOwed === undefined && now < repeatableUntil(job, view, schedule);
-  if (mayRepeat && record.tick !== undefined) return call(record.tick);
+  if (mayRepeat && record.mark !== undefined) return call(record.mark);
 
   // 3. Report what cannot be made up for.
-  if (record.run?.state === 'running') return { do: 'wait for the run' };
+  if (record.run?.state === 'running') return { kind: 'wait for the run' };
   if (isOverdue) {
     const due = latestOwed ?? firstExpected;
     return reportMissedTicks(job, view, { first: firstExpected, last: { due, calledAt: due, schedule } }, now);
   }
 
   // 4. The timer of this replica has begun anew, so it would be late for the next tick.
-  return schedule.kind === 'timer' && job.catchUp > 0 ? { do: 'wait', until: firstOwed } : { do: 'nothing' };
+  return schedule.kind === 'timer' && job.catchUp > 0 ? { kind: 'wait', until: firstOwed } : { kind: 'nothing' };
 }
 
 /** A miss is final. So it waits for replicas that may still run the tick, because their clocks are behind. */
@@ -62,13 +71,13 @@ function reportMissedTicks(job: Job, view: View, { first, last }: MissedTicks, n
     ? last.due + MIN_TOLERANCE_MS - now
     : last.due + toleranceOf(job) - Math.min(now, view.redisNow);
 
-  if (timeLeft > 0) return { do: 'wait', until: now + Math.max(timeLeft, PREVIOUS_RUN_WAIT_MS) };
-  return { do: 'write', entry: missTicks(job, view, first, last) };
+  if (timeLeft > 0) return { kind: 'wait', until: now + Math.max(timeLeft, PREVIOUS_RUN_WAIT_MS) };
+  return { kind: 'write', entry: missTicks(job, view, first, last) };
 }
 
 /** What the record's `next` should be by the present schedule, if no tick is overdue. */
 function nextTickOf(job: Job, { record, redisNow }: View, schedule: KnownSchedule, now: number): number {
-  const { tick: mark = -Infinity, calledAt = mark, next = Infinity } = record;
+  const { mark = -Infinity, calledAt = mark, next = Infinity } = record;
   if (schedule.kind === 'calendar') return schedule.nextAfter(Math.max(mark, Math.min(now, next - 1)));
 
   // The period may have changed. The next tick is at least a period after the last one, and at most a period from now.

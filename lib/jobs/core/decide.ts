@@ -3,7 +3,7 @@
 import { LockClosedError } from '../../errors/lock-closed.error.js';
 import type { JobRun } from '../../interfaces/job.interface.js';
 import { DATES, ELSEWHERE, isTimer, toleranceOf, type Job, type Schedule, type Skip, type Tick } from './job.js';
-import { mayRunAgain, missTick, positionOf, type Entry, type View } from './ledger.js';
+import { mayRunAgain, missTick, positionOf, type Entry, type View } from './record-rules.js';
 import { idOf } from './record-format.js';
 
 /** How long the owner of a run that has lost its lock has to enter why, before the run counts as crashed. */
@@ -13,7 +13,7 @@ const WRONG_CLOCK: Skip = { ran: false, reason: 'clock' };
 
 /** What a call knows besides the record. */
 export interface CallState {
-  /** `undefined` for a call by hand. */
+  /** `undefined` for a manual call. */
   readonly tick: Tick | undefined;
   readonly now: number;
   /** Whether this call has taken the key of its tick. */
@@ -36,15 +36,15 @@ export interface CallState {
 
 export type Step =
   /** Wait for the lock of the job. After `until`, the tick cannot run any more. */
-  | { readonly do: 'lock'; readonly until: number }
-  | { readonly do: 'begin' }
+  | { readonly kind: 'lock'; readonly until: number }
+  | { readonly kind: 'begin' }
   /** Enter the end of a run that has lost its lock. */
-  | { readonly do: 'close'; readonly run: JobRun }
-  | { readonly do: 'wait'; readonly until: number }
+  | { readonly kind: 'close'; readonly run: JobRun }
+  | { readonly kind: 'wait'; readonly until: number }
   /** Write the entry, which reports the miss, and end the call. */
-  | { readonly do: 'miss'; readonly entry: Entry; readonly skip: Skip }
+  | { readonly kind: 'miss'; readonly entry: Entry; readonly skip: Skip }
   /** End the call without an entry. */
-  | { readonly do: 'leave'; readonly skip: Skip };
+  | { readonly kind: 'leave'; readonly skip: Skip };
 
 type TickCall = CallState & { readonly tick: Tick };
 
@@ -54,11 +54,11 @@ export function decide(job: Job, view: View, call: CallState): Step {
 
   // This call holds the lock, so a run in the record is either its own, or has lost the lock.
   if (lockedAt !== undefined && run?.state === 'running') {
-    if (idOf(run) === call.ownRunId) return { do: 'begin' };
+    if (idOf(run) === call.ownRunId) return { kind: 'begin' };
 
     // Whether a run is repeated depends on how it has ended, and only its owner knows that.
     const until = job.repeatsInterrupted ? lockedAt + lastWordOf(job) : now;
-    return now < until ? { do: 'wait', until } : { do: 'close', run };
+    return now < until ? { kind: 'wait', until } : { kind: 'close', run };
   }
 
   if (tick === undefined) return runUnlessTaken(view, call);
@@ -81,7 +81,7 @@ function decideTickAfterMark(job: Job, view: View, call: TickCall): Step {
   // A miss is final for all replicas. So a replica whose clock is wrong leaves a tick alone while the others have time.
   const missAfter = (deadline: number, skip: Skip): Step => {
     const haveOthersTime = !isTimer(tick) && view.redisNow <= deadline && isAloneAheadOfRedis(job, view);
-    return haveOthersTime ? leave(WRONG_CLOCK) : { do: 'miss', entry: missTick(job, view, tick, skip), skip };
+    return haveOthersTime ? leave(WRONG_CLOCK) : { kind: 'miss', entry: missTick(job, view, tick, skip), skip };
   };
 
   // The tick only looks owed because its record was deleted.
@@ -117,7 +117,7 @@ function decideTickAtMark(job: Job, view: View, call: TickCall): Step {
  * between two `Date`s are unknown, and a replica with a wrong clock may have left the mark in the future.
  */
 function decideTickBeforeMark(job: Job, view: View, call: TickCall): Step {
-  const { tick: mark = 0, begun = [] } = view.record;
+  const { mark = 0, begun = [] } = view.record;
   const { due, schedule } = call.tick;
   if (begun.includes(due)) return leave(ELSEWHERE);
 
@@ -134,14 +134,14 @@ function decideTickBeforeMark(job: Job, view: View, call: TickCall): Step {
 // Steps
 
 function leave(skip: Skip): Step {
-  return { do: 'leave', skip };
+  return { kind: 'leave', skip };
 }
 
 function lockOrBegin({ lockedAt }: CallState, waitsUntil: number): Step {
-  return lockedAt === undefined ? { do: 'lock', until: waitsUntil } : { do: 'begin' };
+  return lockedAt === undefined ? { kind: 'lock', until: waitsUntil } : { kind: 'begin' };
 }
 
-/** For a run that the ledger does not owe. It only waits once for the lock. */
+/** For a run that the record does not owe. It only waits once for the lock. */
 function runUnlessTaken(view: View, call: CallState): Step {
   return isLockTaken(call) ? leave(overlapOf(view, call)) : lockOrBegin(call, call.now);
 }
@@ -177,11 +177,11 @@ export function waitsForRedisUntil(job: Job, tick: Tick | undefined, calledAt: n
 }
 
 /** Until when the tick at the mark may begin again, if its run does not finish. */
-export function repeatableUntil(job: Job, { record, lead }: View, schedule: Schedule): number {
-  const { tick: mark, calledAt, progress } = record;
+export function repeatableUntil(job: Job, { record, clockSkewMs }: View, schedule: Schedule): number {
+  const { mark, calledAt, progress } = record;
   if (mark === undefined || progress === undefined || !mayRunAgain(job, progress)) return -Infinity;
 
-  const dueAt = schedule.kind === 'timer' ? (calledAt ?? mark) + lead : mark;
+  const dueAt = schedule.kind === 'timer' ? (calledAt ?? mark) + clockSkewMs : mark;
   return dueAt + (progress.ending === 'not begun' ? Math.max(toleranceOf(job), job.catchUp) : job.catchUp);
 }
 
@@ -197,11 +197,11 @@ export function isAheadOfRedis(job: Job, { redisNow }: View, tick: Tick): boolea
 
 /** Whether the clock of this replica is far ahead of Redis, and nothing in the record says that Redis is wrong. */
 function isAloneAheadOfRedis(job: Job, view: View): boolean {
-  return view.lead > toleranceOf(job) && !showsRedisBehind(job, view);
+  return view.clockSkewMs > toleranceOf(job) && !showsRedisBehind(job, view);
 }
 
 function showsRedisBehind(job: Job, { record, redisNow }: View): boolean {
-  const { tick: mark = -Infinity, calledAt = mark } = record;
+  const { mark = -Infinity, calledAt = mark } = record;
   const wasWriterAhead = mark > calledAt + toleranceOf(job);
   const wasRedisSetBack = calledAt > redisNow + toleranceOf(job);
   return wasWriterAhead || wasRedisSetBack;
@@ -215,7 +215,7 @@ function isClockOfReplicaWrong(job: Job, view: View, tick: Tick): boolean {
   const isAheadOfOwnClock = tick.due > tick.calledAt + tolerance;
   if (isAheadOfOwnClock) return true;
 
-  const { tick: mark } = view.record;
+  const { mark } = view.record;
   if (mark === undefined) return false;
 
   const { next = mark } = view.record;

@@ -8,7 +8,7 @@ import type { Skip } from './job.js';
  * - `not asked for`: the job does not have `onInterrupted: 'repeat'`.
  * - `stopped`: an operator has released its lock.
  * - `crashed twice`: the tick has used up its repetition.
- * - `not owed`: the run was a call by hand, or a later tick has come.
+ * - `not owed`: the run was a manual call, or a later tick has come.
  */
 export type Outlook = 'repeated' | 'not asked for' | 'stopped' | 'crashed twice' | 'not owed';
 

@@ -60,6 +60,12 @@ export interface Tick {
   readonly takeWithheld?: (() => Tick | undefined) | undefined;
 }
 
+/** The checked options of `runNow()`, in milliseconds. */
+export interface ManualCall {
+  readonly due: number | undefined;
+  readonly wait: number | undefined;
+}
+
 /** Why a call did not run its job. */
 export interface Skip {
   readonly ran: false;

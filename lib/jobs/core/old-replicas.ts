@@ -4,7 +4,7 @@
 import type { LockEngine } from '../../engine/lock-engine.js';
 import { isAheadOfRedis } from './decide.js';
 import type { Job, Tick } from './job.js';
-import { moveMark, positionOf, withBegun, type Entry, type Report, type View } from './ledger.js';
+import { moveMark, positionOf, withBegun, type Entry, type Report, type View } from './record-rules.js';
 import { dueIn, keyOfTick } from './tick-key.js';
 
 /** The entry for a tick that an old replica has claimed, or `undefined` if the record needs none. */

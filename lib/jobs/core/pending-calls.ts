@@ -24,7 +24,7 @@ export class PendingCalls {
   }
 
   /**
-   * @param due - `undefined` for a call by hand, which neither overtakes nor is overtaken.
+   * @param due - `undefined` for a manual call, which neither overtakes nor is overtaken.
    * @param signal - that of the caller, which ends the waits too.
    */
   async track<T>(

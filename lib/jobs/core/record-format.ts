@@ -26,7 +26,7 @@ const ENDING_BY_STATE: Record<JobRun['state'], Ending | undefined> = {
   interrupted: 'crashed',
 };
 
-/** What has become of the tick at the mark. A call by hand does not change it. */
+/** What has become of the tick at the mark. A manual call does not change it. */
 export interface Progress {
   /** The latest run of the tick. See `idOf()`. */
   readonly runId: string;
@@ -40,7 +40,7 @@ export interface Progress {
 /**
  * What Redis knows about a job. Times are milliseconds since 1970.
  *
- * `run` is for users, and may be a call by hand. `progress` is for the rules, and always belongs to the mark:
+ * `run` is for users, and may be a manual call. `progress` is for the rules, and always belongs to the mark:
  *
  * | The tick…               | `run.state`   | `progress`                                 |
  * |-------------------------|---------------|--------------------------------------------|
@@ -52,9 +52,9 @@ export interface Progress {
 export interface JobRecord {
   /** Orders the writes. 0 if there is no record. */
   readonly version: number;
-  /** The **mark**: each tick up to this one has begun, or has been reported as missed. */
-  readonly tick?: number | undefined;
-  /** When the job was called for that tick, by the clock of Redis. Intervals count from this time. */
+  /** Each tick up to this one has begun, or has been reported as missed. In Redis, this field is called `tick`. */
+  readonly mark?: number | undefined;
+  /** When the job was called for the tick at the mark, by the clock of Redis. Intervals count from this time. */
   readonly calledAt?: number | undefined;
   /** `undefined` if that tick was missed. */
   readonly progress?: Progress | undefined;
@@ -62,7 +62,7 @@ export interface JobRecord {
   readonly next?: number | undefined;
   /** The last few ticks that have begun, the most recent first. They tell a tick that has run from a missed one. */
   readonly begun?: readonly number[] | undefined;
-  /** The last run, of a tick or of a call by hand. `lastRun()` returns it. */
+  /** The last run, of a tick or of a manual call. `lastRun()` returns it. */
   readonly run?: JobRun | undefined;
   /** Absent if version 0.3.0 may have begun that run. */
   readonly runFormat?: 4 | undefined;
@@ -76,23 +76,23 @@ export function idOf({ owner, startedAt }: Pick<JobRun, 'owner' | 'startedAt'>):
   return `${owner}@${startedAt}`;
 }
 
-export function encodeRecord({ version, next, ...fields }: JobRecord): StoredRecord {
-  return { version, text: JSON.stringify({ ...fields, next: timeOf(next) }) };
+export function encodeRecord({ version, mark, next, ...fields }: JobRecord): StoredRecord {
+  return { version, text: JSON.stringify({ tick: mark, ...fields, next: timeOf(next) }) };
 }
 
 /** Anybody with access to Redis can change a record. Fields that make no sense are dropped. */
 export function decodeRecord({ version, text }: StoredRecord): JobRecord {
   const fields = parseObject(text);
-  const tick = timeOf(fields.tick);
+  const mark = timeOf(fields.tick);
   const run = decodeRun(fields.run);
   const runFormat = fields.runFormat === 4 ? 4 : undefined;
-  const isOldRunOfMark = runFormat === undefined && run !== undefined && run.due === tick;
+  const isOldRunOfMark = runFormat === undefined && run !== undefined && run.due === mark;
   // In format 3, the mark is a tick that has begun. In format 4, it comes with `calledAt`, and may have been missed.
-  const begun = fields.begun ?? (fields.calledAt === undefined ? [tick] : []);
+  const begun = fields.begun ?? (fields.calledAt === undefined ? [mark] : []);
 
   return {
     version,
-    tick,
+    mark,
     calledAt: timeOf(fields.calledAt),
     progress: decodeProgress(fields.progress) ?? (isOldRunOfMark ? progressOfOldRun(run) : undefined),
     next: timeOf(fields.next),

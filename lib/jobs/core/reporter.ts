@@ -3,7 +3,7 @@ import type { LockJobMessage } from '../../interfaces/lock-events.interface.js';
 import type { RunFacts } from './active-runs.js';
 import type { JobLog, Outlook } from './job-log.interface.js';
 import { isTimer, type Job, type Skip, type Tick } from './job.js';
-import { mayRunAgain, type Report, type RunEnd, type TickRange } from './ledger.js';
+import { mayRunAgain, type Report, type RunEnd, type TickRange } from './record-rules.js';
 import type { Progress } from './record-format.js';
 
 /** Names may be made at run time. Beyond this many jobs with problems, the oldest ones may be warned of again. */
@@ -32,7 +32,7 @@ export class JobReporter {
     private readonly publish: (event: JobEvent) => void,
   ) {}
 
-  // What the ledger has settled. Only the writer of the entry reports it.
+  // What the record has settled. Only the writer of the entry reports it.
 
   reportAll(job: Job, reports: readonly Report[]): void {
     for (const report of reports) {
@@ -80,8 +80,8 @@ export class JobReporter {
     if (!runsAnyway(job, skip)) this.#missed(job, tick.due, skip);
   }
 
-  /** A call by hand has not run. That is one cause each time, so it is always a warning. */
-  leftCallByHand(job: Job, due: number, skip: Skip): void {
+  /** A manual call has not run. That is one cause each time, so it is always a warning. */
+  leftManualCall(job: Job, due: number, skip: Skip): void {
     if (runsAnyway(job, skip)) return;
 
     this.log.jobCallSkipped(job.name, skip.reason, skip.error);

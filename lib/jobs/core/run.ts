@@ -6,7 +6,7 @@ import type { RunFacts } from './active-runs.js';
 import type { JobContext } from './context.js';
 import { errorTextOf } from './error-text.js';
 import { isTimer, MIN_TOLERANCE_MS, type Job, type Tick } from './job.js';
-import { beginRun, type View } from './ledger.js';
+import { beginRun, type View } from './record-rules.js';
 import { idOf, type Ending, type JobRecord } from './record-format.js';
 
 /** The work of a job. */
@@ -23,16 +23,16 @@ const ENDING_BY_LOSS: Record<LockLostReason, Ending> = {
 
 export interface RunInit {
   readonly job: Job;
-  /** `undefined` for a call by hand. */
+  /** `undefined` for a manual call. */
   readonly tick: Tick | undefined;
-  /** That of the tick. For a call by hand, the one that it has asked for, or else its time. */
+  /** That of the tick. For a manual call, the one that it has asked for, or else its time. */
   readonly due: number;
   /** The lock of the job. */
   readonly lock: LockHandle;
 }
 
 /**
- * One run of a job, and its two entries in the ledger: the start and the end. Once `tryEnterStart()` has been called,
+ * One run of a job, and its two entries in the record: the start and the end. Once `tryEnterStart()` has been called,
  * the start may be in the record. So either `execute()` or `takeBack()` has to follow, and each of them enters an end.
  */
 export class Run {
@@ -75,7 +75,7 @@ export class Run {
     const entry = hasArrived ? { record: view.record, reports: [], run } : beginRun(job, view, tick, this.#run);
 
     this.#run = entry.run;
-    this.#startedRecord = await this.context.books.tryWrite(job, entry, lock);
+    this.#startedRecord = await this.context.recordKeeper.tryWrite(job, entry, lock);
     return this.#startedRecord !== undefined;
   }
 
@@ -149,16 +149,16 @@ export class Run {
   #finish(ending: Ending, error?: unknown): Promise<void> {
     if (this.#end !== undefined) return this.#end.entered;
 
-    const { books, clock, reporter } = this.context;
+    const { recordKeeper, clock, reporter } = this.context;
     const { job, lock } = this.init;
     const state = ending === 'succeeded' || ending === 'failed' ? ending : 'interrupted';
     const hasError = ending !== 'succeeded' && ending !== 'not begun';
     this.#run = { ...this.#run, state, endedAt: clock.epoch(), ...(hasError && { error: errorTextOf(job, error) }) };
 
     const end = { run: this.#run, ending, error };
-    this.#end = { ending, entered: books.enterEnd(job, end, lock, this.#startedRecord) };
+    this.#end = { ending, entered: recordKeeper.enterEnd(job, end, lock, this.#startedRecord) };
 
-    // Another replica may notice an interruption too, so the ledger decides which of them reports it.
+    // Another replica may notice an interruption too, so the record decides which of them reports it.
     if (state !== 'interrupted') reporter.completed(job, end);
     return this.#end.entered;
   }

@@ -8,7 +8,7 @@
  * interrupted run may be followed by another *attempt*. Redis has three things for a job:
  *
  * - **The lock of the job** keeps runs apart.
- * - **The record** is a ledger, and says what is owed. Its *mark* only moves forward: each tick up to the mark has
+ * - **The record** says what is owed. Its *mark* only moves forward: each tick up to the mark has
  *   begun, or has been reported as missed. Each entry is a compare-and-set, and carries what has to be reported. Only
  *   its writer reports that, so a miss or an interruption is counted once.
  * - **The key of a tick** makes one call the *claimant*. Without `catchUp`, the other calls end there. With it, all
@@ -31,7 +31,7 @@
  * 1. lib/on-one-replica/decorated-job.ts gets the scheduler's call, and finds out which tick it is for.
  * 2. `run()` below makes a call, and call.ts claims the tick (tick-key.ts). The claimant takes the lock.
  * 3. call.ts reads the record, and decide.ts says what to do: wait for the lock, begin, report a miss, or leave. This
- *    step is repeated until the call is settled. ledger.ts makes the entries, and bookkeeper.ts writes them.
+ *    step is repeated until the call is settled. record-rules.ts makes the entries, and record-keeper.ts writes them.
  * 4. run.ts calls the job, and enters how it has ended. reporter.ts makes the events and log lines.
  *
  * With `catchUp`, the other replicas take step 3 too, and whichever gets the lock first runs the tick. The rest leave
@@ -47,12 +47,12 @@ import type { CancellationToken } from '../../engine/util/cancellation-token.js'
 import type { RunningJob } from '../../interfaces/job.interface.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import { ActiveRuns, type RunFacts } from './active-runs.js';
-import { Bookkeeper } from './bookkeeper.js';
+import { RecordKeeper } from './record-keeper.js';
 import { Call, type CallInit, type Decision } from './call.js';
 import { findOwedTick, type CatchUpInit } from './catch-up.js';
 import type { JobContext } from './context.js';
 import type { JobLog } from './job-log.interface.js';
-import type { Job, JobOutcome, Tick } from './job.js';
+import type { Job, JobOutcome, ManualCall, Tick } from './job.js';
 import { PendingCalls } from './pending-calls.js';
 import { JobReporter, type JobEvent } from './reporter.js';
 import { RunStarts } from './run-starts.js';
@@ -77,18 +77,26 @@ export class JobRunner {
   constructor({ engine, store, clock, log, publish }: JobRunnerInit) {
     const records = new StoredRecords(store, engine, clock);
     const reporter = new JobReporter(log, publish);
-    const books = new Bookkeeper({ records, reporter, engine, clock });
+    const recordKeeper = new RecordKeeper({ records, reporter, engine, clock });
     const starts = new RunStarts(clock);
 
     this.records = records;
     this.#log = log;
-    this.#context = { engine, clock, books, reporter, starts, calls: new PendingCalls(), runs: new ActiveRuns() };
+    this.#context = {
+      engine,
+      clock,
+      recordKeeper,
+      reporter,
+      starts,
+      calls: new PendingCalls(),
+      runs: new ActiveRuns(),
+    };
   }
 
   /**
    * Runs `body` if this replica is the one to run the tick.
    *
-   * @param tick - `undefined` for a call by hand, which runs unless the job is running.
+   * @param tick - `undefined` for a manual call, which runs unless the job is running.
    * @throws what `body` throws, and the reason of the caller's signal.
    */
   run<T>(job: Job, tick: Tick | undefined, body: JobBody<T>): Promise<JobOutcome<T>> {
@@ -106,9 +114,10 @@ export class JobRunner {
     }
   }
 
-  /** A call by hand whose run belongs to `due`. It leaves the mark alone, even if `due` is a tick. */
-  runByHand<T>(job: Job, due: number | undefined, body: JobBody<T>): Promise<JobOutcome<T>> {
-    return this.#run({ job, tick: undefined, due: due ?? this.#context.clock.epoch() }, body);
+  /** A manual call whose run belongs to `due`. It leaves the mark alone, even if `due` is a tick. */
+  runManually<T>(job: Job, call: ManualCall, body: JobBody<T>): Promise<JobOutcome<T>> {
+    const { due = this.#context.clock.epoch(), wait = job.lock.wait } = call;
+    return this.#run({ job: { ...job, lock: { ...job.lock, wait } }, tick: undefined, due }, body);
   }
 
   /** Lets `work` count as a run in this process, although the record does not know of it. */
@@ -140,7 +149,7 @@ export class JobRunner {
   /** Call this after the engine has revoked its locks. Resolves when the interrupted runs have tried to enter that. */
   close(): Promise<void> {
     this.startDraining();
-    return this.#context.books.close();
+    return this.#context.recordKeeper.close();
   }
 
   async #run<T>({ job, tick, due }: Pick<CallInit, 'job' | 'tick' | 'due'>, body: JobBody<T>): Promise<JobOutcome<T>> {
@@ -149,7 +158,7 @@ export class JobRunner {
 
     try {
       const decision = await this.#call({ job, tick, due, followsOwnRun: false });
-      switch (decision.is) {
+      switch (decision.kind) {
         case 'run':
           return { ran: true, result: await this.#executeAndRepeat(job, decision.run, body) };
         case 'nested':
@@ -157,7 +166,7 @@ export class JobRunner {
         case 'missed':
           return decision.skip;
         case 'left':
-          if (decision.tick === undefined) reporter.leftCallByHand(job, due, decision.skip);
+          if (decision.tick === undefined) reporter.leftManualCall(job, due, decision.skip);
           else reporter.leftTick(job, decision.tick, decision.skip);
           return decision.skip;
       }
@@ -188,7 +197,7 @@ export class JobRunner {
     const decision = await this.#call({ job, tick, due: tick.due, followsOwnRun: true }).catch((error: unknown) => {
       if (job.lock.signal?.aborted !== true) throw error;
     });
-    return decision?.is === 'run' ? this.#executeAndRepeat(job, decision.run, body) : result;
+    return decision?.kind === 'run' ? this.#executeAndRepeat(job, decision.run, body) : result;
   }
 
   /** This run must not share a lock that the caller of the earlier tick holds. */

@@ -4,7 +4,7 @@ import type { RecordStore } from '../../engine/store/record-store.interface.js';
 import type { Clock } from '../../engine/time/clock.js';
 import { LockBackendError } from '../../errors/lock-backend.error.js';
 import type { JobRun } from '../../interfaces/job.interface.js';
-import { crashOf, missedTickOf, nextVersion, stopRun } from './ledger.js';
+import { crashOf, missedTickOf, nextVersion, stopRun } from './record-rules.js';
 import { decodeRecord, encodeRecord, idOf, NO_RECORD, type JobRecord } from './record-format.js';
 
 /** A record expires this long after the next tick, so a job that was removed leaves nothing behind. */

@@ -12,15 +12,15 @@ import { isTimer, MIN_TOLERANCE_MS, toleranceOf, type Job, type Tick } from './j
 const TICK_METADATA = /^tick (-?\d+)$/u;
 const TICK_SUFFIX = /@(?:timer|\d{4}-\d\d-\d\dT[\d:.]+Z)$/u;
 
-/** Who has the key of a tick. For a timer, `tick` is the one that all replicas go by from now on. */
+/** The outcome of an attempt to take the key of a tick. For a timer, `tick` is the one that all replicas go by from now on. */
 export type TickClaim =
   /** `lock` is still held, so that a shutdown waits until the tick is decided. */
-  | { readonly holder: 'this replica'; readonly tick: Tick; readonly lock: LockHandle }
-  | { readonly holder: 'another replica'; readonly tick: Tick }
-  /** It keeps no record of its runs. See `old-replicas.ts`. */
-  | { readonly holder: 'an old replica'; readonly tick: Tick }
+  | { readonly kind: 'won'; readonly tick: Tick; readonly lock: LockHandle }
+  | { readonly kind: 'lost'; readonly tick: Tick }
+  /** That replica keeps no record of its runs. See `old-replicas.ts`. */
+  | { readonly kind: 'lost to an old replica'; readonly tick: Tick }
   /** The key says nothing about this tick, so the record has to decide alone. */
-  | { readonly holder: 'nobody'; readonly tick: Tick };
+  | { readonly kind: 'inconclusive'; readonly tick: Tick };
 
 /**
  * Tries once to take the key of a tick.
@@ -38,13 +38,13 @@ async function claimCalendarTick(engine: LockEngine, job: Job, tick: Tick): Prom
   const hold = { minHold: tolerance, ttl: Math.max(job.lock.ttl, tolerance) };
 
   const { lock, holder } = await tryKey(engine, job, keyOfTick(job, tick.due), { ...hold, due: tick.due });
-  if (lock === undefined) return { holder: dueIn(holder) === undefined ? 'an old replica' : 'another replica', tick };
+  if (lock === undefined) return { kind: dueIn(holder) === undefined ? 'lost to an old replica' : 'lost', tick };
 
   // If this clock is ahead, the key has to last longer. But if it is wrong, the key must not keep out the replicas
   // whose clocks are right. A fencing token is the time of Redis in microseconds.
   const earlyBy = Math.ceil(tick.due - lock.fencingToken / 1_000);
   if (earlyBy > 0 && earlyBy <= tolerance) lock.applyMinHold(tolerance + earlyBy);
-  return { holder: 'this replica', tick, lock };
+  return { kind: 'won', tick, lock };
 }
 
 /** All ticks have one key, which is free again shortly before the next tick. */
@@ -56,21 +56,21 @@ async function claimTimerTick(engine: LockEngine, job: Job, tick: Tick, now: () 
   if (lock !== undefined) {
     // The next ticks need the same key, however long this one has to wait.
     await lock[Symbol.asyncDispose]();
-    return { holder: 'this replica', tick: { ...tick, calledAt: claimedAt }, lock };
+    return { kind: 'won', tick: { ...tick, calledAt: claimedAt }, lock };
   }
 
   // A key that outlasts the `minHold` of this replica is left over from a longer period.
   const timeLeft = holder.isReleased ? holder.ttl : job.minHold;
-  if (timeLeft > job.minHold + MIN_TOLERANCE_MS) return { holder: 'nobody', tick };
+  if (timeLeft > job.minHold + MIN_TOLERANCE_MS) return { kind: 'inconclusive', tick };
 
   const due = dueIn(holder);
-  if (due === undefined) return { holder: 'an old replica', tick };
+  if (due === undefined) return { kind: 'lost to an old replica', tick };
 
   // Near its end, such a key only shows by its tick, which is older than `minHold` and the clocks can explain.
-  if (claimedAt - due > job.minHold + toleranceOf(job) + MIN_TOLERANCE_MS) return { holder: 'nobody', tick };
+  if (claimedAt - due > job.minHold + toleranceOf(job) + MIN_TOLERANCE_MS) return { kind: 'inconclusive', tick };
 
   const age = Math.max(0, job.minHold - timeLeft);
-  return { holder: 'another replica', tick: { ...tick, due, calledAt: claimedAt - age } };
+  return { kind: 'lost', tick: { ...tick, due, calledAt: claimedAt - age } };
 }
 
 type KeyOutcome = { lock: LockHandle; holder?: undefined } | { lock?: undefined; holder: LockInfo };

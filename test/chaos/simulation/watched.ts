@@ -27,7 +27,7 @@ export type Invariant =
   | 'made up for'
   | 'keeps running'
   | 'lastRun'
-  | 'ledger'
+  | 'mark'
   | 'operator'
   | 'knows itself'
   | 'removed';

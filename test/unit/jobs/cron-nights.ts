@@ -161,9 +161,9 @@ export function describeTicksOf(version: typeof CronJob, effort: 'quick' | 'thor
     ['America/Havana', '43 0 * * 0', 'winter', 8 * DAY],
   ])(
     'in %s, the ticks of %s in the repeated hour are the same if asked for in %s',
-    (timeZone, pattern, season, lead) => {
+    (timeZone, pattern, season, clockSkewMs) => {
       const change = Date.parse(CHANGES[timeZone].back);
-      jest.useFakeTimers({ now: change - lead });
+      jest.useFakeTimers({ now: change - clockSkewMs });
       const ticks: number[] = [];
       const job = version.from({ cronTime: pattern, timeZone, onTick: () => void ticks.push(Date.now()), start: true });
       while (Date.now() < change + 2 * HOUR) jest.advanceTimersToNextTimer();

@@ -2,9 +2,22 @@ import { describe, expect, it } from '@jest/globals';
 import { decideAtStart, type StartStep } from '../../../lib/jobs/core/decide-at-start.js';
 import { decide, type CallState, type Step } from '../../../lib/jobs/core/decide.js';
 import { DATES, type Job, type KnownSchedule, type Tick } from '../../../lib/jobs/core/job.js';
-import type { View } from '../../../lib/jobs/core/ledger.js';
+import type { View } from '../../../lib/jobs/core/record-rules.js';
 import { idOf, type Ending, type JobRecord } from '../../../lib/jobs/core/record-format.js';
-import { afterRun, CATCH_UP, HOUR, HOURLY, jobWith, MINUTE, REPEAT, RUN, T, tickAt, TIMER, viewOf } from './ledgers.js';
+import {
+  afterRun,
+  CATCH_UP,
+  HOUR,
+  HOURLY,
+  jobWith,
+  MINUTE,
+  REPEAT,
+  RUN,
+  T,
+  tickAt,
+  TIMER,
+  viewOf,
+} from './sample-records.js';
 
 const TAKEN = new Error('The lock is taken.');
 const OWED = afterRun(T - HOUR, 'succeeded');
@@ -34,13 +47,13 @@ type Case = [
   record: JobRecord,
   call: Partial<CallState>,
   step: string,
-  lead?: number,
+  clockSkewMs?: number,
 ];
 
-function stepOf([, job, record, call, , lead = 0]: Case): string {
+function stepOf([, job, record, call, , clockSkewMs = 0]: Case): string {
   const state = { ...CALL, ...call };
-  const step: Step = decide(jobWith(job), viewOf(record, state.now, lead), state);
-  return 'skip' in step ? `${step.do}: ${step.skip.reason}` : step.do;
+  const step: Step = decide(jobWith(job), viewOf(record, state.now, clockSkewMs), state);
+  return 'skip' in step ? `${step.kind}: ${step.skip.reason}` : step.kind;
 }
 
 const check = (...row: Case): void => expect(stepOf(row)).toBe(row[4]);
@@ -129,7 +142,7 @@ describe('the tick at the mark', () => {
     table([
       ['does not run again', REPEAT, endedBy('succeeded'), LOCKED, 'leave: elsewhere'],
       ['does not run after it has failed', REPEAT, endedBy('failed'), LOCKED, 'leave: elsewhere'],
-      ['does not run after it was missed', REPEAT, { version: 1, tick: T }, LOCKED, 'leave: elsewhere'],
+      ['does not run after it was missed', REPEAT, { version: 1, mark: T }, LOCKED, 'leave: elsewhere'],
       ['does not run after a forced release', REPEAT, endedBy('stopped'), LOCKED, 'leave: elsewhere'],
       ['is not repeated by default', CATCH_UP, endedBy('crashed'), LOCKED, 'leave: elsewhere'],
       ['is watched while it runs', REPEAT, endedBy(undefined), {}, 'lock'],
@@ -220,11 +233,11 @@ describe('the call of a timer', () => {
 
 describe('a replica that starts', () => {
   function startStep(job: Partial<Job>, view: View, schedule: KnownSchedule, catchesUpAt = 0): unknown {
-    const now = view.redisNow + view.lead;
+    const now = view.redisNow + view.clockSkewMs;
     const step: StartStep = decideAtStart(jobWith(job), view, { schedule, now, catchesUpAt });
-    if (step.do === 'call') return { call: step.tick.due };
-    if (step.do === 'wait') return { wait: step.until };
-    return step.do === 'write' ? { next: step.entry.record.next, reports: step.entry.reports } : step.do;
+    if (step.kind === 'call') return { call: step.tick.due };
+    if (step.kind === 'wait') return { wait: step.until };
+    return step.kind === 'write' ? { next: step.entry.record.next, reports: step.entry.reports } : step.kind;
   }
   const down = (due: number) => [{ kind: 'down', due }];
   const yearly = { ...OWED, next: T + 8_000 * HOUR };

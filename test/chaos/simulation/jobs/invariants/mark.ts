@@ -16,7 +16,7 @@ export function checkMark(inquiry: Inquiry, write: Write): void {
 
   const span = { from: known.at, to: write.at };
   const what = `from ${known.mark} to ${write.mark}, by ${write.life.name} at ${write.at.toFixed(0)}`;
-  inquiry.report('ledger', 'the mark moves back', what, {
+  inquiry.report('mark', 'the mark moves back', what, {
     twiceAfterDataLoss: inquiry.losesData(Math.min(known.at, readAt), write.at),
     reportOnQuorum: inquiry.hasMinorityWrite(span, write),
   });

@@ -1,7 +1,7 @@
 // Jobs, ticks and records for the tables of the pure functions.
 import type { JobRun } from '../../../lib/interfaces/job.interface.js';
 import type { Job, KnownSchedule, Schedule, Tick } from '../../../lib/jobs/core/job.js';
-import type { View } from '../../../lib/jobs/core/ledger.js';
+import type { View } from '../../../lib/jobs/core/record-rules.js';
 import { idOf, type Ending, type JobRecord } from '../../../lib/jobs/core/record-format.js';
 import { IntervalTicks } from '../../../lib/on-one-replica/ticks/timer-ticks.js';
 import { DEFAULT_OPTIONS } from '../../../lib/options/lock-options.js';
@@ -40,9 +40,9 @@ export function tickAt(due: number, schedule: Schedule = HOURLY): Tick {
   return { due, calledAt: due, schedule };
 }
 
-/** `now` is by the clock of the replica, which is ahead of that of Redis by `lead`. */
-export function viewOf(record: JobRecord, now = T, lead = 0): View {
-  return { record, redisNow: now - lead, lead };
+/** `now` is by the clock of the replica, which is ahead of that of Redis by `clockSkewMs`. */
+export function viewOf(record: JobRecord, now = T, clockSkewMs = 0): View {
+  return { record, redisNow: now - clockSkewMs, clockSkewMs };
 }
 
 /** The record of an hourly job after a run of this tick. Without an ending, the run is still going. */
@@ -52,5 +52,5 @@ export function afterRun(due: number, ending: Ending | undefined, crashes = 0): 
   const run: JobRun = { ...RUN, due, startedAt: due, attempt, state: ending === undefined ? 'running' : stateAfterEnd };
 
   const progress = { runId: idOf(run), attempt, crashes, ending };
-  return { version: 10, tick: due, calledAt: due, next: due + HOUR, begun: [due], progress, run, runFormat: 4 };
+  return { version: 10, mark: due, calledAt: due, next: due + HOUR, begun: [due], progress, run, runFormat: 4 };
 }

@@ -1,5 +1,5 @@
-// The record of a job is a ledger. These pure functions read it, and make all the entries that it can get.
-// An entry is the next record, and what its writer has to report once Redis has accepted it.
+// Pure functions that interpret the record of a job, and make every change to it. Such a change is an *entry*: the next
+// record, and what its writer has to report once Redis has accepted it.
 import type { JobRun } from '../../interfaces/job.interface.js';
 import { DATES, isTimer, type Job, type Schedule, type Skip, type Tick } from './job.js';
 import { idOf, type Ending, type JobRecord, type Progress } from './record-format.js';
@@ -18,8 +18,8 @@ export interface View {
   readonly record: JobRecord;
   /** The time of Redis at that moment. */
   readonly redisNow: number;
-  /** How far the clock of this replica is ahead of that of Redis. */
-  readonly lead: number;
+  /** How far the clock of this replica is ahead of that of Redis. Negative if it is behind. */
+  readonly clockSkewMs: number;
   /** The ticks that this process has reported without an entry, because Redis did not work. */
   readonly reportedHere?: TickRange | undefined;
 }
@@ -52,10 +52,10 @@ export interface RunEnd {
   readonly error?: unknown;
 }
 
-// Reading the ledger
+// Reading the record
 
 export function positionOf(job: Job, view: View, tick: Tick): 'after the mark' | 'at the mark' | 'before the mark' {
-  const { tick: mark } = view.record;
+  const { mark } = view.record;
   if (mark === undefined) return 'after the mark';
   if (mark === tick.due) return 'at the mark';
   if (!isTimer(tick)) return tick.due > mark ? 'after the mark' : 'before the mark';
@@ -65,15 +65,15 @@ export function positionOf(job: Job, view: View, tick: Tick): 'after the mark' |
 
   // Timers have no tick in common, so the times of their calls are compared, by the clock of Redis.
   const { calledAt: lastCall = mark } = view.record;
-  const isNewTick = tick.calledAt - view.lead >= lastCall + job.minHold;
+  const isNewTick = tick.calledAt - view.clockSkewMs >= lastCall + job.minHold;
   const wasClockSetBack = lastCall > view.redisNow + job.minHold;
   return isNewTick || wasClockSetBack ? 'after the mark' : 'at the mark';
 }
 
 /** The first tick that is owed, by this schedule and the clock of this replica. `Infinity` if none is known. */
-export function firstOwedTick(job: Job, { record, lead }: View, schedule: Schedule): number {
-  const { tick: mark = -Infinity, calledAt = mark, next } = record;
-  if (schedule.kind === 'timer') return Math.max(next ?? Infinity, tickAfter(job, schedule, calledAt)) + lead;
+export function firstOwedTick(job: Job, { record, clockSkewMs }: View, schedule: Schedule): number {
+  const { mark = -Infinity, calledAt = mark, next } = record;
+  if (schedule.kind === 'timer') return Math.max(next ?? Infinity, tickAfter(job, schedule, calledAt)) + clockSkewMs;
   if (schedule === DATES) return plannedTick(record);
   if (schedule.isOneDate === true) return schedule.nextAfter(mark);
 
@@ -82,15 +82,15 @@ export function firstOwedTick(job: Job, { record, lead }: View, schedule: Schedu
   return settledUntil === -Infinity ? Infinity : schedule.nextAfter(settledUntil);
 }
 
-/** The tick at the mark if it was missed, and the job has not run since it was due, not even by hand. */
-export function missedTickOf({ tick: mark, progress, begun = [], run }: JobRecord): number | undefined {
+/** The tick at the mark if it was missed, and the job has not run since it was due, not even manually. */
+export function missedTickOf({ mark, progress, begun = [], run }: JobRecord): number | undefined {
   if (mark === undefined || progress !== undefined || begun.includes(mark)) return undefined;
 
   return run !== undefined && run.startedAt >= mark ? undefined : mark;
 }
 
 /** The next tick of a calendar, by the schedule of the replica that wrote the record. */
-export function plannedTick({ tick: mark = -Infinity, next = Infinity }: JobRecord): number {
+export function plannedTick({ mark = -Infinity, next = Infinity }: JobRecord): number {
   return next > mark ? next : Infinity;
 }
 
@@ -125,9 +125,9 @@ function crashesOf({ crashes, ending }: Progress): number {
 /** Moves the mark forward to `tick`. The ticks that the mark passes on its way are missed. */
 export function moveMark(job: Job, view: View, tick: Tick): Entry {
   const { due, schedule } = tick;
-  const calledAt = tick.calledAt - view.lead;
+  const calledAt = tick.calledAt - view.clockSkewMs;
   const next = tickAfter(job, schedule, isTimer(tick) ? calledAt : due);
-  const record = { ...view.record, tick: due, calledAt, next, progress: undefined };
+  const record = { ...view.record, mark: due, calledAt, next, progress: undefined };
 
   // The timers of the replicas are out of step, so their tick may be up to a period late without being missed.
   const first = firstUnreportedTick(job, view, schedule);
@@ -156,7 +156,7 @@ export function missTicks(job: Job, view: View, first: number, last: Tick): Entr
   const moved = moveMark(job, view, last).record;
   // A timer goes on counting from its last call. Otherwise, its next call would count as the missed tick, and would not
   // run either.
-  const { tick: mark, calledAt = mark ?? NEVER_CALLED } = view.record;
+  const { mark, calledAt = mark ?? NEVER_CALLED } = view.record;
   const record = isTimer(last) ? { ...moved, calledAt } : moved;
   return { record, reports: [{ kind: 'down', due: first }] };
 }
@@ -170,7 +170,7 @@ export function planNextTick({ record }: View, next: number): Entry {
 /** What a replica knows about its run before it has seen the record. */
 export type NewRun = Pick<JobRun, 'due' | 'owner' | 'startedAt'>;
 
-/** @param tick - `undefined` for a call by hand. */
+/** @param tick - `undefined` for a manual call. */
 export function beginRun(job: Job, view: View, tick: Tick | undefined, newRun: NewRun): Entry & { run: JobRun } {
   const first: JobRun = { ...newRun, endedAt: undefined, state: 'running', attempt: 1 };
   if (tick === undefined) return withRun({ record: view.record, reports: [] }, first, view.record.progress);
@@ -188,7 +188,7 @@ export function beginRun(job: Job, view: View, tick: Tick | undefined, newRun: N
     case 'at the mark': {
       const attempt = (progress?.attempt ?? 0) + 1;
       const crashes = progress === undefined ? 0 : crashesOf(progress);
-      const again = { ...first, due: view.record.tick ?? tick.due, attempt };
+      const again = { ...first, due: view.record.mark ?? tick.due, attempt };
       return withRun({ record: view.record, reports: [] }, again, { runId: idOf(again), attempt, crashes });
     }
     case 'before the mark':
@@ -232,10 +232,10 @@ export function endRun(record: JobRecord, end: RunEnd): Entry {
 export function restoreStart({ record, redisNow }: View, started: JobRecord | undefined): JobRecord {
   if (started?.run === undefined || record.version >= started.version) return record;
 
-  const { run, runFormat, tick: startedMark = -Infinity, next = Infinity } = started;
+  const { run, runFormat, mark: startedMark = -Infinity, next = Infinity } = started;
   if ((record.run?.startedAt ?? -Infinity) >= run.startedAt) return record;
 
-  const hasLaterTick = (record.tick ?? -Infinity) > startedMark || next <= redisNow;
+  const hasLaterTick = (record.mark ?? -Infinity) > startedMark || next <= redisNow;
   return hasLaterTick ? { ...record, run, runFormat } : { ...started, version: record.version };
 }
 

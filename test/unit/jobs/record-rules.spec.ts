@@ -9,11 +9,11 @@ import {
   nextVersion,
   restoreStart,
   stopRun,
-} from '../../../lib/jobs/core/ledger.js';
+} from '../../../lib/jobs/core/record-rules.js';
 import { entryForOldReplica } from '../../../lib/jobs/core/old-replicas.js';
-import type { RunEnd, TickRange } from '../../../lib/jobs/core/ledger.js';
+import type { RunEnd, TickRange } from '../../../lib/jobs/core/record-rules.js';
 import { decodeRecord, encodeRecord, idOf, type Ending, type JobRecord } from '../../../lib/jobs/core/record-format.js';
-import { afterRun, HOUR, jobWith, RUN, T, tickAt, TIMER, viewOf } from './ledgers.js';
+import { afterRun, HOUR, jobWith, RUN, T, tickAt, TIMER, viewOf } from './sample-records.js';
 
 const JOB = jobWith();
 const DONE = afterRun(T, 'succeeded');
@@ -38,7 +38,7 @@ describe('the mark', () => {
     const entry = moveMark(JOB, { ...viewOf(record, tick.due), reportedHere }, tick);
 
     expect(entry.reports).toEqual(firstMissed === undefined ? [] : [{ kind: 'down', due: firstMissed }]);
-    expect(entry.record).toMatchObject({ tick: tick.due, progress: undefined });
+    expect(entry.record).toMatchObject({ mark: tick.due, progress: undefined });
   });
 
   it('of a timer has the times of Redis', () => {
@@ -53,7 +53,7 @@ describe('the start of a run', () => {
 
   it('moves the mark to its tick', () => {
     const progress = { runId: 'b@1', attempt: 1, crashes: 0 };
-    expect(start(DONE, tickAt(hours(1)))).toMatchObject({ tick: hours(1), begun: [hours(1), T], progress });
+    expect(start(DONE, tickAt(hours(1)))).toMatchObject({ mark: hours(1), begun: [hours(1), T], progress });
   });
 
   it.each<[Ending, number]>([
@@ -70,8 +70,8 @@ describe('the start of a run', () => {
   });
 
   it('of an overtaken tick leaves the mark, and is remembered', () => {
-    const { tick, progress } = DONE;
-    expect(start(DONE, tickAt(T - 1, DATES))).toMatchObject({ tick, progress, begun: [T - 1, T] });
+    const { mark, progress } = DONE;
+    expect(start(DONE, tickAt(T - 1, DATES))).toMatchObject({ mark, progress, begun: [T - 1, T] });
   });
 });
 
@@ -106,7 +106,7 @@ describe('a start that Redis has lost', () => {
   it.each<[string, stored: JobRecord, restored: JobRecord]>([
     ['is put back if there is no record', { version: 0 }, { ...RUNNING, version: 0 }],
     ['replaces an older record', { ...afterRun(hours(-1), 'failed'), version: 2 }, { ...RUNNING, version: 2 }],
-    ['keeps a later mark', { version: 1, tick: hours(1) }, { version: 1, tick: hours(1), run: RUN, runFormat: 4 }],
+    ['keeps a later mark', { version: 1, mark: hours(1) }, { version: 1, mark: hours(1), run: RUN, runFormat: 4 }],
     ['keeps a later run', later, later],
   ])('%s', (_, stored, restored) => {
     expect(restoreStart(viewOf(stored), RUNNING)).toEqual(restored);
@@ -127,7 +127,7 @@ describe('the tick at the mark', () => {
     ['was not missed if it has begun', DONE, undefined],
     ['does not count after a later run by hand', { ...missed, run: { ...RUN, startedAt: hours(1.5) } }, undefined],
     ['was not missed if a replica without records has claimed it', ofOldReplica, undefined],
-    ['was not missed in format 3', { version: 1, tick: T, run: { ...RUN, due: 1, startedAt: 1 } }, undefined],
+    ['was not missed in format 3', { version: 1, mark: T, run: { ...RUN, due: 1, startedAt: 1 } }, undefined],
   ])('%s', (_, record, missedTick) => {
     expect(missedTickOf(decodeRecord(encodeRecord(record)))).toBe(missedTick);
   });
@@ -153,11 +153,12 @@ describe('a record', () => {
     ['succeeded', 2, { crashes: 1, ending: 'succeeded' }],
     ['interrupted', 1, { crashes: 0, ending: 'crashed' }],
   ])('of format 3 is read whole, with a run that is %s in attempt %i', (state, attempt, progress) => {
-    const fields = { tick: T, next: hours(1), run: { ...RUN, state, attempt } };
+    const fields = { next: hours(1), run: { ...RUN, state, attempt } };
 
-    expect(decodeRecord({ version: 7, text: JSON.stringify(fields) })).toEqual({
+    expect(decodeRecord({ version: 7, text: JSON.stringify({ tick: T, ...fields }) })).toEqual({
       ...fields,
       version: 7,
+      mark: T,
       progress: { runId: idOf(RUN), attempt, ...progress },
       begun: [T],
       receipts: [],

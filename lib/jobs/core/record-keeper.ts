@@ -6,7 +6,7 @@ import { WaitGroup } from '../../engine/util/wait-group.js';
 import type { JobRun } from '../../interfaces/job.interface.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import { toleranceOf, type Job } from './job.js';
-import { crashOf, endRun, restoreStart, type Entry, type Report, type RunEnd, type View } from './ledger.js';
+import { crashOf, endRun, restoreStart, type Entry, type Report, type RunEnd, type View } from './record-rules.js';
 import { withoutTicksOfOldReplicas } from './old-replicas.js';
 import { idOf, type JobRecord } from './record-format.js';
 import type { JobReporter } from './reporter.js';
@@ -20,14 +20,14 @@ const KEPT_RECEIPTS = 8;
 const BACKGROUND_MS = 3_600_000;
 
 /** An entry with reports that Redis may or may not have accepted. */
-interface Doubt {
+interface UnconfirmedWrite {
   readonly receipt: string;
   /** The version that the entry was to replace. */
   readonly base: number;
   readonly reports: readonly Report[];
 }
 
-export interface BookkeeperInit {
+export interface RecordKeeperInit {
   readonly records: StoredRecords;
   readonly reporter: JobReporter;
   readonly engine: LockEngine;
@@ -35,21 +35,21 @@ export interface BookkeeperInit {
 }
 
 /**
- * Writes entries to the ledgers of jobs, and makes the reports of each entry that Redis has accepted. Unless it says
+ * Reads the records of jobs, writes entries to them, and makes the reports of each entry that Redis has accepted. Unless it says
  * otherwise, each method rejects with a `LockBackendError` if Redis does not work.
  *
  * A write without a reply may still have been accepted. So an entry with reports leaves a random **receipt** in the
- * record, and the bookkeeper looks for that receipt in the background.
+ * record, and this class looks for that receipt in the background.
  */
-export class Bookkeeper {
+export class RecordKeeper {
   /** How runs of this process have ended, by their IDs, for as long as the record may not show it. */
   readonly #unenteredEnds = new Map<string, RunEnd>();
-  /** By the name of the job. A job is here for as long as its doubts are being settled. */
-  readonly #doubts = new Map<string, Set<Doubt>>();
+  /** By the name of the job. A job is here for as long as a loop checks its writes. */
+  readonly #unconfirmed = new Map<string, Set<UnconfirmedWrite>>();
   readonly #unfinished = new WaitGroup();
   readonly #closed = new CancellationToken();
 
-  constructor(private readonly init: BookkeeperInit) {}
+  constructor(private readonly init: RecordKeeperInit) {}
 
   async read(job: Job): Promise<View> {
     const { clock, records, reporter } = this.init;
@@ -57,7 +57,7 @@ export class Bookkeeper {
     const sentAt = clock.epoch();
     const { record, now } = await records.read(job.name);
     const reportedHere = reporter.reportedWithoutRedis(job);
-    return { record: this.#withOwnEnding(record), redisNow: now, lead: sentAt - now, reportedHere };
+    return { record: this.#withOwnEnding(record), redisNow: now, clockSkewMs: sentAt - now, reportedHere };
   }
 
   /**
@@ -80,7 +80,7 @@ export class Bookkeeper {
     } finally {
       // Even a refused write may have been accepted before: the connection resends a command whose reply it has lost.
       if (written !== undefined) reporter.reportAll(job, reports);
-      else this.#addDoubt(job, { receipt, base: entry.record.version, reports });
+      else this.#checkLater(job, { receipt, base: entry.record.version, reports });
     }
   }
 
@@ -139,39 +139,39 @@ export class Bookkeeper {
     this.init.reporter.recordWritten(job);
   }
 
-  /** One loop settles all doubts of a job, because each retry during an outage may add one. */
-  #addDoubt(job: Job, doubt: Doubt): void {
-    const isSettling = this.#doubts.has(job.name);
-    const doubts = this.#doubts.get(job.name) ?? new Set();
-    this.#doubts.set(job.name, doubts.add(doubt));
-    if (isSettling) return;
+  /** One loop checks all unconfirmed writes of a job, because each retry during an outage may add one. */
+  #checkLater(job: Job, write: UnconfirmedWrite): void {
+    const isChecking = this.#unconfirmed.has(job.name);
+    const writes = this.#unconfirmed.get(job.name) ?? new Set();
+    this.#unconfirmed.set(job.name, writes.add(write));
+    if (isChecking) return;
 
     const forget = (): void => {
-      if (this.#doubts.get(job.name) === doubts) this.#doubts.delete(job.name);
+      if (this.#unconfirmed.get(job.name) === writes) this.#unconfirmed.delete(job.name);
     };
     const settleAll = async (): Promise<void> => {
-      while (doubts.size > 0) await this.#settle(job, doubts);
+      while (writes.size > 0) await this.#settleWrites(job, writes);
       forget();
     };
     void this.#inBackground(job, settleAll).then(forget);
   }
 
-  /** Reads the record once, and removes the doubts that it settles. */
-  async #settle(job: Job, doubts: Set<Doubt>): Promise<void> {
+  /** Reads the record once, and removes the writes that Redis has accepted or can no longer accept. */
+  async #settleWrites(job: Job, writes: Set<UnconfirmedWrite>): Promise<void> {
     const { records, reporter } = this.init;
-    const beforeRead = [...doubts];
+    const beforeRead = [...writes];
     const { record } = await records.read(job.name);
 
-    for (const doubt of beforeRead) {
-      const wasAccepted = record.receipts?.includes(doubt.receipt) === true;
-      if (wasAccepted) reporter.reportAll(job, doubt.reports);
-      if (wasAccepted || record.version > doubt.base) doubts.delete(doubt);
+    for (const write of beforeRead) {
+      const wasAccepted = record.receipts?.includes(write.receipt) === true;
+      if (wasAccepted) reporter.reportAll(job, write.reports);
+      if (wasAccepted || record.version > write.base) writes.delete(write);
     }
 
-    // The other entries may still be on their way. After any other write, Redis refuses them.
-    const open = beforeRead.filter((doubt) => doubts.has(doubt));
+    // The remaining writes may still be on their way. Once the record has been written again, Redis refuses them.
+    const open = beforeRead.filter((write) => writes.has(write));
     if (open.length === 0 || (await records.tryReplace(job.name, record)) === undefined) return;
-    for (const doubt of open) doubts.delete(doubt);
+    for (const write of open) writes.delete(write);
   }
 
   /** Never rejects. The ticks themselves report an outage. */
