@@ -56,7 +56,7 @@ const ENGINE_MUTATIONS = mutations([], {
   'a wake-up that arrives before the reply is ignored': {
     invariant: 'liveness',
     file: 'queue/acquirer.ts',
-    find: 'void this.#state.reply.then(retry, retry);',
+    find: 'void this.#loop.reply.then(retry, retry);',
     replace: 'return;',
   },
   'a caller gets a lock whose lease ended before the reply arrived': {
