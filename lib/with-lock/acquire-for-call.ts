@@ -8,6 +8,7 @@ import type { LockSkippedMessage } from '../interfaces/lock-events.interface.js'
 import type { LockOptions } from '../interfaces/lock-options.interface.js';
 import type { Lock } from '../interfaces/lock.interface.js';
 import type { LockKeyContext } from '../interfaces/with-lock-options.interface.js';
+import { ignoreFailure, isThenable } from '../nest/thenable.js';
 import { freezeChecked, LOCK_OPTION_RULES } from '../options/lock-options.js';
 import { checkOptions } from '../options/option-rules.js';
 import { MAX_METADATA_LENGTH } from '../redis-lock.constants.js';
@@ -16,7 +17,6 @@ import type { KeyChecker, ServiceInternals } from '../service-internals.js';
 import { withRequest } from './key/key-context.js';
 import { decoratorOf, type LockedMethod } from './locked-method.js';
 import { warnOfProxy } from './proxy-address.js';
-import { ignoreFailure, isThenable } from '../nest/thenable.js';
 
 /** The lock service as `@WithLock()` uses it. An app's tests may pass a mock, which may lack any member. */
 export interface DecoratorLockService {
@@ -70,12 +70,11 @@ export function acquireForCall(
     if (!isThenable(acquired)) throw mockedServiceError(method);
 
     return acquired.then(
-      (lock: Partial<Lock> | undefined) => {
-        // The service may be a mock, which returns anything.
-        if (!Array.isArray(lock?.keys) || lock[Symbol.asyncDispose] === undefined) throw mockedServiceError(method);
+      (lock) => {
+        if (!isLock(lock)) throw mockedServiceError(method);
 
         method.state.isInOutage = false;
-        return { lock: lock as Lock };
+        return { lock };
       },
       (error: unknown) => applyFailurePolicy({ method, service, context, key }, error),
     );
@@ -85,9 +84,9 @@ export function acquireForCall(
   }
 }
 
-/** Returns the error that replaces the method's result, if the lock was lost under `onLost: 'reject'`. */
-export function lossOf({ policy }: LockedMethod, lock: Lock): Error | undefined {
-  return policy.onLost === 'reject' && lock.signal.aborted ? (lock.signal.reason as Error) : undefined;
+/** A mock of the service may return anything. */
+function isLock(value: Partial<Lock> | undefined): value is Lock {
+  return Array.isArray(value?.keys) && value[Symbol.asyncDispose] !== undefined;
 }
 
 function mockedServiceError(method: LockedMethod): RedisLockOptionsError {
@@ -98,6 +97,8 @@ function mockedServiceError(method: LockedMethod): RedisLockOptionsError {
   return new RedisLockOptionsError({ option: 'RedisLockService', message });
 }
 
+// The key and the options of a call
+
 /**
  * Makes the key of a call. If the very first call has no key, the key may be misspelt and reject all calls, so a
  * warning is logged once.
@@ -106,13 +107,13 @@ function keyOf(method: LockedMethod, context: LockKeyContext): string | readonly
   const { keys, target } = method;
   try {
     const key = keys.keysOf(context);
-    method.state.isKeyKnown = true;
+    method.state.mayWarnOfKey = false;
     warnOfProxy(context, key);
     return key;
   } catch (error) {
     const isKeyError = error instanceof LockKeyError || error instanceof TypeError;
-    if (isKeyError && !method.state.isKeyKnown) {
-      method.state.isKeyKnown = true;
+    if (isKeyError && method.state.mayWarnOfKey) {
+      method.state.mayWarnOfKey = false;
       // A template's error names the part, never what the client sent. A key function's error may contain anything.
       lockLog.keyNeverMade(target, keys.text === undefined ? 'its key function failed.' : error.message);
     }
@@ -150,6 +151,13 @@ function sanitize(name: string, result: unknown): unknown {
   if (name !== 'metadata' || typeof value !== 'string') return value;
 
   return value.slice(0, MAX_METADATA_LENGTH).replace(/[\p{Cc}\p{Cs}]/gu, ' ');
+}
+
+// The policies of the decorator
+
+/** Returns the error that replaces the method's result, if the lock was lost under `onLost: 'reject'`. */
+export function lossOf({ policy }: LockedMethod, lock: Lock): Error | undefined {
+  return policy.onLost === 'reject' && lock.signal.aborted ? (lock.signal.reason as Error) : undefined;
 }
 
 /** Applies `onBusy` and `onBackendError` to a call that did not get its lock. Rethrows all other errors. */

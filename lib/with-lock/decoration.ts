@@ -1,4 +1,5 @@
 // What `@WithLock()` and `@OnOneReplica()` do to a method when its class is defined.
+// The header of with-lock.decorator.ts shows how the proxy and the interceptor work together.
 import { Inject, UseInterceptors } from '@nestjs/common';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import type { Lock } from '../interfaces/lock.interface.js';
@@ -27,6 +28,7 @@ export interface Place {
   readonly declaredAs: string | symbol;
 }
 
+/** Calls the original method, once a call has its lock. */
 export type Invoke = (
   fn: (...args: any[]) => unknown,
   self: unknown,
@@ -63,16 +65,11 @@ export function describeLock(
       ...(policy.onLost === 'reject' ? { release: 'confirmed' } : {}),
       label: policy.label ?? (keys.text ?? name).slice(0, MAX_LABEL_LENGTH),
     }),
-    state: { isKeyKnown: false, isInOutage: false, sender: undefined },
+    state: { mayWarnOfKey: true, isInOutage: false, sender: undefined },
   };
 }
 
-/**
- * Replaces the method, and adds an interceptor. When Nest calls the method as a handler, the interceptor manages the
- * lock. In any other call, `callPlain` does.
- *
- * @param invoke - calls the original method, once a call has its lock.
- */
+/** Replaces the method with the proxy, and adds the interceptor. The proxy passes plain calls to `callPlain`. */
 export function replaceWithLocked(
   place: Place,
   method: LockedMethod,
@@ -81,17 +78,18 @@ export function replaceWithLocked(
 ): PropertyDescriptor {
   const { target, propertyKey, descriptor, declaredAs } = place;
   const original = methodOf(place);
+  const fillLock = lockFiller(target, declaredAs);
+
+  const proxy = replacementOf(original, (fn, self, args) => {
+    const body: MethodBody = (lock) => invoke(fn, self, fillLock(args, lock), lock);
+    const handlerCall = InterceptedCall.tryClaim(method, args);
+    return handlerCall === undefined ? callPlain({ method, self, args, body }) : handlerCall.runMethod(args, body);
+  });
+
   // One interceptor serves all decorators of the method.
   const needsInterceptor = !isLocked(original);
-
-  const fill = lockFiller(target, declaredAs);
-  const locked = replacementOf(original, (fn, self, args) => {
-    const body: MethodBody = (lock) => invoke(fn, self, fill(args, lock), lock);
-    const intercepted = InterceptedCall.claim(method, args);
-    return intercepted === undefined ? callPlain({ method, self, args, body }) : intercepted.run(args, body);
-  });
-  addLockedMethod(target, locked, method);
-  descriptor.value = locked;
+  addLockedMethod(target, proxy, method);
+  descriptor.value = proxy;
   // Decorators above this one may read the method from its prototype.
   Object.defineProperty(target, propertyKey, descriptor);
 
@@ -126,7 +124,7 @@ export function methodOf({ decorator, target, propertyKey, descriptor }: Place):
   throw new RedisLockOptionsError({ option: decorator, message });
 }
 
-/** Such as `AsyncFunction`. */
+/** The `Symbol.toStringTag` of a method, such as `AsyncFunction`. A proxy has the tag of its target. */
 export function kindOf(original: object): string {
   return String((original as { [Symbol.toStringTag]?: unknown })[Symbol.toStringTag]);
 }

@@ -1,40 +1,24 @@
-/**
- * `@WithLock()` on a handler has two halves: the interceptor, which manages the lock, and the replaced method, which
- * Nest calls later. Nest passes nothing from one to the other, and other code may run in between:
- *
- *     WithLockInterceptor → other interceptors → pipes → other decorators → the replaced method
- *
- * So the interceptor creates an `InterceptedCall`, which expects one call of the method, and the method has to find
- * that object. Any other call of the method is a plain call and acquires a lock of its own, even if the handler itself
- * makes it.
- *
- * The method normally finds the object in its async context. But code in between may call the handler from a queue,
- * where the async context is that of another request. The object then travels with what that code does pass on:
- *
- * | Code in between | It passes on          | The object is stored by | The async context is restored by |
- * |-----------------|-----------------------|-------------------------|----------------------------------|
- * | an interceptor  | Nest's execution      | `joinExecution()`       | `expectAgain()`                  |
- * | a decorator     | the list of arguments | a carrier argument      | `claim()`                        |
- */
-import type { ExecutionContext } from '@nestjs/common';
-import { findMarker, runAgain, type ScopeMarker, type Scope } from '../../engine/scope/async-scope.js';
+// How the proxy finds the `HandlerCall`. The header of ../with-lock.decorator.ts says why that takes three ways.
+import type { CallHandler, ExecutionContext } from '@nestjs/common';
+import type { Observable } from 'rxjs';
+import { findMarker, runAgain, runWithMarker, type ScopeMarker, type Scope } from '../../engine/scope/async-scope.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import type { LockedMethod, MethodBody } from '../locked-method.js';
 
-/** The calls of one request: one for each `@WithLock()` on the handler, the topmost first. */
+/** The calls of one request: one for each `@WithLock()` on the handler, from the outermost to the innermost. */
 type Calls = readonly InterceptedCall[];
 
-/**
- * The property under which an execution keeps its calls.
- *
- * Performance: a WeakMap with an entry for each request would lengthen every garbage collection.
- */
+/** Performance: this is a property, because a WeakMap with an entry per request lengthens every garbage collection. */
 const CALLS = Symbol('nestjs-redis-lock:calls');
 
-/** Nest's context of a call. All interceptors of the call share it. */
+/** Nest's context of a request. All interceptors of the request share it. */
 export type Execution = ExecutionContext & { [CALLS]?: Calls };
 
-/** A carrier is an extra last argument. It is an empty object, because a decorator may serialise the arguments. */
+function callsOf(execution: Execution): Calls {
+  return execution[CALLS] ?? [];
+}
+
+/** A carrier is an empty object, because a decorator may serialise the arguments. */
 const callsByCarrier = new WeakMap<object, Calls>();
 
 function carrierFor(calls: Calls): object {
@@ -50,86 +34,87 @@ function takeCarrier(args: unknown[]): Calls | undefined {
   return calls;
 }
 
-/** The part of a `HandlerCall` by which its method finds it. */
+/** The part of a `HandlerCall` by which the proxy finds it. A request passes the sections below in order. */
 export abstract class InterceptedCall implements ScopeMarker {
   scope: Scope | undefined;
   lock: Lock | undefined;
-  /** Whether the next call of the method belongs to this object. A retry by an interceptor sets it again. */
+  /** Whether the next call of the method in this async context belongs to this object. */
   #isExpected = true;
   /** The calls of the `@WithLock()` decorators above, followed by this one. */
-  #calls: Calls = [];
+  #callsUpToThis: Calls = [];
 
   constructor(readonly method: LockedMethod) {}
 
-  /** Whether the outcome of the request is decided. The method must not begin after that. */
-  protected abstract get hasResponded(): boolean;
+  /** Whether the outcome of the request is still open. The method may only begin while it is. */
+  protected abstract get isPending(): boolean;
 
-  /** Runs the method, and passes the lock to `body`. */
-  abstract run(args: unknown[], body: MethodBody): unknown;
+  abstract runMethod(args: unknown[], body: MethodBody): unknown;
 
+  /** A method that comes too late must still find this object, which rejects it. Otherwise it would be a plain call. */
   get isOver(): boolean {
-    return this.hasResponded && !this.#isExpected;
+    return !this.isPending && !this.#isExpected;
   }
 
-  // 1. In the interceptor
+  // In the interceptor
 
-  /** Whether another `WithLockInterceptor` already handles the lock of `method` in this execution. */
-  static covers(execution: Execution, method: LockedMethod): boolean {
-    return (execution[CALLS] ?? []).some((call) => call.method === method && !call.hasResponded);
+  /** Whether the request has a call for `method` already. */
+  static existsFor(method: LockedMethod, execution: Execution): boolean {
+    return callsOf(execution).some((call) => call.method === method && call.isPending);
   }
 
-  /** Makes this the innermost call of the execution. */
-  protected joinExecution(execution: Execution): void {
-    const outer = (execution[CALLS] ?? []).filter(({ hasResponded }) => !hasResponded);
-    this.#calls = [...outer, this];
-    execution[CALLS] = this.#calls;
+  /** Stores this object in the execution, and in the async context in which `runChain` runs. */
+  protected expectMethod(execution: Execution, runChain: () => void): void {
+    // If an outer interceptor retries, the execution still has the calls of the earlier try.
+    const outer = callsOf(execution).filter(({ isPending }) => isPending);
+    this.#callsUpToThis = [...outer, this];
+    execution[CALLS] = this.#callsUpToThis;
+    runWithMarker(this, runChain);
   }
 
-  // 2. After other interceptors
+  // After the app's interceptors
 
-  /** Expects the execution's calls once more, and runs `body`, which calls the handler, in their async context. */
-  static expectAgain<T>(execution: Execution, body: () => T): T {
-    const calls = execution[CALLS] ?? [];
+  /** Expects the method once more, and continues the chain in the async context of the execution's calls. */
+  static expectMethodAgain(execution: Execution, next: CallHandler): Observable<unknown> {
+    const calls = callsOf(execution);
     const innermost = calls.at(-1);
-    if (innermost === undefined) return body();
+    if (innermost === undefined) return next.handle();
 
     for (const call of calls) call.#isExpected = true;
     const isInContext = findMarker((marker): marker is InterceptedCall => marker === innermost) !== undefined;
-    return isInContext ? body() : runAgain(innermost, body);
+    return isInContext ? next.handle() : runAgain(innermost, () => next.handle());
   }
 
-  // 3. Before other decorators
+  // Before the app's decorators
 
   /** For decorators above the topmost `@WithLock()`. Adds a carrier if a call of one of `methods` is expected. */
   static withCarrier(args: unknown[], methods: readonly LockedMethod[]): unknown[] {
     const call = InterceptedCall.#expectedInContext(methods);
-    return call === undefined ? args : [...args, carrierFor(call.#calls)];
+    return call === undefined ? args : [...args, carrierFor(call.#callsUpToThis)];
   }
 
   /** For decorators between two `@WithLock()`. Adds a carrier to `args` unless this is the lowest one. */
   protected passCarrierDown(args: unknown[], execution: Execution): void {
-    const calls = execution[CALLS] ?? [this];
+    const calls = callsOf(execution);
     if (calls.at(-1) !== this) args.push(carrierFor(calls));
   }
 
-  // 4. In the replaced method
+  // In the proxy
 
-  /** Finds the object that expects this call of `method`; `undefined` for a plain call. Removes any carrier. */
-  static claim(method: LockedMethod, args: unknown[]): Pick<InterceptedCall, 'run'> | undefined {
+  /** Returns the object that expects this call of `method`, or `undefined` for a plain call. Removes any carrier. */
+  static tryClaim(method: LockedMethod, args: unknown[]): Pick<InterceptedCall, 'runMethod'> | undefined {
     const carried = takeCarrier(args);
-    if (carried === undefined) return InterceptedCall.#expectedInContext([method]);
-
-    const call = carried.find((each) => each.method === method);
+    const call =
+      carried === undefined
+        ? InterceptedCall.#expectedInContext([method])
+        : carried.find((each) => each.method === method);
     if (call === undefined) return undefined;
 
-    // The async context of the innermost call includes those of the others.
-    const innermost = carried.at(-1) ?? call;
-    return { run: (...given) => runAgain(innermost, () => call.run(...given)) };
-  }
+    call.#isExpected = false;
+    if (carried === undefined) return call;
 
-  /** The expected call has arrived. Further calls of the method are plain calls. */
-  protected markArrived(): void {
-    this.#isExpected = false;
+    // The async context may be that of another request. The context of the innermost call includes the outer ones.
+    const innermost = carried.at(-1) ?? call;
+    return { runMethod: (...given) => runAgain(innermost, () => call.runMethod(...given)) };
   }
 
   static #expectedInContext(methods: readonly LockedMethod[]): InterceptedCall | undefined {

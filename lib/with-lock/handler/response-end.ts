@@ -1,7 +1,7 @@
 import { finished, Stream, type Writable } from 'node:stream';
-import type { LockedMethod, ResponseSender } from '../locked-method.js';
 import { isEventStream, sendsOwnResponse } from '../../nest/nest-metadata.js';
 import { responseOf } from '../../nest/transports/http.transport.js';
+import type { LockedMethod, ResponseSender } from '../locked-method.js';
 import type { Execution } from './intercepted-call.js';
 
 /**
