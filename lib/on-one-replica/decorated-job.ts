@@ -23,6 +23,12 @@ import { ModuleCall } from './module-call.js';
 
 const jobsByMethod = new WeakMap<LockedMethod, DecoratedJob>();
 
+/** What the method has returned, and the lock under which it ran. */
+interface Returned {
+  readonly result: unknown;
+  readonly lock: Lock;
+}
+
 /** One `@OnOneReplica()` on one method. It turns each call of the method into a tick, or into a manual call. */
 export class DecoratedJob {
   /**
@@ -74,34 +80,26 @@ export class DecoratedJob {
     // `callLocked()` has the error that explains a mock.
     if (!hasJobs(service)) return callLocked(call);
 
-    // 1. Find out what the call is for. The tick is taken at once, because the fake timers of a test may fire the next
-    //    one before any promise settles. But a job can also fire before the scheduler has registered it, so the search
-    //    is repeated a microtask later.
-    const own = ModuleCall.of(this.name);
-    let tick = this.#takeTick(service, own);
-    await Promise.resolve();
-    tick ??= this.#takeTick(service, own);
-    const manual = tick === undefined ? own?.manual : undefined;
+    // 1. Find out what the call is for. Without a tick, it comes from `runNow()` or directly from the app's own code.
+    const moduleCall = ModuleCall.of(this.name);
+    const tick = await this.#findTick(service, moduleCall);
+    const manual = tick === undefined ? moduleCall?.manual : undefined;
 
     const { runner } = service.internals.jobs;
     const facts = this.#factsOf(tick, manual);
     if (service.internals.isPassThrough) return runner.runUnrecorded(facts, undefined, () => callLocked(call));
 
-    // 2. Let the runner decide.
+    // 2. The runner calls the method if this replica is the one to run it.
     this.#assertScheduled(service);
     const context = callContext(method.target, args);
     const job = this.jobIn(service, optionsOf(method, context).metadata);
-    const body = async (lock: Lock) => ({ lock, result: await this.#callMethod(call, service, lock, tick) });
+    const body = (lock: Lock): Promise<Returned> => this.#callMethod(call, service, lock, tick);
     const outcome = await (manual ? runner.runManually(job, manual, body) : runner.run(job, tick, body));
+    if (outcome.ran) return resultUnlessLost(method, outcome.result);
 
-    // 3. Return the result, or apply the options for a call that has not run. `runNow()` returns the reason instead.
-    if (outcome.ran) {
-      const loss = lossOf(method, outcome.result.lock);
-      if (loss !== undefined) throw loss;
-      return outcome.result.result;
-    }
-    if (own !== undefined && manual !== undefined) {
-      own.skip = outcome;
+    // 3. The job has not run. `runNow()` returns the reason, and the options of the decorator apply to all other calls.
+    if (moduleCall !== undefined && manual !== undefined) {
+      moduleCall.skip = outcome;
       return undefined;
     }
 
@@ -127,10 +125,19 @@ export class DecoratedJob {
     return { name: this.name, due, attempt: 1, trigger: tick === undefined ? 'hand' : 'schedule' };
   }
 
-  #takeTick(service: RedisLockService, own: ModuleCall | undefined): Tick | undefined {
+  async #findTick(service: RedisLockService, moduleCall: ModuleCall | undefined): Promise<Tick | undefined> {
+    // The fake timers of a test may fire the next tick before any promise settles, so the first attempt is synchronous.
+    const tick = this.#takeTick(service, moduleCall);
+
+    // A job can fire before the scheduler has registered it. Its tick is then found a microtask later.
+    await Promise.resolve();
+    return tick ?? this.#takeTick(service, moduleCall);
+  }
+
+  #takeTick(service: RedisLockService, moduleCall: ModuleCall | undefined): Tick | undefined {
     const { runner } = service.internals.jobs;
-    // A run that sets the scheduler's timer passes its async context on to later ticks, and `own` with it.
-    if (own !== undefined && runner.currentRun?.name !== this.name) return own.takeTick();
+    // A run that sets the scheduler's timer passes its async context on to later ticks, and `moduleCall` with it.
+    if (moduleCall !== undefined && runner.currentRun?.name !== this.name) return moduleCall.takeTick();
 
     const caller = runner.isHeldByCaller(this.name) ? 'holds the lock' : 'holds nothing';
     for (const source of this.sourcesIn(service).values()) {
@@ -149,12 +156,12 @@ export class DecoratedJob {
     if (!hasSchedule) throw noSchedule(target, this.name);
   }
 
-  async #callMethod(call: PlainCall, service: RedisLockService, lock: Lock, tick: Tick | undefined): Promise<unknown> {
+  async #callMethod(call: PlainCall, service: RedisLockService, lock: Lock, tick: Tick | undefined): Promise<Returned> {
     let outcome: 'succeeded' | 'failed' = 'failed';
     try {
       const result = await awaitable(call.method, call.body(lock));
       outcome = 'succeeded';
-      return result;
+      return { result, lock };
     } finally {
       for (const source of this.sourcesIn(service).values()) source.onRunEnded?.(tick, outcome);
     }
@@ -166,7 +173,7 @@ export class DecoratedJob {
     tick: Tick | undefined,
     { reason, error }: Skip,
   ): CallDecision | Promise<CallDecision> {
-    // Nobody waits for the result of a tick, and the scheduler would log the same error again and again.
+    // No caller awaits the result of a tick, and the scheduler would log the same error again and again.
     const { onBusy = 'skip', onBackendError = tick === undefined ? 'throw' : 'skip' } = this.options;
 
     switch (reason) {
@@ -196,6 +203,13 @@ export function noSchedule(target: string, name: string): RedisLockOptionsError 
     `For another scheduler, call locks.runOnce('${name}', { due }, fn). ` +
     'A queue such as BullMQ gives each job to one worker already.';
   return new RedisLockOptionsError({ option: '@OnOneReplica()', message });
+}
+
+/** Call this after the release, because its reply may be the first sign that the lock was lost. */
+function resultUnlessLost(method: LockedMethod, { result, lock }: Returned): unknown {
+  const loss = lossOf(method, lock);
+  if (loss !== undefined) throw loss;
+  return result;
 }
 
 /** A mock cannot run jobs, and neither can the service of another copy of the package. */

@@ -5,7 +5,7 @@ import { printable } from '../../errors/print-value.js';
 import type { RunningJob } from '../../interfaces/job.interface.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 
-/** What a run is told about itself, besides its signal. */
+/** The fields of a `RunningJob`, without its signal. */
 export type RunFacts = Omit<RunningJob, 'signal' | 'due'> & { readonly due: number };
 
 /** One job that has not returned yet. It marks the async context of that job. */

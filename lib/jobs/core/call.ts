@@ -17,7 +17,8 @@ import { Run } from './run.js';
 import { StallWatch } from './stall-watch.js';
 import { claimTick, type TickClaim } from './tick-key.js';
 
-export type Decision =
+/** How a call was settled. */
+export type CallResult =
   /** The start is entered, and the run has the lock of the job. */
   | { readonly kind: 'run'; readonly run: Run }
   /** The call comes from within a run, and is part of that run. It shares its lock. */
@@ -31,7 +32,7 @@ export interface CallInit {
   readonly job: Job;
   /** `undefined` for a manual call. */
   readonly tick: Tick | undefined;
-  /** What the run belongs to: the tick, or whatever a manual call has asked for. */
+  /** The `due` of the tick. For a manual call, the one that it has asked for, or else its time. */
   readonly due: number;
   /** Whether this replica has just run the tick, and was interrupted. The tick then needs no claim. */
   readonly followsOwnRun: boolean;
@@ -48,10 +49,10 @@ interface Holding {
 }
 
 /**
- * One call of a job on this replica, until it is decided whether the job runs here. The rules are in `decide()`. This
+ * One call of a job on this replica, until it is settled whether the job runs here. The rules are in `decide()`. This
  * class collects what they need to know, and does what they say.
  *
- * It owns the key of the tick and the lock of the job. It releases both, unless its decision hands the lock on.
+ * It owns the key of the tick and the lock of the job. It releases both, unless a run takes over the lock.
  */
 export class Call {
   readonly #context: JobContext;
@@ -62,7 +63,7 @@ export class Call {
   readonly #calledAt: number;
   /** The fake timers of a test may jump before the first promise of a call settles. That does not make it late. */
   readonly #jumpedMs: number;
-  /** The claim replaces the tick of a timer by that of its claimant. */
+  /** For a timer, the claim replaces this with the tick of the claimant. */
   #tick: Tick | undefined;
   #claim: TickClaim | undefined;
   #holding: Holding | undefined;
@@ -83,18 +84,18 @@ export class Call {
   }
 
   /** @throws the reason of the caller's signal. */
-  async settle(): Promise<Decision> {
-    let decision: Decision | undefined;
+  async settle(): Promise<CallResult> {
+    let result: CallResult | undefined;
     try {
-      decision = await this.#reachDecision().catch((error: unknown) => this.#leave(this.#skipFor(error)));
-      return decision;
+      result = await this.#reachResult().catch((error: unknown) => this.#leave(this.#skipFor(error)));
+      return result;
     } finally {
       if (this.#claim?.kind === 'won') void this.#claim.lock[Symbol.asyncDispose]();
-      if (decision?.kind !== 'run') await this.#unlock();
+      if (result?.kind !== 'run') await this.#unlock();
     }
   }
 
-  async #reachDecision(): Promise<Decision> {
+  async #reachResult(): Promise<CallResult> {
     const job = this.#job;
     const tick = this.#tick;
 
@@ -110,21 +111,23 @@ export class Call {
 
     // 2. A call that will most likely run takes the lock first, and then has to read the record only once.
     const isLikelyToRun = tick === undefined || this.#isClaimant;
-    let decision = isLikelyToRun ? await this.#retry(() => this.#waitForLock()) : undefined;
+    let result = isLikelyToRun ? await this.#retry(() => this.#waitForLock()) : 'pending';
 
     // 3. Read the record, take the step that follows from it, and begin again.
-    while (decision === undefined) decision = await this.#retry(() => this.#takeStep());
-    return decision;
+    while (result === 'pending') result = await this.#retry(() => this.#takeStep());
+    return result;
   }
 
-  /** Resolves with `undefined` if the call is not decided yet. */
-  async #takeStep(): Promise<Decision | undefined> {
+  async #takeStep(): Promise<CallResult | 'pending'> {
     const { recordKeeper, clock } = this.#context;
     const job = this.#job;
 
-    const view = await this.#read();
+    const view = await this.#readAndUpdateIsElsewhere();
     const holding = this.#holding;
-    if (holding?.lock.isHeld === false) return this.#unlock();
+    if (holding?.lock.isHeld === false) {
+      await this.#unlock();
+      return 'pending';
+    }
 
     const step = decide(job, view, this.#stateAt(view));
     switch (step.kind) {
@@ -134,13 +137,13 @@ export class Call {
         return this.#begin(view, holding as Holding);
       case 'close':
         await recordKeeper.closeRun(job, view, step.run, (holding as Holding).lock);
-        return undefined;
+        return 'pending';
       case 'wait':
         await sleep(step.until - this.#now, { clock, keepAlive: 'process' });
-        return undefined;
+        return 'pending';
       case 'miss': {
         const written = await recordKeeper.tryWrite(job, step.entry, holding?.lock);
-        return written === undefined ? undefined : { kind: 'missed', skip: step.skip };
+        return written === undefined ? 'pending' : { kind: 'missed', skip: step.skip };
       }
       case 'leave':
         return this.#leave(step.skip);
@@ -174,16 +177,21 @@ export class Call {
     return this.#claim?.kind === 'won';
   }
 
-  async #read(): Promise<View> {
+  async #readAndUpdateIsElsewhere(): Promise<View> {
     const view = await this.#context.recordKeeper.read(this.#job);
-    const { mark, next = Infinity, run } = view.record;
-    // A record that was deleted, or made anew since, knows nothing of the tick. The call goes by what it has seen.
-    if (mark === undefined && next > this.#due) return view;
+    const { mark, next = Infinity } = view.record;
 
+    // A record that was deleted, or made anew since, knows nothing of the tick. The call then keeps what it has seen.
+    const coversTick = mark !== undefined || next <= this.#due;
+    if (coversTick) this.#isElsewhere = this.#isElsewhereIn(view);
+    return view;
+  }
+
+  #isElsewhereIn(view: View): boolean {
+    const { run } = view.record;
     const isOwnRun = run !== undefined && idOf(run) === this.#holding?.run?.id;
     const isOwed = this.#tick === undefined || positionOf(this.#job, view, this.#tick) === 'after the mark';
-    this.#isElsewhere = !isOwed && !isOwnRun;
-    return view;
+    return !isOwed && !isOwnRun;
   }
 
   // The key of the tick
@@ -200,14 +208,14 @@ export class Call {
     return claim;
   }
 
-  async #enterForOldReplica(tick: Tick): Promise<Decision> {
+  async #enterForOldReplica(tick: Tick): Promise<CallResult> {
     const { recordKeeper } = this.#context;
     this.#isElsewhere = true;
 
     for (;;) {
       const entry = entryForOldReplica(this.#job, await recordKeeper.read(this.#job), tick);
-      if (entry === undefined || (await recordKeeper.tryWrite(this.#job, entry)) !== undefined)
-        return this.#leave(ELSEWHERE);
+      const isEntered = entry === undefined || (await recordKeeper.tryWrite(this.#job, entry)) !== undefined;
+      if (isEntered) return this.#leave(ELSEWHERE);
     }
   }
 
@@ -215,11 +223,11 @@ export class Call {
 
   /**
    * Waits for the lock, but only for a while, so that the record is read again. The next step finds the outcome in
-   * `#holding` or `#lockTimeout`. Only a nested call is decided here.
+   * `#holding` or `#lockTimeout`. Only a nested call is settled here.
    *
    * @param until - when the tick cannot run any more.
    */
-  async #waitForLock(until = Infinity): Promise<Decision | undefined> {
+  async #waitForLock(until = Infinity): Promise<CallResult | 'pending'> {
     const { engine, clock, runs } = this.#context;
     const job = this.#job;
     const stop = this.#stop;
@@ -249,10 +257,11 @@ export class Call {
       // A full queue rejects the call at once, and the next step must not follow at once.
       if (error instanceof LockQueueFullError) await sleep(wait, { clock, stop, keepAlive: 'process' });
     }
-    return undefined;
+    return 'pending';
   }
 
-  async #unlock(): Promise<undefined> {
+  /** Releases the lock of the job, if the call has it. A start that may be in the record is taken back first. */
+  async #unlock(): Promise<void> {
     const holding = this.#holding;
     this.#holding = undefined;
 
@@ -260,21 +269,24 @@ export class Call {
     await holding?.lock.releaseAfterCall();
   }
 
-  async #begin(view: View, holding: Holding): Promise<Decision | undefined> {
+  async #begin(view: View, holding: Holding): Promise<CallResult | 'pending'> {
     const job = this.#job;
     const tick = this.#tick;
     const { lock } = holding;
 
     holding.run ??= new Run(this.#context, { job, tick, lock, due: tick?.due ?? this.#due });
-    if (!(await holding.run.tryEnterStart(view))) return undefined;
+    if (!(await holding.run.tryEnterStart(view))) return 'pending';
 
     // Since the decision, other runs may have computed for a long time, or the process may have been paused.
     await holding.run.waitForTurn();
     const isInTime = tick === undefined || this.#now <= latestStartOf(job, tick);
-    if (!lock.isHeld || !isInTime) return this.#unlock();
+    if (!lock.isHeld || !isInTime) {
+      await this.#unlock();
+      return 'pending';
+    }
 
-    if (tick !== undefined && isAheadOfRedis(job, view, tick))
-      this.#context.reporter.redisIsBehind(job, view.clockSkewMs);
+    const isRedisBehind = tick !== undefined && isAheadOfRedis(job, view, tick);
+    if (isRedisBehind) this.#context.reporter.redisIsBehind(job, view.clockSkewMs);
     return { kind: 'run', run: holding.run };
   }
 
@@ -321,7 +333,7 @@ export class Call {
     if (signal?.aborted === true) throw signal.reason;
   }
 
-  #leave(skip: Skip): Decision {
+  #leave(skip: Skip): CallResult {
     return { kind: 'left', skip, tick: this.#tick };
   }
 }

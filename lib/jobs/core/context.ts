@@ -1,8 +1,8 @@
 import type { LockEngine } from '../../engine/lock-engine.js';
 import type { Clock } from '../../engine/time/clock.js';
 import type { ActiveRuns } from './active-runs.js';
-import type { RecordKeeper } from './record-keeper.js';
 import type { PendingCalls } from './pending-calls.js';
+import type { RecordKeeper } from './record-keeper.js';
 import type { JobReporter } from './reporter.js';
 import type { RunStarts } from './run-starts.js';
 

@@ -44,8 +44,8 @@ export function decideAtStart(job: Job, view: View, { schedule, now, catchesUpAt
 
   // 1. The record has to know the next tick. Otherwise, no replica could tell later that it was missed.
   const next = isOverdue ? undefined : nextTickOf(job, view, schedule, now);
-  if (next !== undefined && next !== (record.next ?? Infinity))
-    return { kind: 'write', entry: planNextTick(view, next) };
+  const needsPlan = next !== undefined && next !== (record.next ?? Infinity);
+  if (needsPlan) return { kind: 'write', entry: planNextTick(view, next) };
   if (now < catchesUpAt) return { kind: 'wait', until: catchesUpAt };
 
   // 2. Make up for the latest tick: one that is owed, or one whose run may not finish.

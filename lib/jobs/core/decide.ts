@@ -105,7 +105,7 @@ function decideTickAtMark(job: Job, view: View, call: TickCall): Step {
   const waitsUntil = repeatableUntil(job, view, call.tick.schedule);
 
   if (call.now >= waitsUntil || call.isOvertaken) return leave(ELSEWHERE);
-  // The call that makes that run repeats it, once the job has returned.
+  // This process still runs the tick. The call that has begun that run repeats it, once the job has returned.
   if (call.isRunningHere) return leave(ELSEWHERE);
   if (call.isClosing) return leave(closedSkip(job));
 

@@ -22,7 +22,7 @@ export interface JobLog {
   jobMissedAgain(name: string, due: number): void;
   /** No replica has run the ticks from `due` on. */
   jobFoundMissed(name: string, due: number, hasCatchUp: boolean): void;
-  /** A run has thrown an error, or reached its `maxHold`. Whoever has called the job gets the error itself. */
+  /** A run has thrown an error, or reached its `maxHold`. The caller of the job gets the error itself. */
   jobRunFailed(name: string, run: JobRun): void;
   jobInterrupted(name: string, run: JobRun, outlook: Outlook): void;
   jobCallSkipped(name: string, reason: JobSkipReason, error: Error | undefined): void;

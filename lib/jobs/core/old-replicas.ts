@@ -4,16 +4,13 @@
 import type { LockEngine } from '../../engine/lock-engine.js';
 import { isAheadOfRedis } from './decide.js';
 import type { Job, Tick } from './job.js';
-import { moveMark, positionOf, withBegun, type Entry, type Report, type View } from './record-rules.js';
+import { moveMarkToBegun, positionOf, type Entry, type Report, type View } from './record-rules.js';
 import { dueIn, keyOfTick } from './tick-key.js';
 
 /** The entry for a tick that an old replica has claimed, or `undefined` if the record needs none. */
 export function entryForOldReplica(job: Job, view: View, tick: Tick): Entry | undefined {
   const isOwed = positionOf(job, view, tick) === 'after the mark' && !isAheadOfRedis(job, view, tick);
-  if (!isOwed) return undefined;
-
-  const { record, reports } = moveMark(job, view, tick);
-  return { record: withBegun(record, tick), reports };
+  return isOwed ? moveMarkToBegun(job, view, tick) : undefined;
 }
 
 /** Drops the report of missed ticks if an old replica has claimed the first. That shows until its key expires. */

@@ -12,7 +12,7 @@ interface PendingCall {
 }
 
 /**
- * The calls of this process that are not decided yet. It ends their waits when the app shuts down, and when a later
+ * The calls of this process that are not settled yet. It ends their waits when the app shuts down, and when a later
  * tick of the same job arrives, because only the latest tick is made up for.
  */
 export class PendingCalls {

@@ -35,8 +35,8 @@ export interface RecordKeeperInit {
 }
 
 /**
- * Reads the records of jobs, writes entries to them, and makes the reports of each entry that Redis has accepted. Unless it says
- * otherwise, each method rejects with a `LockBackendError` if Redis does not work.
+ * Reads the records of jobs, writes entries to them, and makes the reports of each entry that Redis has accepted.
+ * Unless it says otherwise, each method rejects with a `LockBackendError` if Redis does not work.
  *
  * A write without a reply may still have been accepted. So an entry with reports leaves a random **receipt** in the
  * record, and this class looks for that receipt in the background.

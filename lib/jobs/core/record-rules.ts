@@ -77,9 +77,12 @@ export function firstOwedTick(job: Job, { record, clockSkewMs }: View, schedule:
   if (schedule === DATES) return plannedTick(record);
   if (schedule.isOneDate === true) return schedule.nextAfter(mark);
 
-  // The schedule may have changed. A new one owes nothing from before the next tick of the old one.
-  const settledUntil = Math.max(mark, (next ?? -Infinity) - 1);
-  return settledUntil === -Infinity ? Infinity : schedule.nextAfter(settledUntil);
+  const isNewJob = record.mark === undefined && next === undefined;
+  if (isNewJob) return Infinity;
+
+  // The schedule may have changed since `next` was planned. The new one only owes its ticks from `next` on.
+  const justBeforeNext = next === undefined ? -Infinity : next - 1;
+  return schedule.nextAfter(Math.max(mark, justBeforeNext));
 }
 
 /** The tick at the mark if it was missed, and the job has not run since it was due, not even manually. */
@@ -177,14 +180,8 @@ export function beginRun(job: Job, view: View, tick: Tick | undefined, newRun: N
 
   const { progress } = view.record;
   switch (positionOf(job, view, tick)) {
-    case 'after the mark': {
-      const { record, reports } = moveMark(job, view, tick);
-      return withRun({ record: withBegun(record, tick), reports }, first, {
-        runId: idOf(first),
-        attempt: 1,
-        crashes: 0,
-      });
-    }
+    case 'after the mark':
+      return withRun(moveMarkToBegun(job, view, tick), first, { runId: idOf(first), attempt: 1, crashes: 0 });
     case 'at the mark': {
       const attempt = (progress?.attempt ?? 0) + 1;
       const crashes = progress === undefined ? 0 : crashesOf(progress);
@@ -196,7 +193,13 @@ export function beginRun(job: Job, view: View, tick: Tick | undefined, newRun: N
   }
 }
 
-export function withBegun(record: JobRecord, { due }: Tick): JobRecord {
+/** As `moveMark()`, for a tick that begins. */
+export function moveMarkToBegun(job: Job, view: View, tick: Tick): Entry {
+  const { record, reports } = moveMark(job, view, tick);
+  return { record: withBegun(record, tick), reports };
+}
+
+function withBegun(record: JobRecord, { due }: Tick): JobRecord {
   return { ...record, begun: [due, ...(record.begun ?? [])].slice(0, REMEMBERED_TICKS) };
 }
 
@@ -258,12 +261,18 @@ export function stopRun(record: JobRecord): Entry | undefined {
 /**
  * The version of the record that replaces this one.
  *
- * - A holder of the job's lock outranks all other writers. That matters on a quorum, where a write that has lost can
- *   stay on a minority, and against version 0.3.0, which accepts any version that is not smaller than the stored one.
- * - A run of version 0.3.0 ends with the version that follows its start. While it runs, the version has to stay.
+ * @param fencingToken - that of the job's lock, if the writer holds it.
  */
 export function nextVersion({ version, run, runFormat }: JobRecord, fencingToken: number | undefined): number {
-  if (run?.state === 'running' && runFormat === undefined) return version;
+  // A replica of 0.3.0 writes the end of its run with the version that follows its start. If the version grew in the
+  // meantime, Redis would refuse that write.
+  const isOldReplicaRunning = run?.state === 'running' && runFormat === undefined;
+  if (isOldReplicaRunning) return version;
 
-  return fencingToken === undefined ? version + 1 : Math.max(fencingToken, version + 2);
+  const versionWithoutLock = version + 1;
+  if (fencingToken === undefined) return versionWithoutLock;
+
+  // The holder has to outrank a rival that has read the same record. On a quorum, the rival's write can stay on a
+  // minority. A replica of 0.3.0 does not compare, and only yields to a greater version.
+  return Math.max(fencingToken, versionWithoutLock + 1);
 }

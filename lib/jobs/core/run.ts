@@ -25,7 +25,7 @@ export interface RunInit {
   readonly job: Job;
   /** `undefined` for a manual call. */
   readonly tick: Tick | undefined;
-  /** That of the tick. For a manual call, the one that it has asked for, or else its time. */
+  /** The `due` of the tick. For a manual call, the one that it has asked for, or else its time. */
   readonly due: number;
   /** The lock of the job. */
   readonly lock: LockHandle;

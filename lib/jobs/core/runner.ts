@@ -5,12 +5,13 @@
  * ## The model
  *
  * A *tick* is a moment at which a job is due. Each replica gets a *call* for it, and one call makes a *run*. Only an
- * interrupted run may be followed by another *attempt*. Redis has three things for a job:
+ * interrupted run may be followed by another *attempt*. A *manual call* has no tick, and runs unless the job is
+ * running. Redis has three things for a job:
  *
  * - **The lock of the job** keeps runs apart.
- * - **The record** says what is owed. Its *mark* only moves forward: each tick up to the mark has
- *   begun, or has been reported as missed. Each entry is a compare-and-set, and carries what has to be reported. Only
- *   its writer reports that, so a miss or an interruption is counted once.
+ * - **The record** says what is owed. Its *mark* only moves forward: each tick up to the mark has begun, or has been
+ *   reported as missed. Each change, or *entry*, is a compare-and-set and carries what has to be reported. Only its
+ *   writer reports that, so a miss or an interruption is counted once.
  * - **The key of a tick** makes one call the *claimant*. Without `catchUp`, the other calls end there. With it, all
  *   calls compete, so that a tick outlives its claimant.
  *
@@ -26,12 +27,12 @@
  *
  * docs/guarantees.md has the exact promises and their limits.
  *
- * ## The way of a tick
+ * ## The path of a tick
  *
  * 1. lib/on-one-replica/decorated-job.ts gets the scheduler's call, and finds out which tick it is for.
  * 2. `run()` below makes a call, and call.ts claims the tick (tick-key.ts). The claimant takes the lock.
  * 3. call.ts reads the record, and decide.ts says what to do: wait for the lock, begin, report a miss, or leave. This
- *    step is repeated until the call is settled. record-rules.ts makes the entries, and record-keeper.ts writes them.
+ *    repeats until the call is settled. record-rules.ts makes the entries, and record-keeper.ts writes them.
  * 4. run.ts calls the job, and enters how it has ended. reporter.ts makes the events and log lines.
  *
  * With `catchUp`, the other replicas take step 3 too, and whichever gets the lock first runs the tick. The rest leave
@@ -47,13 +48,13 @@ import type { CancellationToken } from '../../engine/util/cancellation-token.js'
 import type { RunningJob } from '../../interfaces/job.interface.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import { ActiveRuns, type RunFacts } from './active-runs.js';
-import { RecordKeeper } from './record-keeper.js';
-import { Call, type CallInit, type Decision } from './call.js';
+import { Call, type CallInit, type CallResult } from './call.js';
 import { findOwedTick, type CatchUpInit } from './catch-up.js';
 import type { JobContext } from './context.js';
 import type { JobLog } from './job-log.interface.js';
 import type { Job, JobOutcome, ManualCall, Tick } from './job.js';
 import { PendingCalls } from './pending-calls.js';
+import { RecordKeeper } from './record-keeper.js';
 import { JobReporter, type JobEvent } from './reporter.js';
 import { RunStarts } from './run-starts.js';
 import type { JobBody, Run } from './run.js';
@@ -103,7 +104,7 @@ export class JobRunner {
     return this.#run({ job, tick, due: tick?.due ?? this.#context.clock.epoch() }, body);
   }
 
-  /** As `run()`, if no caller would get an error. It logs what `body` throws, and never rejects. */
+  /** As `run()`, for a call that no caller awaits. It logs what `body` throws, and never rejects. */
   async runUnattended(job: Job, tick: Tick | undefined, body: JobBody<unknown>): Promise<void> {
     const { signal } = job.lock;
     try {
@@ -157,27 +158,28 @@ export class JobRunner {
     const stopWatching = watchWithheldTicks(clock, tick, (withheld) => this.#runWithheld(job, withheld, body));
 
     try {
-      const decision = await this.#call({ job, tick, due, followsOwnRun: false });
-      switch (decision.kind) {
+      const call = await this.#settleCall({ job, tick, due, followsOwnRun: false });
+      switch (call.kind) {
         case 'run':
-          return { ran: true, result: await this.#executeAndRepeat(job, decision.run, body) };
+          return { ran: true, result: await this.#executeAndRepeat(job, call.run, body) };
         case 'nested':
-          return { ran: true, result: await engine.hold(decision.lock, (lock) => body(lock, decision.run)) };
+          return { ran: true, result: await engine.hold(call.lock, (lock) => body(lock, call.run)) };
         case 'missed':
-          return decision.skip;
+          return call.skip;
         case 'left':
-          if (decision.tick === undefined) reporter.leftManualCall(job, due, decision.skip);
-          else reporter.leftTick(job, decision.tick, decision.skip);
-          return decision.skip;
+          if (call.tick === undefined) reporter.leftManualCall(job, due, call.skip);
+          else reporter.leftTick(job, call.tick, call.skip);
+          return call.skip;
       }
     } finally {
       stopWatching();
     }
   }
 
-  #call(init: Omit<CallInit, 'stop'>): Promise<Decision> {
+  #settleCall(init: Omit<CallInit, 'stop'>): Promise<CallResult> {
     const { job, tick } = init;
-    const settle = (stop: CancellationToken): Promise<Decision> => new Call(this.#context, { ...init, stop }).settle();
+    const settle = (stop: CancellationToken): Promise<CallResult> =>
+      new Call(this.#context, { ...init, stop }).settle();
     return this.#context.calls.track(job.name, tick?.due, job.lock.signal, settle);
   }
 
@@ -194,10 +196,10 @@ export class JobRunner {
     if (!mayRepeat) return result;
 
     // The caller's signal may end the wait. The caller then gets the result of the run that it has had.
-    const decision = await this.#call({ job, tick, due: tick.due, followsOwnRun: true }).catch((error: unknown) => {
+    const call = await this.#settleCall({ job, tick, due: tick.due, followsOwnRun: true }).catch((error: unknown) => {
       if (job.lock.signal?.aborted !== true) throw error;
     });
-    return decision?.kind === 'run' ? this.#executeAndRepeat(job, decision.run, body) : result;
+    return call?.kind === 'run' ? this.#executeAndRepeat(job, call.run, body) : result;
   }
 
   /** This run must not share a lock that the caller of the earlier tick holds. */

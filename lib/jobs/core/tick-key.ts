@@ -12,9 +12,9 @@ import { isTimer, MIN_TOLERANCE_MS, toleranceOf, type Job, type Tick } from './j
 const TICK_METADATA = /^tick (-?\d+)$/u;
 const TICK_SUFFIX = /@(?:timer|\d{4}-\d\d-\d\dT[\d:.]+Z)$/u;
 
-/** The outcome of an attempt to take the key of a tick. For a timer, `tick` is the one that all replicas go by from now on. */
+/** How the claim of a tick has ended. For a timer, `tick` is the one that all replicas go by from now on. */
 export type TickClaim =
-  /** `lock` is still held, so that a shutdown waits until the tick is decided. */
+  /** `lock` is still held, so that a shutdown waits until the call is settled. */
   | { readonly kind: 'won'; readonly tick: Tick; readonly lock: LockHandle }
   | { readonly kind: 'lost'; readonly tick: Tick }
   /** That replica keeps no record of its runs. See `old-replicas.ts`. */
