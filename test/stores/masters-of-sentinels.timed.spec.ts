@@ -132,7 +132,7 @@ describe.each(Object.entries(SETUPS))('a connection to the master that Sentinels
     const [old, next] = servers;
     const queryCount = (): number => sentinels.reduce((sum, { masterQueries }) => sum + masterQueries, 0);
     const before = queryCount();
-    old.pause();
+    old.freeze();
     connection.reconnect();
     await eventually(() => queryCount() > before);
     for (const sentinel of sentinels) sentinel.announce(next.port);

@@ -47,7 +47,7 @@ describe('closing a RedisStore', () => {
 
   it('gives the last command its full time, even if the server has not replied to older ones', async () => {
     await reopen(1_000);
-    server.pause();
+    server.freeze();
     const first = release('another');
     await new Promise((resolve) => setTimeout(resolve, 800));
     const last = release('a');
@@ -58,7 +58,7 @@ describe('closing a RedisStore', () => {
 
   it('does not wait for a connection that broke', async () => {
     await reopen(MAX_TIMER_MS);
-    server.pause();
+    server.freeze();
     release('a');
     const closing = store.close();
     proxy.cut();

@@ -39,7 +39,7 @@ describe('the connection of a RedisStore', () => {
     await acquire('warm');
     let sent = 0;
     const stop = proxy.onCommand('evalsha', () => (sent += 1));
-    server.pause();
+    server.freeze();
     const all = watch(Promise.all(Array.from({ length: 5_000 }, (_, index) => acquire(`key-${index}`))));
     await eventually(() => sent > 1);
     for (let round = 0; round < 100; round += 1) await new Promise((resolve) => setImmediate(resolve));
@@ -123,7 +123,7 @@ describe('the connection of a RedisStore', () => {
     });
 
     it('rejects callers at once while the server is frozen, and serves them when it responds again', async () => {
-      server.pause();
+      server.freeze();
       const pending: Watched<unknown>[] = [];
       await eventually(() => {
         pending.push(watch(acquire('b')));

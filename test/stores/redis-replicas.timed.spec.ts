@@ -67,7 +67,7 @@ describe('a store with minReplicas', () => {
   });
 
   it('fails for each lock that too few replicas have, with both numbers, and leaves the key for the clean-up', async () => {
-    replica.pause();
+    replica.freeze();
     const all = [acquire('a'), acquireOrQueue('b'), acquire('c')];
     for (const each of all) expect(await rejection(each)).toMatchObject(tooFew());
     expect(await master.command('EXISTS', 'lock:a', 'lock:b', 'lock:c')).toBe(3);
@@ -80,7 +80,7 @@ describe('a store with minReplicas', () => {
 
   it('does not wait the full time for each acquire while replicas are missing', async () => {
     await acquire('held');
-    replica.pause();
+    replica.freeze();
     const waits: number[] = [];
     for (const ms of [WAIT_MS, WAIT_MS / 10]) {
       const command = `\r\nwait\r\n$1\r\n1\r\n$${String(ms).length}\r\n${ms}\r\n`;
@@ -98,7 +98,7 @@ describe('a store with minReplicas', () => {
 
   it('does not need the replica for a taken lock, a renewal, a hand-over or a release', async () => {
     await acquire('a');
-    replica.pause();
+    replica.freeze();
     expect(await store.acquire({ key: 'a', value: 'theirs', ttl: 60_000, tokens: 1 })).toMatchObject({
       status: 'taken',
     });
@@ -113,7 +113,7 @@ describe('a store with minReplicas', () => {
 
   it('does not trust a reply to WAIT from another connection than that of the acquire', async () => {
     await acquire('a');
-    replica.pause();
+    replica.freeze();
     const lost = rejection(acquire('b'));
     await eventually(async () => (await master.command('EXISTS', 'lock:b')) === 1);
     // The store sends WAIT again, over a connection that has written nothing.
@@ -125,7 +125,7 @@ describe('a store with minReplicas', () => {
   it('sends WAIT again after a script that the server had forgotten', async () => {
     await acquire('a');
     await master.command('SCRIPT', 'FLUSH');
-    replica.pause();
+    replica.freeze();
     expect(await rejection(acquire('b'))).toMatchObject(tooFew());
     replica.resume();
     await master.command('SCRIPT', 'FLUSH');

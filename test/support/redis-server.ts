@@ -1,3 +1,6 @@
+import { mkdtemp, rm, writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import { requireRedisServer } from '../../sample/demo/redis/provide-redis-server.js';
 import {
   startRedisProcess,
@@ -5,28 +8,107 @@ import {
   type RedisProcessOptions,
 } from '../../sample/demo/redis/redis-process.js';
 import { cleanUp } from './clean-up.js';
-import { noteStart } from './note-start.js';
 import { sendCommand } from './send-command.js';
 
-/** A real Redis server for one test or one suite. */
-export interface RedisServer extends RedisProcess {
-  /** Freezes the process. Its connections stay open, but it does not reply. */
-  pause(): void;
-  resume(): void;
-  /** Sends one command over its own connection. */
-  command(...args: [string, ...(string | number)[]]): Promise<unknown>;
+/** Before Redis 7.0 a file, then a folder. */
+const DATA = ['appendonly.aof', 'appendonlydir'];
+
+export interface RedisServerOptions extends Omit<RedisProcessOptions, 'configFile'> {
+  /** Lines of the configuration file. The server may rewrite them, as in a failover, while `args` apply to each start. */
+  readonly settings?: readonly string[];
 }
 
-/** Starts a server on a free port of loopback and waits until it replies. */
-export async function startRedis(options: RedisProcessOptions = {}): Promise<RedisServer> {
-  const binary = options.binary ?? requireRedisServer();
-  const server = await startRedisProcess({ ...options, binary });
-  cleanUp(() => server.stop('SIGKILL'));
-  noteStart(binary);
-  return {
-    ...server,
-    pause: () => void process.kill(server.pid, 'SIGSTOP'),
-    resume: () => void process.kill(server.pid, 'SIGCONT'),
-    command: (...args) => sendCommand(server.url, ...args),
-  };
+/** A real server for one test or one suite. It keeps its port and its files until `stop()`, so it can be restarted. */
+export interface RedisServer extends RedisProcess {
+  readonly host: string;
+  readonly state: 'running' | 'frozen' | 'dead';
+  /** A Sentinel keeps all that it knows in this file. */
+  readonly configFile: string;
+  /** Sends one command over a new connection. Rejects if the server is frozen before it replies. */
+  command(...args: [string, ...(string | number)[]]): Promise<unknown>;
+  /** Freezes the process. Its connections stay open, but it does not reply. */
+  freeze(): void;
+  resume(): void;
+  /** Kills the process with `SIGKILL`, and keeps its files. */
+  kill(): Promise<void>;
+  /** Kills the process if it still runs, and starts it again. Without persistence, it loses its data. */
+  restart(): Promise<void>;
+  /** Removes what a killed server has stored, so it comes back without its data. */
+  forget(): Promise<void>;
 }
+
+/** Starts a server on loopback and waits until it replies. `args: ['--sentinel']` makes it a Sentinel. */
+export async function startRedis({
+  binary = requireRedisServer(),
+  settings = [],
+  ...options
+}: RedisServerOptions = {}): Promise<RedisServer> {
+  const folder = await mkdtemp(join(tmpdir(), 'redis-'));
+  const configFile = join(folder, 'redis.conf');
+  await writeFile(configFile, settings.join('\n'));
+
+  let state: RedisServer['state'];
+  const launch = async (place?: { port: number }): Promise<RedisProcess> => {
+    const launched = await startRedisProcess({ ...options, ...place, binary, configFile });
+    state = 'running';
+    void launched.exited.then(() => (state = 'dead'));
+    return launched;
+  };
+  let current = await launch().catch(async (error: unknown) => {
+    await remove(folder);
+    throw error;
+  });
+  const { port, url } = current;
+  /** Functions that reject the commands without a reply. */
+  const unanswered = new Set<(error: Error) => void>();
+
+  const server: RedisServer = {
+    host: '127.0.0.1',
+    port,
+    url,
+    configFile,
+    get state() {
+      return state;
+    },
+    get pid() {
+      return current.pid;
+    },
+    get exited() {
+      return current.exited;
+    },
+    command: (...args) =>
+      new Promise((resolve, reject) => {
+        unanswered.add(reject);
+        sendCommand(url, ...args)
+          .finally(() => unanswered.delete(reject))
+          .then(resolve, reject);
+      }),
+    freeze() {
+      if (state !== 'running') return;
+      process.kill(current.pid, 'SIGSTOP');
+      state = 'frozen';
+      for (const reject of unanswered) reject(new Error('The server was frozen before it replied.'));
+    },
+    resume() {
+      if (state !== 'frozen') return;
+      process.kill(current.pid, 'SIGCONT');
+      state = 'running';
+    },
+    kill: () => current.stop('SIGKILL'),
+    async restart() {
+      await server.kill();
+      current = await launch({ port });
+    },
+    async forget() {
+      for (const name of DATA) await remove(join(folder, name));
+    },
+    async stop(signal = 'SIGKILL') {
+      await current.stop(signal);
+      await remove(folder);
+    },
+  };
+  cleanUp(() => server.stop());
+  return server;
+}
+
+const remove = (path: string): Promise<void> => rm(path, { recursive: true, force: true });

@@ -4,11 +4,10 @@ import { Redis } from 'ioredis';
 const DEADLINE_MS = 60_000;
 const RETRY_MS = 10;
 
-/** Waits until the Redis process `pid` responds on `port`. Rejects if another process does, or if `failed` rejects. */
-export async function untilAnsweredBy(pid: number, port: number, failed: Promise<never>): Promise<void> {
-  const client: Redis = new Redis({
-    host: '127.0.0.1',
-    port,
+/** Waits until the Redis process `pid` responds at `url`. Rejects if another process does, or if `failed` rejects. */
+export async function untilAnsweredBy(pid: number, url: string, failed: Promise<never>): Promise<void> {
+  const { port } = new URL(url);
+  const client: Redis = new Redis(url, {
     retryStrategy: () => RETRY_MS,
     maxRetriesPerRequest: null,
     disconnectTimeout: RETRY_MS, // By default, the client keeps the process alive for two seconds if it never connected.

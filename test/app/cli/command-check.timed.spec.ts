@@ -107,7 +107,7 @@ it('finds an old version, a slow network, and wake-ups that get lost', async () 
 
 it('ends if the server hangs from the start', async () => {
   const server = await startRedis();
-  server.pause();
+  server.freeze();
 
   expect(await check(server.url)).toMatch(/^code 1\nproblem connection: /u);
 });

@@ -170,7 +170,7 @@ describe('errors', () => {
   });
 
   it('a server that hangs is an error, also in JSON', async () => {
-    server.pause();
+    server.freeze();
 
     expect(await runJson(['list'], env)).toEqual({ code: 3, error: expect.stringContaining('Could not list locks') });
     server.resume();

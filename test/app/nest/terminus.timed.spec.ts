@@ -86,7 +86,7 @@ describe('nestjs-redis-lock/terminus', () => {
   });
 
   it.each<[string, strike: () => unknown, end: () => unknown]>([
-    ['freezes', () => redis.pause(), () => redis.resume()],
+    ['freezes', () => redis.freeze(), () => redis.resume()],
     ['is killed', () => redis.stop('SIGKILL'), async () => (redis = await startRedis({ port: redis.port }))],
   ])('is down without a key or an address when Redis %s, and up again afterwards', async (_, strike, end) => {
     app = await start(redis.url);

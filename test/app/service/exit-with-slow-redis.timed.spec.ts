@@ -58,7 +58,7 @@ async function startHolder({ connection }: Backend, commandTimeout: number, lock
 }
 
 async function exitWhileFrozen(program: RunningProgram, { servers }: Backend): Promise<void> {
-  for (const server of servers) server.pause();
+  for (const server of servers) server.freeze();
   program.kill('SIGUSR2');
   await program.printed(/exiting/u);
 }

@@ -1,9 +1,10 @@
 import { expect, it } from '@jest/globals';
-import { untilServers, type RedisNode } from '../../chaos/harness/servers/redis-node.js';
+import { untilServers } from '../../chaos/harness/servers/until-servers.js';
 import { STARTS, TOPOLOGIES, type TopologyName } from '../../chaos/harness/servers/start-topology.js';
 import type { Topology } from '../../chaos/harness/servers/topology.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { startContext } from '../../support/nest-context.js';
+import type { RedisServer } from '../../support/redis-server.js';
 
 /** No lease, wait or failure detector ends during a test. Only the test makes something happen. */
 const NEVER = 3_600_000;
@@ -15,7 +16,7 @@ interface Servers {
   failOver(): Promise<unknown>;
 }
 
-const untilStoredOn = (nodes: readonly RedisNode[]): Promise<unknown> =>
+const untilStoredOn = (nodes: readonly RedisServer[]): Promise<unknown> =>
   Promise.all(nodes.map((node) => untilServers(async () => String(await node.command('KEYS', STORED)) === STORED)));
 
 const SERVERS: Record<TopologyName, () => Promise<Servers>> = {

@@ -7,7 +7,6 @@ import { Cluster as Cluster5, Redis as Redis5 } from 'ioredis5';
 import type { Connection } from 'nestjs-redis-lock';
 import { createCluster } from 'redis';
 import { freePort } from '../../../sample/demo/redis/free-port.js';
-import { startNode, type RedisNode } from '../harness/servers/redis-node.js';
 import { startBareCluster } from '../../support/bare-cluster.js';
 import { makeCertificates, tlsArgs, type Certificates } from '../../support/certificates.js';
 import { cleanUp } from '../../support/clean-up.js';
@@ -149,8 +148,8 @@ const relay = createServer((socket) => {
 });
 let crowd: Redis[];
 /** These two require a password. */
-let server: RedisNode;
-let sentinel: RedisNode;
+let server: RedisServer;
+let sentinel: RedisServer;
 
 beforeAll(async () => {
   certificates = makeCertificates();
@@ -160,14 +159,14 @@ beforeAll(async () => {
     startBareCluster([...tlsArgs(ports.tls, certificates), '--tls-auth-clients', 'no']),
     startRedis({ args: ['--maxclients', `${CROWD}`] }),
     startRedis({ args: ['--protected-mode', 'yes'] }),
-    startNode({ password: PASSWORD }),
+    startRedis({ password: PASSWORD }),
   ]);
   cleanUp(() => relay.close());
   await startRedis({ args: [...tlsArgs(ports.strict, certificates), '--tls-auth-clients', 'yes'] });
   isRelay(relay);
   relay.listen(ports.relay, '127.0.0.1');
   const settings = [`sentinel monitor mine ${server.host} ${server.port} 1`];
-  sentinel = await startNode({ isSentinel: true, password: PASSWORD, settings });
+  sentinel = await startRedis({ args: ['--sentinel'], password: PASSWORD, settings });
   await grant(cluster, LEAST_ACL.cluster);
   await grant(cluster, LEAST_ACL.server, 'some');
   // There are more clients than places. Those that were refused connect again, so no place stays free.

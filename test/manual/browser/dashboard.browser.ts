@@ -174,7 +174,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
 
   it('shows that Redis is down, and recovers by itself', async () => {
     await openWith('invoice:1');
-    redis.pause();
+    redis.freeze();
     await page.getByRole('status').getByText('Redis is unreachable').waitFor();
     await page.getByText(/Could not list locks/u).waitFor();
     expect(await page.getByRole('button', { name: 'Force release of invoice:1' }).isDisabled()).toBe(true);
@@ -297,7 +297,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
       await open();
       await cellsOf('backup');
 
-      redis.pause();
+      redis.freeze();
       await jobs().getByText('Could not list jobs').waitFor();
       expect(await jobs().getByRole('rowheader').allTextContents()).toEqual(['backup']);
       redis.resume();

@@ -1,9 +1,9 @@
 import { beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { faultNamed } from '../../../chaos/harness/faults/faults.js';
 import { startCluster, type TestCluster } from '../../../chaos/harness/servers/redis-cluster.js';
-import type { RedisNode } from '../../../chaos/harness/servers/redis-node.js';
 import { eventually } from '../../../support/eventually.js';
 import { startContext, type NestContext } from '../../../support/nest-context.js';
+import type { RedisServer } from '../../../support/redis-server.js';
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 
 /**
@@ -62,20 +62,20 @@ describe('if the Cluster node that would wake a process', () => {
   };
 
   /** Returns a new key on a master that `isRight` accepts. */
-  const keyOf = async (isRight: (master: RedisNode) => boolean): Promise<string> => {
+  const keyOf = async (isRight: (master: RedisServer) => boolean): Promise<string> => {
     for (;;) {
       const key = `key-${(keys += 1)}`;
       if (isRight(await cluster.ownerOf(`lock:${key}`))) return key;
     }
   };
   /** Waits until the process listens on another node than `struck`, and returns that node. */
-  const inboxBeside = async (struck?: RedisNode, channels = '*inbox*'): Promise<RedisNode> => {
+  const inboxBeside = async (struck?: RedisServer, channels = '*inbox*'): Promise<RedisServer> => {
     const nodes = cluster.nodes.filter((node) => node !== struck && node.state === 'running');
     const found = await eventually(async () => {
       const inboxes = await Promise.all(nodes.map((node) => node.command('PUBSUB', 'CHANNELS', channels)));
       return nodes.find((_, index) => (inboxes[index] as string[]).length > 0);
     }, HANG_TIMEOUT_MS);
-    return found as RedisNode;
+    return found as RedisServer;
   };
   /** Releases a lock after `meanwhile`. The waiting process has to get it within `limit`. */
   const handOver = async (key: string, limit: number, meanwhile: () => unknown): Promise<void> => {
@@ -96,12 +96,12 @@ describe('if the Cluster node that would wake a process', () => {
       await waiter.locks.acquire(key, { ...TERMS, wait: 200 }).catch(() => undefined);
     expect(waiter.log.at('warn')).toContainEqual(expect.stringContaining(text));
   };
-  const openSubscriber = async (): Promise<RedisNode> => {
-    let node: RedisNode | undefined;
+  const openSubscriber = async (): Promise<RedisServer> => {
+    let node: RedisServer | undefined;
     // Connections that only receive grants do not subscribe to the news.
     const find = async (): Promise<unknown> => (node = await inboxBeside(undefined, '*inbox*news'));
     await handOver(await keyOf(() => true), HANG_TIMEOUT_MS, find);
-    return node as RedisNode;
+    return node as RedisServer;
   };
 
   it.each(['killed', 'frozen'])(
@@ -130,7 +130,7 @@ describe('if the Cluster node that would wake a process', () => {
     await Promise.all([holder.app.close(), waiter.app.close()]);
     waiter = await openWithoutPeriodicChecks();
     // A new connection also tests the inbox, so the process connects to all masters before the fault.
-    const takenKeys = new Map<RedisNode, string>();
+    const takenKeys = new Map<RedisServer, string>();
     for (const tag of ['{a}', '{b}', '{c}']) {
       const master = await cluster.ownerOf(`lock:${tag}`);
       await master.command('SET', `lock:${tag}`, 'a program', 'PX', HANG_TIMEOUT_MS);

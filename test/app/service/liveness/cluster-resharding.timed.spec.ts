@@ -1,10 +1,10 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { startCluster, type TestCluster } from '../../../chaos/harness/servers/redis-cluster.js';
-import type { RedisNode } from '../../../chaos/harness/servers/redis-node.js';
 import type { SlotMove } from '../../../chaos/harness/servers/slot-move.js';
 import { eventually } from '../../../support/eventually.js';
 import { startContext, type NestContext } from '../../../support/nest-context.js';
+import type { RedisServer } from '../../../support/redis-server.js';
 
 /** How long a lock may be delayed by one move after the other. */
 const STALL_MS = 2_000;
@@ -26,7 +26,7 @@ describe('a slot that moves to another node while callers contend for its keys',
 
   const reshard = async (slot: number): Promise<SlotMove> => {
     const source = await cluster.ownerOf(slot);
-    return cluster.reshard(slot, cluster.nodes.find((node) => node !== source) as RedisNode);
+    return cluster.reshard(slot, cluster.nodes.find((node) => node !== source) as RedisServer);
   };
 
   it('delays its locks only while it moves, and holders keep theirs', async () => {

@@ -1,14 +1,14 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { Lock, RedisLockService } from 'nestjs-redis-lock';
 import { startIndependentServers } from '../../../chaos/harness/servers/independent-servers.js';
-import type { RedisNode } from '../../../chaos/harness/servers/redis-node.js';
 import { eventually } from '../../../support/eventually.js';
 import { startContext } from '../../../support/nest-context.js';
+import type { RedisServer } from '../../../support/redis-server.js';
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 
 /** A lock is on two of three servers if the third one was still taken when its holder asked. */
 describe('a lock on a bare majority', () => {
-  let servers: readonly RedisNode[];
+  let servers: readonly RedisServer[];
   let locks: RedisLockService;
   let lock: Lock;
 

@@ -4,12 +4,12 @@ import type { Fault } from '../../harness/faults/fault.js';
 import { addUser, FIRST_USER } from '../../harness/faults/of-the-server.js';
 import type { Site } from '../../harness/faults/strike.js';
 import { STARTS, type TopologyName } from '../../harness/servers/start-topology.js';
-import type { RedisNode } from '../../harness/servers/redis-node.js';
 import type { Topology } from '../../harness/servers/topology.js';
 import { startFaultProxy, type FaultProxy } from '../../../support/fault-proxy.js';
 import { startContext, type NestContext } from '../../../support/nest-context.js';
 import { warmUp } from '../../../support/warm-up.js';
 import { blockEventLoop } from '../../../support/block-event-loop.js';
+import type { RedisServer } from '../../../support/redis-server.js';
 import { KINDS, type Kind } from './kinds.js';
 
 const PREFIX = 'lock:';
@@ -64,8 +64,8 @@ export async function startOpener(name: TopologyName): Promise<Opener> {
     startContext({ lock: { connection: connectionOf(kind), keyPrefix: PREFIX, shutdownGrace: CLOSE_GRACE } });
   const outside = await Promise.all(KINDS[name].map(startOutside));
   return async ({ needs, isSilent = false }) => {
-    if (needs === 'login') await addUser(topology.nodes[0] as RedisNode, FIRST_USER);
-    const start = async (node: RedisNode) => [node, await startFaultProxy(node.port)] as const;
+    if (needs === 'login') await addUser(topology.nodes[0] as RedisServer, FIRST_USER);
+    const start = async (node: RedisServer) => [node, await startFaultProxy(node.port)] as const;
     const isOnTheWay = needs === 'proxy' || needs === 'names';
     const proxies = new Map(isOnTheWay ? await Promise.all(topology.nodes.map(start)) : []);
     const { setInterval } = globalThis;
@@ -120,7 +120,7 @@ async function openWorld(
 }
 
 /** The same connection, with the address of its proxy for that of each server. */
-function throughProxies(connection: any, proxies: ReadonlyMap<RedisNode, FaultProxy>): any {
+function throughProxies(connection: any, proxies: ReadonlyMap<RedisServer, FaultProxy>): any {
   if (proxies.size === 0) return connection;
   // A name, so that it may be slow.
   const host = 'localhost';

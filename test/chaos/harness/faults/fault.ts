@@ -1,5 +1,5 @@
 import type { FaultProxy } from '../../../support/fault-proxy.js';
-import type { RedisNode } from '../servers/redis-node.js';
+import type { RedisServer } from '../../../support/redis-server.js';
 import type { TopologyName } from '../servers/start-topology.js';
 import type { Topology } from '../servers/topology.js';
 
@@ -12,7 +12,7 @@ export const SHORT = 400;
 export interface Place {
   readonly topology: Topology;
   /** The server that the fault strikes. */
-  readonly server: RedisNode;
+  readonly server: RedisServer;
   /** Between the apps and this server. Only for faults with `needs: 'proxy'`. */
   readonly proxy?: FaultProxy;
   /** Blocks the event loop of an app for this long. Only for faults with `needs: 'block'`. */

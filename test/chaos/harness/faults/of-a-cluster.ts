@@ -1,6 +1,6 @@
 import type { TestCluster } from '../servers/redis-cluster.js';
 import { named } from '../../../support/named.js';
-import type { RedisNode } from '../servers/redis-node.js';
+import type { RedisServer } from '../../../support/redis-server.js';
 import { SHORT, type Fault } from './fault.js';
 
 /** How many slots move at the same time, at most. */
@@ -27,7 +27,7 @@ export const OF_A_CLUSTER: readonly Fault[] = named({
   },
 });
 
-async function slotsInUse(cluster: TestCluster, master: RedisNode): Promise<number[]> {
+async function slotsInUse(cluster: TestCluster, master: RedisServer): Promise<number[]> {
   const keys = (await master.command('KEYS', 'lock:*')) as string[];
   const slots = await Promise.all(keys.slice(0, 2 * SLOTS).map((key) => cluster.slotOf(key)));
   return [...new Set(slots)].slice(0, SLOTS);

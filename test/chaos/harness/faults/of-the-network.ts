@@ -1,7 +1,7 @@
 import dns from 'node:dns';
 import type { FaultProxy } from '../../../support/fault-proxy.js';
 import { named } from '../../../support/named.js';
-import { startNode } from '../servers/redis-node.js';
+import { startRedis } from '../../../support/redis-server.js';
 import { TOPOLOGIES } from '../servers/start-topology.js';
 import { LONG, SHORT, type Fault, type Place } from './fault.js';
 
@@ -109,7 +109,7 @@ const FAULTS: readonly NetworkFault[] = named({
     losesData: 'all',
     isSilent: true,
     begin: async (proxy, { server }) => {
-      proxy.leadTo((await startNode({ password: new URL(server.url).password || undefined })).port);
+      proxy.leadTo((await startRedis({ password: new URL(server.url).password || undefined })).port);
       proxy.cut();
       return () => proxy.leadTo(undefined);
     },

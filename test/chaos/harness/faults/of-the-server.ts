@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { eventually } from '../../../support/eventually.js';
 import { named } from '../../../support/named.js';
-import type { RedisNode } from '../servers/redis-node.js';
+import type { RedisServer } from '../../../support/redis-server.js';
 import { SHORT, type Fault, type Place } from './fault.js';
 
 /** Changes options of the server. Returns a function that restores them. */
@@ -25,7 +25,7 @@ const WITHOUT_REPLICAS = ['single', 'quorum'] as const;
 export const FIRST_USER = 'first';
 
 /** Adds a user who may do everything. */
-export const addUser = (server: RedisNode, name: string): Promise<unknown> =>
+export const addUser = (server: RedisServer, name: string): Promise<unknown> =>
   server.command('ACL', 'SETUSER', name, 'on', 'nopass', '~*', '&*', '+@all');
 
 /** Faults of a server that is running and reachable. */
@@ -94,7 +94,7 @@ export const OF_THE_SERVER: readonly Fault[] = named({
 });
 
 /** Has no ready check, because a busy server would refuse it. */
-function connect({ url }: RedisNode): Redis {
+function connect({ url }: RedisServer): Redis {
   const client = new Redis(url, { enableReadyCheck: false, retryStrategy: () => null });
   client.on('error', () => undefined);
   return client;

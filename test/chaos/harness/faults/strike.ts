@@ -1,5 +1,5 @@
 import type { FaultProxy } from '../../../support/fault-proxy.js';
-import type { RedisNode } from '../servers/redis-node.js';
+import type { RedisServer } from '../../../support/redis-server.js';
 import type { TopologyName } from '../servers/start-topology.js';
 import type { Fault, Place } from './fault.js';
 import { effectsOn } from './faults.js';
@@ -8,11 +8,11 @@ import { effectsOn } from './faults.js';
 export interface Site extends Omit<Place, 'server' | 'proxy'> {
   readonly name: TopologyName;
   /** The proxies between the apps and the servers. Only for faults with `needs: 'proxy'`. */
-  readonly proxies?: ReadonlyMap<RedisNode, FaultProxy>;
+  readonly proxies?: ReadonlyMap<RedisServer, FaultProxy>;
 }
 
 export interface Strike {
-  readonly servers: readonly RedisNode[];
+  readonly servers: readonly RedisServer[];
   /** Ends the fault. The servers may need some more time to recover. */
   end(): Promise<void>;
 }
@@ -24,7 +24,7 @@ export interface Strike {
 export async function strike(
   fault: Fault,
   site: Site,
-  pick = (masters: readonly RedisNode[]): RedisNode | undefined => masters[1] ?? masters[0],
+  pick = (masters: readonly RedisServer[]): RedisServer | undefined => masters[1] ?? masters[0],
 ): Promise<Strike> {
   const { name, topology, proxies } = site;
   const { isTakenOver = false } = effectsOn(name, fault);

@@ -1,4 +1,4 @@
-import { startNode } from './redis-node.js';
+import { startRedis } from '../../../support/redis-server.js';
 import type { Topology } from './topology.js';
 
 export interface IndependentServers extends Topology {
@@ -7,7 +7,7 @@ export interface IndependentServers extends Topology {
 
 /** Starts independent servers for a quorum. After a kill, `restart()` brings a server back without its data. */
 export async function startIndependentServers(count = 3): Promise<IndependentServers> {
-  const nodes = await Promise.all(Array.from({ length: count }, () => startNode()));
+  const nodes = await Promise.all(Array.from({ length: count }, () => startRedis()));
   return {
     nodes,
     connection: nodes.map(({ url }) => url),

@@ -1,13 +1,10 @@
-import { canListen } from '../../../../sample/demo/launcher/choose-port.js';
-import { freePort } from '../../../../sample/demo/redis/free-port.js';
+import { startRedis, type RedisServer } from '../../../support/redis-server.js';
 import { tryReplicate } from '../../../support/until-followed.js';
-import { startNode, untilServers, type RedisNode } from './redis-node.js';
 import { SlotMove } from './slot-move.js';
 import type { NatMap, Topology } from './topology.js';
+import { untilServers } from './until-servers.js';
 
 const SLOTS = 16_384;
-/** The distance between a node's port and the port of its cluster bus. Before Redis 7.0, it cannot be set. */
-const BUS_OFFSET = 10_000;
 
 export interface ClusterOptions {
   readonly masters?: number;
@@ -19,7 +16,7 @@ export interface ClusterOptions {
 
 /** A node, as the Cluster describes it. */
 export interface ClusterNode {
-  readonly node: RedisNode;
+  readonly node: RedisServer;
   readonly id: string;
   readonly role: 'master' | 'replica';
   /** The id of the master that a replica follows. */
@@ -32,7 +29,7 @@ export interface ClusterNode {
 
 export async function startCluster(options: ClusterOptions = {}): Promise<TestCluster> {
   const { masters = 3, replicas = 3, nodeTimeoutMs = 60_000 } = options;
-  const lines = [
+  const settings = [
     'cluster-enabled yes',
     `cluster-node-timeout ${nodeTimeoutMs}`,
     'cluster-replica-validity-factor 0',
@@ -41,18 +38,10 @@ export async function startCluster(options: ClusterOptions = {}): Promise<TestCl
     'repl-diskless-sync-delay 0',
   ];
   const count = masters + replicas;
-  const start = () => startNode({ settings: lines, pickPort: freeClusterPort });
+  const start = () => startRedis({ settings });
   const cluster = new TestCluster(await Promise.all(Array.from({ length: count }, start)));
   await join(cluster, masters);
   return cluster;
-}
-
-/** Finds a free port whose port for the cluster bus is also free. */
-async function freeClusterPort(): Promise<number> {
-  for (;;) {
-    const port = await freePort();
-    if (await canListen(port + BUS_OFFSET, '127.0.0.1')) return port;
-  }
 }
 
 async function join(cluster: TestCluster, masters: number): Promise<void> {
@@ -90,15 +79,15 @@ export class TestCluster implements Topology {
     readonly options?: { readonly natMap: NatMap };
   };
   /** One slot of each master: a present one, or the last one that it had. */
-  readonly #lastSlots = new Map<RedisNode, number>();
+  readonly #lastSlots = new Map<RedisServer, number>();
 
   /** The first of the nodes were the masters at the start. */
-  constructor(readonly nodes: readonly RedisNode[]) {
+  constructor(readonly nodes: readonly RedisServer[]) {
     this.connection = { cluster: nodes.map(({ host, port }) => ({ host, port })) };
   }
 
   /** Returns the nodes as a running node describes them. Default: a node with which most others agree. */
-  async view(from?: RedisNode): Promise<ClusterNode[]> {
+  async view(from?: RedisServer): Promise<ClusterNode[]> {
     if (from !== undefined) return this.#parse(String(await from.command('CLUSTER', 'NODES')));
     const views = await this.#views();
     const texts = views.map((view) => ownersIn(view));
@@ -113,32 +102,32 @@ export class TestCluster implements Topology {
   }
 
   /** The master of a key or slot. */
-  async ownerOf(keyOrSlot: string | number): Promise<RedisNode> {
+  async ownerOf(keyOrSlot: string | number): Promise<RedisServer> {
     const slot = typeof keyOrSlot === 'number' ? keyOrSlot : await this.slotOf(keyOrSlot);
     const owner = ownerIn(await this.view(), slot);
     if (owner === undefined) throw new Error(`No node has slot ${slot}.`);
     return owner.node;
   }
 
-  async masters(): Promise<RedisNode[]> {
+  async masters(): Promise<RedisServer[]> {
     const masters = (await this.view()).filter(({ node, slots }) => slots.length > 0 && node.state === 'running');
     return masters.map(({ node }) => node);
   }
 
   /** Asks only one node, because tests ask often, and while all nodes agree. */
-  async ownersOf(stored: string): Promise<RedisNode[]> {
+  async ownersOf(stored: string): Promise<RedisServer[]> {
     const [view, slot] = await Promise.all([this.view(this.#running()[0]), this.slotOf(stored)]);
     return [ownerIn(view, slot)?.node].filter((node) => node !== undefined);
   }
 
-  async replicasOf(master: RedisNode): Promise<RedisNode[]> {
+  async replicasOf(master: RedisServer): Promise<RedisServer[]> {
     const view = await this.view();
     const id = view.find(({ node }) => node === master)?.id;
     return view.filter(({ masterId }) => masterId === id).map(({ node }) => node);
   }
 
   /** Makes a replica the master of its slots with a planned failover, and waits until all running nodes know. */
-  async failOver(replica: RedisNode): Promise<void> {
+  async failOver(replica: RedisServer): Promise<void> {
     // The replica refuses while its connection to the master is down.
     await untilServers(() => replica.command('CLUSTER', 'FAILOVER'));
     await untilServers(async () => {
@@ -147,14 +136,14 @@ export class TestCluster implements Topology {
     });
   }
 
-  async replace(master: RedisNode): Promise<void> {
+  async replace(master: RedisServer): Promise<void> {
     const [replica] = await this.replicasOf(master);
     if (replica === undefined) throw new Error('The master has no replica.');
     await this.failOver(replica);
   }
 
   /** Waits until all running nodes know another master for the last slots of `from`. */
-  async untilPromoted(from: RedisNode): Promise<RedisNode> {
+  async untilPromoted(from: RedisServer): Promise<RedisServer> {
     const slot = this.#lastSlots.get(from);
     if (slot === undefined) throw new Error('It was no master with slots.');
     const promoted = await untilServers(async () => {
@@ -162,11 +151,11 @@ export class TestCluster implements Topology {
       const [owner] = owners;
       return owners.size === 1 && owner !== from ? owner : undefined;
     });
-    return promoted as RedisNode;
+    return promoted as RedisServer;
   }
 
   /** Begins to move a slot to another master. The test takes the further steps with the returned `SlotMove`. */
-  async reshard(slot: number, to: RedisNode): Promise<SlotMove> {
+  async reshard(slot: number, to: RedisServer): Promise<SlotMove> {
     const view = await this.view();
     const source = ownerIn(view, slot);
     const target = view.find(({ node }) => node === to);
@@ -221,7 +210,7 @@ export class TestCluster implements Topology {
     }
   }
 
-  #running(): RedisNode[] {
+  #running(): RedisServer[] {
     return this.nodes.filter(({ state }) => state === 'running');
   }
 

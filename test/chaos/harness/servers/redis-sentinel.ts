@@ -1,7 +1,8 @@
 import { readFile, writeFile } from 'node:fs/promises';
-import { startNode, untilServers, type RedisNode } from './redis-node.js';
-import type { NatMap, Topology } from './topology.js';
+import { startRedis, type RedisServer } from '../../../support/redis-server.js';
 import { tryReplicate } from '../../../support/until-followed.js';
+import type { NatMap, Topology } from './topology.js';
+import { untilServers } from './until-servers.js';
 
 const MASTER_NAME = 'mymaster';
 const SENTINELS = 3;
@@ -30,10 +31,10 @@ export async function startSentinels(downAfterMs = 1_000): Promise<Sentinels> {
   const topology = new Sentinels();
   const { nodes, sentinels } = topology;
   const ofServers = ['repl-diskless-sync yes', 'repl-diskless-sync-delay 0', `masterauth ${PASSWORD}`];
-  const first = await startNode({ settings: ofServers, password: PASSWORD });
+  const first = await startRedis({ settings: ofServers, password: PASSWORD });
   nodes.push(first);
   const asReplica = { settings: [...ofServers, `replicaof ${first.host} ${first.port}`], password: PASSWORD };
-  nodes.push(...(await Promise.all(Array.from({ length: REPLICAS }, () => startNode(asReplica)))));
+  nodes.push(...(await Promise.all(Array.from({ length: REPLICAS }, () => startRedis(asReplica)))));
   await untilServers(() => hasReplicas(first));
   const settings = [
     `sentinel monitor ${MASTER_NAME} ${first.host} ${first.port} ${QUORUM}`,
@@ -42,13 +43,13 @@ export async function startSentinels(downAfterMs = 1_000): Promise<Sentinels> {
     `sentinel auth-pass ${MASTER_NAME} ${PASSWORD}`,
     `sentinel sentinel-pass ${SENTINEL_PASSWORD}`,
   ];
-  const start = () => startNode({ settings, password: SENTINEL_PASSWORD, isSentinel: true });
+  const start = () => startRedis({ settings, password: SENTINEL_PASSWORD, args: ['--sentinel'] });
   sentinels.push(...(await Promise.all(Array.from({ length: SENTINELS }, start))));
   await topology.untilSettled();
   return topology;
 }
 
-async function hasReplicas(master: RedisNode): Promise<boolean> {
+async function hasReplicas(master: RedisServer): Promise<boolean> {
   const info = String(await master.command('INFO', 'replication'));
   return [...info.matchAll(/^slave\d+:.*state=online/gmu)].length === REPLICAS;
 }
@@ -56,8 +57,8 @@ async function hasReplicas(master: RedisNode): Promise<boolean> {
 /** One master, two replicas and three Sentinels. Each of them can be frozen, killed and restarted. */
 export class Sentinels implements Topology {
   /** The first server was the master at the start. */
-  readonly nodes: RedisNode[] = [];
-  readonly sentinels: RedisNode[] = [];
+  readonly nodes: RedisServer[] = [];
+  readonly sentinels: RedisServer[] = [];
 
   get connection(): SentinelConnection {
     const sentinels = this.sentinels.map(({ host, port }) => ({ host, port }));
@@ -65,7 +66,7 @@ export class Sentinels implements Topology {
   }
 
   /** The server that most of the running Sentinels consider the master. */
-  async master(): Promise<RedisNode> {
+  async master(): Promise<RedisServer> {
     const ports = await this.#ask((sentinel) => masterPort(sentinel));
     const [port] = ports.filter((one) => ports.filter((other) => other === one).length * 2 > ports.length);
     const master = this.nodes.find((node) => node.port === port);
@@ -73,11 +74,11 @@ export class Sentinels implements Topology {
     return master;
   }
 
-  async masters(): Promise<RedisNode[]> {
+  async masters(): Promise<RedisServer[]> {
     return [await this.master()];
   }
 
-  ownersOf(): Promise<RedisNode[]> {
+  ownersOf(): Promise<RedisServer[]> {
     return this.masters();
   }
 
@@ -88,7 +89,7 @@ export class Sentinels implements Topology {
   }
 
   /** Waits until the running Sentinels agree on another master than `from`, and that server has the role. */
-  async untilPromoted(from: RedisNode): Promise<RedisNode> {
+  async untilPromoted(from: RedisServer): Promise<RedisServer> {
     const promoted = await untilServers(async () => {
       const ports = new Set(await this.#ask((sentinel) => masterPort(sentinel)));
       const [port] = ports;
@@ -97,7 +98,7 @@ export class Sentinels implements Topology {
       const [role] = ((await master?.command('ROLE')) ?? []) as string[];
       return role === 'master' ? master : undefined;
     });
-    return promoted as RedisNode;
+    return promoted as RedisServer;
   }
 
   /**
@@ -131,24 +132,24 @@ export class Sentinels implements Topology {
    * Starts a fourth Sentinel that names this master for ever. It lacks the password of the servers, so it finds no other
    * Sentinel and hears of no failover, as if it were cut off from them.
    */
-  startOutdatedSentinel({ host, port }: RedisNode): Promise<RedisNode> {
+  startOutdatedSentinel({ host, port }: RedisServer): Promise<RedisServer> {
     const settings = [`sentinel monitor ${MASTER_NAME} ${host} ${port} ${QUORUM}`];
-    return startNode({ settings, password: SENTINEL_PASSWORD, isSentinel: true });
+    return startRedis({ settings, password: SENTINEL_PASSWORD, args: ['--sentinel'] });
   }
 
   /**
    * Restarts a Sentinel at epoch 0, with an empty server as its master. It keeps its ID and address, as in a Helm chart.
    * Resolves with a function that gives it its former settings again.
    */
-  async restartAfresh(sentinel: RedisNode): Promise<() => Promise<void>> {
-    const empty = await startNode({ password: PASSWORD });
+  async restartAfresh(sentinel: RedisServer): Promise<() => Promise<void>> {
+    const empty = await startRedis({ password: PASSWORD });
     const restartWith = async (settings: string): Promise<void> => {
       await sentinel.kill();
-      await writeFile(sentinel.settingsFile, settings);
+      await writeFile(sentinel.configFile, settings);
       await sentinel.restart();
     };
 
-    const former = await readFile(sentinel.settingsFile, 'utf8');
+    const former = await readFile(sentinel.configFile, 'utf8');
     const fresh = former
       .replaceAll(/^sentinel (?:known-|\w+-epoch ).*\n/gmu, '')
       .replace(/^sentinel monitor .*/mu, `sentinel monitor ${MASTER_NAME} ${empty.host} ${empty.port} ${QUORUM}`);
@@ -162,12 +163,12 @@ export class Sentinels implements Topology {
   }
 
   /** A Sentinel that resumes stays passive for 30 s (TILT), which would delay the next failover. This one does for 1 s. */
-  async freezeSentinel(sentinel: RedisNode): Promise<void> {
+  async freezeSentinel(sentinel: RedisServer): Promise<void> {
     await this.#remind({ 'tilt-period': 1_000 });
     sentinel.freeze();
   }
 
-  #running(): RedisNode[] {
+  #running(): RedisServer[] {
     return this.sentinels.filter(({ state }) => state === 'running');
   }
 
@@ -177,12 +178,12 @@ export class Sentinels implements Topology {
     await this.#ask((sentinel) => sentinel.command('SENTINEL', 'DEBUG', ...pairs).catch(() => undefined));
   }
 
-  #ask<T>(question: (sentinel: RedisNode) => Promise<T>): Promise<T[]> {
+  #ask<T>(question: (sentinel: RedisServer) => Promise<T>): Promise<T[]> {
     return Promise.all(this.#running().map(question));
   }
 }
 
-async function masterPort(sentinel: RedisNode): Promise<number> {
+async function masterPort(sentinel: RedisServer): Promise<number> {
   const [, port] = (await sentinel.command('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', MASTER_NAME)) as [string, string];
   return Number(port);
 }

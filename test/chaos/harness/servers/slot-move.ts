@@ -1,7 +1,7 @@
 import { eventually } from '../../../support/eventually.js';
+import type { RedisServer } from '../../../support/redis-server.js';
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 import type { ClusterNode } from './redis-cluster.js';
-import type { RedisNode } from './redis-node.js';
 
 const MIGRATE_MS = 5_000;
 
@@ -12,7 +12,7 @@ export class SlotMove {
     readonly slot: number,
     private readonly source: ClusterNode,
     private readonly target: ClusterNode,
-    private readonly masters: readonly RedisNode[],
+    private readonly masters: readonly RedisServer[],
   ) {}
 
   /** From now on, the source redirects commands for keys that it does not have to the target. */

@@ -1,14 +1,14 @@
+import { startRedis } from '../../../support/redis-server.js';
 import { startIndependentServers } from './independent-servers.js';
 import { startCluster } from './redis-cluster.js';
 import { startSentinels } from './redis-sentinel.js';
-import { startNode } from './redis-node.js';
 import type { Topology } from './topology.js';
 
 /** Redis writes each change to its file before it replies, so a killed process loses nothing. */
 const KEEPS_DATA = ['appendonly yes', 'appendfsync no'];
 
 async function startSingleServer(): Promise<Topology & { readonly connection: string }> {
-  const node = await startNode({ settings: KEEPS_DATA });
+  const node = await startRedis({ settings: KEEPS_DATA });
   return {
     nodes: [node],
     connection: node.url,
