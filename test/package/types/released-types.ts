@@ -1,10 +1,24 @@
-// The types that version 0.2.0 exports (commit 3e7680b3), without their comments. Never change them: programs were
-// compiled against them. After a release, add its new types and members.
+// The exported types as they were released, without their comments. The table "Versions" in CONTRIBUTING.md lists the
+// releases. Programs were compiled against these types, so only add to them: after a release, its new types and members.
 import type { ConnectionOptions as TlsOptions } from 'node:tls';
 import type { CanActivate, ExecutionContext, ModuleMetadata, Type } from '@nestjs/common';
 import type { MeterProvider, TracerProvider } from '@opentelemetry/api';
 import type { ClusterNode, ClusterOptions, RedisOptions, SentinelAddress } from 'ioredis';
-import type { LockBackendError, LockLostError, LockLostReason, LockNotAcquiredError } from 'nestjs-redis-lock';
+import type { LockBackendError, LockLostError, LockNotAcquiredError } from 'nestjs-redis-lock';
+import type { LockTestServer } from 'nestjs-redis-lock/testing';
+
+export type RedisLockErrorCode =
+  | 'LOCK_NOT_ACQUIRED'
+  | 'LOCK_LOST'
+  | 'LOCK_BACKEND'
+  | 'LOCK_REENTRY'
+  | 'LOCK_KEY'
+  | 'LOCK_QUEUE_FULL'
+  | 'LOCK_CLOSED'
+  | 'LOCK_NOT_HELD'
+  | 'LOCK_OPTIONS';
+
+export type LockLostReason = 'expired' | 'stolen' | 'forced' | 'unreachable' | 'maxHold' | 'shutdown';
 
 export type LockHandOver = 'asked' | 'woken' | 'granted' | 'local';
 
@@ -78,6 +92,7 @@ export interface LockChannels {
   readonly 'nestjs-redis-lock:refused': LockRefusedMessage;
   readonly 'nestjs-redis-lock:skipped': LockSkippedMessage;
   readonly 'nestjs-redis-lock:unprotected': LockUnprotectedMessage;
+  readonly 'nestjs-redis-lock:job': LockJobMessage;
   readonly 'nestjs-redis-lock:relayed': LockMessage;
   readonly 'nestjs-redis-lock:backend-down': LockBackendMessage;
   readonly 'nestjs-redis-lock:backend-up': LockBackendMessage;
@@ -188,6 +203,7 @@ export interface RedisLockModuleOptions {
   keyPrefix?: string;
   defaults?: LockOptions;
   shutdownGrace?: number;
+  catchUpDelay?: number;
   maxWaiters?: number;
   commandTimeout?: number;
   minReplicas?: number;
@@ -204,16 +220,17 @@ export interface RedisLockModuleExtras {
   isGlobal?: boolean;
 }
 
-export interface RedisLockOptionsFactory {
-  createRedisLockOptions(): RedisLockModuleOptions | Promise<RedisLockModuleOptions>;
+export interface RedisLockOptionsFactory<Options = RedisLockModuleOptions> {
+  createRedisLockOptions(): Options | Promise<Options>;
 }
 
-export interface RedisLockModuleAsyncOptions extends Pick<ModuleMetadata, 'imports'>, RedisLockModuleExtras {
+export interface RedisLockModuleAsyncOptions<Options = RedisLockModuleOptions>
+  extends Pick<ModuleMetadata, 'imports'>, RedisLockModuleExtras {
   name?: string;
   inject?: any[] | undefined;
-  useFactory?: (...args: any[]) => RedisLockModuleOptions | Promise<RedisLockModuleOptions>;
-  useClass?: Type<RedisLockOptionsFactory>;
-  useExisting?: Type<RedisLockOptionsFactory>;
+  useFactory?: (...args: any[]) => Options | Promise<Options>;
+  useClass?: Type<RedisLockOptionsFactory<Options>>;
+  useExisting?: Type<RedisLockOptionsFactory<Options>>;
 }
 
 export interface RedisClient {
@@ -286,6 +303,20 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
   until?: 'complete' | 'return';
 }
 
+type Awaitable =
+  | PromiseLike<unknown>
+  | { subscribe(...args: any[]): unknown }
+  | AsyncIterable<unknown>
+  | { getStream(): unknown };
+
+export type WithLockDecoratorFor<Args extends readonly unknown[]> = <
+  Method extends (...args: [...Args, ...any[]]) => Awaitable,
+>(
+  target: object,
+  propertyKey: string | symbol,
+  descriptor: TypedPropertyDescriptor<Method>,
+) => TypedPropertyDescriptor<Method>;
+
 export type RedisLockHealthReason = 'roundTrip' | 'wakeUps' | 'renewals';
 
 export interface RedisLockHealthOptions<DegradedAs extends RedisLockHealth['status'] = RedisLockHealth['status']> {
@@ -325,6 +356,7 @@ export interface LocksInMemoryOptions {
   name?: string;
   passThrough?: boolean;
   defaults?: LockOptions;
+  server?: LockTestServer;
 }
 
 export type RedisLockTestingModuleOptions = Omit<
@@ -333,6 +365,148 @@ export type RedisLockTestingModuleOptions = Omit<
 > &
   RedisLockModuleExtras & {
     passThrough?: boolean;
+    server?: LockTestServer;
   };
 
-export type OnOneReplicaOptions = Omit<WithLockOptions, 'wait' | 'permits' | 'shared' | 'ticket'>;
+export type OnOneReplicaOptions = Omit<WithLockOptions, 'wait' | 'permits' | 'shared' | 'ticket'> & JobOptions;
+
+// Jobs and events, since 0.3.0.
+
+export interface JobOptions {
+  catchUp?: number;
+  onInterrupted?: 'skip' | 'repeat';
+  minHold?: number;
+  ttl?: number;
+  recordErrorMessage?: boolean;
+}
+
+export interface CronJobLike {
+  lastDate(): Date | null | undefined;
+  readonly cronTime: { getNextDateFrom(start: Date, timeZone?: string): object };
+}
+
+export interface AddableCronJob extends CronJobLike {
+  addCallback(callback: () => Promise<void>): void;
+  start(): void;
+  stop(): unknown;
+}
+
+export interface RunOnceOptions
+  extends JobOptions, Pick<LockOptions, 'maxHold' | 'backendWait' | 'signal' | 'label' | 'metadata'> {
+  due: Date | CronJobLike;
+}
+
+export interface RunNowOptions {
+  due?: Date | undefined;
+  wait?: Duration | undefined;
+}
+
+export type JobSkipReason = 'elsewhere' | 'overlap' | 'backend' | 'late' | 'clock' | 'closed';
+
+export type RunOnceResult<T> =
+  | { readonly ran: true; readonly result: T }
+  | { readonly ran: false; readonly reason: JobSkipReason };
+
+export interface RunningJob {
+  readonly name: string;
+  readonly due: Date;
+  readonly attempt: number;
+  readonly trigger: 'schedule' | 'catch-up' | 'hand';
+  readonly signal: AbortSignal;
+}
+
+export interface JobRun {
+  readonly due: number;
+  readonly startedAt: number;
+  readonly endedAt: number | undefined;
+  readonly state: 'running' | 'succeeded' | 'failed' | 'interrupted';
+  readonly attempt: number;
+  readonly owner: string;
+  readonly error?: string | undefined;
+}
+
+export interface LockJobMessage extends LockServiceMessage {
+  readonly job: string;
+  readonly label: string;
+  readonly outcome: 'succeeded' | 'failed' | 'interrupted' | 'skipped' | 'missed';
+  readonly due: number;
+  readonly reason?: JobSkipReason | 'down' | undefined;
+  readonly attempt?: number | undefined;
+  readonly durationMs?: number | undefined;
+  readonly error?: unknown;
+}
+
+export type LockEventType = Exclude<
+  keyof LockChannels extends `nestjs-redis-lock:${infer Type}` ? Type : never,
+  'acquire'
+>;
+
+export type LockEvent<Type extends LockEventType = LockEventType> = Type extends unknown
+  ? LockChannels[`nestjs-redis-lock:${Type}`] & { readonly type: Type }
+  : never;
+
+// Options that also take durations and text, since 0.3.0.
+
+export type Duration = number | `${number}${'ms' | 's' | 'm' | 'h' | 'd' | 'w'}` | `${bigint}` | 'Infinity';
+
+type DurationName =
+  | 'ttl'
+  | 'wait'
+  | 'backendWait'
+  | 'maxHold'
+  | 'minHold'
+  | 'catchUp'
+  | 'catchUpDelay'
+  | 'shutdownGrace'
+  | 'commandTimeout'
+  | 'ms'
+  | 'slow';
+
+type OrText<Value> = Value extends number | boolean ? Value | string | undefined : Value;
+
+export type InputOf<Options, Time = Duration> = {
+  [Name in keyof Options]: Name extends DurationName ? Options[Name] | Time | undefined : OrText<Options[Name]>;
+};
+
+export type LockOptionsInput<Time = Duration> = InputOf<LockOptions, Time>;
+export type LeadOptionsInput = InputOf<LeadOptions>;
+export type ListOptionsInput = InputOf<ListOptions>;
+export type WithLockOptionsInput<Args extends readonly unknown[] = readonly any[]> = InputOf<WithLockOptions<Args>>;
+export type OnOneReplicaOptionsInput = InputOf<OnOneReplicaOptions>;
+export type RunOnceOptionsInput = InputOf<RunOnceOptions>;
+export type AddJobOptions = InputOf<Omit<RunOnceOptions, 'due' | 'signal'>>;
+
+type WithText<Options> = { [Name in keyof Options]: OrText<Options[Name]> | undefined };
+
+type TlsInput = WithText<TlsOptions> | boolean | string | undefined;
+
+type ServerInput = WithText<Omit<RedisConnectionOptions, 'sentinels' | 'tls' | 'sentinelTLS'>> & {
+  readonly sentinels?: readonly WithText<Partial<SentinelAddress>>[] | undefined;
+  readonly tls?: TlsInput;
+  readonly sentinelTLS?: TlsInput;
+};
+
+interface ClusterInput {
+  readonly cluster: readonly (ClusterNode | ServerInput)[];
+  readonly options?: WithText<Omit<RedisClusterOptions, 'redisOptions'>> & {
+    readonly redisOptions?: ServerInput | undefined;
+  };
+}
+
+export type ConnectionInput = Connection | ServerInput | ClusterInput;
+
+export interface RedisLockModuleOptionsInput<Time = number | string> extends InputOf<
+  Omit<RedisLockModuleOptions, 'connection' | 'keyPrefix' | 'defaults' | 'quantum'>,
+  Time
+> {
+  connection?: ConnectionInput | readonly (ConnectionInput | undefined)[] | undefined;
+  keyPrefix?: string | undefined;
+  defaults?: LockOptionsInput<Time> | undefined;
+  quantum?: InputOf<LockQuantum, Time> | undefined;
+}
+
+export type RedisLockModuleAsyncOptionsInput<Time = number | string> = Omit<
+  RedisLockModuleAsyncOptions<RedisLockModuleOptionsInput<Time>>,
+  'isGlobal'
+> &
+  InputOf<RedisLockModuleExtras>;
