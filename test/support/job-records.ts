@@ -11,7 +11,7 @@ export async function leaveJobRecord(
 
   await locks.internals.jobs.records.tryReplace(name, {
     version: 1,
-    tick: due,
+    mark: due,
     next,
     run: { ...usual, state: 'succeeded', ...run },
   });

@@ -1,6 +1,6 @@
-// Replicas of version 0.2.0 (commit 3e7680b3) take the key of a tick and the lock of the job, but keep no record. Their
-// keys have no tick in their metadata. Unless newer replicas enter those ticks for them, the ticks would be reported as
-// missed, or made up for.
+// Replicas of version 0.2.0 take the key of a tick and the lock of the job, but keep no record. Their keys have no tick
+// in their metadata. Unless newer replicas enter those ticks for them, the ticks would be reported as missed, or made
+// up for.
 import type { LockEngine } from '../../engine/lock-engine.js';
 import { isAheadOfRedis } from './decide.js';
 import type { Job, Tick } from './job.js';

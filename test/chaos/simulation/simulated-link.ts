@@ -81,11 +81,6 @@ export class SimulatedLink implements LockStore {
     };
   }
 
-  /** Runs a script that the present store does not have. */
-  send<T>(script: LockScript<T>, key: string, args: ScriptArgs): Promise<T> {
-    return this.#send(script, key, args);
-  }
-
   /** Since when the server replies to all commands in time. `Infinity` while it does not. */
   get goodSince(): number {
     return this.#connection.goodSince;
