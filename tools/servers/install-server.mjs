@@ -21,9 +21,7 @@ export function installServer({ program, version }, cache) {
 
   const tool = findOnPath(CONDA_FORGE.tools, process.env);
   if (tool === undefined) {
-    throw new Error(
-      `None of ${CONDA_FORGE.tools.join(', ')} is on the PATH. Install one, or pass a server program with --bin.`,
-    );
+    throw new Error(`None of ${CONDA_FORGE.tools.join(', ')} is on the PATH. Install one of them.`);
   }
 
   console.log(`Installing ${program} ${version} from conda-forge …`);

@@ -1,4 +1,4 @@
-import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { table } from './table.mjs';
 
@@ -19,16 +19,4 @@ export function save(results) {
     PAGE,
     page.replace(FIGURES, () => `${table(results).trimEnd()}\n\n${caption}`),
   );
-}
-
-/** Writes the results to a file. Servers that are in the file already, but not in this run, stay there. */
-export function addToFile(file, results) {
-  const earlier = existsSync(file) ? JSON.parse(readFileSync(file, 'utf8')).servers : [];
-  const byTitle = new Map(
-    [...earlier, ...results.servers].map((server) => [`${server.name} ${server.version}`, server]),
-  );
-
-  const titles = [...byTitle.keys()].sort((one, other) => one.localeCompare(other, 'en', { numeric: true }));
-  const servers = titles.map((title) => byTitle.get(title));
-  writeFileSync(file, `${JSON.stringify({ ...results, servers }, undefined, 2)}\n`);
 }
