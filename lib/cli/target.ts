@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { isIP } from 'node:net';
-import { createSecureContext } from 'node:tls';
+import { createSecureContext, type ConnectionOptions } from 'node:tls';
 import type { RedisOptions } from 'ioredis';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import type { RedisLockModuleOptionsInput } from '../interfaces/module-options.interface.js';
@@ -173,7 +173,7 @@ function readTlsFlags(flags: Flags): RedisOptions['tls'] {
   return Object.keys(tls).length > 0 ? tls : undefined;
 }
 
-function readTlsFiles(flags: Flags): RedisOptions['tls'] {
+function readTlsFiles(flags: Flags): ConnectionOptions | undefined {
   const [ca, cert, key] = (['tls-ca', 'tls-cert', 'tls-key'] as const).map((flag) => readPem(flag, flags[flag]));
   if ((cert === undefined) !== (key === undefined)) {
     throw new UsageError('--tls-cert and --tls-key belong together. Pass both.');

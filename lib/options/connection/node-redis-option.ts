@@ -138,7 +138,7 @@ function fromSentinels(options: NodeRedisSentinelOptions): ServerOptions {
     natMap: nodeAddressMap as ServerOptions['natMap'],
     sentinelUsername: username,
     sentinelPassword: password,
-    sentinelTLS: tls,
+    sentinelTLS: tls as ServerOptions['sentinelTLS'],
     sentinelCredentials: credentialsProvider,
     sentinelSocket: socket,
   };
