@@ -48,7 +48,7 @@ export function describeCopies(): string | undefined {
 
 /**
  * The file of this module. ES modules, CommonJS and bundles have no common name for it, but all have call sites. The
- * text of a stack trace would name a file of the source maps instead, which all copies share.
+ * text of a stack trace is less reliable, because an app's source maps rewrite it.
  */
 function loadedFile(): string {
   const errors: { prepareStackTrace?: unknown } = Error;

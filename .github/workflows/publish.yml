@@ -32,7 +32,7 @@ jobs:
             exit 1
           fi
       - run: npm ci --ignore-scripts
-      - run: npm run release:check
+      - run: node test/package/release.mjs
       # A prerelease such as v1.0.0-rc.1 must not become the version that `npm install` chooses.
       - run: npm publish --provenance --tag "$DIST_TAG"
         env:

@@ -1,18 +1,18 @@
-// node compile-program.mjs SOURCE TARGET: bundles a test program and the library into one file, compiled like in jest.
+// node compile-program.mjs SOURCE TARGET: bundles a test program and the library into one file.
 import { readFile } from 'node:fs/promises';
-import { fileURLToPath } from 'node:url';
-import { transform } from '@swc/core';
+import { join } from 'node:path';
+import { readDefaultTsConfig } from '@swc-node/register/read-default-tsconfig';
 import { build } from 'esbuild';
-import jest from '../../jest.config.js';
+import ts from 'typescript';
 
+const ROOT = join(import.meta.dirname, '../..');
 const [source, outfile] = process.argv.slice(2);
-const [[, [, options]]] = Object.entries(jest.transform);
+const compilerOptions = { ...readDefaultTsConfig(join(ROOT, 'tsconfig.json')), module: 'ESNext' };
 
-const compile = async ({ path: filename }) => {
-  const text = await readFile(filename, 'utf8');
-  const settings = { ...options, sourceMaps: false, filename, module: { type: 'es6' }, swcrc: false };
-  return { contents: (await transform(text, settings)).code, loader: 'js' };
-};
+/** esbuild does not emit the metadata of decorators, which Nest needs. */
+async function compile({ path }) {
+  return { contents: ts.transpile(await readFile(path, 'utf8'), compilerOptions, path), loader: 'js' };
+}
 
 await build({
   entryPoints: [source],
@@ -23,6 +23,6 @@ await build({
   target: 'es2022',
   packages: 'external',
   keepNames: true,
-  alias: { 'nestjs-redis-lock': fileURLToPath(new URL('../../lib/index.ts', import.meta.url)) },
-  plugins: [{ name: 'swc', setup: ({ onLoad }) => onLoad({ filter: /\.ts$/ }, compile) }],
+  alias: { 'nestjs-redis-lock': join(ROOT, 'lib/index.ts') },
+  plugins: [{ name: 'typescript', setup: ({ onLoad }) => onLoad({ filter: /\.ts$/ }, compile) }],
 });

@@ -29,12 +29,10 @@ export function isRelay(server: Server): void {
 
 /** Checks everything that one spec file sends and logs, and collects the leaks. */
 export class LeakWatch {
-  readonly counts: Record<Channel, number> = { responses: 0, 'log lines': 0, errors: 0 };
   readonly #found: string[] = [];
 
   look(channel: Channel, whole: string): void {
     const text = whole.slice(0, MAX_LENGTH);
-    this.counts[channel] += 1;
     const forms = channel === 'log lines' ? NOWHERE : [...NOWHERE, ...NOT_TO_CLIENTS];
     const leaks = forms.filter(([, form]) => form.test(text)).map(([what]) => what);
     if (channel !== 'log lines' && FIELDS_OF_ERRORS.test(text)) leaks.push('a field of an error');

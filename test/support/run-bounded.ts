@@ -3,9 +3,6 @@ import { spawn } from 'node:child_process';
 /** How long a program may clean up after SIGTERM before it is killed. */
 const GRACE_MS = 3_000;
 
-/** The arguments with which Node runs a TypeScript file, from the root of the repository. */
-export const WITH_TYPESCRIPT = ['--no-warnings', '--import', './test/support/register-ts.mjs'];
-
 export interface BoundedRun {
   readonly cwd: string;
   readonly timeoutMs: number;

@@ -16,10 +16,7 @@ afterAll(() => {
   if (folder !== undefined) rmSync(folder, { recursive: true, force: true });
 });
 
-/**
- * Like `runProgram()`, but compiles the program only once. Each start then needs a third of the processor time.
- * Requires the packages of `test/package.json`.
- */
+/** Like `runProgram()`, but compiles the program only once, so that it starts faster. */
 export async function runCompiled(path: string, env: Record<string, string> = {}): Promise<RunningProgram> {
   return startProgram(path, [await compileOnce(path)], env);
 }

@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { cleanUp } from './clean-up.js';
 import { eventually } from './eventually.js';
 import { HANG_TIMEOUT_MS } from './timeouts.mjs';
+import { WITH_TYPESCRIPT } from './with-typescript.js';
 
 /** A TypeScript program of the tests in a separate process. */
 export interface RunningProgram {
@@ -14,12 +15,9 @@ export interface RunningProgram {
   readonly exited: Promise<{ readonly code: number | null; readonly signal: NodeJS.Signals | null }>;
 }
 
-const HOOKS = new URL('./ts-hooks.mjs', import.meta.url).href;
-const LOADER = `data:text/javascript,import { register } from 'node:module'; register('${HOOKS}');`;
-
 /** Runs `path`, which is relative to the folder `test`. It is killed after the test. */
 export function runProgram(path: string, env: Record<string, string> = {}, ...args: string[]): RunningProgram {
-  return startProgram(path, ['--import', LOADER, new URL(`../${path}`, import.meta.url).pathname, ...args], env);
+  return startProgram(path, [...WITH_TYPESCRIPT, new URL(`../${path}`, import.meta.url).pathname, ...args], env);
 }
 
 /** Runs Node with these arguments. `path`: the name of the program in errors. */

@@ -1,4 +1,3 @@
-import { appendFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll } from '@jest/globals';
 import { LeakWatch, watchServers } from './leak-watch.js';
 
@@ -23,6 +22,4 @@ afterEach(assertNothingFound);
 afterAll(() => {
   stop();
   assertNothingFound();
-  const file = process.env.TEST_LEAK_COUNTS;
-  if (file !== undefined) appendFileSync(file, `${JSON.stringify(watch.counts)}\n`);
 });

@@ -24,7 +24,7 @@ const throwing = Object.defineProperty(new Error('other'), 'cause', {
   },
 });
 
-/** `manual/docs/error-responses.long.spec.ts` has an `AbortError` of Node. */
+/** `test/docs/error-responses.long.spec.ts` has an `AbortError` of Node. */
 describe('lockErrorOf()', () => {
   it.each<[string, unknown]>([
     ['the cause of a cause', because(because(loss))],

@@ -1,6 +1,5 @@
 import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, readFileSync, rmSync } from 'node:fs';
-import { register } from 'node:module';
 import { join } from 'node:path';
 
 const HERE = import.meta.dirname;
@@ -40,7 +39,7 @@ export function copyBuild(clone, name) {
 
 /** Starts a Redis. `command()` sends it one command. */
 export async function startServer(options) {
-  register('../../test/support/ts-hooks.mjs', import.meta.url);
+  await import('@swc-node/register/esm-register');
   const { startRedis } = await import('../../test/support/redis-server.ts');
   const server = await startRedis(options);
   const [, version] = /(?:redis|valkey)_version:(\S+)/u.exec(await server.command('INFO', 'server'));

@@ -94,7 +94,7 @@ export class ServerCache {
 function findCheckout(): string {
   let folder = dirname(fileURLToPath(import.meta.url));
   while (folder !== dirname(folder)) {
-    if (existsSync(join(folder, 'tools', 'build.js'))) return folder;
+    if (existsSync(join(folder, 'nest-cli.json'))) return folder;
     folder = dirname(folder);
   }
   return process.cwd();

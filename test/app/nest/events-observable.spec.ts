@@ -9,7 +9,7 @@ import {
   type RedisLockService,
 } from 'nestjs-redis-lock';
 import { filter, firstValueFrom, lastValueFrom, mergeMap, toArray } from 'rxjs';
-import { JobAlarms } from '../../manual/docs/examples/job-alarms.js';
+import { JobAlarms } from '../../docs/examples/job-alarms.js';
 import { deferred } from '../../support/deferred.js';
 import { eventually } from '../../support/eventually.js';
 import { grant, LEAST_ACL, urlFor } from '../../support/least-acl.js';

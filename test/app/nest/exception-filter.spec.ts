@@ -150,7 +150,7 @@ const CAUGHT: readonly [Type<ExceptionFilter>, failure: string, answer: object][
   [PaymentFilter, 'itself', { http: 424, code: 'LOCK_LOST' }],
 ];
 
-/** `manual/docs/error-responses.long.spec.ts` has the answers for each error and transport. */
+/** `test/docs/error-responses.long.spec.ts` has the answers for each error and transport. */
 describe.each(PLATFORMS)('an error because a lock is taken or lost, on $platform', ({ adapter }) => {
   let http: HttpApp;
 

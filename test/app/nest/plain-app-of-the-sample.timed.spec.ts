@@ -12,9 +12,9 @@ import { cleanUp } from '../../support/clean-up.js';
 import { eventually } from '../../support/eventually.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 import { startRedis } from '../../support/redis-server.js';
+import { WITH_TYPESCRIPT } from '../../support/with-typescript.js';
 
 const ROOT = new URL('../../../', import.meta.url);
-const RUN_TYPESCRIPT = ['--no-warnings', '--import', new URL('test/support/register-ts.mjs', ROOT).href];
 
 interface Shop {
   readonly child: ChildProcess;
@@ -72,8 +72,9 @@ async function startCopy(redisUrl: string): Promise<Shop> {
   symlinkSync(fileURLToPath(new URL('node_modules', ROOT)), join(folder, 'node_modules'), 'junction');
 
   const port = await freePort();
-  const env = { ...process.env, REDIS_URL: redisUrl, PORT: String(port), HOST: undefined };
-  const child = spawn(process.execPath, [...RUN_TYPESCRIPT, 'src/main.ts'], { cwd: folder, env });
+  const SWC_NODE_PROJECT = fileURLToPath(new URL('tsconfig.json', ROOT));
+  const env = { ...process.env, SWC_NODE_PROJECT, REDIS_URL: redisUrl, PORT: String(port), HOST: undefined };
+  const child = spawn(process.execPath, [...WITH_TYPESCRIPT, 'src/main.ts'], { cwd: folder, env });
   cleanUp(() => child.kill('SIGKILL'));
   let text = '';
   for (const stream of [child.stdout, child.stderr]) {

@@ -7,9 +7,9 @@ import { JOBS, QUORUM, type Mutation, type SimulatedMutation } from './mutation.
 import { simulate } from './simulate.js';
 
 export const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
-const PARTS = ['lib', 'test/chaos/simulation', 'test/support', 'jest.config.js', 'package.json'];
+const PARTS = ['lib', 'test/chaos/simulation', 'test/support', 'package.json', 'tsconfig.json'];
 /** What jest also needs, to start its servers. */
-const FOR_SPECS = ['test/chaos/harness', 'tools/servers', 'test/unit', 'test/app/jobs', 'sample'];
+const FOR_SPECS = ['jest.config.js', 'test/chaos/harness', 'test/unit', 'test/app/jobs', 'sample'];
 
 const DEFAULT_SEEDS = 900;
 

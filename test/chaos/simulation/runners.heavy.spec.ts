@@ -1,6 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
-import { runBounded, WITH_TYPESCRIPT, type Ending } from '../../support/run-bounded.js';
+import { runBounded, type Ending } from '../../support/run-bounded.js';
+import { WITH_TYPESCRIPT } from '../../support/with-typescript.js';
 import { MutantCompiler } from './mutant-compiler.js';
 import { ROOT, searchFor } from './mutant.js';
 import { SCRIPTS, type SimulatedMutation } from './mutation.js';

@@ -1,4 +1,5 @@
-import { runBounded, WITH_TYPESCRIPT, type BoundedRun } from '../../support/run-bounded.js';
+import { runBounded, type BoundedRun } from '../../support/run-bounded.js';
+import { WITH_TYPESCRIPT } from '../../support/with-typescript.js';
 import type { Invariant, Violation } from './watched.js';
 
 export interface Finding extends Violation {

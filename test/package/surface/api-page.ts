@@ -289,7 +289,7 @@ function linkToType(type: string): string {
   return name === undefined ? `\`${type}\`` : link(`\`${type}\``, headingOf(name));
 }
 
-/** Marked `typescript`, because the blocks marked `ts` in the manual are programs that test/manual/docs runs. */
+/** Marked `typescript`, because the blocks marked `ts` in the manual are programs that test/docs runs. */
 function codeBlock(lines: readonly string[]): string {
   return ['```typescript', ...lines, '```'].join('\n');
 }

@@ -1,4 +1,5 @@
-// `npm run -s lua` lists the Lua scripts. `npm run -s lua -- acquire` prints one of them as Redis gets it.
+// Lists the Lua scripts. With a name, such as `acquire`, it prints that script as Redis gets it:
+// npm run -s ts -- test/package/surface/print-lua.ts acquire
 import { readLuaScripts } from './lua-scripts.js';
 
 const wanted = process.argv.slice(2).join(' ');

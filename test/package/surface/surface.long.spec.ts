@@ -10,7 +10,7 @@ it('the public surface is that in surface.json. After a deliberate change: npm r
   expect(await readSurface()).toBe(written);
 });
 
-it('npm run lua prints a script exactly as Redis gets it', async () => {
+it('print-lua.ts prints a script exactly as Redis gets it', async () => {
   const program = runProgram('package/surface/print-lua.ts', {}, 'acquire');
   expect(await program.exited).toMatchObject({ code: 0 });
   expect(program.output()).toBe(ACQUIRE.lua);

@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { SingleTimerClock } from '../../../../lib/engine/time/single-timer-clock.js';
 import { nativeClock } from '../../../../lib/engine/time/clock.js';
 import { startProgram } from '../../../support/run-program.js';
+import { WITH_TYPESCRIPT } from '../../../support/with-typescript.js';
 import { SEED } from '../../../support/seed.js';
 
 describe('SingleTimerClock', () => {
@@ -155,11 +156,9 @@ describe('SingleTimerClock', () => {
 });
 
 it('a cleared timer does not keep its caller in memory until the next full garbage collection', async () => {
-  const [hooks, program] = ['../../../support/register-ts.mjs', '../../../support/cleared-timers.ts'].map(
-    (path) => new URL(path, import.meta.url).pathname,
-  ) as [string, string];
+  const program = new URL('../../../support/cleared-timers.ts', import.meta.url).pathname;
   // With little room for young objects, V8 soon moves those that survive to the old ones.
-  const args = ['--max-semi-space-size=1', '--min-semi-space-size=1', '--import', hooks, program];
+  const args = ['--max-semi-space-size=1', '--min-semi-space-size=1', ...WITH_TYPESCRIPT, program];
   const { printed } = startProgram('cleared-timers.ts', args, {});
   expect(Number(await printed(/(?<=kept )\d+(?= bytes)/u))).toBeLessThan(50);
 });

@@ -1,0 +1,74 @@
+// Makes the package from what `nest build` has compiled into dist/lib: ES modules in dist/esm, and CommonJS in dist/cjs.
+//
+// An app that mixes `import` and `require()` should still load one copy. So `exports` in package.json leads `require()`
+// to the ES modules wherever that works: `module-sync` for Node, `module` for most bundlers, and `production` for ncc,
+// which asks for neither of the two. test/package/app/bundle.mjs checks the bundlers.
+import { isAbsolute, posix } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { dts } from 'rollup-plugin-dts';
+
+const ENTRIES = ['index', 'dashboard/index', 'opentelemetry/index', 'terminus/index', 'testing/index'];
+const entries = (extension) => Object.fromEntries(ENTRIES.map((entry) => [entry, `dist/lib/${entry}${extension}`]));
+
+/** The dashboard's script and styles become strings. */
+const inlineAssets = {
+  name: 'inline-assets',
+  async load(id) {
+    if (!id.endsWith('assets.js')) return null;
+    const assets = Object.entries(await import(pathToFileURL(id)));
+    return assets.map(([name, text]) => `export const ${name} = ${JSON.stringify(text)};`).join('\n');
+  },
+};
+
+/**
+ * Jest cannot run `import()` in CommonJS. Rollup's own replacement would move `require()` out of its `try`, and bundlers
+ * would then demand the optional package.
+ */
+const requireInPlace = { name: 'require-in-place', renderDynamicImport: () => ({ left: 'require(', right: ')' }) };
+
+/** Both formats share the declarations in dist/cjs. With two copies, each class would be two types. */
+const shareDeclarations = {
+  name: 'share-declarations',
+  generateBundle() {
+    const emit = (fileName, source) => this.emitFile({ type: 'asset', fileName, source });
+    emit('cjs/package.json', '{ "type": "commonjs" }\n');
+    for (const entry of ENTRIES) {
+      const path = posix.relative(posix.dirname(`esm/${entry}`), `cjs/${entry}.js`);
+      emit(`esm/${entry}.d.ts`, `export * from '${path}';\n`);
+    }
+  },
+};
+
+const common = {
+  external: (id) => !id.startsWith('.') && !isAbsolute(id),
+  onwarn(warning) {
+    // The helpers of TypeScript cause this warning: `this && this.__decorate`.
+    if (warning.code !== 'THIS_IS_UNDEFINED') throw new Error(warning.message);
+  },
+};
+const chunks = { chunkFileNames: 'shared-[hash].js', hoistTransitiveImports: false, minifyInternalExports: false };
+
+export default [
+  {
+    ...common,
+    input: entries('.js'),
+    plugins: [inlineAssets],
+    output: [
+      { ...chunks, dir: 'dist/esm', format: 'es' },
+      { ...chunks, dir: 'dist/cjs', format: 'cjs', interop: 'auto', plugins: [requireInPlace] },
+    ],
+  },
+  // The command is bundled by itself, so that it loads no chunk that needs Nest.
+  { ...common, input: 'dist/lib/cli/main.js', output: { file: 'dist/esm/cli.js', format: 'es' } },
+  {
+    ...common,
+    input: entries('.d.ts'),
+    plugins: [dts(), shareDeclarations],
+    output: {
+      dir: 'dist',
+      // One file for each module, so that an app's own declarations can name the types that no entry exports.
+      preserveModules: true,
+      entryFileNames: ({ name }) => `cjs/${name.replace(/\.d$/u, '')}.d.ts`,
+    },
+  },
+];

@@ -1,0 +1,2 @@
+// Runs the test that docs/jobs.md shows.
+import '../../sample/recipes/nightly-job/nightly-export.e2e-spec.js';

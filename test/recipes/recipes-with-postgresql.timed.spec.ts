@@ -1,0 +1,120 @@
+import { beforeAll, expect, it, beforeEach, describe } from '@jest/globals';
+import { readFile } from 'node:fs/promises';
+import { Pool, type PoolClient } from 'pg';
+import { Database } from '../../sample/recipes/around-a-transaction/database.js';
+import { show as showTransaction } from '../../sample/recipes/around-a-transaction/main.js';
+import { Seats } from '../../sample/recipes/around-a-transaction/seats.js';
+import { Checkpoint } from '../support/checkpoint.js';
+import { cleanUp } from '../support/clean-up.js';
+import { startContext, type NestContext } from '../support/nest-context.js';
+import { startPostgres } from '../support/postgres.js';
+import { Accounts } from '../../sample/recipes/fencing-in-postgresql/accounts.js';
+import { show as showFencing } from '../../sample/recipes/fencing-in-postgresql/main.js';
+import { deferred } from '../support/deferred.js';
+import { startRedis, type RedisServer } from '../support/redis-server.js';
+import { untilWaiting } from '../support/until-waiting.js';
+
+let postgres: string;
+
+beforeAll(async () => {
+  postgres = await startPostgres();
+});
+
+function connect(): Pool {
+  const pool = new Pool({ connectionString: postgres });
+  cleanUp(() => pool.end());
+  return pool;
+}
+
+it('around a transaction: one seat has one guest when the lock ends after the commit', async () => {
+  process.env.POSTGRES_URL = postgres;
+  const lines: string[] = [];
+  await showTransaction(process.env.TEST_REDIS_URL ?? '', (line) => lines.push(line));
+  expect(lines).toEqual([
+    'the lock ends before the commit:',
+    '  Ada has the seat',
+    '  Bob has the seat',
+    'the lock ends after the commit:',
+    '  Ada has the seat',
+    '  Bob comes too late',
+  ]);
+});
+
+it('the next guest waits for the commit, not only for the insert', async () => {
+  const commit = new Checkpoint();
+  class SlowCommits extends Database {
+    override transaction<T>(work: (sql: PoolClient) => Promise<T>): Promise<T> {
+      return super.transaction((sql) => work(sql).finally(() => commit.pass()));
+    }
+  }
+  const pool = connect();
+  await pool.query('create table booking (event text, guest text)');
+  const providers = [Seats, { provide: Database, useFactory: () => new SlowCommits(pool) }];
+  const { app, locks } = await startContext({ providers });
+  cleanUp(() => commit.open());
+  const booked = Promise.all(['Ada', 'Bob'].map((guest) => app.get(Seats).book('ballet', guest)));
+  await commit.arrived();
+  await untilWaiting(locks, 'event:ballet');
+  expect(commit.arrivals).toBe(1);
+  commit.open();
+  expect(await booked).toEqual([true, false]);
+  expect((await pool.query('select guest from booking')).rows).toEqual([{ guest: 'Ada' }]);
+});
+
+describe('fencing in PostgreSQL', () => {
+  let redis: RedisServer;
+  let db: Pool;
+  let contexts: NestContext[];
+
+  beforeAll(async () => {
+    redis = await startRedis();
+    db = connect();
+    await db.query(await readFile('sample/recipes/fencing-in-postgresql/accounts.sql', 'utf8'));
+    const lock = { connection: redis.url, keyPrefix: 'lock:' };
+    const providers = [Accounts, { provide: Pool, useValue: db }];
+    contexts = await Promise.all([startContext({ lock, providers }), startContext({ lock, providers })]);
+  });
+  beforeEach(async () => {
+    await db.query("truncate account; insert into account (id, balance) values ('shared', 100)");
+  });
+
+  const balance = async (): Promise<number> => (await db.query('select balance from account')).rows[0].balance;
+  const accounts = (index: number): Accounts => contexts[index]!.app.get(Accounts);
+
+  it('refuses the late write, as the recipe says', async () => {
+    process.env.POSTGRES_URL = postgres;
+    const lines: string[] = [];
+    await showFencing(redis.url, (line) => lines.push(line));
+    expect(lines).toEqual([
+      'Ada reads 100, and her process is paused until the lease expires',
+      'Bob takes 50 and leaves 50',
+      'Ada takes 70 and would leave 30, but is refused: there are still 50',
+    ]);
+  });
+
+  it('refuses the late write even if the later holder has only read', async () => {
+    const [hasRead, isRefused] = [deferred(), deferred()];
+    let later: Promise<number> | undefined;
+    const late = accounts(0).change('shared', async (first) => {
+      await redis.command('DEL', 'lock:account:shared');
+      later = accounts(1).change('shared', async (current) => {
+        hasRead.resolve();
+        await isRefused.promise;
+        return current - 50;
+      });
+      await hasRead.promise;
+      return first - 70;
+    });
+    await expect(late).rejects.toThrow('A later holder has account shared');
+    isRefused.resolve();
+    expect(await later).toBe(50);
+    expect(await balance()).toBe(50);
+  });
+
+  it('explains that it needs a server', async () => {
+    delete process.env.POSTGRES_URL;
+    await expect(showFencing(redis.url, () => undefined)).rejects.toThrow(
+      /^This recipe needs a PostgreSQL server.*POSTGRES_URL=.*$/,
+    );
+  });
+});
