@@ -1,8 +1,4 @@
 // Makes the package from what `nest build` has compiled into dist/lib: ES modules in dist/esm, and CommonJS in dist/cjs.
-//
-// An app that mixes `import` and `require()` should still load one copy. So `exports` in package.json leads `require()`
-// to the ES modules wherever that works: `module-sync` for Node, `module` for most bundlers, and `production` for ncc,
-// which asks for neither of the two. test/package/app/bundle.mjs checks the bundlers.
 import { isAbsolute, posix } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { dts } from 'rollup-plugin-dts';

@@ -6,7 +6,7 @@ import type { RunningJob } from '../interfaces/job.interface.js';
 import type { Lock } from '../interfaces/lock.interface.js';
 import { scheduleOf } from '../nest/schedule-metadata.js';
 import type { RedisLockService } from '../redis-lock.service.js';
-import { applyOnBusy, lossOf, optionsOf, runUnprotected, skipCall } from '../with-lock/acquire-for-call.js';
+import { applyOnBusy, lossToThrow, optionsOf, runUnprotected, skipCall } from '../with-lock/acquire-for-call.js';
 import type { CallDecision, FailedCall } from '../with-lock/acquire-for-call.js';
 import { callContext } from '../with-lock/key/key-context.js';
 import type { LockedMethod, PlainCall } from '../with-lock/locked-method.js';
@@ -207,7 +207,7 @@ export function noSchedule(target: string, name: string): RedisLockOptionsError 
 
 /** Call this after the release, because its reply may be the first sign that the lock was lost. */
 function resultUnlessLost(method: LockedMethod, { result, lock }: Returned): unknown {
-  const loss = lossOf(method, lock);
+  const loss = lossToThrow(method, lock);
   if (loss !== undefined) throw loss;
   return result;
 }

@@ -156,7 +156,7 @@ function sanitize(name: string, result: unknown): unknown {
 // The policies of the decorator
 
 /** Returns the error that replaces the method's result, if the lock was lost under `onLost: 'reject'`. */
-export function lossOf({ policy }: LockedMethod, lock: Lock): Error | undefined {
+export function lossToThrow({ policy }: LockedMethod, lock: Lock): Error | undefined {
   return policy.onLost === 'reject' && lock.signal.aborted ? (lock.signal.reason as Error) : undefined;
 }
 
