@@ -1,18 +1,15 @@
 // node compile-program.mjs SOURCE TARGET: bundles a test program and the library into one file.
 import { readFile } from 'node:fs/promises';
-import { join } from 'node:path';
-import { readDefaultTsConfig } from '@swc-node/register/read-default-tsconfig';
+import { createRequire } from 'node:module';
 import { build } from 'esbuild';
-import ts from 'typescript';
 
-const ROOT = join(import.meta.dirname, '../..');
+// The compiler of `npm run ts`, which only CommonJS can load. esbuild's own emits no metadata for decorators.
+const require = createRequire(import.meta.url);
+const { compile } = require('@swc-node/register/register');
+const { readDefaultTsConfig } = require('@swc-node/register/read-default-tsconfig');
+
 const [source, outfile] = process.argv.slice(2);
-const compilerOptions = { ...readDefaultTsConfig(join(ROOT, 'tsconfig.json')), module: 'ESNext' };
-
-/** esbuild does not emit the metadata of decorators, which Nest needs. */
-async function compile({ path }) {
-  return { contents: ts.transpile(await readFile(path, 'utf8'), compilerOptions, path), loader: 'js' };
-}
+const load = async ({ path }) => ({ contents: compile(await readFile(path, 'utf8'), path, readDefaultTsConfig()) });
 
 await build({
   entryPoints: [source],
@@ -23,6 +20,5 @@ await build({
   target: 'es2022',
   packages: 'external',
   keepNames: true,
-  alias: { 'nestjs-redis-lock': join(ROOT, 'lib/index.ts') },
-  plugins: [{ name: 'typescript', setup: ({ onLoad }) => onLoad({ filter: /\.ts$/ }, compile) }],
+  plugins: [{ name: 'swc', setup: ({ onLoad }) => onLoad({ filter: /\.ts$/ }, load) }],
 });
