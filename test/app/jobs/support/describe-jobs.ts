@@ -147,8 +147,9 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       expect(await survivor.locks.lastRun(NAME)).toMatchObject({ due, state: 'running', attempt: 2 });
 
       await fleet.runs[1]!.app.close();
-      await eventually(() => fleet.outcomes.includes('succeeded'));
-      expect(await survivor.locks.lastRun(NAME)).toMatchObject({ due, state: 'succeeded', attempt: 3 });
+      await eventually(async () => (await survivor.locks.lastRun(NAME))?.state === 'succeeded');
+      expect(await survivor.locks.lastRun(NAME)).toMatchObject({ due, attempt: 3 });
+      expect(fleet.outcomes).toContain('succeeded');
     });
 
     it("is not repeated with 'repeat' if an operator releases its lock", async () => {
