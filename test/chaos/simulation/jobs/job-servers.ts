@@ -101,11 +101,11 @@ export class JobServers {
   #noteWrite(index: number, life: Life, [version, text = '']: readonly string[]): void {
     const { history, now, log } = this.stage;
     const known = this.#writes.get(`${version} ${text}`);
-    if (known !== undefined) return void known.servers.add(index);
+    if (known !== undefined) return void known.servers.set(index, known.servers.get(index) ?? now);
 
     const { tick, next, run, progress } = JSON.parse(text) as StoredFields;
     const write: Write = {
-      ...{ at: now, life, version: Number(version), servers: new Set([index]) },
+      ...{ at: now, life, version: Number(version), servers: new Map([[index, now]]) },
       mark: tick === undefined ? undefined : tick - FIRST_TICK,
       next: next === undefined ? undefined : next - FIRST_TICK,
       run: run && sinceFirstTick(run),

@@ -101,9 +101,12 @@ export class Inquiry {
     const { writes } = this.history;
 
     return writes.some((write) => {
-      if (write === except || this.hasMajority(write)) return false;
+      // A writer that was cut off may complete the same write much later.
+      const majorityAt = [...write.servers.values()][Math.floor(this.plan.servers / 2)] ?? Infinity;
+      if (write === except || majorityAt <= write.at + COMMAND_TIMEOUT_MS) return false;
+
       const replacement = writes.find((later) => later.version > write.version && this.hasMajority(later));
-      return meets({ from: write.at, to: Math.max(write.at, replacement?.at ?? Infinity) }, span);
+      return meets({ from: write.at, to: Math.max(write.at, Math.min(majorityAt, replacement?.at ?? Infinity)) }, span);
     });
   }
 
