@@ -1,61 +1,66 @@
-/** The limits of the promises in docs/jobs.md and docs/guarantees.md. An invariant can only excuse a violation by naming one. */
+/**
+ * The documented limits of the promises for jobs. An invariant can only excuse a violation by naming one.
+ *
+ * Each comment begins with the section that allows it. "Jobs" and "Limits of jobs" are in docs/guarantees.md, and
+ * "Edge cases" is "Edge cases of jobs" in docs/design.md.
+ */
 export type Limit =
   // A tick runs twice, or beside another
-  /** A process can also die or lose Redis after it did the work but before it recorded that. */
+  /** Limits of jobs: With 'repeat', a run that did its work but could not record its end is repeated. */
   | 'twiceWithoutEnd'
-  /** Redis loses its data, for example in a failover. */
+  /** Limits of jobs: If Redis loses its data, a tick can run twice. */
   | 'twiceAfterDataLoss'
-  /** Replicas with the right clock may run those ticks again. */
+  /** Edge cases: A replica whose clock is wrong runs its ticks early. Replicas with the right clock may run those ticks again. */
   | 'twiceAfterEarlyRun'
-  /** A forced release may count as a crash if Redis fails during it, or if the run begins at that very moment. */
+  /** Edge cases: A forced release may count as a crash if Redis fails during it, or if the run begins at that very moment. */
   | 'twiceAfterUnenteredRelease'
-  /** After a forced release or a loss of data, the former holder may still begin or continue its run until it notices the loss. */
+  /** Edge cases: After a forced release or a loss of data, the former holder may still begin or continue its run until it notices the loss. */
   | 'unnoticedLoss'
-  /** Until then, it may also take the next run for interrupted. */
+  /** Edge cases: Until it notices the loss, the former holder may also record the next run as interrupted. */
   | 'closedByFormerHolder'
-  /** The exception is a Date without catchUp, which may begin after a later one. */
+  /** Jobs: The exception is a Date without catchUp, which may begin after a later one. */
   | 'dateOutOfOrder'
 
   // Reports
-  /** A replica that cannot reach Redis, or whose clock is wrong, reports its ticks as missed without the record. */
+  /** Edge cases: A replica that cannot reach Redis, or whose clock is wrong, reports its ticks as missed without the record. */
   | 'reportWithoutRecord'
-  /** runOnce() got a Date after a later one. Each replica that is called for it says so */
+  /** Edge cases: A tick is reported as late if runOnce() got its Date after a later one. Each replica that is called for the tick reports it. */
   | 'reportOfOvertakenDate'
-  /** A Date that comes after eight later ones is reported as late, even if it has run. */
+  /** Edge cases: A Date that comes after eight later ones is reported as late, even if it has run. */
   | 'reportOfForgottenDate'
-  /** A report is lost if its process ends before Redis has confirmed the entry in the record. */
+  /** Edge cases: A report is lost if its process ends before Redis has confirmed the entry in the record. */
   | 'reportLostWithProcess'
-  /** If Redis loses its data, the reports of the ticks and runs at that time may be doubled, lost or wrong. A delayed write can then bring an older record back, and the ticks since that record count as missed. */
+  /** Edge cases: If Redis loses its data, the reports of the ticks and runs at that time may be doubled, lost or wrong. A delayed write can then bring an older record back, and the ticks since that record count as missed. */
   | 'reportAfterDataLoss'
-  /** On a quorum, a report may be doubled, lost or wrong if a write of the record reaches only a minority of the servers. */
+  /** Edge cases: On a quorum, a report may be doubled, lost or wrong if a write of the record reaches only a minority of the servers. */
   | 'reportOnQuorum'
-  /** If a process dies under @Timeout(), that is only reported when the job runs again. */
+  /** Edge cases: If a process dies under @Timeout(), that is only reported when the job runs again. */
   | 'reportOfTimeout'
-  /** On a quorum, replicas that claim a tick together may split the servers while a server or one of those replicas does not respond. */
+  /** Edge cases: On a quorum, replicas that claim a tick together may split the servers while a server or one of those replicas does not respond. */
   | 'splitClaim'
-  /** A run whose end Redis has not recorded counts as interrupted. */
+  /** Jobs: A run whose end Redis has not recorded counts as interrupted. */
   | 'unrecordedEnd'
-  /** On a quorum, so may a run in progress while a server does not respond. */
+  /** Jobs: On a quorum, a run in progress may also count as interrupted while a server does not respond. */
   | 'lockOutOfSight'
-  /** The ticks between two Dates are unknown, and so are those before a job has its record. */
+  /** Jobs: The ticks between two Dates are unknown, and so are those before a job has its record. */
   | 'unknownTicks'
-  /** If Redis records the start of a run, and the process dies, is paused, or loses Redis or its lock at that moment, the tick counts as interrupted although the job never began. */
+  /** Edge cases: A process may die, pause, or lose Redis or its lock just as Redis records the start of a run. The tick then counts as interrupted although the job never began. */
   | 'startWithoutRun'
 
   // Making up for a tick
-  /** Redis has no record of the job, because the job is new or Redis has lost its data. */
+  /** Limits of jobs: If Redis loses its data, a missed tick may not be caught up. docs/jobs.md, "Catch up on a missed tick": A new job has no record yet. */
   | 'noRecord'
-  /** Without catchUp, an outage only gets backendWait. */
+  /** Edge cases: Without catchUp, a call only waits backendWait for Redis. */
   | 'outageWithoutCatchUp'
-  /** A shutdown counts as a crash if Redis does not hear of it. */
+  /** Jobs: A shutdown counts as a crash if the replica cannot record it in Redis. */
   | 'unheardShutdown'
-  /** A run is not repeated if an operator releases its lock. */
+  /** Jobs: An interrupted tick does not begin again after a forced release. */
   | 'releasedByForce'
 
   // Fleets that do not agree
-  /** They assume that the clocks of the replicas and of Redis are within minHold of each other. */
+  /** Limits of jobs: If the clocks of the replicas and of Redis differ by more than minHold, a tick can run early, twice or not at all, and reports can be wrong. */
   | 'wrongClock'
-  /** If the clock of Redis falls behind by more than minHold, the job misses its ticks for up to two periods plus twice minHold. */
+  /** Edge cases: If the clock of Redis falls behind by more than minHold, the job misses its ticks for up to two periods plus twice minHold. */
   | 'redisFallsBehind'
-  /** While a schedule changes, a tick that only the old or only the new schedule has may be dropped without a report. */
+  /** Edge cases: While a schedule changes, a tick that only the old or only the new schedule has may be dropped without a report. */
   | 'changedSchedule';
