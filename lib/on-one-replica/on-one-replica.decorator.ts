@@ -34,8 +34,8 @@ type RefusesOtherMethods = <Method extends (...args: any[]) => unknown>(
 
 /**
  * Runs a method under `@Cron()`, `@Interval()` or `@Timeout()` on one replica, while the others skip it. Each tick runs
- * once, however short the job is, and runs never overlap. If a tick does not run, the log says why. With `catchUp` and
- * `onInterrupted`, a missed tick or an interrupted run is made up for.
+ * once, however short the job is. Runs do not overlap unless one loses its lock. If a tick does not run, the log says
+ * why. With `catchUp` and `onInterrupted`, a missed tick or an interrupted run is made up for.
  *
  * Put it below the decorator of the schedule, as in `@OnOneReplica('export', { catchUp: '6h' })`.
  *

@@ -12,6 +12,9 @@ const nextTick = process.nextTick.bind(process);
  * Performance: a write for each command costs CPU time. But with one write for all, the app and Redis would take turns
  * instead of working at the same time. So a lone command is written at once, and those that follow it are held back
  * until they are half of the commands in flight, or until the next tick. `npm run bench` shows the effect.
+ *
+ * A command must not wait beyond that tick. The app's next callback may block the event loop while the command's
+ * timeout runs, or the lease that it renews.
  */
 export class WriteBatches {
   #heldBack = 0;

@@ -8,7 +8,7 @@ interface Chance extends Span {
   readonly life: Life;
 }
 
-/** "With catchUp, the latest tick runs as soon as a replica and Redis work and the lock of the job is free." */
+/** "With catchUp, the latest tick runs as soon as a replica is up, Redis works and the job's lock is free." */
 export function checkMadeUp(inquiry: Inquiry, due: number): void {
   const { history, catchUp, tolerance, spread } = inquiry;
   const until = inquiry.runsOf(due)[0]?.from ?? Infinity;

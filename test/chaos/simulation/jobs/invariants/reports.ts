@@ -33,7 +33,7 @@ export function checkReportsOfTick(inquiry: Inquiry, due: number): void {
   if (!hasRun && misses.length === 0 && !isCoveredByEarlierReport(inquiry, due)) reportSilence(inquiry, due);
 }
 
-/** "An interrupted run is reported once. Each other run is reported once by its own replica." */
+/** "An interrupted run is reported once. Every other run is reported once, by the replica that ran it." */
 export function checkReportOfRun(inquiry: Inquiry, run: Run): void {
   const { history, plan } = inquiry;
   const { start, life } = run;

@@ -3,7 +3,7 @@ import type { Run } from '../history.js';
 import { isSameRun } from '../job-servers.js';
 import { describeRun, type Inquiry } from './inquiry.js';
 
-/** "Runs do not overlap. A job only begins while it holds its lock, and after Redis has recorded its start." */
+/** "A job only begins while it holds its lock, and after Redis has recorded its start." So runs do not overlap. */
 export function checkNoOverlap(inquiry: Inquiry, run: Run): void {
   const what = describeRun(run);
 
