@@ -43,7 +43,7 @@ function entriesOf({ tunedPoll }) {
 async function play(scene, entries) {
   const started = [];
   const startWorker = async (contestant) => {
-    const worker = new Worker('worker.mjs', contestant, scene.isNear ? server.url : farUrl);
+    const worker = new Worker('worker.mjs', [contestant, scene.isNear ? server.url : farUrl]);
     started.push(worker);
     await worker.ready;
     return worker;

@@ -1,3 +1,5 @@
+export const mean = (values) => values.reduce((sum, value) => sum + value, 0) / values.length;
+
 export function median(values) {
   const sorted = Float64Array.from(values).sort();
   const middle = sorted.length >> 1;

@@ -3,7 +3,7 @@ import { CONTESTANTS } from './contestants/index.mjs';
 import { FIGURES, SCENES } from './scenes.mjs';
 
 /** A third digit would not repeat in the next run. */
-const twoDigits = (value) => value.toLocaleString('en-US', { maximumSignificantDigits: 2 });
+export const twoDigits = (value) => value.toLocaleString('en-US', { maximumSignificantDigits: 2 });
 
 /** The median, and the range if that shows in two digits. */
 export function describeSpread({ median, low, high }) {

@@ -7,8 +7,9 @@ const LIMIT_MS = 60_000;
 export class Worker {
   #child;
 
-  constructor(file, ...args) {
-    const options = { execArgv: ['--expose-gc'], serialization: 'advanced', stdio: ['ignore', 2, 2, 'ipc'] };
+  /** `execPath` and `execArgv` are the options of `fork()`. */
+  constructor(file, args = [], { execPath, execArgv = ['--expose-gc'] } = {}) {
+    const options = { execPath, execArgv, serialization: 'advanced', stdio: ['ignore', 2, 2, 'ipc'] };
     this.#child = fork(new URL(file, import.meta.url), args, options);
     // `once()` rejects after an `error`.
     this.#child.on('error', () => undefined);

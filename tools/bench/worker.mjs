@@ -1,4 +1,4 @@
-// `new Worker('worker.mjs', CONTESTANT, URL)`: a process whose callers want locks.
+// `new Worker('worker.mjs', [CONTESTANT, URL])`: a process whose callers want locks.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { now } from '../../test/chaos/harness/clock.mjs';

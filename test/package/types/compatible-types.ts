@@ -102,6 +102,7 @@ export type AllTypes = [
   Assert<Compatible<Released.OnOneReplicaOptionsInput, Today.OnOneReplicaOptionsInput>>,
   Assert<Compatible<Released.RunOnceOptionsInput, Today.RunOnceOptionsInput>>,
   Assert<Compatible<Released.AddJobOptions, Today.AddJobOptions>>,
+  Assert<Compatible<Released.RemoveJobOptions, Today.RemoveJobOptions>>,
   Assert<Compatible<Released.ConnectionInput, Today.ConnectionInput>>,
   Assert<Compatible<Released.RedisLockModuleOptionsInput, Today.RedisLockModuleOptionsInput>>,
   Assert<Compatible<Released.RedisLockModuleAsyncOptionsInput, Today.RedisLockModuleAsyncOptionsInput>>,

@@ -56,6 +56,7 @@ export const RELEASED_CALLS = {
     ]);
     locks.addJob(name, some<Released.AddableCronJob>(), some<Released.AddJobOptions>(), job);
     is<Promise<void>>(locks.removeJob(name));
+    is<Promise<void>>(locks.removeJob(name, some<Released.RemoveJobOptions>()));
     is<Released.RunningJob | undefined>(locks.currentRun());
     is<Promise<Released.JobRun | null>>(locks.lastRun(name));
   },

@@ -510,3 +510,9 @@ export type RedisLockModuleAsyncOptionsInput<Time = number | string> = Omit<
   'isGlobal'
 > &
   InputOf<RedisLockModuleExtras>;
+
+// Since 0.4.0.
+
+export interface RemoveJobOptions {
+  keepRecord?: boolean | undefined;
+}

@@ -1,56 +1,134 @@
-// Measures what @WithLock() on a route costs beyond its lock. `npm run bench:overhead -- --help` lists the options.
+// Measures the CPU time of whole Nest apps, each with another lock decorator. `npm run bench:overhead -- --help` lists the options.
+import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { get } from 'node:http';
+import { Agent, get } from 'node:http';
+import { cpus } from 'node:os';
 import { text } from 'node:stream/consumers';
-import { digits, table } from '../../../test/support/markdown.mjs';
 import { readOptions } from '../../../test/support/options.mjs';
-import { prepare, startServer } from '../prepare.mjs';
-import { playInTurns, spreadOf } from '../statistics.mjs';
+import { copyBuild, installedVersion, prepare, startServer } from '../prepare.mjs';
+import { publish } from '../publish.mjs';
+import { mean, median, playInTurns, spreadOf } from '../statistics.mjs';
+import { describeSpread } from '../table.mjs';
 import { Worker } from '../worker-process.mjs';
+import { CONNECTIONS, DECORATORS, KINDS, NODES, ROUTES } from './scenes.mjs';
+import { toMarkdown } from './table.mjs';
 
-const { rounds, ...options } = readOptions({
-  rounds: { takes: 'NUMBER', default: 100, help: 'the table shows the median of the differences of all rounds' },
+const options = readOptions({
+  node: { takes: 'PATH', multiple: true, help: 'a Node to run the apps on, instead of this one; can be repeated' },
+  rounds: { takes: 'NUMBER', default: 7, help: 'how often each route is measured; the table shows medians' },
+  before: { takes: 'FOLDER', help: 'also compares with another clone of this package, which has been built' },
   'no-build': { help: 'uses the package as it was built last' },
 });
-prepare({ build: !options['no-build'], needsRivals: false });
+const { node: nodes = [process.execPath], rounds, before } = options;
+const versions = nodes.map((node) => execFileSync(node, ['-p', 'process.versions.node'], { encoding: 'utf8' }).trim());
+const majors = versions.map((version) => version.split('.')[0]);
 
-/** Callers at once, each with its own key. */
-const CALLERS = 64;
-/** Rounds are short, because the speed of a machine changes within seconds. */
-const CALLS = 5;
-const CALLS_TO_WARM_UP = 150;
-const WAYS = { withLock: '`withLock()` in the handler', 'withLock-and-interceptor': 'the same, beside an interceptor' };
+prepare({ build: !options['no-build'], needsRivals: true });
+if (before !== undefined) copyBuild(before, 'nestjs-redis-lock-before');
+const contestants = ['by-hand', ...DECORATORS, 'ours', ...(before === undefined ? [] : ['before'])];
+
+/** The speed of a machine changes within a second. So in each round, every app has several short turns. */
+const TURNS_PER_ROUND = 8;
+/** Requests on each connection, in one turn. */
+const REQUESTS = 10;
+/** V8 is still optimizing the code of a locked route after 10,000 requests, which would count as CPU time. */
+const REQUESTS_TO_WARM_UP = { unlocked: 100, locked: 500 };
+/** V8 would take an app that waits for its turn for idle, shrink its heap, and discard its optimized code. */
+const execArgv = ['--no-memory-reducer'];
 
 const redis = await startServer();
-const app = new Worker('overhead/app.mjs', redis.url);
-try {
-  await app.ready;
-  const url = await app.ask('url');
+const agent = new Agent({ keepAlive: true });
+let serial = 0;
 
-  /** Resolves with the CPU time of the app for one request, in µs. */
-  const measure = async (way, calls = CALLS) => {
-    const before = await app.ask('cpu');
-    const caller = async (_, id) => {
-      for (let call = 0; call < calls; call += 1) {
-        // `fetch()` would take more time than the app.
-        const [response] = await once(get(`${url}/${way}/${id}`), 'response');
-        if ((await text(response)) !== String(id)) throw new Error(`${way} answers ${response.statusCode}`);
-      }
-    };
-    await Promise.all(Array.from({ length: CALLERS }, caller));
-    return ((await app.ask('cpu')) - before) / (CALLERS * calls);
+/** Resolves with the CPU time of the app for one request, in µs. Each request has its own key. */
+async function measure(app, route, requests) {
+  const url = await app.ask('url');
+  const callRepeatedly = async () => {
+    for (let count = 0; count < requests; count += 1) {
+      const id = String((serial += 1));
+      // `fetch()` would take more time than the app.
+      const [response] = await once(get(`${url}/${route}/${id}`, { agent }), 'response');
+      if ((await text(response)) !== id) throw new Error(`/${route} responds with ${response.statusCode}`);
+    }
   };
 
-  const ways = [...Object.keys(WAYS), 'decorator'];
-  for (const way of ways) await measure(way, CALLS_TO_WARM_UP);
-  const { decorator, ...others } = await playInTurns(ways, rounds, measure);
-  const rows = Object.entries(others).map(([way, figures]) => {
-    // Compares only figures of the same round, because the speed of the machine changes.
-    const { median, low, high } = spreadOf(decorator.map((us, round) => us - figures[round]));
-    return [WAYS[way], ...[spreadOf(figures).median, median, low, high].map(digits)];
-  });
-  console.log(table('lrrrr', ['µs of CPU', 'for a request', '`@WithLock()` adds', 'middle half from', 'to'], rows));
+  const cpuAtStart = await app.ask('cpu');
+  await Promise.all(Array.from({ length: CONNECTIONS }, callRepeatedly));
+  return ((await app.ask('cpu')) - cpuAtStart) / (CONNECTIONS * requests);
+}
+
+async function countCommands() {
+  const [, count] = /total_commands_processed:(\d+)/u.exec(await redis.command('INFO', 'stats'));
+  return Number(count);
+}
+
+/** Also checks that the app locks. A decorator that has no effect would win the comparison. */
+async function warmUp(name, app) {
+  const commandsAtStart = await countCommands();
+  for (const [route, requests] of Object.entries(REQUESTS_TO_WARM_UP)) await measure(app, route, requests);
+
+  const commandsPerLock = ((await countCommands()) - commandsAtStart) / (CONNECTIONS * REQUESTS_TO_WARM_UP.locked);
+  if (commandsPerLock < 2) throw new Error(`${name} does not acquire and release a lock in each request`);
+}
+
+/** Resolves with the mean CPU time of each round, by contestant. */
+async function playRounds(apps, route) {
+  const takeTurn = (name) => measure(apps.get(name), route, REQUESTS);
+  const turns = await playInTurns(contestants, rounds * TURNS_PER_ROUND, takeTurn);
+
+  const meanOfRound = (times, round) => mean(times.slice(round * TURNS_PER_ROUND, (round + 1) * TURNS_PER_ROUND));
+  const roundsOf = (times) => Array.from({ length: rounds }, (_, round) => meanOfRound(times, round));
+  return Object.fromEntries(contestants.map((name) => [name, roundsOf(turns[name])]));
+}
+
+/** Resolves with the CPU times of all rounds, by route and contestant. */
+async function play(node, kind) {
+  const apps = new Map();
+  try {
+    for (const name of contestants) {
+      const app = new Worker('overhead/app.mjs', [name, redis.url, kind], { execPath: node, execArgv });
+      apps.set(name, app);
+      await app.ready;
+    }
+    for (const [name, app] of apps) await warmUp(name, app);
+
+    const played = {};
+    for (const route of Object.keys(ROUTES)) played[route] = await playRounds(apps, route);
+    return played;
+  } finally {
+    for (const app of apps.values()) app.kill();
+  }
+}
+
+/** Compares round by round, because a busy machine slows down every app in a round. */
+const ratioOf = (times, others) => spreadOf(times.map((time, round) => time / others[round]));
+
+function summarize(times) {
+  const cpu = Object.fromEntries(Object.entries(times).map(([name, values]) => [name, median(values)]));
+  const [best] = DECORATORS.toSorted((one, other) => cpu[one] - cpu[other]);
+  return { cpu, ratio: ratioOf(times.ours, times[best]) };
+}
+
+const scenes = [];
+try {
+  for (const [index, node] of nodes.entries())
+    for (const kind of Object.keys(KINDS)) {
+      console.error(`Node ${versions[index]}, ${kind}`);
+      for (const [route, { before: ofBefore, ...times }] of Object.entries(await play(node, kind))) {
+        scenes.push({ route, node: majors[index], kind, ...summarize(times) });
+        if (ofBefore === undefined) continue;
+        console.error(`  ${ROUTES[route]}: ${describeSpread(ratioOf(times.ours, ofBefore))} times as much as before`);
+      }
+    }
 } finally {
-  app.kill();
+  agent.destroy();
   await redis.stop();
 }
+
+const machine = { nodes: versions, nest: installedVersion('@nestjs/core'), redis: redis.version, cores: cpus().length };
+publish({
+  file: new URL('results.json', import.meta.url),
+  results: { about: { ...machine, rounds }, scenes },
+  toMarkdown,
+  isComplete: NODES.every((major) => majors.includes(major)),
+});

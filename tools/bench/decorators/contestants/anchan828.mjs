@@ -16,3 +16,5 @@ export const imports = async ({ url }) => [
 ];
 
 export const lock = (key, { ttl, wait }) => Redlock(key, ttl, { ...POLLING, retryCount: retries(wait) });
+
+export const lockById = (options) => lock((_self, id) => `order:${id}`, options);

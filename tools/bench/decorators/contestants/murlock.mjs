@@ -14,3 +14,5 @@ export const imports = ({ url, wait }) => [
 
 /** It also sleeps after the last attempt, so a single try sleeps for 1 ms. It does not accept 0. */
 export const lock = (key, { ttl, wait }) => MurLock(ttl, wait === 0 ? 1 : POLL, key);
+
+export const lockById = ({ ttl }) => MurLock(ttl, POLL, 'order', '0');

@@ -6,3 +6,5 @@ export const imports = async ({ url }) => [
 ];
 
 export const lock = (key, { ttl, wait }) => Redlock({ key, ttl, retryAttempts: retries(wait), retryDelay: POLL });
+
+export const lockById = (options) => lock((id) => `order:${id}`, options);
