@@ -13,7 +13,7 @@ import { Worker } from './worker-process.mjs';
 
 const options = readOptions({
   scene: { takes: 'a,b', names: Object.keys(SCENES) },
-  rounds: { takes: 'NUMBER', default: 5, help: 'how often each library plays a scene; the table shows medians' },
+  rounds: { takes: 'NUMBER', default: 6, help: 'how often each library plays a scene; the table shows medians' },
   before: { takes: 'FOLDER', help: 'also compares with another clone of this package, which has been built' },
   'no-build': { help: 'uses the package as it was built last' },
 });
@@ -21,6 +21,9 @@ const { rounds, before } = options;
 
 prepare({ build: !options['no-build'], needsRivals: true });
 if (before !== undefined) copyBuild(before, 'nestjs-redis-lock-before');
+
+/** Until V8 has optimized a library's code, a lock takes up to three times as much CPU time. */
+const WARM_UP_MS = 3_000;
 
 const server = await startServer();
 const proxy = new Worker('distance.mjs');
@@ -50,7 +53,7 @@ async function play(scene, entries) {
   };
   const startWarmWorker = async (contestant) => {
     const worker = await startWorker(contestant);
-    await worker.ask('useOwnKeys', { key: `bench:${(serial += 1)}`, callers: 50, ms: 400 });
+    await worker.ask('useOwnKeys', { key: `bench:${(serial += 1)}`, callers: 50, ms: WARM_UP_MS });
     return worker;
   };
 

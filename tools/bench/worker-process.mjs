@@ -3,13 +3,16 @@ import { once } from 'node:events';
 
 const LIMIT_MS = 60_000;
 
+/** V8 would take a process that waits for its turn for idle, shrink its heap, and discard its optimized code. */
+const NODE_FLAGS = ['--no-memory-reducer'];
+
 /** Runs a module of this folder in its own process, which answers one request after the other. */
 export class Worker {
   #child;
 
-  /** `execPath` and `execArgv` are the options of `fork()`. */
-  constructor(file, args = [], { execPath, execArgv = ['--expose-gc'] } = {}) {
-    const options = { execPath, execArgv, serialization: 'advanced', stdio: ['ignore', 2, 2, 'ipc'] };
+  /** `execPath`: the Node that runs the module. */
+  constructor(file, args = [], execPath = process.execPath) {
+    const options = { execPath, execArgv: NODE_FLAGS, serialization: 'advanced', stdio: ['ignore', 2, 2, 'ipc'] };
     this.#child = fork(new URL(file, import.meta.url), args, options);
     // `once()` rejects after an `error`.
     this.#child.on('error', () => undefined);

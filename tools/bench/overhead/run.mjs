@@ -33,8 +33,6 @@ const TURNS_PER_ROUND = 8;
 const REQUESTS = 10;
 /** V8 is still optimizing the code of a locked route after 10,000 requests, which would count as CPU time. */
 const REQUESTS_TO_WARM_UP = { unlocked: 100, locked: 500 };
-/** V8 would take an app that waits for its turn for idle, shrink its heap, and discard its optimized code. */
-const execArgv = ['--no-memory-reducer'];
 
 const redis = await startServer();
 const agent = new Agent({ keepAlive: true });
@@ -86,7 +84,7 @@ async function play(node, kind) {
   const apps = new Map();
   try {
     for (const name of contestants) {
-      const app = new Worker('overhead/app.mjs', [name, redis.url, kind], { execPath: node, execArgv });
+      const app = new Worker('overhead/app.mjs', [name, redis.url, kind], node);
       apps.set(name, app);
       await app.ready;
     }
