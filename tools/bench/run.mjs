@@ -22,8 +22,11 @@ const { rounds, before } = options;
 prepare({ build: !options['no-build'], needsRivals: true });
 if (before !== undefined) copyBuild(before, 'nestjs-redis-lock-before');
 
-/** Until V8 has optimized a library's code, a lock takes up to three times as much CPU time. */
-const WARM_UP_MS = 3_000;
+/**
+ * Until V8 has optimized a library's code, a lock takes up to three times as much CPU time. This package gets slower once
+ * more, for a few seconds, when it first checks its Redis address, 20 to 25 s after its start. The warm-up outlasts both.
+ */
+const WARM_UP_MS = 35_000;
 
 const server = await startServer();
 const proxy = new Worker('distance.mjs');
@@ -42,6 +45,13 @@ function entriesOf({ tunedPoll }) {
   };
 }
 
+/** The crews take turns, so none of them has been idle for long when the first round begins. */
+async function warmUp(crews) {
+  const useOwnKeys = (worker) => worker.ask('useOwnKeys', { key: `bench:${(serial += 1)}`, callers: 50, ms: 500 });
+  const endAt = now() + WARM_UP_MS;
+  while (now() < endAt) for (const crew of crews.values()) await Promise.all(crew.map(useOwnKeys));
+}
+
 /** Resolves with the figures of all rounds, for each entry. */
 async function play(scene, entries) {
   const started = [];
@@ -51,20 +61,13 @@ async function play(scene, entries) {
     await worker.ready;
     return worker;
   };
-  const startWarmWorker = async (contestant) => {
-    const worker = await startWorker(contestant);
-    await worker.ask('useOwnKeys', { key: `bench:${(serial += 1)}`, callers: 50, ms: WARM_UP_MS });
-    return worker;
-  };
 
   try {
     const crews = new Map();
     for (const contestant of new Set(entries.map((entry) => entry.split(' ')[0]))) {
-      crews.set(
-        contestant,
-        await Promise.all(Array.from({ length: scene.processes }, () => startWarmWorker(contestant))),
-      );
+      crews.set(contestant, await Promise.all(Array.from({ length: scene.processes }, () => startWorker(contestant))));
     }
+    await warmUp(crews);
 
     return await playInTurns(entries, rounds, (entry) => {
       const [contestant, poll] = entry.split(' ');
