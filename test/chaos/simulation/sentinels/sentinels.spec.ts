@@ -205,6 +205,31 @@ describe('in cases that random worlds seldom have, a process', () => {
     });
   });
 
+  it('ignores a seed that has missed a failover and the replacement of all its peers', async () => {
+    const world = new World(1, { listing: 'one address', showsEpochs: true });
+    await run(world, async (running) => {
+      const [seed] = world.upSentinels;
+      seed?.become('frozen');
+      const master = world.startServer();
+      master.isWritable = true;
+      world.truth = { master, epoch: world.truth.epoch + 1 };
+
+      for (const pod of Array.from({ length: 5 }, () => world.pods.slice(1)).flat()) {
+        pod.sentinel.become('dead');
+        pod.sentinel = world.startSentinel(world.truth);
+        await sleep(GOSSIP_MS);
+        await running.lock();
+      }
+      expect(await running.lock()).toBe(master.address);
+
+      // The process reaches the seed again, but the other Sentinels do not yet.
+      jest.spyOn(world, 'sayHello').mockImplementation(() => undefined);
+      seed?.become('up');
+      await sleep(GIVE_UP_MS);
+      expect(await running.lock()).toBe(master.address);
+    });
+  });
+
   it('does not dial a Sentinel that the others consider down, because they never forget one', async () => {
     const world = new World(1, { listing: 'one address' });
     await run(world, async (running) => {
