@@ -184,8 +184,12 @@ export class ProcessFleet {
 
   /** The tick of each run that has begun, in order. */
   ticksOf(job: string): number[] {
-    const ticks = this.lines('began', job).map(({ due }) => due);
-    if (!ticks.every((due) => typeof due === 'number')) throw new Error(`A run of "${job}" belongs to no tick.`);
+    const ticks = this.replicas.flatMap((replica, index) =>
+      replica.lines('began', job).map(({ due }) => {
+        if (typeof due === 'number') return due;
+        throw new Error(`A run of "${job}" belongs to no tick. Replica ${index} printed:\n${replica.program.output()}`);
+      }),
+    );
     return inOrder(ticks);
   }
 
