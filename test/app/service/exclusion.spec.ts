@@ -54,9 +54,14 @@ describe('mutual exclusion', () => {
   });
 
   it('an uncontended lock costs two commands: no PING, no EVAL, nothing while it is held', async () => {
-    await resetCommandCounts(server.url);
-    for (let turn = 0; turn < 10; turn += 1) await one.locks.withLock('a', enter);
-    const counts = await commandCounts(server.url);
+    // The other processes may be old enough to check their address by now, which would add commands.
+    const { url } = await startRedis();
+    const { locks } = await startContext({ lock: { connection: url, keyPrefix: 'lock:', defaults: LONG_TIMEOUTS } });
+    await locks.withLock('warm-up', () => undefined);
+
+    await resetCommandCounts(url);
+    for (let turn = 0; turn < 10; turn += 1) await locks.withLock('a', enter);
+    const counts = await commandCounts(url);
     expect(counts.evalsha).toBe(20);
     for (const name of ['eval', 'ping', 'subscribe', 'publish', 'client|setname', 'script|load', 'scan', 'exists'])
       expect(counts[name]).toBeUndefined();
