@@ -1,0 +1,228 @@
+// An app that `nest new` writes, changed as docs/getting-started.md says. The folder `nest-new` adds routes that depend
+// on how other packages call a handler. Nest's packages get their latest versions, as they do in a user's new app.
+import assert from 'node:assert';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { copyFile, cp, mkdir, readFile, writeFile } from 'node:fs/promises';
+import { createServer } from 'node:http';
+import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
+import { gunzipSync } from 'node:zlib';
+import '@swc-node/register/esm-register';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
+import { mustRun, npmInstall } from './run.mjs';
+
+const { eventually } = await import('../support/eventually.ts');
+
+export const NEST_NEW = 'nest new, with Observe';
+
+/** The schematics have the templates of the app. */
+const CLI = { '@nestjs/cli': '12.0.15', '@nestjs/schematics': '12.0.17' };
+const PACKAGES_OF_PAGE = ['@nestjs/config', '@nestjs/schedule'];
+const PACKAGES_OF_ROUTES = [
+  '@codegenie/serverless-express@5.0.0',
+  '@orpc/contract@1.15.2',
+  '@orpc/nest@1.15.2',
+  '@orpc/server@1.15.2',
+];
+
+const EXAMPLES = join(import.meta.dirname, '..', 'docs', 'examples');
+
+/** A variable of the shell would override the app's `.env`. */
+const APP_ENV = { REDIS_URL: undefined, PORT: '0' };
+
+const IMPORTS = `import { ConfigModule, ConfigService } from '@nestjs/config';
+import { ScheduleModule } from '@nestjs/schedule';
+import { RedisLockModule } from 'nestjs-redis-lock';
+import { InvoiceController } from './invoice.controller.js';
+import { OrderController } from './order.controller.js';
+import { ProcedureController } from './procedure.controller.js';
+import { Reminders } from './reminders.js';
+`;
+const MODULES = `
+    RedisLockModule.forRootAsync({
+      imports: [ConfigModule.forRoot()],
+      inject: [ConfigService],
+      useFactory: (config: ConfigService) => ({ connection: config.getOrThrow<string>('REDIS_URL') }),
+    }),
+    ScheduleModule.forRoot(),`;
+
+/** What `ProcedureController` implements, and the routes of a first and a second call. */
+const PROCEDURES = [
+  ['above @Implement() of a procedure', ['above/pay', 'above/pay']],
+  ['below @Implement() of a procedure', ['below/pay', 'below/pay']],
+  ['above @Implement() of a nested router', ['above/router/refund', 'above/router/pay']],
+  ['below @Implement() of a nested router', ['below/router/refund', 'below/router/pay']],
+];
+
+export async function checkNestNew(report, { dir, tarball, env }) {
+  const check = (name, body) => report.check(`${NEST_NEW}: ${name}`, body);
+  const collector = await startCollector();
+  let app;
+  try {
+    const cwd = await check('is created, and installs the tarball', () =>
+      createApp(dir, { tarball, redisUrl: env.REDIS_URL, collectorUrl: collector.url }),
+    );
+    if (!cwd) return;
+
+    const inApp = { cwd, env: APP_ENV };
+    if (!(await check('npm run build', () => mustRun('npm', ['run', 'build'], inApp)))) return;
+    await check('npm test', () => mustRun('npm', ['test'], inApp));
+    await check('npm run test:e2e', () => mustRun('npm', ['run', 'test:e2e'], inApp));
+    await check('serverless-express: a second download with the same key gets its file', () =>
+      mustRun(process.execPath, ['dist/lambda.js'], inApp),
+    );
+
+    app = startApp(cwd);
+    const url = await check('starts', () => app.printed(/(?<=^listens on )\S+(?=\n)/mu));
+    if (!url) return;
+
+    await check('two concurrent payments charge once', () => payTwice(url));
+    await check('the job runs', () => app.printed(/sends the reminders/u));
+    await check('the collector of Observe receives traces', async () => {
+      await request('GET', url);
+      await collector.received('/orders/7/payment');
+      // Observe only traces the calls of providers if the app has kept its `instrument`.
+      await collector.received('AppService');
+    });
+    await check('a locked route reads a #private member', async () =>
+      assert.strictEqual(await request('GET', `${url}/invoices/7/currency`), 'EUR'),
+    );
+
+    let order = 100;
+    for (const [place, routes] of PROCEDURES) {
+      const name = `oRPC, @WithLock() ${place}: calls do not overlap`;
+      await check(name, () => callTwice(url, routes, { order: order++, disconnects: false }));
+      await check(`${name} after a disconnect`, () => callTwice(url, routes, { order: order++, disconnects: true }));
+    }
+  } finally {
+    await app?.stop();
+    collector.stop();
+  }
+}
+
+/** Returns the folder of the app. Runs none of the app's code. */
+async function createApp(dir, { tarball, redisUrl, collectorUrl }) {
+  const cli = join(dir, 'cli');
+  await mkdir(cli, { recursive: true });
+  await writeFile(join(cli, 'package.json'), JSON.stringify({ dependencies: CLI }));
+  await npmInstall(cli);
+
+  // The defaults include Observe. The CLI would ignore a failed installation, and the skills are only text for agents.
+  const flags = ['--no-interactive', '--package-manager=npm', '--skip-install', '--skip-skills'];
+  await mustRun(join(cli, 'node_modules/.bin/nest'), ['new', 'shop', ...flags], { cwd: dir });
+  const app = join(dir, 'shop');
+  const src = join(app, 'src');
+  await npmInstall(app, tarball, ...PACKAGES_OF_PAGE, ...PACKAGES_OF_ROUTES);
+
+  await writeFile(join(app, '.env'), `REDIS_URL=${redisUrl}\n`);
+  await cp(join(import.meta.dirname, 'nest-new'), src, { recursive: true });
+  for (const file of ['order.controller.ts', 'order.controller.spec.ts', 'reminders.ts'])
+    await copyFile(join(EXAMPLES, file), join(src, file));
+
+  // The page shows the spec without this line.
+  await edit(join(src, 'order.controller.spec.ts'), { "import { expect, it } from '@jest/globals';\n": '' });
+  await edit(join(src, 'app.module.ts'), {
+    // Without an endpoint, Observe sends to its vendor. The end-to-end test also loads this module.
+    'ObserveModule.forRoot({': `$& endpoint: '${collectorUrl}',`,
+    'import { AppController }': `${IMPORTS}$&`,
+    'imports: [': `$&${MODULES}`,
+    'controllers: [': '$&InvoiceController, OrderController, ProcedureController, ',
+    'providers: [': '$&Reminders, ',
+  });
+  await edit(join(src, 'main.ts'), {
+    'await app.listen(process.env.PORT ?? 3000);': `app.enableShutdownHooks();
+  await app.listen(process.env.PORT ?? 3000, '127.0.0.1');
+  console.log('listens on', await app.getUrl());`,
+  });
+  return app;
+}
+
+/** Replaces each key with its value, in which `$&` stands for the key. Throws unless the key occurs exactly once. */
+async function edit(file, replacements) {
+  let text = await readFile(file, 'utf8');
+  for (const [before, after] of Object.entries(replacements)) {
+    assert.ok(text.split(before).length === 2, `${file} must contain "${before}" once:\n${text}`);
+    text = text.replace(before, after);
+  }
+  await writeFile(file, text);
+}
+
+/** Stands in for the service that Observe sends its traces to. */
+async function startCollector() {
+  const batches = [];
+  const server = createServer((incoming, response) =>
+    buffer(incoming).then(
+      (batch) => {
+        batches.push(batch);
+        response.end('{}');
+      },
+      // An app that ends may cut off its last batch.
+      () => response.destroy(),
+    ),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  return {
+    url: `http://127.0.0.1:${server.address().port}`,
+    received: (text) => eventually(() => batches.some((batch) => gunzipSync(batch).includes(text)), HANG_TIMEOUT_MS),
+    stop: () => server.close(),
+  };
+}
+
+function startApp(cwd) {
+  const child = spawn(process.execPath, ['dist/main.js'], { cwd, env: { ...process.env, ...APP_ENV } });
+  let output = '';
+  let hasEnded = false;
+  for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', (text) => (output += text));
+  const ended = once(child, 'close').then(() => (hasEnded = true));
+  return {
+    /** Waits until the app prints a match, and returns it. */
+    async printed(wanted) {
+      await eventually(() => wanted.test(output) || hasEnded, HANG_TIMEOUT_MS).catch(() => undefined);
+      return wanted.exec(output)?.[0] ?? assert.fail(`The app has not printed ${wanted}:\n${output}`);
+    },
+    stop() {
+      child.kill('SIGKILL');
+      return ended;
+    },
+  };
+}
+
+/** Returns the body of the response, and throws if its status is not 2xx. */
+async function request(method, url, signal = AbortSignal.timeout(HANG_TIMEOUT_MS)) {
+  const response = await fetch(url, { method, signal });
+  const body = await response.text();
+  assert.ok(response.ok, `${method} ${url} answered ${response.status}: ${body}`);
+  return body;
+}
+
+async function payTwice(url) {
+  const pay = () => request('POST', `${url}/orders/7/payment`);
+  const bodies = await Promise.all([pay(), pay()]);
+  assert.deepStrictEqual(bodies.sort(), ['{"order":7,"charged":false}', '{"order":7,"charged":true}']);
+}
+
+/** Calls a second procedure for the order while the first one runs. */
+async function callTwice(url, [firstRoute, secondRoute], { order, disconnects }) {
+  const call = (route, signal) => request('POST', `${url}/${route}/${order}`, signal).catch((error) => error.message);
+  const calls = async () => JSON.parse(await request('GET', `${url}/calls/${order}`));
+
+  const firstClient = new AbortController();
+  const first = call(firstRoute, disconnects ? firstClient.signal : undefined);
+  await eventually(async () => (await calls()).started === 1, HANG_TIMEOUT_MS);
+  if (disconnects) {
+    firstClient.abort();
+    await eventually(async () => (await calls()).disconnected === 1, HANG_TIMEOUT_MS);
+  }
+
+  const second = call(secondRoute);
+  await eventually(async () => {
+    const { started, waiting } = await calls();
+    return waiting === 1 || started === 2;
+  }, HANG_TIMEOUT_MS);
+  await request('POST', `${url}/calls/${order}/finish`);
+
+  assert.strictEqual(await second, '"done"');
+  if (!disconnects) assert.strictEqual(await first, '"done"');
+  assert.ok(!(await calls()).overlapped, 'The second procedure started while the first one was running.');
+}
