@@ -6,31 +6,12 @@
  */
 import type { InjectionToken, Type } from '@nestjs/common';
 import type { ModulesContainer } from '@nestjs/core';
+import { replacementOf, type Method } from './replacement.js';
 
 export type Module = NonNullable<ReturnType<ModulesContainer['get']>>;
 
 /** Nest's record of a provider or controller. It has `isNotMetatype` if a value or a factory provides the instance. */
 type InstanceWrapper = NonNullable<ReturnType<Module['providers']['get']>>;
-
-export type Method = (...args: any[]) => unknown;
-
-/** Maps each replacement to the method that it replaces. */
-const originals = new WeakMap<object, object>();
-
-/**
- * Creates a function that replaces a method, and keeps its name, length, other properties and metadata. The method
- * poses as the prototype of the replacement, because `Reflect.getMetadata()` searches the prototype chain.
- */
-export function replacementOf<T extends Method>(method: T, apply: NonNullable<ProxyHandler<T>['apply']>): T {
-  const replacement = new Proxy(method, { apply, getPrototypeOf: () => method });
-  originals.set(replacement, method);
-  return replacement;
-}
-
-/** Returns `undefined` unless `replacementOf()` created the function. */
-export function originalOf(replacement: object): object | undefined {
-  return originals.get(replacement);
-}
 
 /** Returns a provider of Nest's core module, such as `ApplicationConfig`, or `undefined` if it does not exist yet. */
 export function getCoreProvider<T>(modules: ModulesContainer, type: Type<T>): T | undefined {
@@ -106,6 +87,16 @@ export function methodHostsOf(modules: ModulesContainer): ReadonlySet<object> {
 
 function isObject(value: unknown): value is object {
   return typeof value === 'object' && value !== null;
+}
+
+/**
+ * Whether something between `object` and `owner`, one of its prototypes, defines the property too.
+ *
+ * Performance: `object` may be any value of the app, such as a Buffer with millions of keys. So its keys are not listed.
+ */
+export function isOverridden(object: object, owner: object, key: string | symbol): boolean {
+  if (object === owner) return false;
+  return Object.hasOwn(object, key) || isOverridden(Object.getPrototypeOf(object) as object, owner, key);
 }
 
 /** The classes of all controllers and providers that Nest instantiates itself. */

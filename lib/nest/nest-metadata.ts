@@ -100,6 +100,16 @@ export function parametersOf(type: object, name: string | symbol): readonly (rea
   return Object.entries(metadata).map(([key, parameter]) => [key.split(':')[0] ?? '', parameter]);
 }
 
+/** How many parameters a method declares. `length` misses those with a default, and all those behind a wrapper. */
+export function parameterCountOf(
+  prototype: object,
+  name: string | symbol,
+  method: { readonly length: number },
+): number {
+  const types = Reflect.getMetadata('design:paramtypes', prototype, name) as readonly unknown[] | undefined;
+  return Math.max(method.length, types?.length ?? 0);
+}
+
 /**
  * Whether the parameter, its method or its class has a pipe. Global pipes do not count, because most of them leave
  * primitive values unchanged.

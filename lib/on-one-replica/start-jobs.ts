@@ -4,7 +4,7 @@ import { lockLog } from '../redis-lock.logger.js';
 import { RedisLockService } from '../redis-lock.service.js';
 import { lockedMethodsOfClass, type LockedMethod } from '../with-lock/locked-method.js';
 import type { AppLifecycle } from '../nest/app-lifecycle.js';
-import { providersWithMethods, singletonsOf } from '../nest/discovery.js';
+import { isOverridden, providersWithMethods, singletonsOf } from '../nest/discovery.js';
 import { scheduleOf, type MethodSchedule } from '../nest/schedule-metadata.js';
 import { decoratedMethods } from '../with-lock/startup/decorated-methods.js';
 import type { JobOutcome } from '../jobs/core/job.js';
@@ -38,7 +38,7 @@ export function startJobs(app: AppLifecycle): void {
   }
 
   const jobs = [...scheduledJobsOf(app)];
-  warnOfSharedNames(jobs.filter(({ isOverridden, service }) => !isOverridden && !service.internals.isPassThrough));
+  warnOfSharedNames(jobs.filter((each) => !each.isOverridden && !each.service.internals.isPassThrough));
 
   const registries = registriesOf(app);
   for (const scheduled of jobs) {
@@ -77,9 +77,10 @@ function* scheduledJobsOf(app: AppLifecycle): Iterable<ScheduledJob> {
 }
 
 function* jobsOfInstance(app: AppLifecycle, instance: object): Iterable<ScheduledJob> {
-  const overridden = new Set<string | symbol>();
+  const prototype = Reflect.getPrototypeOf(instance);
+  if (prototype === null) return;
 
-  for (let owner = Reflect.getPrototypeOf(instance); owner !== null; owner = Reflect.getPrototypeOf(owner)) {
+  for (let owner: object | null = prototype; owner !== null; owner = Reflect.getPrototypeOf(owner)) {
     for (const method of lockedMethodsOfClass(owner)) {
       const { propertyKey, policy } = method;
       const job = DecoratedJob.of(method);
@@ -90,9 +91,8 @@ function* jobsOfInstance(app: AppLifecycle, instance: object): Iterable<Schedule
       const service = app.serviceNamed(policy.name);
       if (schedule === undefined || !(service instanceof RedisLockService)) continue;
 
-      yield { instance, method, job, service, schedule, isOverridden: overridden.has(propertyKey) };
+      yield { instance, method, job, service, schedule, isOverridden: isOverridden(prototype, owner, propertyKey) };
     }
-    for (const key of Reflect.ownKeys(owner)) overridden.add(key);
   }
 }
 
@@ -130,7 +130,7 @@ function tickSourceOf({ schedule, method }: ScheduledJob, registries: readonly S
 }
 
 function attach(scheduled: ScheduledJob, source: TickSource): void {
-  const { job, service, method, schedule, isOverridden } = scheduled;
+  const { job, service, method, schedule } = scheduled;
 
   if (!source.tryAttach()) {
     if (!service.internals.isPassThrough) lockLog.jobNotScheduled(method.target, schedule.decorator);
@@ -138,7 +138,7 @@ function attach(scheduled: ScheduledJob, source: TickSource): void {
     if (schedule.decorator !== '@Cron()') job.sourcesIn(service).delete(schedule.options);
     return;
   }
-  if (isOverridden || service.internals.isPassThrough) return;
+  if (scheduled.isOverridden || service.internals.isPassThrough) return;
 
   const begin = (): void => {
     catchUp(scheduled, source).catch((error: unknown) => lockLog.jobFailed(job.name, error));

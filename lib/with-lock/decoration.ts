@@ -4,16 +4,17 @@ import { Inject, UseInterceptors } from '@nestjs/common';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import type { Lock } from '../interfaces/lock.interface.js';
 import type { WithLockOptions } from '../interfaces/with-lock-options.interface.js';
-import { replacementOf } from '../nest/discovery.js';
+import { parameterCountOf } from '../nest/nest-metadata.js';
+import { replacementOf } from '../nest/replacement.js';
 import { freezeChecked } from '../options/lock-options.js';
 import { withoutUndefined } from '../options/option-rules.js';
 import { MAX_LABEL_LENGTH } from '../redis-lock.constants.js';
 import { getRedisLockToken } from '../redis-lock.tokens.js';
 import { lockFiller } from './current-lock.decorator.js';
-import { InterceptedCall } from './handler/intercepted-call.js';
+import { tryClaim } from './handler/expected-call.js';
 import { WithLockInterceptor } from './handler/with-lock.interceptor.js';
 import type { KeySource } from './key/key-template.js';
-import { addLockedMethod, isLocked, type LockedMethod, type MethodBody, type PlainCall } from './locked-method.js';
+import { addLockedMethod, isLocked, type LockedMethod, type PlainCall, type RunOriginal } from './locked-method.js';
 
 const DEFAULT_POLICY = { onBusy: 'throw', onBackendError: 'throw', onLost: 'continue', until: 'complete' } as const;
 
@@ -38,7 +39,7 @@ export type Invoke = (
 
 /** Describes the lock of a method, from checked options. Nest injects its service into each instance of the class. */
 export function describeLock(
-  { decorator, target, propertyKey }: Place,
+  { decorator, target, propertyKey, descriptor, declaredAs }: Place,
   keys: KeySource,
   options: WithLockOptions,
 ): LockedMethod {
@@ -55,6 +56,7 @@ export function describeLock(
   return {
     target: name,
     propertyKey,
+    parameterCount: parameterCountOf(target, declaredAs, descriptor.value as () => unknown),
     serviceProperty,
     keys,
     policy,
@@ -80,10 +82,11 @@ export function replaceWithLocked(
   const original = methodOf(place);
   const fillLock = lockFiller(target, declaredAs);
 
-  const proxy = replacementOf(original, (fn, self, args) => {
-    const body: MethodBody = (lock) => invoke(fn, self, fillLock(args, lock), lock);
-    const handlerCall = InterceptedCall.tryClaim(method, args);
-    return handlerCall === undefined ? callPlain({ method, self, args, body }) : handlerCall.runMethod(args, body);
+  const proxy = replacementOf(original, (fn, self, given) => {
+    const run: RunOriginal = (args, lock) => invoke(fn, self, fillLock(args, lock), lock);
+    const { expected, args } = tryClaim(method, given);
+    if (expected === undefined) return callPlain({ method, self, args, body: (lock) => run(args, lock) });
+    return expected.resume(() => expected.call.runMethod(args, run));
   });
 
   // One interceptor serves all decorators of the method.

@@ -17,6 +17,8 @@ export interface Scope {
   readonly lock: LockHandle | undefined;
   readonly marker: ScopeMarker | undefined;
   readonly outer: Scope | undefined;
+  /** A level that was entered later has a greater number. */
+  readonly serial: number;
 }
 
 /**
@@ -24,6 +26,8 @@ export interface Scope {
  * engines and purposes, and locks are told apart by their `engineId`.
  */
 const scopes = new AsyncLocalStorage<Scope | undefined>();
+
+let lastSerial = 0;
 
 /** Runs `body` in an async context that holds `lock`. */
 export function runHolding<T>(lock: Lock, body: (lock: Lock) => T): T {
@@ -44,7 +48,7 @@ function callEagerly<T>(lock: Lock, body: (lock: Lock) => T | PromiseLike<T>): T
 }
 
 function scopeOf(lock: Lock): Scope {
-  return { lock: lock as LockHandle, marker: undefined, outer: enclosingScope() };
+  return { lock: lock as LockHandle, marker: undefined, outer: enclosingScope(), serial: ++lastSerial };
 }
 
 /** Performance: a native promise is never lazy, and awaiting it once more would cost a tenth of a hand-over. */
@@ -55,12 +59,29 @@ function mayBeLazy(result: unknown): boolean {
 
 /** Runs `body` in an async context with `marker`, which also holds the lock of the marker as soon as there is one. */
 export function runWithMarker<T>(marker: ScopeMarker, body: () => T): T {
-  marker.scope = { lock: undefined, marker, outer: enclosingScope() };
+  marker.scope = { lock: undefined, marker, outer: enclosingScope(), serial: ++lastSerial };
   return scopes.run(marker.scope, body);
 }
 
-/** Runs `body` in the scope where `marker` was set. Other async storages keep their values. */
-export function runAgain<T>({ scope }: ScopeMarker, body: () => T): T {
+/**
+ * Runs `body` in the scope where `marker` was set, although the running code may have the async context of another
+ * call. Other async storages keep their values.
+ *
+ * The code between the marker and this point may have taken locks of its own, which `body` has to see. So the levels
+ * that are newer than the marker are kept, except those whose own marker `isStale`.
+ */
+export function runAgain<T>({ scope }: ScopeMarker, isStale: (marker: ScopeMarker) => boolean, body: () => T): T {
+  const moveOntoMarker = (level: Scope | undefined): Scope | undefined => {
+    if (level === undefined || level.serial <= (scope as Scope).serial) return scope;
+
+    const outer = moveOntoMarker(level.outer);
+    return level.marker !== undefined && isStale(level.marker) ? outer : { ...level, outer };
+  };
+  return scopes.run(moveOntoMarker(scopes.getStore()), body);
+}
+
+/** Runs `body` in exactly this scope. In `undefined`, it holds no lock. */
+export function runInScope<T>(scope: Scope | undefined, body: () => T): T {
   return scopes.run(scope, body);
 }
 

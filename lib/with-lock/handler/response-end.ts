@@ -1,8 +1,10 @@
+import { Socket } from 'node:net';
 import { finished, Stream, type Writable } from 'node:stream';
+import type { ExecutionContext } from '@nestjs/common';
 import { isEventStream, sendsOwnResponse } from '../../nest/nest-metadata.js';
 import { responseOf } from '../../nest/transports/http.transport.js';
 import type { LockedMethod, ResponseSender } from '../locked-method.js';
-import type { Execution } from './intercepted-call.js';
+import { chainEndOf, isDeferredWork } from './deferred-work.js';
 
 /**
  * Some responses end long after the handler has returned `value`: it is a stream, or work for an interceptor, or the
@@ -11,16 +13,36 @@ import type { Execution } from './intercepted-call.js';
  * @returns a promise that resolves when such a response has ended or its client has disconnected, or `undefined` if the
  *   response is sent at once.
  */
-export function responseEnd(execution: Execution, method: LockedMethod, value: unknown): Promise<void> | undefined {
+export function responseEnd(
+  execution: ExecutionContext,
+  method: LockedMethod,
+  value: unknown,
+): Promise<unknown> | undefined {
   const response = responseOf(execution);
   if (response === undefined) return value instanceof Stream ? endOf(value) : undefined;
-  if (response.writableEnded || response.destroyed) return undefined;
+  if (response.writableEnded) return undefined;
+
+  // A disconnect does not stop the interceptor that does the work. So the chain has to end too.
+  if (isDeferredWork(value)) return finishOr(response, Promise.all([endOf(response), chainEndOf(execution)]));
+  if (response.destroyed) return undefined;
 
   method.state.sender ??= senderOf(execution, method.propertyKey);
   const { sender } = method.state;
   const isWrittenByMethod = sender === 'method' || (sender === 'nest' && response.headersSent);
-  const isSentLater = isStream(value) || isDeferredWork(value);
-  return isSentLater || isWrittenByMethod ? endOf(response) : undefined;
+  return isStream(value) || isWrittenByMethod ? finishOr(response, endOf(response)) : undefined;
+}
+
+/**
+ * The interceptor of oRPC 1.15 only completes when the response closes, so without a server it never does.
+ *
+ * @returns a promise for the end of the response, if the method has returned work for such an interceptor.
+ */
+export function endWithoutServer(execution: ExecutionContext, returned: unknown): Promise<unknown> | undefined {
+  const response = isDeferredWork(returned) ? responseOf(execution) : undefined;
+  if (response === undefined) return undefined;
+
+  const { socket } = execution.switchToHttp().getRequest<{ readonly socket?: unknown }>();
+  return socket instanceof Socket ? undefined : finishOr(response, endOf(response));
 }
 
 function endOf(stream: object): Promise<void> {
@@ -29,24 +51,20 @@ function endOf(stream: object): Promise<void> {
   });
 }
 
-function senderOf(execution: Execution, name: string | symbol): ResponseSender {
-  if (isEventStream(execution.getHandler())) return 'events';
-  return sendsOwnResponse(execution.getClass(), name) ? 'method' : 'nest';
+/**
+ * Resolves when the whole response is written, or else with `otherEnd`. For a response, `finished()` alone would wait
+ * for `close`, which only a server emits. The responses of serverless-express 5.0 end with `finish`.
+ */
+function finishOr(response: object, otherEnd: Promise<unknown>): Promise<unknown> {
+  return new Promise((resolve) => {
+    (response as Writable).once('finish', resolve);
+    void otherEnd.then(resolve);
+  });
 }
 
-/**
- * Whether a handler returned functions. Those cannot be sent, so an interceptor must be going to call them. A handler
- * of ts-rest returns one function, or an object with one for each route.
- */
-function isDeferredWork(value: unknown): boolean {
-  if (typeof value === 'function') return true;
-  if (typeof value !== 'object' || value === null) return false;
-
-  const prototype: unknown = Object.getPrototypeOf(value);
-  if (prototype !== Object.prototype && prototype !== null) return false;
-
-  const fields: unknown[] = Object.values(value);
-  return fields.length > 0 && fields.every((field) => typeof field === 'function');
+function senderOf(execution: ExecutionContext, name: string | symbol): ResponseSender {
+  if (isEventStream(execution.getHandler())) return 'events';
+  return sendsOwnResponse(execution.getClass(), name) ? 'method' : 'nest';
 }
 
 /** Streams are recognised by their methods. They come from Nest, Node or the web API, possibly in several copies. */

@@ -190,6 +190,12 @@ describe('a method with @WithLock() that returns more than a promise', () => {
     await expect(iteration.throw(failure)).rejects.toBe(failure);
   });
 
+  it('leaves no lock if the iteration ends before the first value', async () => {
+    await (customers.bare() as AsyncGenerator<Key>).return(undefined);
+
+    expect(await nest.locks.withLock('customers', () => 'free')).toBe('free');
+  });
+
   it('returns a result that can be awaited and iterated', async () => {
     const list = customers.list();
     expect(await list).toBe('customers');

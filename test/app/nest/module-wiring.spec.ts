@@ -50,6 +50,25 @@ class JobService {
 const valid = (extras = {}): DynamicModule => RedisLockModule.forRoot({ connection, ...extras });
 
 describe('RedisLockModule', () => {
+  it('does not list the keys of a provider, which may have millions', async () => {
+    let listings = 0;
+    const ownKeys = (target: object): (string | symbol)[] => {
+      listings += 1;
+      return Reflect.ownKeys(target);
+    };
+    const large = new Proxy({}, { ownKeys });
+    const providers = [
+      { provide: 'value', useValue: large },
+      { provide: 'factory', useFactory: () => large },
+      { provide: 'heir', useValue: Object.create(large) },
+    ];
+
+    const module = await startModule({ imports: [RedisLockModule.forRoot({ connection })], providers });
+    await module.init();
+
+    expect(listings).toBe(0);
+  });
+
   it.each<[string, RedisLockModuleAsyncOptions]>([
     [
       'useFactory',

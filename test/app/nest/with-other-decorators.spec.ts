@@ -1,11 +1,23 @@
 import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { Controller, Get, Injectable, Param, SetMetadata, UseInterceptors } from '@nestjs/common';
+import {
+  Controller,
+  Get,
+  Injectable,
+  Param,
+  RequestTimeoutException,
+  SetMetadata,
+  UseInterceptors,
+} from '@nestjs/common';
 import type { NestInterceptor } from '@nestjs/common';
 import { RedisLockService, WithLock, WithLockInterceptor } from 'nestjs-redis-lock';
-import { from, lastValueFrom, map, of, retry, throwError, timeout, type Observable } from 'rxjs';
+import { from, lastValueFrom, map, Observable, of, retry, throwError, timeout } from 'rxjs';
+import { Checkpoint } from '../../support/checkpoint.js';
 import { deferred } from '../../support/deferred.js';
+import { eventually } from '../../support/eventually.js';
 import { startHttpApp, type HttpApp } from '../../support/http-app.js';
+import { Queue, wrapping } from '../../support/neighbours.js';
 import { startContext } from '../../support/nest-context.js';
+import { untilWaiting } from '../../support/until-waiting.js';
 
 it('the metadata of a method is the same on the original and its replacement, whichever it was written to', async () => {
   const originals: object[] = [];
@@ -27,39 +39,29 @@ it('the metadata of a method is the same on the original and its replacement, wh
       expect([key, Reflect.getMetadata(key, method)]).toEqual([key, 'written']);
 });
 
-/** Creates a decorator that wraps the method in a function, and copies the metadata. */
-const around =
-  <T = Promise<unknown>>(wrap: (call: () => T, args: readonly unknown[]) => T): MethodDecorator =>
-  (_target, _name, descriptor: PropertyDescriptor) => {
-    const inner = descriptor.value as (...args: unknown[]) => T;
-    const outer = function (this: unknown, ...args: unknown[]): T {
-      return wrap(() => inner.apply(this, args), args);
-    };
-    for (const key of Reflect.getMetadataKeys(inner))
-      Reflect.defineMetadata(key, Reflect.getMetadata(key, inner), outer);
-    descriptor.value = outer;
-  };
+it('metadata that is written twice has the value of the upper decorator, or else the latest one', async () => {
+  let original!: object;
+  const keep: MethodDecorator = (_target, _key, { value }) => void (original = value as object);
 
-/** Runs one call at a time, each in the async context in which the one before it ended. */
-class Queue {
-  readonly #jobs: (() => Promise<void>)[] = [];
-  #isBusy = false;
-
-  add(call: () => Promise<unknown>): Promise<unknown> {
-    return new Promise((resolve, reject) => {
-      this.#jobs.push(() => call().then(resolve, reject));
-      if (!this.#isBusy) void this.#next();
-    });
+  @Injectable()
+  class Orders {
+    @SetMetadata('upper', 'above')
+    @WithLock('order')
+    @SetMetadata('upper', 'below')
+    @SetMetadata('latest', 'first')
+    @keep
+    async pay(): Promise<void> {}
   }
+  Reflect.defineMetadata('latest', 'second', original);
+  await startContext({ providers: [Orders] });
 
-  async #next(): Promise<void> {
-    this.#isBusy = true;
-    const job = this.#jobs.shift();
-    await job?.();
-    if (this.#jobs.length > 0) return this.#next();
-    this.#isBusy = false;
-  }
-}
+  const values = ['upper', 'latest'].map((key) => Reflect.getOwnMetadata(key, Orders.prototype.pay));
+  expect(values).toEqual(['above', 'second']);
+});
+
+/** Creates a decorator that passes the arguments on unchanged. */
+const around = <T = Promise<unknown>>(wrap: (call: () => T, args: readonly unknown[]) => T): MethodDecorator =>
+  wrapping((call, args) => wrap(() => call(args) as T, args));
 
 const queue = new Queue();
 const Queued = (): MethodDecorator => around((call) => queue.add(call));
@@ -79,7 +81,35 @@ const Retried = (): MethodDecorator =>
 const Exclaimed = around<Observable<string>>((call) => call().pipe(map((value) => `${value}!`)));
 const retrying: NestInterceptor = { intercept: (_, next) => next.handle().pipe(retry(1)) };
 
+/** Starts the handler, and gives up on it in the same tick. */
+const givingUp: NestInterceptor = {
+  intercept: (_, next) =>
+    new Observable((subscriber) => {
+      const subscription = next.handle().subscribe();
+      process.nextTick(() => {
+        subscription.unsubscribe();
+        subscriber.next('gave up');
+        subscriber.complete();
+      });
+    }),
+};
+
 let failures = 0;
+let checkpoint = new Checkpoint();
+
+/** Like `impatient`, but the test chooses the time. */
+let timeOut = (): void => undefined;
+const timed: NestInterceptor = {
+  intercept: (_, next) =>
+    new Observable((subscriber) => {
+      timeOut = () => subscriber.error(new RequestTimeoutException());
+      return next.handle().subscribe(subscriber);
+    }),
+};
+const slowPipe = { transform: (value: unknown) => checkpoint.pass().then(() => value) };
+
+let locks: RedisLockService;
+const AsJob = around((call) => locks.runOnce('export', { due: new Date() }, call));
 
 @Controller()
 class Orders {
@@ -144,6 +174,34 @@ class Orders {
     return failures === 1 ? throwError(() => new Error('once')) : of(String(this.locks.current()?.key));
   }
 
+  @Get('given-up')
+  @WithLock('order:1')
+  @UseInterceptors(givingUp)
+  async givenUp(): Promise<void> {
+    seen.push('given up');
+  }
+
+  @Get('slow-method')
+  @UseInterceptors(timed)
+  @WithLock('slow')
+  async slowMethod(): Promise<void> {
+    await checkpoint.pass();
+  }
+
+  @Get('slow-pipe/:id')
+  @UseInterceptors(retrying, timed)
+  @WithLock('order:{params.id}')
+  async slowPipe(@Param('id', slowPipe) _id: string): Promise<string> {
+    return this.#key();
+  }
+
+  @Get('job')
+  @AsJob
+  @WithLock('order:1')
+  async job(): Promise<unknown[]> {
+    return [this.locks.currentRun()?.name, this.locks.current()?.key];
+  }
+
   async #key(): Promise<string> {
     await new Promise((resolve) => setTimeout(resolve, 5));
     return String(this.locks.current()?.key);
@@ -155,11 +213,13 @@ describe('a decorator or interceptor that calls a locked handler', () => {
 
   beforeAll(async () => {
     http = await startHttpApp({ controllers: [Orders] });
+    ({ locks } = http);
   });
   afterEach(async () => {
     expect(await http.takenKeys()).toEqual([]);
     seen.length = 0;
     failures = 0;
+    checkpoint = new Checkpoint();
   });
 
   const get = async (path: string): Promise<unknown> => (await fetch(`${http.url}/${path}`)).text();
@@ -180,6 +240,52 @@ describe('a decorator or interceptor that calls a locked handler', () => {
     await ahead;
     await queue.add(() => Promise.resolve());
     expect(seen).toEqual([]);
+  });
+
+  it('can do so in the async context of code that holds the key, and the request waits for that code', async () => {
+    const holder = locks.withLock('order:1', async () => {
+      void queue.add(() => checkpoint.pass());
+      await untilWaiting(locks, 'order:1');
+    });
+    await checkpoint.arrived();
+    const response = get('argument/1');
+    await eventually(() => queue.waiting === 1);
+    checkpoint.open();
+
+    expect(await response).toBe('order:1');
+    await holder;
+  });
+
+  it('can give up on a request that has only just asked for its lock', async () => {
+    expect(await get('given-up')).toBe('gave up');
+    expect(await get('argument/1')).toBe('order:1');
+    expect(seen).toEqual([]);
+  });
+
+  it('can time out without waiting for the handler, which keeps its lock', async () => {
+    const response = fetch(`${http.url}/slow-method`);
+    await checkpoint.arrived();
+    timeOut();
+
+    expect((await response).status).toBe(408);
+    expect(await http.takenKeys()).toEqual(['slow']);
+    checkpoint.open();
+    await eventually(async () => (await http.takenKeys()).length === 0);
+  });
+
+  it('can retry while the attempt that it gave up on is still in a pipe', async () => {
+    const response = get('slow-pipe/7');
+    await checkpoint.arrived();
+    timeOut();
+    await checkpoint.arrived(2);
+    checkpoint.open();
+
+    expect(await response).toBe('order:7');
+  });
+
+  it('can run the handler as a job, and the handler finds both that run and its own lock', async () => {
+    expect(JSON.parse(String(await get('job')))).toMatchObject({ result: ['export', 'order:1'] });
+    for (const tick of await http.takenKeys()) await locks.forceRelease(tick);
   });
 
   it('can call the handler again after an error', async () => {
