@@ -92,7 +92,7 @@ function isObject(value: unknown): value is object {
 /**
  * Whether something between `object` and `owner`, one of its prototypes, defines the property too.
  *
- * Performance: `object` may be any value of the app, such as a Buffer with millions of keys. So its keys are not listed.
+ * Performance: `object` may be a Buffer with millions of keys, so its keys are not listed.
  */
 export function isOverridden(object: object, owner: object, key: string | symbol): boolean {
   if (object === owner) return false;

@@ -6,37 +6,26 @@
  */
 const MARK = 'nestjs-redis-lock:carrier';
 
-/**
- * Follows the arguments of one call. A decorator may fill in a parameter that Nest has left out. So the carrier comes
- * after all declared parameters, and the gap is padded with `undefined`.
- */
-export class Carrier<Cargo> {
-  static readonly #byArgument = new WeakMap<object, Carrier<unknown>>();
+/** It keeps no other argument, because work that the method has started may keep it in memory. */
+export class Carrier {
+  readonly argument = { [MARK]: undefined };
+  #padding = 0;
 
-  readonly #argument = { [MARK]: undefined };
-  /** The arguments, followed by the padding and the carrier. */
-  readonly args: unknown[];
-  readonly #padding: number;
-
-  constructor(
-    readonly cargo: Cargo,
-    args: readonly unknown[],
-    parameterCount: number,
-  ) {
+  /**
+   * A decorator may fill in a parameter that Nest has left out. So the carrier comes after all declared parameters, and
+   * the gap is padded with `undefined`.
+   */
+  addTo(args: readonly unknown[], parameterCount: number): unknown[] {
     this.#padding = Math.max(0, parameterCount - args.length);
-    this.args = [...args, ...Array.from({ length: this.#padding }), this.#argument];
-    Carrier.#byArgument.set(this.#argument, this);
+    return [...args, ...Array.from({ length: this.#padding }), this.argument];
   }
 
-  /** A decorator may have added arguments after the carrier, so it can be anywhere. */
-  static findIn(args: readonly unknown[]): Carrier<unknown> | undefined {
-    const argument = args.find((each) => Carrier.#byArgument.has(each as object));
-    return Carrier.#byArgument.get(argument as object);
-  }
-
-  /** Returns the arguments without this carrier or its copy, and without the padding that no decorator has filled. */
+  /**
+   * Returns the arguments without this carrier or its copy, and without the padding that no decorator has filled. A
+   * decorator may have added arguments on either side of it.
+   */
   removeFrom(args: unknown[]): unknown[] {
-    const end = args.includes(this.#argument) ? args.indexOf(this.#argument) : args.findLastIndex(isCopy);
+    const end = args.includes(this.argument) ? args.indexOf(this.argument) : args.findLastIndex(isCopy);
     if (end === -1) return args;
 
     let start = end;

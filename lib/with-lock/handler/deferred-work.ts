@@ -1,4 +1,4 @@
-// A handler of ts-rest or oRPC only returns its work. An interceptor does it, and may run outside `WithLockInterceptor`.
+// A handler of ts-rest or oRPC only returns its work. An interceptor does it, possibly one that is outside of ours.
 import type { ExecutionContext, NestInterceptor } from '@nestjs/common';
 // Before 7.2, rxjs exports its operators only from this path.
 import { finalize } from 'rxjs/operators';

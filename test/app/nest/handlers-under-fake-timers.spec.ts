@@ -30,7 +30,9 @@ it('a request for a taken lock is rejected when the test advances its timers bey
   await using _taken = await http.locks.acquire('order');
 
   const response = requestWithoutServer(http.app, '/pay');
-  await jest.advanceTimersByTimeAsync(11_000);
+  // The request must have asked for its lock within this turn of the event loop.
+  await new Promise((resolve) => process.nextTick(resolve));
+  jest.advanceTimersByTime(11_000);
 
   expect((await response).status).toBe(409);
 });

@@ -31,11 +31,15 @@ it('the metadata of a method is the same on the original and its replacement, wh
     @SetMetadata('below', 'written')
     @keep
     async pay(): Promise<void> {}
+
+    onModuleInit(): void {
+      Reflect.defineMetadata('in a hook', 'written', originals[0] as object);
+    }
   }
   Reflect.defineMetadata('later', 'written', originals[0] as object);
   await startContext({ providers: [Orders] });
   for (const method of [Orders.prototype.pay, originals[0] as object])
-    for (const key of ['above', 'below', 'later'])
+    for (const key of ['above', 'below', 'later', 'in a hook'])
       expect([key, Reflect.getMetadata(key, method)]).toEqual([key, 'written']);
 });
 

@@ -5,12 +5,16 @@ import type { INestApplication, Type } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { RedisLockService } from 'nestjs-redis-lock';
 import { RedisLockTestingModule } from 'nestjs-redis-lock/testing';
+import { eventually } from '../../../support/eventually.js';
 import { trace } from '../../../support/neighbours.js';
 import { RootModule } from '../../../support/root-module.js';
 import { requestWithoutServer } from '../../../support/serverless-request.js';
 import { keyAt } from './layers.js';
 import { isAsync, isIterated, isLock, usesArguments, type CallPlan, type Scenario } from './scenario.js';
 import { defineSubject, type Subject, type Witness } from './subject.js';
+
+/** Detects a lock that is never released. It is short, because shrinking a failure waits for it many times. */
+const RELEASE_LIMIT_MS = 3_000;
 
 /** What one run of the body has seen. */
 export interface Run {
@@ -101,12 +105,6 @@ export class Stage implements Witness {
     await Promise.all(rivals);
     await this.#untilIdle();
     return this.#history;
-  }
-
-  async takenKeys(): Promise<string[]> {
-    const keys: string[] = [];
-    for await (const { key } of this.locks.list()) keys.push(key);
-    return keys;
   }
 
   // Events of the method
@@ -219,9 +217,21 @@ export class Stage implements Witness {
     return () => void this.#working.delete(work);
   }
 
-  /** A run that has timed out continues after its response, and may be followed by one that waits for it. */
+  /**
+   * A run that has timed out continues after its response, and may be followed by one that waits for it.
+   *
+   * @throws if a lock is left.
+   */
   async #untilIdle(): Promise<void> {
+    const hasNoLockLeft = async (): Promise<boolean> => {
+      const keys: string[] = [];
+      for await (const { key } of this.locks.list()) keys.push(key);
+      if (keys.length > 0) throw new Error(`Still taken: ${keys.join(', ')}`);
+      return true;
+    };
+
     do await nextTurn();
     while (this.#working.size > 0);
+    await eventually(hasNoLockLeft, RELEASE_LIMIT_MS);
   }
 }
