@@ -75,6 +75,17 @@ export function providersWithMethods(modules: ModulesContainer, names: readonly 
 }
 
 /**
+ * The providers whose instance inherits all these members, also those from a factory. No member is read, because an
+ * instance may be a Proxy that throws, or a mock that has every property.
+ */
+export function instancesWithMembers(modules: ModulesContainer, names: readonly string[]): object[] {
+  return [...singletonsOf(modules)].filter((instance) => {
+    const prototype = Reflect.getPrototypeOf(instance);
+    return prototype !== null && names.every((name) => name in prototype);
+  });
+}
+
+/**
  * For each controller and provider, the object on which its methods are found: the prototype of its class, or the
  * instance if a value or a factory provides it.
  */

@@ -29,6 +29,12 @@ export function isReplacement(method: object): boolean {
   return replaced.has(method);
 }
 
+/** The first function below a replacement that is not a replacement itself. */
+export function originalOf(method: object): object {
+  const below = replaced.get(method);
+  return below === undefined ? method : originalOf(below.method);
+}
+
 /**
  * Gives a replacement and the methods below it the metadata that decorators have written on any of them since. If two
  * have a new value for one key, the upper one wins.

@@ -56,6 +56,7 @@ export function describeLock(
   return {
     target: name,
     propertyKey,
+    original: descriptor.value as object,
     parameterCount: parameterCountOf(target, declaredAs, descriptor.value as () => unknown),
     serviceProperty,
     keys,
@@ -67,7 +68,13 @@ export function describeLock(
       ...(policy.onLost === 'reject' ? { release: 'confirmed' } : {}),
       label: policy.label ?? (keys.text ?? name).slice(0, MAX_LABEL_LENGTH),
     }),
-    state: { mayWarnOfKey: true, isInOutage: false, sender: undefined },
+    state: {
+      mayWarnOfKey: true,
+      isInOutage: false,
+      sender: undefined,
+      mayWarnOfNoSubscriber: true,
+      transactionWatch: undefined,
+    },
   };
 }
 
@@ -85,8 +92,10 @@ export function replaceWithLocked(
   const proxy = replacementOf(original, (fn, self, given) => {
     const run: RunOriginal = (args, lock) => invoke(fn, self, fillLock(args, lock), lock);
     const { expected, args } = tryClaim(method, given);
-    if (expected === undefined) return callPlain({ method, self, args, body: (lock) => run(args, lock) });
-    return expected.resume(() => expected.call.runMethod(args, run));
+    if (expected !== undefined) return expected.resume(() => expected.call.runMethod(args, run));
+
+    method.state.transactionWatch?.onLock();
+    return callPlain({ method, self, args, body: (lock) => run(args, lock) });
   });
 
   // One interceptor serves all decorators of the method.

@@ -1,0 +1,136 @@
+// The stand-ins have the members that the module reads. `test/package` runs the real libraries on PostgreSQL.
+import { describe, expect, it } from '@jest/globals';
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { Injectable, type Provider } from '@nestjs/common';
+import { WithLock } from 'nestjs-redis-lock';
+import { applyDecorators } from '../../support/apply-decorators.js';
+import { wrapping } from '../../support/neighbours.js';
+import { startContext } from '../../support/nest-context.js';
+
+const transactions = new AsyncLocalStorage<{ readonly isTransactionActive: true }>();
+
+/** Both libraries join the transaction of their caller by default. */
+async function inTransaction(work: () => unknown): Promise<unknown> {
+  return transactions.run(transactions.getStore() ?? { isTransactionActive: true }, work);
+}
+
+class TransactionHost {
+  get tx(): unknown {
+    return transactions.getStore() ?? 'the connection';
+  }
+
+  isTransactionActive(): boolean {
+    return transactions.getStore() !== undefined;
+  }
+
+  withTransaction(): void {}
+}
+
+class DataSource {
+  get manager(): object {
+    return { queryRunner: transactions.getStore() };
+  }
+
+  createQueryRunner(): void {}
+  createEntityManager(): void {}
+}
+
+const LIBRARIES: [string, Provider, 'Proxy' | 'function'][] = [
+  ['@nestjs-cls/transactional', TransactionHost, 'Proxy'],
+  ['typeorm-transactional', { provide: 'DATA_SOURCE', useFactory: () => new DataSource() }, 'function'],
+];
+
+/** Hides the metadata below it, as careless decorators do. */
+const hiding: MethodDecorator = (_target, _name, descriptor: PropertyDescriptor) => {
+  const inner = descriptor.value as () => unknown;
+  descriptor.value = function (this: unknown) {
+    return inner.call(this);
+  };
+};
+
+/** @param stack - the names of the decorators, from the top to the bottom. */
+function defineWallet(stack: string, wrapsBy: 'Proxy' | 'function' = 'function') {
+  @Injectable()
+  class Wallet {
+    async pay(): Promise<string> {
+      return 'paid';
+    }
+  }
+
+  const decorators = stack.split(' ').map((name, index) => {
+    if (name === 'lock') return WithLock(`wallet-${index}`);
+    if (name === 'transaction') return wrapping((call, args) => inTransaction(() => call(args)), wrapsBy);
+    return name === 'hiding' ? hiding : wrapping(async (call, args) => call(args), wrapsBy);
+  });
+  applyDecorators(Wallet.prototype, 'pay', decorators);
+  return Wallet;
+}
+
+const ONE_WARNING = [expect.stringMatching(/Wallet\.pay.*@WithLock\(\) above @Transactional\(\)/u)];
+
+describe.each(LIBRARIES)('with %s', (_, library, wrapsBy) => {
+  /** The first call comes from a transaction, in which all stacks look alike. */
+  async function warningsOf(stack: string): Promise<string[]> {
+    const Wallet = defineWallet(stack, wrapsBy);
+    const { app, log } = await startContext({ providers: [Wallet, library] });
+    const pay = (): Promise<string> => app.get(Wallet).pay();
+
+    expect(await Promise.all([inTransaction(pay), pay(), pay()])).toEqual(['paid', 'paid', 'paid']);
+    return log.at('warn');
+  }
+
+  it.each([
+    'transaction lock',
+    'other transaction other lock',
+    'hiding transaction lock',
+    'transaction lock lock',
+    'lock transaction lock',
+  ])('the decorators "%s" cause one warning', async (stack) => {
+    expect(await warningsOf(stack)).toEqual(ONE_WARNING);
+  });
+
+  it.each(['lock transaction', 'other lock', 'other lock transaction', 'lock other lock transaction'])(
+    'the decorators "%s" cause no warning',
+    async (stack) => {
+      expect(await warningsOf(stack)).toEqual([]);
+    },
+  );
+
+  it('warns about a provider from a factory, and a method that a scheduler has kept since before the start', async () => {
+    const Wallet = defineWallet('transaction lock', wrapsBy);
+    const wallet = new Wallet();
+    const pay = wallet.pay.bind(wallet);
+    const { log } = await startContext({ providers: [{ provide: Wallet, useFactory: () => wallet }, library] });
+
+    await pay();
+    expect(log.at('warn')).toEqual(ONE_WARNING);
+  });
+
+  it.each(['lock transaction', 'lock lock transaction'])('leaves a method with "%s" as it is', async (stack) => {
+    const Wallet = defineWallet(stack, wrapsBy);
+    const { pay } = Wallet.prototype;
+
+    await startContext({ providers: [Wallet, library] });
+    expect(Wallet.prototype.pay).toBe(pay);
+  });
+});
+
+it('an app without these libraries keeps its methods as they are', async () => {
+  const Wallet = defineWallet('other lock');
+  const { pay } = Wallet.prototype;
+
+  await startContext({ providers: [Wallet] });
+  expect(Wallet.prototype.pay).toBe(pay);
+});
+
+it('a class of the app that only looks like a TransactionHost does not disturb a call', async () => {
+  class UnitOfWork extends TransactionHost {
+    override isTransactionActive(): boolean {
+      throw new Error('There is no unit of work.');
+    }
+  }
+  const Wallet = defineWallet('other lock');
+  const { app } = await startContext({ providers: [Wallet, UnitOfWork] });
+
+  expect(await app.get(Wallet).pay()).toBe('paid');
+});
