@@ -1,8 +1,17 @@
 import { describe, expect, it, beforeAll } from '@jest/globals';
+import { Cron, ScheduleModule, SchedulerRegistry } from '@nestjs/schedule';
+import { CronTime } from 'cron';
 import { Redis } from 'ioredis';
+import { LockKeyError, OnOneReplica, WithLock } from 'nestjs-redis-lock';
 import Redlock from 'redlock';
 import { countOverlaps } from '../../sample/recipes/count-overlaps.js';
 import { startIndependentServers } from '../chaos/harness/servers/independent-servers.js';
+import { applyDecorators } from '../support/apply-decorators.js';
+import { Checkpoint } from '../support/checkpoint.js';
+import { cleanUp } from '../support/clean-up.js';
+import { DISTANT_PATTERN } from '../support/distant-tick.js';
+import { eventually } from '../support/eventually.js';
+import { startRedis } from '../support/redis-server.js';
 import { useAppClient } from '../support/use-app-client.js';
 import { startContext, type NestContext } from '../support/nest-context.js';
 import { uniqueKey } from '../support/unique-key.js';
@@ -38,6 +47,170 @@ describe('the move from redlock', () => {
       (work) => locks.withLock('a', { wait: Infinity }, work),
     );
     expect(overlaps).toBe(0);
+  });
+
+  it('keeps a key with minHold taken through a deploy, for old and new processes', async () => {
+    const HOUR = 3_600_000;
+    const key = uniqueKey();
+    const [redlock, before] = await startBoth([url]);
+    const lock = await before.locks.tryAcquire(key, { minHold: '1h' });
+    expect(await lock?.release()).toBe('released');
+
+    await before.app.close();
+
+    const [, { locks }] = await startBoth([url]);
+    expect(await locks.tryAcquire(key, { minHold: '1h' })).toBeNull();
+    await expect(redlock.acquire([key], HOUR, { retryCount: 0 })).rejects.toThrow('quorum');
+    expect((await locks.inspect(key))?.ttl).toBeGreaterThan(0.9 * HOUR);
+    expect(before.log.at('warn', 'error')).toEqual([]);
+  });
+});
+
+describe('the move of a cron job from redlock', () => {
+  const plainLock = (key: string) => [WithLock(key)];
+  const oneReplica = (key: string) => [OnOneReplica(key)];
+  const withCatchUp = (key: string) => [OnOneReplica(key, { catchUp: '1h' })];
+  const bothDecorators = (key: string) => [
+    OnOneReplica(`${key}-job`),
+    WithLock(key, { wait: 0, minHold: '10s', onBusy: 'skip' }),
+  ];
+
+  /** Starts two new replicas with these decorators below `@Cron()`, beside old ones with redlock's defaults. */
+  async function startRollOut(decoratorsFor: (key: string) => (MethodDecorator | PropertyDecorator)[]) {
+    const key = uniqueKey();
+    const work = new Checkpoint();
+    let endedCalls = 0;
+
+    class Export {
+      async run(): Promise<void> {
+        await work.pass();
+      }
+    }
+    const CountEndedCalls: MethodDecorator = (_target, _name, descriptor: PropertyDescriptor) => {
+      const method = descriptor.value as () => Promise<void>;
+      descriptor.value = function (this: Export) {
+        return method.call(this).finally(() => (endedCalls += 1));
+      };
+    };
+    const decorators = [Cron(DISTANT_PATTERN, { name: 'export' }), CountEndedCalls, ...decoratorsFor(key)];
+    applyDecorators(Export.prototype, 'run', decorators);
+
+    const start = () =>
+      startContext({ lock: { keyPrefix: '' }, imports: [ScheduleModule.forRoot()], providers: [Export] });
+    const replicas = [await start(), await start()];
+    const redlock = new Redlock([useAppClient(new Redis(url))]);
+    cleanUp(() => work.open());
+
+    return {
+      work,
+      tickOnOldReplica: () => redlock.using([key], 30_000, () => work.pass()),
+      tickOnNewReplicas: () => {
+        const due = new Date(Date.now() + 200);
+        for (const { app } of replicas) app.get(SchedulerRegistry).getCronJob('export').setTime(new CronTime(due));
+      },
+      untilNewCallsEnded: () => eventually(() => endedCalls === replicas.length),
+    };
+  }
+
+  it.each([
+    { name: '@OnOneReplica()', decorators: oneReplica, runs: 1 },
+    { name: 'both decorators', decorators: bothDecorators, runs: 1 },
+    { name: 'catchUp', decorators: withCatchUp, runs: 2 },
+    { name: 'a plain @WithLock()', decorators: plainLock, runs: 3 },
+  ])('has $runs run(s) with $name, if an old replica is first', async ({ decorators, runs }) => {
+    const { work, tickOnOldReplica, tickOnNewReplicas, untilNewCallsEnded } = await startRollOut(decorators);
+    const first = tickOnOldReplica();
+    await work.arrived();
+
+    // The job lasts until another old replica has given up.
+    tickOnNewReplicas();
+    await expect(tickOnOldReplica()).rejects.toThrow('quorum');
+    work.open();
+    await Promise.all([first, untilNewCallsEnded()]);
+
+    expect([work.arrivals, work.mostInside]).toEqual([runs, 1]);
+  });
+
+  it('runs a long job once with @OnOneReplica(), if a new replica is first', async () => {
+    const { work, tickOnOldReplica, tickOnNewReplicas, untilNewCallsEnded } = await startRollOut(oneReplica);
+    tickOnNewReplicas();
+    await work.arrived();
+
+    await expect(Promise.race([tickOnOldReplica(), work.arrived(2)])).rejects.toThrow('quorum');
+    work.open();
+    await untilNewCallsEnded();
+
+    expect(work.arrivals).toBe(1);
+  });
+
+  it('runs a short job once with both decorators, if a new replica is first', async () => {
+    const { work, tickOnOldReplica, tickOnNewReplicas, untilNewCallsEnded } = await startRollOut(bothDecorators);
+    work.open();
+    tickOnNewReplicas();
+    await untilNewCallsEnded();
+
+    await expect(tickOnOldReplica()).rejects.toThrow('quorum');
+
+    expect(work.arrivals).toBe(1);
+  });
+});
+
+describe('the move from murlock', () => {
+  interface Order {
+    readonly id?: string | null;
+  }
+
+  class Orders {
+    @WithLock('OrderService:pay:{0.id}', { wait: 0 })
+    async pay(_order: Order): Promise<void> {}
+
+    @WithLock(({ args: [order] }) => `OrderService:pay:${order.id ?? ''}`, { wait: 0, onBusy: () => 'taken' })
+    async payWithFallback(_order: Order): Promise<string> {
+      return 'paid';
+    }
+  }
+
+  /** Calls `pay(order)` in an old process. If the method runs, it holds its lock until the test ends. */
+  function payUnderMurlock(redisOptions: object, order: Order): Promise<string> {
+    const env = { REDIS_OPTIONS: JSON.stringify(redisOptions), ORDER: JSON.stringify(order) };
+    return runProgram('recipes/programs/murlock-holder.ts', env).printed(/^(?:runs|refused)$/mu);
+  }
+
+  it.each([
+    {
+      name: 'url',
+      old: (host: string, port: number) => ({ url: `redis://${host}:${port}`, password: 'secret', database: 2 }),
+      current: (host: string, port: number) => `redis://:secret@${host}:${port}/2`,
+    },
+    {
+      name: 'socket',
+      old: (host: string, port: number) => ({ socket: { host, port }, username: 'ada', password: 'pw', database: 2 }),
+      current: (host: string, port: number) => ({ host, port, username: 'ada', password: 'pw', db: 2 }),
+    },
+  ])('has mutual exclusion after redisOptions with $name are translated', async ({ old, current }) => {
+    const server = await startRedis();
+    const { host, port } = server;
+    await server.command('ACL', 'SETUSER', 'ada', 'on', '>pw', '~*', '&*', '+@all');
+    await server.command('CONFIG', 'SET', 'requirepass', 'secret');
+    const { locks } = await startContext({ lock: { connection: current(host, port), keyPrefix: '' } });
+
+    expect(await payUnderMurlock(old(host, port), { id: '1' })).toBe('runs');
+    expect(await locks.tryAcquire('OrderService:pay:1')).toBeNull();
+
+    const outcome = await locks.withLock('OrderService:pay:2', () => payUnderMurlock(old(host, port), { id: '2' }));
+    expect(outcome).toBe('refused');
+  });
+
+  it.each([{ id: null }, { id: '' }])('needs a fallback for %j, which then has the key of murlock', async (order) => {
+    const server = await startRedis();
+    const { app } = await startContext({ lock: { connection: server.url, keyPrefix: '' }, providers: [Orders] });
+    const orders = app.get(Orders);
+
+    await expect(orders.pay(order)).rejects.toThrow(LockKeyError);
+    expect(await orders.payWithFallback(order)).toBe('paid');
+
+    expect(await payUnderMurlock({ url: server.url }, order)).toBe('runs');
+    expect(await orders.payWithFallback(order)).toBe('taken');
   });
 });
 
