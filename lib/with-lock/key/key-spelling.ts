@@ -18,6 +18,9 @@ const HASH = new RegExp(`${HASH_MARK}[0-9a-f]{64}`, 'u');
 const BRACES = /\$?\{([^{}]+)\}/gu;
 const ROUTE_PARAMETER = /(?<=^|\/):[A-Za-z_]\w*/gu;
 
+/** A colon between two segments of a key. Those in `Re: hello` and `https://` are part of a text. */
+const NEXT_SEGMENT = /(?<=.):(?!\s|\/\/)/u;
+
 const ROOTS = TRANSPORTS.flatMap(({ keyRoots }) => Object.keys(keyRoots));
 
 /** `{0}`, `{ip}`, `{1.name}` and `{body.name}`. Other numbers, such as `{1}` and `{42}`, are IDs in a hash tag. */
@@ -50,13 +53,18 @@ export function canMake(texts: Texts, key: string): boolean {
  * Whether the key has the text of the template, around a value that the template would have escaped.
  *
  * A colon does not count, because `order:7:items` is usually another kind of key than `order:{0}`. Nor does a hash tag
- * in such a key, or at the beginning of a key.
+ * in such a key, or at the beginning of a key. If such a key only adds segments to a key of the template, those may
+ * have any text. A template that begins with a value has no keys of its own to which others could add.
  */
 export function isMisspelt(texts: Texts, key: string): boolean {
-  return (valuesIn(key, texts) ?? []).some(([text, separator]) => {
-    const mayHaveHashTag = text.includes(':') || texts[0] === '';
-    const segments = (mayHaveHashTag ? text.replace(BRACES, '$1') : text).split(':');
-    return !segments.every((segment) => isEscaped([segment, separator]));
+  const beginsWithValue = texts[0] === '';
+  const mayHaveMoreSegments = !beginsWithValue && texts.at(-1) === '';
+
+  return (valuesIn(key, texts) ?? []).some(([text, separator], index, { length }) => {
+    const mayHaveHashTag = text.includes(':') || beginsWithValue;
+    const untagged = mayHaveHashTag ? text.replace(BRACES, '$1') : text;
+    const [value = ''] = mayHaveMoreSegments && index === length - 1 ? untagged.split(NEXT_SEGMENT, 1) : [untagged];
+    return !value.split(':').every((segment) => isEscaped([segment, separator]));
   });
 }
 

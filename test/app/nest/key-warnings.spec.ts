@@ -65,6 +65,15 @@ describe('a key that a template would have escaped', () => {
     expect(log.at('warn')).toEqual([about('export:a b:c'), about('trip:a-b-to-c')]);
   });
 
+  it('is not confused with a key that adds segments to a key of the template', async () => {
+    const { locks, log } = await startWith('tenant:{0}');
+    await locks.withLock('tenant:7:import:Q4 sales.csv', nothing);
+    expect(log.at('warn')).toEqual([]);
+
+    await locks.withLock('tenant:Acme Ltd', nothing);
+    expect(log.at('warn')).toEqual([about('tenant:Acme Ltd')]);
+  });
+
   it.each(['{0}', '{0}:pdf', 'export{0}'])('causes a warning with the template %s', async (template) => {
     const { locks, log } = await startWith(template);
     await locks.withLock('export:a b:pdf', nothing);
