@@ -5,7 +5,7 @@ import { RedisLockService } from '../redis-lock.service.js';
 import { lockedMethodsOfClass, type LockedMethod } from '../with-lock/locked-method.js';
 import type { AppLifecycle } from '../nest/app-lifecycle.js';
 import { isOverridden, providersWithMethods, singletonsOf } from '../nest/discovery.js';
-import { scheduleOf, type MethodSchedule } from '../nest/schedule-metadata.js';
+import { isSwitchedOff, scheduleOf, SWITCHES, type MethodSchedule } from '../nest/schedule-metadata.js';
 import { decoratedMethods } from '../with-lock/startup/decorated-methods.js';
 import type { JobOutcome } from '../jobs/core/job.js';
 import { DecoratedJob, noSchedule } from './decorated-job.js';
@@ -51,7 +51,7 @@ export function startJobs(app: AppLifecycle): void {
 
     const source = tickSourceOf(scheduled, registries);
     sources.set(scheduled.schedule.options, source);
-    app.start.whenStarted(() => app.closeOnError(() => attach(scheduled, source)));
+    app.start.whenStarted(() => app.closeOnError(() => attach(app, scheduled, source)));
   }
 }
 
@@ -129,11 +129,13 @@ function tickSourceOf({ schedule, method }: ScheduledJob, registries: readonly S
   }
 }
 
-function attach(scheduled: ScheduledJob, source: TickSource): void {
+function attach(app: AppLifecycle, scheduled: ScheduledJob, source: TickSource): void {
   const { job, service, method, schedule } = scheduled;
 
   if (!source.tryAttach()) {
-    if (!service.internals.isPassThrough) lockLog.jobNotScheduled(method.target, schedule.decorator);
+    const isIntended = service.internals.isPassThrough || isSwitchedOff(app.modules, schedule.decorator);
+    if (!isIntended) lockLog.jobNotScheduled(method.target, schedule.decorator, SWITCHES[schedule.decorator]);
+
     // An app may still add a cron job with the name of this one. Without a timer, each call is a manual call.
     if (schedule.decorator !== '@Cron()') job.sourcesIn(service).delete(schedule.options);
     return;

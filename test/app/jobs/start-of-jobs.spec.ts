@@ -95,6 +95,33 @@ describe('an app is warned at its start', () => {
     expect([await app.get(Jobs).run(), await app.get(Jobs).run()]).toEqual(['done', 'done']);
   });
 
+  describe.each([
+    ['cronJobs', ...SCHEDULES[0]],
+    ['intervals', ...SCHEDULES[1]],
+    ['timeouts', ...SCHEDULES[2]],
+  ] as const)('with the option %s of the scheduler', (option, name, schedule) => {
+    const Jobs = jobsWith(schedule, OnOneReplica('job'));
+
+    it.each([
+      ['forRoot()', () => ScheduleModule.forRoot({ [option]: false })],
+      ['forRootAsync()', () => ScheduleModule.forRootAsync({ useFactory: async () => ({ [option]: false }) })],
+    ])('of nothing if %s sets it to false, and calls by hand run', async (_, scheduler) => {
+      const { app, log } = await startContext({ imports: [scheduler()], providers: [Jobs] });
+
+      expect(log.at('warn')).toEqual([]);
+      expect([await app.get(Jobs).run(), await app.get(Jobs).run()]).toEqual(['done', 'done']);
+    });
+
+    it('if it is undefined, which also switches the job off', async () => {
+      const others = { cronJobs: false, intervals: false, timeouts: false };
+      const imports = [ScheduleModule.forRoot({ ...others, [option]: undefined })];
+      const { log } = await startContext({ imports, providers: [Jobs] });
+
+      expect(log.at('warn')).toEqual([expect.stringContaining(name)]);
+      expect(log.at('warn')).toEqual([expect.stringContaining(option)]);
+    });
+  });
+
   it('of subclasses that inherit one name', async () => {
     const Importer = jobsWith(Cron(DISTANT_PATTERN), OnOneReplica('import'));
     @Injectable()
