@@ -1,8 +1,10 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { parse } from 'dotenv';
+import { parseAddress } from '../options/connection/redis-address.js';
 import type { Flags } from './arguments.js';
 import { HOST_VARIABLES } from './host-variables.js';
 import { UsageError } from './report.js';
+import { URL_SEPARATOR } from './target.js';
 
 /** The environment from which the command takes its server. */
 export interface Environment {
@@ -16,12 +18,15 @@ export interface Environment {
  * As in `@nestjs/config`, a real variable hides that of the file, even if it is empty. Only an empty `REDIS_URL` counts
  * as not set.
  *
- * @throws {UsageError} when the file exists, but cannot be read.
+ * @throws {UsageError} when the file exists, but cannot be read, or when a comment cuts off its URL.
  */
 export function readEnvironment(flags: Flags, real: NodeJS.ProcessEnv): Environment {
   if (flags.url !== undefined || hasUrl(real)) return { variables: real, namesFromFile: [] };
 
-  const ofFile = readEnvFile();
+  const text = readEnvFile();
+  const ofFile: NodeJS.ProcessEnv = parse(text);
+  assertUrlIsWhole(ofFile, text);
+
   const variables = { ...ofFile, ...real };
   if (hasUrl(ofFile)) return { variables: { ...variables, REDIS_URL: ofFile.REDIS_URL }, namesFromFile: ['REDIS_URL'] };
 
@@ -41,8 +46,32 @@ function hasUrl({ REDIS_URL = '' }: NodeJS.ProcessEnv): boolean {
   return REDIS_URL.trim() !== '';
 }
 
-function readEnvFile(): NodeJS.ProcessEnv {
-  if (!existsSync('.env')) return {};
+/**
+ * Outside of quotes, a `#` starts a comment, even in the middle of a password. If a valid address comes before the `#`,
+ * the rest may really be a comment, and the app uses that address too.
+ */
+function assertUrlIsWhole({ REDIS_URL: urls = '' }: NodeJS.ProcessEnv, file: string): void {
+  const [, ...comments] = urls === '' ? [] : file.split(`${urls}#`);
+  const hasLoginInComment = comments.some((comment) => /^\S*@/u.test(comment));
+  if (!hasLoginInComment || isAddress(urls.split(URL_SEPARATOR).at(-1) ?? '')) return;
+
+  throw new UsageError(
+    'REDIS_URL in the file .env has a # in its user name or password, where it starts a comment. ' +
+      'Write %23 in its place, or encode both with encodeURIComponent().',
+  );
+}
+
+function isAddress(text: string): boolean {
+  try {
+    parseAddress(text, 'connection');
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+function readEnvFile(): string {
+  if (!existsSync('.env')) return '';
 
   let bytes: Buffer;
   try {
@@ -55,5 +84,5 @@ function readEnvFile(): NodeJS.ProcessEnv {
 
   // PowerShell writes UTF-16, and Notepad a byte order mark, which the decoder removes.
   const isUtf16 = bytes[0] === 0xff && bytes[1] === 0xfe;
-  return parse(new TextDecoder(isUtf16 ? 'utf-16le' : 'utf-8').decode(bytes));
+  return new TextDecoder(isUtf16 ? 'utf-16le' : 'utf-8').decode(bytes);
 }

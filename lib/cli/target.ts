@@ -22,7 +22,7 @@ export interface Target {
 }
 
 /** Between two URLs in `REDIS_URL`. A space or a comma within a password does not match. */
-const URL_SEPARATOR = /[\s,]+(?=[a-z]+:\/\/)/iu;
+export const URL_SEPARATOR = /[\s,]+(?=[a-z]+:\/\/)/iu;
 
 /** Errors of the module speak of its options. These are the words for the same things on the command line. */
 const FLAG_WORDS: readonly (readonly [RegExp, string])[] = [
@@ -35,10 +35,9 @@ const FLAG_WORDS: readonly (readonly [RegExp, string])[] = [
   [/\{ cluster: [^}]*\}\] \}/u, 'redis:// URLs with --cluster'],
   [/\{ sentinels: .*, name \}/u, 'redis:// URLs with --sentinel NAME'],
   [/one connection without an array/u, 'one URL without --quorum'],
-  [
-    /, or 'memory:' for one process without Redis|, or pass them as options: \{.*\}| It was passed to forRoot\(\)\./gu,
-    '',
-  ],
+  [/expand the variable first, or/u, 'the command does not expand variables, not even in .env, so'],
+  [/, or 'memory:' for one process without Redis|, or pass them as options: \{.*\}/gu, ''],
+  [/ It was passed to forRoot\(\)\./u, ''],
 ];
 
 /**

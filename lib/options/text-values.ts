@@ -8,6 +8,9 @@ import { unwrap } from '../engine/util/unwrap.js';
 /** The remedy for a value that is empty or missing. */
 export const IS_IT_SET = 'check that the environment variable behind it is set';
 
+/** The remedy for text that has the name of a variable in place of its value. */
+export const EXPAND_IT = 'expand the variable first, or write its value in its place';
+
 /** The text without quotes and spaces, in lower case. */
 export function parseWord(text: string): string {
   return unwrap(text).toLowerCase();

@@ -11,7 +11,7 @@ import {
   assertAddressIsSet,
   tidyHost,
 } from './server-address.js';
-import { IS_IT_SET } from '../text-values.js';
+import { EXPAND_IT, IS_IT_SET } from '../text-values.js';
 import { checkTls } from './tls-option.js';
 
 const IS_TLS_BY_SCHEME: Readonly<Record<string, boolean>> = {
@@ -57,12 +57,15 @@ const HOW_TO_WRITE =
  *   set.
  */
 export function parseAddress(text: string, option: string): RedisOptions {
+  const address = unwrap(text);
   const addressError: AddressError = (value, remedy = HOW_TO_WRITE) => wrongOption(option, value, remedy);
-  const options = readAddress(unwrap(text), addressError);
+  const options = readAddress(address, addressError);
 
   const fault = faultOfAddress(options);
   if (fault === undefined) return options;
-  throw addressError(`an address whose ${fault.part} is ${fault.value}`, `${fault.remedy}; ${HOW_TO_WRITE}`);
+
+  const remedy = URL_START.test(address) ? fault.remedy : `${fault.remedy}; ${HOW_TO_WRITE}`;
+  throw addressError(`an address whose ${fault.part} is ${fault.value}`, remedy);
 }
 
 /**
@@ -86,7 +89,7 @@ type AddressError = (value: string, remedy?: string) => RedisLockOptionsError;
 
 function readAddress(text: string, addressError: AddressError): RedisOptions {
   if (text === '') throw addressError('an empty string', `${IS_IT_SET}; ${HOW_TO_WRITE}`);
-  if (isPlaceholder(text)) throw addressError('a string with the name of a variable instead of its value');
+  if (isPlaceholder(text)) throw addressError('a string with the name of a variable instead of its value', EXPAND_IT);
 
   const isSocketPath = /^\/(?!\/)/u.test(text);
   if (isSocketPath) {
@@ -137,7 +140,7 @@ function readUrl(
   // The path is the number of the database.
   if (/^(?:undefined|null|NaN)\b/u.test(path)) throw addressError(`an address whose database is ${path}`, IS_IT_SET);
   if (/[$%{}<>]/u.test(path)) {
-    throw addressError('an address whose database is the name of a variable, not its value', IS_IT_SET);
+    throw addressError('an address whose database is the name of a variable, not its value', EXPAND_IT);
   }
   const db = Number.parseInt(path, 10);
 

@@ -2,7 +2,7 @@ import type { RedisOptions } from 'ioredis';
 import { printValue } from '../../errors/print-value.js';
 import { readIoredisText } from './ioredis-text.js';
 import { wrongOption } from '../option-rules.js';
-import { IS_IT_SET } from '../text-values.js';
+import { EXPAND_IT, IS_IT_SET } from '../text-values.js';
 
 /*
  * Validates the parts of a server's address. Most mistakes come from an environment variable that is not set or not
@@ -87,7 +87,7 @@ function faultOfLogin(part: 'username' | 'password', text: unknown): AddressFaul
     return { part, value: 'a text that ends with a line break', remedy: 'remove the line break, as trim() does' };
   }
 
-  return isPlaceholder(text) ? { part, value: 'the name of a variable, not its value', remedy: IS_IT_SET } : undefined;
+  return isPlaceholder(text) ? { part, value: 'the name of a variable, not its value', remedy: EXPAND_IT } : undefined;
 }
 
 /** Whether a text contains the name of a variable instead of its value, as in `${REDIS_HOST}`. */
@@ -111,7 +111,7 @@ function remedyForHost(host: unknown): string | undefined {
   if (name === '' || MISSING_HOST.test(name)) return IS_IT_SET;
   if (isIPv6(name) || HOST_NAME.test(name)) return undefined;
 
-  if (PLACEHOLDER_HOST.test(name)) return 'it contains the name of a variable, not its value; expand it first';
+  if (PLACEHOLDER_HOST.test(name)) return `it contains the name of a variable, not its value; ${EXPAND_IT}`;
   if (name.includes('://')) return 'pass a URL as the connection itself, not as its host';
   return 'pass a name or an address alone, and the port as port';
 }

@@ -1,3 +1,4 @@
+// oxlint-disable no-template-curly-in-string -- the mistake that is tested
 import { spawn } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -49,6 +50,7 @@ describe('the file .env', () => {
     ['a later line after a line of spaces', () => `REDIS_URL=${other.url}\n  \nREDIS_URL=${own.url}\n`],
     ['a later line after a stray word', () => `REDIS_URL=${other.url}\nlocal\nREDIS_URL=${own.url}\n`],
     ['an indented comment', () => `REDIS_URL=${other.url}\n  # local\nREDIS_URL=${own.url}\n`],
+    ['a comment with an @ right after the URL', () => `REDIS_URL=${own.url}#${other.url.replace('//', '//:a@')}\n`],
     ['a colon for the equals sign', () => `REDIS_URL: ${own.url}\n`],
     ['export, tabs and spaces', () => `\texport  REDIS_URL\t= ${own.url} \n`],
     ['carriage returns alone', () => `PORT=3000\rREDIS_URL=${own.url}\r`],
@@ -68,6 +70,32 @@ describe('the file .env', () => {
     const { stdout } = await listBeside(hostAndPort(own), { DOTENV_CONFIG_DEBUG: 'true' }, '--json');
 
     expect(JSON.parse(stdout)).toMatchObject({ locks: [{ key: KEY }] });
+  });
+
+  it.each([
+    `redis://:secret#secret@${HOST}:1`,
+    `redis://:#secret@${HOST}:1`,
+    `redis://default:secret#secret@${HOST}:1`,
+    `redis://${HOST}:1 redis://:secret#secret@${HOST}:2`,
+  ])('is an error that names the # and its encoding if a comment cuts off %s', async (url) => {
+    const { code, stderr } = await listBeside(`REDIS_URL=${url}\n`);
+
+    expect(code).toBe(2);
+    expect(stderr).toMatch(/#.*%23/u);
+    expect(stderr).not.toContain('secret');
+  });
+
+  it.each([
+    '${CACHE_URL}',
+    'redis://:secret@${REDIS_HOST}:1',
+    'redis://:secret@$REDIS_HOST:1',
+    'redis://:${REDIS_PASSWORD}@127.0.0.1:1',
+    'redis://127.0.0.1:1/$DB',
+  ])('is an error that names .env, and not the scheme, if %s is not expanded', async (url) => {
+    const { stdout } = await listBeside(`REDIS_URL=${url}\n`, {}, '--json');
+
+    expect(JSON.parse(stdout)).toEqual({ error: expect.stringMatching(/REDIS_URL.*\.env/u) });
+    expect(stdout).not.toMatch(/redis:\/\/|secret/u);
   });
 
   it('is an error if it cannot be read, unless a URL makes it unnecessary', async () => {
