@@ -176,7 +176,9 @@ type AddressMap =
 export type RedisConnectionOptions = Omit<RedisOptions, 'natMap' | 'sentinels' | 'tls'> & {
   readonly natMap?: AddressMap | undefined;
   readonly sentinels?: readonly Partial<SentinelAddress>[] | undefined;
-  readonly tls?: TlsOptions | boolean | undefined;
+  // The releases say `TlsOptions`, which is this type up to ioredis 6.0. Later versions add the names of profiles.
+  // No type can both accept those and hide them from readers, so this one follows ioredis, as version 0.1.0 does.
+  readonly tls?: RedisOptions['tls'] | boolean | undefined;
 };
 
 export type RedisClusterOptions = Omit<ClusterOptions, 'natMap' | 'redisOptions'> & {
