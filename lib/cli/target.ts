@@ -37,7 +37,7 @@ const FLAG_WORDS: readonly (readonly [RegExp, string])[] = [
   [/one connection without an array/u, 'one URL without --quorum'],
   [/expand the variable first, or/u, 'the command does not expand variables, not even in .env, so'],
   [/, or 'memory:' for one process without Redis|, or pass them as options: \{.*\}/gu, ''],
-  [/ It was passed to forRoot\(\)\./u, ''],
+  [/ It was passed to the lock module\./u, ''],
 ];
 
 /**

@@ -86,12 +86,17 @@ export function endpointOf(options: RedisLockModuleOptions): Endpoint {
   return endpoint;
 }
 
+/** Whether an option with this name belongs in `connection`. */
+export function isClientSetting(name: string): boolean {
+  return CLIENT_SETTINGS.has(name);
+}
+
 /**
  * @param unknownOptions - the names of the options that the module got, but does not have.
  * @throws {RedisLockOptionsError} when one of them belongs in `connection`.
  */
 export function assertNoClientSettings(unknownOptions: readonly string[]): void {
-  const option = unknownOptions.find((name) => CLIENT_SETTINGS.has(name));
+  const option = unknownOptions.find(isClientSetting);
   if (option === undefined) return;
 
   // The value is not printed, because it may contain a password.
@@ -207,7 +212,7 @@ function isIoredisClient(value: object): value is RedisClient {
   return hasAllMethods && typeof (value as Partial<RedisClient>).status === 'string';
 }
 
-function isPlainObject(value: object): boolean {
+export function isPlainObject(value: object): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === Object.prototype || prototype === null;
 }

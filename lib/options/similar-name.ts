@@ -1,0 +1,45 @@
+/** What node-redis and other clients and modules call an option, by its name here. */
+const SYNONYMS: Readonly<Record<string, readonly string[]>> = {
+  connectionName: ['clientName'],
+  db: ['database', 'dbIndex'],
+  host: ['hostname', 'address', 'server'],
+  isGlobal: ['global'],
+  keyPrefix: ['prefix', 'namespace'],
+  name: ['masterName', 'sentinelName'],
+  natMap: ['nodeAddressMap'],
+  password: ['pass', 'auth', 'authPass'],
+  path: ['socketPath'],
+  redisOptions: ['defaults'],
+  sentinels: ['sentinelRootNodes'],
+  tls: ['ssl'],
+  username: ['user'],
+};
+
+/** Almost any short word is one typo away from a shorter name, such as `id` from `db`. */
+const MIN_LENGTH_FOR_TYPOS = 4;
+
+/** Finds the option that `given` probably means: another word for it, another spelling, or the name with one typo. */
+export function findSimilarName(given: string, names: readonly string[]): string | undefined {
+  const word = normalize(given);
+  const isSpellingOf = (name: string): boolean => normalize(name) === word;
+
+  return (
+    names.find((name) => isSpellingOf(name) || SYNONYMS[name]?.some(isSpellingOf)) ??
+    names.find((name) => name.length >= MIN_LENGTH_FOR_TYPOS && isOneTypoApart(word, normalize(name)))
+  );
+}
+
+function normalize(name: string): string {
+  return name.toLowerCase().replace(/[\s_-]/gu, '');
+}
+
+/** A typo is a missing, an extra or a wrong character, or two neighbours that are swapped. */
+function isOneTypoApart(one: string, other: string): boolean {
+  let index = 0;
+  while (index < one.length && one[index] === other[index]) index += 1;
+
+  const isEqualAfter = (inOne: number, inOther: number): boolean =>
+    one.slice(index + inOne) === other.slice(index + inOther);
+  const isSwapped = one[index] === other[index + 1] && one[index + 1] === other[index] && isEqualAfter(2, 2);
+  return isEqualAfter(0, 1) || isEqualAfter(1, 0) || isEqualAfter(1, 1) || isSwapped;
+}
