@@ -4,15 +4,13 @@ import assert from 'node:assert';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { copyFile, cp, mkdir, readFile, writeFile } from 'node:fs/promises';
-import { createServer } from 'node:http';
 import { join } from 'node:path';
-import { buffer } from 'node:stream/consumers';
-import { gunzipSync } from 'node:zlib';
 import '@swc-node/register/esm-register';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { mustRun, npmInstall } from './run.mjs';
 
 const { eventually } = await import('../support/eventually.ts');
+const { startCollector } = await import('../support/telemetry-collector.ts');
 
 export const NEST_NEW = 'nest new, with Observe';
 
@@ -69,10 +67,11 @@ export async function checkNestNew(report, { dir, tarball, env }) {
     if (!(await check('npm run build', () => mustRun('npm', ['run', 'build'], inApp)))) return;
     await check('npm test', () => mustRun('npm', ['test'], inApp));
     await check('npm run test:e2e', () => mustRun('npm', ['run', 'test:e2e'], inApp));
-    await check('serverless-express: a second download with the same key gets its file', () =>
+    await check('serverless-express: the lock is free when the function returns, except after response.send()', () =>
       mustRun(process.execPath, ['dist/lambda.js'], inApp),
     );
 
+    const earlierBatches = collector.batches.length;
     app = startApp(cwd);
     const url = await check('starts', () => app.printed(/(?<=^listens on )\S+(?=\n)/mu));
     if (!url) return;
@@ -81,10 +80,14 @@ export async function checkNestNew(report, { dir, tarball, env }) {
     await check('the job runs', () => app.printed(/sends the reminders/u));
     await check('the collector of Observe receives traces', async () => {
       await request('GET', url);
-      await collector.received('/orders/7/payment');
+      const received = (text) => eventually(() => collector.batches.join().includes(text), HANG_TIMEOUT_MS);
+      await received('/orders/7/payment');
       // Observe only traces the calls of providers if the app has kept its `instrument`.
-      await collector.received('AppService');
+      await received('AppService');
     });
+    await check('Observe records a tick as completed on a replica that skipped it', () =>
+      skipTick(cwd, app, () => collector.batches.slice(earlierBatches)),
+    );
     await check('a locked route reads a #private member', async () =>
       assert.strictEqual(await request('GET', `${url}/invoices/7/currency`), 'EUR'),
     );
@@ -130,11 +133,6 @@ async function createApp(dir, { tarball, redisUrl, collectorUrl }) {
     'controllers: [': '$&InvoiceController, OrderController, ProcedureController, ',
     'providers: [': '$&Reminders, ',
   });
-  await edit(join(src, 'main.ts'), {
-    'await app.listen(process.env.PORT ?? 3000);': `app.enableShutdownHooks();
-  await app.listen(process.env.PORT ?? 3000, '127.0.0.1');
-  console.log('listens on', await app.getUrl());`,
-  });
   return app;
 }
 
@@ -146,27 +144,6 @@ async function edit(file, replacements) {
     text = text.replace(before, after);
   }
   await writeFile(file, text);
-}
-
-/** Stands in for the service that Observe sends its traces to. */
-async function startCollector() {
-  const batches = [];
-  const server = createServer((incoming, response) =>
-    buffer(incoming).then(
-      (batch) => {
-        batches.push(batch);
-        response.end('{}');
-      },
-      // An app that ends may cut off its last batch.
-      () => response.destroy(),
-    ),
-  );
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  return {
-    url: `http://127.0.0.1:${server.address().port}`,
-    received: (text) => eventually(() => batches.some((batch) => gunzipSync(batch).includes(text)), HANG_TIMEOUT_MS),
-    stop: () => server.close(),
-  };
 }
 
 function startApp(cwd) {
@@ -181,6 +158,7 @@ function startApp(cwd) {
       await eventually(() => wanted.test(output) || hasEnded, HANG_TIMEOUT_MS).catch(() => undefined);
       return wanted.exec(output)?.[0] ?? assert.fail(`The app has not printed ${wanted}:\n${output}`);
     },
+    count: (text) => output.split(text).length - 1,
     stop() {
       child.kill('SIGKILL');
       return ended;
@@ -200,6 +178,21 @@ async function payTwice(url) {
   const pay = () => request('POST', `${url}/orders/7/payment`);
   const bodies = await Promise.all([pay(), pay()]);
   assert.deepStrictEqual(bodies.sort(), ['{"order":7,"charged":false}', '{"order":7,"charged":true}']);
+}
+
+/** Starts a second replica, and waits until Observe has more completed ticks than the job has had runs. */
+async function skipTick(cwd, first, batches) {
+  const second = startApp(cwd);
+  const completedTicks = () =>
+    batches()
+      .flatMap((batch) => JSON.parse(batch).jobs ?? [])
+      .filter(({ n: name, s: status }) => name === 'Reminders.send' && status === 'completed').length;
+  const runs = () => first.count('sends the reminders') + second.count('sends the reminders');
+  try {
+    await eventually(() => completedTicks() > runs(), HANG_TIMEOUT_MS);
+  } finally {
+    await second.stop();
+  }
 }
 
 /** Calls a second procedure for the order while the first one runs. */

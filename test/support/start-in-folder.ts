@@ -19,11 +19,13 @@ export async function startInFolder(
   const folder = mkdtempSync(join(tmpdir(), 'server-'));
   const env = Object.entries({ HOME: folder, ...settingsIn(folder) }).map(([name, value]) => `${name}=${value}`);
   const log = join(folder, 'log');
-  const { pid, failed } = await spawnServer('/usr/bin/env', [...env, ...command], log);
+  const { child, pid, failed } = await spawnServer('/usr/bin/env', [...env, ...command], log);
   // With the minus, kill(1) ends the whole process group.
   const guardian = guard(-pid, folder);
   const exited = failed.catch(() => undefined);
   cleanUp(async () => {
+    // Outside of Jest, nothing else may keep this process alive until the server has ended.
+    child.ref();
     process.kill(-pid, 'SIGKILL');
     await exited;
     guardian.kill('SIGKILL');

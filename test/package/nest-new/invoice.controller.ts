@@ -1,5 +1,8 @@
-import { Controller, Get, Param, StreamableFile } from '@nestjs/common';
+import { Controller, Get, Param, Res, StreamableFile } from '@nestjs/common';
+import type { Response } from 'express';
 import { WithLock } from 'nestjs-redis-lock';
+
+const render = async (id: string) => `invoice ${id}`;
 
 @Controller('invoices')
 export class InvoiceController {
@@ -15,6 +18,19 @@ export class InvoiceController {
   @Get(':id/file')
   @WithLock('invoice:{0}')
   async download(@Param('id') id: string) {
-    return new StreamableFile(Buffer.from(`invoice ${id}`), { type: 'text/plain' });
+    return new StreamableFile(Buffer.from(await render(id)), { type: 'text/plain' });
+  }
+
+  @Get(':id/sent')
+  @WithLock('invoice:{0}')
+  async send(@Param('id') id: string, @Res() response: Response) {
+    response.type('text').send(await render(id));
+  }
+
+  @Get(':id/text')
+  @WithLock('invoice:{0}')
+  async text(@Param('id') id: string, @Res({ passthrough: true }) response: Response) {
+    response.type('text');
+    return render(id); // not response.send(): Nest sends the result after the release
   }
 }

@@ -1,25 +1,38 @@
 // Runs the app as an AWS Lambda function. No server listens: serverless-express calls Express with its own responses.
 import assert from 'node:assert';
+import { spawnSync } from 'node:child_process';
 import { configure } from '@codegenie/serverless-express';
 import { NestFactory } from '@nestjs/core';
+import { RedisLockService } from 'nestjs-redis-lock';
 import { AppModule, ObserveInstrument } from './app.module.js';
 
 const app = await NestFactory.create(AppModule, { instrument: ObserveInstrument, logger: ['error', 'warn'] });
 await app.init();
 const handler = configure({ app: app.getHttpAdapter().getInstance() });
 
-async function download() {
+/** Asks from another process. This one is frozen meanwhile, like a function that has returned. */
+function isTakenWhileFrozen(key: string) {
+  const { stdout } = spawnSync('node_modules/.bin/nestjs-redis-lock', ['inspect', key, '--json'], { encoding: 'utf8' });
+  return JSON.parse(stdout).lock !== null;
+}
+
+async function invoice(route: string) {
   const event = {
     version: '2.0',
-    rawPath: '/invoices/7/file',
+    rawPath: `/invoices/7/${route}`,
     rawQueryString: '',
     headers: {},
     requestContext: { http: { method: 'GET', sourceIp: '127.0.0.1' } },
   };
   const { statusCode, body } = await handler(event, {});
-  return `${statusCode} ${body}`;
+  const isTaken = isTakenWhileFrozen('invoice:7');
+
+  // Throws unless the process releases the lock once it runs again.
+  await app.get(RedisLockService).withLock('invoice:7', () => {});
+  return `${statusCode} ${body}, ${isTaken ? 'taken' : 'free'}`;
 }
 
-const responses = { first: await download(), second: await download() };
-assert.deepStrictEqual(responses, { first: '200 invoice 7', second: '200 invoice 7' });
+assert.strictEqual(await invoice('text'), '200 invoice 7, free');
+assert.strictEqual(await invoice('file'), '200 invoice 7, free');
+assert.strictEqual(await invoice('sent'), '200 invoice 7, taken');
 await app.close();

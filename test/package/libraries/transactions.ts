@@ -1,0 +1,183 @@
+// Deposits into an account in PostgreSQL. The argument names the library that provides `@Transactional()`.
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+import * as cls from '@nestjs-cls/transactional';
+import { TransactionalAdapterTypeOrm } from '@nestjs-cls/transactional-adapter-typeorm';
+import { Controller, Injectable, Param, ParseIntPipe, Post } from '@nestjs/common';
+import { TypeOrmModule } from '@nestjs/typeorm';
+import { ClsModule } from 'nestjs-cls';
+import { WithLock } from 'nestjs-redis-lock';
+import { Column, DataSource, Entity, PrimaryColumn } from 'typeorm';
+import * as typeormTransactional from 'typeorm-transactional';
+import { Checkpoint } from '../../support/checkpoint.js';
+import { eventually } from '../../support/eventually.js';
+import { startApp, type App } from './start-app.js';
+
+@Entity()
+class Account {
+  @PrimaryColumn('int') id!: number;
+  @Column('int') balance!: number;
+}
+
+const database = new DataSource({
+  type: 'postgres',
+  url: process.env.POSTGRES_URL,
+  entities: [Account],
+  synchronize: true,
+});
+const typeOrmModule = TypeOrmModule.forRootAsync({
+  useFactory: () => database.options,
+  dataSourceFactory: async () => database,
+});
+
+const LIBRARIES = {
+  'typeorm-transactional': () => {
+    typeormTransactional.initializeTransactionalContext({ storageDriver: typeormTransactional.StorageDriver.AUTO });
+    typeormTransactional.addTransactionalDataSource(database);
+    return {
+      Transactional: typeormTransactional.Transactional,
+      imports: [typeOrmModule],
+      manager: () => database.manager,
+    };
+  },
+  '@nestjs-cls/transactional': () => {
+    const adapter = new TransactionalAdapterTypeOrm({ dataSourceToken: DataSource });
+    const plugins = [new cls.ClsPluginTransactional({ adapter })];
+    return {
+      Transactional: (): MethodDecorator => cls.Transactional(),
+      imports: [typeOrmModule, ClsModule.forRoot({ plugins })],
+      manager: () => cls.TransactionHost.getInstance<TransactionalAdapterTypeOrm>().tx,
+    };
+  },
+};
+const { Transactional, imports, manager } = LIBRARIES[process.argv[2] as keyof typeof LIBRARIES]();
+
+/** Stands for any decorator that wraps a method, such as that of a tracer. */
+const Traced = () => (_target: object, _name: string, descriptor: PropertyDescriptor) => {
+  const method = descriptor.value;
+  descriptor.value = async function (...args: unknown[]) {
+    return await method.apply(this, args);
+  };
+  for (const key of Reflect.getMetadataKeys(method))
+    Reflect.defineMetadata(key, Reflect.getMetadata(key, method), descriptor.value);
+};
+
+let reads = 0;
+
+/** Loses an update if another call reads the balance before this one has committed. */
+async function addToBalance(id: number, amount: number) {
+  const { balance } = await manager().findOneByOrFail(Account, { id });
+  reads += 1;
+  await manager().update(Account, id, { balance: balance + amount });
+}
+
+@Injectable()
+class Accounts {
+  @WithLock('account:{0}') // acquired before the transaction begins, and released after its commit
+  @Transactional()
+  async deposit(id: number, amount: number) {
+    await addToBalance(id, amount);
+  }
+
+  @Traced()
+  @WithLock('account:{0}')
+  @Transactional()
+  async depositTraced(id: number, amount: number) {
+    await addToBalance(id, amount);
+  }
+}
+
+@Injectable()
+class WrongAccounts {
+  @Transactional()
+  @WithLock('account:{0}')
+  async deposit(id: number, amount: number) {
+    await addToBalance(id, amount);
+  }
+}
+
+@Controller()
+class AccountController {
+  @Post(':id')
+  @Transactional()
+  @WithLock('account:{0}')
+  async deposit(@Param('id', ParseIntPipe) id: number) {
+    await addToBalance(id, 1);
+  }
+
+  @Post(':id/until-return')
+  @Transactional()
+  @WithLock('account:{0}', { until: 'return' })
+  async depositUntilReturn(@Param('id', ParseIntPipe) id: number) {
+    await addToBalance(id, 1);
+  }
+}
+
+const balance = async () => (await database.manager.findOneByOrFail(Account, { id: 7 })).balance;
+
+/** Stops a first deposit just before its commit, and lets a second one get as far as it can. */
+async function depositTwice(t: TestContext, { locks, waitingFor }: App, deposit: () => Promise<unknown>) {
+  await database.manager.save(Account, { id: 7, balance: 0 });
+  reads = 0;
+  let transactions = 0;
+  const commit = new Checkpoint();
+  database.subscribers.push({
+    afterTransactionStart: () => void (transactions += 1),
+    beforeTransactionCommit: () => commit.pass(),
+  });
+  t.after(() => database.subscribers.pop());
+
+  const first = deposit();
+  await commit.arrived();
+  const isLockedAtCommit = (await locks.inspect('account:7')) !== null;
+
+  const second = deposit();
+  await eventually(async () => reads === 2 || (await waitingFor('account:7')) === 1);
+  const openTransactions = transactions;
+
+  commit.open();
+  await Promise.all([first, second]);
+  return { isLockedAtCommit, openTransactions, balance: await balance() };
+}
+
+async function assertNoUpdateIsLost(deposit: () => Promise<unknown>) {
+  const before = await balance();
+  await Promise.all(Array.from({ length: 30 }, deposit));
+  assert.equal(await balance(), before + 30);
+}
+
+for (const method of ['deposit', 'depositTraced'] as const) {
+  test(`the lock above the transaction is held until the commit: ${method}()`, async (t) => {
+    const bank = await startApp(t, { imports, providers: [Accounts] });
+    const deposit = () => bank.app.get(Accounts)[method](7, 1);
+
+    assert.deepEqual(await depositTwice(t, bank, deposit), { isLockedAtCommit: true, openTransactions: 1, balance: 2 });
+    await assertNoUpdateIsLost(deposit);
+    assert.deepEqual(bank.warnings, []);
+  });
+}
+
+test('the lock below the transaction is free before the commit, and the log warns once', async (t) => {
+  const bank = await startApp(t, { imports, providers: [WrongAccounts] });
+  const deposit = () => bank.app.get(WrongAccounts).deposit(7, 1);
+
+  assert.deepEqual(await depositTwice(t, bank, deposit), { isLockedAtCommit: false, openTransactions: 2, balance: 1 });
+  assert.equal(bank.warnings.length, 1, `The warnings are: ${bank.warnings.join('\n')}`);
+  assert.match(bank.warnings[0], /WrongAccounts\.deposit.*@Transactional\(\)/u);
+});
+
+test('a handler holds a lock below the transaction until the commit, but waits inside its transaction', async (t) => {
+  const bank = await startApp(t, { imports, controllers: [AccountController] });
+  const deposit = () => bank.request('POST', '7');
+
+  assert.deepEqual(await depositTwice(t, bank, deposit), { isLockedAtCommit: true, openTransactions: 2, balance: 2 });
+  await assertNoUpdateIsLost(deposit);
+  assert.deepEqual(bank.warnings, []);
+});
+
+test("with until: 'return', a handler releases a lock below the transaction before the commit", async (t) => {
+  const bank = await startApp(t, { imports, controllers: [AccountController] });
+  const deposit = () => bank.request('POST', '7/until-return');
+
+  assert.equal((await depositTwice(t, bank, deposit)).balance, 1);
+});
