@@ -90,12 +90,12 @@ export function replaceWithLocked(
   const fillLock = lockFiller(target, declaredAs);
 
   const proxy = replacementOf(original, (fn, self, given) => {
+    method.state.transactionWatch?.onLock();
+
     const run: RunOriginal = (args, lock) => invoke(fn, self, fillLock(args, lock), lock);
     const { expected, args } = tryClaim(method, given);
-    if (expected !== undefined) return expected.resume(() => expected.call.runMethod(args, run));
-
-    method.state.transactionWatch?.onLock();
-    return callPlain({ method, self, args, body: (lock) => run(args, lock) });
+    if (expected === undefined) return callPlain({ method, self, args, body: (lock) => run(args, lock) });
+    return expected.resume(() => expected.call.runMethod(args, run));
   });
 
   // One interceptor serves all decorators of the method.

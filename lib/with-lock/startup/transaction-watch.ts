@@ -31,10 +31,11 @@ export function watchTransactions(app: AppLifecycle): void {
   }
 }
 
-/** A handler holds its lock until the decorators above it have ended. A provider's method does not. */
 function mayCommitAfterRelease({ method, called }: DecoratedMethod): boolean {
   const hasDecoratorAbove = typeof called === 'function' && originalOf(called) !== method.original;
-  return hasDecoratorAbove && method.isJob !== true && transportsOf(called).length === 0;
+  // By default, a handler holds its lock until the decorators above it have ended.
+  const releasesOnReturn = transportsOf(called).length === 0 || method.policy.until === 'return';
+  return hasDecoratorAbove && releasesOnReturn && method.isJob !== true;
 }
 
 /**

@@ -96,7 +96,7 @@ describe.each(LIBRARIES)('with %s', (_, library, wrapsBy) => {
     },
   );
 
-  it('warns about a provider from a factory, and a method that a scheduler has kept since before the start', async () => {
+  it('warns about a provider from a factory, also if its caller has bound the method before the start', async () => {
     const Wallet = defineWallet('transaction lock', wrapsBy);
     const wallet = new Wallet();
     const pay = wallet.pay.bind(wallet);

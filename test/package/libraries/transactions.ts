@@ -175,9 +175,11 @@ test('a handler holds a lock below the transaction until the commit, but waits i
   assert.deepEqual(bank.warnings, []);
 });
 
-test("with until: 'return', a handler releases a lock below the transaction before the commit", async (t) => {
+test("with until: 'return', a handler releases a lock below the transaction too early, and the log warns", async (t) => {
   const bank = await startApp(t, { imports, controllers: [AccountController] });
   const deposit = () => bank.request('POST', '7/until-return');
 
   assert.equal((await depositTwice(t, bank, deposit)).balance, 1);
+  assert.equal(bank.warnings.length, 1, `The warnings are: ${bank.warnings.join('\n')}`);
+  assert.match(bank.warnings[0], /AccountController\.depositUntilReturn.*@Transactional\(\)/u);
 });
