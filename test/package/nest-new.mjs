@@ -23,6 +23,7 @@ const PACKAGES_OF_ROUTES = [
   '@orpc/nest@1.15.2',
   '@orpc/server@1.15.2',
 ];
+const PACKAGES_OF_SPECS = ['@suites/unit@3.1.1', '@suites/di.nestjs@3.1.0', '@suites/doubles.vitest@3.1.0'];
 
 const EXAMPLES = join(import.meta.dirname, '..', 'docs', 'examples');
 
@@ -116,14 +117,15 @@ async function createApp(dir, { tarball, redisUrl, collectorUrl }) {
   await mustRun(join(cli, 'node_modules/.bin/nest'), ['new', 'shop', ...flags], { cwd: dir });
   const app = join(dir, 'shop');
   const src = join(app, 'src');
-  await npmInstall(app, tarball, ...PACKAGES_OF_PAGE, ...PACKAGES_OF_ROUTES);
+  await npmInstall(app, tarball, ...PACKAGES_OF_PAGE, ...PACKAGES_OF_ROUTES, ...PACKAGES_OF_SPECS);
 
   await writeFile(join(app, '.env'), `REDIS_URL=${redisUrl}\n`);
   await cp(join(import.meta.dirname, 'nest-new'), src, { recursive: true });
-  for (const file of ['order.controller.ts', 'order.controller.spec.ts', 'reminders.ts'])
+  for (const file of ['order.controller.ts', 'order.controller.spec.ts', 'created-with-new.spec.ts', 'reminders.ts'])
     await copyFile(join(EXAMPLES, file), join(src, file));
 
-  // The page shows the spec without this line.
+  // The pages show the specs without these lines.
+  await edit(join(src, 'created-with-new.spec.ts'), { "import { beforeAll, expect, it } from '@jest/globals';\n": '' });
   await edit(join(src, 'order.controller.spec.ts'), { "import { expect, it } from '@jest/globals';\n": '' });
   await edit(join(src, 'app.module.ts'), {
     // Without an endpoint, Observe sends to its vendor. The end-to-end test also loads this module.

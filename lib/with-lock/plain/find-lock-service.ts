@@ -4,10 +4,6 @@ import type { RedisLockService } from '../../redis-lock.service.js';
 import type { LockedMethod } from '../locked-method.js';
 import { AppLifecycle } from '../../nest/app-lifecycle.js';
 
-const UNIT_TEST_HINT =
-  'In a unit test, do not use new: get the instance from Test.createTestingModule(), ' +
-  'and import RedisLockTestingModule.forRoot() from nestjs-redis-lock/testing there.';
-
 /**
  * Finds the lock service for an instance into which Nest injected none, for example because a factory created it. The
  * service is that of the app that provides the instance, or else that of the only open app.
@@ -26,7 +22,8 @@ export function findLockService(method: LockedMethod, instance: unknown): RedisL
       `${apps.length} apps of this process have a lock service, ` +
         `and the instance on which ${method.target} was called may belong to any of them. ` +
         'Let Nest create the instance, as a provider or controller of a module, ' +
-        `and close apps that are no longer used. ${UNIT_TEST_HINT}`,
+        'and close apps that are no longer used. ' +
+        'In a unit test that uses new, keep only one testing module open.',
     );
   }
 
@@ -57,7 +54,10 @@ export function noServiceError({ target, policy: { name } }: LockedMethod): Redi
   const message =
     `${target} has no lock service. ` +
     `Import RedisLockModule.forRoot(${options}) in the root module, let Nest create the instance, ` +
-    `and do not call the method in a constructor or a factory. ${UNIT_TEST_HINT}${aboutCopies}`;
+    'and do not call the method in a constructor or a factory. ' +
+    `In a unit test that uses new, take RedisLockTestingModule from nestjs-redis-lock/testing, and write: ` +
+    `const locks = Test.createTestingModule({ imports: [RedisLockTestingModule.forRoot(${options})] }).compile(); ` +
+    `beforeAll(() => locks);${aboutCopies}`;
   return moduleError(message);
 }
 

@@ -26,7 +26,7 @@ describe('the message says what to do after', () => {
   // Before any app has started, as in a spec of its own.
   it('a service that a spec has made with new', async () => {
     await expect(new OrderService().pay('1')).rejects.toThrow(
-      /OrderService\.pay has no lock service.*RedisLockTestingModule\.forRoot\(\) from nestjs-redis-lock\/testing/u,
+      /OrderService\.pay has no lock service.*nestjs-redis-lock\/testing.*RedisLockTestingModule\.forRoot\(\)/u,
     );
   });
 
