@@ -111,6 +111,15 @@ export function parameterCountOf(
 }
 
 /**
+ * The class that a method declares as its return type, if that is known. The compiler records `Object` or `Function`
+ * for an interface and for a class from `import type`, and nothing for an inferred type.
+ */
+export function returnTypeOf(prototype: object, name: string | symbol): { readonly prototype?: unknown } | undefined {
+  const type = Reflect.getOwnMetadata('design:returntype', prototype, name) as object | undefined;
+  return type === Object || type === Function ? undefined : type;
+}
+
+/**
  * Whether the parameter, its method or its class has a pipe. Global pipes do not count, because most of them leave
  * primitive values unchanged.
  */

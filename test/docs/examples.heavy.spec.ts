@@ -1,20 +1,29 @@
 import 'reflect-metadata';
 import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { expect, it, jest } from '@jest/globals';
-import { Global, Module } from '@nestjs/common';
+import { Controller, Global, Module } from '@nestjs/common';
 import type { INestApplication, Type } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { ClientProxyFactory, Transport, type ClientOptions, type RmqOptions } from '@nestjs/microservices';
+import {
+  ClientProxy,
+  ClientProxyFactory,
+  MessagePattern,
+  Transport,
+  type ClientOptions,
+  type RmqOptions,
+} from '@nestjs/microservices';
 import { Redis } from 'ioredis';
 import { LockLostError, RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
 import { lastValueFrom } from 'rxjs';
 import { freePort } from '../../sample/demo/redis/free-port.js';
+import { Checkpoint } from '../support/checkpoint.js';
 import { deferred } from '../support/deferred.js';
 import { eventually } from '../support/eventually.js';
 import { cleanUp } from '../support/clean-up.js';
 import { startContext } from '../support/nest-context.js';
 import { startRabbitMq } from '../support/rabbitmq.js';
 import { uniqueKey } from '../support/unique-key.js';
+import { untilWaiting } from '../support/until-waiting.js';
 import { AppModule as QuickStartModule } from './examples/app.module.js';
 import { AppModule as ByHostModule } from './examples/by-host.module.js';
 import { AppModule as ByUrlModule } from './examples/by-url.module.js';
@@ -27,6 +36,7 @@ import { PaidOrders } from './examples/refused-event.js';
 import { ReportController, Reports } from './examples/report.controller.js';
 import { Invoices } from './examples/service.js';
 import { ObservedModule } from './examples/telemetry.js';
+import { Warehouse } from './examples/warehouse.service.js';
 
 const url = process.env.TEST_REDIS_URL ?? '';
 
@@ -159,6 +169,35 @@ it('decorator: saves a report, unless the lock was lost while it was rendered', 
   });
   await expect(rebuild()).rejects.toThrow(LockLostError);
   expect(reports.save.mock.calls).toEqual([['c1', 'report']]);
+});
+
+it('decorator: sends one message for an item at a time', async () => {
+  const checkpoint = new Checkpoint();
+  @Controller()
+  class Shelves {
+    @MessagePattern('reserve')
+    async reserve(): Promise<boolean> {
+      await checkpoint.pass();
+      return true;
+    }
+  }
+  const tcp = { transport: Transport.TCP, options: { host: '127.0.0.1', port: await freePort() } } as const;
+  const root = { module: class ShelvesModule {}, controllers: [Shelves] };
+  const shelves = await NestFactory.createMicroservice(root, { ...tcp, logger: false });
+  cleanUp(() => shelves.close());
+  await shelves.listen();
+  const client = { provide: ClientProxy, useValue: ClientProxyFactory.create(tcp) };
+  cleanUp(() => client.useValue.close());
+  const { app, locks } = await startContext({ providers: [Warehouse, client] });
+
+  const reservation = app.get(Warehouse).reserve('7');
+  const replies = Promise.all([lastValueFrom(reservation), lastValueFrom(reservation)]);
+  await checkpoint.arrived();
+  await untilWaiting(locks, 'item:7');
+  checkpoint.open();
+
+  expect(await replies).toEqual([true, true]);
+  expect(checkpoint.mostInside).toBe(1);
 });
 
 it('service: lists the locks of orders', async () => {

@@ -80,6 +80,10 @@ export function runAgain<T>({ scope }: ScopeMarker, isStale: (marker: ScopeMarke
   return scopes.run(moveOntoMarker(scopes.getStore()), body);
 }
 
+export function currentScope(): Scope | undefined {
+  return scopes.getStore();
+}
+
 /** Runs `body` in exactly this scope. In `undefined`, it holds no lock. */
 export function runInScope<T>(scope: Scope | undefined, body: () => T): T {
   return scopes.run(scope, body);

@@ -1,7 +1,6 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { Injectable, Scope } from '@nestjs/common';
 import { RedisLockOptionsError, RedisLockService, WithLock } from 'nestjs-redis-lock';
-import { of } from 'rxjs';
 import { eventually } from '../../support/eventually.js';
 import { startContext, type NestContext } from '../../support/nest-context.js';
 
@@ -28,11 +27,6 @@ class OrderService {
   @WithLock('sync')
   sync(): string {
     return 'done';
-  }
-
-  @WithLock('observable')
-  observable() {
-    return of(1);
   }
 
   @WithLock('busy', { wait: 0 })
@@ -150,15 +144,12 @@ describe('a method of a provider with @WithLock()', () => {
     expect(await call).toBe('lower:2');
   });
 
-  it.each(['sync', 'observable'] as const)(
-    'fails with an explanation if it does not return a promise (%s)',
-    async (method) => {
-      const error = await Promise.resolve((service[method] as () => unknown)()).catch((reason: unknown) => reason);
-      expect(error).toBeInstanceOf(RedisLockOptionsError);
-      expect(String(error)).toMatch(new RegExp(`OrderService\\.${method}.*instead of a promise`));
-      expect(await nest.locks.inspect(method)).toBeNull();
-    },
-  );
+  it('fails with an explanation if it does not return a promise', async () => {
+    const error = await Promise.resolve(service.sync()).catch((reason: unknown) => reason);
+    expect(error).toBeInstanceOf(RedisLockOptionsError);
+    expect(String(error)).toMatch(/OrderService\.sync.*instead of a promise/);
+    expect(await nest.locks.inspect('sync')).toBeNull();
+  });
 
   it('returns the result of an onBusy function if the lock is taken', async () => {
     const lock = await nest.locks.acquire('busy');

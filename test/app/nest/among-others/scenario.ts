@@ -141,6 +141,7 @@ function worksWithoutLocks({ host, stack, result, parameters, heritage, ...scena
 export const providers = scenariosOf(['provider'], stacksOf(['constant', ...KEYS_OF_ARGUMENTS], []), [
   ...PROMISES,
   ...ITERABLES,
+  'observable',
 ]);
 
 export const handlers = scenariosOf(

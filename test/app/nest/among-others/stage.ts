@@ -5,6 +5,7 @@ import type { INestApplication, Type } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { RedisLockService } from 'nestjs-redis-lock';
 import { RedisLockTestingModule } from 'nestjs-redis-lock/testing';
+import { lastValueFrom, type Observable } from 'rxjs';
 import { eventually } from '../../../support/eventually.js';
 import { trace } from '../../../support/neighbours.js';
 import { RootModule } from '../../../support/root-module.js';
@@ -174,7 +175,10 @@ export class Stage implements Witness {
         values.push(value);
       return values;
     };
-    const outcome = isIterated(this.scenario) ? iterate() : result;
+    const subscribe = async (): Promise<unknown> =>
+      lastValueFrom((hasAsyncDecorator ? await result : result) as Observable<unknown>);
+    const isObserved = this.scenario.result === 'observable';
+    const outcome = isIterated(this.scenario) ? iterate() : isObserved ? subscribe() : result;
 
     // Without an async decorator, the call has asked for its lock by now.
     this.#sendRival(call, hasAsyncDecorator ? nextTurn() : undefined);

@@ -1,4 +1,5 @@
-// The exceptions to the properties. Each one is stated in docs/decorator.md, under the heading that it names.
+// The exceptions to the properties. Each one names the heading in docs/decorator.md or docs/other-libraries.md that
+// states it.
 import {
   is,
   isAbove,

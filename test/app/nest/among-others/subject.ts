@@ -159,6 +159,7 @@ export function defineSubject(scenario: Scenario, version: 'locked' | 'twin', wi
     length: { value: scenario.parameters },
   });
   Reflect.defineMetadata('design:paramtypes', Array(scenario.parameters).fill(Object), Owner.prototype, 'run');
+  if (scenario.result === 'observable') Reflect.defineMetadata('design:returntype', Observable, Owner.prototype, 'run');
 
   const layers = scenario.stack.flatMap((layer, index) =>
     version === 'twin' && isLock(layer) ? [] : decoratorOf(layer, index, witness),

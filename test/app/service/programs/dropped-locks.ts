@@ -1,14 +1,10 @@
 import 'reflect-metadata';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { RedisLockModule, RedisLockService, type LockOptions } from 'nestjs-redis-lock';
+import { collectGarbage } from '../../../support/collect-garbage.js';
 import { eventually } from '../../../support/eventually.js';
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
-
-setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc') as () => void;
 
 /** Long enough for a busy machine: a lock that is lost is not reported as dropped. */
 const TTL = 3_000;

@@ -1,13 +1,9 @@
 import { isDeepStrictEqual } from 'node:util';
-import { setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { NestFactory } from '@nestjs/core';
 import { Redis } from 'ioredis';
 import { RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
+import { collectGarbage } from '../../../support/collect-garbage.js';
 import { eventually } from '../../../support/eventually.js';
-
-setFlagsFromString('--expose-gc');
-const collectGarbage = runInNewContext('gc') as () => void;
 
 const KEYS = 60_000;
 const AT_ONCE = 500;
