@@ -1,5 +1,12 @@
 import type { JobRun } from '../interfaces/job.interface.js';
-import { durationOf, isInTrouble, lacksErrorMessage, overdueMsOf } from '../jobs/core/job-health.js';
+import {
+  durationOf,
+  isInTrouble,
+  lacksErrorMessage,
+  overdueMsOf,
+  statusOf,
+  type JobStatus,
+} from '../jobs/core/job-health.js';
 import type { JobInfo } from '../jobs/core/stored-records.js';
 import { formatProcess, processOf, type ProcessView } from './lock-view.js';
 import type { Line } from './report.js';
@@ -17,7 +24,9 @@ export interface JobView {
   readonly overdueMs: number;
   /** The latest tick, if it was missed and the job has not run since. */
   readonly missedTick: string | null;
+  readonly pausedUntil: string | null;
   readonly lastRun: RunView | null;
+  readonly status: JobStatus;
   readonly isInTrouble: boolean;
 }
 
@@ -29,15 +38,16 @@ interface RunView extends ProcessView, Pick<JobRun, 'state' | 'attempt'> {
   readonly error: string | null;
 }
 
-export function viewOfJob({ name, nextTick, missedTick, lastRun }: JobInfo, now: number): JobView {
+export function viewOfJob({ name, nextTick, missedTick, pausedUntil, lastRun }: JobInfo, now: number): JobView {
   const job = {
     name,
     nextTick: formatTime(nextTick),
     overdueMs: overdueMsOf(nextTick, now),
     missedTick: formatTime(missedTick),
+    pausedUntil: formatTime(pausedUntil),
     lastRun: lastRun === null ? null : viewOfRun(lastRun, now),
   };
-  return { ...job, isInTrouble: isInTrouble(job) };
+  return { ...job, status: statusOf(job), isInTrouble: isInTrouble(job) };
 }
 
 function viewOfRun(run: JobRun, now: number): RunView {
@@ -48,8 +58,10 @@ function viewOfRun(run: JobRun, now: number): RunView {
 
 /** The cells below `JOB_HEADER`. */
 export function rowOfJob(job: JobView): readonly string[] {
-  const { name, missedTick, lastRun } = job;
-  const problem = [missedTick && `missed the tick of ${missedTick}`, lastRun?.error].filter(Boolean).join('; ');
+  const { name, pausedUntil, missedTick, lastRun } = job;
+  const pause = pausedUntil && `paused until ${pausedUntil}`;
+  const miss = missedTick && `missed the tick of ${missedTick}`;
+  const problem = [pause, miss, lastRun?.error].filter(Boolean).join('; ');
   if (lastRun === null) return [name, 'none', '-', '-', '-', nextTickOf(job), problem];
 
   const { startedAt, durationMs } = lastRun;
@@ -59,8 +71,11 @@ export function rowOfJob(job: JobView): readonly string[] {
 
 /** One row for each fact. */
 export function describeJob(job: JobView): Line[] {
-  const { name, missedTick, lastRun } = job;
-  const rows: Line[] = [['Job', name]];
+  const { name, status, pausedUntil, missedTick, lastRun } = job;
+  const rows: Line[] = [
+    ['Job', name],
+    ['Status', pausedUntil === null ? status : `paused until ${pausedUntil}`],
+  ];
   if (missedTick !== null) rows.push(['Missed tick', missedTick]);
 
   rows.push(['Last run', lastRun === null ? 'none' : outcomeOf(lastRun)]);

@@ -21,7 +21,7 @@ export async function listJobs(store: OperatorStore, { name, limit, failsOnTroub
     failsOnTrouble && jobs.some(({ isInTrouble }) => isInTrouble) ? EXIT.problem : EXIT.ok;
 
   if (name !== '') {
-    const found = await store.jobs.describe(name);
+    const found = await store.jobs.describeWithPause(name);
     if (found === undefined) return noSuchJob(store, name, { jobs: [], isCut: false });
 
     const job = viewOfJob(found, now);

@@ -48,7 +48,7 @@ export class OperatorStore {
 
   /** The job whose lock has this key. A record that cannot be read must not keep an operator from the lock. */
   jobOf(key: string): Promise<JobInfo | undefined> {
-    return this.jobs.describe(key).catch(() => undefined);
+    return this.jobs.describeWithPause(key).catch(() => undefined);
   }
 
   /** The last fencing token of the key on each server; `undefined` where there is none, or the server has failed. */

@@ -70,7 +70,9 @@ export async function releaseLock(
 }
 
 /** What a release means for the job that the lock belongs to. */
-function fateOf({ lastRun, nextTick }: JobInfo): string {
+function fateOf({ lastRun, nextTick, pausedUntil }: JobInfo): string {
+  if (pausedUntil !== undefined) return 'The release ends the pause of the job.';
+
   const run = lastRun?.state === 'running' ? 'The run of the job counts as interrupted, and is not repeated. ' : '';
   return `${run}The job runs again at its next tick${nextTick === undefined ? '' : `, ${formatTime(nextTick) ?? ''}`}.`;
 }

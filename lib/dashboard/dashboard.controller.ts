@@ -73,7 +73,7 @@ export class DashboardController {
   }
 
   async #release(request: PageRequest): Promise<[status: number, body: object]> {
-    if (!this.dashboard.allowForceRelease) return [403, { problem: READ_ONLY }];
+    if (!this.dashboard.permissions.allowForceRelease) return [403, { problem: READ_ONLY }];
     if (isFromOtherSite(request)) return [403, { problem: OTHER_SITE }];
 
     // A form cannot send JSON, and a script of another site only can if the app allows it.

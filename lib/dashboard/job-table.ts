@@ -1,10 +1,19 @@
 import type { JobRun } from '../interfaces/job.interface.js';
-import { byUrgency, durationOf, lacksErrorMessage, overdueMsOf } from '../jobs/core/job-health.js';
+import {
+  byUrgency,
+  durationOf,
+  isInTrouble,
+  lacksErrorMessage,
+  overdueMsOf,
+  statusOf,
+  type JobStatus,
+} from '../jobs/core/job-health.js';
+import type { JobInfo } from '../jobs/core/stored-records.js';
 import type { RedisLockService } from '../redis-lock.service.js';
 import { holderOf, type ProcessId } from './lock-table.js';
 import { ListCache } from './list-cache.js';
 
-/** The most jobs that are read. Each costs one command, or more while it runs. */
+/** The most jobs that are read. Each costs two commands, or more while it runs. */
 export const MAX_JOBS = 5_000;
 
 /** The jobs of all processes, from Redis. */
@@ -23,7 +32,13 @@ export interface JobRow {
   readonly overdueMs: number;
   /** The latest tick, if it was missed and the job has not run since. */
   readonly missedTick: number | null;
+  /** `null` if the job is not paused. */
+  readonly pausedUntil: number | null;
   readonly lastRun: RunCells | null;
+  readonly status: JobStatus;
+  readonly isInTrouble: boolean;
+  /** Whether the process that serves the page has the job, and so can run it. */
+  readonly isHere: boolean;
 }
 
 interface RunCells extends Pick<JobRun, 'due' | 'startedAt' | 'state' | 'attempt'> {
@@ -44,31 +59,38 @@ export class JobListCache extends ListCache<FoundJobs> {
   protected async find(): Promise<FoundJobs> {
     // Jobs go on ticking during a long scan. Compared with the time at its end, a record read early would look overdue.
     const now = Date.now();
-    const found = await this.locks.internals.jobs.records.list(MAX_JOBS + 1);
+    const { jobs } = this.locks.internals;
+    const found = await jobs.records.list(MAX_JOBS + 1);
 
-    const rows = found.slice(0, MAX_JOBS).map(({ name, nextTick, missedTick, lastRun }) => ({
-      name,
-      nextTick: nextTick ?? null,
-      overdueMs: overdueMsOf(nextTick, now),
-      missedTick: missedTick ?? null,
-      lastRun: lastRun === null ? null : cellsOf(lastRun, now),
-    }));
+    const rows = found.slice(0, MAX_JOBS).map((job) => ({ ...rowOf(job, now), isHere: jobs.has(job.name) }));
     return { jobs: rows.sort(byUrgency), isCut: found.length > MAX_JOBS };
   }
 }
 
 /**
- * Finds jobs with this text in the name, or in the state, error, host or pid of the last run, in upper or lower case.
- * "missed" finds those with a missed tick.
+ * Finds jobs with this text in the name or the status, or in the state, error, host or pid of the last run, in upper or
+ * lower case. "missed" finds those with a missed tick.
  */
 export function findJobs(rows: readonly JobRow[], text: string): readonly JobRow[] {
   const wanted = text.trim().toLowerCase();
 
-  return rows.filter(({ name, missedTick, lastRun }) => {
+  return rows.filter(({ name, status, missedTick, lastRun }) => {
     const missed = missedTick === null ? '' : 'missed';
-    const parts = [name, missed, lastRun?.state, lastRun?.error, lastRun?.replica?.host, lastRun?.replica?.pid];
-    return parts.join('\n').toLowerCase().includes(wanted);
+    const ofRun = [lastRun?.state, lastRun?.error, lastRun?.replica?.host, lastRun?.replica?.pid];
+    return [name, status, missed, ...ofRun].join('\n').toLowerCase().includes(wanted);
   });
+}
+
+function rowOf({ name, nextTick, missedTick, pausedUntil, lastRun }: JobInfo, now: number): Omit<JobRow, 'isHere'> {
+  const job = {
+    name,
+    nextTick: nextTick ?? null,
+    overdueMs: overdueMsOf(nextTick, now),
+    missedTick: missedTick ?? null,
+    pausedUntil: pausedUntil ?? null,
+    lastRun: lastRun === null ? null : cellsOf(lastRun, now),
+  };
+  return { ...job, status: statusOf(job), isInTrouble: isInTrouble(job) };
 }
 
 function cellsOf(run: JobRun, now: number): RunCells {

@@ -26,9 +26,9 @@ import { Dashboard } from './dashboard.js';
  */
 export interface RedisLockDashboardOptions extends Pick<ModuleMetadata, 'imports'> {
   /**
-   * Guards that decide who may see keys and metadata, and force-release locks. Pass at least one, as a class or an
-   * instance, as for `@UseGuards()`. All of them have to agree. Their dependencies come from global modules and from
-   * `imports`.
+   * Guards that decide who may see keys and metadata, and use the actions that the options allow. Pass at least one, as
+   * a class or an instance, as for `@UseGuards()`. All of them have to agree. Their dependencies come from global
+   * modules and from `imports`.
    */
   guards: readonly (Type<CanActivate> | CanActivate)[];
 
@@ -48,12 +48,19 @@ export interface RedisLockDashboardOptions extends Pick<ModuleMetadata, 'imports
   path?: string;
 
   /**
-   * Whether operators can force-release locks on the page. With `false`, the page is read-only, and such
-   * requests are refused.
+   * Whether operators can force-release locks on the page. With `false`, such requests are refused.
    *
    * @default false
    */
   allowForceRelease?: boolean;
+
+  /**
+   * Whether operators can run, pause and resume jobs on the page. With `false`, such requests are refused. It does not
+   * depend on `allowForceRelease`.
+   *
+   * @default false
+   */
+  allowJobControl?: boolean;
 
   /**
    * Which lock service to show, if the app has several: the `name` of its module.
@@ -82,6 +89,7 @@ const RULES: OptionRules = {
     unwrap,
   ),
   allowForceRelease: flag,
+  allowJobControl: flag,
   name: nameRule,
 };
 
@@ -104,7 +112,7 @@ export class RedisLockDashboardModule {
   /**
    * Adds the page to the app, behind guards.
    *
-   * @param options - `guards` are required. `allowForceRelease` may be text, such as `'false'`.
+   * @param options - `guards` are required. `allowForceRelease` and `allowJobControl` may be text, such as `'false'`.
    * @returns the module, for `imports`.
    * @throws {RedisLockOptionsError} when there is no guard, or an option is wrong.
    */
@@ -114,7 +122,8 @@ export class RedisLockDashboardModule {
       throw new RedisLockOptionsError({ option: 'guards', value: 'missing', remedy: GUARDS });
     }
 
-    const { guards, imports = [], decorators = [], path = 'locks', allowForceRelease = false, name } = read;
+    const { guards, imports = [], decorators = [], path = 'locks', name } = read;
+    const { allowForceRelease = false, allowJobControl = false } = read;
 
     /** Each page has its own class, because it has its own decorators. */
     @Controller({ path, version: VERSION_NEUTRAL })
@@ -133,7 +142,7 @@ export class RedisLockDashboardModule {
         {
           provide: Dashboard,
           inject: [getRedisLockToken(name)],
-          useFactory: (locks: RedisLockService) => new Dashboard(locks, name, allowForceRelease),
+          useFactory: (locks: RedisLockService) => new Dashboard(locks, name, { allowForceRelease, allowJobControl }),
         },
       ],
     };

@@ -72,6 +72,11 @@ export class AppJobs {
     if (!this.#known.has(name)) this.#known.set(name, job);
   }
 
+  /** Whether `runNow()` finds the job. */
+  has(name: string): boolean {
+    return this.#known.has(name);
+  }
+
   async runOnce<T>(name: string, given: RunOnceOptionsInput, body: JobBody<T>): Promise<RunOnceResult<T>> {
     const { due, ...options } = withCallContext('runOnce()', checkRunOnceOptions, given);
     return resultOf(await this.runner.run(this.define(name, options), this.#tickOf(name, due), body));

@@ -9,7 +9,19 @@ export interface JobHealth {
   readonly overdueMs: number;
   /** A time in any form, or `null` if the latest tick was not missed. */
   readonly missedTick: number | string | null;
+  /** A time in any form, or `null` if the job is not paused. */
+  readonly pausedUntil: number | string | null;
   readonly lastRun: Pick<JobRun, 'state'> | null;
+}
+
+export type JobStatus = 'paused' | 'overdue' | 'missed' | JobRun['state'] | 'new';
+
+/** The one word for a job. A pause comes first because it explains the missed ticks, but it does not end the trouble. */
+export function statusOf({ pausedUntil, overdueMs, missedTick, lastRun }: JobHealth): JobStatus {
+  if (pausedUntil !== null) return 'paused';
+  if (overdueMs > 0) return 'overdue';
+  if (missedTick !== null) return 'missed';
+  return lastRun?.state ?? 'new';
 }
 
 /** How long ago the next tick should have begun; 0 if it is not overdue. */

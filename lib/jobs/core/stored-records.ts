@@ -21,6 +21,8 @@ export interface JobInfo {
   /** The latest tick, if it was missed and the job has not run since. */
   readonly missedTick: number | undefined;
   readonly lastRun: JobRun | null;
+  /** When the pause ends, if the job is paused. `describe()` does not look this up. */
+  readonly pausedUntil?: number | undefined;
 }
 
 /**
@@ -93,6 +95,12 @@ export class StoredRecords {
     return infoOf(name, isStillOpen ? { ...again, run: crashOf(run).run } : again);
   }
 
+  /** As `describe()`, and with the pause. That takes a second command, because a pause is not in the record. */
+  async describeWithPause(name: string): Promise<JobInfo | undefined> {
+    const job = await this.describe(name);
+    return job && { ...job, pausedUntil: await this.#pausedUntil(name) };
+  }
+
   /** The jobs of all apps with this key prefix, in no order, and at most `limit` of them. */
   async list(limit: number): Promise<JobInfo[]> {
     const names = [...(await withBackendError(this.#findNames(limit), 'list jobs'))].slice(0, limit);
@@ -100,10 +108,24 @@ export class StoredRecords {
     const jobs: JobInfo[] = [];
     while (names.length > 0) {
       const batch = names.splice(0, LIST_BATCH);
-      const found = await Promise.all(batch.map((name) => this.describe(name)));
+      const found = await Promise.all(batch.map((name) => this.describeWithPause(name)));
       jobs.push(...found.filter((job) => job !== undefined));
     }
     return jobs;
+  }
+
+  /**
+   * A job is paused while `minHold` keeps its lock taken. Redis may refuse to show a lock although it shows the record,
+   * for example because of an ACL. That must not hide the job, so it then counts as not paused.
+   */
+  async #pausedUntil(name: string): Promise<number | undefined> {
+    try {
+      const lock = await this.engine.inspect(name);
+      return lock?.isReleased === true ? Math.round(this.clock.epoch() + lock.ttl) : undefined;
+    } catch (error) {
+      if (!(error instanceof LockBackendError)) throw error;
+      return undefined;
+    }
   }
 
   async #findNames(limit: number): Promise<Set<string>> {

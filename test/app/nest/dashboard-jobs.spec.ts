@@ -66,17 +66,19 @@ describe('the jobs on the dashboard', () => {
       error: null,
       lacksErrorMessage: false,
     };
-    const onTime = { overdueMs: 0, missedTick: null };
+    const onTime = { overdueMs: 0, missedTick: null, pausedUntil: null, isInTrouble: false, isHere: false };
     expect(jobs.jobs).toEqual([
       {
         name: 'mail',
         nextTick: null,
         ...onTime,
+        status: 'failed',
+        isInTrouble: true,
         lastRun: { ...run, state: 'failed', error: 'Error', lacksErrorMessage: true },
       },
-      { name: 'backup', nextTick: null, ...onTime, lastRun: { ...run, state: 'running' } },
-      { name: 'export', nextTick: null, ...onTime, lastRun: { ...run, state: 'succeeded' } },
-      { name: 'yearly', nextTick: DISTANT_TICK.getTime(), ...onTime, lastRun: null },
+      { name: 'backup', nextTick: null, ...onTime, status: 'running', lastRun: { ...run, state: 'running' } },
+      { name: 'export', nextTick: null, ...onTime, status: 'succeeded', lastRun: { ...run, state: 'succeeded' } },
+      { name: 'yearly', nextTick: DISTANT_TICK.getTime(), ...onTime, status: 'new', lastRun: null },
     ]);
     expect(jobs).toMatchObject({ total: 4, overdue: 0, isCut: false });
 
@@ -118,6 +120,38 @@ describe('the jobs on the dashboard', () => {
     expect((await look('missed')).jobs.total).toBe(1);
   });
 
+  it('have one status each, which the filter finds, and a summary that ignores the filter', async () => {
+    const now = Date.now();
+    const pause = (name: string): Promise<void> => app.locks.withLock(name, { minHold: HOUR_MS }, () => undefined);
+    await leaveJobRecord(app.locks, 'a', { next: now + HOUR_MS });
+    await leaveJobRecord(app.locks, 'b', { next: now - HOUR_MS, state: 'failed' });
+    await leaveJobRecord(app.locks, 'c', { next: now + HOUR_MS, state: 'interrupted' });
+    for (const name of ['d', 'e']) await app.locks.runOnce(name, { due: new Date(now - HOUR_MS) }, () => undefined);
+    const [held] = await Promise.all([app.locks.acquire('c'), pause('a'), pause('e')]);
+
+    const { jobs } = await look();
+    expect(jobs.jobs).toMatchObject([
+      { name: 'b', status: 'overdue', isInTrouble: true },
+      { name: 'd', status: 'missed', isInTrouble: true },
+      { name: 'e', status: 'paused', isInTrouble: true },
+      { name: 'c', status: 'interrupted', isInTrouble: true, pausedUntil: null },
+      { name: 'a', status: 'paused', isInTrouble: false },
+    ]);
+    expect(jobs.jobs[4]?.pausedUntil).toBeGreaterThan(now + HOUR_MS / 2);
+
+    const summary = { total: 5, inTrouble: 4, paused: 2, names: ['b', 'd', 'e'] };
+    expect((await look('paused')).jobs).toMatchObject({ total: 2, paused: 2, inTrouble: 1, summary });
+    expect((await look('overdue')).jobs).toMatchObject({ total: 1, paused: 0, summary });
+    await held.release();
+  });
+
+  it('are listed although the key of one holds data of another type', async () => {
+    await leaveJobRecord(app.locks, 'a', { next: Date.now() + HOUR_MS });
+    await redis.command('HSET', 'lock:a', 'field', 'value');
+
+    expect((await look()).jobs.jobs).toMatchObject([{ name: 'a', status: 'succeeded' }]);
+  });
+
   it.each([
     [MAX_JOBS, false],
     [MAX_JOBS + 1, true],
@@ -130,7 +164,7 @@ describe('the jobs on the dashboard', () => {
     for (const { jobs } of answers) expect(jobs).toMatchObject({ total: MAX_JOBS, isCut, jobs: { length: 500 } });
 
     const [, scripts] = /cmdstat_evalsha:calls=(\d+)/u.exec(String(await redis.command('INFO', 'commandstats'))) ?? [];
-    expect(Number(scripts)).toBeLessThan(2 * count);
+    expect(Number(scripts)).toBeLessThan(3 * count);
   });
 
   it('have a problem while Redis is down', async () => {
