@@ -3,7 +3,8 @@ import { unescape } from 'node:querystring';
 import { LockKeyError } from '../errors/lock-key.error.js';
 import { printValue } from '../errors/print-value.js';
 import { RedisLockError } from '../errors/redis-lock.error.js';
-import { Dashboard } from './dashboard.js';
+import { Dashboard, type Permissions } from './dashboard.js';
+import { MAX_PAUSE_MS } from './job-control.js';
 import { PAGE, POLICY } from './page/page.js';
 
 /** The common part of the requests of Express and Fastify. */
@@ -22,6 +23,17 @@ interface PageResponse {
   send(body: string): unknown;
 }
 
+type Body = Readonly<Record<string, unknown>>;
+
+/** Reads the body of a request, does what it asks for, and resolves with the outcome. */
+type Action = (body: Body, operator: string) => Promise<string>;
+
+/** The body of a request lacks a field, or has a wrong one. */
+class BadBody extends Error {}
+
+/** The latest time that a `Date` can have. */
+const MAX_DATE_MS = 8.64e15;
+
 /** Properties that may name a user, the clearest first. */
 const NAMES = ['username', 'email', 'name', 'id', 'sub'];
 
@@ -35,7 +47,11 @@ const HEADERS = {
   'x-frame-options': 'DENY',
 };
 
-const READ_ONLY = 'This page is read-only: the app does not allow it to take locks away.';
+const NOT_ALLOWED: Record<keyof Permissions, string> = {
+  allowForceRelease: 'This page is read-only for locks: the app does not allow it to take locks away.',
+  allowJobControl: 'This page is read-only for jobs: the app does not allow it to run, pause or resume them.',
+};
+const NO_JOB = 'The request does not name a job. The app has to parse JSON: see its option bodyParser.';
 const NO_LOCK = 'The request does not name a lock. The app has to parse JSON: see its option bodyParser.';
 const OTHER_SITE =
   'The request seems to come from a page of another site. ' +
@@ -67,29 +83,86 @@ export class DashboardController {
   }
 
   @Post('release')
-  async release(@Req() request: PageRequest, @Res() response: PageResponse): Promise<void> {
-    const [status, body] = await this.#release(request);
+  release(@Req() request: PageRequest, @Res() response: PageResponse): Promise<void> {
+    return this.#act(request, response, 'allowForceRelease', ({ key, turn }, operator) => {
+      if (typeof key !== 'string' || typeof turn !== 'string') throw new BadBody(NO_LOCK);
+
+      return this.dashboard.forceRelease({ key, turn }, operator);
+    });
+  }
+
+  @Post('run')
+  run(@Req() request: PageRequest, @Res() response: PageResponse): Promise<void> {
+    return this.#act(request, response, 'allowJobControl', (body, operator) => {
+      const [name, due] = [nameIn(body), dueIn(body)];
+      return this.dashboard.controlJob((jobs) => jobs.run(name, due, operator));
+    });
+  }
+
+  @Post('pause')
+  pause(@Req() request: PageRequest, @Res() response: PageResponse): Promise<void> {
+    return this.#act(request, response, 'allowJobControl', (body, operator) => {
+      const [name, ms] = [nameIn(body), pauseMsIn(body)];
+      return this.dashboard.controlJob((jobs) => jobs.pause(name, ms, operator));
+    });
+  }
+
+  @Post('resume')
+  resume(@Req() request: PageRequest, @Res() response: PageResponse): Promise<void> {
+    return this.#act(request, response, 'allowJobControl', (body, operator) => {
+      const name = nameIn(body);
+      return this.dashboard.controlJob((jobs) => jobs.resume(name, operator));
+    });
+  }
+
+  /** All routes that change something go through here, so that they have the same protection. */
+  async #act(request: PageRequest, response: PageResponse, option: keyof Permissions, action: Action): Promise<void> {
+    const [status, body] = await this.#replyTo(request, option, action);
     send(response, status, body);
   }
 
-  async #release(request: PageRequest): Promise<[status: number, body: object]> {
-    if (!this.dashboard.permissions.allowForceRelease) return [403, { problem: READ_ONLY }];
+  async #replyTo(
+    request: PageRequest,
+    option: keyof Permissions,
+    action: Action,
+  ): Promise<[status: number, body: object]> {
+    if (!this.dashboard.permissions[option]) return [403, { problem: NOT_ALLOWED[option] }];
     if (isFromOtherSite(request)) return [403, { problem: OTHER_SITE }];
 
     // A form cannot send JSON, and a script of another site only can if the app allows it.
     const isJson = String(request.headers['content-type']).startsWith('application/json');
     if (!isJson) return [415, { problem: 'Send JSON.' }];
 
-    const { key, turn } = (request.body ?? {}) as Readonly<Record<string, unknown>>;
-    if (typeof key !== 'string' || typeof turn !== 'string') return [400, { problem: NO_LOCK }];
-
     try {
-      return [200, { outcome: await this.dashboard.forceRelease({ key, turn }, senderOf(request)) }];
+      return [200, { outcome: await action((request.body ?? {}) as Body, senderOf(request)) }];
     } catch (error) {
-      if (!(error instanceof RedisLockError)) throw error;
-      return [error instanceof LockKeyError ? 400 : 503, { problem: error.message }];
+      if (error instanceof BadBody || error instanceof LockKeyError) return [400, { problem: error.message }];
+      if (error instanceof RedisLockError) return [503, { problem: error.message }];
+      throw error;
     }
   }
+}
+
+function nameIn({ name }: Body): string {
+  if (typeof name !== 'string') throw new BadBody(NO_JOB);
+  return name;
+}
+
+function dueIn({ due }: Body): number | undefined {
+  if (due === undefined || due === null) return undefined;
+  if (isIntegerIn(due, 0, MAX_DATE_MS)) return due;
+
+  throw new BadBody(`"due" is ${printValue(due)}. Pass the tick in milliseconds since 1970, or leave it out.`);
+}
+
+function pauseMsIn({ ms }: Body): number {
+  if (isIntegerIn(ms, 1, MAX_PAUSE_MS)) return ms;
+
+  throw new BadBody(`"ms" is ${printValue(ms)}. Pass whole milliseconds from 1 to ${MAX_PAUSE_MS}, which is a week.`);
+}
+
+function isIntegerIn(value: unknown, min: number, max: number): value is number {
+  return typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max;
 }
 
 /**

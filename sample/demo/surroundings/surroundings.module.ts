@@ -7,7 +7,7 @@ import { StageLink } from './stage-link.js';
 /** What the demo adds to a process of the shop: the dashboard, and the link to the page. */
 @Global()
 @Module({
-  imports: [RedisLockDashboardModule.forRoot({ guards: [LocalGuard], allowForceRelease: true })],
+  imports: [RedisLockDashboardModule.forRoot({ guards: [LocalGuard], allowForceRelease: true, allowJobControl: true })],
   providers: [StageLink, LockWatch],
   exports: [StageLink],
 })

@@ -2,18 +2,20 @@ import { beforeEach, expect, it } from '@jest/globals';
 import type { RedisLockService } from 'nestjs-redis-lock';
 import { deferred } from '../../support/deferred.js';
 import { leaveJobRecord } from '../../support/job-records.js';
-import { startRedis } from '../../support/redis-server.js';
+import { grant, PASSWORD, urlFor } from '../../support/least-acl.js';
+import { startRedis, type RedisServer } from '../../support/redis-server.js';
 import { run, runJson, startLocks } from './run-command.js';
 
 const HOUR = 3_600_000;
 
+let server: RedisServer;
 let env: object;
 let locks: RedisLockService;
 
 beforeEach(async () => {
-  const { url } = await startRedis();
-  env = { REDIS_URL: url };
-  locks = await startLocks({ connection: url });
+  server = await startRedis();
+  env = { REDIS_URL: server.url };
+  locks = await startLocks({ connection: server.url });
 });
 
 it('jobs shows those in trouble first, with their errors, and tells a script if it is asked to', async () => {
@@ -46,6 +48,35 @@ it('jobs names a missed tick, and tells a script until the job has run again', a
 
   await locks.runOnce('export', { due: new Date() }, () => undefined);
   expect(await runJson(['jobs', '--exit-code'], env)).toMatchObject({ code: 0, jobs: [{ missedTick: null }] });
+});
+
+it('jobs shows until when a job is paused, which is trouble only once it has missed a tick', async () => {
+  await leaveJobRecord(locks, 'export', { next: Date.now() + HOUR, due: Date.now() - 2 * HOUR });
+  await locks.withLock('export', { minHold: 24 * HOUR }, () => undefined);
+
+  const { code, jobs } = (await runJson(['jobs', '--exit-code'], env)) as { code: 0; jobs: [{ pausedUntil: string }] };
+  expect({ code, jobs }).toMatchObject({ code: 0, jobs: [{ status: 'paused', isInTrouble: false }] });
+  expect(Math.round((Date.parse(jobs[0].pausedUntil) - Date.now()) / HOUR)).toBe(24);
+  for (const args of [['jobs'], ['jobs', 'export'], ['inspect', 'export']]) {
+    expect((await run(args, env)).stdout).toMatch(/paused until \d{4}-/u);
+  }
+
+  await locks.runOnce('export', { due: new Date() }, () => undefined);
+  expect(await runJson(['jobs', '--exit-code'], env)).toMatchObject({ code: 1, jobs: [{ status: 'paused' }] });
+
+  await run(['release', 'export', '--yes'], env);
+  expect(await runJson(['jobs'], env)).toMatchObject({ jobs: [{ status: 'missed', pausedUntil: null }] });
+});
+
+it.each([
+  ['may only read records', [], 'succeeded'],
+  ['may also read locks', ['+pttl', '+zcard'], 'paused'],
+])('jobs works for a user who %s', async (_, more, status) => {
+  await leaveJobRecord(locks, 'export', { next: Date.now() + HOUR });
+  await locks.withLock('export', { minHold: HOUR }, () => undefined);
+  await grant(server, ['on', `>${PASSWORD}`, '~*', '+eval', '+evalsha', '+scan', '+get', '+time', ...more]);
+
+  expect(await runJson(['jobs'], { REDIS_URL: urlFor(server) })).toMatchObject({ code: 0, jobs: [{ status }] });
 });
 
 it('jobs points to recordErrorMessage if a failed run has only the name of its error', async () => {

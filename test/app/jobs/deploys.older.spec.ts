@@ -3,7 +3,9 @@
 // names a folder with a built clone for each commit, such as `$CLONES/770c85ab`.
 import { join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import { eventually } from '../../support/eventually.js';
+import { startHttpApp } from '../../support/http-app.js';
 import { compileOnce } from '../../support/run-compiled.js';
 import { prepare } from '../../chaos/torture/prepare.mjs';
 import {
@@ -203,6 +205,38 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
       });
     });
   }
+
+  it('an old replica obeys a pause from the dashboard, and runs the job again when it is resumed', async () => {
+    const [paused, other] = ['paused', 'other'].map((name) => ({ name, schedule: EVERY_SECOND })) as [JobPlan, JobPlan];
+    const fleet = await ProcessFleet.of([paused, other]);
+    // The dashboard only knows jobs that have a record.
+    await untilMoreRuns(await addNew(fleet), 1, [paused]);
+    await fleet.stopAll();
+    const old = await addOld(fleet);
+    await untilMoreRuns(old, 1, [paused]);
+
+    const dashboard = RedisLockDashboardModule.forRoot({
+      guards: [{ canActivate: () => true }],
+      allowJobControl: true,
+    });
+    const app = await startHttpApp({
+      lock: { connection: fleet.server.url, keyPrefix: 'lock:' },
+      imports: [dashboard],
+    });
+    const post = async (route: string): Promise<string> => {
+      const body = JSON.stringify({ name: paused.name, ms: 3_600_000 });
+      const init = { method: 'POST', headers: { 'content-type': 'application/json' }, body };
+      return ((await (await fetch(`${app.url}/locks/${route}`, init)).json()) as { outcome: string }).outcome;
+    };
+
+    await eventually(async () => (await post('pause')) === 'paused');
+    const pausedAt = Date.now();
+    await untilMoreRuns(old, 3, [other]);
+    expect(old.lines('began', paused.name).filter(({ at }) => at > pausedAt)).toEqual([]);
+
+    expect(await post('resume')).toBe('resumed');
+    await untilMoreRuns(old, 2, [paused]);
+  });
 
   it.each(['lock:', ''])('its list() shows no record as a lock, with the keyPrefix %j', async (prefix) => {
     // They have a record, but no tick and so no lock.
