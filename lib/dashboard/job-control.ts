@@ -5,16 +5,17 @@ import { LockBackendError } from '../errors/lock-backend.error.js';
 import { LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
 import { LockQueueFullError } from '../errors/lock-queue-full.error.js';
 import type { JobSkipReason } from '../interfaces/job.interface.js';
-import { PREVIOUS_RUN_WAIT_MS } from '../jobs/core/job.js';
-import { RECORD_RETENTION_MS } from '../jobs/core/stored-records.js';
 import { toStoredKey } from '../options/lock-keys.js';
 import { DEFAULT_OPTIONS } from '../options/lock-options.js';
 import { DEFAULT_BACKEND_WAIT_MS } from '../redis-lock.constants.js';
 import { lockLog } from '../redis-lock.logger.js';
 import type { RedisLockService } from '../redis-lock.service.js';
 
-/** A longer pause could outlast the record of its job, and the page could not show or end it any more. */
-export const MAX_PAUSE_MS = RECORD_RETENTION_MS;
+/** A week, for which Redis keeps the record of an idle job. Without a record, the page cannot show or end a pause. */
+export const MAX_PAUSE_MS = 7 * 24 * 3_600_000;
+
+/** How long a pause waits for the lock. That is enough for a short run, or for the pause of another operator. */
+const PAUSE_WAIT_MS = 500;
 
 /** How long a request waits for its run to begin. By then, a job with the default options has given up on Redis. */
 const START_WAIT_MS = DEFAULT_BACKEND_WAIT_MS + 1_000;
@@ -28,7 +29,7 @@ const START_POLL_MS = 100;
  */
 const PAUSE_OPTIONS: AcquireOptions = {
   ...DEFAULT_OPTIONS,
-  wait: PREVIOUS_RUN_WAIT_MS,
+  wait: PAUSE_WAIT_MS,
   reentry: 'wait',
   label: 'job pause',
   metadata: 'paused on the dashboard',
@@ -66,8 +67,8 @@ export class JobControl {
     const request = { name, due: due ?? requestedAt, requestedAt };
     const call = this.#runNow(request, operator);
 
-    // `runNow()` settles with the end of the run, so only the record shows its start. That also holds for a call that is
-    // over, because a decorator above `@OnOneReplica()` may have returned or thrown without calling the job.
+    // `runNow()` settles with the end of the run, so only the record shows its start. That also holds for a call
+    // that is over, because a decorator above `@OnOneReplica()` may have returned or thrown without calling the job.
     do {
       const state = await Promise.race([call, sleep(START_POLL_MS, 'pending' as const)]);
       if (state !== 'pending' && state !== 'over') return state;

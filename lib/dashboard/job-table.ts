@@ -8,7 +8,6 @@ import {
   statusOf,
   type JobStatus,
 } from '../jobs/core/job-health.js';
-import type { JobInfo } from '../jobs/core/stored-records.js';
 import type { RedisLockService } from '../redis-lock.service.js';
 import { holderOf, type ProcessId } from './lock-table.js';
 import { ListCache } from './list-cache.js';
@@ -62,7 +61,17 @@ export class JobListCache extends ListCache<FoundJobs> {
     const { jobs } = this.locks.internals;
     const found = await jobs.records.list(MAX_JOBS + 1);
 
-    const rows = found.slice(0, MAX_JOBS).map((job) => ({ ...rowOf(job, now), isHere: jobs.has(job.name) }));
+    const rows = found.slice(0, MAX_JOBS).map(({ name, nextTick, missedTick, pausedUntil, lastRun }) => {
+      const job = {
+        name,
+        nextTick: nextTick ?? null,
+        overdueMs: overdueMsOf(nextTick, now),
+        missedTick: missedTick ?? null,
+        pausedUntil: pausedUntil ?? null,
+        lastRun: lastRun === null ? null : cellsOf(lastRun, now),
+      };
+      return { ...job, status: statusOf(job), isInTrouble: isInTrouble(job), isHere: jobs.has(name) };
+    });
     return { jobs: rows.sort(byUrgency), isCut: found.length > MAX_JOBS };
   }
 }
@@ -79,18 +88,6 @@ export function findJobs(rows: readonly JobRow[], text: string): readonly JobRow
     const ofRun = [lastRun?.state, lastRun?.error, lastRun?.replica?.host, lastRun?.replica?.pid];
     return [name, status, missed, ...ofRun].join('\n').toLowerCase().includes(wanted);
   });
-}
-
-function rowOf({ name, nextTick, missedTick, pausedUntil, lastRun }: JobInfo, now: number): Omit<JobRow, 'isHere'> {
-  const job = {
-    name,
-    nextTick: nextTick ?? null,
-    overdueMs: overdueMsOf(nextTick, now),
-    missedTick: missedTick ?? null,
-    pausedUntil: pausedUntil ?? null,
-    lastRun: lastRun === null ? null : cellsOf(lastRun, now),
-  };
-  return { ...job, status: statusOf(job), isInTrouble: isInTrouble(job) };
 }
 
 function cellsOf(run: JobRun, now: number): RunCells {

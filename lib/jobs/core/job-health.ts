@@ -16,7 +16,7 @@ export interface JobHealth {
 
 export type JobStatus = 'paused' | 'overdue' | 'missed' | JobRun['state'] | 'new';
 
-/** The one word for a job. A pause comes first because it explains the missed ticks, but it does not end the trouble. */
+/** The one word for a job. A pause comes first, because it explains the missed ticks. */
 export function statusOf({ pausedUntil, overdueMs, missedTick, lastRun }: JobHealth): JobStatus {
   if (pausedUntil !== null) return 'paused';
   if (overdueMs > 0) return 'overdue';
