@@ -90,7 +90,7 @@ export const durationsAndText = {
     });
     RedisLockModule.forRootAsync({ useFactory: async () => Promise.resolve({ shutdownGrace: env.GRACE }) });
     RedisLockTestingModule.forRoot({ defaults: { ttl: env.TTL, wait: '1s' }, passThrough: 'false' });
-    RedisLockDashboardModule.forRoot({ ...dashboard, allowForceRelease: env.FORCE });
+    RedisLockDashboardModule.forRoot({ ...dashboard, allowForceRelease: env.FORCE, allowJobControl: env.FORCE });
     RedisLockTelemetryModule.forRoot({ meterProvider: env.METRICS, tracerProvider: 'false' });
 
     class Settings implements RedisLockOptionsFactory<RedisLockModuleOptionsInput> {
