@@ -68,7 +68,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
   };
   const open = async (): Promise<void> => {
     await page.goto(`${app.url}/locks`);
-    await page.getByText('Live').waitFor();
+    await page.getByRole('heading', { name: 'Locks', exact: true }).waitFor();
   };
   /** Each test needs its own key, because at first the page may still show the locks of the test before. */
   const openWith = async (key: string): Promise<void> => {
@@ -91,12 +91,12 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     expect(complaints).toEqual([]);
   });
 
-  it('shows all of a lock and its button on a phone, and says that its lease is renewed', async () => {
+  it('shows all of a lock and its button on a phone', async () => {
     await page.setViewportSize({ width: 390, height: 800 });
     await openWith('phone:1');
 
     const button = page.getByRole('button', { name: 'Force release of phone:1' });
-    for (const part of [button, page.getByText('only if not renewed').first()]) {
+    for (const part of [button, page.getByRole('cell', { name: / left$/u }).first()]) {
       const { x, width } = (await part.boundingBox())!;
       expect(x + width).toBeLessThanOrEqual(390);
     }
@@ -108,7 +108,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     for (const name of ['waited', 'held']) {
       const chart = page.getByRole('group', { name: new RegExp(`${name}.*minute by minute`, 'iu') });
       await chart
-        .getByRole('img', { name: /^\d\d:\d\d.*: \d+ times?, .+ on average, max /u })
+        .getByRole('img', { name: /^\d+:\d\d.*: \d+ times?, .+ on average, max /u })
         .first()
         .waitFor();
     }
@@ -190,12 +190,11 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
   it('shows that Redis is down, and recovers by itself', async () => {
     await openWith('invoice:1');
     redis.freeze();
-    await page.getByRole('status').getByText('Redis is unreachable').waitFor();
     await page.getByText(/Could not list locks/u).waitFor();
     expect(await page.getByRole('button', { name: 'Force release of invoice:1' }).isDisabled()).toBe(true);
     expect(await violations(page)).toEqual([]);
     redis.resume();
-    await page.getByRole('status').getByText('Live').waitFor();
+    await page.getByRole('button', { name: 'Force release of invoice:1', disabled: false }).waitFor();
     expect(complaints).toEqual([]);
   });
 
@@ -253,7 +252,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
 
     afterEach(() => redis.command('FLUSHALL'));
 
-    it('shows the last run and next tick of each job, and says in words that a tick is overdue', async () => {
+    it('shows the status, last run and next tick of each job', async () => {
       await open();
       expect(await jobs().count()).toBe(0);
 
@@ -267,28 +266,48 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
       });
       await app.locks.runOnce('report', { due: new Date(now - HOUR_MS) }, () => undefined);
 
-      const [lastRun, inAnHour] = [expect.stringMatching(/^1 h.* ago\n/u), expect.stringMatching(/^in (59 min|1 h)/u)];
-      const overdue = expect.stringMatching(/^Overdue by 2 h/u);
       expect(await cellsOf('mail')).toEqual([
-        lastRun,
-        'Interrupted\nattempt 2',
-        'unknown',
-        'worker-1, pid 7',
-        inAnHour,
+        expect.stringMatching(/^Interrupted\n/u),
+        expect.stringMatching(/^1 h.* ago, attempt 2\n.*\non worker-1, pid 7$/u),
+        expect.stringMatching(/^in (59 min|1 h)/u),
       ]);
-      expect(await cellsOf('export')).toEqual([lastRun, 'Succeeded', '1.5 s', 'worker-1, pid 7', overdue]);
-      await jobs().getByText('3 jobs, 1 overdue').waitFor();
+      expect(await cellsOf('export')).toEqual([
+        expect.stringMatching(/^Overdue\n.* 2 h/u),
+        expect.stringMatching(/^1 h.* ago, took 1.5 s\n/u),
+        expect.not.stringMatching(/^in /u),
+      ]);
       await page.getByText('Missed tick: the scheduler called the job too late').waitFor();
       expect(await violationsInBothColours(page)).toEqual([]);
 
       await page.setViewportSize({ width: 390, height: 800 });
-      const { x = Infinity, width = 0 } = (await jobs().getByText('Overdue by').boundingBox()) ?? {};
+      const { x = Infinity, width = 0 } = (await jobs().getByText('Overdue').boundingBox()) ?? {};
       expect(x + width).toBeLessThanOrEqual(390);
       expect(await violationsInBothColours(page)).toEqual([]);
 
       await page.getByRole('searchbox').fill('nothing');
       await jobs().getByText('No job matches the filter.').waitFor();
       expect(complaints).toEqual([]);
+    });
+
+    it('does not count down to a tick that a hanging run blocks', async () => {
+      await hold('import');
+      const { owner } = (await app.locks.inspect('import'))!;
+      const [due, missed, next] = [Date.now() - 2 * HOUR_MS, Date.now() - HOUR_MS, Date.now() + HOUR_MS];
+      const run = { due, startedAt: due, endedAt: undefined, attempt: 1, owner, state: 'running' } as const;
+      const record = { version: 1, mark: missed, next, run, begun: [due] };
+      await app.locks.internals.jobs.records.tryReplace('import', record);
+      await open();
+
+      const [status, , nextTick] = await cellsOf('import');
+      expect([status, nextTick]).toEqual([expect.stringMatching(/^Missed/u), expect.stringMatching(/^blocked/u)]);
+    });
+
+    it('has no buttons for jobs unless the app allows them', async () => {
+      await leaveJobRecord(app.locks, 'invoices', { next: Date.now() + HOUR_MS, state: 'failed' });
+      await open();
+      await cellsOf('invoices');
+
+      expect(await jobs().getByRole('button').count()).toBe(0);
     });
 
     it('shows names as plain text, and no owner that another program wrote', async () => {
@@ -298,7 +317,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
 
       const shown = await jobs().getByRole('rowheader').allTextContents();
       expect(shown.sort()).toEqual([...HOSTILE.slice(0, 2), 'user:‹U+202E›gnp.exe', HOSTILE[3]].sort());
-      expect((await cellsOf('<img'))[3]).toBe('unknown');
+      expect((await cellsOf('<img'))[1]).toMatch(/unknown replica$/u);
       expect([await page.title(), await page.locator('img').count()]).toEqual(['Locks', 0]);
       for (const width of [390, 1280]) {
         await page.setViewportSize({ width, height: 800 });

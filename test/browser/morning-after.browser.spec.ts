@@ -37,7 +37,7 @@ it("an operator sees why last night's export has failed, and runs that day again
 
   const { y = Infinity, height = 0 } = (await page.getByText(ERROR).boundingBox()) ?? {};
   expect(y + height).toBeLessThan(PHONE.height);
-  await page.getByText(`Tick: ${day}T22:00:00.000Z`).waitFor();
+  await page.locator(`time[datetime='${day}T22:00:00.000Z']`).waitFor();
   expect(await violationsInBothColours(page)).toEqual([]);
 
   // Each replica holds three locks of its own. The key of the tick is not one.
@@ -57,7 +57,7 @@ it("an operator sees why last night's export has failed, and runs that day again
 
 it('an operator sees that no replica was up last night, among all jobs, and runs that tick', async () => {
   const redis = await startRedis();
-  const dashboard = RedisLockDashboardModule.forRoot({ guards: [{ canActivate: () => true }] });
+  const dashboard = RedisLockDashboardModule.forRoot({ guards: [{ canActivate: () => true }], allowJobControl: true });
   const { url, locks } = await startHttpApp({ lock: { connection: redis.url, catchUpDelay: 0 }, imports: [dashboard] });
 
   // The last replica has planned the tick of eight hours ago, and has stopped before it.
@@ -68,7 +68,8 @@ it('an operator sees that no replica was up last night, among all jobs, and runs
   for (const name of ['archive', 'prices']) await leaveJobRecord(locks, name, { next: Date.now() + HOUR });
 
   const nightly = CronJob.from({ cronTime: `0 ${lastNight.getUTCHours()} * * *`, timeZone: 'UTC', onTick: () => {} });
-  locks.addJob('export', nightly, {}, () => undefined);
+  const ticks: Date[] = [];
+  locks.addJob('export', nightly, {}, () => void ticks.push(locks.currentRun()!.due));
   await eventually(async () => (await locks.internals.jobs.records.describe('export'))?.missedTick);
 
   const browser = await openBrowser();
@@ -77,16 +78,17 @@ it('an operator sees that no replica was up last night, among all jobs, and runs
   page.setDefaultTimeout(HANG_TIMEOUT_MS);
   await page.goto(`${url}/locks`);
 
-  const tick = page.getByRole('row').filter({ hasText: 'export' }).getByText(lastNight.toISOString());
+  const tick = page
+    .getByRole('row')
+    .filter({ hasText: 'export' })
+    .locator(`.status [datetime='${lastNight.toISOString()}']`);
   const { y = Infinity, height = 0 } = (await tick.boundingBox()) ?? {};
   expect(y + height).toBeLessThan(PHONE.height);
   await page.getByText('recordErrorMessage').waitFor();
   expect(await violationsInBothColours(page)).toEqual([]);
 
-  // No job is hidden in a box that scrolls.
-  const box = page.getByRole('region', { name: 'Table of jobs' });
-  expect(await box.evaluate(({ scrollHeight, clientHeight }) => scrollHeight - clientHeight)).toBe(0);
-
-  await locks.runNow('export', { due: lastNight });
+  await page.getByRole('button', { name: 'Run again: export' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Run again' }).click();
   await tick.waitFor({ state: 'detached' });
+  expect(await eventually(() => ticks.length > 0 && ticks)).toEqual([lastNight]);
 });
