@@ -28,6 +28,10 @@ export function strike(targets: Targets, { kind, slot, ms }: Omit<Fault, 'at'>):
       return replica && fleet.kill(replica, ms);
     case 'shuts down':
       return replica && fleet.shutDown(replica, ms);
+    case 'is added':
+      return fleet.start(slot);
+    case 'is scaled down':
+      return fleet.scaleDown(slot);
     case 'freezes':
       return replica?.freeze(ms);
     case 'is cut':

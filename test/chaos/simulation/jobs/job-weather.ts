@@ -18,6 +18,7 @@ import {
   type Scheduler,
   type Work,
 } from './plan.js';
+import { Rollouts } from './rollouts.js';
 
 const WEATHERS = {
   'jobs on ordinary days': (plan) => plan,
@@ -29,6 +30,8 @@ const WEATHERS = {
   'jobs with wrong clocks': withWrongClock,
   'jobs in one rolling deploy': withOneDeploy,
   'jobs that are added and removed': withAddedJob,
+  'intervals that are deployed and scaled down': withScaling,
+  'jobs whose new schedule may be rolled back': withRollout,
 } satisfies Record<string, (plan: Plan, dice: Dice) => Plan>;
 
 export type JobWeather = keyof typeof WEATHERS;
@@ -221,6 +224,53 @@ function withAddedJob(ordinary: Plan, dice: Dice): Plan {
 
   const removed = withFaults(plan, dice, dice.pick(0, 0, 1, 2), ['removes the job', 'all remove the job']);
   return withFaults(removed, dice, dice.pick(0, 1, 3), ['adds the job anew']);
+}
+
+/** Replicas come and go, out of step with each other, and at least one is up all the time. */
+function withScaling(ordinary: Plan, dice: Dice): Plan {
+  const plan = mostlyHealthy(ordinary, dice, 'interval', dice.pick(10_000, 30_000, 120_000));
+  const fleet = new Rollouts(plan, dice);
+
+  for (const at of dice.times(dice.pick(1, 2, 4), () => dice.below(stormEndOf(plan))).sort((a, b) => a - b)) {
+    fleet.waitUntil(at);
+    if (dice.chance(0.5)) fleet.deploy();
+    else if (dice.chance(0.3)) fleet.add();
+    else fleet.removeOne();
+  }
+  return { ...plan, faults: [...plan.faults, ...fleet.faults] };
+}
+
+/** One schedule is much more frequent than the other, so a plan that it leaves behind is overdue for long. */
+function withRollout(ordinary: Plan, dice: Dice): Plan {
+  const [frequent, rare] = [dice.pick(4_000, 10_000, 24_000), dice.pick(60_000, 120_000)];
+  const rollback = dice.pick('none', 'of all replicas', 'of a canary');
+  const [period, newPeriod] = dice.chance(rollback === 'none' ? 0.8 : 0.2) ? [frequent, rare] : [rare, frequent];
+
+  const scheduler = dice.pick<Scheduler>('cron', 'cron', 'interval');
+  const plan = mostlyHealthy(ordinary, dice, scheduler, period);
+  const fleet = new Rollouts(plan, dice);
+  const from = fleet.waitUntil(dice.below(2 * period));
+
+  if (rollback === 'of a canary') fleet.add();
+  else fleet.deploy();
+  const until = rollback === 'none' ? Infinity : fleet.waitUntil(fleet.now + dice.below(dice.pick(3 * frequent, rare)));
+  if (rollback === 'of a canary') fleet.removeNewest();
+  if (rollback === 'of all replicas') fleet.deploy();
+
+  const isAdded = scheduler === 'cron' && dice.chance(0.3);
+  const release = { from, until, period: newPeriod };
+  return { ...plan, isAdded, release, faults: [...plan.faults, ...fleet.faults] };
+}
+
+/** Few runs fail and few faults strike, so that the job has long times in which it must not be in trouble. */
+function mostlyHealthy(ordinary: Plan, dice: Dice, scheduler: Scheduler, period: number): Plan {
+  const options = randomOptions(scheduler, period, dice);
+  const skews = ordinary.skews.map((skew) => skew % Math.min(period, 0.4 * toleranceOf(options)));
+  const works = dice.chance(0.7) ? [] : ordinary.works;
+  const waitsForCompletion = scheduler === 'cron' && ordinary.waitsForCompletion;
+
+  const calm = { ...ordinary, scheduler, period, options, skews, works, waitsForCompletion, faults: [], traps: [] };
+  return withFaults(calm, dice, dice.pick(0, 0, 0, 1, 2), ORDINARY_FAULTS);
 }
 
 function withRelease(plan: Plan, dice: Dice, release: Release): Plan {

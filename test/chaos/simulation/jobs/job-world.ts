@@ -47,6 +47,7 @@ export class JobWorld {
     for (const slot of plan.skews.keys()) stage.at(stage.now + slot * stagger, () => fleet.start(slot));
     for (const fault of plan.faults) stage.at(fault.at, () => strike(this.#targets, fault));
     operator.planLooks();
+    operator.monitor();
 
     stage.busyUntil = Math.max(stormEndOf(plan), ...plan.faults.map(({ at }) => at));
     const calmFrom = (): number => stage.busyUntil + ttlOf(plan.options) + RECOVERY_MS;
@@ -54,7 +55,6 @@ export class JobWorld {
 
     const calm = { from: calmFrom(), to: calmFrom() + this.#calmMs() };
     stage.history.calm = calm;
-    operator.planLastLook(calm.to - 1_000);
     await stage.runUntil(() => calm.to);
     return checkInvariants(plan, stage.history);
   }

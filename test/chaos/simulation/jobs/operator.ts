@@ -30,9 +30,13 @@ export class Operator {
     }
   }
 
-  /** Looks once more, when all is well again. */
-  planLastLook(at: number): void {
-    this.stage.at(at, () => this.#do(() => this.#look()));
+  /** Looks regularly from now on, as a monitor does. The looks do not keep step with the ticks. */
+  monitor(): void {
+    const { stage } = this;
+    const { period, release } = stage.plan;
+
+    this.#do(() => this.#look());
+    stage.at(stage.now + 3_100 + Math.max(period, release?.period ?? 0) / 20, () => this.monitor());
   }
 
   /** As `RedisLockService.forceRelease()`. */

@@ -27,6 +27,8 @@ export const OF_A_QUORUM = ['a server is down', 'a server freezes'] as const;
 
 export type FaultKind =
   | (typeof OF_A_REPLICA | typeof OF_ALL | typeof OF_A_QUORUM)[number]
+  | 'is added'
+  | 'is scaled down'
   | 'Redis loses its data'
   | 'the clock of Redis is set back'
   | 'the lock is released by force'
@@ -53,6 +55,8 @@ export interface Trap extends Pick<Fault, 'kind' | 'ms'> {
 /** The period of the replicas that start from this time on. */
 export interface Release {
   readonly from: number;
+  /** When the release is rolled back. */
+  readonly until?: number;
   readonly period: number;
 }
 
@@ -77,7 +81,7 @@ export interface Plan {
   readonly catchUpDelay: number;
   /** More than one are a quorum. */
   readonly servers: number;
-  /** How far the clock of each replica is ahead of the true time. */
+  /** How far the clock of each first replica is ahead of the true time. Added ones take these in turn. */
   readonly skews: readonly number[];
   readonly latency: number;
   /** In the order of the runs. Later runs are `QUICK`. */
@@ -101,5 +105,6 @@ export const stormEndOf = ({ period }: Plan): number => STORM_TICKS * period;
 export const spreadOf = ({ skews }: Plan): number => Math.max(...skews.map(Math.abs));
 
 export function periodAt({ release, period }: Plan, time: number): number {
-  return release !== undefined && release.from <= time ? release.period : period;
+  const isReleased = release !== undefined && release.from <= time && time < (release.until ?? Infinity);
+  return isReleased ? release.period : period;
 }

@@ -16,7 +16,9 @@ export function describePlan({ works, faults, traps, release, options, ...settin
     Object.entries({ ...settings, ...options })
       .map(([name, value]) => `${name} ${String(value)}`)
       .join(', '),
-    ...(release === undefined ? [] : [`from ${release.from}: period ${release.period}`]),
+    ...(release === undefined
+      ? []
+      : [`from ${release.from} to ${release.until ?? 'the end'}: period ${release.period}`]),
     ...works.flatMap((work, index) => (work === QUICK ? [] : [`run ${index} ${describeWork(work)}`])),
     ...faults.map(({ at, slot, kind, ms }) => `at ${at}: r${slot} ${kind}, ${ms} ms`),
     ...traps.map(({ write, kind, ms }) => `at write ${write}: ${kind}, ${ms} ms`),
@@ -33,7 +35,7 @@ function* simplerThan(plan: Plan): Generator<Plan> {
   }
 
   const last = skews.length - 1;
-  if (last > 0) yield { ...plan, skews: skews.slice(0, last), faults: faults.filter(({ slot }) => slot < last) };
+  if (last > 0) yield { ...plan, skews: skews.slice(0, last), faults: faults.filter(({ slot }) => slot !== last) };
   if (skews.some((skew) => skew !== 0)) yield { ...plan, skews: skews.map(() => 0) };
 
   if (plan.release !== undefined) yield { ...plan, release: undefined };

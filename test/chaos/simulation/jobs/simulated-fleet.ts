@@ -12,9 +12,10 @@ interface Member {
   scheduler?: JobScheduler | AddedJobOwner;
 }
 
-/** The replicas of the app. Each slot has one process at a time, and gets a new one after that has ended. */
+/** The replicas of the app. Each slot has one process at a time, and gets a new one until it is scaled down. */
 export class SimulatedFleet {
   readonly #slots: (Member | undefined)[] = [];
+  readonly #scaledDown = new Set<number>();
   readonly #method: JobMethod;
 
   constructor(
@@ -39,8 +40,11 @@ export class SimulatedFleet {
 
   start(slot: number): void {
     const { stage } = this;
+    const { skews } = stage.plan;
+    if (this.#scaledDown.has(slot)) return;
+
     const name = `r${slot}.${stage.history.lives.length}`;
-    const replica = new Replica(stage, this.servers, { name, skew: stage.plan.skews[slot] ?? 0 });
+    const replica = new Replica(stage, this.servers, { name, skew: skews[slot % skews.length] ?? 0 });
     const member: Member = { replica };
 
     this.#slots[slot] = member;
@@ -73,6 +77,16 @@ export class SimulatedFleet {
     });
   }
 
+  /** The last slot stays, also if a simpler plan has left out the one that was to replace it. */
+  scaleDown(slot: number): void {
+    const isLast = [...this.#slots.keys()].every((other) => other === slot || !this.#isInUse(other));
+    if (isLast) return;
+
+    const replica = this.replicaIn(slot);
+    this.#scaledDown.add(slot);
+    if (replica !== undefined) this.shutDown(replica, 0);
+  }
+
   kill(replica: Replica, restartsIn: number): void {
     const { stage } = this;
     const slot = this.slotOf(replica.life);
@@ -85,5 +99,9 @@ export class SimulatedFleet {
     this.#slots[slot] = undefined;
     stage.staysBusyFor(restartsIn);
     stage.time.setTimer(restartsIn, () => this.start(slot));
+  }
+
+  #isInUse(slot: number): boolean {
+    return slot in this.#slots && !this.#scaledDown.has(slot);
   }
 }

@@ -1,6 +1,7 @@
 import type { History } from '../history.js';
 import { hasTimer, type Plan } from '../plan.js';
 import { checkMadeUp, checkRepeated } from './catching-up.js';
+import { checkAlarm } from './false-alarms.js';
 import { Inquiry, type JobViolation } from './inquiry.js';
 import { checkLastRun } from './last-run.js';
 import { checkMark } from './mark.js';
@@ -19,6 +20,7 @@ export function checkInvariants(plan: Plan, history: History): JobViolation[] {
   for (const look of history.looks) {
     checkLastRun(inquiry, look);
     checkMissedTick(inquiry, look);
+    checkAlarm(inquiry, look);
   }
   for (const write of history.writes) checkMark(inquiry, write);
   for (const run of history.runs) {
