@@ -2,9 +2,9 @@
  * Why a call did not run its job:
  *
  * - `elsewhere`: another replica has the tick, has run it, or has reported it as missed.
- * - `overlap`: an earlier run, or other code, holds the lock of the job.
+ * - `overlap`: the job is paused, or an earlier run or other code holds its lock.
  * - `backend`: Redis did not work.
- * - `late`: the call came later than `minHold` and `catchUp` allow, or after that of a later `Date`.
+ * - `late`: the job could only have begun later than `minHold` and `catchUp` allow, or a later `Date` came first.
  * - `clock`: the clock of this replica, or the `Date` of the tick, is ahead by more than `minHold`.
  * - `closed`: the app shuts down.
  *

@@ -3,6 +3,7 @@ import { newAbortController } from '../engine/util/cancellation-token.js';
 import type { AddableCronJob } from '../interfaces/job-options.interface.js';
 import type { JobLog } from './core/job-log.interface.js';
 import type { Job, JobOutcome, KnownSchedule, ManualCall, Tick } from './core/job.js';
+import type { ScheduledHere } from './core/plan-watch.js';
 import type { JobBody } from './core/run.js';
 import type { JobRunner } from './core/runner.js';
 import { CronFirings } from './schedules/cron-firings.js';
@@ -14,12 +15,12 @@ export interface AddedJobInit {
   readonly job: Job;
   readonly cronJob: AddableCronJob;
   readonly body: JobBody<unknown>;
-  readonly findOwedTick: (job: Job, activeSchedule: () => KnownSchedule | undefined) => Promise<Tick | undefined>;
+  readonly lookAfter: (scheduled: ScheduledHere) => Promise<void>;
 }
 
 /** A job of `addJob()`. It does for a `CronJob` what the decorator and the scheduler do for a method. */
 export class AddedJob {
-  /** Its calls, runs and search for missed ticks, any of which may still write the record. */
+  /** Its calls, its runs and the work between its ticks, any of which may still write the record. */
   readonly work = new WaitGroup();
   readonly #removed = newAbortController();
   readonly #firings = new CronFirings();
@@ -61,8 +62,8 @@ export class AddedJob {
   }
 
   #catchUp(activeSchedule: () => KnownSchedule | undefined): void {
-    const search = this.init.findOwedTick(this.#job, activeSchedule);
-    void this.work.track(search.then((tick) => tick && this.#run(tick)));
+    const makeUp = (tick: Tick): void => void this.#run(tick);
+    void this.work.track(this.init.lookAfter({ job: this.#job, activeSchedule, makeUp }));
   }
 
   /** `cron` refuses to start a job whose date has passed. That tick can still be made up for, or reported. */

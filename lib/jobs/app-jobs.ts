@@ -14,7 +14,8 @@ import type { RunOnceResult } from '../interfaces/job.interface.js';
 import { LockClosedError } from '../errors/lock-closed.error.js';
 import { AddedJob } from './added-job.js';
 import type { JobLog } from './core/job-log.interface.js';
-import { DATES, type Job, type JobOutcome, type KnownSchedule, type ManualCall, type Tick } from './core/job.js';
+import { DATES, type Job, type JobOutcome, type ManualCall, type Tick } from './core/job.js';
+import { MAX_POLL_INTERVAL_MS, type ScheduledHere } from './core/plan-watch.js';
 import type { JobBody } from './core/run.js';
 import type { JobRunner } from './core/runner.js';
 import type { StoredRecords } from './core/stored-records.js';
@@ -38,6 +39,8 @@ export interface AppJobsInit {
   readonly defaults: JobDefaults;
   /** The module's option, in milliseconds. */
   readonly catchUpDelay: number;
+  /** The longest time between two reads of a job's record, in milliseconds. Default: that for Redis. */
+  readonly maxPollInterval?: number | undefined;
 }
 
 /** A job that `runNow()` can find by its name. */
@@ -100,7 +103,7 @@ export class AppJobs {
     }
 
     const job = this.define(name, options);
-    const added = new AddedJob({ runner, log, job, cronJob, body, findOwedTick: this.findOwedTick.bind(this) });
+    const added = new AddedJob({ runner, log, job, cronJob, body, lookAfter: this.lookAfter.bind(this) });
     this.#known.set(name, added);
     added.start();
   }
@@ -116,15 +119,15 @@ export class AppJobs {
     job?.remove();
     if (keepRecord) return;
 
-    // A run that is still going enters its end. This call cannot wait for that, because it may come from that run.
-    if (job !== undefined && job.work.count > 0) void job.work.wait().then(() => this.#removeRecordAgain(name));
+    // The job may still write its record. This call cannot wait for that, because it may come from the job's run.
+    void job?.work.wait().then(() => this.#removeRecordAgain(name));
     await this.records.remove(name);
   }
 
-  /** The tick that this replica has to make up for, because it was missed before the start. Never rejects. */
-  async findOwedTick(job: Job, activeSchedule: () => KnownSchedule | undefined): Promise<Tick | undefined> {
-    const delay = this.init.catchUpDelay;
-    return delay === Infinity ? undefined : this.runner.findOwedTick({ job, activeSchedule, delay });
+  /** As `JobRunner.lookAfter()`, with the options of the module. */
+  lookAfter(scheduled: ScheduledHere): Promise<void> {
+    const { catchUpDelay: delay, maxPollInterval = MAX_POLL_INTERVAL_MS } = this.init;
+    return this.runner.lookAfter({ ...scheduled, delay, maxPollInterval });
   }
 
   /** The app begins to shut down. No scheduler knows the added jobs, so their timers are stopped here. */

@@ -18,6 +18,8 @@ const currentRunParameter = createParamDecorator(noRunYet);
  * Gives a parameter of a method under `@OnOneReplica()` its `RunningJob`: the tick, the attempt, and a signal that
  * aborts when the app begins to shut down. Nested code gets the same from `locks.currentRun()`.
  *
+ * A value that a caller passes for the parameter is ignored, with a warning. `locks.runNow()` takes another `due`.
+ *
  * @publicApi
  */
 export function CurrentRun(): ParameterDecorator {

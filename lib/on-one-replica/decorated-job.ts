@@ -5,6 +5,7 @@ import type { OnOneReplicaOptions } from '../interfaces/job-options.interface.js
 import type { RunningJob } from '../interfaces/job.interface.js';
 import type { Lock } from '../interfaces/lock.interface.js';
 import { scheduleOf } from '../nest/schedule-metadata.js';
+import { lockLog } from '../redis-lock.logger.js';
 import type { RedisLockService } from '../redis-lock.service.js';
 import { applyOnBusy, lossToThrow, optionsOf, runUnprotected, skipCall } from '../with-lock/acquire-for-call.js';
 import type { CallDecision, FailedCall } from '../with-lock/acquire-for-call.js';
@@ -37,6 +38,7 @@ export class DecoratedJob {
    */
   readonly #sources = new WeakMap<RedisLockService, Map<object, TickSource>>();
   readonly #fillRun: ParameterFiller;
+  #hasWarnedOfArgument = false;
 
   constructor(
     readonly name: string,
@@ -111,13 +113,26 @@ export class DecoratedJob {
   /** Calls the original method with its run. A request to a route has none yet, because it only takes the lock. */
   readonly invoke: Invoke = (fn, self, args, lock) => {
     const service = serviceOf({ method: this.method, self });
-    const withRun = (run?: RunningJob): unknown => Reflect.apply(fn, self, this.#fillRun(args, run));
+    const withRun = (run?: RunningJob): unknown => Reflect.apply(fn, self, this.#withRun(args, run));
     if (!hasJobs(service)) return withRun();
 
     const { runner } = service.internals.jobs;
     const run = runner.currentRun;
     return run?.name === this.name ? withRun(run) : runner.runUnrecorded(this.#factsOf(), lock, withRun);
   };
+
+  /** Tests may pass a dummy for the parameter of `@CurrentRun()`, so a value that is replaced only causes a warning. */
+  #withRun(args: unknown[], run: RunningJob | undefined): unknown[] {
+    const filled = this.#fillRun(args, run);
+
+    const isIgnored = (given: unknown, position: number): boolean =>
+      given !== undefined && given !== run && filled[position] === run;
+    if (!this.#hasWarnedOfArgument && args.some(isIgnored)) {
+      this.#hasWarnedOfArgument = true;
+      lockLog.jobArgumentIgnored(this.method.target, this.name);
+    }
+    return filled;
+  }
 
   /** For a run that the record does not know. */
   #factsOf(tick?: Tick, manual?: ManualCall): RunFacts {

@@ -27,7 +27,7 @@ interface ScheduledJob {
 
 /**
  * Connects each `@OnOneReplica()` of the app with its schedule. To be called before the scheduler starts. When the app
- * has started, each job looks for ticks that it has missed.
+ * has started, each job looks for ticks that it has missed, and keeps its record up to date.
  *
  * @throws {RedisLockOptionsError} when a job has no schedule.
  */
@@ -142,19 +142,24 @@ function attach(app: AppLifecycle, scheduled: ScheduledJob, source: TickSource):
   }
   if (scheduled.isOverridden || service.internals.isPassThrough) return;
 
-  const begin = (): void => {
-    catchUp(scheduled, source).catch((error: unknown) => lockLog.jobFailed(job.name, error));
-  };
+  const begin = (): void => void lookAfter(scheduled, source).catch(failureLogOf(job));
   const initialDelay = schedule.decorator === '@Cron()' ? (schedule.options.initialDelay ?? 0) : 0;
   if (initialDelay > 0) setTimeout(begin, initialDelay).unref();
   else begin();
 }
 
-async function catchUp(scheduled: ScheduledJob, source: TickSource): Promise<void> {
+async function lookAfter(scheduled: ScheduledJob, source: TickSource): Promise<void> {
   const { job, service } = scheduled;
 
-  const tick = await service.internals.jobs.findOwedTick(job.jobIn(service), () => source.activeSchedule());
-  if (tick !== undefined) await callMethod(scheduled, { tick });
+  await service.internals.jobs.lookAfter({
+    job: job.jobIn(service),
+    activeSchedule: () => source.activeSchedule(),
+    makeUp: (tick) => void callMethod(scheduled, { tick }).catch(failureLogOf(job)),
+  });
+}
+
+function failureLogOf({ name }: DecoratedJob): (error: unknown) => void {
+  return (error) => lockLog.jobFailed(name, error);
 }
 
 /** Calls the method as the scheduler would, so that the decorators above `@OnOneReplica()` apply too. */

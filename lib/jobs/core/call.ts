@@ -7,7 +7,7 @@ import { LockQueueFullError } from '../../errors/lock-queue-full.error.js';
 import type { RunningJob } from '../../interfaces/job.interface.js';
 import type { JobContext } from './context.js';
 import { closedSkip, decide, isAheadOfRedis, latestStartOf, waitsForRedisUntil, type CallState } from './decide.js';
-import { ELSEWHERE, PREVIOUS_RUN_WAIT_MS, toleranceOf, type Job, type Skip, type Tick } from './job.js';
+import { ELSEWHERE, LATE, PREVIOUS_RUN_WAIT_MS, toleranceOf, type Job, type Skip, type Tick } from './job.js';
 import { positionOf, type View } from './record-rules.js';
 import { entryForOldReplica } from './old-replicas.js';
 import { isOvertaken } from './pending-calls.js';
@@ -23,10 +23,12 @@ export type CallResult =
   | { readonly kind: 'run'; readonly run: Run }
   /** The call comes from within a run, and is part of that run. It shares its lock. */
   | { readonly kind: 'nested'; readonly lock: LockHandle; readonly run: RunningJob }
-  /** The miss is entered, and so it has been reported. */
+  /** The record has the miss, or the start that was taken back. That entry reports the tick. */
   | { readonly kind: 'missed'; readonly skip: Skip }
   /** The call has left without an entry. */
   | { readonly kind: 'left'; readonly skip: Skip; readonly tick: Tick | undefined };
+
+const MISSED_LATE: CallResult = { kind: 'missed', skip: LATE };
 
 export interface CallInit {
   readonly job: Job;
@@ -70,6 +72,8 @@ export class Call {
   #lockTimeout: Error | undefined;
   /** Whether another call is known to have the tick. An outage is then no reason to report it as missed. */
   #isElsewhere = false;
+  /** The last run whose start this call has taken back. */
+  #takenBackId: string | undefined;
 
   constructor(context: JobContext, { job, tick, due, stop, followsOwnRun }: CallInit) {
     const now = context.clock.epoch();
@@ -146,7 +150,7 @@ export class Call {
         return written === undefined ? 'pending' : { kind: 'missed', skip: step.skip };
       }
       case 'leave':
-        return this.#leave(step.skip);
+        return step.skip === ELSEWHERE && this.#wasLastToTry(view) ? MISSED_LATE : this.#leave(step.skip);
     }
   }
 
@@ -173,6 +177,10 @@ export class Call {
     return this.#context.clock.epoch() - this.#jumpedMs;
   }
 
+  get #isTooLate(): boolean {
+    return this.#tick !== undefined && this.#now > latestStartOf(this.#job, this.#tick);
+  }
+
   get #isClaimant(): boolean {
     return this.#claim?.kind === 'won';
   }
@@ -194,12 +202,17 @@ export class Call {
     return !isOwed && !isOwnRun;
   }
 
+  /** Whether this call has taken back a start of the tick at the mark, and no other replica has begun it since. */
+  #wasLastToTry({ record: { mark, progress } }: View): boolean {
+    if (this.#takenBackId === undefined || mark !== this.#due) return false;
+    return progress === undefined || progress.runId === this.#takenBackId;
+  }
+
   // The key of the tick
 
   /** A call that is too late to run takes no key, because that would keep out a replica which is still in time. */
   async #claimTick(tick: Tick): Promise<TickClaim> {
-    const isTooLate = this.#now > latestStartOf(this.#job, tick);
-    const claim: TickClaim = isTooLate
+    const claim: TickClaim = this.#isTooLate
       ? { kind: 'inconclusive', tick }
       : await claimTick(this.#context.engine, this.#job, tick, () => this.#now);
 
@@ -265,7 +278,8 @@ export class Call {
     const holding = this.#holding;
     this.#holding = undefined;
 
-    await holding?.run?.takeBack();
+    this.#takenBackId = holding?.run?.id ?? this.#takenBackId;
+    await holding?.run?.takeBack(this.#isTooLate);
     await holding?.lock.releaseAfterCall();
   }
 
@@ -279,10 +293,10 @@ export class Call {
 
     // Since the decision, other runs may have computed for a long time, or the process may have been paused.
     await holding.run.waitForTurn();
-    const isInTime = tick === undefined || this.#now <= latestStartOf(job, tick);
-    if (!lock.isHeld || !isInTime) {
+    const isTooLate = this.#isTooLate;
+    if (!lock.isHeld || isTooLate) {
       await this.#unlock();
-      return 'pending';
+      return isTooLate ? MISSED_LATE : 'pending';
     }
 
     const isRedisBehind = tick !== undefined && isAheadOfRedis(job, view, tick);

@@ -2,6 +2,7 @@ import type { CancellationToken } from '../../engine/util/cancellation-token.js'
 import type { JobContext } from './context.js';
 import { decideAtStart } from './decide-at-start.js';
 import type { Job, KnownSchedule, Tick } from './job.js';
+import { BEFORE_ALL_TICKS } from './pending-calls.js';
 import { retryUntil, sleep } from './retry.js';
 
 export interface CatchUpInit {
@@ -19,12 +20,10 @@ export interface CatchUpInit {
  */
 export function findOwedTick(context: JobContext, init: CatchUpInit): Promise<Tick | undefined> {
   const { clock, calls } = context;
+  const { name, lock } = init.job;
   const catchesUpAt = clock.epoch() + init.delay;
 
-  const { name, lock } = init.job;
-
-  // Each tick is later than this, and so ends the search.
-  const search = calls.track(name, -Infinity, lock.signal, (stop) =>
+  const search = calls.track(name, BEFORE_ALL_TICKS, lock.signal, (stop) =>
     retryUntil(Infinity, { clock, stop, keepAlive: 'background' }, () => takeSteps(context, init, catchesUpAt, stop)),
   );
   return search.catch(() => undefined);

@@ -1,6 +1,6 @@
 // What a replica does about a job from its start until its scheduler first calls the job. These are pure functions.
 import { repeatableUntil } from './decide.js';
-import { MIN_TOLERANCE_MS, PREVIOUS_RUN_WAIT_MS, toleranceOf, type Job, type KnownSchedule, type Tick } from './job.js';
+import { PREVIOUS_RUN_WAIT_MS, toleranceOf, type Job, type KnownSchedule, type Tick } from './job.js';
 import {
   firstOwedTick,
   missTicks,
@@ -27,52 +27,36 @@ export type StartStep =
   | { readonly kind: 'wait for the run' }
   | { readonly kind: 'nothing' };
 
-interface MissedTicks {
-  readonly first: number;
-  readonly last: Tick;
-}
-
 export function decideAtStart(job: Job, view: View, { schedule, now, catchesUpAt }: StartState): StartStep {
   const { record } = view;
   const call = (due: number): StartStep => ({ kind: 'call', tick: { due, calledAt: now, schedule, isMadeUp: true } });
 
   const firstOwed = firstOwedTick(job, view, schedule);
   const latestOwed = firstOwed <= now ? schedule.lastBetween(firstOwed, now) : undefined;
-  // A tick that the record has planned is also missed if the present schedule does not have it.
-  const firstExpected = schedule.kind === 'timer' ? firstOwed : Math.min(firstOwed, plannedTick(record));
-  const isOverdue = firstExpected <= now;
+  const isOverdue = firstOwed <= now || (schedule.kind === 'calendar' && plannedTick(record) <= now);
 
   // 1. The record has to know the next tick. Otherwise, no replica could tell later that it was missed.
   const next = isOverdue ? undefined : nextTickOf(job, view, schedule, now);
   const needsPlan = next !== undefined && next !== (record.next ?? Infinity);
   if (needsPlan) return { kind: 'write', entry: planNextTick(view, next) };
+  if (catchesUpAt === Infinity) return { kind: 'nothing' };
   if (now < catchesUpAt) return { kind: 'wait', until: catchesUpAt };
 
-  // 2. Make up for the latest tick: one that is owed, or one whose run may not finish.
-  if (latestOwed !== undefined && now - latestOwed < job.catchUp) return call(latestOwed);
+  // 2. Make up for the latest tick: one that is owed, or one whose run may not finish. A timer can owe a tick at any
+  // time, so `decideOnPlan()` deals with that.
+  const missed = schedule.kind === 'calendar' ? latestOwed : undefined;
+  if (missed !== undefined && now - missed < job.catchUp) return call(missed);
   const mayRepeat = latestOwed === undefined && now < repeatableUntil(job, view, schedule);
   if (mayRepeat && record.mark !== undefined) return call(record.mark);
 
   // 3. Report what cannot be made up for.
   if (record.run?.state === 'running') return { kind: 'wait for the run' };
-  if (isOverdue) {
-    const due = latestOwed ?? firstExpected;
-    return reportMissedTicks(job, view, { first: firstExpected, last: { due, calledAt: due, schedule } }, now);
-  }
+  if (missed === undefined) return { kind: 'nothing' };
 
-  // 4. The timer of this replica has begun anew, so it would be late for the next tick.
-  return schedule.kind === 'timer' && job.catchUp > 0 ? { kind: 'wait', until: firstOwed } : { kind: 'nothing' };
-}
-
-/** A miss is final. So it waits for replicas that may still run the tick, because their clocks are behind. */
-function reportMissedTicks(job: Job, view: View, { first, last }: MissedTicks, now: number): StartStep {
-  const isOfTimer = last.schedule.kind === 'timer';
-  const timeLeft = isOfTimer
-    ? last.due + MIN_TOLERANCE_MS - now
-    : last.due + toleranceOf(job) - Math.min(now, view.redisNow);
-
+  // A miss is final. So it waits for replicas that may still run the tick, because their clocks are behind.
+  const timeLeft = missed + toleranceOf(job) - Math.min(now, view.redisNow);
   if (timeLeft > 0) return { kind: 'wait', until: now + Math.max(timeLeft, PREVIOUS_RUN_WAIT_MS) };
-  return { kind: 'write', entry: missTicks(job, view, first, last) };
+  return { kind: 'write', entry: missTicks(job, view, firstOwed, { due: missed, calledAt: missed, schedule }) };
 }
 
 /** What the record's `next` should be by the present schedule, if no tick is overdue. */

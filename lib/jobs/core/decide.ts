@@ -2,8 +2,8 @@
 // `redisNow` and the record's `calledAt`.
 import { LockClosedError } from '../../errors/lock-closed.error.js';
 import type { JobRun } from '../../interfaces/job.interface.js';
-import { DATES, ELSEWHERE, isTimer, toleranceOf, type Job, type Schedule, type Skip, type Tick } from './job.js';
-import { mayRunAgain, missTick, positionOf, type Entry, type View } from './record-rules.js';
+import { DATES, ELSEWHERE, isTimer, LATE, toleranceOf, type Job, type Schedule, type Skip, type Tick } from './job.js';
+import { mayRunAgain, missTick, positionOf, timeToRunAgain, type Entry, type View } from './record-rules.js';
 import { idOf } from './record-format.js';
 
 /** How long the owner of a run that has lost its lock has to enter why, before the run counts as crashed. */
@@ -88,7 +88,7 @@ function decideTickAfterMark(job: Job, view: View, call: TickCall): Step {
   if (call.isElsewhere) return leave(ELSEWHERE);
   if (isClockOfReplicaWrong(job, view, tick)) return leave(WRONG_CLOCK);
   if (isLockTaken(call) && now >= waitsUntil) return missAfter(catchUpUntil(job, tick), overlapOf(view, call));
-  if (now > latestStartOf(job, tick)) return missAfter(latestStartOf(job, tick), { ran: false, reason: 'late' });
+  if (now > latestStartOf(job, tick)) return missAfter(latestStartOf(job, tick), LATE);
 
   // The other replicas may have left the tick to its claimant, so a shutdown does not cancel the first try.
   const isFirstTryOfClaimant = call.isClaimant && call.lockTimeout === undefined;
@@ -128,7 +128,7 @@ function decideTickBeforeMark(job: Job, view: View, call: TickCall): Step {
   const isNewByKey = call.isClaimant && now <= due + toleranceOf(job);
   if (mayRunOutOfOrder && isNewByKey) return runUnlessTaken(view, call);
 
-  return leave(schedule === DATES ? { ran: false, reason: 'late', overtakenBy: mark } : ELSEWHERE);
+  return leave(schedule === DATES ? { ...LATE, overtakenBy: mark } : ELSEWHERE);
 }
 
 // Steps
@@ -182,7 +182,7 @@ export function repeatableUntil(job: Job, { record, clockSkewMs }: View, schedul
   if (mark === undefined || progress === undefined || !mayRunAgain(job, progress)) return -Infinity;
 
   const dueAt = schedule.kind === 'timer' ? (calledAt ?? mark) + clockSkewMs : mark;
-  return dueAt + (progress.ending === 'not begun' ? Math.max(toleranceOf(job), job.catchUp) : job.catchUp);
+  return dueAt + timeToRunAgain(job, progress);
 }
 
 /** The `due` of a timer may be by the clock of another replica, so its time counts from the call. */

@@ -49,9 +49,10 @@ export function isInTrouble(job: JobHealth): boolean {
   return urgencyOf(job) > 0;
 }
 
-/** Jobs of the same urgency are sorted by name, so that rows do not move between two polls. */
+/** Among jobs of the same urgency, paused ones come first. Names keep the rows from moving between two polls. */
 export function byUrgency(one: JobHealth, other: JobHealth): number {
-  return urgencyOf(other) - urgencyOf(one) || (one.name < other.name ? -1 : 1);
+  const byPause = Number(other.pausedUntil !== null) - Number(one.pausedUntil !== null);
+  return urgencyOf(other) - urgencyOf(one) || byPause || (one.name < other.name ? -1 : 1);
 }
 
 function urgencyOf({ overdueMs, missedTick, lastRun }: JobHealth): number {

@@ -8,9 +8,10 @@ import type { Skip } from './job.js';
  * - `not asked for`: the job does not have `onInterrupted: 'repeat'`.
  * - `stopped`: an operator has released its lock.
  * - `crashed twice`: the tick has used up its repetition.
+ * - `too late`: `catchUp` is over.
  * - `not owed`: the run was a manual call, or a later tick has come.
  */
-export type Outlook = 'repeated' | 'not asked for' | 'stopped' | 'crashed twice' | 'not owed';
+export type Outlook = 'repeated' | 'not asked for' | 'stopped' | 'crashed twice' | 'too late' | 'not owed';
 
 /** The lines that jobs write to the log. No method may throw. `due` is a tick, in milliseconds since 1970. */
 export interface JobLog {
@@ -22,6 +23,8 @@ export interface JobLog {
   jobMissedAgain(name: string, due: number): void;
   /** No replica has run the ticks from `due` on. */
   jobFoundMissed(name: string, due: number, hasCatchUp: boolean): void;
+  /** The schedule has changed, and the tick that the earlier one had planned has not run. */
+  jobTickDropped(name: string, due: number): void;
   /** A run has thrown an error, or reached its `maxHold`. The caller of the job gets the error itself. */
   jobRunFailed(name: string, run: JobRun): void;
   jobInterrupted(name: string, run: JobRun, outlook: Outlook): void;

@@ -80,6 +80,8 @@ export interface Skip {
 
 export const ELSEWHERE: Skip = { ran: false, reason: 'elsewhere' };
 
+export const LATE: Skip = { ran: false, reason: 'late' };
+
 export type JobOutcome<T> = { readonly ran: true; readonly result: T } | Skip;
 
 /** How far the clocks of the replicas and of Redis may differ, and how late a scheduler may call the job. */

@@ -5,10 +5,15 @@ import { CancellationToken, type AbortSignalLike } from '../../engine/util/cance
 const OVERTAKEN = Symbol('a later tick has arrived');
 const CLOSING = Symbol('the app is shutting down');
 
+/** The `due` of work that each tick overtakes. */
+export const BEFORE_ALL_TICKS = -Infinity;
+
 interface PendingCall {
   readonly due: number | undefined;
   readonly signal: AbortSignalLike | undefined;
   readonly stop: CancellationToken;
+  /** Resolves when the call is no longer pending. */
+  readonly settled: Promise<void>;
 }
 
 /**
@@ -34,7 +39,9 @@ export class PendingCalls {
     work: (stop: CancellationToken) => Promise<T>,
   ): Promise<T> {
     const calls = this.#byJob.get(name) ?? new Set();
-    const call = { due, signal, stop: new CancellationToken() };
+    let onSettled = (): void => undefined;
+    const settled = new Promise<void>((resolve) => (onSettled = resolve));
+    const call = { due, signal, stop: new CancellationToken(), settled };
 
     if (this.#isClosing) call.stop.cancel(CLOSING);
     for (const other of calls) {
@@ -48,7 +55,25 @@ export class PendingCalls {
     } finally {
       calls.delete(call);
       if (calls.size === 0) this.#byJob.delete(name);
+      onSettled();
     }
+  }
+
+  /** Whether a call for a tick of this job is not settled yet. */
+  hasTick(name: string): boolean {
+    return this.#ticksOf(name).length > 0;
+  }
+
+  /** Resolves when the present calls for ticks of this job are settled. */
+  async untilTicksSettled(name: string): Promise<void> {
+    for (const { settled } of this.#ticksOf(name)) await settled;
+  }
+
+  /** Resolves when there is a call for a tick of this job, the app shuts down, or the signal aborts. */
+  untilTick(name: string, signal: AbortSignalLike | undefined): Promise<void> {
+    return this.track(name, BEFORE_ALL_TICKS, signal, async (stop) => {
+      if (!stop.aborted) await new Promise<void>((resolve) => stop.addEventListener('abort', () => resolve()));
+    });
   }
 
   close(): void {
@@ -56,6 +81,10 @@ export class PendingCalls {
     for (const calls of this.#byJob.values()) {
       for (const { stop } of calls) stop.cancel(CLOSING);
     }
+  }
+
+  #ticksOf(name: string): PendingCall[] {
+    return [...(this.#byJob.get(name) ?? [])].filter(({ due = BEFORE_ALL_TICKS }) => due > BEFORE_ALL_TICKS);
   }
 }
 

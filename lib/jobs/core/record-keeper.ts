@@ -66,7 +66,7 @@ export class RecordKeeper {
    * @param lock - the lock of the job, if the writer has it.
    */
   async tryWrite(job: Job, entry: Entry, lock?: Lock): Promise<JobRecord | undefined> {
-    const { records, reporter, engine } = this.init;
+    const { records, reporter, engine, clock } = this.init;
     if (entry.reports.length === 0) return records.tryReplace(job.name, entry.record, lock?.fencingToken);
 
     const reports = await withoutTicksOfOldReplicas(engine, job, entry.reports);
@@ -79,7 +79,7 @@ export class RecordKeeper {
       return written;
     } finally {
       // Even a refused write may have been accepted before: the connection resends a command whose reply it has lost.
-      if (written !== undefined) reporter.reportAll(job, reports);
+      if (written !== undefined) reporter.reportAll(job, reports, clock.epoch());
       else this.#checkLater(job, { receipt, base: entry.record.version, reports });
     }
   }
@@ -158,13 +158,13 @@ export class RecordKeeper {
 
   /** Reads the record once, and removes the writes that Redis has accepted or can no longer accept. */
   async #settleWrites(job: Job, writes: Set<UnconfirmedWrite>): Promise<void> {
-    const { records, reporter } = this.init;
+    const { records, reporter, clock } = this.init;
     const beforeRead = [...writes];
     const { record } = await records.read(job.name);
 
     for (const write of beforeRead) {
       const wasAccepted = record.receipts?.includes(write.receipt) === true;
-      if (wasAccepted) reporter.reportAll(job, write.reports);
+      if (wasAccepted) reporter.reportAll(job, write.reports, clock.epoch());
       if (wasAccepted || record.version > write.base) writes.delete(write);
     }
 

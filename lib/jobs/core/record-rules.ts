@@ -1,7 +1,7 @@
 // Pure functions that interpret the record of a job, and make every change to it. Such a change is an *entry*: the next
 // record, and what its writer has to report once Redis has accepted it.
 import type { JobRun } from '../../interfaces/job.interface.js';
-import { DATES, isTimer, type Job, type Schedule, type Skip, type Tick } from './job.js';
+import { DATES, isTimer, LATE, toleranceOf, type Job, type Schedule, type Skip, type Tick } from './job.js';
 import { idOf, type Ending, type JobRecord, type Progress } from './record-format.js';
 
 /** A job that kills its process must not kill all replicas, one after the other. */
@@ -41,6 +41,8 @@ export type Report =
   | { readonly kind: 'missed'; readonly due: number; readonly skip: Skip }
   /** The mark has passed this tick, and perhaps later ones. No replica has run them. */
   | { readonly kind: 'down'; readonly due: number }
+  /** Only an earlier schedule had this tick. It had not begun when a replica with the present one started. */
+  | { readonly kind: 'dropped'; readonly due: number }
   /** `progress` is `undefined` unless the run is that of the tick at the mark. */
   | { readonly kind: 'interrupted'; readonly end: RunEnd; readonly progress: Progress | undefined };
 
@@ -50,6 +52,8 @@ export interface RunEnd {
   readonly ending: Ending;
   /** What the job has thrown, or the error of its lock. */
   readonly error?: unknown;
+  /** Set if the job was never called for the tick, and the time for that is over. The tick then counts as missed. */
+  readonly miss?: { readonly previousRun: JobRun | undefined } | undefined;
 }
 
 // Reading the record
@@ -83,6 +87,12 @@ export function firstOwedTick(job: Job, { record, clockSkewMs }: View, schedule:
   // The schedule may have changed since `next` was planned. The new one only owes its ticks from `next` on.
   const justBeforeNext = next === undefined ? -Infinity : next - 1;
   return schedule.nextAfter(Math.max(mark, justBeforeNext));
+}
+
+/** The last tick of a timer that has begun or was missed, by the clock of this replica. */
+export function lastTickOfTimer({ record: { mark, calledAt, begun = [] }, clockSkewMs }: View): number | undefined {
+  const wasMissed = mark !== undefined && !begun.includes(mark);
+  return wasMissed || calledAt === undefined ? mark : calledAt + clockSkewMs;
 }
 
 /** The tick at the mark if it was missed, and the job has not run since it was due, not even manually. */
@@ -119,6 +129,11 @@ export function mayRunAgain({ repeatsInterrupted }: Job, progress: Progress): bo
   }
 }
 
+/** For how long after its tick that attempt may begin. */
+export function timeToRunAgain(job: Job, { ending }: Progress): number {
+  return ending === 'not begun' ? Math.max(toleranceOf(job), job.catchUp) : job.catchUp;
+}
+
 function crashesOf({ crashes, ending }: Progress): number {
   return ending === 'crashed' ? crashes + 1 : crashes;
 }
@@ -138,7 +153,8 @@ export function moveMark(job: Job, view: View, tick: Tick): Entry {
   return { record, reports: hasPassedTicks ? [{ kind: 'down', due: first }] : [] };
 }
 
-function firstUnreportedTick(job: Job, view: View, schedule: Schedule): number {
+/** As `firstOwedTick()`, without the ticks that this process has dealt with while Redis did not work. */
+export function firstUnreportedTick(job: Job, view: View, schedule: Schedule): number {
   const first = firstOwedTick(job, view, schedule);
   const { reportedHere } = view;
   if (reportedHere === undefined || first > reportedHere.to) return first;
@@ -166,6 +182,21 @@ export function missTicks(job: Job, view: View, first: number, last: Tick): Entr
 
 export function planNextTick({ record }: View, next: number): Entry {
   return { record: { ...record, next }, reports: [] };
+}
+
+/** Replaces a planned tick that has passed, and that the present schedule does not have. */
+export function dropPlannedTick({ record }: View, next: number): Entry {
+  return { record: { ...record, next }, reports: [{ kind: 'dropped', due: plannedTick(record) }] };
+}
+
+/**
+ * Gives the tick of a timer more time. Both times are by the clock of this replica.
+ *
+ * @param since - from when the period counts. A job that was never called would otherwise get more time again and again.
+ */
+export function postponeTimer({ record, clockSkewMs }: View, since: number, next: number): Entry {
+  const { calledAt = since - clockSkewMs } = record;
+  return { record: { ...record, calledAt, next: next - clockSkewMs }, reports: [] };
 }
 
 // Entries about runs
@@ -216,6 +247,8 @@ export function endRun(record: JobRecord, end: RunEnd): Entry {
   const isLastRun = record.run !== undefined && idOf(record.run) === runId;
   const isNewInterruption = isLastRun && record.run.state === 'running' && end.run.state === 'interrupted';
 
+  if (isNewInterruption && end.miss !== undefined) return undoStart(record, end.run, end.miss.previousRun);
+
   // An owner that has missed the message of a forced release believes that its lease has expired.
   const ending = record.progress?.ending === 'stopped' ? 'stopped' : end.ending;
   const progress = record.progress?.runId === runId ? { ...record.progress, ending } : undefined;
@@ -224,6 +257,14 @@ export function endRun(record: JobRecord, end: RunEnd): Entry {
     record: { ...record, run: isLastRun ? end.run : record.run, progress: progress ?? record.progress },
     reports: isNewInterruption ? [{ kind: 'interrupted', end, progress }] : [],
   };
+}
+
+/** Leaves the record as if the call had found itself late before it entered its start. */
+function undoStart(record: JobRecord, run: JobRun, previousRun: JobRun | undefined): Entry {
+  const progress = record.progress?.runId === idOf(run) ? undefined : record.progress;
+  const begun = record.begun?.filter((due) => due !== run.due);
+  const reports = [{ kind: 'missed', due: run.due, skip: LATE } as const];
+  return { record: { ...record, run: previousRun, progress, begun }, reports };
 }
 
 /**

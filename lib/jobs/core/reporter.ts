@@ -3,7 +3,7 @@ import type { LockJobMessage } from '../../interfaces/lock-events.interface.js';
 import type { RunFacts } from './active-runs.js';
 import type { JobLog, Outlook } from './job-log.interface.js';
 import { isTimer, type Job, type Skip, type Tick } from './job.js';
-import { mayRunAgain, type Report, type RunEnd, type TickRange } from './record-rules.js';
+import { mayRunAgain, timeToRunAgain, type Report, type RunEnd, type TickRange } from './record-rules.js';
 import type { Progress } from './record-format.js';
 
 /** Names may be made at run time. Beyond this many jobs with problems, the oldest ones may be warned of again. */
@@ -34,7 +34,7 @@ export class JobReporter {
 
   // What the record has settled. Only the writer of the entry reports it.
 
-  reportAll(job: Job, reports: readonly Report[]): void {
+  reportAll(job: Job, reports: readonly Report[], now: number): void {
     for (const report of reports) {
       switch (report.kind) {
         case 'missed':
@@ -44,8 +44,11 @@ export class JobReporter {
           this.log.jobFoundMissed(job.name, report.due, job.catchUp > 0);
           this.#publish(job, { outcome: 'missed', due: report.due, reason: 'down' });
           break;
+        case 'dropped':
+          this.log.jobTickDropped(job.name, report.due);
+          break;
         case 'interrupted':
-          this.log.jobInterrupted(job.name, report.end.run, outlookOf(job, report.end, report.progress));
+          this.log.jobInterrupted(job.name, report.end.run, outlookOf(job, report.end, report.progress, now));
           this.#publishEnd(job, report.end);
           break;
       }
@@ -167,9 +170,9 @@ function runsAnyway({ runsWithoutRedis }: Job, { reason }: Skip): boolean {
   return reason === 'backend' && runsWithoutRedis;
 }
 
-function outlookOf(job: Job, end: RunEnd, progress: Progress | undefined): Outlook {
+function outlookOf(job: Job, end: RunEnd, progress: Progress | undefined, now: number): Outlook {
   if ((progress ?? end).ending === 'stopped') return 'stopped';
   if (progress === undefined) return 'not owed';
-  if (mayRunAgain(job, progress)) return 'repeated';
+  if (mayRunAgain(job, progress)) return now < end.run.due + timeToRunAgain(job, progress) ? 'repeated' : 'too late';
   return job.repeatsInterrupted ? 'crashed twice' : 'not asked for';
 }

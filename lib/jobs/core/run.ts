@@ -6,7 +6,7 @@ import type { RunFacts } from './active-runs.js';
 import type { JobContext } from './context.js';
 import { errorTextOf } from './error-text.js';
 import { isTimer, MIN_TOLERANCE_MS, type Job, type Tick } from './job.js';
-import { beginRun, type View } from './record-rules.js';
+import { beginRun, type RunEnd, type View } from './record-rules.js';
 import { idOf, type Ending, type JobRecord } from './record-format.js';
 
 /** The work of a job. */
@@ -39,6 +39,8 @@ export class Run {
   #run: JobRun;
   /** The record with the start, once Redis has confirmed it. */
   #startedRecord: JobRecord | undefined;
+  /** The last run in the record before that start. */
+  #previousRun: JobRun | undefined;
   #passTurnOn: (() => void) | undefined;
   #end: { readonly ending: Ending; readonly entered: Promise<void> } | undefined;
 
@@ -75,6 +77,7 @@ export class Run {
     const entry = hasArrived ? { record: view.record, reports: [], run } : beginRun(job, view, tick, this.#run);
 
     this.#run = entry.run;
+    if (!hasArrived) this.#previousRun = run;
     this.#startedRecord = await this.context.recordKeeper.tryWrite(job, entry, lock);
     return this.#startedRecord !== undefined;
   }
@@ -84,10 +87,15 @@ export class Run {
     this.#passTurnOn = await this.context.starts.waitForTurn();
   }
 
-  /** Ends the run without calling the job. Never rejects. */
-  takeBack(): Promise<void> {
+  /**
+   * Ends the run without calling the job. Never rejects.
+   *
+   * @param isTooLate - whether the tick cannot begin any more. Unless an earlier attempt has run, it is then missed.
+   */
+  takeBack(isTooLate: boolean): Promise<void> {
+    const isMissed = isTooLate && this.#run.attempt === 1;
     this.#passTurnOn?.();
-    return this.#finish('not begun');
+    return this.#finish('not begun', { miss: isMissed ? { previousRun: this.#previousRun } : undefined });
   }
 
   /** Calls the job, enters its end, and releases the lock. What `body` returns or throws passes through. */
@@ -122,7 +130,7 @@ export class Run {
     // A job that has lost its lock may hang, or its process may be about to exit. So the loss is entered at once.
     const finishIfLost = (): void => {
       const { loss } = lock;
-      if (loss !== undefined) void this.#finish(ENDING_BY_LOSS[loss.reason], loss);
+      if (loss !== undefined) void this.#finish(ENDING_BY_LOSS[loss.reason], { error: loss });
     };
     lock.signal.addEventListener('abort', finishIfLost);
 
@@ -137,7 +145,7 @@ export class Run {
     } catch (error) {
       finishIfLost();
       // During a shutdown, the app may have closed what the job needs.
-      await this.#finish(calls.isClosing ? 'shut down' : 'failed', error);
+      await this.#finish(calls.isClosing ? 'shut down' : 'failed', { error });
       throw error;
     } finally {
       clock.clearTimer(maxHoldTimer);
@@ -146,7 +154,7 @@ export class Run {
   }
 
   /** Only the first call counts. Never rejects. */
-  #finish(ending: Ending, error?: unknown): Promise<void> {
+  #finish(ending: Ending, { error, miss }: Pick<RunEnd, 'error' | 'miss'> = {}): Promise<void> {
     if (this.#end !== undefined) return this.#end.entered;
 
     const { recordKeeper, clock, reporter } = this.context;
@@ -155,7 +163,7 @@ export class Run {
     const hasError = ending !== 'succeeded' && ending !== 'not begun';
     this.#run = { ...this.#run, state, endedAt: clock.epoch(), ...(hasError && { error: errorTextOf(job, error) }) };
 
-    const end = { run: this.#run, ending, error };
+    const end = { run: this.#run, ending, error, miss };
     this.#end = { ending, entered: recordKeeper.enterEnd(job, end, lock, this.#startedRecord) };
 
     // Another replica may notice an interruption too, so the record decides which of them reports it.

@@ -39,7 +39,8 @@
  * when the record shows that it has begun. With `'repeat'`, they *stand by* instead: they wait for the lock until the
  * run has ended, and then the record tells them whether to leave or to begin the next attempt.
  *
- * A replica that starts looks for missed ticks in catch-up.ts, by the rules in decide-at-start.ts.
+ * A replica that starts looks for missed ticks in catch-up.ts, by the rules in decide-at-start.ts. For as long as it is
+ * up, plan-watch.ts keeps the record's next tick true, by the rules in decide-on-plan.ts.
  */
 import type { LockEngine } from '../../engine/lock-engine.js';
 import type { RecordStore } from '../../engine/store/record-store.interface.js';
@@ -49,11 +50,12 @@ import type { RunningJob } from '../../interfaces/job.interface.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import { ActiveRuns, type RunFacts } from './active-runs.js';
 import { Call, type CallInit, type CallResult } from './call.js';
-import { findOwedTick, type CatchUpInit } from './catch-up.js';
+import { findOwedTick } from './catch-up.js';
 import type { JobContext } from './context.js';
 import type { JobLog } from './job-log.interface.js';
 import type { Job, JobOutcome, ManualCall, Tick } from './job.js';
 import { PendingCalls } from './pending-calls.js';
+import { PlanWatch, type PlanWatchInit } from './plan-watch.js';
 import { RecordKeeper } from './record-keeper.js';
 import { JobReporter, type JobEvent } from './reporter.js';
 import { RunStarts } from './run-starts.js';
@@ -136,9 +138,13 @@ export class JobRunner {
     return this.#context.engine.current(name) !== undefined;
   }
 
-  /** The tick that a replica which has just started has to make up for. Never rejects. */
-  findOwedTick(init: CatchUpInit): Promise<Tick | undefined> {
-    return findOwedTick(this.#context, init);
+  /**
+   * Does what no scheduler does for a job, from now until the app shuts down or the signal of the job aborts: it makes
+   * up for ticks, reports those that were missed, and plans the next one. Never rejects.
+   */
+  async lookAfter(init: PlanWatchInit): Promise<void> {
+    const catchingUp = findOwedTick(this.#context, init).then((tick) => tick && init.makeUp(tick));
+    await Promise.all([catchingUp, new PlanWatch(this.#context, init).run()]);
   }
 
   /** The app begins to shut down. Runs are signalled and go on, but no further tick begins in this process. */

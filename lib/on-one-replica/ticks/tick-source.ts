@@ -17,7 +17,7 @@ export interface TickSource {
   /** To be called once, when the scheduler has started. Returns whether it is going to call the method. */
   tryAttach(): boolean;
 
-  /** The schedule whose missed ticks a replica looks for when it starts. `undefined` if the job is stopped. */
+  /** The schedule by which a replica plans ticks, and finds missed ones. `undefined` if the job is stopped. */
   activeSchedule(): KnownSchedule | undefined;
 }
 

@@ -15,8 +15,9 @@ const DUE_AFTER = 0.9;
 export class IntervalTicks implements TickSource, KnownSchedule {
   readonly kind = 'timer';
   readonly minHold: number;
-  /** By `performance.now()`. */
+  /** Both are by `performance.now()`. */
   #retriesUntil = -Infinity;
+  #firedAt = performance.now();
 
   constructor(
     private readonly registries: readonly SchedulerRegistry[],
@@ -30,6 +31,7 @@ export class IntervalTicks implements TickSource, KnownSchedule {
     if (caller === 'holds the lock' || performance.now() < this.#retriesUntil) return undefined;
 
     const now = Date.now();
+    this.#firedAt = performance.now();
     return { due: now, calledAt: now, schedule: this };
   }
 
@@ -39,14 +41,19 @@ export class IntervalTicks implements TickSource, KnownSchedule {
   }
 
   tryAttach(): boolean {
+    this.#firedAt = performance.now();
     return this.registries.some((registry) => registry.getIntervals().length > 0);
   }
 
-  /** The scheduler makes up a name for an interval that has none, so that one counts as running while any other is. */
+  /**
+   * The scheduler makes up a name for an interval that has none, and does not notice `clearInterval()`. Such a timer
+   * only shows that it was stopped by not firing.
+   */
   activeSchedule(): this | undefined {
     const running = this.registries.flatMap((registry) => registry.getIntervals());
-    const isRunning = this.name === undefined ? running.length > 0 : running.includes(this.name);
-    return isRunning ? this : undefined;
+    const isRegistered = this.name === undefined ? running.length > 0 : running.includes(this.name);
+    const hasFiredInTime = performance.now() - this.#firedAt <= this.period;
+    return isRegistered && hasFiredInTime ? this : undefined;
   }
 
   nextAfter(time: number): number {

@@ -89,9 +89,9 @@ describe('a daily interval', () => {
   const daily = Interval('poll', 24 * HOUR);
 
   it.each([
-    ['keeps its rhythm with catchUp', CATCH_UP, 'succeeded'],
-    ['is reported without catchUp', {}, 'missed: down'],
-  ])('that is deployed twice a day %s', async (_, options, outcome) => {
+    ['keeps its rhythm with catchUp', CATCH_UP, ['succeeded', 'succeeded', 'succeeded']],
+    ['is reported after two periods without catchUp', {}, ['missed: down']],
+  ])('that is deployed twice a day %s', async (_, options, outcomes) => {
     const fleet = await startAtNight({ schedule: daily, options });
     for (let deploy = 0; deploy < 6; deploy += 1) {
       await pass(13 * HOUR);
@@ -100,7 +100,7 @@ describe('a daily interval', () => {
     }
     await pass(0);
 
-    expect(fleet.outcomes).toEqual([outcome, outcome, outcome]);
+    expect(fleet.outcomes).toEqual(outcomes);
   });
 
   it('follows a shorter period at once', async () => {
@@ -172,6 +172,15 @@ describe("a run with 'repeat'", () => {
     ]);
     const warnings = fleet.warnings.filter((line) => line.includes('was interrupted'));
     expect(warnings).toEqual([expect.stringContaining('begins again'), expect.stringContaining('crashed twice')]);
+  });
+
+  it('is not announced again if catchUp is over', async () => {
+    const fleet = await startAtNight({ schedule: nightly(), options: { ...REPEAT, catchUp: 60_000 } });
+    fleet.blockNextRun();
+    await pass(2 * HOUR);
+    await stopAll(fleet);
+
+    expect(fleet.warnings).toEqual([expect.stringContaining('catchUp is over')]);
   });
 
   it('is not repeated after a forced release that its holder does not hear of', async () => {

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
-import { Controller, Get } from '@nestjs/common';
+import { Controller, Get, Injectable } from '@nestjs/common';
 import { Cron, Interval, ScheduleModule, Timeout } from '@nestjs/schedule';
 import { CronJob } from 'cron';
 import { CurrentRun, LockClosedError, LockLostError, OnOneReplica, type RunningJob } from 'nestjs-redis-lock';
@@ -120,6 +120,58 @@ describe('a run knows', () => {
     expect(await (await fetch(`${url}/poll`)).text()).toBe('export by hand');
     expect(await locks.runNow(NAME)).toEqual({ ran: true, result: 'export by hand' });
     expect(await locks.runOnce('other', { due }, (_, run) => run.due)).toEqual({ ran: true, result: due });
+  });
+});
+
+describe('a value for the parameter of @CurrentRun()', () => {
+  @Injectable()
+  class Export {
+    @Cron(DISTANT_PATTERN)
+    @OnOneReplica(NAME)
+    async run(@CurrentRun() run?: RunningJob, passesOn = false): Promise<Date | undefined> {
+      return passesOn ? this.run(run) : run?.due;
+    }
+  }
+
+  it('is replaced, with one warning, unless it is the present run', async () => {
+    const { app, log } = await startHttpApp({ imports: [ScheduleModule.forRoot()], providers: [Export] });
+    const job = app.get(Export);
+    const warnings = (): string[] => log.at('warn').filter((line) => line.includes('runNow('));
+
+    await job.run(undefined, true);
+    expect(warnings()).toEqual([]);
+
+    const ofYesterday = { due: YESTERDAY } as RunningJob;
+    expect([await job.run(ofYesterday), await job.run(ofYesterday)]).not.toContainEqual(YESTERDAY);
+    expect(warnings()).toEqual([expect.stringContaining('Export.run')]);
+  });
+});
+
+describe('a tick whose turn comes too late, because other jobs of its process compute,', () => {
+  it.each([
+    ['by default', {}],
+    ["with 'repeat'", { catchUp: 4_000, onInterrupted: 'repeat' } as const],
+  ])('is missed once %s, and leaves no run', async (_, options) => {
+    const { fleet, first } = await startAtNight(1);
+    const runOnce = (name: string, due: Date, work: () => unknown): Promise<unknown> =>
+      first.locks.runOnce(name, { due, minHold: 4_000, ttl: MINUTE, ...options }, work);
+    await runOnce('late', new Date(), () => {});
+    const earlierRun = await first.locks.lastRun('late');
+    await pass(MINUTE);
+    fleet.events.length = 0;
+
+    const due = new Date();
+    const compute = (): void => jest.setSystemTime(Date.now() + 5_000);
+    const results = Promise.all([runOnce('slow', due, compute), runOnce('late', due, compute)]);
+    await pass(1_000);
+
+    expect((await results)[1]).toEqual({ ran: false, reason: 'late' });
+    expect(fleet.outcomes).toEqual(['missed: late', 'succeeded']);
+    expect(fleet.warnings).toHaveLength(1);
+    expect(await first.locks.internals.jobs.records.describe('late')).toMatchObject({
+      missedTick: due.getTime(),
+      lastRun: earlierRun,
+    });
   });
 });
 

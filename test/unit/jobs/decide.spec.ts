@@ -246,6 +246,7 @@ describe('a replica that starts', () => {
     ['plans the first tick of a new job', CATCH_UP, { version: 0 }, T + 1, { next: T + HOUR, reports: [] }],
     ['does nothing if all is well', CATCH_UP, OWED, T - 1, 'nothing'],
     ['corrects the plan of another schedule', {}, yearly, T - 1, { next: T, reports: [] }],
+    ['leaves a passed tick of another schedule to the watch', {}, { ...OWED, next: T - MINUTE }, T - 1, 'nothing'],
     ['does not plan a tick that a faster clock has run', {}, endedBy('succeeded'), T - 1, 'nothing'],
     ['makes up for the latest tick', CATCH_UP, OWED, T + HOUR + MINUTE, { call: T + HOUR }],
     ['leaves a tick to slower clocks within minHold', {}, OWED, T + 1_000, { wait: T + MINUTE }],
@@ -266,9 +267,7 @@ describe('a replica that starts', () => {
   });
 
   it.each<[string, Partial<Job>, JobRecord, now: number, step: unknown]>([
-    ['keeps the rhythm with catchUp', CATCH_UP, OWED, T - MINUTE, { wait: T }],
-    ['makes up for a tick', CATCH_UP, OWED, T + MINUTE, { call: T }],
-    ['reports a tick without catchUp', {}, OWED, T + MINUTE, { next: T + HOUR, reports: down(T) }],
+    ['leaves an owed tick to the watch of the plan', CATCH_UP, OWED, T + MINUTE, 'nothing'],
     ['follows a shorter period', {}, yearly, T, { next: T + HOUR, reports: [] }],
   ])('with an interval %s', (_, job, record, now, step) => {
     expect(startStep(job, viewOf(record, now), TIMER)).toEqual(step);

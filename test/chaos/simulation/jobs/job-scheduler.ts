@@ -19,7 +19,7 @@ function calendarOf(period: number): KnownSchedule {
   };
 }
 
-/** Plays what NestJS and the package `cron` do in one replica: the timers, and the search for an owed tick. */
+/** Plays what NestJS and the package `cron` do in one replica: the timers, and the start of the job. */
 export class JobScheduler {
   readonly #job: Job;
   /** `undefined` for a calendar. */
@@ -80,7 +80,7 @@ export class JobScheduler {
     };
     planNext();
 
-    if (scheduler === 'cron') void this.#catchUp(schedule);
+    if (scheduler === 'cron') this.#lookAfter(() => schedule);
     else if (clock.epoch() - latestTick() < (options.catchUp ?? 0)) void this.#runOnce(latestTick());
   }
 
@@ -92,13 +92,11 @@ export class JobScheduler {
     };
     clock.setTimer(life.period, fire, 'process');
 
-    const schedule = ticks.activeSchedule();
-    if (schedule !== undefined) void this.#catchUp(schedule);
+    this.#lookAfter(() => ticks.activeSchedule());
   }
 
-  async #catchUp(schedule: KnownSchedule): Promise<void> {
-    const tick = await this.replica.jobs.findOwedTick(this.#job, () => schedule);
-    if (tick !== undefined) await this.#run(tick);
+  #lookAfter(activeSchedule: () => KnownSchedule | undefined): void {
+    void this.replica.jobs.lookAfter({ job: this.#job, activeSchedule, makeUp: (tick) => void this.#run(tick) });
   }
 
   #run(tick: Tick | undefined): Promise<void> {

@@ -10,7 +10,7 @@ import { checkMissedTick, checkTickWithoutRun } from './operator-view.js';
 import { checkRemoval } from './removal.js';
 import { checkReportOfRun, checkReportsOfTick } from './reports.js';
 import { checkKnowsItself, checkNoOverlap, checkOwed } from './runs.js';
-import { checkIntervalRuns, checkTickRuns, checkTimerGaps } from './rhythm.js';
+import { checkIntervalRhythm, checkIntervalRuns, checkTickRuns, checkTimerGaps } from './rhythm.js';
 
 /** Judges a history by the promises under "Jobs" in docs/guarantees.md. jobs.spec.ts lists the invariants. */
 export function checkInvariants(plan: Plan, history: History): JobViolation[] {
@@ -38,7 +38,10 @@ export function checkInvariants(plan: Plan, history: History): JobViolation[] {
 
 function checkTimer(inquiry: Inquiry): void {
   checkTimerGaps(inquiry);
-  if (inquiry.plan.scheduler === 'interval') checkIntervalRuns(inquiry);
+  if (inquiry.plan.scheduler !== 'interval') return;
+
+  checkIntervalRuns(inquiry);
+  for (const run of inquiry.history.runs) checkIntervalRhythm(inquiry, run);
 }
 
 function checkCalendar(inquiry: Inquiry): void {

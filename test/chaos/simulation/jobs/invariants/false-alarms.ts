@@ -5,11 +5,13 @@ import { hasTimer } from '../plan.js';
 import type { Inquiry } from './inquiry.js';
 import { outcomeOf } from './reports.js';
 
-/** "After a rollback, they notice it within five minutes, or within the time for which they have been up." */
-const LONGEST_PAUSE_MS = 300_000;
+/** "That takes up to five minutes", and less on a replica that has just started. */
+const MAX_POLL_INTERVAL_MS = 300_000;
 
 /** "No replica has begun its tick after 5 s." */
 const OVERDUE_AFTER_MS = 5_000;
+
+const NOTICE_MS = 1_500;
 
 /** From the call of the latest tick that has run until the end of a look. Before any run, from the start of the world. */
 interface Stretch extends Span {
@@ -55,8 +57,11 @@ function isWithoutFault(inquiry: Inquiry, stretch: Stretch): boolean {
   return lives.every((life) => isSound(life) && isRelieved(life)) && !hasFault && !inquiry.forgets(from, to);
 }
 
-/** The replicas have started and have one schedule. Those that have outlived another one have had time to notice. */
-function isDeployOver({ plan }: Inquiry, { lives }: Stretch, look: Look): boolean {
+/**
+ * The replicas have started, and have one schedule. If they have replaced replicas with another one, that is all. If
+ * both schedules have run side by side, as before a rollback, the replicas have had their time to notice the end.
+ */
+function isDeployOver({ plan, history }: Inquiry, { lives }: Stretch, look: Look): boolean {
   const present = lives.filter(({ endedAt }) => endedAt > look.from);
   const [oldest, newest] = [present[0], present.at(-1)];
   if (oldest === undefined || newest === undefined) return false;
@@ -66,12 +71,16 @@ function isDeployOver({ plan }: Inquiry, { lives }: Stretch, look: Look): boolea
     from + startMs + 1_000 < look.from && to > look.to && period === oldest.period;
 
   const others = lives.filter(({ period }) => period !== oldest.period);
-  const isNoticed = ({ from, endedAt }: Life): boolean =>
-    from < newest.from || endedAt + Math.min(LONGEST_PAUSE_MS, endedAt - newest.from) + OVERDUE_AFTER_MS < look.from;
+  const hasRunSinceStart = history.runs.some(
+    ({ life, from }) => life.period === oldest.period && newest.from < from && from < look.from,
+  );
+  const isReplaced = ({ from }: Life): boolean => from < newest.from && !hasRunSinceStart;
+  const isNoticed = ({ endedAt }: Life): boolean =>
+    endedAt + Math.min(MAX_POLL_INTERVAL_MS, endedAt - newest.from) + OVERDUE_AFTER_MS < look.from;
   // "The module only learns the schedule of runOnce() at a tick."
   const knowsSchedule = plan.scheduler !== 'recipe' || others.length === 0;
 
-  return present.every(isSettled) && others.every(isNoticed) && knowsSchedule;
+  return present.every(isSettled) && others.every((life) => isReplaced(life) || isNoticed(life)) && knowsSchedule;
 }
 
 function runsWell({ history }: Inquiry, stretch: Stretch): boolean {
@@ -85,7 +94,14 @@ function isOnSchedule({ plan, history, spread }: Inquiry, { from, to, due, lives
 
   if (hasTimer(plan)) {
     const isCalledAgain = history.calls.some(({ at, life }) => from + 0.9 * life.period <= at && at <= to);
-    return !isCalledAgain && lives.every((life) => Math.min(life.to, to) < from + 2 * life.period);
+    // "A tick is lost if all replicas are down at that moment." A replica takes a moment to notice the tick.
+    const wasAttended = ({ period }: Life): boolean =>
+      to < from + period || lives.some((life) => life.from < from + period && from + period + NOTICE_MS < life.to);
+    return (
+      !isCalledAgain &&
+      lives.every(wasAttended) &&
+      lives.every((life) => Math.min(life.to, to) < from + 2 * life.period)
+    );
   }
 
   // A schedule only has the ticks from its first replica on.

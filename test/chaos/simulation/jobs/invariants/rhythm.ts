@@ -4,6 +4,9 @@ import { isRedisBehind } from './catching-up.js';
 import { describeRun, type Inquiry } from './inquiry.js';
 import { isOfOneSchedule } from './reports.js';
 
+/** "Such a tick begins up to a second late." */
+const RHYTHM_DELAY_MS = 1_000;
+
 /** After the storm, each tick of a calendar runs. */
 export function checkTickRuns(inquiry: Inquiry, due: number): void {
   const { history, spread } = inquiry;
@@ -60,7 +63,37 @@ export function checkIntervalRuns(inquiry: Inquiry): void {
     inquiry.report('no false report', `a tick of an interval that runs is missed: ${reason}`, `tick ${due}`, {
       reportWithoutRecord: reason === 'backend',
       reportAfterDataLoss: inquiry.losesData(span.from, span.to),
+      reportOnQuorum: inquiry.hasMinorityWrite(span),
     });
+  }
+}
+
+/** "With catchUp, the interval keeps its rhythm", whichever replicas come and go. */
+export function checkIntervalRhythm(inquiry: Inquiry, run: Run): void {
+  const { history, plan, catchUp, commandsMs } = inquiry;
+  const { period } = run.life;
+  if (run.due === undefined || catchUp <= RHYTHM_DELAY_MS + commandsMs) return;
+
+  const due = run.from + period;
+  const calledAt = history.calls.find((call) => call.due === run.due)?.at ?? run.from;
+  const span = { from: calledAt, to: due + RHYTHM_DELAY_MS + 2 * commandsMs };
+  const hasNextRun = history.runs.some((next) => next.from > run.from && next.from <= span.to);
+  if (hasNextRun || span.to > history.calm.to || run.to > calledAt + period / 2) return;
+
+  const present = history.lives.filter((life) => meets({ from: life.from, to: life.endedAt }, span));
+  const isSound = (life: Life): boolean =>
+    (life.endedAt > span.to || life.hasShutDown === true) &&
+    inquiry.works(life, { from: Math.max(span.from, life.from), to: Math.min(span.to, life.endedAt) });
+  const isReady = ({ from, to }: Life): boolean => from + plan.catchUpDelay < calledAt + period && to > span.to;
+  // The key of a tick can outlast the replica of a longer period, and then delays one tick.
+  const hasNewPeriod = history.lives.some(
+    (life) => life.period !== period && life.from < span.to && life.endedAt + life.period + period > span.from,
+  );
+  const hasFault = inquiry.forgets(span.from, span.to) || history.setBackAt <= span.to;
+  if (hasNewPeriod || hasFault || history.serverOutages.some((outage) => meets(outage, span))) return;
+
+  if (present.every(isSound) && present.some(isReady)) {
+    inquiry.report('made up for', 'an interval loses its rhythm', `after ${describeRun(run)}`);
   }
 }
 

@@ -1,0 +1,77 @@
+import { describe, expect, it } from '@jest/globals';
+import { decideOnPlan, type PlanState } from '../../../lib/jobs/core/decide-on-plan.js';
+import type { Job, KnownSchedule } from '../../../lib/jobs/core/job.js';
+import type { JobRecord } from '../../../lib/jobs/core/record-format.js';
+import type { View } from '../../../lib/jobs/core/record-rules.js';
+import { afterRun, CATCH_UP, HOUR, HOURLY, jobWith, MINUTE, T, TIMER, viewOf } from './sample-records.js';
+
+const SECOND = 1_000;
+
+/** The tick `T` is planned. */
+const OWED = afterRun(T - HOUR, 'succeeded');
+
+/** A replica with a more frequent schedule has planned a tick ten minutes before `T`. */
+const FOREIGN = { ...OWED, next: T - 10 * MINUTE };
+
+type Row = [string, Partial<Job>, View, Partial<PlanState>, step: unknown];
+
+/** By default, the replica has been up for a day. */
+function stepOf(schedule: KnownSchedule, job: Partial<Job>, view: View, state: Partial<PlanState>): unknown {
+  const now = view.redisNow + view.clockSkewMs;
+  const usual = { schedule, now, startedAt: T - 24 * HOUR, catchesUpAt: 0, madeUpAt: -Infinity };
+
+  const step = decideOnPlan(jobWith(job), view, { ...usual, ...state });
+  if (step.kind === 'call') return { call: step.tick.due };
+  if (step.kind === 'wait') return { wait: step.until };
+  return { next: step.entry.record.next, reports: step.entry.reports };
+}
+
+const plans = (next: number) => ({ next, reports: [] });
+
+describe('a replica with a calendar', () => {
+  const passed = viewOf(FOREIGN, FOREIGN.next + SECOND);
+  const justStarted = { startedAt: FOREIGN.next + 1 };
+  const drops = { next: T, reports: [{ kind: 'dropped', due: FOREIGN.next }] };
+
+  it.each<Row>([
+    ['looks again after the planned tick', {}, viewOf(OWED, T - HOUR), {}, { wait: T + SECOND }],
+    ['leaves its own tick overdue', {}, viewOf(OWED, T + MINUTE), {}, { wait: Infinity }],
+    ['does not bring back a record that was deleted', {}, viewOf({ version: 0 }), {}, { wait: Infinity }],
+    ['waits for the tick of another schedule', {}, viewOf(FOREIGN, FOREIGN.next), {}, { wait: FOREIGN.next + SECOND }],
+    ['plans its own tick after that', {}, passed, {}, plans(T)],
+    ['does so in time with a slow clock', {}, viewOf(FOREIGN, FOREIGN.next - 9 * SECOND, -10 * SECOND), {}, plans(T)],
+    ['says so if the tick was before its start', {}, passed, justStarted, drops],
+    ['leaves that tick alone during catchUpDelay', {}, passed, { ...justStarted, catchesUpAt: T }, { wait: T }],
+    ['does not wait for an infinite catchUpDelay', {}, passed, { ...justStarted, catchesUpAt: Infinity }, drops],
+  ])('%s', (_, job, view, state, step) => {
+    expect(stepOf(HOURLY, job, view, state)).toEqual(step);
+  });
+});
+
+describe('a replica with an interval', () => {
+  const late = viewOf(OWED, T + SECOND);
+  const postponed: JobRecord = { ...OWED, next: T + HOUR };
+  const missed: JobRecord = { ...postponed, mark: T, progress: undefined };
+  const misses = (due: number) => ({ next: due + HOUR, reports: [{ kind: 'down', due }] });
+  const [justStarted, withoutRedis] = [{ startedAt: T + 1 }, { reportedHere: { from: T, to: T } }];
+
+  it.each<Row>([
+    ['looks again after the planned tick', {}, viewOf(OWED, T - MINUTE), {}, { wait: T + SECOND }],
+    ['looks once a period without a record', {}, viewOf({ version: 0 }), {}, { wait: T + HOUR + SECOND }],
+    ['corrects the plan of a shorter period', CATCH_UP, viewOf(FOREIGN, T - MINUTE), {}, plans(T)],
+    ['gives a late tick a second period', {}, late, {}, plans(T + HOUR)],
+    ['does so by the clock of Redis', {}, viewOf(OWED, T + MINUTE + SECOND, MINUTE), {}, plans(T + HOUR)],
+    ['does so for the first tick', {}, viewOf({ version: 1, next: T }, T + SECOND), {}, plans(T + HOUR)],
+    ['does so after a missed tick', {}, viewOf(missed, T + HOUR + SECOND), {}, plans(T + 2 * HOUR)],
+    ['gives no third period', {}, viewOf(postponed, T + HOUR + 2 * SECOND), {}, misses(T + HOUR)],
+    ['gives none if its own call has failed', {}, { ...late, ...withoutRedis }, {}, { wait: T + HOUR + 2 * SECOND }],
+    ['leaves a tick from before its start to the others', {}, late, justStarted, { wait: T + 2 * SECOND }],
+    ['reports that tick if there are none', {}, viewOf(OWED, T + MINUTE), justStarted, misses(T)],
+    ['makes up for a tick with catchUp', CATCH_UP, late, {}, { call: T }],
+    ['does so after catchUpDelay', CATCH_UP, late, { catchesUpAt: T + MINUTE }, { wait: T + MINUTE }],
+    ['does so only once', CATCH_UP, late, { madeUpAt: T + SECOND }, plans(T + HOUR)],
+    ['does not with an infinite catchUpDelay', CATCH_UP, late, { catchesUpAt: Infinity }, plans(T + HOUR)],
+  ])('%s', (_, job, view, state, step) => {
+    expect(stepOf(TIMER, job, view, state)).toEqual(step);
+  });
+});
