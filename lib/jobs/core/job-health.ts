@@ -49,10 +49,14 @@ export function isInTrouble(job: JobHealth): boolean {
   return urgencyOf(job) > 0;
 }
 
-/** Among jobs of the same urgency, paused ones come first. Names keep the rows from moving between two polls. */
+/** Jobs in trouble come first, and then paused ones. Names keep the rows from moving between two polls. */
 export function byUrgency(one: JobHealth, other: JobHealth): number {
-  const byPause = Number(other.pausedUntil !== null) - Number(one.pausedUntil !== null);
-  return urgencyOf(other) - urgencyOf(one) || byPause || (one.name < other.name ? -1 : 1);
+  return rankOf(other) - rankOf(one) || (one.name < other.name ? -1 : 1);
+}
+
+function rankOf(job: JobHealth): number {
+  if (isInTrouble(job)) return 1 + urgencyOf(job);
+  return job.pausedUntil === null ? 0 : 1;
 }
 
 function urgencyOf({ overdueMs, missedTick, lastRun }: JobHealth): number {

@@ -172,6 +172,21 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
   );
 
   if (!hasNoRecords) {
+    it('a new replica plans its own schedule again after the last tick of an old one', async () => {
+      const fleet = await ProcessFleet.of([{ name: 'export', schedule: EVERY_SECOND }]);
+      const old = await addOld(fleet);
+      await fleet.add({ jobs: [{ name: 'export', schedule: DISTANT_PATTERN }] });
+      // By then, the new replica has finished its start.
+      await untilMoreRuns(old, 4, fleet.jobs);
+      await old.stop();
+
+      const { locks } = await startHttpApp({ lock: { connection: fleet.server.url, keyPrefix: 'lock:' } });
+      const nextTick = async (): Promise<number> =>
+        (await locks.internals.jobs.records.describe('export'))?.nextTick ?? 0;
+      await eventually(async () => (await nextTick()) > Date.now() + 3_600_000);
+      expect(fleet.warningsAbout('export')).toEqual([]);
+    });
+
     describe.each([
       ['a deploy', addOld, addNew],
       ['a rollback', addNew, addOld],

@@ -123,7 +123,7 @@ describe('the jobs on the dashboard', () => {
   it('have one status each, which the filter finds, and a summary that ignores the filter', async () => {
     const now = Date.now();
     const pause = (name: string): Promise<void> => app.locks.withLock(name, { minHold: HOUR_MS }, () => undefined);
-    await leaveJobRecord(app.locks, 'a', { next: now + HOUR_MS });
+    for (const name of ['0', 'a']) await leaveJobRecord(app.locks, name, { next: now + HOUR_MS });
     await leaveJobRecord(app.locks, 'b', { next: now - HOUR_MS, state: 'failed' });
     await leaveJobRecord(app.locks, 'c', { next: now + HOUR_MS, state: 'interrupted' });
     for (const name of ['d', 'e']) await app.locks.runOnce(name, { due: new Date(now - HOUR_MS) }, () => undefined);
@@ -136,10 +136,11 @@ describe('the jobs on the dashboard', () => {
       { name: 'e', status: 'paused', isInTrouble: true },
       { name: 'c', status: 'interrupted', isInTrouble: true, pausedUntil: null },
       { name: 'a', status: 'paused', isInTrouble: false },
+      { name: '0', status: 'succeeded', isInTrouble: false },
     ]);
     expect(jobs.jobs[4]?.pausedUntil).toBeGreaterThan(now + HOUR_MS / 2);
 
-    const summary = { total: 5, inTrouble: 4, paused: 2, names: ['b', 'd', 'e'] };
+    const summary = { total: 6, inTrouble: 4, paused: 2, names: ['b', 'd', 'e'] };
     expect((await look('paused')).jobs).toMatchObject({ total: 2, paused: 2, inTrouble: 1, summary });
     expect((await look('overdue')).jobs).toMatchObject({ total: 1, paused: 0, summary });
     await held.release();
