@@ -1,5 +1,6 @@
 import { types } from 'node:util';
 import type { Clock } from '../engine/time/clock.js';
+import { WaitGroup } from '../engine/util/wait-group.js';
 import { printValue } from '../errors/print-value.js';
 import { RedisLockOptionsError, withCallContext } from '../errors/redis-lock-options.error.js';
 import type {
@@ -57,6 +58,8 @@ export class AppJobs {
   readonly records: StoredRecords;
   /** The methods under `@OnOneReplica()`, and the jobs of `addJob()`. */
   readonly #known = new Map<string, KnownJob>();
+  /** By name: the work of the jobs that were removed, for as long as it goes on. */
+  readonly #leftoverWork = new Map<string, WaitGroup>();
   readonly #firings = new CronFirings();
   #isClosing = false;
 
@@ -117,10 +120,14 @@ export class AppJobs {
 
     this.#known.delete(name);
     job?.remove();
+    if (job !== undefined) this.#noteLeftoverWork(name, job);
     if (keepRecord) return;
 
     // The job may still write its record. This call cannot wait for that, because it may come from the job's run.
-    void job?.work.wait().then(() => this.#removeRecordAgain(name));
+    void this.#leftoverWork
+      .get(name)
+      ?.wait()
+      .then(() => this.#removeRecordAgain(name));
     await this.records.remove(name);
   }
 
@@ -139,6 +146,16 @@ export class AppJobs {
     for (const job of this.#known.values()) {
       if (job instanceof AddedJob) job.stopTimer();
     }
+  }
+
+  /** A job may be added and removed again while a run of the earlier one is still going. */
+  #noteLeftoverWork(name: string, job: AddedJob): void {
+    const work = this.#leftoverWork.get(name) ?? new WaitGroup();
+    this.#leftoverWork.set(name, work);
+
+    void work.track(job.work.wait()).then(() => {
+      if (work.count === 0 && this.#leftoverWork.get(name) === work) this.#leftoverWork.delete(name);
+    });
   }
 
   /** Never rejects. If this fails, the record expires by itself. */

@@ -419,6 +419,22 @@ describe('a job of addJob()', () => {
     expect(work).toHaveBeenCalledTimes(1);
   });
 
+  it('leaves no record if a run fails after its job was replaced, and the new one was removed', async () => {
+    const { first } = await startEmpty(1);
+    const run = deferred();
+    add(first, () => run.promise);
+    await pass(HOUR);
+
+    await first.locks.removeJob('report', { keepRecord: true });
+    add(first, () => undefined);
+    await first.locks.removeJob('report');
+    await pass(0);
+    run.reject(new Error('The tenant is gone.'));
+    await pass(MINUTE);
+
+    expect(await first.locks.lastRun('report')).toBeNull();
+  });
+
   it('is removed by removeJob() as the callback of map(), which refuses other second arguments', async () => {
     const { locks } = (await startEmpty(1)).first;
     locks.addJob('report', nightly(), {}, () => 1);
