@@ -6,7 +6,16 @@ import { WaitGroup } from '../../engine/util/wait-group.js';
 import type { JobRun } from '../../interfaces/job.interface.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import { toleranceOf, type Job } from './job.js';
-import { crashOf, endRun, restoreStart, type Entry, type Report, type RunEnd, type View } from './record-rules.js';
+import {
+  crashOf,
+  endRun,
+  nextVersion,
+  restoreStart,
+  type Entry,
+  type Report,
+  type RunEnd,
+  type View,
+} from './record-rules.js';
 import { withoutTicksOfOldReplicas } from './old-replicas.js';
 import { idOf, type JobRecord } from './record-format.js';
 import type { JobReporter } from './reporter.js';
@@ -46,6 +55,8 @@ export class RecordKeeper {
   readonly #unenteredEnds = new Map<string, RunEnd>();
   /** By the name of the job. A job is here for as long as a loop checks its writes. */
   readonly #unconfirmed = new Map<string, Set<UnconfirmedWrite>>();
+  /** The greatest version that was sent under each lock. */
+  readonly #sentVersions = new WeakMap<Lock, number>();
   readonly #unfinished = new WaitGroup();
   readonly #closed = new CancellationToken();
 
@@ -67,7 +78,8 @@ export class RecordKeeper {
    */
   async tryWrite(job: Job, entry: Entry, lock?: Lock): Promise<JobRecord | undefined> {
     const { records, reporter, engine, clock } = this.init;
-    if (entry.reports.length === 0) return records.tryReplace(job.name, entry.record, lock?.fencingToken);
+    const rank = lock && this.#takeRank(lock, entry.record);
+    if (entry.reports.length === 0) return records.tryReplace(job.name, entry.record, rank);
 
     const reports = await withoutTicksOfOldReplicas(engine, job, entry.reports);
     const receipt = randomBytes(6).toString('base64url');
@@ -75,7 +87,7 @@ export class RecordKeeper {
 
     let written: JobRecord | undefined;
     try {
-      written = await records.tryReplace(job.name, { ...entry.record, receipts }, lock?.fencingToken);
+      written = await records.tryReplace(job.name, { ...entry.record, receipts }, rank);
       return written;
     } finally {
       // Even a refused write may have been accepted before: the connection resends a command whose reply it has lost.
@@ -118,6 +130,16 @@ export class RecordKeeper {
   close(): Promise<void> {
     this.#closed.cancel(undefined);
     return this.#unfinished.wait();
+  }
+
+  /**
+   * The least version for a write under this lock. On a quorum, a refused write can stay on a minority. If the holder's
+   * next write had the same version, a read could take the refused one for the newest.
+   */
+  #takeRank(lock: Lock, record: JobRecord): number {
+    const rank = Math.max(lock.fencingToken, (this.#sentVersions.get(lock) ?? 0) + 1);
+    this.#sentVersions.set(lock, Math.max(rank, nextVersion(record, rank)));
+    return rank;
   }
 
   /** This process knows how its own run has ended, and so whether the tick is still owed, before the record shows it. */

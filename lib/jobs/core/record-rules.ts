@@ -147,9 +147,11 @@ export function moveMark(job: Job, view: View, tick: Tick): Entry {
   const next = tickAfter(job, schedule, isTimer(tick) ? calledAt : due);
   const record = { ...view.record, mark: due, calledAt, next, progress: undefined };
 
-  // The timers of the replicas are out of step, so their tick may be up to a period late without being missed.
+  // The timers of the replicas are out of step, so their tick may be up to a period late without being missed. An
+  // outage may also delay the claim of that very tick.
   const first = firstUnreportedTick(job, view, schedule);
-  const hasPassedTicks = isTimer(tick) ? tickAfter(job, schedule, first) <= tick.calledAt : first < due;
+  const isAPeriodLate = (): boolean => tickAfter(job, schedule, first) <= tick.calledAt && first + job.minHold <= due;
+  const hasPassedTicks = isTimer(tick) ? isAPeriodLate() : first < due;
   return { record, reports: hasPassedTicks ? [{ kind: 'down', due: first }] : [] };
 }
 
@@ -302,18 +304,18 @@ export function stopRun(record: JobRecord): Entry | undefined {
 /**
  * The version of the record that replaces this one.
  *
- * @param fencingToken - that of the job's lock, if the writer holds it.
+ * @param rank - if the writer holds the job's lock, the least version. It begins at the fencing token.
  */
-export function nextVersion({ version, run, runFormat }: JobRecord, fencingToken: number | undefined): number {
+export function nextVersion({ version, run, runFormat }: JobRecord, rank: number | undefined): number {
   // A replica of 0.3.0 writes the end of its run with the version that follows its start. If the version grew in the
   // meantime, Redis would refuse that write.
   const isOldReplicaRunning = run?.state === 'running' && runFormat === undefined;
   if (isOldReplicaRunning) return version;
 
   const versionWithoutLock = version + 1;
-  if (fencingToken === undefined) return versionWithoutLock;
+  if (rank === undefined) return versionWithoutLock;
 
   // The holder has to outrank a rival that has read the same record. On a quorum, the rival's write can stay on a
   // minority. A replica of 0.3.0 does not compare, and only yields to a greater version.
-  return Math.max(fencingToken, versionWithoutLock + 1);
+  return Math.max(rank, versionWithoutLock + 1);
 }

@@ -46,10 +46,10 @@ export class StoredRecords {
    * Compare-and-set. Returns the record that is stored now, or `undefined` if another writer was faster.
    *
    * @param changed - has the version that was read.
-   * @param fencingToken - that of the job's lock, if the writer has it.
+   * @param rank - as for `nextVersion()`.
    */
-  async tryReplace(name: string, changed: JobRecord, fencingToken?: number): Promise<JobRecord | undefined> {
-    const record = { ...changed, version: nextVersion(changed, fencingToken) };
+  async tryReplace(name: string, changed: JobRecord, rank?: number): Promise<JobRecord | undefined> {
+    const record = { ...changed, version: nextVersion(changed, rank) };
     const { next = Infinity } = record;
     const ttl = RECORD_RETENTION_MS + (next === Infinity ? 0 : Math.max(0, next - this.clock.epoch()));
 

@@ -32,6 +32,12 @@ describe('the mark', () => {
     ['lets a timer be late by less than a period', DONE, tickAt(hours(1.9), TIMER), undefined],
     ['reports a timer that is late by a period', DONE, tickAt(hours(2), TIMER), hours(1)],
     ['skips what this process has reported', DONE, tickAt(hours(3)), undefined, { from: hours(1), to: hours(2) }],
+    [
+      'passes no timer tick that is only claimed late',
+      DONE,
+      { ...tickAt(hours(1), TIMER), calledAt: hours(3) },
+      undefined,
+    ],
     ['reports what came after that', DONE, tickAt(hours(3)), hours(2), { from: hours(1), to: hours(1) }],
     ['reports what came before that', DONE, tickAt(hours(3)), hours(1), { from: hours(2), to: hours(2) }],
   ])('%s', (...[, record, tick, firstMissed, reportedHere]) => {

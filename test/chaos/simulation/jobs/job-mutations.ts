@@ -234,6 +234,14 @@ export const JOB_MUTATIONS = mutations([], {
     replace: 'madeUpAt < 0',
     weather: 'intervals that are deployed and scaled down',
   },
+  'jobs: a holder sends one version twice': {
+    invariant: 'once',
+    file: `${CORE}/record-keeper.ts`,
+    find: '(this.#sentVersions.get(lock) ?? 0) + 1',
+    replace: '0',
+    weather: 'jobs on a quorum',
+    firstSeed: 104_953,
+  },
   'jobs: the end of a run writes the record of its start': {
     invariant: 'mark',
     file: `${CORE}/record-keeper.ts`,
