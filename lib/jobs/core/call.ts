@@ -128,7 +128,7 @@ export class Call {
 
     const view = await this.#readAndUpdateIsElsewhere();
     const holding = this.#holding;
-    if (holding?.lock.isHeld === false) {
+    if (holding !== undefined && hasLostLock(holding, view)) {
       await this.#unlock();
       return 'pending';
     }
@@ -350,4 +350,10 @@ export class Call {
   #leave(skip: Skip): CallResult {
     return { kind: 'left', skip, tick: this.#tick };
   }
+}
+
+/** A holder may miss the message of a forced release. If another replica has closed its run, that one had the lock. */
+function hasLostLock({ lock, run: own }: Holding, { record: { run } }: View): boolean {
+  const isClosed = run !== undefined && idOf(run) === own?.id && run.state !== 'running';
+  return !lock.isHeld || isClosed;
 }

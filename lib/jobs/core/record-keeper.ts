@@ -142,12 +142,16 @@ export class RecordKeeper {
     return rank;
   }
 
-  /** This process knows how its own run has ended, and so whether the tick is still owed, before the record shows it. */
+  /**
+   * This process knows how its own run has ended, and so whether the tick is still owed, before the record shows it. As
+   * in `endRun()`, it corrects a replica that has taken the run for crashed.
+   */
   #withOwnEnding(record: JobRecord): JobRecord {
     const { progress } = record;
-    if (progress === undefined || progress.ending !== undefined) return record;
+    const end = progress && this.#unenteredEnds.get(progress.runId);
+    if (progress === undefined || end === undefined) return record;
 
-    return { ...record, progress: { ...progress, ending: this.#unenteredEnds.get(progress.runId)?.ending } };
+    return { ...record, progress: endRun(record, end).record.progress };
   }
 
   /** The record is read anew. A server that has lost or missed later entries would accept the one from the start. */

@@ -242,6 +242,14 @@ export const JOB_MUTATIONS = mutations([], {
     weather: 'jobs on a quorum',
     firstSeed: 104_953,
   },
+  'jobs: a holder does not learn from the record that it has lost its lock': {
+    invariant: 'made up for',
+    file: `${CORE}/call.ts`,
+    find: '!lock.isHeld || isClosed;',
+    replace: '!lock.isHeld || (isClosed && lock.key === "");',
+    weather: 'jobs that are released by force',
+    firstSeed: 675_183,
+  },
   'jobs: the end of a run writes the record of its start': {
     invariant: 'mark',
     file: `${CORE}/record-keeper.ts`,

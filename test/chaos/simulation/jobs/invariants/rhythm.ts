@@ -85,9 +85,11 @@ export function checkIntervalRhythm(inquiry: Inquiry, run: Run): void {
     (life.endedAt > span.to || life.hasShutDown === true) &&
     inquiry.works(life, { from: Math.max(span.from, life.from), to: Math.min(span.to, life.endedAt) });
   const isReady = ({ from, to }: Life): boolean => from + plan.catchUpDelay < calledAt + period && to > span.to;
-  // The key of a tick can outlast the replica of a longer period, and then delays one tick.
+  // "The key of an old tick can delay one run." A Redis that is frozen may set that key after its replica has ended.
+  const lastClaimOf = ({ endedAt }: Life): number =>
+    history.outages.find(({ from, to }) => from <= endedAt && endedAt <= to)?.to ?? endedAt;
   const hasNewPeriod = history.lives.some(
-    (life) => life.period !== period && life.from < span.to && life.endedAt + life.period + period > span.from,
+    (life) => life.period !== period && life.from < span.to && lastClaimOf(life) + life.period + period > span.from,
   );
   const hasFault = inquiry.forgets(span.from, span.to) || history.setBackAt <= span.to;
   if (hasNewPeriod || hasFault || history.serverOutages.some((outage) => meets(outage, span))) return;
