@@ -1,4 +1,4 @@
-// What a replica does about the tick that the record has planned, if that tick does not begin. These are pure functions.
+// What a replica does if the tick that the record has planned does not begin. These are pure functions.
 import { MIN_TOLERANCE_MS, type Job, type KnownSchedule, type Tick } from './job.js';
 import {
   dropPlannedTick,
@@ -94,7 +94,7 @@ function decideForTimer(job: Job, view: View, state: PlanState): PlanStep {
   const previous = lastTickOfTimer(view) ?? planned - period;
   if ((view.reportedHere?.to ?? -Infinity) >= previous + job.minHold) return wait(Infinity);
 
-  // 4. The timer of a replica that was up at the tick fires within a period. So the tick gets that much more time, once.
+  // 4. The timer of a replica that was up at the tick fires within a period. So the tick gets one more period.
   const latest = previous + 2 * period;
   if (startedAt <= planned && now < latest) return write(postponeTimer(view, previous, latest));
 

@@ -194,7 +194,7 @@ export function dropPlannedTick({ record }: View, next: number): Entry {
 /**
  * Gives the tick of a timer more time. Both times are by the clock of this replica.
  *
- * @param since - from when the period counts. A job that was never called would otherwise get more time again and again.
+ * @param since - from when the period counts. A job that was never called would otherwise get more time for ever.
  */
 export function postponeTimer({ record, clockSkewMs }: View, since: number, next: number): Entry {
   const { calledAt = since - clockSkewMs } = record;

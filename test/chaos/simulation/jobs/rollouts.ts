@@ -1,7 +1,7 @@
 import type { Dice } from './dice.js';
 import type { Fault, Plan } from './plan.js';
 
-/** Plans what an orchestrator does to the replicas, one step after the other. It starts a new one before it stops one. */
+/** Plans what an orchestrator does, one step after the other. It starts a new replica before it stops an old one. */
 export class Rollouts {
   readonly faults: Fault[] = [];
   now = 0;

@@ -13,7 +13,7 @@ const OVERDUE_AFTER_MS = 5_000;
 
 const NOTICE_MS = 1_500;
 
-/** From the call of the latest tick that has run until the end of a look. Before any run, from the start of the world. */
+/** From the call of the latest tick that has run, or else from the start of the world, until the end of a look. */
 interface Stretch extends Span {
   readonly due: number;
   /** The processes that were there at some time. */
