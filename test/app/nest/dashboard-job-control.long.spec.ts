@@ -115,7 +115,10 @@ describe.each(PLATFORMS)('the actions for jobs on $platform', ({ adapter }) => {
       expect([route, (await post(app, route, body, headers))[0]]).toEqual([route, status]);
     }
     expect(work).not.toHaveBeenCalled();
-    expect((await look(app)).jobs.jobs).toMatchObject([{ status: 'new' }, { status: 'paused' }]);
+    expect((await look(app)).jobs.jobs).toMatchObject([
+      { name: 'paused', status: 'paused' },
+      { name: 'export', status: 'new' },
+    ]);
   }
 
   it.each([{}, { allowForceRelease: true }, { allowJobControl: 'false' as never }])(
