@@ -12,7 +12,6 @@ import { grant, LEAST_ACL, urlFor } from '../support/least-acl.js';
 import { clientsLike } from '../support/app-clients.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore } from '../support/redis-store.js';
-import { uniqueKey } from '../support/unique-key.js';
 import { rejection } from '../support/watch.js';
 
 const TTL = 60_000;
@@ -212,19 +211,13 @@ describe('the endpoint watcher of a connected RedisStore', () => {
     expect(await store.acquire({ key: 'a', value: 'mine', ttl: TTL, tokens: 1 })).toMatchObject({ status: 'acquired' });
   });
 
-  it('rechecks the ACL permissions of the user, and whether the server may evict locks', async () => {
+  it('rechecks whether the server may evict locks', async () => {
     await grant(server, LEAST_ACL.server, 'app');
     await server.command('ACL', 'SETUSER', 'app', '+info');
     await open(clientsLike(urlFor(server, 'app')));
-    await acquire('a');
-    // A free lock is acquired without ZADD, so only the check of permissions can refuse it.
-    await server.command('ACL', 'SETUSER', 'app', '-zadd');
     await server.command('CONFIG', 'SET', 'maxmemory-policy', 'allkeys-lru');
-    await eventually(async () => (await rejection(acquire(uniqueKey()))).message.includes('ZADD'));
     await eventually(() => events.includes('allkeys-lru'));
     expect(events).toEqual(['allkeys-lru']);
-    await server.command('ACL', 'SETUSER', 'app', '+zadd');
-    expect(await acquire('c')).toMatchObject({ status: 'acquired' });
   });
 
   it('notices that both connections have died silently', async () => {

@@ -4,17 +4,29 @@ import type { Session } from '../connection/session.js';
 import { runScript } from '../connection/script-command.js';
 import { CHECK_ACL } from '../scripts/check-acl.script.js';
 
+/** A check takes four times the commands of a lock, and some services bill each command. */
+const CHECK_INTERVAL_MS = 600_000;
+
 /**
  * Checks that the Redis user has all ACL permissions that a lock needs, because a process that cannot renew a lock must
- * not get one. The check runs once for each session, since a new session may lead to another server.
+ * not get one. The check is sent with the next attempt in three cases:
+ *
+ * - The session is new, so it may lead to another server.
+ * - The server has refused a command of the session.
+ * - The interval has passed. An operator may have revoked a permission that no command has needed since.
  */
 export class AclCheck {
-  #verified = new WeakSet<Session>();
+  /** The sessions that have passed, each with its number of refusals at that time. */
+  #verified = new WeakMap<Session, number>();
   readonly #inFlight = new Map<Connection, Promise<unknown>>();
+  readonly #timer: NodeJS.Timeout;
 
-  /** Makes each session be checked again, because operators may revoke a permission. */
-  forget(): void {
-    this.#verified = new WeakSet();
+  constructor(interval = CHECK_INTERVAL_MS) {
+    this.#timer = setInterval(() => (this.#verified = new WeakMap()), interval).unref();
+  }
+
+  stop(): void {
+    clearInterval(this.#timer);
   }
 
   /**
@@ -25,7 +37,7 @@ export class AclCheck {
    */
   check(connection: Connection, lockKeys: readonly string[]): Promise<unknown> | undefined {
     const { session } = connection;
-    if (session !== undefined && this.#verified.has(session)) return undefined;
+    if (session !== undefined && this.#verified.get(session) === session.refusals) return undefined;
 
     const check = this.#inFlight.get(connection) ?? this.#send(connection, lockKeys);
     this.#inFlight.set(connection, check);
@@ -34,11 +46,13 @@ export class AclCheck {
 
   #send(connection: Connection, [, fenceKey = '']: readonly string[]): Promise<unknown> {
     const call = { script: CHECK_ACL, keys: [`${fenceKey}-rights`], args: [], decode: () => undefined };
+    const refusals = connection.session?.refusals ?? 0;
 
     // A session runs a script with EVAL the first time, and with EVALSHA from then on. Two calls check both.
+    connection.session?.forgetScript(CHECK_ACL);
     return Promise.all([runScript(connection, call), runScript(connection, call)])
       .then(() => {
-        if (connection.session !== undefined) this.#verified.add(connection.session);
+        if (connection.session !== undefined) this.#verified.set(connection.session, refusals);
       })
       .catch((failure: unknown) => {
         if (!(failure as StoreFailure).transient) throw failure;

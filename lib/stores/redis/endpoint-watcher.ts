@@ -6,7 +6,6 @@ import { runCommand } from '../connection/script-command.js';
 import type { CreateClient } from '../connection/session.js';
 import { keyOf, NO_LOCK } from './redis-keys.js';
 import type { Topology, TopologyInit } from './topology.js';
-import type { AclCheck } from './acl-check.js';
 
 /** The longest time between two checks. A check may then take 5 s, and a move is still followed within 30 s. */
 const CHECK_INTERVAL_MS = 25_000;
@@ -19,7 +18,6 @@ const PROBE_TTL_MS = 60_000;
 
 export interface EndpointWatcherInit extends Pick<TopologyInit, 'keySpace' | 'monitor'> {
   readonly topology: Topology;
-  readonly aclCheck: AclCheck;
   /** The longest time between two checks, in ms. Default: 25 s. */
   readonly interval?: number | undefined;
 }
@@ -48,8 +46,7 @@ export class EndpointWatcher {
 
   /** Never rejects. */
   async #check(): Promise<void> {
-    const { topology, keySpace, aclCheck } = this.init;
-    aclCheck.forget();
+    const { topology, keySpace } = this.init;
 
     // Other versions share the keys that end with `-turn` and `-turn-note`. The random part avoids both.
     const probe = `${keyOf(keySpace, NO_LOCK, 'offers')}-turn${randomBytes(9).toString('base64url')}`;
