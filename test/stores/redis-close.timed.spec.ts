@@ -1,6 +1,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { MAX_TIMER_MS } from '../../lib/redis-lock.constants.js';
 import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
+import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
 import { clientsLike } from '../support/app-clients.js';
@@ -54,6 +55,21 @@ describe('closing a RedisStore', () => {
     setTimeout(() => server.resume(), 300);
     await store.close();
     expect([first.state, last.value]).toEqual(['rejected', 'released']);
+  });
+
+  // On a Cluster, a shutdown and a new slot map can both close the connection to a frozen master.
+  it('ends if a connection to a frozen server is closed a second time meanwhile', async () => {
+    await reopen(1_000);
+    server.freeze();
+    cleanUp(() => server.kill());
+    release('a');
+    const first = store.close();
+    await new Promise((resolve) => setTimeout(resolve, 500));
+
+    const both = watch(Promise.all([first, store.close()]));
+
+    await eventually(() => both.state !== 'pending');
+    expect(both.state).toBe('fulfilled');
   });
 
   it('does not wait for a connection that broke', async () => {
