@@ -45,7 +45,7 @@ body:
     attributes:
       label: Seed
       description: Where a test, the simulation or the torture of this repository showed it, the seed that it printed, and the command.
-      placeholder: SEED=421337 npm test -- simulation
+      placeholder: SEED=421337 npm run test:all -- simulation
   - type: input
     id: rate
     attributes:

@@ -1,5 +1,5 @@
 import { afterEach, describe, expect, it } from '@jest/globals';
-import { freePort } from '../../sample/demo/redis/free-port.js';
+import { freePort } from '../../tools/redis-server/free-port.js';
 import { eventually } from '../support/eventually.js';
 import { isAlive } from '../support/is-alive.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';

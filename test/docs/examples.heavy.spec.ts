@@ -15,7 +15,7 @@ import {
 import { Redis } from 'ioredis';
 import { LockLostError, RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
 import { lastValueFrom } from 'rxjs';
-import { freePort } from '../../sample/demo/redis/free-port.js';
+import { freePort } from '../../tools/redis-server/free-port.js';
 import { Checkpoint } from '../support/checkpoint.js';
 import { deferred } from '../support/deferred.js';
 import { eventually } from '../support/eventually.js';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect, type AddressInfo } from 'node:net';
 import { pipeline } from 'node:stream';
 import { createServer } from 'node:tls';
-import { freePort } from '../../sample/demo/redis/free-port.js';
+import { freePort } from '../../tools/redis-server/free-port.js';
 import { startBareCluster } from '../support/bare-cluster.js';
 import { contentOf, tlsArgs, type Certificate, type Certificates } from '../support/certificates.js';
 import { cleanUp } from '../support/clean-up.js';

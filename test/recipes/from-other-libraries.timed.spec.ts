@@ -5,6 +5,7 @@ import { Redis } from 'ioredis';
 import { LockKeyError, OnOneReplica, WithLock } from 'nestjs-redis-lock';
 import Redlock from 'redlock';
 import { countOverlaps } from '../../sample/recipes/count-overlaps.js';
+import { installPackagesOf } from '../../sample/recipes/install-packages.js';
 import { startIndependentServers } from '../chaos/harness/servers/independent-servers.js';
 import { applyDecorators } from '../support/apply-decorators.js';
 import { Checkpoint } from '../support/checkpoint.js';
@@ -18,6 +19,8 @@ import { uniqueKey } from '../support/unique-key.js';
 import { runProgram } from '../support/run-program.js';
 
 const url = process.env.TEST_REDIS_URL ?? '';
+
+beforeAll(() => installPackagesOf('from-other-decorators'));
 
 describe('the move from redlock', () => {
   const startBoth = async (urls: readonly string[]): Promise<[Redlock, NestContext]> => {

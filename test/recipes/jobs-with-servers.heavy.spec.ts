@@ -12,7 +12,7 @@ import { startContext } from '../support/nest-context.js';
 import { startPostgres } from '../support/postgres.js';
 import { uniqueKey } from '../support/unique-key.js';
 
-// The examples of jobs that need an HTTP server or a database. test/docs/jobs-page.spec.ts has the others.
+// The examples of jobs that need an HTTP server or a database. test/docs/jobs-page.long.spec.ts has the others.
 
 /** Only the tests start these jobs, whatever the time of day is. */
 const withoutTicks = () => ScheduleModule.forRoot({ cronJobs: false });

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { dirname, join } from 'node:path';
-import { freePort } from '../../sample/demo/redis/free-port.js';
+import { freePort } from '../../tools/redis-server/free-port.js';
 import { eventually } from '../support/eventually.js';
 import { findExecutable } from '../support/find-executable.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';

@@ -12,7 +12,7 @@ import {
 import { register } from 'prom-client';
 import { show } from '../../sample/recipes/prometheus/main.js';
 import { MetricsModule } from '../../sample/recipes/prometheus/metrics.module.js';
-import { freePort } from '../../sample/demo/redis/free-port.js';
+import { freePort } from '../../tools/redis-server/free-port.js';
 import { readExample, ROOT } from '../docs/readme-code.js';
 import { eventually } from '../support/eventually.js';
 import { startContext, type NestContext } from '../support/nest-context.js';

@@ -4,13 +4,13 @@ import assert from 'node:assert';
 import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { delimiter, join } from 'node:path';
+import { basename, delimiter, join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { CONDA_FORGE } from '../../sample/demo/redis/conda-forge.ts';
-import { DEBIAN_PACKAGE } from '../../sample/demo/redis/debian-package.ts';
-import { howToInstallRedis } from '../../sample/demo/redis/install-redis.ts';
-import { findOnPath } from '../../sample/demo/redis/programs.ts';
-import { requireRedisServer } from '../../sample/demo/redis/provide-redis-server.ts';
+import { CONDA_FORGE } from '../../tools/redis-server/conda-forge.ts';
+import { DEBIAN_PACKAGE } from '../../tools/redis-server/debian-package.ts';
+import { howToInstallRedis } from '../../tools/redis-server/install-redis.ts';
+import { findOnPath } from '../../tools/redis-server/programs.ts';
+import { requireRedisServer } from '../../tools/redis-server/provide-redis-server.ts';
 import { Report } from '../package/report.mjs';
 import { eventually } from '../support/eventually.ts';
 import { isAlive } from '../support/is-alive.ts';
@@ -24,6 +24,7 @@ const COPIED = [
   'lib',
   'sample',
   'test',
+  'tools/redis-server',
   'jest.config.js',
   'nest-cli.json',
   'package.json',
@@ -38,7 +39,8 @@ const SPEC = 'test/stores/redis-keys.spec.ts';
 function enterCopy() {
   const copy = join(scratch, 'checkout');
   mkdirSync(copy);
-  for (const name of COPIED) cpSync(join(ROOT, name), join(copy, name), { recursive: true });
+  const filter = (path) => basename(path) !== 'node_modules';
+  for (const name of COPIED) cpSync(join(ROOT, name), join(copy, name), { recursive: true, filter });
   symlinkSync(join(ROOT, 'node_modules'), join(copy, 'node_modules'));
   process.chdir(copy);
 }

@@ -8,7 +8,7 @@ import { blockEventLoop } from '../support/block-event-loop.js';
 import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
 import { startFakeSentinel, type FakeSentinel } from '../support/fake-sentinel.js';
-import { clientsLike } from '../support/app-clients.js';
+import { clientsLike } from '../support/clients-like.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 
 interface Options {

@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { RedisStore, RedisStoreInit } from '../../lib/stores/redis/redis-store.js';
-import { clientsLike } from '../support/app-clients.js';
+import { clientsLike } from '../support/clients-like.js';
 import { commandCounts, resetCommandCounts } from '../support/command-stats.js';
 import { eventually } from '../support/eventually.js';
 import { grant, LEAST_ACL, urlFor } from '../support/least-acl.js';

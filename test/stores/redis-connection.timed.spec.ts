@@ -9,7 +9,7 @@ import { eventually } from '../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
-import { clientsLike } from '../support/app-clients.js';
+import { clientsLike } from '../support/clients-like.js';
 import { makeRedisStore } from '../support/redis-store.js';
 import { runProgram } from '../support/run-program.js';
 import { watch, type Watched } from '../support/watch.js';

@@ -1,5 +1,5 @@
 import { expect, it } from '@jest/globals';
-import { clientsLike } from '../support/app-clients.js';
+import { clientsLike } from '../support/clients-like.js';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy } from '../support/fault-proxy.js';
 import { startRedis } from '../support/redis-server.js';

@@ -9,7 +9,7 @@ import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
 import { grant, LEAST_ACL, urlFor } from '../support/least-acl.js';
-import { clientsLike } from '../support/app-clients.js';
+import { clientsLike } from '../support/clients-like.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore } from '../support/redis-store.js';
 import { rejection } from '../support/watch.js';

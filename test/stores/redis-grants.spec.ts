@@ -5,7 +5,7 @@ import { GRANT_MS } from '../../lib/redis-lock.constants.js';
 import { keyOf } from '../../lib/stores/redis/redis-keys.js';
 import { QUEUE_MS } from '../../lib/stores/scripts/lock-format.js';
 import { useAppClient } from '../support/use-app-client.js';
-import { clientsLike } from '../support/app-clients.js';
+import { clientsLike } from '../support/clients-like.js';
 import { eventually } from '../support/eventually.js';
 import { openQuorumStore } from '../support/quorum-store.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';

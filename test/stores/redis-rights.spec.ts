@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
-import { clientsLike } from '../support/app-clients.js';
+import { clientsLike } from '../support/clients-like.js';
 import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
 import { eventually } from '../support/eventually.js';
 import { grant, grants, LEAST_ACL, urlFor } from '../support/least-acl.js';

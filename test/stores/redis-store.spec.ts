@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
-import { clientsLike } from '../support/app-clients.js';
+import { clientsLike } from '../support/clients-like.js';
 import { RedisStore } from '../../lib/stores/redis/redis-store.js';
 import { openRedisStore, type ClientSettings } from '../support/redis-store.js';
 import { describeLockStore } from './lock-store.js';

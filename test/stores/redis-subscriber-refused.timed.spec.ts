@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
-import { clientsLike } from '../support/app-clients.js';
+import { clientsLike } from '../support/clients-like.js';
 import { startBareCluster } from '../support/bare-cluster.js';
 import { clusterStoreOn } from '../support/cluster-store.js';
 import { eventually } from '../support/eventually.js';

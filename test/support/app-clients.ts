@@ -1,15 +1,9 @@
 import { Redis } from 'ioredis';
 import { Redis as Redis5 } from 'ioredis5';
-import type { Connection } from 'nestjs-redis-lock';
 import { createClient } from 'redis';
 import { createClient as createClient5 } from 'redis5';
-import { endpointOf } from '../../lib/options/connection/connection-option.js';
-import { clientFactoryWith, type ClientFactory } from '../../lib/stores/connection/client-factory.js';
-import type { ServerEndpoint } from '../../lib/stores/connection/endpoint.js';
-
-/** The clients that a store makes for a connection to one server. It does not ask Redis for the database. */
-export const clientsLike = (connection: unknown): ClientFactory =>
-  clientFactoryWith(endpointOf({ connection: connection as Connection }) as ServerEndpoint);
+import type { ClientFactory } from '../../lib/stores/connection/client-factory.js';
+import { clientsLike } from './clients-like.js';
 
 /** The clients that a store derives from an app's client, by library and version. The app's client never connects. */
 export const APP_CLIENTS: Record<string, (url: string) => ClientFactory> = {

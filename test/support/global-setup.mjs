@@ -6,7 +6,7 @@ import '@swc-node/register/esm-register';
  * `TEST_REDIS_URL`. Specs that disturb their server start their own.
  */
 export default async function globalSetup({ maxWorkers }) {
-  const { requireRedisServer } = await import('../../sample/demo/redis/provide-redis-server.ts');
+  const { requireRedisServer } = await import('../../tools/redis-server/provide-redis-server.ts');
   const { startRedis } = await import('./redis-server.ts');
 
   // The workers, and the processes that they start, use the same program without another search.

@@ -9,7 +9,7 @@ import { FastifyAdapter } from '@nestjs/platform-fastify';
 import { SubscribeMessage, WebSocketGateway } from '@nestjs/websockets';
 import { RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
 import { lastValueFrom } from 'rxjs';
-import { freePort } from '../../sample/demo/redis/free-port.js';
+import { freePort } from '../../tools/redis-server/free-port.js';
 import { cleanUp } from './clean-up.js';
 import { eventually } from './eventually.js';
 import { grpcClient, PROTO } from './grpc-client.js';

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync } from 'node:fs';
 import { dirname } from 'node:path';
-import { freePort } from '../../sample/demo/redis/free-port.js';
+import { freePort } from '../../tools/redis-server/free-port.js';
 import { findExecutable } from './find-executable.js';
 import { requireProgram, type Program } from './require-program.js';
 import { startInFolder } from './start-in-folder.js';

@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { freePort } from '../../sample/demo/redis/free-port.js';
+import { freePort } from '../../tools/redis-server/free-port.js';
 import { findExecutable } from './find-executable.js';
 import { requireProgram, type Program } from './require-program.js';
 import { startInFolder } from './start-in-folder.js';

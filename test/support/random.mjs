@@ -1,3 +1,5 @@
+// This file is JavaScript, because the workers of the torture run without a compiler.
+
 /**
  * Makes random numbers from 0 to 1, which are the same for the same seed (Mulberry32).
  *
@@ -11,4 +13,64 @@ export function randomFrom(seed) {
     mixed = (mixed + Math.imul(mixed ^ (mixed >>> 7), 61 | mixed)) ^ mixed;
     return ((mixed ^ (mixed >>> 14)) >>> 0) / 4_294_967_296;
   };
+}
+
+/** Random choices that a seed repeats. */
+export class Dice {
+  /** @param {number} seed */
+  constructor(seed) {
+    this.random = randomFrom(seed);
+  }
+
+  /** @param {number} probability */
+  chance(probability) {
+    return this.random() < probability;
+  }
+
+  /**
+   * A whole number from 0.
+   *
+   * @param {number} limit
+   */
+  below(limit) {
+    return Math.floor(this.random() * limit);
+  }
+
+  /** @type {(least: number, most: number) => number} */
+  between(least, most) {
+    return least + this.below(most - least + 1);
+  }
+
+  /** @type {<T>(...items: readonly T[]) => T} */
+  pick(...items) {
+    return this.tryPick(items);
+  }
+
+  /** @type {<T>(items: readonly T[]) => T | undefined} */
+  tryPick(items) {
+    return items[this.below(items.length)];
+  }
+
+  /**
+   * Picks a name. Those with a greater weight are picked more often.
+   *
+   * @param {Record<string, number>} weights
+   */
+  weighted(weights) {
+    const entries = Object.entries(weights);
+    let left = this.random() * entries.reduce((total, [, weight]) => total + weight, 0);
+    for (const [name, weight] of entries) if ((left -= weight) < 0) return name;
+    return entries.at(-1)[0];
+  }
+
+  /** @type {<T>(items: readonly T[]) => T[]} */
+  shuffled(items) {
+    const ranked = items.map((item) => ({ item, rank: this.random() }));
+    return ranked.sort((one, other) => one.rank - other.rank).map(({ item }) => item);
+  }
+
+  /** @type {<T>(count: number, make: (index: number) => T) => T[]} */
+  times(count, make) {
+    return Array.from({ length: count }, (_, index) => make(index));
+  }
 }

@@ -1,12 +1,12 @@
 import { mkdtemp, rm, writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { requireRedisServer } from '../../sample/demo/redis/provide-redis-server.js';
+import { requireRedisServer } from '../../tools/redis-server/provide-redis-server.js';
 import {
   startRedisProcess,
   type RedisProcess,
   type RedisProcessOptions,
-} from '../../sample/demo/redis/redis-process.js';
+} from '../../tools/redis-server/redis-process.js';
 import { cleanUp } from './clean-up.js';
 import { sendCommand } from './send-command.js';
 

@@ -1,8 +1,8 @@
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { guard } from '../../sample/demo/redis/guardian.js';
-import { spawnServer } from '../../sample/demo/redis/spawn-server.js';
+import { guard } from '../../tools/redis-server/guardian.js';
+import { spawnServer } from '../../tools/redis-server/spawn-server.js';
 import { cleanUp } from './clean-up.js';
 import { eventually } from './eventually.js';
 import { HANG_TIMEOUT_MS } from './timeouts.mjs';

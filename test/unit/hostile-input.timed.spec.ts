@@ -5,6 +5,7 @@ import { printValue } from '../../lib/errors/print-value.js';
 import { callContext } from '../../lib/with-lock/key/key-context.js';
 import { compileKey } from '../../lib/with-lock/key/key-template.js';
 import { expectLinear } from '../support/linear.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { keyOf as storedKeyOf } from '../../lib/stores/redis/redis-keys.js';
 
 /** Texts that are costly for some patterns and escapes. */
@@ -69,10 +70,16 @@ it.each([
   expect(printValue(value)).toBe(printed);
 });
 
-it('the names of the keys are made fast, even for a key that a client has chosen to be slow', () => {
-  const { user: begin } = process.cpuUsage();
-  for (let number = 0; number < 100; number += 1)
-    storedKeyOf({ clientPrefix: '', prefix: 'lock:' }, `${number}}`, 'fence');
-  // Milliseconds of processor time. Other keys take less than a hundredth of one.
-  expect((process.cpuUsage().user - begin) / 1_000).toBeLessThan(300);
+// A search for the hash tag of each key would take thousands of hashes, and billions for all these keys.
+it('keys with a stray brace do not make the process hang', () => {
+  const KEYS = 200_000;
+  const deadline = performance.now() + HANG_TIMEOUT_MS;
+
+  let made = 0;
+  while (made < KEYS && performance.now() < deadline) {
+    storedKeyOf({ clientPrefix: '', prefix: 'lock:' }, `${made}}`, 'fence');
+    made += 1;
+  }
+
+  expect(made).toBe(KEYS);
 });

@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { NestFactory } from '@nestjs/core';
 import { Redis } from 'ioredis';
-import { freePort } from '../../sample/demo/redis/free-port.ts';
+import { freePort } from '../redis-server/free-port.ts';
 import { digits, table } from '../../test/support/markdown.mjs';
 import { readOptions } from '../../test/support/options.mjs';
 import { prepare, startServer } from './prepare.mjs';

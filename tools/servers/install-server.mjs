@@ -1,7 +1,7 @@
 import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { CONDA_FORGE } from '../../sample/demo/redis/conda-forge.ts';
-import { findOnPath, run } from '../../sample/demo/redis/programs.ts';
+import { CONDA_FORGE } from '../redis-server/conda-forge.ts';
+import { findOnPath, run } from '../redis-server/programs.ts';
 
 /** Packages of conda-forge. Each version is a prefix: the newest release that begins with it is installed. */
 export const SERVERS = [

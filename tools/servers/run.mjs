@@ -22,7 +22,7 @@ const QUICK_TESTS = [
   'test/stores/redis-scripts.spec.ts',
   'test/stores/redis-server-state.spec.ts',
   'test/stores/redis-store.spec.ts',
-  'test/stores/redis-without-time.spec.ts',
+  'test/stores/redis-without-time.long.spec.ts',
   'test/app/service/eviction-policy.spec.ts',
   'test/app/service/exclusion.spec.ts',
   'test/app/service/inspect-shared-locks.spec.ts',

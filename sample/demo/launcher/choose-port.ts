@@ -1,5 +1,5 @@
 import { createServer } from 'node:net';
-import { freePort } from '../redis/free-port.js';
+import { freePort } from '../../../tools/redis-server/free-port.js';
 
 const DEFAULT_PORT = 3000;
 

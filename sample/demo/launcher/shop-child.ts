@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { guard } from '../redis/guardian.js';
+import { guard } from '../../../tools/redis-server/guardian.js';
 import type { ShopSetting } from '../shop-setting.js';
 import { startShop, type RunningShop } from './start-shop.js';
 import type { Status } from './status.js';

@@ -1,6 +1,6 @@
 import { OwnRedis } from './own-redis.js';
 import { ping } from './ping.js';
-import { provideRedisServer } from './provide-redis-server.js';
+import { provideRedisServer } from '../../../tools/redis-server/provide-redis-server.js';
 
 /** Where the sample keeps its locks. */
 export interface Backend {

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Subject } from 'rxjs';
-import { startRedisProcess, type RedisProcess } from './redis-process.js';
+import { startRedisProcess, type RedisProcess } from '../../../tools/redis-server/redis-process.js';
 
 const RETRY_MS = 1_000;
 

@@ -1,7 +1,7 @@
 import { NestFactory } from '@nestjs/core';
 import { RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
-import { freePort } from '../../demo/redis/free-port.js';
-import { MetricsController } from './metrics.controller.js';
+import { freePort } from '../../../tools/redis-server/free-port.js';
+import { MetricsController } from '../../../docs/recipes/prometheus/metrics.controller.js';
 import { MetricsModule } from './metrics.module.js';
 
 /** One caller pays an order, one finds the lock taken, and one loses its lock. Then both pages of metrics are read. */

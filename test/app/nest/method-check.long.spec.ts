@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { Controller, Get, Param, ParseIntPipe, Query as QueryOfUrl, UsePipes, ValidationPipe } from '@nestjs/common';
+import { Controller, Get, Param, ParseIntPipe, Query as QueryOfUrl, UsePipes } from '@nestjs/common';
 import { MessagePattern, Payload } from '@nestjs/microservices';
 import { Args, Query, ResolveField, Resolver, Subscription } from '@nestjs/graphql';
 import { MessageBody, SubscribeMessage } from '@nestjs/websockets';
@@ -33,6 +33,13 @@ function classWith(...decorators: readonly MethodDecorator[]): new () => object 
 
 const lock = (key: string): MethodDecorator => WithLock(key) as MethodDecorator;
 
+/** Replaces the whole argument, as a `ValidationPipe` with `transform` does. */
+class CopyPipe {
+  transform(value: object): object {
+    return { ...value };
+  }
+}
+
 @Controller()
 class PipedController {
   @Get('one')
@@ -40,7 +47,7 @@ class PipedController {
   async field(@QueryOfUrl('x') _x: string, @Param('id', ParseIntPipe) _id: number): Promise<void> {}
 
   @Get('two')
-  @UsePipes(ValidationPipe)
+  @UsePipes(CopyPipe)
   @WithLock('{query.id}')
   async whole(@QueryOfUrl() _query: { id: string }): Promise<void> {}
 

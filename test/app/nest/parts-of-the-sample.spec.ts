@@ -9,7 +9,7 @@ import type { Status } from '../../../sample/demo/launcher/status.js';
 import { watchRedis } from '../../../sample/demo/launcher/watch-redis.js';
 import { MutexDemo } from '../../../sample/demo/mutex/mutex-demo.js';
 import { openBackend } from '../../../sample/demo/redis/open-backend.js';
-import { startRedisProcess } from '../../../sample/demo/redis/redis-process.js';
+import { startRedisProcess } from '../../../tools/redis-server/redis-process.js';
 import { StaleWriterError } from '../../../sample/src/shop/stale-writer.error.js';
 import { StockStore } from '../../../sample/src/shop/stock-store.js';
 import { cleanUp } from '../../support/clean-up.js';

@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
-import { freePort } from '../../../sample/demo/redis/free-port.js';
+import { freePort } from '../../../tools/redis-server/free-port.js';
 import { makeCertificates, tlsArgs } from '../../support/certificates.js';
 import { eventually } from '../../support/eventually.js';
 import { startContext } from '../../support/nest-context.js';

@@ -1,5 +1,5 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
-import { freePort } from '../../../sample/demo/redis/free-port.js';
+import { freePort } from '../../../tools/redis-server/free-port.js';
 import { startBareCluster } from '../../support/bare-cluster.js';
 import { eventually } from '../../support/eventually.js';
 import { startContext, type NestContext } from '../../support/nest-context.js';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { freePort } from '../../../sample/demo/redis/free-port.js';
+import { freePort } from '../../../tools/redis-server/free-port.js';
 import { startBareCluster } from '../../support/bare-cluster.js';
 import { makeCertificates, tlsArgs } from '../../support/certificates.js';
 import { eventually } from '../../support/eventually.js';

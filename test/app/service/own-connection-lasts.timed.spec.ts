@@ -1,5 +1,5 @@
 import { beforeEach, describe, it } from '@jest/globals';
-import { freePort } from '../../../sample/demo/redis/free-port.js';
+import { freePort } from '../../../tools/redis-server/free-port.js';
 import { startBareCluster } from '../../support/bare-cluster.js';
 import { eventually } from '../../support/eventually.js';
 import { startFakeSentinel } from '../../support/fake-sentinel.js';

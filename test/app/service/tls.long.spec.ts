@@ -3,7 +3,7 @@ import { beforeAll, describe, expect, it } from '@jest/globals';
 import { Cluster, Redis } from 'ioredis';
 import type { Connection } from 'nestjs-redis-lock';
 import { createClient, createCluster, createSentinel } from 'redis';
-import { freePort } from '../../../sample/demo/redis/free-port.js';
+import { freePort } from '../../../tools/redis-server/free-port.js';
 import { contentOf, makeCertificates, tlsArgs, type Certificates } from '../../support/certificates.js';
 import { startFakeSentinel, type FakeSentinel } from '../../support/fake-sentinel.js';
 import { useAppClient } from '../../support/use-app-client.js';

@@ -5,7 +5,7 @@ import { NestFactory } from '@nestjs/core';
 import { ClientProxyFactory, EventPattern, Transport } from '@nestjs/microservices';
 import { RedisLockModule, RedisLockService, WithLock } from 'nestjs-redis-lock';
 import { lastValueFrom } from 'rxjs';
-import { freePort } from '../../../sample/demo/redis/free-port.js';
+import { freePort } from '../../../tools/redis-server/free-port.js';
 import { Checkpoint } from '../../support/checkpoint.js';
 import { eventually } from '../../support/eventually.js';
 import { startHybridApp, type HybridApp, type HybridOptions } from '../../support/hybrid-app.js';

@@ -3,7 +3,7 @@ import { Controller, type INestApplication } from '@nestjs/common';
 import { GrpcMethod, GrpcStreamCall, Transport } from '@nestjs/microservices';
 import { WithLock } from 'nestjs-redis-lock';
 import { of, type Observable } from 'rxjs';
-import { freePort } from '../../../sample/demo/redis/free-port.js';
+import { freePort } from '../../../tools/redis-server/free-port.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { grpcClient, PROTO, type GrpcClient } from '../../support/grpc-client.js';
 import { startHttpApp, type HttpApp } from '../../support/http-app.js';

@@ -13,7 +13,7 @@ import {
 } from '@nestjs/microservices';
 import { LockNotAcquiredError, RedisLockService, WithLock } from 'nestjs-redis-lock';
 import { lastValueFrom, throwError, type Observable } from 'rxjs';
-import { freePort } from '../../../sample/demo/redis/free-port.js';
+import { freePort } from '../../../tools/redis-server/free-port.js';
 import { Checkpoint } from '../../support/checkpoint.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { eventually } from '../../support/eventually.js';

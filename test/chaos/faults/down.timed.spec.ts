@@ -1,7 +1,7 @@
 import { expect, it } from '@jest/globals';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Lock } from 'nestjs-redis-lock';
-import { freePort } from '../../../sample/demo/redis/free-port.js';
+import { freePort } from '../../../tools/redis-server/free-port.js';
 import { startFaultProxy, type FaultProxy } from '../../support/fault-proxy.js';
 import { startContext, type NestContext } from '../../support/nest-context.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';

@@ -6,7 +6,7 @@ import { Redis } from 'ioredis';
 import { Cluster as Cluster5, Redis as Redis5 } from 'ioredis5';
 import type { Connection } from 'nestjs-redis-lock';
 import { createCluster } from 'redis';
-import { freePort } from '../../../sample/demo/redis/free-port.js';
+import { freePort } from '../../../tools/redis-server/free-port.js';
 import { startBareCluster } from '../../support/bare-cluster.js';
 import { makeCertificates, tlsArgs, type Certificates } from '../../support/certificates.js';
 import { cleanUp } from '../../support/clean-up.js';

@@ -1,9 +1,9 @@
 import { createHash } from 'node:crypto';
 import { ValueGenerator } from '../../../lib/engine/lease/value-generator.js';
-import { BaseWatcher } from './base-watcher.js';
+import { BaseWatcher } from './watchers/base-watcher.js';
 import { QuorumWatcher } from './quorum/quorum-watcher.js';
-import { SimulatedRedis } from './simulated-redis.js';
-import { Watcher } from './watcher.js';
+import { SimulatedRedis } from './redis/simulated-redis.js';
+import { Watcher } from './watchers/watcher.js';
 
 /** The part of an owner token that differs from run to run: host, process and engine. */
 const ENGINE = new RegExp(`${new ValueGenerator().next().replace(/\w+#\w+$/u, '')}\\w+#`, 'gu');

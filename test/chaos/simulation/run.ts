@@ -6,11 +6,10 @@ import { JOB_WEATHERS } from './jobs/job-weather.js';
 import { QuorumWorld } from './quorum/quorum-world.js';
 import { QUORUM_WEATHERS } from './quorum/quorum-weather.js';
 import { Trace, type Log } from './trace.js';
-import { MORE_WEATHERS } from './more-weather.js';
+import { TARGETED_WEATHERS, WEATHERS } from './world/weathers.js';
 import type { Finding, SimulationResult } from './simulate.js';
-import type { Invariant, Violation } from './watched.js';
-import { WEATHERS } from './weather.js';
-import { World, type WorldOptions } from './world.js';
+import type { Invariant, Violation } from './watchers/watched.js';
+import { World, type WorldOptions } from './world/world.js';
 
 const DEFAULT_PERMITS = '2,3,5,Infinity';
 
@@ -48,7 +47,7 @@ const { values } = parseArgs({
 });
 
 const hasJobs = values.kind === 'jobs';
-const LOCK_WEATHERS = [...WEATHERS, ...MORE_WEATHERS, ...QUORUM_WEATHERS].map(({ name }) => name);
+const LOCK_WEATHERS = [...WEATHERS, ...TARGETED_WEATHERS, ...QUORUM_WEATHERS].map(({ name }) => name);
 const ALL_WEATHERS: readonly string[] = hasJobs ? JOB_WEATHERS : LOCK_WEATHERS;
 const KINDS = ['all', 'single', 'quorum', 'jobs'];
 if (values.weather !== undefined && !ALL_WEATHERS.includes(values.weather)) {
@@ -73,13 +72,13 @@ const given: WorldOptions = {
 /** Digests are compared between runs, so they always begin at the same seed. */
 const from = readNumber('from', values.from ?? String(values.digest ? 1 : Date.now() % 1_000_000));
 const count = readNumber('seeds', values.seeds, 1);
-const named = [...WEATHERS, ...MORE_WEATHERS].find(({ name }) => name === values.weather);
+const named = [...WEATHERS, ...TARGETED_WEATHERS].find(({ name }) => name === values.weather);
 
 // These numbers have no common factor with the numbers of weathers, so all combinations occur.
 /** One world in this many has a quorum. Such a world costs as much as ten others. */
 const QUORUM_EVERY = 41;
-/** One world in this many has one of `MORE_WEATHERS`. */
-const MORE_EVERY = 6;
+/** One world in this many has one of `TARGETED_WEATHERS`. */
+const TARGETED_EVERY = 6;
 /** In one world in this many, callers use locks as the first entry of `USES` says, and so on. In the rest, they hold them alone. */
 const USES_EVERY = 11;
 const SHARING: WorldOptions = { sharing: { chance: 0.7, permits } };
@@ -93,8 +92,8 @@ function isQuorum(seed: number): boolean {
 /** The seed decides everything that the options of the run do not say. */
 function optionsFor(seed: number): WorldOptions {
   if (named !== undefined || values.kind !== 'all') return { weather: named, ...given };
-  if (seed % MORE_EVERY > 0) return { ...USES[seed % USES_EVERY], ...given };
-  return { weather: MORE_WEATHERS[(seed / MORE_EVERY) % MORE_WEATHERS.length], ...given };
+  if (seed % TARGETED_EVERY > 0) return { ...USES[seed % USES_EVERY], ...given };
+  return { weather: TARGETED_WEATHERS[(seed / TARGETED_EVERY) % TARGETED_WEATHERS.length], ...given };
 }
 
 function replayOf(seed: number): string {

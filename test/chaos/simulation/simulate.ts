@@ -1,6 +1,6 @@
 import { runBounded, type BoundedRun } from '../../support/run-bounded.js';
 import { WITH_TYPESCRIPT } from '../../support/with-typescript.js';
-import type { Invariant, Violation } from './watched.js';
+import type { Invariant, Violation } from './watchers/watched.js';
 
 export interface Finding extends Violation {
   readonly seed: number;

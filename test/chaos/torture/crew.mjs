@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { COMMAND_TIMEOUT_MS } from '../harness/checker/free-time.ts';
 import { WorkerProcess } from '../harness/workers/worker-process.ts';
 import { longKeysOf } from './keys.mjs';
-import { randomFrom } from './random.mjs';
+import { Dice } from '../../support/random.mjs';
 import { Tickets } from './tickets.mjs';
 
 const ROLE = new URL('worker/role.mjs', import.meta.url).href;
@@ -32,8 +32,8 @@ export class Crew {
   /** `context`: connectionOf, proxy, libraries, options, history, register. */
   constructor(context) {
     this.#context = context;
-    this.#random = randomFrom(context.options.seed + 1);
-    this.#tickets = new Tickets(randomFrom(context.options.seed + 2));
+    this.#random = new Dice(context.options.seed + 1);
+    this.#tickets = new Tickets(new Dice(context.options.seed + 2));
   }
 
   start() {
@@ -50,7 +50,7 @@ export class Crew {
     const running = [...this.#workers.values()].filter(
       (worker) => worker.isReady && !worker.isHalted && !worker.isKilled && !worker.isReserved,
     );
-    return running.length === 0 ? undefined : random.pick(running);
+    return running.length === 0 ? undefined : random.pick(...running);
   }
 
   /** Returns a function that says whether each worker of this moment has got another lock since, or has ended. */

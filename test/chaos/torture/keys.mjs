@@ -22,7 +22,8 @@ export const LEADS = ['lead0', 'lead1'];
 const LEAD_CHANCE = 0.05;
 
 /** The key that another program or an operator changes. */
-export const pickVictim = (random, count) => (random.chance(LEAD_CHANCE) ? random.pick(LEADS) : pickKey(random, count));
+export const pickVictim = (random, count) =>
+  random.chance(LEAD_CHANCE) ? random.pick(...LEADS) : pickKey(random, count);
 
 export const allKeys = (count, processes) => [...named('k', count), ...LEADS, ...named(LONG, 2 * processes)];
 const named = (name, count) => Array.from({ length: count }, (_, index) => `${name}${index}`);

@@ -18,7 +18,7 @@ import { Register } from '../harness/checker/tokens.ts';
 import { explain } from './report/findings.mjs';
 import { saveHistory } from './report/save-history.mjs';
 import { toMarkdown } from './report/table.mjs';
-import { judge, LONGEST_OPENING_S, RUN_WITH_ALL_FAULTS_S } from './report/verdict.ts';
+import { judge, RUN_WITH_ALL_FAULTS_S } from './report/verdict.ts';
 import { watchStalls } from './stalls.mjs';
 import { startServers } from './topologies/index.mjs';
 
@@ -51,8 +51,8 @@ async function untilTimeIsUp() {
       );
     }
 
-    const awaitsFaults = options.seconds >= RUN_WITH_ALL_FAULTS_S && faults.missing.length > 0;
-    if (second >= options.seconds && !(awaitsFaults && second < LONGEST_OPENING_S)) return second;
+    const awaitsFaults = options.seconds >= RUN_WITH_ALL_FAULTS_S && faults.isOpening;
+    if (second >= options.seconds && !awaitsFaults) return second;
   }
 }
 

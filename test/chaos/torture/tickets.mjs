@@ -13,7 +13,7 @@ export class Tickets {
   /** `workers`: those whose package knows tickets. */
   bring({ key, ticket }, workers) {
     const use = this.#random.weighted(USES);
-    const receivers = Array.from({ length: { never: 0, twice: 2 }[use] ?? 1 }, () => this.#random.pick(workers));
+    const receivers = Array.from({ length: { never: 0, twice: 2 }[use] ?? 1 }, () => this.#random.pick(...workers));
     const delay = use === 'late' ? this.#random.between(0, LATEST_MS) : 0;
     const send = () => {
       for (const { child } of receivers) if (child.connected) child.send({ type: 'ticket', key, ticket });

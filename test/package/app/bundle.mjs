@@ -7,7 +7,7 @@ import { createRequire } from 'node:module';
 const [bundler, variant] = process.argv.slice(2);
 const entry = resolve('bundled.mjs');
 const outfile = resolve('bundles', `${bundler}.mjs`);
-/** The bundlers are installed in the repository. */
+/** The bundlers are installed in test/package, or in the root of the repository. */
 const load = (name) => createRequire(process.env.TOOLS)(name);
 
 /** Optional packages of Nest that the app does not have, and one that Nest loads by itself. */

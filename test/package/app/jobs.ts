@@ -5,6 +5,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type DynamicModule, type INestApplicationContext, Injectable, Module, type Type } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { Cron, ScheduleModule } from '@nestjs/schedule';
+import { Redis } from 'ioredis';
 import { OnOneReplica, RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
 
 const REPLICAS = 3;
@@ -12,8 +13,7 @@ const EVERY_SECOND = ['named', 'unnamed'];
 const DAILY = ['named daily', 'unnamed daily'];
 /** Only shows that something hangs. */
 const TIMEOUT_MS = 120_000;
-/** How long before the tick of the daily jobs the first replicas start. */
-const LEAD_MS = 8_000;
+const DAY_MS = 86_400_000;
 
 interface Parts {
   readonly scheduler: DynamicModule;
@@ -39,12 +39,14 @@ const LAYOUTS: Record<string, (parts: Parts) => Type> = {
 class InstalledFleet {
   readonly #runs: { readonly job: string; readonly due: number | undefined }[] = [];
   #apps: INestApplicationContext[] = [];
+  /** The last tick of the daily jobs. It was due before the first start, so none comes while the check runs. */
+  readonly due = Math.floor(Date.now() / 1_000) * 1_000 - 600_000;
 
-  constructor(
-    private readonly layout: string,
-    /** The tick of the daily jobs. */
-    readonly due: number,
-  ) {}
+  constructor(private readonly layout: string) {}
+
+  get #keyPrefix(): string {
+    return `jobs-${process.pid}-${this.layout.replace(' ', '-')}-${this.due}:`;
+  }
 
   ticksOf(name: string): (number | undefined)[] {
     return this.#runs.filter(({ job }) => job === name).map(({ due }) => due);
@@ -61,12 +63,31 @@ class InstalledFleet {
   }
 
   async untilRuns(names: readonly string[], count: number): Promise<void> {
+    for (const name of names)
+      await this.#until(`"${name}" has run ${count} times`, () => this.ticksOf(name).length >= count);
+  }
+
+  /** Stops the replicas, and sets the records of the daily jobs back by a day, as if they had stopped before `due`. */
+  async stopYesterday(): Promise<void> {
+    const redis = new Redis(process.env.REDIS_URL ?? '');
+    const recordKeys = (): Promise<string[]> => redis.keys(`*}${this.#keyPrefix}* daily\u001fjob`);
+    await this.#until('the daily jobs have records', async () => (await recordKeys()).length === DAILY.length);
+    await this.stop();
+
+    const tomorrow = `"next":${this.due + DAY_MS}`;
+    for (const key of await recordKeys()) {
+      const record = String(await redis.get(key));
+      assert.ok(record.includes(tomorrow), `${this.layout}: ${record} lacks ${tomorrow}`);
+      await redis.set(key, record.replace(tomorrow, `"next":${this.due}`), 'KEEPTTL');
+    }
+    await redis.quit();
+  }
+
+  async #until(what: string, isTrue: () => boolean | Promise<boolean>): Promise<void> {
     const deadline = Date.now() + TIMEOUT_MS;
-    for (const name of names) {
-      while (this.ticksOf(name).length < count) {
-        assert.ok(Date.now() < deadline, `${this.layout}: "${name}" has not run ${count} times`);
-        await sleep(20);
-      }
+    while (!(await isTrue())) {
+      assert.ok(Date.now() < deadline, `${this.layout}: timed out before ${what}`);
+      await sleep(20);
     }
   }
 
@@ -110,7 +131,7 @@ class InstalledFleet {
 
     const locks = RedisLockModule.forRoot({
       connection: process.env.REDIS_URL ?? '',
-      keyPrefix: `jobs-${process.pid}-${this.layout.replace(' ', '-')}-${this.due}:`,
+      keyPrefix: this.#keyPrefix,
       // On a busy machine, it may take longer than the default to connect, and to get a reply.
       commandTimeout: 10_000,
       defaults: { backendWait: 60_000 },
@@ -119,19 +140,11 @@ class InstalledFleet {
   }
 }
 
-/** Runs a fleet, and stops it before the tick of its daily jobs. */
-async function stopBeforeTick(layout: string): Promise<InstalledFleet> {
-  const fleet = new InstalledFleet(layout, Math.ceil((Date.now() + LEAD_MS) / 1_000) * 1_000);
+async function check(layout: string): Promise<void> {
+  const fleet = new InstalledFleet(layout);
   await fleet.start();
   await fleet.untilRuns(EVERY_SECOND, 2);
-  await fleet.stop();
-  assert.ok(Date.now() < fleet.due, `${layout}: the replicas have not run and stopped within ${LEAD_MS} ms`);
-  return fleet;
-}
-
-async function check(layout: string): Promise<void> {
-  const fleet = await stopBeforeTick(layout);
-  while (Date.now() <= fleet.due) await sleep(20);
+  await fleet.stopYesterday();
 
   await fleet.start();
   await fleet.untilRuns(DAILY, 1);

@@ -1,6 +1,6 @@
 import { NestFactory } from '@nestjs/core';
-import { MurLock, MurLockModule } from 'murlock';
 import { TEST_LIMIT_MS } from '../../support/timeouts.mjs';
+import { MurLock, MurLockModule } from './murlock.js';
 
 const { REDIS_OPTIONS = '', ORDER = '' } = process.env;
 

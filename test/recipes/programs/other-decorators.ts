@@ -1,8 +1,8 @@
 import { NestFactory } from '@nestjs/core';
-import { MurLock, MurLockModule } from 'murlock';
 import { RedisLockModule, WithLock } from 'nestjs-redis-lock';
 import type { Recipe } from '../../../sample/recipes/recipe.interface.js';
 import { Checkpoint } from '../../support/checkpoint.js';
+import { MurLock, MurLockModule } from './murlock.js';
 
 const { REDIS_URL: url = '', RECIPE = '' } = process.env;
 

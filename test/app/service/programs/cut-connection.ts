@@ -1,6 +1,6 @@
 import { checkWritable } from '../../../../lib/stores/connection/check-writable.js';
 import { Session } from '../../../../lib/stores/connection/session.js';
-import { clientsLike } from '../../../support/app-clients.js';
+import { clientsLike } from '../../../support/clients-like.js';
 
 /** Opens a connection and gives it up at once. Nothing else keeps the process alive. */
 await new Promise<void>((resolve) => {

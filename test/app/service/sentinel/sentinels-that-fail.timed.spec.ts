@@ -1,7 +1,7 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis5';
 import type { Connection } from 'nestjs-redis-lock';
-import { freePort } from '../../../../sample/demo/redis/free-port.js';
+import { freePort } from '../../../../tools/redis-server/free-port.js';
 import { sentinelOfNodeRedis } from '../../../chaos/faults/support/kinds.js';
 import { STARTS, type TopologyOf } from '../../../chaos/harness/servers/start-topology.js';
 import { startContext } from '../../../support/nest-context.js';

@@ -37,6 +37,7 @@ export interface Call<T> {
   took?: number;
 }
 
+/** Has to be called as soon as the lock is acquired. Otherwise, its own delay would count as a late notification. */
 export function watchHold(key: string, lock: Lock, hasRival = false): Hold {
   const hold: Hold = { key, lock, hasRival, loss: undefined };
   const { signal } = lock;

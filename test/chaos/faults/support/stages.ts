@@ -18,8 +18,10 @@ import type { Lock } from 'nestjs-redis-lock';
 export interface Steps {
   /** Runs in the same turn of the event loop in which the fault begins. */
   strike?(): void;
-  /** Runs when the fault has begun. */
+  /** Runs when the fault has begun. Calls are timed from here, because servers may take any time for a failover. */
   during?(): void;
+  /** After a failover, the old master stays away until this has resolved. */
+  beforeReturn?(): Promise<unknown>;
   /** Runs when the fault is over. */
   check(): Promise<void>;
 }
@@ -121,36 +123,36 @@ const waiting: Stage = async (scene) => {
   const { app, fault, key, report } = scene;
   const holder = await app.outside.acquire(key, { ttl: 1_500 });
   const addHolder = watchHolders(scene, holder);
-  let isAlone = true;
-  const acquired = app.locks.acquire(key, { ttl: LONG_TTL, wait: 15_000, backendWait: Infinity }).then((lock) => {
-    isAlone = !holder.isHeld;
-    return addHolder(lock);
-  });
-  const patient = watchCall(key, acquired);
+  const acquired = app.locks
+    .acquire(key, { ttl: LONG_TTL, wait: 15_000, backendWait: Infinity })
+    .then((lock) => watchHold(key, addHolder(lock), fault.isSilent === true && holder.isHeld));
+  // This caller may be refused before `during()` watches it.
+  acquired.catch(() => undefined);
+  let patient: Call<Hold>;
   let impatient: Call<Lock> | undefined;
   // Now it is in the queue in Redis, and sleeps.
   await eventually(async () => (await app.outside.inspect(key))?.waitingProcesses === 1);
   return {
     during: () => {
+      patient = watchCall(key, acquired);
       impatient = watchCall(`${key}, impatient`, app.locks.acquire(key, { ttl: LONG_TTL, wait: WAIT }).then(addHolder));
     },
     check: async () => {
       await holder.release().catch(() => undefined);
       const warnings = holder.signal.aborted ? 1 : 0;
-      const { value: lock, code } = await untilSettled(scene, patient, fault.lasts + RECOVERY);
-      if (lock === undefined && !isRefusedByRedis(scene, code)) report(`${key}: ${code}`);
+      const { value: hold, code } = await untilSettled(scene, patient, fault.lasts + RECOVERY);
+      if (hold === undefined && !isRefusedByRedis(scene, code)) report(`${key}: ${code}`);
 
       const refused = impatient === undefined ? undefined : await untilSettled(scene, impatient, WAIT);
       if (refused?.value !== undefined) await refused.value.release().catch(() => undefined);
       else if (refused?.code !== 'LOCK_NOT_ACQUIRED' && refused?.code !== 'LOCK_BACKEND')
         report(`${key}, impatient: ${refused?.code}`);
 
-      if (lock === undefined) {
+      if (hold === undefined) {
         await checkFree(scene, key);
         return;
       }
-      const hold = watchHold(key, lock, fault.isSilent === true && !isAlone);
-      await noticeLoss(scene, lock);
+      await noticeLoss(scene, hold.lock);
       await checkHold(scene, hold, warnings);
     },
   };
@@ -207,15 +209,17 @@ const working: Stage = async (scene) => {
   const { app, fault, key, report } = scene;
   const go = deferred();
   const result = {};
-  const work = watchCall(
-    key,
-    app.locks.withLock(key, { ttl: SHORT_TTL }, async () => {
-      await go.promise;
-      return result;
-    }),
-  );
+  const finished = app.locks.withLock(key, { ttl: SHORT_TTL }, async () => {
+    await go.promise;
+    return result;
+  });
+  finished.catch(() => undefined);
+  let work: Call<object>;
   return {
-    during: () => go.resolve(),
+    during: () => {
+      work = watchCall(key, finished);
+      go.resolve();
+    },
     check: async () => {
       const { value, code } = await untilSettled(scene, work, fault.lasts + COMMAND_TIMEOUT);
       if (value !== result) report(`${key}: ${code ?? 'another result'}`);
@@ -225,7 +229,7 @@ const working: Stage = async (scene) => {
 };
 
 const shuttingDown: Stage = async (scene) => {
-  const { world, app, fault, key, report } = scene;
+  const { app, fault, key, report } = scene;
   const { app: leaving, locks } = app.leaving;
   const lock = await locks.acquire(key, { ttl: LEAVING_TTL });
   const { signal } = lock;
@@ -243,19 +247,17 @@ const shuttingDown: Stage = async (scene) => {
   // This caller may be refused before `during()` watches it.
   acquired.catch(() => undefined);
   let waiter: Call<Lock> | undefined;
+  const untilClosed = () => eventually(() => closing?.took !== undefined).catch(() => report(`${key}, close hangs`));
   return {
     during: () => {
       closing = watchCall(`${key}, close`, leaving.close());
       // Only now, because other stages may have taken long to begin.
       waiter = watchCall(`${key}, waiter`, acquired);
     },
+    beforeReturn: untilClosed,
     check: async () => {
       if (closing === undefined || waiter === undefined) return report(`${key}: was not closed`);
-      // The grace period, and a command to clean up in Redis. On a Cluster, which may redirect it, its time limit is twice
-      // as long: see `Masters.commandTimeout`. Without a connection, callers first have as long to leave their queues.
-      const isCluster = 'cluster' in Object(world.topology.connection);
-      const commands = fault.worksAfter === undefined ? 1 + Number(isCluster) : 3;
-      await untilSettled(scene, closing, LEAVE_GRACE + commands * COMMAND_TIMEOUT);
+      await untilClosed();
       const { value: next, code } = await untilSettled(scene, waiter, LEAVE_GRACE);
       if (code !== 'LOCK_CLOSED' && !isSuccessor && !isRefusedByRedis(scene, code))
         report(`${key}: the waiter gets ${code ?? 'the lock'}`);

@@ -32,6 +32,7 @@ export async function strikeApps(fault: Fault, open: Opener): Promise<Violations
     const { end } = await strike(fault, world);
     for (const { steps } of parts) steps?.during?.();
     await sleep(effects.lasts);
+    if (effects.isTakenOver === true) await Promise.all(parts.map(async ({ steps }) => steps?.beforeReturn?.()));
     await end();
     await world.topology.untilSettled();
 

@@ -14,6 +14,13 @@ const REPLICAS = 2;
 const USUALLY = { 'publish-period': 2_000, 'info-period': 10_000 };
 const QUICKLY = { 'publish-period': 100, 'info-period': 200 };
 
+/**
+ * A Sentinel dials a master once in this period, by default 1,000 ms. A dial to the dead master counts for its successor.
+ * So with a `downAfterMs` of about a second, Sentinels would call a healthy new master down before they have dialed it,
+ * and replace it too (`sentinelReconnectInstance()`, seen with Redis 7.0).
+ */
+const PING_PERIOD = { 'ping-period': 400 };
+
 const PASSWORD = 'of-the-servers';
 const SENTINEL_PASSWORD = 'of-the-sentinels';
 
@@ -107,7 +114,7 @@ export class Sentinels implements Topology {
    * after eight seconds or more.
    */
   async untilSettled(): Promise<void> {
-    await this.#remind(QUICKLY);
+    await this.#remind({ ...PING_PERIOD, ...QUICKLY });
     await untilServers(async () => {
       const rows = (await this.#ask((sentinel) =>
         sentinel.command('SENTINEL', 'REPLICAS', MASTER_NAME),

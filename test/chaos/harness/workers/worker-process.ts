@@ -1,5 +1,5 @@
 import { fork, type ChildProcess } from 'node:child_process';
-import { guard } from '../../../../sample/demo/redis/guardian.js';
+import { guard } from '../../../../tools/redis-server/guardian.js';
 import type { History, Message, Section } from '../checker/history.js';
 import type { Register } from '../checker/tokens.js';
 import { now } from '../clock.mjs';

@@ -1,4 +1,4 @@
-import type { SimulatedRedis } from '../simulated-redis.js';
+import type { SimulatedRedis } from '../redis/simulated-redis.js';
 import type { SimulatedFleet } from './simulated-fleet.js';
 import type { Span } from './history.js';
 import type { JobServers } from './job-servers.js';

@@ -5,7 +5,7 @@ import { FORCE_RELEASE } from '../../../../lib/stores/scripts/force-release.scri
 import { IDENTIFY } from '../../../../lib/stores/scripts/identify.script.js';
 import { REMOVE_RECORD } from '../../../../lib/stores/scripts/remove-record.script.js';
 import { WRITE_RECORD } from '../../../../lib/stores/scripts/write-record.script.js';
-import { SimulatedRedis, SPACE, type ScriptCall } from '../simulated-redis.js';
+import { SimulatedRedis, SPACE, type ScriptCall } from '../redis/simulated-redis.js';
 import type { Hold, Life, Write } from './history.js';
 import { FIRST_TICK, JOB } from './plan.js';
 import type { Stage } from './stage.js';

@@ -1,5 +1,5 @@
 import type { Log } from '../trace.js';
-import type { Violation } from '../watched.js';
+import type { Violation } from '../watchers/watched.js';
 import { jobWeatherOf, planOf } from './job-weather.js';
 import { JobWorld } from './job-world.js';
 import type { Plan } from './plan.js';

@@ -1,5 +1,5 @@
 // Makes the plan of a world from its seed. Each weather changes an ordinary plan, to reach one kind of trouble often.
-import { Dice } from './dice.js';
+import { Dice } from '../../../support/random.mjs';
 import {
   hasTimer,
   OF_A_QUORUM,

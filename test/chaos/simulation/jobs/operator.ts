@@ -1,6 +1,6 @@
 import { viewOfJob } from '../../../../lib/cli/job-view.js';
 import { LockBackendError } from '../../../../lib/errors/lock-backend.error.js';
-import { Dice } from './dice.js';
+import { Dice } from '../../../support/random.mjs';
 import { sinceFirstTick, type JobServers } from './job-servers.js';
 import { FIRST_TICK, JOB, STORM_TICKS } from './plan.js';
 import { Replica } from './replica.js';

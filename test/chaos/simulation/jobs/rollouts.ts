@@ -1,4 +1,4 @@
-import type { Dice } from './dice.js';
+import type { Dice } from '../../../support/random.mjs';
 import type { Fault, Plan } from './plan.js';
 
 /** Plans what an orchestrator does, one step after the other. It starts a new replica before it stops an old one. */

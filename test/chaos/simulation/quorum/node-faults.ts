@@ -1,4 +1,4 @@
-import { BaseFaults, type BaseFaultsInit } from '../base-faults.js';
+import { BaseFaults, type BaseFaultsInit } from '../world/base-faults.js';
 import type { QuorumWeather } from './quorum-weather.js';
 import type { SimulatedNode } from './simulated-node.js';
 

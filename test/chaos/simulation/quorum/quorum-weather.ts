@@ -1,5 +1,6 @@
 import { named } from '../../../support/named.js';
-import { CALM as CALM_WEATHER, isCalm, type Weather } from '../weather.js';
+import { isCalm, type Weather } from '../world/weather.js';
+import { CALM as CALM_WEATHER } from '../world/weathers.js';
 
 /** The faults of a world with independent servers. */
 export interface QuorumWeather extends Weather {

@@ -1,6 +1,6 @@
 import type { FakeClock } from '../../../support/fake-clock.js';
-import type { Life } from '../ledger.js';
-import { SimulatedRedis } from '../simulated-redis.js';
+import type { Life } from '../watchers/ledger.js';
+import { SimulatedRedis } from '../redis/simulated-redis.js';
 
 export interface NodeInit {
   readonly name: string;

@@ -9,18 +9,19 @@ export const sleep = (ms: number): Promise<void> => new Promise((resolve) => set
 
 type Event = (world: World) => void | Promise<void>;
 
-export const EVENTS: Readonly<Record<string, Event>> = {
+export const EVENTS = {
   /** At first, only the leader knows the result. */
   'a failover'(world) {
     const { master: old, epoch } = world.truth;
-    const leader = world.tryPick(world.upSentinels.filter(({ opinion }) => opinion.master === old));
-    const next = world.tryPick(world.pods.filter(({ server }) => server !== old && server.state === 'up'));
+    const leader = world.dice.tryPick(world.upSentinels.filter(({ opinion }) => opinion.master === old));
+    const next = world.dice.tryPick(world.pods.filter(({ server }) => server !== old && server.state === 'up'));
     if (leader === undefined || next === undefined) return;
 
     world.truth = { master: next.server, epoch: epoch + 1 };
     next.server.isWritable = true;
+    next.server.promotedIn = world.truth.epoch;
     leader.switchTo(world.truth);
-    old.become(world.pick(['up', 'up', 'frozen', 'dead']));
+    old.become(world.dice.pick('up', 'up', 'frozen', 'dead'));
     world.after(DEMOTION_MS, () => (old.isWritable = world.truth.master === old));
     world.log(`${leader.address} promotes ${next.server.address}, and ${old.address} is ${old.state}`);
   },
@@ -30,8 +31,8 @@ export const EVENTS: Readonly<Record<string, Event>> = {
     if (pod === undefined) return;
 
     pod.sentinel.become('dead');
-    await sleep(world.between(0, 3_000));
-    startAfresh(world, pod, freshOpinion(world, pod), world.pick(['keeps its address', 'moves']));
+    await sleep(world.dice.between(0, 3_000));
+    startAfresh(world, pod, freshOpinion(world, pod), world.dice.pick('keeps its address', 'moves'));
   },
 
   /** An operator or a script runs `SENTINEL REMOVE` and `MONITOR` on it, with the wrong server. */
@@ -46,8 +47,8 @@ export const EVENTS: Readonly<Record<string, Event>> = {
 
   /** They do so while their look-ups of a host name time out. */
   async 'Sentinels stall'(world) {
-    const stalling = world.pick([world.upSentinels, world.upSentinels.slice(1)]);
-    for (let stalls = world.between(1, 3); stalls > 0; stalls -= 1) {
+    const stalling = world.dice.pick(world.upSentinels, world.upSentinels.slice(1));
+    for (let stalls = world.dice.between(1, 3); stalls > 0; stalls -= 1) {
       for (const sentinel of stalling) sentinel.become('frozen');
       await sleep(5_000);
       for (const sentinel of stalling) sentinel.become('up');
@@ -60,17 +61,17 @@ export const EVENTS: Readonly<Record<string, Event>> = {
     if (sentinel === undefined) return;
 
     sentinel.become('frozen');
-    world.after(world.between(1_000, 60_000), () => sentinel.become('up'));
+    world.after(world.dice.between(1_000, 60_000), () => sentinel.become('up'));
     world.log(`${sentinel.address} is silent`);
   },
 
   /** Their successors are told the master, and learn its epoch from the others. */
   async 'the Sentinels are replaced one by one'(world) {
-    for (let rounds = world.pick([1, 5]); rounds > 0; rounds -= 1) {
+    for (let rounds = world.dice.pick(1, 5); rounds > 0; rounds -= 1) {
       for (const pod of world.pods) {
         if (!isDispensable(world, pod)) continue;
 
-        pod.sentinel.become(world.pick(['frozen', 'dead']));
+        pod.sentinel.become(world.dice.pick('frozen', 'dead'));
         startAfresh(world, pod, { master: world.truth.master, epoch: 0 }, 'moves');
         await sleep(2_500);
       }
@@ -83,12 +84,12 @@ export const EVENTS: Readonly<Record<string, Event>> = {
     if (world.listing === 'one address') return;
 
     for (const { sentinel, server } of world.pods) {
-      sentinel.become(world.listing === 'a balancer' ? world.pick(['frozen', 'dead']) : 'dead');
-      if (server.state === 'up') server.become(world.pick(['up', 'frozen', 'dead']));
+      sentinel.become(world.listing === 'a balancer' ? world.dice.pick('frozen', 'dead') : 'dead');
+      if (server.state === 'up') server.become(world.dice.pick('up', 'frozen', 'dead'));
     }
     await sleep(2_000);
 
-    const pod = world.pick(world.pods);
+    const pod = world.dice.pick(...world.pods);
     pod.server = world.startServer();
     pod.server.isWritable = true;
     world.truth = { master: pod.server, epoch: 0 };
@@ -98,10 +99,10 @@ export const EVENTS: Readonly<Record<string, Event>> = {
   'the connections to the master break'(world) {
     world.truth.master.cutConnections();
   },
-};
+} satisfies Record<string, Event>;
 
 function pickDispensable(world: World): Pod | undefined {
-  return world.tryPick(world.pods.filter((pod) => isDispensable(world, pod)));
+  return world.dice.tryPick(world.pods.filter((pod) => isDispensable(world, pod)));
 }
 
 /** Whether a majority of the Sentinels is up and knows the last failover, even without this one. */
@@ -115,7 +116,7 @@ function isDispensable({ pods, upSentinels, truth }: World, { sentinel }: Pod): 
 function freshOpinion(world: World, pod: Pod): Opinion {
   if (pod.server !== world.truth.master) {
     if (pod.server.state !== 'up') pod.server = world.startServer();
-    pod.server.isWritable = world.pick([true, false]);
+    pod.server.isWritable = world.dice.pick(true, false);
   }
   return { master: pod.server, epoch: 0 };
 }
@@ -126,7 +127,10 @@ function startAfresh(world: World, pod: Pod, opinion: Opinion, place: 'keeps its
   if (keepsAddress) pod.sentinel.become('dead');
   pod.sentinel = world.startSentinel(opinion, keepsAddress ? pod.sentinel.address : undefined);
 
-  const peers = world.pick([[], world.pods.filter((other) => other !== pod)]);
+  const peers = world.dice.pick(
+    [],
+    world.pods.filter((other) => other !== pod),
+  );
   for (const { sentinel } of peers) pod.sentinel.peers.set(sentinel.address, sentinel);
 
   const role = opinion.master.isWritable ? 'writable' : 'a replica';

@@ -9,6 +9,8 @@ const DOWN_AFTER_MS = 5_000;
 
 export class Server extends Host {
   isWritable = false;
+  /** The epoch in which it last became the master. */
+  promotedIn = 0;
 
   /** Replies with its address, so that the caller knows who has granted its lock. */
   execute(): unknown {
@@ -28,6 +30,8 @@ export class Sentinel extends Host {
   readonly told = new Map<string, Opinion & { readonly at: number }>();
   /** When it last changed its opinion. */
   switchedAt = -Infinity;
+  /** Whether its subscribers miss its announcements, as they do if their sockets have died silently. */
+  losesAnnouncements = false;
   readonly #subscribers = new WeakSet<Client>();
 
   constructor(
@@ -47,6 +51,8 @@ export class Sentinel extends Host {
   switchTo(opinion: Opinion): void {
     this.opinion = opinion;
     this.switchedAt = performance.now();
+    if (this.losesAnnouncements) return;
+
     for (const client of this.clients) {
       if (this.#subscribers.has(client)) client.emit('message', '+switch-master', `${MASTER_NAME} …`);
     }

@@ -12,6 +12,8 @@ export abstract class Host {
   state: 'up' | 'frozen' | 'dead' = 'up';
   /** When `state` last changed. */
   since = performance.now();
+  /** How much longer than usual each round trip takes, in ms. */
+  distance = 0;
   readonly #backlog: (() => void)[] = [];
 
   constructor(readonly address: string) {}

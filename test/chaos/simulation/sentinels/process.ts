@@ -12,6 +12,8 @@ import type { World } from './world.js';
 export class Process {
   /** Called when the process gives up a server that has granted it locks. */
   onLeave: (server: Server) => void = () => undefined;
+  /** Called at the moment at which a caller gets its lock. */
+  onGrant: (server: Server) => void = () => undefined;
   readonly #connection: Connection;
 
   constructor(
@@ -20,7 +22,7 @@ export class Process {
   ) {
     const dial: CreateClient = async (_session, target) => {
       const host = world.resolve(formatAddress(target as Address));
-      return new Client(host, name, world.between(1, 20)) as unknown as Redis;
+      return new Client(host, name, world.dice.between(1, 20) + (host?.distance ?? 0)) as unknown as Redis;
     };
     const resolver = new SentinelResolver({ name: MASTER_NAME, sentinels: world.seeds.map(parseAddress) }, dial, dial);
 
@@ -38,9 +40,12 @@ export class Process {
   }
 
   /** Resolves with the address of the server that has granted the lock, or with undefined. */
-  lock(): Promise<string | undefined> {
+  async lock(): Promise<string | undefined> {
     const reply = runCommand(this.#connection, (client) => client.call('write'));
-    return reply.then(String, () => undefined);
+    const address = await reply.then(String, () => undefined);
+
+    if (address !== undefined) this.onGrant(this.world.resolve(address) as Server);
+    return address;
   }
 
   /** Opens a second connection, and moves to it. `EndpointWatcher` and slow replies lead to that. */

@@ -1,4 +1,4 @@
-import { randomFrom } from '../../../support/random.mjs';
+import { Dice } from '../../../support/random.mjs';
 import { Sentinel, Server, type Opinion } from './hosts.js';
 import type { Host } from './network.js';
 
@@ -10,6 +10,9 @@ const LISTINGS = ['addresses', 'names', 'a balancer', 'one address'] as const;
 
 const HELLO_PERIOD_MS = 2_000;
 
+/** The slowest Sentinel still connects and replies within the 400 ms for which a process waits for it. */
+const MAX_DISTANCE_MS = 150;
+
 /** A Sentinel and a server that are scheduled together, as Helm charts run them. */
 export interface Pod {
   server: Server;
@@ -18,9 +21,11 @@ export interface Pod {
 
 /** The pods, and how a process reaches them. The seed decides how many there are, and what the process may ask. */
 export class World {
-  readonly random: () => number;
+  readonly dice: Dice;
   readonly listing: (typeof LISTINGS)[number];
   readonly showsEpochs: boolean;
+  /** Whether Sentinels can be slow, and can lose their announcements. */
+  readonly hasPoorNetwork: boolean;
   readonly pods: readonly Pod[];
   /** Every Sentinel that has ever run. */
   readonly sentinels: Sentinel[] = [];
@@ -32,14 +37,16 @@ export class World {
   readonly #startedAt = performance.now();
 
   /** @param fixed - overrides what the seed decides. */
-  constructor(seed: number, fixed: Partial<Pick<World, 'listing' | 'showsEpochs'>> = {}) {
-    this.random = randomFrom(seed);
-    this.listing = fixed.listing ?? this.pick(LISTINGS);
-    this.showsEpochs = fixed.showsEpochs ?? this.pick([true, false]);
+  constructor(seed: number, fixed: Partial<Pick<World, 'listing' | 'showsEpochs' | 'hasPoorNetwork'>> = {}) {
+    this.dice = new Dice(seed);
+    this.listing = fixed.listing ?? this.dice.pick(...LISTINGS);
+    this.showsEpochs = fixed.showsEpochs ?? this.dice.pick(true, false);
+    this.hasPoorNetwork = fixed.hasPoorNetwork ?? this.dice.chance(0.7);
 
-    const servers = Array.from({ length: this.pick([3, 3, 5]) }, () => this.startServer());
-    this.truth = { master: this.pick(servers), epoch: this.pick([0, 0, 7]) };
+    const servers = Array.from({ length: this.dice.pick(3, 3, 5) }, () => this.startServer());
+    this.truth = { master: this.dice.pick(...servers), epoch: this.dice.pick(0, 0, 7) };
     this.truth.master.isWritable = true;
+    this.truth.master.promotedIn = this.truth.epoch;
     this.pods = servers.map((server) => ({ server, sentinel: this.startSentinel(this.truth) }));
     for (const { sentinel } of this.pods) this.sayHello(sentinel);
 
@@ -63,7 +70,7 @@ export class World {
 
   /** Where a new connection to this address leads. */
   resolve(address: string): Host | undefined {
-    if (address === 'balancer:26379') return this.tryPick(this.upSentinels);
+    if (address === 'balancer:26379') return this.dice.tryPick(this.upSentinels);
     return this.pods.find((_, index) => address === `pod-${index}:26379`)?.sentinel ?? this.#hosts.get(address);
   }
 
@@ -75,25 +82,16 @@ export class World {
 
   startSentinel(opinion: Opinion, address = `sentinel-${this.sentinels.length}:26379`): Sentinel {
     const sentinel = new Sentinel(address, opinion, this.showsEpochs);
+    if (this.hasPoorNetwork) {
+      sentinel.distance = this.dice.between(0, MAX_DISTANCE_MS);
+      sentinel.losesAnnouncements = this.dice.chance(0.8);
+    }
     this.#hosts.set(address, sentinel);
     this.sentinels.push(sentinel);
 
     const keepSayingHello = (): unknown => setInterval(() => this.sayHello(sentinel), HELLO_PERIOD_MS);
-    setTimeout(keepSayingHello, this.between(0, HELLO_PERIOD_MS));
+    setTimeout(keepSayingHello, this.dice.between(0, HELLO_PERIOD_MS));
     return sentinel;
-  }
-
-  /** Undefined if there are no items. */
-  tryPick<T>(items: readonly T[]): T | undefined {
-    return items[Math.floor(this.random() * items.length)];
-  }
-
-  pick<T>(items: readonly T[]): T {
-    return this.tryPick(items) as T;
-  }
-
-  between(least: number, most: number): number {
-    return Math.round(least + this.random() * (most - least));
   }
 
   after(ms: number, action: () => unknown): void {

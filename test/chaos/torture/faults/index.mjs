@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
-import { randomFrom } from '../random.mjs';
+import { Dice } from '../../../support/random.mjs';
+import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 import { isConnectionLost } from './connection-lost.mjs';
 import { FROM_OUTSIDE } from './from-outside.mjs';
 import { onSentinels } from './on-sentinels.mjs';
@@ -30,6 +31,8 @@ const OPENING_REST_MS = 400;
 export class Faults {
   injected = {};
   #isOver = false;
+  /** When an opening last turned to its next fault. */
+  #advancedAt = 0;
   #context;
   #running = [];
   #sources;
@@ -42,7 +45,7 @@ export class Faults {
   }
 
   start(seed) {
-    this.#running = this.#sources.map((source, index) => this.#run(source, randomFrom(seed + 1_000 + index)));
+    this.#running = this.#sources.map((source, index) => this.#run(source, new Dice(seed + 1_000 + index)));
   }
 
   /** Resolves when all faults are over. */
@@ -60,6 +63,11 @@ export class Faults {
     return Object.keys(this.injected).filter((name) => this.injected[name] === 0);
   }
 
+  /** Whether a fault has yet to strike, unless the openings hang. */
+  get isOpening() {
+    return this.missing.length > 0 && performance.now() - this.#advancedAt < HANG_TIMEOUT_MS;
+  }
+
   async #run(source, random) {
     await this.#playOpening(source, random);
     await this.#playAtRandom(source, random);
@@ -68,6 +76,7 @@ export class Faults {
   async #playOpening({ faults, rest }, random) {
     const placeOf = (name) => ({ first: -1, last: 1 })[faults[name].comes] ?? 0;
     for (const name of random.shuffled(Object.keys(faults)).toSorted((a, b) => placeOf(a) - placeOf(b))) {
+      this.#advancedAt = performance.now();
       // A fault may find nothing to strike. Another source may have the same fault.
       while (this.injected[name] === 0 && !this.#isOver) {
         await sleep(random.between(0, Math.min(rest, OPENING_REST_MS)));

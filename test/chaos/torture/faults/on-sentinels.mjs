@@ -20,7 +20,7 @@ const TWO_MASTERS_MS = [2_000, 3_000];
  */
 const SCENES = {
   async 'failover while a Sentinel is frozen'({ server: { topology }, random }) {
-    const sentinel = random.pick(topology.sentinels);
+    const sentinel = random.pick(...topology.sentinels);
     await topology.freezeSentinel(sentinel);
     return { repair: () => sentinel.resume() };
   },
@@ -96,7 +96,7 @@ async function restartAfresh({ server, history, random }) {
   if (!(await server.isWhole())) return false;
 
   const from = now();
-  const repair = await server.topology.restartAfresh(random.pick(server.topology.sentinels));
+  const repair = await server.topology.restartAfresh(random.pick(...server.topology.sentinels));
   try {
     await sleep(random.between(...TWO_MASTERS_MS));
     return true;

@@ -3,6 +3,7 @@ import { effectsOn, faultsOn } from '../../harness/faults/faults.ts';
 import { OF_THE_SERVER } from '../../harness/faults/of-the-server.ts';
 import { strike } from '../../harness/faults/strike.ts';
 import { now } from '../../harness/clock.mjs';
+import { untilServers } from '../../harness/servers/until-servers.ts';
 import { failOver } from './fail-over.mjs';
 import { RECONNECT_MS, siteOf } from './site.mjs';
 
@@ -32,13 +33,28 @@ const weightOf = (fault, name) => (OF_THE_SERVER.includes(fault) || quarantines(
 async function play(fault, context) {
   const { server, random } = context;
   if (!(await server.isWhole())) return false;
-  const picked = random.pick(await server.topology.masters());
+  const picked = random.pick(...(await server.topology.masters()));
   if (effectsOn(server.name, fault).isTakenOver) {
     const place = { ...siteOf(context), server: picked };
     return failOver({ ...context, fault, place, away: random.between(0, LONGEST_AWAY_MS) });
   }
   await strikeAndRecord(fault, picked, context);
+  if (quarantines(fault, server.name)) await untilQuarantineBegins(context);
   return true;
+}
+
+/**
+ * The quarantine only begins after one process has watched the empty server for five seconds. Few workers last that
+ * long, so one is spared. Otherwise, the next fault of a server might never get its turn.
+ */
+async function untilQuarantineBegins({ crew, server, random }) {
+  const worker = await untilServers(() => crew.pick(random));
+  worker.isReserved = true;
+  try {
+    await untilServers(() => server.hasAllNodeIds());
+  } finally {
+    worker.isReserved = false;
+  }
 }
 
 /** Records what the fault excuses. */

@@ -50,8 +50,6 @@ export function limitsOf(permits?: number, leaderTtl = Infinity): typeof MOST {
 const LONG_RUN_S = 60;
 /** A run of this length goes on until each kind of fault has struck. */
 export const RUN_WITH_ALL_FAULTS_S = 40;
-/** How long such a run waits for the last kind of fault. On a quorum, the next fault waits 30 s after each loss of data. */
-export const LONGEST_OPENING_S = 150;
 
 /** Returns what is wrong with a run. */
 export function judge(

@@ -24,6 +24,10 @@ export async function openQuorum({ topology, clients, keys }) {
     },
     /** Only then may a fault strike one of the nodes. */
     isWhole: async () => (await ask([])).length === topology.nodes.length,
+    async hasAllNodeIds() {
+      const markers = await Promise.all(topology.nodes.map((node) => clients.of(node).get(MARKER)));
+      return !markers.includes(null);
+    },
     everywhere: (action) => Promise.all(topology.nodes.map(({ url }) => useClient(url, action))),
     async use(action) {
       for (const { url } of topology.nodes) await useClient(url, action);

@@ -24,7 +24,7 @@ function pickWait(random) {
 
 /** The next call of an ordinary caller. */
 export function makePlan(random, keyCount) {
-  const ttl = random.chance(0.7) ? COMMON_TTL : random.pick(TTLS);
+  const ttl = random.chance(0.7) ? COMMON_TTL : random.pick(...TTLS);
   const wait = pickWait(random);
   const way = random.weighted(WAYS);
   return {
@@ -41,7 +41,7 @@ export function makePlan(random, keyCount) {
     work: pickWork(random, ttl),
     /** Milliseconds after which the caller's signal aborts. */
     abortAfter: wait === Infinity || random.chance(0.1) ? random.between(0, 1_500) : undefined,
-    extendTo: random.chance(0.05) ? random.pick(TTLS) : undefined,
+    extendTo: random.chance(0.05) ? random.pick(...TTLS) : undefined,
     pause: random.between(0, 120),
   };
 }
@@ -51,7 +51,7 @@ export function makeLongWaitPlan(random, keys, longTtl) {
   const isMinHeld = random.chance(0.2);
   return {
     way: random.weighted(WAYS),
-    keys: [random.pick(keys)],
+    keys: [random.pick(...keys)],
     options: {
       ttl: longTtl,
       wait: random.between(3_000, 10_000),

@@ -1,7 +1,7 @@
 import { on } from '../../harness/workers/link.mjs';
 import { Caller } from '../../harness/workers/caller.mjs';
 import { LEADS } from '../keys.mjs';
-import { randomFrom } from '../random.mjs';
+import { Dice } from '../../../support/random.mjs';
 import { runForLead } from './candidate.mjs';
 import { makeLongWaitPlan, makePlan } from './plan.mjs';
 import { planSharing } from './sharing-plan.mjs';
@@ -10,8 +10,8 @@ import { makeTicketPlan, planHandOff } from './ticket-plan.mjs';
 /** Starts callers that use all options of the package at random. */
 export async function begin({ locks, pulse, worker, startCaller }, settings) {
   const { callers, longWaitCallers, keyCount, longKeys, longTtl, shortTtl, handsOff, permits } = settings;
-  const random = randomFrom(settings.seed);
-  const fork = () => randomFrom(random.below(2 ** 31));
+  const random = new Dice(settings.seed);
+  const fork = () => new Dice(random.below(2 ** 31));
   /** An older version refuses options that it does not know. Its callers do without them. */
   const knows = (option) =>
     locks

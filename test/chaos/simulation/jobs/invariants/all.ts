@@ -12,7 +12,7 @@ import { checkReportOfRun, checkReportsOfTick } from './reports.js';
 import { checkKnowsItself, checkNoOverlap, checkOwed } from './runs.js';
 import { checkIntervalRhythm, checkIntervalRuns, checkTickRuns, checkTimerGaps } from './rhythm.js';
 
-/** Judges a history by the promises under "Jobs" in docs/guarantees.md. jobs.spec.ts lists the invariants. */
+/** Judges a history by the promises under "Jobs" in docs/guarantees.md. jobs.long.spec.ts lists the invariants. */
 export function checkInvariants(plan: Plan, history: History): JobViolation[] {
   const inquiry = new Inquiry(plan, history);
 

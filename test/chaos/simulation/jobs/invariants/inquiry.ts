@@ -1,4 +1,4 @@
-import type { Violation } from '../../watched.js';
+import type { Violation } from '../../watchers/watched.js';
 import { meets, type History, type Life, type Run, type Span, type Start, type Write } from '../history.js';
 import { isSameRun } from '../job-servers.js';
 import { spreadOf, toleranceOf, ttlOf, type Plan } from '../plan.js';

@@ -1,0 +1,31 @@
+// What the recipe uses of these packages. They are only installed when it runs, but its types are always checked.
+
+declare module 'murlock' {
+  import type { DynamicModule } from '@nestjs/common';
+
+  export function MurLock(releaseTime: number, ...keyParams: string[]): MethodDecorator;
+
+  export class MurLockModule {
+    static forRoot(options: {
+      redisOptions: object;
+      wait: number;
+      maxAttempts: number;
+      logLevel: 'error';
+    }): DynamicModule;
+  }
+}
+
+declare module 'nestjs-redlock-universal' {
+  import type { DynamicModule } from '@nestjs/common';
+  import type { Redis } from 'ioredis';
+
+  export function Redlock(options: { key: (...args: never[]) => string; ttl: number }): MethodDecorator;
+
+  export class IoredisAdapter {
+    constructor(client: Redis);
+  }
+
+  export class RedlockModule {
+    static forRoot(options: { nodes: IoredisAdapter[]; retryAttempts: number; retryDelay: number }): DynamicModule;
+  }
+}

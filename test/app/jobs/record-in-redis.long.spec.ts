@@ -1,0 +1,193 @@
+import { expect, it, jest } from '@jest/globals';
+import { Cron } from '@nestjs/schedule';
+import { WRITE_RECORD } from '../../../lib/stores/scripts/write-record.script.js';
+import { cleanUp } from '../../support/clean-up.js';
+import { deferred } from '../../support/deferred.js';
+import { eventually } from '../../support/eventually.js';
+import { startFaultProxy } from '../../support/fault-proxy.js';
+import { startRedis, type RedisServer } from '../../support/redis-server.js';
+import { Fleet, lastTick, modulesOn, NAME, type FleetInit } from './support/fleet.js';
+import { WARM_UP } from '../../support/timeouts.mjs';
+
+const HOUR = 3_600_000;
+const WEEK = 7 * 24 * HOUR;
+const RECORD = `{lock:${NAME}}lock:${NAME}\u001fjob`;
+
+async function start(count: number, init: FleetInit = {}) {
+  const server = await startRedis();
+  const proxy = await startFaultProxy(server.port);
+  const module = { keyPrefix: 'lock:', defaults: { ...WARM_UP, ttl: 60_000 } };
+  const fleet = await new Fleet(modulesOn(proxy.url), { ...init, module }).start(count);
+  return { server, proxy, fleet };
+}
+
+async function scriptCalls(server: RedisServer): Promise<number> {
+  const stats = String(await server.command('INFO', 'commandstats'));
+  return [...stats.matchAll(/cmdstat_eval(?:sha)?:calls=(\d+)/gu)].reduce((sum, [, calls]) => sum + Number(calls), 0);
+}
+
+it('the record of a job expires a week after its next tick', async () => {
+  const next = Date.now() + 10 * HOUR;
+  const { server } = await start(1, { schedule: Cron(new Date(next)) });
+
+  const ttl = await eventually(async () => Math.max(0, Number(await server.command('PTTL', RECORD))));
+  expect((Date.now() + ttl - next) / WEEK).toBeCloseTo(1, 3);
+});
+
+it('a first deploy runs nothing, and a changed pattern owes no tick', async () => {
+  const hourAt = (offset: number): string => `0 ${new Date(Date.now() + offset * HOUR).getUTCHours()} * * *`;
+  const options = { catchUp: 24 * HOUR };
+  const { server, fleet } = await start(1, { schedule: Cron(hourAt(-2), { timeZone: 'UTC' }), options });
+  const planned = await eventually(() => server.command('GET', RECORD));
+
+  await fleet.add({ schedule: Cron(hourAt(-4), { timeZone: 'UTC' }) });
+  await eventually(async () => (await server.command('GET', RECORD)) !== planned);
+  expect([fleet.events, fleet.warnings]).toEqual([[], []]);
+});
+
+it('a run whose process has died is interrupted, and the next tick reports that once', async () => {
+  const { server, fleet } = await start(2);
+  const due = lastTick();
+  const run = { due, startedAt: due, state: 'running', attempt: 1, owner: 'host:1:a#1' };
+  await server.command('SET', RECORD, `5 ${JSON.stringify({ tick: due, next: due + 1_000, run })}`);
+
+  expect(await fleet.replicas[0]!.locks.lastRun(NAME)).toEqual({ ...run, state: 'interrupted' });
+  for (const tick of [1, 2]) await fleet.fire(due + tick * 1_000);
+  expect(fleet.warnings).toEqual([expect.stringMatching(/"export".* on host:1 was interrupted/u)]);
+});
+
+it('the end of a run keeps what was entered after Redis has lost its data', async () => {
+  const { server, fleet } = await start(2);
+  const [first, second] = fleet.replicas.map(({ locks }) => locks);
+  const [earlier, later] = [new Date(Date.now() - 2 * HOUR), new Date(Date.now() - HOUR)];
+  const [started, finish] = [deferred(), deferred()];
+  const running = first!.runOnce('mail', { due: earlier, catchUp: WEEK }, () => {
+    started.resolve();
+    return finish.promise;
+  });
+  await started.promise;
+
+  await server.command('FLUSHALL');
+  expect(await second!.runOnce('mail', { due: later }, () => 1)).toEqual({ ran: false, reason: 'late' });
+  finish.resolve();
+  await running;
+
+  const again = await second!.runOnce('mail', { due: later, catchUp: WEEK }, () => 1);
+  expect(again).toEqual({ ran: false, reason: 'elsewhere' });
+  expect(await second!.lastRun('mail')).toMatchObject({ due: earlier.getTime(), state: 'succeeded' });
+});
+
+it('a replica whose clock jumps ahead leaves the tick to the others', async () => {
+  const { fleet } = await start(2);
+  const [wrong, right] = fleet.replicas.map(({ locks }) => locks);
+  const due = new Date();
+
+  const clock = jest.spyOn(Date, 'now').mockImplementation(() => new Date().getTime() + 2 * HOUR);
+  cleanUp(() => clock.mockRestore());
+  expect(await wrong!.runOnce('mail', { due }, () => 1)).toEqual({ ran: false, reason: 'clock' });
+  clock.mockRestore();
+
+  expect(await right!.runOnce('mail', { due }, () => 1)).toEqual({ ran: true, result: 1 });
+});
+
+it('the next tick reports ticks that no replica has run', async () => {
+  const { fleet } = await start(1);
+  const due = lastTick();
+  for (const tick of [-5, -4, 0]) await fleet.fire(due + tick * 1_000);
+
+  expect(fleet.outcomes).toEqual(['missed: down', 'succeeded', 'succeeded', 'succeeded']);
+  expect(fleet.events.find(({ outcome }) => outcome === 'missed')?.due).toBe(due - 3_000);
+});
+
+it.each(['', 'text', '7 {', '7 null', '7 {"tick":1e99,"run":{"state":1}}', '9000000000000000 {}'])(
+  'a job runs if its record is %j',
+  async (stored) => {
+    const { server, fleet } = await start(1, { options: { catchUp: HOUR } });
+    await server.command('SET', RECORD, stored);
+
+    expect(await fleet.replicas[0]!.locks.lastRun(NAME)).toBeNull();
+    await fleet.fire(lastTick());
+    expect(await fleet.replicas[0]!.locks.lastRun(NAME)).toMatchObject({ state: 'succeeded' });
+  },
+);
+
+it('a job does not run if its record cannot be read, with one warning', async () => {
+  const { server, fleet } = await start(2, { options: { backendWait: 0 } });
+  await server.command('HSET', RECORD, 'a', 'b');
+  const due = lastTick();
+  for (const tick of [0, 1]) await fleet.replicas[0]!.fire(due + tick * 1_000);
+
+  expect(fleet.outcomes).toEqual(['missed: backend', 'missed: backend']);
+  expect(fleet.warnings).toEqual([expect.stringMatching(/"export" has missed its tick.*WRONGTYPE/u)]);
+});
+
+it('a job with catchUp runs once if the replies to the first write of its record are lost', async () => {
+  const { proxy, fleet } = await start(1, { options: { catchUp: HOUR } });
+  const { locks } = fleet.replicas[0]!;
+  await locks.runOnce('loads the scripts', { due: new Date() }, () => 1);
+
+  // The connection sends a command once more by itself.
+  proxy.loseReplies(2, '"state":"running"');
+  const result = await locks.runOnce(NAME, { due: new Date(), catchUp: HOUR }, () => 1);
+  expect(result).toEqual({ ran: true, result: 1 });
+  expect(fleet.warnings).toEqual([]);
+});
+
+it.each<[string, FleetInit['options']]>([
+  ["is not repeated with 'repeat'", { catchUp: HOUR, onInterrupted: 'repeat' }],
+  ['is recorded by default', {}],
+])('a run that ends during a short outage %s', async (_, options) => {
+  const { proxy, fleet } = await start(2, { options });
+  let refused = 0;
+  fleet.work = () => proxy.refuse('ERR unavailable', WRITE_RECORD.sha);
+  proxy.onCommand('"state":"succeeded"', () => {
+    refused += 1;
+    if (refused === 3) proxy.refuse(undefined);
+  });
+  await fleet.fire(lastTick());
+
+  expect(refused).toBe(3);
+  expect(fleet.outcomes).toEqual(['skipped: elsewhere', 'succeeded']);
+});
+
+it('a tick that an old replica has claimed is skipped and recorded, so that it is not made up for', async () => {
+  const { server, fleet } = await start(1, { options: { catchUp: HOUR } });
+  const due = lastTick();
+  const tickKey = `lock:${NAME}@${new Date(due).toISOString()}`;
+  await server.command('SET', tickKey, 'host:1:a#1', 'PX', 60_000);
+  await fleet.fire(due);
+  await eventually(async () => String(await server.command('GET', RECORD)).includes(`"tick":${due}`));
+
+  await server.command('DEL', tickKey);
+  await fleet.fire(due);
+  expect(fleet.outcomes).toEqual(['skipped: elsewhere', 'skipped: elsewhere']);
+});
+
+it('a standby runs a tick whose claimant has died before it began', async () => {
+  const { server, fleet } = await start(2, { options: { catchUp: HOUR } });
+  const due = lastTick();
+  await server.command('SET', `lock:${NAME}@${new Date(due).toISOString()}`, `host:1:a#1 tick ${due}`, 'PX', 60_000);
+  await fleet.fire(due);
+
+  expect(fleet.outcomes).toEqual(['skipped: elsewhere', 'succeeded']);
+});
+
+it('a thousand jobs need about as many commands for each tick as one', async () => {
+  const server = await startRedis();
+  const { locks } = await new Fleet(modulesOn(server.url)).add({ module: { commandTimeout: HOUR } });
+  // However slow the machine is, no tick becomes late, and no lease is due for a renewal.
+  const limits = { ttl: HOUR, minHold: HOUR, backendWait: HOUR };
+  const commandsPerJob = async (count: number): Promise<number> => {
+    const [before, due] = [await scriptCalls(server), new Date()];
+    const names = Array.from({ length: count }, (_, index) => `report:${count}:${index}`);
+    const results = await Promise.all(names.map((name) => locks.runOnce(name, { due, ...limits }, () => name)));
+
+    expect(results).toEqual(names.map((result) => ({ ran: true, result })));
+    return ((await scriptCalls(server)) - before) / count;
+  };
+  await commandsPerJob(2);
+
+  const one = await commandsPerJob(1);
+  // A process renews its leases when it first holds a lock for long, which adds a command for each of the two locks.
+  expect(await commandsPerJob(1_000)).toBeLessThan(one + 3);
+});

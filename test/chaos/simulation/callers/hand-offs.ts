@@ -1,0 +1,47 @@
+import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
+import { ticketFor } from '../../../../lib/engine/lock/ticket.js';
+import type { HandOffWatch } from '../watchers/hand-off-watch.js';
+import type { Holding } from '../watchers/watched.js';
+
+/** A job for which a caller has handed off its lock. */
+export interface Job {
+  readonly key: string;
+  readonly terms: Pick<AcquireOptions, 'ticket' | 'permits'>;
+}
+
+/** The share of jobs that are new. The others are late or repeated. */
+const NEW = 0.7;
+/** The share of jobs with a wrong ticket. */
+const WRONG = 0.1;
+/** A ticket in the right format for a lock that never existed. */
+const FORGED = ticketFor('host:1:abc#1');
+
+/** Brings tickets from caller to caller, like a job queue. */
+export class HandOffs {
+  readonly #tickets: { readonly key: string; readonly ticket: string }[] = [];
+
+  /** `chance`: how often callers hand their lock off, and how often they take a job, from 0 to 1. */
+  constructor(
+    readonly chance: number,
+    readonly watch: HandOffWatch,
+    private readonly random: () => number,
+  ) {}
+
+  /** A holder got a ticket that is valid for `ttl` ms. `since`: when it called `handOff()`. */
+  send(holding: Holding, handOff: { readonly ticket: string; readonly ttl: number; readonly since: number }): void {
+    this.watch.onHandedOff(holding, handOff);
+    this.#tickets.push({ key: holding.lock.key, ticket: handOff.ticket });
+  }
+
+  /** The job of the next caller, if there is one. */
+  receive(): Job | undefined {
+    const { random } = this;
+    if (random() >= this.chance) return undefined;
+    const found = random() < NEW ? this.#tickets.at(-1) : this.#tickets[Math.floor(random() * this.#tickets.length)];
+    if (found === undefined) return undefined;
+    const { key, ticket } = found;
+    if (random() >= WRONG) return { key, terms: { ticket, permits: 1 } };
+    if (random() < 0.5) return { key, terms: { ticket: FORGED, permits: 1 } };
+    return { key: key === 'a' ? 'b' : 'a', terms: { ticket, permits: 1 } };
+  }
+}

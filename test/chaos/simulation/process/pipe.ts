@@ -1,0 +1,92 @@
+import type { FakeClock } from '../../../support/fake-clock.js';
+import type { SimulatedRedis } from '../redis/simulated-redis.js';
+import { longestSpike, type Weather } from '../world/weather.js';
+
+/** A command with a longer way may miss its deadline of one second, because the reply may take as long. */
+const LONG_WAY_MS = 400;
+/** How long a broken connection may still deliver commands. */
+const DRAIN_MS = 500;
+
+export interface PipeInit {
+  readonly time: FakeClock;
+  readonly server: SimulatedRedis;
+  readonly random: () => number;
+  readonly weather: () => Weather;
+  /** Nothing arrives before this time at either end, because an earlier connection delivers first. */
+  readonly notBefore: number;
+}
+
+/** One connection. It delays everything, and keeps the order in both directions until it is cut. */
+export class Pipe {
+  /** The direction in which it accepts everything and delivers nothing. */
+  silence: 'none' | 'there' | 'back' = 'none';
+  isCut = false;
+  /** Until when deliveries may be so late that a client gives up. */
+  lateUntil = -Infinity;
+  readonly #init: PipeInit;
+  #lastArrival: number;
+  #lastReply: number;
+  /** Whether it still delivers to the server after it was cut. */
+  #drains = false;
+  /** The extra delay of these deliveries in ms. */
+  #lateBy = 0;
+  /** Commands that were sent while it was silent. */
+  readonly #kept: (() => void)[] = [];
+
+  constructor(init: PipeInit) {
+    this.#init = init;
+    this.#lastArrival = this.#lastReply = init.notBefore;
+  }
+
+  toServer(work: () => void): void {
+    if (this.isCut) return;
+    if (this.silence === 'there') return void this.#kept.push(work);
+    const { time, server } = this.#init;
+    this.#lastArrival = this.#after(this.#lastArrival);
+    time.setTimer(this.#lastArrival - time.now(), () => {
+      if (!this.isCut && server.isUp) server.receive(work);
+      else if (this.#drains) this.#deliverLate(work);
+    });
+  }
+
+  toClient(work: () => void): void {
+    if (this.silence !== 'none' || this.isCut) return;
+    const { time } = this.#init;
+    this.#lastReply = this.#after(this.#lastReply);
+    time.setTimer(this.#lastReply - time.now(), () => {
+      if (!this.isCut) work();
+    });
+  }
+
+  cut(): void {
+    const { time, random, weather } = this.#init;
+    const { lateDelivery } = weather();
+    this.isCut = true;
+    this.#drains = (lateDelivery > 0 || random() < 0.5) && this.#lastArrival < time.now() + DRAIN_MS;
+    if (!this.#drains || lateDelivery === 0) return;
+    this.#lateBy = random() * lateDelivery;
+    const arrival = Math.max(this.#lastArrival, time.now());
+    for (const work of this.#kept) time.setTimer(arrival - time.now(), () => this.#deliverLate(work));
+  }
+
+  /** When a new connection may deliver its first command, because the last command of this one has arrived. */
+  get drainedAt(): number {
+    return this.#drains && this.#lateBy === 0 ? this.#lastArrival : this.#init.notBefore;
+  }
+
+  #deliverLate(work: () => void): void {
+    const { time, server } = this.#init;
+    const arrive = (): void => (server.isUp ? server.receive(work) : undefined);
+    if (this.#lateBy === 0) arrive();
+    else time.setTimer(this.#lateBy, arrive);
+  }
+
+  #after(last: number): number {
+    const { time, random, weather } = this.#init;
+    const { latency, spikes } = weather();
+    const ms = random() * (random() < spikes ? longestSpike(latency) : latency);
+    const arrival = Math.max(last, time.now() + ms);
+    if (arrival - time.now() > LONG_WAY_MS) this.lateUntil = Math.max(this.lateUntil, arrival);
+    return arrival;
+  }
+}

@@ -1,0 +1,266 @@
+import { COMMAND_TIMEOUT_MS } from '../../../../lib/redis-lock.constants.js';
+import { StoreFailure } from '../../../../lib/engine/store/lock-store.interface.js';
+import { withTimeout } from '../../../../lib/engine/store/deadline.js';
+import { Pipe, type PipeInit } from './pipe.js';
+import type { SimulatedProcess } from './simulated-process.js';
+import type { ScriptCall, SimulatedRedis } from '../redis/simulated-redis.js';
+import type { Log } from '../trace.js';
+
+const RETRY_MS = 50;
+
+export interface ConnectionInit extends Omit<PipeInit, 'notBefore'> {
+  readonly process: SimulatedProcess;
+  readonly log: Log | undefined;
+  /** The time between two attempts to connect, in ms. Default: `RETRY_MS`. */
+  readonly retryMs?: number;
+}
+
+interface Command extends ScriptCall {
+  readonly resolve: (reply: unknown) => void;
+  readonly reject: (failure: StoreFailure) => void;
+}
+
+/** Calls of the same script that are sent together. */
+type Batch = readonly Command[];
+
+/**
+ * The client of a process. It sends a command at once if all others are answered. Otherwise it collects the commands of one
+ * turn of the event loop, and sends them together. When its connection breaks, it opens another.
+ */
+export class SimulatedConnection {
+  #init: ConnectionInit;
+  #state: 'ready' | 'connecting' | 'down' | 'closed' = 'ready';
+  #pipe: Pipe;
+  /** Commands of this turn of the event loop. */
+  #turn: Command[] = [];
+  /** In the order in which they were sent. */
+  readonly #unanswered = new Set<Batch>();
+  /** Wait for the next connection. */
+  #unsent: Batch[] = [];
+  #reconnects = 0;
+  #troubleAt = -Infinity;
+
+  constructor(init: ConnectionInit) {
+    this.#init = init;
+    this.#pipe = new Pipe({ ...init, notBefore: 0 });
+    if (init.server.isUp) return;
+    this.#state = 'down';
+    this.#later(() => this.#connect());
+  }
+
+  /** How many connections have broken. */
+  get reconnects(): number {
+    return this.#reconnects;
+  }
+
+  /** Since when the server answers all commands in time. `Infinity` while it does not. */
+  get goodSince(): number {
+    if (this.#state !== 'ready' || this.#pipe.isCut || this.#pipe.silence !== 'none') return Infinity;
+    return Math.max(this.#troubleAt, this.#pipe.lateUntil);
+  }
+
+  /** Rejects if the server does not answer in time. */
+  ask(call: ScriptCall): Promise<unknown> {
+    return withTimeout(this.#init.process.clock, COMMAND_TIMEOUT_MS, this.#ask(call));
+  }
+
+  #ask(call: ScriptCall): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      const command: Command = { ...call, resolve, reject };
+      if (this.#turn.length === 0 && this.#unanswered.size === 0) return this.#dispatch([command]);
+      if (this.#turn.push(command) === 1) this.#init.time.setTimer(0, () => this.#flush());
+    });
+  }
+
+  /** The connection breaks. The client notices later. */
+  cut(): void {
+    const { process, time, random, log } = this.#init;
+    const pipe = this.#pipe;
+    if (pipe.isCut) return;
+    log?.(process.name, 'connection cut');
+    pipe.cut();
+    time.setTimer(random() * 50, () => process.post('io', () => this.#onClose()));
+  }
+
+  /** The connection accepts everything and delivers nothing in one direction, until it breaks. */
+  fallSilent(ms: number): void {
+    const { process, time, random, log } = this.#init;
+    const pipe = this.#pipe;
+    pipe.silence = random() < 0.5 ? 'there' : 'back';
+    log?.(process.name, `connection silent (${pipe.silence})`);
+    time.setTimer(ms, () => {
+      if (pipe === this.#pipe) this.cut();
+    });
+  }
+
+  /** Replaces a connection that works. What is still under way on it is lost, and sent again over the new one. */
+  moveTo(server: SimulatedRedis): void {
+    this.#init = { ...this.#init, server };
+    this.#pipe.isCut = true;
+    this.#pipe = new Pipe({ ...this.#init, notBefore: 0 });
+    this.#reconnects += 1;
+    this.#state = 'connecting';
+    this.#onReady(this.#pipe);
+  }
+
+  /** The server still executes commands that were sent. `onLast` is called when the last of them has arrived. */
+  quit(onLast: () => void): void {
+    const { process, log } = this.#init;
+    log?.(process.name, 'quits');
+    this.#state = 'closed';
+    for (const batch of [this.#turn.splice(0), ...this.#unsent.splice(0)]) this.#refuse(batch);
+    this.#pipe.toServer(onLast);
+  }
+
+  #flush(): void {
+    const commands = this.#turn.splice(0);
+    while (commands.length > 0) {
+      const end = commands.findIndex(({ script }) => script !== commands[0]?.script);
+      this.#dispatch(commands.splice(0, end === -1 ? commands.length : end));
+    }
+  }
+
+  #dispatch(batch: Batch): void {
+    if (this.#state === 'ready') this.#transmit(batch, false);
+    else if (this.#state === 'connecting') this.#unsent.push(batch);
+    else this.#refuse(batch);
+  }
+
+  /** `isWithText`: sends the text of the script, so the server does not have to know it. */
+  #transmit(batch: Batch, isWithText: boolean): void {
+    const { process, log } = this.#init;
+    const pipe = this.#pipe;
+    this.#unanswered.add(batch);
+    for (const command of batch) log?.(process.name, `> ${textOf(command)}`);
+    pipe.toServer(() => {
+      const replies = this.#execute(batch, isWithText);
+      pipe.toClient(() =>
+        process.post('io', () => {
+          // The client does not read replies of a broken connection.
+          if (pipe === this.#pipe && this.#unanswered.delete(batch)) this.#onReplies(batch, replies);
+        }),
+      );
+    });
+  }
+
+  #execute(batch: Batch, isWithText: boolean): readonly unknown[] | 'NOSCRIPT' {
+    const { process, random, weather, log } = this.#init;
+    const { noScripts, refusals } = weather();
+    if (!isWithText && random() < noScripts) {
+      log?.('server', `${process.name} ${batch[0]?.script.name}: NOSCRIPT`);
+      return 'NOSCRIPT';
+    }
+    const isRefused = random() < refusals;
+    return batch.map((command) => {
+      const reply = isRefused
+        ? new StoreFailure('OOM', { transient: true, applied: 'unknown' })
+        : this.#executeOne(command);
+      log?.('server', `${process.name} ${textOf(command)}: ${describe(reply)}`);
+      return reply;
+    });
+  }
+
+  /**
+   * A single command may fail for good, before or after it was executed. Releases do not, because the engine would not
+   * repeat them.
+   */
+  #executeOne(command: Command): unknown {
+    const { server, random, weather } = this.#init;
+    const isPoisoned = random() < weather().poison && !/^(?:release|leave)/u.test(command.script.name);
+    if (isPoisoned && random() < 0.5) return poisoned();
+    try {
+      const reply = server.run(command);
+      return isPoisoned ? poisoned() : reply;
+    } catch (error) {
+      if (error instanceof StoreFailure) return error;
+      throw error;
+    }
+  }
+
+  #onReplies(batch: Batch, replies: readonly unknown[] | 'NOSCRIPT'): void {
+    if (replies === 'NOSCRIPT') {
+      // While a slot of a Cluster moves, its commands are sent again for up to half of their time.
+      const ms = this.#init.random() < 0.5 ? 0 : (this.#init.random() * COMMAND_TIMEOUT_MS) / 2;
+      // The second round trip may be too late if the process was blocked.
+      this.#troubleAt = Math.max(this.#troubleAt, this.#init.time.now() + ms);
+      return void this.#init.time.setTimer(ms, () => {
+        if (this.#init.process.isDead) return;
+        if (this.#state === 'ready') this.#transmit(batch, true);
+        else this.#refuse(batch);
+      });
+    }
+    batch.forEach((command, index) => this.#settle(command, replies[index]));
+  }
+
+  #settle(command: Command, reply: unknown): void {
+    const { resolve, reject } = command;
+    const { process, time, log } = this.#init;
+    log?.(process.name, `< ${textOf(command)}: ${describe(reply)}`);
+    if (!(reply instanceof StoreFailure)) return resolve(reply);
+    // Full memory only affects new holders.
+    if (this.#init.server.roomSince !== Infinity) this.#troubleAt = time.now();
+    reject(reply);
+  }
+
+  #refuse(batch: Batch): void {
+    const { process, log } = this.#init;
+    for (const command of batch) {
+      log?.(process.name, `not sent: ${textOf(command)}`);
+      command.reject(
+        new StoreFailure(`the connection is ${this.#state}`, { transient: this.#state !== 'closed', applied: 'no' }),
+      );
+    }
+  }
+
+  #onClose(): void {
+    const isClosed = this.#state === 'closed';
+    this.#state = isClosed ? 'closed' : 'down';
+    this.#reconnects += 1;
+    for (const batch of this.#unsent.splice(0)) this.#refuse(batch);
+    if (isClosed || !this.#init.weather().resends) {
+      const broken = new StoreFailure('the connection broke', { transient: true, applied: 'unknown' });
+      for (const batch of this.#unanswered) for (const { reject } of batch) reject(broken);
+      this.#unanswered.clear();
+    }
+    if (!isClosed) this.#later(() => this.#connect());
+  }
+
+  #connect(): void {
+    const { server, time, process } = this.#init;
+    if (this.#state === 'closed') return;
+    if (!server.isUp) return this.#later(() => this.#connect());
+    this.#state = 'connecting';
+    const pipe = (this.#pipe = new Pipe({ ...this.#init, notBefore: Math.max(time.now(), this.#pipe.drainedAt) }));
+    pipe.toServer(() => pipe.toClient(() => process.post('io', () => this.#onReady(pipe))));
+    time.setTimer(2 * COMMAND_TIMEOUT_MS, () => {
+      if (this.#state === 'connecting' && pipe === this.#pipe) this.cut();
+    });
+  }
+
+  #onReady(pipe: Pipe): void {
+    if (pipe !== this.#pipe || pipe.isCut || this.#state !== 'connecting') return;
+    this.#state = 'ready';
+    this.#troubleAt = this.#init.time.now();
+    const batches = [...this.#unanswered, ...this.#unsent.splice(0)];
+    this.#unanswered.clear();
+    for (const batch of batches) this.#transmit(batch, false);
+  }
+
+  #later(work: () => void): void {
+    const { process, time, retryMs = RETRY_MS } = this.#init;
+    time.setTimer(retryMs, () => process.post('io', work));
+  }
+}
+
+const textOf = ({ script, keys, args }: ScriptCall): string => `${script.name} ${keys[0]} ${args.join(' ')}`;
+
+function poisoned(): StoreFailure {
+  return new StoreFailure('the reply to a script was not an integer', {
+    transient: false,
+    applied: 'unknown',
+  });
+}
+
+function describe(reply: unknown): string {
+  return reply instanceof StoreFailure ? reply.message : JSON.stringify(reply);
+}

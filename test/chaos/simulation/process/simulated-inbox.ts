@@ -1,0 +1,168 @@
+import type { WakeListener } from '../../../../lib/engine/store/lock-store.interface.js';
+import { Pipe } from './pipe.js';
+import type { InboxInit } from './simulated-link.js';
+import type { Message, SimulatedRedis } from '../redis/simulated-redis.js';
+
+const RETRY_MS = 50;
+const RETRY_CAP_MS = 2_000;
+/** How often a process of a Cluster listens on the node that has the locks, from 0 to 1. */
+const KNOWN = 0.5;
+/** How late the second copy of a message may arrive. */
+const LATE_COPY_MS = 4_000;
+
+/** The answer to SUBSCRIBE. After an `error`, the process tries again. `refused` is final. */
+type Answer = 'subscribed' | 'refused' | 'error';
+
+/** The connection on which a process receives messages. If it breaks, it opens again, but messages are lost meanwhile. */
+export class SimulatedInbox {
+  #init: InboxInit;
+  readonly #listener: WakeListener;
+  readonly #isRefused: boolean;
+  #pipe: Pipe;
+  #unsubscribe: () => void = () => undefined;
+  #state: 'opening' | 'open' | 'refused' | 'closed' = 'opening';
+  /** The number of errors in a row. */
+  #errors = 0;
+  #breaks = 0;
+
+  constructor(init: InboxInit, listener: WakeListener) {
+    this.#init = init;
+    this.#listener = listener;
+    this.#isRefused = init.random() < init.weather().inboxRefusals;
+    this.#pipe = this.#newPipe();
+    this.#connect();
+  }
+
+  get isOpen(): boolean {
+    return this.#state === 'open';
+  }
+
+  get isRefused(): boolean {
+    return this.#state === 'refused';
+  }
+
+  /** How many open connections have broken. */
+  get breaks(): number {
+    return this.#breaks;
+  }
+
+  /** The connection breaks. The server may notice before or after the client. */
+  cut(): void {
+    const { process, time, random, log } = this.#init;
+    if (this.#pipe.isCut || this.#state === 'refused') return;
+    log?.(process.name, 'inbox cut');
+    this.#pipe.cut();
+    time.setTimer(random() * 200, this.#unsubscribe);
+    this.#unsubscribe = () => undefined;
+    time.setTimer(random() * 100, () => process.post('io', () => this.#onClose()));
+  }
+
+  moveTo(server: SimulatedRedis): void {
+    this.#init = { ...this.#init, server };
+    this.cut();
+  }
+
+  /** It stays open but delivers nothing more. Neither side notices that. */
+  fallSilent(): void {
+    const { process, log } = this.#init;
+    if (this.#state !== 'open') return;
+    log?.(process.name, 'inbox silent');
+    this.#pipe.silence = 'back';
+  }
+
+  /** For good. */
+  close(): void {
+    this.#pipe.cut();
+    this.#state = 'closed';
+    this.#unsubscribe();
+  }
+
+  #connect(): void {
+    const { process, server } = this.#init;
+    if (this.#state === 'closed') return;
+    const pipe = (this.#pipe = this.#newPipe());
+    if (!server.isUp) return this.#retry(RETRY_MS);
+    pipe.toServer(() => {
+      if (pipe.isCut) return;
+      const answer = this.#answer();
+      if (answer === 'subscribed') this.#subscribe(pipe);
+      pipe.toClient(() => process.post('io', () => this.#onAnswer(pipe, answer)));
+    });
+    // The server may have stopped meanwhile. Then it does not answer.
+    process.time.setTimer(2_000, () => {
+      if (this.#state === 'opening' && this.#pipe === pipe) this.cut();
+    });
+  }
+
+  #answer(): Answer {
+    const { random, weather } = this.#init;
+    if (this.#isRefused) return 'refused';
+    return random() < weather().inboxErrors ? 'error' : 'subscribed';
+  }
+
+  #subscribe(pipe: Pipe): void {
+    const { server, channel, isOneServer, random } = this.#init;
+    const where = isOneServer || random() < KNOWN ? 'here' : 'elsewhere';
+    this.#unsubscribe = server.subscribe(channel, (message) => this.#deliver(pipe, message), where);
+  }
+
+  #onAnswer(pipe: Pipe, answer: Answer): void {
+    const { process, log } = this.#init;
+    if (pipe.isCut || this.#state !== 'opening') return;
+    log?.(process.name, `inbox: ${answer}`);
+    if (answer === 'error') return this.#onError(pipe);
+    this.#errors = 0;
+    this.#state = answer === 'refused' ? 'refused' : 'open';
+    if (answer === 'refused') this.#listener.onClosed(new Error('NOPERM'));
+    else this.#listener.onOpen();
+  }
+
+  #onError(pipe: Pipe): void {
+    pipe.cut();
+    this.#retry(Math.min(RETRY_MS * 2 ** this.#errors, RETRY_CAP_MS));
+    this.#errors += 1;
+  }
+
+  #deliver(pipe: Pipe, message: Message): void {
+    const { process, server, random, weather, log, time } = this.#init;
+    const { lostWakeUps, doubledWakeUps } = weather();
+    const isLost = random() < lostWakeUps;
+    if (isLost || pipe.silence !== 'none') server.ledger.messageLost(message.key, time.now());
+    if (isLost) return void log?.(process.name, `wake-up for ${message.key} is lost`);
+    pipe.toClient(() => process.post('io', () => this.#onMessage(message)));
+    if (doubledWakeUps > 0 && random() < doubledWakeUps)
+      time.setTimer(random() * LATE_COPY_MS, () => process.post('io', () => this.#onMessage(message)));
+  }
+
+  #onMessage({ key, granted, takenAway }: Message): void {
+    const { process, log, stamp, server, time } = this.#init;
+    if (takenAway !== undefined) {
+      if (process.made(takenAway)) server.ledger.tell(key, takenAway, time.now());
+      return this.#listener.onForceReleased?.(key, takenAway);
+    }
+    log?.(process.name, granted === undefined ? `woken for ${key}` : `granted ${key} ${granted.value}`);
+    if (granted === undefined) return this.#listener.onWake(key);
+    const { value, fencingToken } = granted;
+    const attempt = Number.parseInt(granted.stamp, 10);
+    const isTrusted = this.#state === 'open' && granted.stamp === `${attempt}.${stamp()}`;
+    this.#listener.onGranted?.({ key, value, attempt, fencingToken, isTrusted });
+  }
+
+  #onClose(): void {
+    if (this.#state === 'refused' || this.#state === 'closed') return;
+    const wasOpen = this.#state === 'open';
+    this.#state = 'opening';
+    if (wasOpen) this.#breaks += 1;
+    if (wasOpen) this.#listener.onClosed();
+    this.#retry(RETRY_MS);
+  }
+
+  #retry(ms: number): void {
+    const { process } = this.#init;
+    process.time.setTimer(ms, () => process.post('io', () => this.#connect()));
+  }
+
+  #newPipe(): Pipe {
+    return new Pipe({ ...this.#init, notBefore: this.#init.time.now() });
+  }
+}

@@ -1,0 +1,245 @@
+import type { ReleaseOutcome } from '../../../../lib/interfaces/lock.interface.js';
+import { COMMAND_TIMEOUT_MS } from '../../../../lib/redis-lock.constants.js';
+import {
+  StoreFailure,
+  type AcquireOutcome,
+  type AcquireRequest,
+  type QueueingRequest,
+  type IdentifyRequest,
+  type LeaseChange,
+  type LockStore,
+  type QuorumMember,
+  type RenewQuantumOutcome,
+  type RenewQuantumRequest,
+  type RenewOutcome,
+  type ReplaceOutcome,
+  type StoredLock,
+  type WakeListener,
+} from '../../../../lib/engine/store/lock-store.interface.js';
+import { permitsPrefixOf } from '../../../../lib/engine/store/permits.js';
+import type { RecordStore } from '../../../../lib/engine/store/record-store.interface.js';
+import { keyOf, keysOf, markerOf } from '../../../../lib/stores/redis/redis-keys.js';
+import { ACQUIRE, encodeAcquire } from '../../../../lib/stores/scripts/acquire.script.js';
+import type { LockScript, ScriptArgs } from '../../../../lib/stores/scripts/define-script.js';
+import { encodeForceRelease, FORCE_RELEASE } from '../../../../lib/stores/scripts/force-release.script.js';
+import { INSPECT } from '../../../../lib/stores/scripts/inspect.script.js';
+import { decodeIdentify, encodeIdentify, IDENTIFY } from '../../../../lib/stores/scripts/identify.script.js';
+import {
+  ACQUIRE_OR_QUEUE,
+  encodeAcquireOrQueue,
+  encodeAcquireShared,
+} from '../../../../lib/stores/scripts/acquire-or-queue.script.js';
+import { NO_OFFER } from '../../../../lib/stores/scripts/queue.lua.js';
+import { encodeLeaveQueue, encodeRelease, RELEASE } from '../../../../lib/stores/scripts/release.script.js';
+import { encodeRenew, encodeRenewQuantum, RENEW, RENEW_QUANTUM } from '../../../../lib/stores/scripts/renew.script.js';
+import { encodeReplace, REPLACE } from '../../../../lib/stores/scripts/replace.script.js';
+import { decodeReserve, encodeReserve, RESERVE } from '../../../../lib/stores/scripts/reserve.script.js';
+import { REMOVE_RECORD } from '../../../../lib/stores/scripts/remove-record.script.js';
+import { READ_RECORD } from '../../../../lib/stores/scripts/read-record.script.js';
+import { encodeWrite, WRITE_RECORD } from '../../../../lib/stores/scripts/write-record.script.js';
+import { SimulatedConnection, type ConnectionInit } from './simulated-connection.js';
+import { SimulatedInbox } from './simulated-inbox.js';
+import { NEWS, SPACE, type ScriptCall, type SimulatedRedis } from '../redis/simulated-redis.js';
+
+export interface LinkInit extends ConnectionInit {
+  /** The channel on which the process is woken. */
+  readonly channel: string;
+  /** Whether one command can take several keys. Otherwise, the process may listen on another node of the Cluster. */
+  readonly isOneServer: boolean;
+  /** Only for a server of a quorum. */
+  readonly marker?: string;
+}
+
+export interface InboxInit extends LinkInit {
+  /** Changes when a connection of the process breaks. */
+  readonly stamp: () => string;
+}
+
+/** Reads a reply. If the script was resent, the server may have run it twice. */
+type Decode<T> = (reply: unknown, isResent: boolean) => T;
+
+/** The connections of one process to one server. They do what the store on Redis and its client do. */
+export class SimulatedLink implements LockStore {
+  readonly commandTimeout = COMMAND_TIMEOUT_MS;
+  readonly isShareable = true;
+  #init: LinkInit;
+  readonly #connection: SimulatedConnection;
+  #inbox: SimulatedInbox | undefined;
+  #onReconnect: () => void = () => undefined;
+
+  constructor(init: LinkInit) {
+    this.#init = init;
+    this.#connection = new SimulatedConnection(init);
+  }
+
+  get records(): RecordStore {
+    return {
+      read: (key) => this.#send(READ_RECORD, key, []),
+      write: (write) => this.#send(WRITE_RECORD, write.key, encodeWrite(write)),
+      remove: (key) => this.#send(REMOVE_RECORD, key, []),
+      scan: () => this.scan(),
+    };
+  }
+
+  /** Since when the server replies to all commands in time. `Infinity` while it does not. */
+  get goodSince(): number {
+    return this.#connection.goodSince;
+  }
+
+  /** Whether the server does not allow the process to subscribe. */
+  get isInboxRefused(): boolean {
+    return this.#inbox?.isRefused === true;
+  }
+
+  acquire(request: AcquireRequest): Promise<AcquireOutcome> {
+    const { key, value } = request;
+    const isShared = permitsPrefixOf(value) !== '';
+    if (isShared) return this.#send(ACQUIRE_OR_QUEUE, key, encodeAcquireShared(request), value);
+
+    return this.#send(ACQUIRE, key, encodeAcquire(request), value);
+  }
+
+  reserve(keys: readonly string[], value: string): Promise<string | null> | undefined {
+    if (!this.#init.isOneServer) return undefined;
+
+    const redisKeys = keys.map((key) => keyOf(SPACE, key, 'key'));
+    return this.#run(RESERVE, redisKeys, encodeReserve(value), (reply) => decodeReserve(reply, keys), value);
+  }
+
+  acquireOrQueue(request: QueueingRequest): Promise<AcquireOutcome> {
+    const args = encodeAcquireOrQueue(request, this.#init.channel, this.#offerOf(request));
+    return this.#send(ACQUIRE_OR_QUEUE, request.key, args, request.value);
+  }
+
+  renewQuantum(request: RenewQuantumRequest): Promise<RenewQuantumOutcome> {
+    return this.#send(RENEW_QUANTUM, request.key, encodeRenewQuantum(request, this.#init.channel), request.value);
+  }
+
+  leaveQueue(key: string, value = ''): Promise<void> {
+    return this.#send(RELEASE, key, encodeLeaveQueue(this.#init.channel, value), value).then(() => undefined);
+  }
+
+  renew(key: string, value: string, ttl: number, shortens = false): Promise<RenewOutcome> {
+    return this.#send(RENEW, key, encodeRenew(value, ttl, shortens), value);
+  }
+
+  replace(key: string, from: string, value: string, change: LeaseChange): Promise<ReplaceOutcome> {
+    return this.#send(REPLACE, key, encodeReplace(from, value, change), value);
+  }
+
+  release(key: string, value: string, keepFor: number, heldFor = 0): Promise<ReleaseOutcome> {
+    return this.#send(RELEASE, key, encodeRelease(value, keepFor, heldFor), value);
+  }
+
+  inspect(key: string): Promise<StoredLock | null> {
+    return this.#send(INSPECT, key, []);
+  }
+
+  inspectAll(): never {
+    throw new Error('No process of this world lists locks.');
+  }
+
+  scan(): never {
+    throw new Error('No process of this world lists locks.');
+  }
+
+  forceRelease(key: string, value?: string): Promise<boolean> {
+    return this.#send(FORCE_RELEASE, key, encodeForceRelease(NEWS, value));
+  }
+
+  identify(request: IdentifyRequest): Promise<QuorumMember | null> {
+    return this.#run(IDENTIFY, [markerOf(SPACE)], encodeIdentify(request), decodeIdentify);
+  }
+
+  subscribe(listener: WakeListener): void {
+    this.#inbox ??= new SimulatedInbox({ ...this.#init, stamp: () => this.#stamp }, listener);
+  }
+
+  /** Only reports a move to another server. */
+  onReconnect(listener: () => void): void {
+    this.#onReconnect = listener;
+  }
+
+  open(): void {
+    // It is open from the start.
+  }
+
+  async close(): Promise<void> {
+    // `quit()` closes it.
+  }
+
+  /** Closes the client. `onLast` is called when the last command has reached the server. */
+  quit(onLast: () => void): void {
+    this.#inbox?.close();
+    this.#connection.quit(onLast);
+  }
+
+  /** Does what the real store does when new connections lead to another server. */
+  moveTo(server: SimulatedRedis): void {
+    this.#init = { ...this.#init, server };
+    this.#init.log?.(this.#init.process.name, 'moves to another server');
+    this.#connection.moveTo(server);
+    this.#inbox?.moveTo(server);
+    this.#onReconnect();
+  }
+
+  cut(): void {
+    this.#connection.cut();
+  }
+
+  cutAll(): void {
+    this.cut();
+    this.cutInbox();
+  }
+
+  fallSilent(ms: number): void {
+    this.#connection.fallSilent(ms);
+  }
+
+  cutInbox(): void {
+    this.#inbox?.cut();
+  }
+
+  silenceInbox(): void {
+    this.#inbox?.fallSilent();
+  }
+
+  get #stamp(): string {
+    return `${this.#connection.reconnects}.${this.#inbox?.breaks ?? 0}`;
+  }
+
+  /** Like the real store, makes no offers to a server of a quorum. */
+  #offerOf({ value, offer }: QueueingRequest): string {
+    if (this.#init.marker) return NO_OFFER;
+
+    return offer ? `${offer.tokens} ${offer.value} ${offer.attempt}.${this.#stamp}` : permitsPrefixOf(value) || '-';
+  }
+
+  /** Runs a script for one lock. */
+  #send<T>(script: LockScript<T>, key: string, args: ScriptArgs, value?: string): Promise<T> {
+    return this.#run(script, keysOf(SPACE, key, script.keys, this.#init.marker), args, script.decode, value);
+  }
+
+  async #run<T>(
+    script: ScriptCall['script'],
+    keys: readonly string[],
+    args: ScriptArgs,
+    decode: Decode<T>,
+    value = '',
+  ): Promise<T> {
+    // The store itself also takes locks, whose values have no `#`.
+    if (value.includes('#'))
+      this.#init.process.engineName ??= value.slice(permitsPrefixOf(value).length, value.indexOf('#') + 1);
+    const [reply, isResent] = await this.#call({ script, keys, args, value });
+    if (isResent && !script.isIdempotent)
+      throw new StoreFailure('the connection broke meanwhile', { transient: true, applied: 'unknown' });
+    return decode(reply, isResent);
+  }
+
+  /** Resolves with the reply, and whether the client has sent the script more than once. */
+  async #call(call: ScriptCall): Promise<readonly [reply: unknown, isResent: boolean]> {
+    const { reconnects } = this.#connection;
+    const reply = await this.#connection.ask(call);
+    return [reply, this.#connection.reconnects > reconnects];
+  }
+}

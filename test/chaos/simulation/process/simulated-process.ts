@@ -1,0 +1,183 @@
+import { permitsPrefixOf } from '../../../../lib/engine/store/permits.js';
+import type { Clock, Timer } from '../../../../lib/engine/time/clock.js';
+import type { FakeClock } from '../../../support/fake-clock.js';
+
+/** How late a timer of Node may fire. */
+const LATENESS_MS = 1;
+
+/**
+ * How late a timer of Node may fire after the machine was suspended, because the clock of the timers stood still. The
+ * engine sets no longer timers.
+ */
+const LONGEST_SLEEP_MS = 1_000;
+
+/** Events from outside. After a pause, the process handles one kind after the other, in a random order. */
+type Kind = 'timer' | 'io' | 'user' | 'after reads';
+
+interface ProcessAlarm {
+  callback: (() => void) | undefined;
+}
+
+export interface ProcessInit {
+  readonly name: string;
+  /** True time. */
+  readonly time: FakeClock;
+  readonly random: () => number;
+  /** How fast its clock runs. 1: exactly right. */
+  readonly rate: number;
+  readonly offset: number;
+  readonly onThrown: (error: unknown) => void;
+}
+
+/** A process that can be blocked, suspended or killed. Its clock is not quite right. */
+export class SimulatedProcess {
+  readonly name: string;
+  readonly clock: Clock;
+  readonly rate: number;
+  readonly time: FakeClock;
+  readonly random: () => number;
+  /** When its last pause ended. `Infinity` during a pause. */
+  lastPauseAt = -Infinity;
+  /** How the values of its engine begin. `undefined` before the first command. */
+  engineName: string | undefined;
+  /** How many timers are set. */
+  alarms = 0;
+  readonly #init: ProcessInit;
+  #state: 'running' | 'paused' | 'catching up' | 'dead' = 'running';
+  #stoppedAt = Infinity;
+  /** The length of all pauses except the last one. */
+  #stoppedMs = 0;
+  /** No timer fires before this time. */
+  #timersFrom = -Infinity;
+  #backlog: { readonly kind: Kind; readonly work: () => void }[] = [];
+
+  constructor(init: ProcessInit) {
+    const { name, time, random, rate, offset } = (this.#init = init);
+    this.name = name;
+    this.time = time;
+    this.random = random;
+    this.rate = rate;
+    this.clock = {
+      now: () => offset + rate * time.now(),
+      epoch: () => time.epoch() + offset,
+      setTimer: (delay, callback) => this.#setTimer(delay / rate, callback),
+      setTimerAt: (at, callback) => this.#setTimer(Math.max(0, (at - offset) / rate - time.now()), callback),
+      clearTimer: (timer) => this.#clearTimer(timer),
+      afterReads: (callback) => void time.setTimer(0, () => this.post('after reads', callback)),
+      jumpedMs: 0,
+    };
+  }
+
+  /** Whether it has handled all events so far. */
+  get isAtRest(): boolean {
+    return this.#state === 'running' && this.time.now() > this.#timersFrom;
+  }
+
+  /** The length of all pauses, by its own clock. */
+  get blockedMs(): number {
+    return (this.#stoppedMs + this.#lastStopMs) * this.rate;
+  }
+
+  get isDead(): boolean {
+    return this.#state === 'dead';
+  }
+
+  /** Whether its engine made the value. */
+  made(value: string): boolean {
+    return this.engineName !== undefined && value.startsWith(this.engineName, permitsPrefixOf(value).length);
+  }
+
+  /** Lets the process handle an event, as soon as it can. */
+  post(kind: Kind, work: () => void): void {
+    if (this.#state === 'dead') return;
+    if (kind === 'timer' && this.time.now() < this.#timersFrom)
+      return void this.time.setTimer(this.#timersFrom - this.time.now(), () => this.post(kind, work));
+    if (this.#state === 'running') return this.#run(work);
+    this.#backlog.push({ kind, work });
+  }
+
+  /** For callers, which also wait for other things than locks. */
+  sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.time.setTimer(ms, () => this.post('user', resolve)));
+  }
+
+  /** Its event loop is blocked. */
+  pause(ms: number): void {
+    if (this.#state !== 'running') return;
+    this.#state = 'paused';
+    this.#stoppedMs += this.#lastStopMs;
+    this.#stoppedAt = this.time.now();
+    this.lastPauseAt = Infinity;
+    this.time.setTimer(ms, () => this.#resume());
+  }
+
+  /** Its machine sleeps. Afterwards its clock has jumped, and it reads and sends before its timers fire. */
+  suspend(ms: number): void {
+    if (this.#state !== 'running') return;
+    this.pause(ms);
+    this.#timersFrom = Math.max(this.#timersFrom, this.time.now() + ms + this.random() * LONGEST_SLEEP_MS);
+  }
+
+  die(): void {
+    this.#state = 'dead';
+    this.#backlog = [];
+    this.alarms = 0;
+  }
+
+  get #lastStopMs(): number {
+    return Math.max(0, Math.min(this.time.now(), this.lastPauseAt) - this.#stoppedAt);
+  }
+
+  #resume(): void {
+    if (this.#state !== 'paused') return;
+    this.lastPauseAt = Math.max(this.time.now(), this.#timersFrom);
+    this.#state = 'catching up';
+    const order = (['timer', 'io', 'user'] as const)
+      .map((kind) => ({ kind, rank: this.random() }))
+      .sort((one, other) => one.rank - other.rank);
+    const backlog = this.#backlog;
+    this.#backlog = [...order.map(({ kind }) => kind), 'after reads'].flatMap((kind) =>
+      backlog.filter((each) => each.kind === kind),
+    );
+    this.#catchUp();
+  }
+
+  /** Handles the events of the backlog one by one, with all work that each of them causes. */
+  #catchUp(): void {
+    if (this.#state !== 'catching up') return;
+    const next = this.#backlog.shift();
+    if (next === undefined) {
+      this.#state = 'running';
+      return;
+    }
+    this.#run(next.work);
+    this.time.setTimer(0, () => this.#catchUp());
+  }
+
+  #run(work: () => void): void {
+    try {
+      work();
+    } catch (error) {
+      this.#init.onThrown(error);
+    }
+  }
+
+  #setTimer(delay: number, callback: () => void): ProcessAlarm {
+    const alarm: ProcessAlarm = { callback };
+    this.alarms += 1;
+    const ring = (): void => {
+      if (alarm.callback === undefined) return;
+      this.#clearTimer(alarm);
+      callback();
+    };
+    this.time.setTimer(delay + LATENESS_MS * this.random(), () => this.post('timer', ring));
+    return alarm;
+  }
+
+  #clearTimer(timer: Timer): void {
+    const alarm = timer as ProcessAlarm | undefined;
+    if (alarm?.callback === undefined) return;
+    alarm.callback = undefined;
+    this.alarms -= 1;
+  }
+}

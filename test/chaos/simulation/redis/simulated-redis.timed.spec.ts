@@ -1,0 +1,150 @@
+import { afterAll, beforeAll, expect, it } from '@jest/globals';
+import { Redis } from 'ioredis';
+import { permitsPrefixOf } from '../../../../lib/engine/store/permits.js';
+import { keysOf, markerOf } from '../../../../lib/stores/redis/redis-keys.js';
+import { ACQUIRE } from '../../../../lib/stores/scripts/acquire.script.js';
+import type { LockScript } from '../../../../lib/stores/scripts/define-script.js';
+import { FORCE_RELEASE } from '../../../../lib/stores/scripts/force-release.script.js';
+import { INSPECT } from '../../../../lib/stores/scripts/inspect.script.js';
+import { IDENTIFY } from '../../../../lib/stores/scripts/identify.script.js';
+import { ACQUIRE_OR_QUEUE } from '../../../../lib/stores/scripts/acquire-or-queue.script.js';
+import { CLUSTER_INBOX, GRANTED } from '../../../../lib/stores/scripts/queue.lua.js';
+import { RELEASE } from '../../../../lib/stores/scripts/release.script.js';
+import { RENEW } from '../../../../lib/stores/scripts/renew.script.js';
+import { REPLACE } from '../../../../lib/stores/scripts/replace.script.js';
+import { FakeClock } from '../../../support/fake-clock.js';
+import { randomFrom } from '../../../support/random.mjs';
+import { startRedis, type RedisServer } from '../../../support/redis-server.js';
+import { SEED } from '../../../support/seed.js';
+import { NEWS, readMessage, SimulatedRedis, SPACE, type Message, type ScriptCall } from './simulated-redis.js';
+
+const ROUNDS = 40;
+const CALLS = 40;
+/** Shorter than anything that expires. In a round that took longer, the servers may rightly differ. */
+const ROUND_MS = 200;
+const TTL = 1_000_000;
+const PLAIN = ['host:1:a#1', 'host:2:b#1', 'host:3:c#1 about it'];
+const SHARED = ['.2.host:1:a#2', '.2.host:2:b#2', '.3.host:3:c#2/about%20it', '.0.host:1:a#3', '.0.host:2:b#3'];
+const LISTENING = ['inbox:1', 'inbox:2', `${CLUSTER_INBOX}1`, NEWS];
+/** The last two belong to a process on another node of a Cluster, and to one that has ended. */
+const INBOXES = [...LISTENING.slice(0, 3), `${CLUSTER_INBOX}2`, 'inbox:3'];
+
+const random = randomFrom(SEED);
+const oneOf = <T>(items: readonly T[]): T => items[Math.floor(random() * items.length)] as T;
+
+let server: RedisServer;
+let client: Redis;
+let subscriber: Redis;
+const heard: Message[] = [];
+
+beforeAll(async () => {
+  server = await startRedis();
+  // In this version of the protocol, a server replies with the types that a script gets.
+  client = new Redis(server.url, { protocol: 2 });
+  subscriber = new Redis(server.url, { protocol: 2 });
+  subscriber.on('message', (_, text: string) => text !== GRANTED && heard.push(readMessage(text)));
+  await subscriber.subscribe(...LISTENING);
+});
+afterAll(async () => {
+  for (const each of [client, subscriber]) each.disconnect();
+  await server.stop('SIGKILL');
+});
+
+/** Draws a call. `keys`: of two locks. `isInQuorum`: the server may refuse to grant locks. */
+function draw(keys: readonly [string, string], values: readonly string[], isInQuorum: boolean): ScriptCall {
+  const [key, value, inbox] = [oneOf(keys), oneOf(values), oneOf(INBOXES)];
+  const mark = permitsPrefixOf(value);
+  const call = (script: LockScript<unknown>, ...args: readonly (string | number)[]): ScriptCall => {
+    const marker = isInQuorum ? markerOf(SPACE) : undefined;
+    return { script, keys: keysOf(SPACE, key, script.keys, marker), args: args.map(String) };
+  };
+  const comes = oneOf(['', '', '1500']);
+  const offer = isInQuorum ? '' : value.includes(' ') ? '-' : oneOf([mark || '-', `2 ${value} 7.0.0`]);
+  return oneOf<() => ScriptCall>([
+    () => (mark ? call(ACQUIRE_OR_QUEUE, '', value, TTL, 3, '-', '') : call(ACQUIRE, value, TTL, 3)),
+    () => call(ACQUIRE_OR_QUEUE, inbox, value, TTL, 2, comes, offer),
+    () => call(RENEW, value, TTL, 0, 2, oneOf([0, 3_000]), inbox),
+    () => call(RELEASE, oneOf(['', value]), 0, 0, inbox),
+    () => call(RENEW, value, TTL, oneOf([0, 1]), 0, 0, ''),
+    () => call(REPLACE, value, oneOf(PLAIN), TTL, 1),
+    () => call(RELEASE, value, oneOf([0, 0, TTL / 2]), oneOf([0, 3_000]), ''),
+    () => call(FORCE_RELEASE, NEWS, oneOf(['', value])),
+    () => ({ script: INSPECT, keys: keysOf(SPACE, key, INSPECT.keys), args: [] }),
+    () => ({
+      script: IDENTIFY,
+      keys: [markerOf(SPACE)],
+      args: [oneOf(['', 'a', 'b']), '0', oneOf(['5', '9'])],
+    }),
+  ])();
+}
+
+/** The text of replies and messages, apart from numbers that depend on the time, and these numbers. */
+function split(seen: object): readonly [text: string, numbers: readonly number[]] {
+  const text = JSON.stringify(seen, undefined, 1);
+  return [text.replaceAll(/\d{3,}/gu, 'N'), (text.match(/\d{3,}/gu) ?? []).map(Number)];
+}
+
+/** Both servers have to read the same time, because the order of a queue depends on the very millisecond. */
+function withClockAt(ms: number, lua: string): string {
+  return lua.replaceAll("= redis.pcall('TIME')", `= {'${Math.floor(ms / 1_000)}', '${(ms % 1_000) * 1_000}'}`);
+}
+
+function attempt({ script }: ScriptCall, ask: () => unknown): unknown {
+  try {
+    const reply = ask();
+    return 'decode' in script ? (script as LockScript<unknown>).decode(reply, false) : reply;
+  } catch (error) {
+    return String(error).includes('OOM') ? 'OOM' : String(error);
+  }
+}
+
+it.each([
+  ['one holder', PLAIN, false],
+  ['several holders', [...SHARED, 'host:1:a#1'], false],
+  ['a quorum', PLAIN, true],
+])(`the simulated server replies and notifies as Redis does: %s (SEED=${SEED})`, async (_, values, isInQuorum) => {
+  for (let round = 0; round < ROUNDS; round += 1) {
+    await client.flushall();
+    const calls = Array.from({ length: CALLS }, () => draw(['one', 'two'], values, isInQuorum));
+    const full = calls.map(() => random() < 0.2);
+    const begin = Date.now();
+    const batch = client.pipeline();
+    calls.forEach(({ script, keys, args }, index) => {
+      batch.config('SET', 'maxmemory', full[index] ? 1 : 0);
+      batch.eval(withClockAt(begin + index, script.lua), keys.length, ...keys, ...args);
+    });
+    const replies = (await batch.config('SET', 'maxmemory', 0).exec()) ?? [];
+    // The server has sent all messages before it answers.
+    await subscriber.ping();
+    const messages = heard.splice(0);
+    // Only the marker of a quorum lasts for ever.
+    const left = (await client.keys('*')).filter((name) => name !== markerOf(SPACE));
+    expect(await Promise.all(left.map((name) => client.pttl(name)))).not.toContain(-1);
+
+    let now = 0;
+    const simulated = new SimulatedRedis(Object.assign(new FakeClock(), { epoch: () => now }));
+    const received: Message[] = [];
+    for (const inbox of LISTENING)
+      simulated.subscribe(inbox, (message) => {
+        // Here, every process listens to the news.
+        if (message.takenAway === undefined || inbox === NEWS) received.push(message);
+      });
+    const seen = calls.map((call, index) => {
+      const [failure, reply] = replies[2 * index + 1] ?? [];
+      now = begin + index;
+      simulated.roomSince = full[index] ? Infinity : 0;
+      const real = attempt(call, () => {
+        if (failure) throw failure;
+        return reply;
+      });
+      return { call: `${call.script.name} ${call.args.join()}`, real, own: attempt(call, () => simulated.run(call)) };
+    });
+    const [expected, times] = split([...seen.map(({ call, real }) => [call, real]), messages]);
+    const [text, ownTimes] = split([...seen.map(({ call, own }) => [call, own]), received]);
+    expect(text).toBe(expected);
+    // A token is a time in microseconds.
+    times.forEach((time, index) =>
+      expect(Math.abs(time - (ownTimes[index] ?? NaN))).toBeLessThan(2 * ROUND_MS + time / 4e9),
+    );
+  }
+});

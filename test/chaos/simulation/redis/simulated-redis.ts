@@ -1,0 +1,302 @@
+import { permitsPrefixOf, permitsOf } from '../../../../lib/engine/store/permits.js';
+import type { Script } from '../../../../lib/stores/connection/script.interface.js';
+import type { MemoryTime } from '../../../../lib/stores/memory/memory-server.js';
+import { isUserKey, keyOf, type KeySpace } from '../../../../lib/stores/redis/redis-keys.js';
+import { FORCE_RELEASE, FORCE_RELEASED } from '../../../../lib/stores/scripts/force-release.script.js';
+import { FENCE_RETENTION_MS, POLLER } from '../../../../lib/stores/scripts/lock-format.js';
+import { GRANTED } from '../../../../lib/stores/scripts/queue.lua.js';
+import { REPLACE } from '../../../../lib/stores/scripts/replace.script.js';
+import { Ledger } from '../watchers/ledger.js';
+import { runLua } from './lua.js';
+import { RedisData } from './redis-data.js';
+
+/** The channel on which all processes listen. */
+export const NEWS = 'news';
+/** Every fencing token is greater, and no other number in a reply is. */
+const FIRST_TOKEN = 1e15;
+
+export type Receiver = (message: Message) => void;
+
+/** A call of a script. */
+export interface ScriptCall {
+  readonly script: Script;
+  readonly keys: readonly string[];
+  readonly args: readonly string[];
+  /** The value that the process has, or wants to have. */
+  readonly value?: string | undefined;
+}
+
+/** A process in a queue. */
+export interface Place {
+  /** The channel on which the process hears messages, after `POLLER` if it polls. */
+  readonly entry: string;
+  /** How many callers this process accepts as holders of the key, itself included. */
+  readonly permits: number;
+}
+
+/** A holder of a key. */
+interface Holder {
+  readonly value: string;
+  readonly expiresAt: number;
+}
+
+/** What a server publishes. */
+export interface Message {
+  readonly key: string;
+  /** The offer that is now in the key. Without it the key is only reserved. `stamp`: as in the offer. */
+  readonly granted?: { readonly value: string; readonly stamp: string; readonly fencingToken: number };
+  /** The former value of a lock that was taken away. This message goes to every process. */
+  readonly takenAway?: string | undefined;
+}
+
+/** The names of the keys that belong to a lock. Here, the name of the lock itself is that of the user. */
+export const SPACE: KeySpace = { clientPrefix: '', prefix: '' };
+
+/**
+ * A Redis server with its own clock. It runs the scripts of the package. It can freeze, restart and lose its data. Its
+ * ledger records what really happened.
+ */
+export class SimulatedRedis {
+  readonly ledger = new Ledger();
+  /** When the server's clock was set back, and by how much. */
+  readonly setBacks: { readonly at: number; readonly ms: number }[] = [];
+  isUp = true;
+  /** Since when its memory has room for new data. `Infinity` while it is full. */
+  roomSince = -Infinity;
+  /** Since when no lease lasts too long because the clock was set back. */
+  steadySince = -Infinity;
+  /** How far its clock was set forward. */
+  #leaptMs = 0;
+  /** How far its time of day is ahead of its clock. */
+  #aheadMs = 0;
+  /** Everything that arrived since it froze. `undefined` if it is not frozen. */
+  #unread: (() => void)[] | undefined;
+  readonly #clock: MemoryTime;
+  readonly #data = new RedisData({
+    now: () => this.#now(),
+    time: () => this.#time(),
+    isFull: () => this.roomSince === Infinity,
+    publish: (channel, message) => this.#publish(channel, message),
+  });
+  readonly #receivers = new Map<string, Set<Receiver>>();
+  /** Processes that listen on a replica or another node. They receive messages, but this server does not know of them. */
+  readonly #elsewhere = new Map<string, Set<Receiver>>();
+  /** Delivers the messages of the present script. */
+  readonly #published: (() => void)[] = [];
+  /** Granted values that their processes have not used yet. */
+  readonly #unconfirmed = new Set<string>();
+
+  constructor(clock: MemoryTime) {
+    this.#clock = clock;
+  }
+
+  /** Returns the reply. Throws if the server refuses the script. */
+  run({ script, keys, args, value = '' }: ScriptCall): unknown {
+    const locks = keys.filter(isUserKey);
+    const [first = ''] = locks;
+    if (script === FORCE_RELEASE) this.disturb(first);
+    const before = locks.map((lock) => this.#holders(lock));
+    const reply = runLua(script.lua, keys, args, this.#data.begin());
+    if (script === REPLACE && before[0]?.[0]?.value === args[0]) this.ledger.replace(first, args[0] ?? '', value);
+    this.#unconfirmed.delete(value);
+    locks.forEach((lock, index) => this.#recordLeases(lock, before[index] ?? []));
+    // No other number in a reply is as great as a fencing token.
+    const parts: readonly unknown[] = Array.isArray(reply) ? reply : [reply];
+    const token = parts.find((part) => typeof part === 'number' && part > FIRST_TOKEN) as number | undefined;
+    if (token !== undefined)
+      for (const lock of locks)
+        this.ledger.mint(lock, { first: token, last: this.#lastToken(lock), value, at: this.#clock.now() });
+    for (const deliver of this.#published.splice(0)) deliver();
+    return reply;
+  }
+
+  /** Another program sends `SET key value [NX] [PX ttl]`. */
+  set(key: string, value: string, ttl: number, isPolite: boolean): boolean {
+    if (this.holder(key) !== undefined && isPolite) return false;
+    this.disturb(key);
+    this.#data.put(key, value, ttl);
+    this.#recordLeases(key, []);
+    return true;
+  }
+
+  /** Another program deletes its own value. */
+  compareAndDelete(key: string, value: string): void {
+    if (this.holder(key) === value) this.#data.delete(key);
+  }
+
+  /** FLUSHALL, or a restart without data. */
+  flush(keys: readonly string[]): void {
+    for (const key of keys) this.ledger.disturb(key, this.holders(key), this.#clock.now());
+    this.#data.clear();
+  }
+
+  /** Handles something that arrives over a connection. A frozen server reads it later. */
+  receive(work: () => void): void {
+    if (this.#unread === undefined) work();
+    else this.#unread.push(work);
+  }
+
+  /** Like SIGSTOP: connections stay open. */
+  freeze(): void {
+    this.#unread ??= [];
+  }
+
+  thaw(): void {
+    const unread = this.#unread ?? [];
+    this.#unread = undefined;
+    for (const work of unread) work();
+  }
+
+  /** The process ends, and does not read what has arrived. */
+  stop(): void {
+    this.isUp = false;
+    this.#unread = undefined;
+  }
+
+  /** Its time of day steps, back if `ms` is negative. That does not change the leases. */
+  step(ms: number): void {
+    this.#aheadMs += ms;
+  }
+
+  /** Its clock is set forward, or back if `ms` is negative. All leases end earlier or later by this time. */
+  leap(keys: readonly string[], ms: number): void {
+    const now = this.#clock.now();
+    // To a holder, a lease that ends too early looks as if the key had been taken away.
+    if (ms < 0) this.setBacks.push({ at: now, ms: -ms });
+    if (ms > 0) for (const key of keys) this.ledger.disturb(key, this.holders(key), now);
+    else {
+      this.ledger.prolong(-ms, now);
+      this.steadySince = Math.max(this.steadySince, now) - ms;
+    }
+    this.#leaptMs += ms;
+  }
+
+  /** How long the lease with this value still lasts, in ms. 0 without a lease. */
+  leftOf(key: string, value: string): number {
+    const found = this.#holders(key).find((each) => each.value === value);
+    return found === undefined ? 0 : found.expiresAt - this.#now();
+  }
+
+  /** Subscribes on this server or on another node of its Cluster. Returns a function that unsubscribes. */
+  subscribe(inbox: string, receiver: Receiver, where: 'here' | 'elsewhere' = 'here'): () => void {
+    const channels = where === 'here' ? this.#receivers : this.#elsewhere;
+    const receivers = channels.get(inbox) ?? new Set();
+    channels.set(inbox, receivers.add(receiver));
+    return () => {
+      receivers.delete(receiver);
+      this.#elsewhere.get(inbox)?.delete(receiver);
+    };
+  }
+
+  /**
+   * A planned failover: master and replica exchange their roles, and the new master has all data. Subscriptions stay on the
+   * old master.
+   */
+  failOver(): void {
+    for (const [inbox, receivers] of this.#receivers) {
+      this.#elsewhere.set(inbox, new Set([...(this.#elsewhere.get(inbox) ?? []), ...receivers]));
+      receivers.clear();
+    }
+  }
+
+  holder(key: string): string | undefined {
+    return this.#data.text(key);
+  }
+
+  /** The values of all holders of the key, including reservations. */
+  holders(key: string): readonly string[] {
+    return this.#holders(key).map(({ value }) => value);
+  }
+
+  /** Whether a process uses the value. It does not if the key is only reserved or granted. */
+  isUsed(value: string): boolean {
+    return !value.includes('inbox:') && !this.#unconfirmed.has(value);
+  }
+
+  /** The waiting processes, in their order. */
+  queue(key: string): readonly Place[] {
+    const offers = this.#data.fields(keyOf(SPACE, key, 'offers'));
+    return this.#data.sorted(keyOf(SPACE, key, 'queue')).map(([entry]) => {
+      const offer = offers.get(entry.replace(POLLER, '')) ?? '';
+      return { entry, permits: permitsOf(/^\d+ (\S+)/u.exec(offer)?.[1] ?? offer) };
+    });
+  }
+
+  /** The names of all keys, apart from fencing tokens that expire within a minute. */
+  names(): string[] {
+    const isKept = (name: string): boolean => name.endsWith('fence') && this.#data.left(name) <= FENCE_RETENTION_MS;
+    return this.#data.names().filter((name) => !isKept(name));
+  }
+
+  /** Another program or an operator takes the key away. */
+  disturb(key: string): void {
+    const values = this.holders(key);
+    if (values.length > 0) this.ledger.disturb(key, values, this.#clock.now());
+  }
+
+  /** The holders whose leases have not ended. If several share the key, its value has the end of each lease. */
+  #holders(key: string): readonly Holder[] {
+    const value = this.holder(key);
+    if (value === undefined) return [];
+    const ends = permitsPrefixOf(value) === '' ? [] : [...value.matchAll(/(\S+) (\d+)/gu)];
+    if (ends.length === 0) return [{ value, expiresAt: this.#now() + this.#data.left(key) }];
+    return ends
+      .map(([, each = '', end]) => ({ value: each, expiresAt: Number(end) }))
+      .filter(({ expiresAt }) => expiresAt > this.#now());
+  }
+
+  /** Returns how many processes are known to have received the message. */
+  #publish(channel: string, text: string): number {
+    // Only asks whether somebody listens.
+    if (text !== GRANTED) {
+      const message = readMessage(text);
+      const last = this.#lastToken(message.key);
+      this.#published.push(() => this.#deliver(channel, message, last));
+    }
+    return this.#receivers.get(channel)?.size ?? 0;
+  }
+
+  /** `last`: the last fencing token of the key when the message was sent. */
+  #deliver(channel: string, message: Message, last: number): void {
+    const { key, granted } = message;
+    if (granted !== undefined) {
+      this.#unconfirmed.add(granted.value);
+      this.ledger.mint(key, { first: granted.fencingToken, last, value: granted.value, at: this.#clock.now() });
+    }
+    for (const channels of [this.#receivers, this.#elsewhere])
+      for (const [inbox, receivers] of channels)
+        if (inbox === channel || channel === NEWS) for (const receiver of [...receivers]) receiver(message);
+  }
+
+  #recordLeases(key: string, before: readonly Holder[]): void {
+    for (const { value, expiresAt } of this.#holders(key)) {
+      if (before.some((other) => other.value === value && other.expiresAt === expiresAt)) continue;
+      const until = expiresAt - this.#leaptMs - this.#clock.epoch() + this.#clock.now();
+      this.ledger.start(key, value, until, expiresAt - this.#now());
+    }
+  }
+
+  #lastToken(key: string): number {
+    return Number(this.#data.text(keyOf(SPACE, key, 'fence')));
+  }
+
+  /** Redis counts whole milliseconds. */
+  #now(): number {
+    return Math.floor(this.#clock.epoch() + this.#leaptMs);
+  }
+
+  /** The answer to TIME, in microseconds. */
+  #time(): number {
+    return Math.floor((this.#clock.epoch() + this.#leaptMs + this.#aheadMs) * 1_000);
+  }
+}
+
+export function readMessage(text: string): Message {
+  if (text.startsWith(FORCE_RELEASED)) {
+    const [, takenAway, key = ''] = text.split(FORCE_RELEASED);
+    return { key, takenAway };
+  }
+  if (!text.startsWith(GRANTED)) return { key: text };
+  const [value = '', stamp = '', token, key = ''] = text.slice(GRANTED.length).split(' ');
+  return { key, granted: { value, stamp, fencingToken: Number(token) } };
+}

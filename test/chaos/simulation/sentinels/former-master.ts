@@ -1,0 +1,27 @@
+// The main promise: a second after a reachable Sentinel has named a new master, the former one grants no more locks.
+import type { Sentinel, Server } from './hosts.js';
+import type { World } from './world.js';
+
+export const FORMER_MASTER = 'a former master has granted a lock';
+
+const MAX_AGE_MS = 1_000;
+
+/** By then, a process has dialed a Sentinel that has come back. Its longest backoff is 1.25 s. */
+const REDIAL_MS = 2_000;
+
+/** Returns a Sentinel from which the process has to know that this server was replaced. The promise needs epochs. */
+export function findWitness(world: World, process: string, server: Server): Sentinel | undefined {
+  if (!world.showsEpochs) return undefined;
+
+  return world.upSentinels.find((sentinel) => {
+    const hasNamedSuccessor = sentinel.opinion.epoch > server.promotedIn;
+    const knownFor = performance.now() - sentinel.switchedAt;
+    return hasNamedSuccessor && knownFor > MAX_AGE_MS && isReachable(world, process, sentinel);
+  });
+}
+
+/** A process can find a Sentinel that its options list, or that has replied to it before. */
+function isReachable({ listing }: World, process: string, { since, told }: Sentinel): boolean {
+  const isKnown = listing === 'addresses' || listing === 'names' || told.has(process);
+  return isKnown && performance.now() - since > REDIAL_MS;
+}

@@ -1,0 +1,277 @@
+// The real resolver among simulated Sentinels, on a fake clock. The checks are the promises of docs/high-availability.md.
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { SEED } from '../../../support/seed.js';
+import { watch } from '../../../support/watch.js';
+import { EVENTS, sleep } from './events.js';
+import { findWitness, FORMER_MASTER } from './former-master.js';
+import type { Server } from './hosts.js';
+import { Process } from './process.js';
+import { World } from './world.js';
+
+const WORLDS = Number(process.env.WORLDS ?? 30);
+const EVENTS_PER_WORLD = 5;
+
+/** How long a process relies on what a new process would not know. */
+const MEMORY_MS = 30_000;
+/** By then, all Sentinels that are up have heard from each other. */
+const GOSSIP_MS = 4_000;
+/** How long a process may take to give up a master that does not work. */
+const GIVE_UP_MS = 10_000;
+const MAX_DELAY_MS = 2_000;
+/** By then, a busy process has noticed a silence: its next query has timed out, and so have those sent meanwhile. */
+const NOTICE_MS = 3_000;
+/** The delay of a lock for which no Sentinel is waited for until it times out. */
+const SHORT_DELAY_MS = 500;
+
+type Fail = (finding: string) => void;
+
+const works = ({ state, isWritable }: Server): boolean => state === 'up' && isWritable;
+const ago = (time: number): number => performance.now() - time;
+
+/** The last replies to this process that it may still remember. */
+function heardBy(world: World, { name }: Process) {
+  return world.sentinels.flatMap((sentinel) => {
+    const told = sentinel.told.get(name);
+    return told === undefined || ago(told.at) >= MEMORY_MS ? [] : { ...told, sentinel };
+  });
+}
+
+function watchGrants(world: World, running: Process, fail: Fail): void {
+  running.onGrant = (server) => {
+    const witness = findWitness(world, running.name, server);
+    if (witness !== undefined)
+      fail(`${FORMER_MASTER}: ${server.address}, although ${witness.address} knows its successor`);
+  };
+}
+
+/** A minority without a greater epoch never moves a process away from a working master. */
+function watchMoves(world: World, running: Process, fail: Fail): void {
+  running.onLeave = (server) => {
+    world.log(`${running.name} leaves ${server.address}`);
+    const heard = heardBy(world, running);
+    const inFavour = heard.filter(
+      ({ master, sentinel }) => master === server && world.pods.some((pod) => pod.sentinel === sentinel),
+    );
+    if (!works(server) || inFavour.length <= world.pods.length / 2) return;
+
+    const epoch = Math.max(...inFavour.map((each) => each.epoch));
+    const against = heard.filter(({ master }) => master !== server);
+    const isOutranked = against.some((each) => each.epoch > epoch);
+    // Without epochs, a Sentinel that changes its opinion while it runs is taken to report a failover.
+    // An idle process sees that change late, and remembers it from then on.
+    const looksLikeFailover =
+      !world.showsEpochs && against.some(({ sentinel }) => ago(sentinel.switchedAt) < 2 * MEMORY_MS);
+    if (!isOutranked && !looksLikeFailover) fail(`a minority has moved the process away from ${server.address}`);
+  };
+}
+
+/** Sentinels that do not answer stop no locks. Once a busy process has noticed their silence, they delay none. */
+async function checkLock(world: World, running: Process, isBusy: boolean, fail: Fail): Promise<void> {
+  const { truth } = world;
+  const [server, client, startedAt] = [running.server, running.client, performance.now()];
+  const grantedBy = await running.lock();
+  const delay = ago(startedAt);
+
+  const wasUndisturbed = server === truth.master && world.truth === truth && works(server) && client?.isOpen === true;
+  if (!wasUndisturbed) return;
+
+  const isSilenceKnown = isBusy && world.sentinels.every(({ since }) => since < startedAt - NOTICE_MS);
+  const limit = isSilenceKnown ? SHORT_DELAY_MS : MAX_DELAY_MS;
+  if (grantedBy === undefined || delay > limit)
+    fail(`a lock was ${grantedBy ? 'granted' : 'refused'} after ${delay} ms`);
+}
+
+/** Once the world is quiet, a running process soon uses the master that a new process would pick. */
+async function checkAgreement(world: World, running: Process, fail: Fail): Promise<void> {
+  await sleep(GOSSIP_MS);
+  const newcomer = new Process(world, 'a new process');
+  const startedAt = performance.now();
+
+  // The process may try each frozen master that it remembers, one after the other.
+  const frozen = new Set(heardBy(world, running).flatMap(({ master }) => (master.state === 'frozen' ? master : [])));
+  const limit = GIVE_UP_MS * Math.max(1, frozen.size);
+
+  let lastLockAt = startedAt;
+  while (ago(startedAt) < MEMORY_MS + MAX_DELAY_MS) {
+    const [ofNewcomer, ofRunning] = await Promise.all([newcomer.lock(), running.lock(), sleep(1_000)]);
+    if (ofRunning !== undefined || ofNewcomer === undefined) lastLockAt = performance.now();
+    if (ago(lastLockAt) > limit) fail('only a new process gets locks');
+  }
+
+  const [expected, actual] = await Promise.all([newcomer.lock(), running.lock()]);
+  const standingOf = (address: string | undefined): string => {
+    const epochs = world.upSentinels.flatMap(({ opinion }) =>
+      opinion.master.address === address ? opinion.epoch : [],
+    );
+    return epochs.join();
+  };
+  // After a tie, each process may stay where it is.
+  const isTie = standingOf(actual) === standingOf(expected);
+  if (!isTie) fail(`a new process uses ${expected}, and the running one ${actual}`);
+  newcomer.stop();
+}
+
+async function playEvents(world: World, running: Process, fail: Fail): Promise<void> {
+  // Even an idle process has a reply and a dial every 25 s, from its `EndpointWatcher`.
+  // It has no chance to follow Sentinels that all vanish in between, unless its options lead to their successors.
+  const isBusy = world.dice.pick(true, true, false) || world.listing === 'one address';
+  world.log(`the process is ${isBusy ? 'busy' : 'idle'}`);
+  setInterval(() => (isBusy ? void checkLock(world, running, true, fail) : undefined), 400);
+  setInterval(() => void checkLock(world, running, false, fail).then(() => running.redial()), 25_000);
+
+  for (let count = 0; count < EVENTS_PER_WORLD; count += 1) {
+    await sleep(world.dice.between(0, 6_000));
+    const [name, event] = world.dice.pick(...Object.entries(EVENTS));
+    world.log(name);
+    await event(world);
+  }
+
+  world.calmDown();
+  await checkAgreement(world, running, fail);
+}
+
+/** After a quiet second, only the poll of the lock itself can tell a process of a failover whose announcement was lost. */
+async function playQuietFailovers(world: World, running: Process, fail: Fail): Promise<void> {
+  for (let count = 0; count < EVENTS_PER_WORLD; count += 1) {
+    await sleep(GOSSIP_MS);
+    EVENTS['a failover'](world);
+    await sleep(world.dice.between(800, 1_600));
+    await checkLock(world, running, false, fail);
+  }
+}
+
+beforeEach(() => void jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask'] }));
+afterEach(() => {
+  jest.useRealTimers();
+  jest.restoreAllMocks();
+});
+
+/** Lets the fake time pass until the script has ended. */
+async function run(world: World, script: (running: Process) => Promise<void>): Promise<void> {
+  jest.spyOn(Math, 'random').mockImplementation(world.dice.random);
+  const running = new Process(world, 'the process');
+
+  const game = watch(sleep(1_000).then(() => script(running)));
+  while (game.state === 'pending') await jest.advanceTimersByTimeAsync(1_000);
+
+  running.stop();
+  await jest.advanceTimersByTimeAsync(GIVE_UP_MS);
+  if (game.state === 'rejected') throw game.error;
+}
+
+/** Returns the events of the world up to the first broken promise. */
+async function findFailure(world: World, play: typeof playEvents): Promise<string | undefined> {
+  let failure: string | undefined;
+  const fail: Fail = (finding) => {
+    world.log(finding);
+    failure ??= world.trace.join('\n');
+  };
+
+  await run(world, (running) => {
+    watchGrants(world, running, fail);
+    watchMoves(world, running, fail);
+    return play(world, running, fail);
+  });
+  return failure;
+}
+
+describe.each(Array.from({ length: WORLDS }, (_, index) => SEED + index))('behind the Sentinels of seed %i', (seed) => {
+  it('a process keeps the promises through random events', async () => {
+    expect(await findFailure(new World(seed), playEvents)).toBeUndefined();
+  });
+
+  it('a quiet process keeps the promises just after a failover', async () => {
+    const world = new World(seed, { showsEpochs: true, hasPoorNetwork: true });
+    expect(await findFailure(world, playQuietFailovers)).toBeUndefined();
+  });
+});
+
+describe('in cases that random worlds seldom have, a process', () => {
+  /** Returns the first Sentinel's new master, which accepts writes beside the old one. */
+  function switchOneSentinel(world: World): string {
+    const master = world.startServer();
+    master.isWritable = true;
+    world.upSentinels[0]?.switchTo({ master, epoch: world.truth.epoch });
+    return master.address;
+  }
+
+  it('without epochs follows the switch of one Sentinel, but not for ever', async () => {
+    const world = new World(1, { hasPoorNetwork: false, listing: 'addresses', showsEpochs: false });
+    await run(world, async (running) => {
+      const next = switchOneSentinel(world);
+      await sleep(MAX_DELAY_MS);
+      expect(await running.lock()).toBe(next);
+
+      await sleep(MEMORY_MS);
+      expect(await running.lock()).toBe(world.truth.master.address);
+    });
+  });
+
+  it('without epochs follows a switch that cuts its dial to the old master short', async () => {
+    const world = new World(1, { hasPoorNetwork: false, listing: 'addresses', showsEpochs: false });
+    await run(world, async (running) => {
+      world.truth.master.become('frozen');
+      running.redial();
+      await sleep(1_000);
+
+      const next = switchOneSentinel(world);
+      await sleep(1_000);
+      expect(await running.lock()).toBe(next);
+    });
+  });
+
+  it('follows Sentinels that are replaced faster than a query times out, while its connection keeps breaking', async () => {
+    const world = new World(1, { hasPoorNetwork: false, listing: 'one address' });
+    await run(world, async (running) => {
+      for (const pod of Array.from({ length: 10 }, () => world.pods).flat()) {
+        pod.sentinel.become('frozen');
+        pod.sentinel = world.startSentinel(world.truth);
+        for (const sentinel of world.upSentinels) world.sayHello(sentinel);
+
+        world.truth.master.cutConnections();
+        expect(await running.lock()).toBe(world.truth.master.address);
+      }
+    });
+  });
+
+  it('ignores a seed that has missed a failover and the replacement of all its peers', async () => {
+    const world = new World(1, { hasPoorNetwork: false, listing: 'one address', showsEpochs: true });
+    await run(world, async (running) => {
+      const [seed] = world.upSentinels;
+      seed?.become('frozen');
+      const master = world.startServer();
+      master.isWritable = true;
+      world.truth = { master, epoch: world.truth.epoch + 1 };
+
+      for (const pod of Array.from({ length: 5 }, () => world.pods.slice(1)).flat()) {
+        pod.sentinel.become('dead');
+        pod.sentinel = world.startSentinel(world.truth);
+        // The lock may rely on a poll that is a second old, and that poll has to show the successor.
+        await sleep(GOSSIP_MS + 1_000);
+        await running.lock();
+      }
+      expect(await running.lock()).toBe(master.address);
+
+      // The process reaches the seed again, but the other Sentinels do not yet.
+      jest.spyOn(world, 'sayHello').mockImplementation(() => undefined);
+      seed?.become('up');
+      await sleep(GIVE_UP_MS);
+      expect(await running.lock()).toBe(master.address);
+    });
+  });
+
+  it('does not dial a Sentinel that the others consider down, because they never forget one', async () => {
+    const world = new World(1, { hasPoorNetwork: false, listing: 'one address' });
+    await run(world, async (running) => {
+      running.stop();
+      const gone = world.upSentinels.at(-1);
+      gone?.become('frozen');
+      await sleep(GIVE_UP_MS);
+
+      const newcomer = new Process(world, 'a new process');
+      await newcomer.lock();
+      expect(gone?.clients.size).toBe(0);
+      newcomer.stop();
+    });
+  });
+});

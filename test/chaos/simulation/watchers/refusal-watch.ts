@@ -1,0 +1,113 @@
+import { LockBackendError } from '../../../../lib/errors/lock-backend.error.js';
+import { RedisLockError } from '../../../../lib/errors/redis-lock.error.js';
+import { hasRoom, permitsOf } from '../../../../lib/engine/store/permits.js';
+import { DEFAULT_BACKEND_WAIT_MS } from '../../../../lib/redis-lock.constants.js';
+import { CLUSTER_INBOX } from '../../../../lib/stores/scripts/queue.lua.js';
+import type { SimulatedProcess } from '../process/simulated-process.js';
+import { TOLERANCE_MS, type Waiting, type WatchInit } from './watched.js';
+import { isCalm, longestWay } from '../world/weather.js';
+
+/** The errors of callers that found no room. */
+const NO_ROOM = new Set(['LOCK_NOT_ACQUIRED', 'LOCK_QUEUE_FULL']);
+
+/** For how long a dead process in the queue may keep others from a free place, as the guarantees say. */
+const DEAD_MS = 2_000;
+
+/** Checks that a caller is refused only if there was no room for it at some moment of its call. */
+export class RefusalWatch {
+  /** Callers for which there was no room at some moment. */
+  readonly #blocked = new WeakSet<Waiting>();
+  /** Callers that no longer wait. Until the given time, their processes may still be in the queue on the server. */
+  #left: { readonly waiting: Waiting; readonly until: number }[] = [];
+  readonly #processes = new Set<SimulatedProcess>();
+  /** When a caller was first refused because of a dead process, by process and key. */
+  readonly #firstRefusals = new Map<string, number>();
+
+  constructor(private readonly init: WatchInit) {}
+
+  judge(): void {
+    const { waitings, now } = this.init;
+    this.#left = this.#left.filter(({ until }) => until > now());
+    for (const waiting of waitings) this.#look(waiting);
+  }
+
+  onRefused(waiting: Waiting, error: unknown): void {
+    this.#left.push({ waiting, until: this.init.now() + this.#roundTrips(2) });
+    this.#check(waiting, error);
+  }
+
+  #check(waiting: Waiting, error: unknown): void {
+    if (error instanceof LockBackendError) return this.#checkBackendWait(waiting);
+    if (!(error instanceof RedisLockError) || !NO_ROOM.has(error.code)) return;
+    this.#look(waiting);
+    const { process, what, begin, permits = 1, wait = 0 } = waiting;
+    if (this.#blocked.has(waiting) || this.init.goodSince(process) >= begin) return;
+    if (wait > 0 && !this.#couldBeWoken(waiting)) return;
+    const { ledger } = this.init.server;
+    // Its process may wrongly believe that it still has the key.
+    if (waiting.keys?.some((key) => ledger.isUnawareOfLoss(key, process, begin)) === true) return;
+    if (waiting.keys?.some((key) => this.#isBehindDead(key, permits)) === true) return;
+    this.init.report(
+      'no false refusal',
+      `${process.name} ${what} with ${permits} permits gets ${error.code}, although there was always room for it`,
+    );
+  }
+
+  /** A node of a Cluster cannot tell a dead process from one that listens on another node, until it fails to answer. */
+  #isBehindDead(key: string, permits: number): boolean {
+    const { server, now } = this.init;
+    return server.queue(key).some((place) => {
+      const dead = [...this.#processes].find(({ isDead, name }) => isDead && place.entry === CLUSTER_INBOX + name);
+      if (dead === undefined || hasRoom([...server.holders(key).map(permitsOf), place.permits], permits)) return false;
+      const first = this.#firstRefusals.get(`${dead.name} ${key}`) ?? now();
+      this.#firstRefusals.set(`${dead.name} ${key}`, first);
+      return now() - first <= DEAD_MS;
+    });
+  }
+
+  /** A waiting caller gives up a failing store only after `backendWait`, unless the failure is permanent. */
+  #checkBackendWait({ process, what, since, keys = [], wait = 0 }: Waiting): void {
+    const { weather, report } = this.init;
+    const waited = process.clock.now() - since + TOLERANCE_MS;
+    if (keys.length === 1 && weather.poison === 0 && waited < Math.min(wait, DEFAULT_BACKEND_WAIT_MS))
+      report('no false refusal', `${process.name} ${what} gives up Redis after only ${waited.toFixed(0)} ms`);
+  }
+
+  /**
+   * Whether messages tell a waiting caller of each free place in time. Redis has to answer twice: for an earlier caller, and
+   * for this one.
+   */
+  #couldBeWoken({ begin }: Waiting): boolean {
+    const { weather, now } = this.init;
+    return isCalm(weather) && now() - begin > this.#roundTrips(2);
+  }
+
+  #roundTrips(count: number): number {
+    return 2 * count * longestWay(this.init.weather) + TOLERANCE_MS;
+  }
+
+  #look(waiting: Waiting): void {
+    const { process, keys, permits = 1 } = waiting;
+    this.#processes.add(process);
+    if (keys === undefined || this.#blocked.has(waiting)) return;
+    if (!keys.every((key) => hasRoom(this.#before(waiting, key), permits))) this.#blocked.add(waiting);
+  }
+
+  /** The permits of all callers that hold the key, or that wait for it and may get it before this caller. */
+  #before(waiting: Waiting, key: string): readonly number[] {
+    const { server, waitings } = this.init;
+    const others = server.holders(key).map(permitsOf);
+    const add = (other: Waiting): void => {
+      if (other.keys?.includes(key) === true) others.push(other.permits ?? 1);
+    };
+    for (const { waiting: other } of this.#left) add(other);
+    const queue = server.queue(key);
+    let isLater = false;
+    for (const other of waitings) {
+      if (other === waiting) isLater = true;
+      // A caller that came later may have asked first.
+      else if (!isLater || queue.some(({ entry }) => entry.endsWith(other.process.name))) add(other);
+    }
+    return others;
+  }
+}

@@ -1,0 +1,178 @@
+import { LockEngine, type EngineInit } from '../../../../lib/engine/lock-engine.js';
+import type { LockStore } from '../../../../lib/engine/store/lock-store.interface.js';
+import { QUEUE_MS } from '../../../../lib/stores/scripts/lock-format.js';
+import { FakeClock } from '../../../support/fake-clock.js';
+import { randomFrom } from '../../../support/random.mjs';
+import { KEYS, LONGEST_EXTENSION } from '../callers/caller.js';
+import type { Candidate } from '../callers/candidate.js';
+import type { BaseCallerInit } from '../callers/base-caller.js';
+import { SteadyCaller, type SteadyCallerInit } from '../callers/steady-caller.js';
+import type { SimulatedLink } from '../process/simulated-link.js';
+import { SimulatedProcess } from '../process/simulated-process.js';
+import type { Log } from '../trace.js';
+import type { Violation } from '../watchers/watched.js';
+import type { Weather } from './weather.js';
+import { CALM } from './weathers.js';
+import type { BaseWatcher } from '../watchers/base-watcher.js';
+
+export const PROCESSES = 3;
+const STORM_MS = 4_000;
+/** How long all callers may take to finish after the storm. */
+const CLEAR_MS = 300_000;
+
+/** An app of the world. */
+export interface App {
+  readonly process: SimulatedProcess;
+  readonly engine: LockEngine;
+  readonly store: LockStore;
+  /** Its connections to each server. */
+  readonly links: readonly SimulatedLink[];
+  /** Its callers of `lead()`. */
+  readonly candidates: Candidate[];
+}
+
+/** A caller, or a program without this package. Such a program has no `process`. */
+export interface Participant {
+  readonly isOver: boolean;
+  readonly process?: SimulatedProcess;
+  live(): unknown;
+}
+
+/** A group of callers in one process that do the same. */
+export interface CallerGroup extends Pick<SteadyCallerInit, 'permits' | 'pauses' | 'limit'> {
+  readonly callers: number;
+  readonly holds?: number;
+}
+
+/**
+ * Some apps whose callers use locks, first in a storm of faults and then in clear weather. The seed decides everything.
+ * Subclasses add the servers.
+ */
+export abstract class BaseWorld<W extends Weather> {
+  abstract readonly watcher: BaseWatcher;
+  readonly time = new FakeClock();
+  protected readonly random: () => number;
+  protected readonly log: Log | undefined;
+  protected readonly apps: App[] = [];
+  protected readonly participants: Participant[] = [];
+  protected readonly maxTtl: number;
+  protected readonly stormEnd: number;
+  protected current: W;
+
+  constructor(
+    seed: number,
+    readonly weather: W,
+    logTo?: (time: FakeClock) => Log,
+  ) {
+    this.random = randomFrom(seed);
+    this.log = logTo?.(this.time);
+    this.current = weather;
+    this.stormEnd = this.time.now() + (weather.lasts ?? STORM_MS);
+    this.maxTtl = Math.max(weather.extendsTo ?? LONGEST_EXTENSION, ...weather.ttls);
+  }
+
+  /** Resolves with the first violation, if there is one. */
+  async live(): Promise<Violation | undefined> {
+    const { watcher, time, stormEnd } = this;
+    this.plan();
+    for (const participant of this.participants) void participant.live();
+    if (!(await this.until(stormEnd))) return watcher.violations[0];
+    this.#clearUp();
+    const isOver = (): boolean => this.#waiting().length === 0;
+    if (!(await this.until(stormEnd + CLEAR_MS, isOver))) return watcher.violations[0];
+    if (!isOver()) watcher.report('liveness', `callers of ${this.#waiting().join()} still wait at the end`);
+    await this.finish();
+    await this.until(time.now() + 3 * this.maxTtl + QUEUE_MS);
+    this.checkLeft();
+    for (const { process } of this.apps)
+      if (process.alarms > 0) watcher.report('nothing left', `${process.name} still has ${process.alarms} timers`);
+    return watcher.violations[0];
+  }
+
+  /** Plans what goes wrong. */
+  protected abstract plan(): void;
+
+  /** Ends the faults that would last beyond the storm. */
+  protected endFaults(): void {
+    // Most faults end by themselves.
+  }
+
+  /** Runs after all callers have finished. */
+  protected abstract finish(): Promise<void>;
+
+  /** Checks that the servers store nothing. */
+  protected abstract checkLeft(): void;
+
+  /** Lets time pass until `isDone()`, or until `end`. Resolves with `false` after a violation. */
+  protected async until(end: number, isDone = (): boolean => false): Promise<boolean> {
+    const { time, watcher } = this;
+    while (!isDone() && time.ring(end)) {
+      await time.settle();
+      watcher.judge();
+      if (watcher.violations.length > 0) return false;
+    }
+    if (!isDone()) time.block(end - time.now());
+    return true;
+  }
+
+  /** `drift`: by which factor its clock may be too fast or too slow. */
+  protected newProcess(name: string, drift: number): SimulatedProcess {
+    const { time, random } = this;
+    return new SimulatedProcess({
+      ...{ name, time, random },
+      rate: 1 + drift * (2 * random() - 1),
+      offset: random() * 100_000,
+      onThrown: (error) =>
+        this.watcher.report('no crash', `${name} threw ${error instanceof Error ? error.stack : String(error)}`),
+    });
+  }
+
+  /** `isInboxRefused`: whether the server does not allow the process to subscribe. */
+  protected newEngine(
+    { name, clock }: SimulatedProcess,
+    init: Pick<EngineInit, 'store' | 'quantum' | 'maxWaiters' | 'monitor'>,
+    isInboxRefused = (): boolean => false,
+  ): LockEngine {
+    const log = {
+      lost: (error: Error) => this.log?.(name, error.message),
+      releaseUnconfirmed: () => undefined,
+      forceReleased: () => undefined,
+      dropped: () => undefined,
+      wakeUpsFail: () => undefined,
+      wakeUpsRefused: () => {
+        if (!isInboxRefused())
+          this.watcher.report('no false alarm', `${name} logs that its inbox is refused, which is wrong`);
+      },
+    };
+    return new LockEngine({ ...init, clock, random: this.random, log });
+  }
+
+  protected callerInit({ process, engine, store: { commandTimeout } }: App): BaseCallerInit {
+    const { random, log, weather, stormEnd: until } = this;
+    return { process, engine, watcher: this.watcher.of(process), random, log, weather, commandTimeout, until };
+  }
+
+  /** Callers of one process that acquire the same key again and again. */
+  protected steadyCallers(app: App, groups: readonly CallerGroup[]): SteadyCaller[] {
+    const init = { ...this.callerInit(app), key: KEYS[0], holds: 10 };
+    return groups.flatMap(({ callers, ...terms }) =>
+      Array.from({ length: callers }, () => new SteadyCaller({ ...init, ...terms })),
+    );
+  }
+
+  #clearUp(): void {
+    this.log?.('world', 'clears up');
+    this.current = { ...this.weather, ...CALM, resends: this.weather.resends };
+    this.watcher.clearSince = this.time.now();
+    this.endFaults();
+    // Connections that are silent at the end of the storm would stay silent.
+    if (this.weather.everySilence !== undefined)
+      for (const { links } of this.apps) for (const link of links) link.cut();
+  }
+
+  #waiting(): string[] {
+    return this.participants
+      .filter(({ isOver, process }) => !isOver && process?.isDead !== true)
+      .map(({ process }) => process?.name ?? 'a foreign program');
+  }
+}

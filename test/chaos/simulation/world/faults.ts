@@ -1,0 +1,171 @@
+import { BaseFaults, type BaseFaultsInit } from './base-faults.js';
+import type { App } from './base-world.js';
+import type { SimulatedLink } from '../process/simulated-link.js';
+import type { SimulatedProcess } from '../process/simulated-process.js';
+import type { SimulatedRedis } from '../redis/simulated-redis.js';
+import type { BaseWatcher } from '../watchers/base-watcher.js';
+import type { Weather } from './weather.js';
+
+/** Longer than most callers hold a lock. Half of the processes shut down without a grace period. */
+const GRACE_MS = 300;
+/** How far the server's time of day may step back. The last fencing token of a key bridges this. */
+const LONGEST_STEP_BACK_MS = 10_000;
+const LONGEST_STEP_MS = 3_600_000;
+/** How far the server's clock may be set. This moves the end of all leases. */
+const LONGEST_LEAP_MS = 5_000;
+
+/** How long the memory of the server may be full. */
+const LONGEST_FULL_MS = 3_000;
+/** How long a process may listen on the old master after a failover. */
+const LONGEST_ON_REPLICA_MS = 1_000;
+
+export interface FaultsInit extends BaseFaultsInit {
+  readonly server: SimulatedRedis;
+  readonly watcher: BaseWatcher;
+  /** Called after the death of a process. */
+  readonly onDeath?: () => void;
+}
+
+/** Faults of a server and of the processes that use it. */
+export class Faults extends BaseFaults<FaultsInit> {
+  plan(weather: Weather): void {
+    for (const app of this.init.apps) this.planFor(app, weather);
+    this.every(weather.everyFlush, () => this.#flush());
+    this.every(weather.everyRestart, () => this.#restart());
+    this.every(weather.everyFull, () => this.#fill());
+    this.every(weather.everyFailOver, () => this.#failOver());
+    this.every(weather.everyStep, () => this.#step());
+    this.every(weather.everyLeap, () => this.#leap());
+    this.every(weather.everyForeigner, () => this.#foreigner());
+  }
+
+  /** Plans what happens to one app. */
+  planFor(app: App, weather: Weather): void {
+    for (const link of app.links) this.planForLink(link, weather);
+    this.planForProcess(app, weather);
+  }
+
+  planForLink(link: SimulatedLink, weather: Weather): void {
+    this.every(weather.everyCut, () => link.cut());
+    this.every(weather.everySilence, () => link.fallSilent(this.upTo(2_500)));
+    this.every(weather.everyInboxCut, () => link.cutInbox());
+    this.every(weather.everyInboxSilence, () => link.silenceInbox());
+  }
+
+  planForProcess(app: App, weather: Weather): void {
+    const { process, engine } = app;
+    this.every(weather.everyPause, () => this.#stop(process, 'is blocked', (ms) => process.pause(ms)));
+    this.every(weather.everySuspend, () => this.#stop(process, 'is suspended', (ms) => process.suspend(ms)));
+    this.every(weather.everyDeath, () => this.#end(app, weather.hangs));
+    this.every(weather.everyShutdown, () => process.post('user', () => void this.#shutDown(app)));
+    this.every(weather.everyForce, () => process.post('user', () => this.#force(engine)));
+  }
+
+  #force(engine: App['engine']): void {
+    const key = this.#oneKey();
+    const isOver = this.init.watcher.takesAway(key);
+    engine.forceRelease(key).then(isOver, () => undefined);
+  }
+
+  #stop({ name }: SimulatedProcess, what: string, stop: (ms: number) => void): void {
+    const ms = this.upTo(this.init.random() < 0.5 ? 50 : 2_000);
+    this.init.log?.(name, `${what} for ${ms.toFixed(0)} ms`);
+    stop(ms);
+  }
+
+  #end(app: App, hangs = 0): void {
+    if (hangs === 0) return this.#kill(app);
+    const { process } = app;
+    const ms = this.upTo(hangs);
+    this.init.log?.(process.name, `hangs for ${ms.toFixed(0)} ms`);
+    process.pause(ms + 1);
+    this.init.time.setTimer(ms, () => this.#kill(app));
+  }
+
+  #kill({ process, links }: App): void {
+    if (process.isDead) return;
+    this.init.log?.(process.name, 'dies');
+    process.die();
+    for (const link of links) link.cutAll();
+    this.init.onDeath?.();
+  }
+
+  async #shutDown({ process, links, engine, candidates }: App): Promise<void> {
+    const { watcher, random, log } = this.init;
+    const grace = random() < 0.5 ? GRACE_MS : 0;
+    log?.(process.name, `shuts down with a grace period of ${grace} ms`);
+    for (const candidate of candidates) candidate.shutDown();
+    await engine.shutdown.close(grace);
+    for (const link of links) link.quit(() => watcher.hasQuit(process));
+  }
+
+  #flush(): void {
+    const { server, keys, log } = this.init;
+    log?.('server', 'loses its data');
+    server.flush(keys);
+  }
+
+  #restart(): void {
+    const { server, apps, time, log } = this.init;
+    log?.('server', 'goes down');
+    server.isUp = false;
+    for (const link of apps.flatMap(({ links }) => links)) link.cutAll();
+    if (this.init.random() < 0.5) this.#flush();
+    time.setTimer(this.upTo(1_500), () => {
+      log?.('server', 'is up');
+      server.isUp = true;
+    });
+  }
+
+  #fill(): void {
+    const { server, time, log } = this.init;
+    if (server.roomSince === Infinity) return;
+    log?.('server', 'has no memory left');
+    server.roomSince = Infinity;
+    time.setTimer(this.upTo(LONGEST_FULL_MS), () => {
+      log?.('server', 'has free memory again');
+      server.roomSince = time.now();
+    });
+  }
+
+  /** Commands reach the new master at once. Each process notices later that its inbox is on a replica. */
+  #failOver(): void {
+    const { server, apps, time, log } = this.init;
+    log?.('server', 'is replaced by its replica');
+    server.failOver();
+    for (const link of apps.flatMap(({ links }) => links)) {
+      link.cut();
+      time.setTimer(this.upTo(LONGEST_ON_REPLICA_MS), () => link.cutInbox());
+    }
+  }
+
+  #step(): void {
+    const { server, random, log } = this.init;
+    const far = random() < 0.2;
+    const ms = random() < 0.5 ? -this.upTo(far ? LONGEST_STEP_BACK_MS : 200) : this.upTo(far ? LONGEST_STEP_MS : 200);
+    log?.('server', `its time of day steps by ${ms.toFixed(0)} ms`);
+    server.step(ms);
+  }
+
+  #leap(): void {
+    const { server, random, keys, log } = this.init;
+    const ms = this.upTo(LONGEST_LEAP_MS) * (random() < 0.5 ? -1 : 1);
+    log?.('server', `its clock is set by ${ms.toFixed(0)} ms, so all leases end earlier or later`);
+    server.leap(keys, ms);
+  }
+
+  #foreigner(): void {
+    const { server, time, random, log } = this.init;
+    const key = this.#oneKey();
+    const value = `foreign-${time.now()}`;
+    const ttl = random() < 0.2 ? Infinity : 100 + Math.floor(this.upTo(700));
+    const isIn = server.set(key, value, ttl, random() < 0.7);
+    log?.('foreign', isIn ? `takes ${key} for ${ttl} ms` : `finds ${key} taken`);
+    if (isIn) time.setTimer(this.upTo(500), () => server.compareAndDelete(key, value));
+  }
+
+  #oneKey(): string {
+    const { keys } = this.init;
+    return keys[Math.floor(this.upTo(keys.length))] as string;
+  }
+}

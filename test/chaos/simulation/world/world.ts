@@ -1,0 +1,230 @@
+import type { QuantumOptions } from '../../../../lib/engine/lease/lease.interface.js';
+import { QUANTUM_HANDOVERS, QUANTUM_MS } from '../../../../lib/redis-lock.constants.js';
+import { CLUSTER_INBOX } from '../../../../lib/stores/scripts/queue.lua.js';
+import type { FakeClock } from '../../../support/fake-clock.js';
+import { BaseWorld, PROCESSES, type App, type CallerGroup, type Participant } from './base-world.js';
+import { Faults } from './faults.js';
+import { Caller, KEYS } from '../callers/caller.js';
+import { Candidate, watchCandidates } from '../callers/candidate.js';
+import { ForeignProgram } from '../callers/foreign-program.js';
+import { HandOffs } from '../callers/hand-offs.js';
+import { ALONE, drawPermits, type Sharing } from '../callers/sharing.js';
+import { ReplacementWatcher } from '../watchers/replacement-watcher.js';
+import { SimulatedLink } from '../process/simulated-link.js';
+import { SimulatedRedis } from '../redis/simulated-redis.js';
+import type { Log } from '../trace.js';
+import { Watcher } from '../watchers/watcher.js';
+import { areWakeUpsReliable, isCalm, type Weather } from './weather.js';
+import { weatherOf } from './weathers.js';
+
+/** By which factor a clock may be too fast or too slow: a little less than the engine allows. */
+const DRIFT = 0.009;
+
+/** The share of worlds with one server. The others have a Cluster. */
+const ONE_SERVER = 0.7;
+
+/** The longest wait of a process that is woken: some turns of the other processes. */
+const WOKEN_LIMIT_MS = 400;
+/** The longest wait of a process that polls. One attempt in ten fails because of another process. A longer wait is not bad luck. */
+const POLLER_LIMIT_MS = 3_400;
+/** The longest wait of a process that may miss its message. Then it sleeps once. */
+const EITHER_LIMIT_MS = 3_000;
+/** How long a caller of a crowd may hold a shared key. */
+const SHARED_HOLD_MS = 100;
+/** The longest wait beside readers, also for a writer: until the readers have left, and some ways. */
+const READERS_LIMIT_MS = SHARED_HOLD_MS + 60;
+/** The longest wait for one of a few places. Several other callers may come first. */
+const SHARED_LIMIT_MS = 700;
+/** The longest wait of a program without this package, beside one process that wants the key all the time. */
+const FOREIGN_LIMIT_MS = 2_500;
+
+/** For a process that may not subscribe. */
+const POLLS: Partial<Weather> = { inboxRefusals: 1 };
+
+/** What callers do with locks besides holding them alone. Defaults: those of the weather. */
+export interface WorldOptions {
+  readonly sharing?: Sharing;
+  /** How often callers hand their locks off, from 0 to 1. */
+  readonly handOffs?: number;
+  /** How many callers of `lead()` each process has. */
+  readonly leaders?: number;
+  /** How often callers want several keys, from 0 to 1. */
+  readonly several?: number;
+  /** Default: the seed chooses it. */
+  readonly weather?: Weather | undefined;
+}
+
+/** A world with one server or a Cluster. */
+export class World extends BaseWorld<Weather> {
+  readonly watcher: Watcher;
+  readonly #server = new SimulatedRedis(this.time);
+  /** Whether one command can take several keys. On a Cluster, it cannot. */
+  readonly #isOneServer: boolean;
+  readonly #sharing: Sharing;
+  readonly #handOffs: HandOffs | undefined;
+  readonly #leaders: number;
+  readonly #several: number | undefined;
+
+  constructor(
+    seed: number,
+    logTo?: (time: FakeClock) => Log,
+    {
+      weather = weatherOf(seed),
+      sharing = weather.sharing ?? ALONE,
+      handOffs = weather.handOffs ?? 0,
+      leaders = weather.leaders ?? 0,
+      several,
+    }: WorldOptions = {},
+  ) {
+    super(seed, weather, logTo);
+    this.#isOneServer = this.random() < ONE_SERVER;
+    // Redis stores the end of a shared lease as a time of day, so such leases would end at another time.
+    // A process that moves to another server stays in the queues of the first one, and keeps others from shared keys.
+    this.#sharing = weather.everyStep === undefined && weather.movesWithin === undefined ? sharing : ALONE;
+    this.#leaders = leaders;
+    this.#several = several;
+    this.watcher = new (weather.movesWithin === undefined ? Watcher : ReplacementWatcher)({
+      server: this.#server,
+      now: () => this.time.now(),
+      weather,
+      keys: KEYS,
+      maxTtl: this.maxTtl,
+      goodSince: (process) => this.apps.find((app) => app.process === process)?.links[0]?.goodSince ?? Infinity,
+    });
+    // A late copy of an old command may bring back the value of a used ticket, so the ticket would be valid again.
+    // On another server, no ticket is valid.
+    const areTicketsSure = handOffs > 0 && weather.lateDelivery === 0 && weather.movesWithin === undefined;
+    this.#handOffs = areTicketsSure ? new HandOffs(handOffs, this.watcher.handOffs, this.random) : undefined;
+    const start = {
+      mixed: () => Array.from({ length: weather.processes ?? PROCESSES }, () => this.#startMixed()).flat(),
+      crowd: () => this.#crowd(),
+      'crowd and foreign program': () => this.#crowdAndForeignProgram(),
+    };
+    this.participants.push(...start[weather.participants]());
+  }
+
+  protected plan(): void {
+    const { time, random, log, watcher, apps, stormEnd: until, weather } = this;
+    const onDeath = (): void => this.#startAgain(faults);
+    const faults = new Faults({ time, random, log, watcher, apps, until, onDeath, keys: KEYS, server: this.#server });
+    faults.plan(weather);
+    if (watcher instanceof ReplacementWatcher)
+      for (const app of apps)
+        time.setTimer(random() * (weather.movesWithin ?? 0), () => app.process.post('timer', () => watcher.move(app)));
+  }
+
+  protected async finish(): Promise<void> {
+    if (!isCalm(this.weather)) return;
+    await this.until(this.time.now() + 100);
+    this.checkLeft();
+  }
+
+  protected checkLeft(): void {
+    const { handOffs } = this.watcher;
+    const server = this.watcher instanceof ReplacementWatcher ? this.watcher.newServer : this.#server;
+    const left = server.names().filter((name) => !handOffs.isHandedOff(name, server.holder(name) ?? ''));
+    if (left.length > 0) this.watcher.report('nothing left', `the server still has ${left.join()}`);
+  }
+
+  /** An app whose callers use all options. */
+  #startMixed(): Participant[] {
+    const { random, weather } = this;
+    const quantum =
+      random() < 0.3 ? { handOvers: 30, ms: 3_000 } : { handOvers: Math.floor(random() * 4), ms: random() * 300 };
+    const app = this.#start(`p${this.apps.length + 1}`, quantum);
+    const init = this.callerInit(app);
+    for (let count = 0; count < this.#leaders; count += 1)
+      app.candidates.push(new Candidate({ ...init, key: KEYS[1] }));
+    const options = { sharing: this.#sharing, handOffs: this.#handOffs, several: this.#several };
+    const callers = Array.from({ length: weather.callers }, () => new Caller({ ...init, ...options }));
+    return [...app.candidates, ...callers];
+  }
+
+  /** Starts another app after one has died. */
+  #startAgain(faults: Faults): void {
+    const { time, weather } = this;
+    const { startsAgainIn } = weather;
+    if (startsAgainIn === undefined) return;
+    time.setTimer(this.random() * startsAgainIn, () => {
+      const participants = this.#startMixed();
+      this.participants.push(...participants);
+      faults.planFor(this.apps.at(-1) as App, weather);
+      for (const participant of participants) void participant.live();
+    });
+  }
+
+  /**
+   * One process wants a key all the time. Of the two others, one is woken and one always polls. If the others also poll now
+   * and then, chance decides when the last one gets the key, so it has no limit.
+   */
+  #crowd(): Participant[] {
+    const permits = drawPermits(this.#sharing, this.random);
+    if (permits !== 1) return this.#crowdThatShares(permits);
+    const areWoken = areWakeUpsReliable(this.weather);
+    const limit = areWoken ? WOKEN_LIMIT_MS : EITHER_LIMIT_MS;
+    return [
+      ...this.#steadyCallers('p1', [{ callers: 5, pauses: 0, limit }]),
+      ...this.#steadyCallers('p2', [{ callers: 2, pauses: 100, limit }]),
+      ...this.#steadyCallers('p3', [{ callers: 1, pauses: 100, limit: areWoken ? POLLER_LIMIT_MS : Infinity }], POLLS),
+    ];
+  }
+
+  /** Callers of all processes share a key all the time, and one caller wants it alone. */
+  #crowdThatShares(permits: number): Participant[] {
+    const woken = permits === Infinity ? READERS_LIMIT_MS : SHARED_LIMIT_MS;
+    // Other processes may get ahead of a process that polls, again and again.
+    const limit = areWakeUpsReliable(this.weather) ? woken : Infinity;
+    const sharing = { permits, holds: SHARED_HOLD_MS, pauses: 0, limit };
+    return [
+      ...this.#steadyCallers('p1', [
+        { ...sharing, callers: 5 },
+        { callers: 1, pauses: 100, limit },
+      ]),
+      ...this.#steadyCallers('p2', [{ ...sharing, callers: 2 }]),
+    ];
+  }
+
+  /** One process wants a key all the time, and so does a program without this package. */
+  #crowdAndForeignProgram(): Participant[] {
+    const { watcher, time } = this;
+    const onUnfair = (what: string): void => watcher.report('fairness', what);
+    const program = new ForeignProgram({
+      time,
+      server: this.#server,
+      random: this.random,
+      log: this.log,
+      key: KEYS[0],
+      until: this.stormEnd,
+      limit: FOREIGN_LIMIT_MS,
+      onUnfair,
+    });
+    return [...this.#steadyCallers('p1', [{ callers: 5, pauses: 0, limit: FOREIGN_LIMIT_MS }]), program];
+  }
+
+  #steadyCallers(name: string, groups: readonly CallerGroup[], ofItsOwn?: Partial<Weather>): Participant[] {
+    const quantum = { handOvers: QUANTUM_HANDOVERS, ms: QUANTUM_MS };
+    return this.steadyCallers(this.#start(name, quantum, ofItsOwn), groups);
+  }
+
+  #start(name: string, quantum: QuantumOptions, ofItsOwn?: Partial<Weather>): App {
+    const { random, watcher } = this;
+    const process = this.newProcess(name, DRIFT);
+    const link = new SimulatedLink({
+      process,
+      server: this.#server,
+      time: this.time,
+      random,
+      weather: () => (ofItsOwn === undefined ? this.current : { ...this.current, ...ofItsOwn }),
+      channel: `${this.#isOneServer ? 'inbox:' : CLUSTER_INBOX}${name}`,
+      isOneServer: this.#isOneServer,
+      log: this.log,
+    });
+    const maxWaiters = random() < 0.1 && this.weather.participants === 'mixed' ? 1 : Infinity;
+    const monitor = this.#leaders === 0 ? {} : { monitor: watchCandidates(process, watcher) };
+    const init = { store: link, maxWaiters, quantum, ...monitor };
+    const engine = this.newEngine(process, init, () => link.isInboxRefused);
+    const app = { process, links: [link], store: link, engine, candidates: [] };
+    this.apps.push(app);
+    return app;
+  }
+}

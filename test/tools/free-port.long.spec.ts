@@ -1,0 +1,15 @@
+import { expect, it } from '@jest/globals';
+import { freePort } from '../../tools/redis-server/free-port.js';
+import { runProgram } from '../support/run-program.js';
+
+/** By chance alone, two processes would have about nine ports in common. */
+const COUNT = 300;
+
+it('two processes never get the same port, although no server listens on it yet', async () => {
+  const own = await Promise.all(Array.from({ length: COUNT }, freePort));
+
+  const other = runProgram('tools/draw-ports.ts', {}, String(COUNT));
+  const others = JSON.parse(await other.printed(/^\[.*\]$/mu)) as number[];
+
+  expect(new Set([...own, ...others]).size).toBe(2 * COUNT);
+});

@@ -1,0 +1,5 @@
+// Prints the server that it gets with the cache in the given folder.
+import { provideRedisServer } from '../../tools/redis-server/provide-redis-server.js';
+import { ServerCache } from '../../tools/redis-server/server-cache.js';
+
+console.log(`Server: ${provideRedisServer({ cache: new ServerCache(process.argv[2]) }).binary}`);
