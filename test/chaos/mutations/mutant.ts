@@ -114,7 +114,7 @@ async function searchBySpec({ spec, finding }: SpecMutation, runs: Runs): Promis
 /** Rejects if the spec does not end in time. */
 async function runSpec(spec: string, run: BoundedRun): Promise<Ending> {
   const jest = ['--experimental-vm-modules', 'node_modules/jest/bin/jest.js', '--config', 'test/all.config.js'];
-  const ending = await runBounded([...jest, '--runTestsByPath', `test/${spec}`], run);
+  const ending = await runBounded([...jest, '--roots=test', '--runTestsByPath', `test/${spec}`], run);
   if (ending.isTimedOut) throw new Error(`${spec} did not end within ${Math.round(run.timeoutMs / 1_000)} s.`);
   return ending;
 }
