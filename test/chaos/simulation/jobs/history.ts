@@ -108,8 +108,9 @@ export class History {
   /** When a minority of a quorum did not work. */
   readonly serverOutages: Span[] = [];
   readonly errors: string[] = [];
-  /** When the clock of Redis was set back. */
+  /** When the clock of Redis was set back, and by how much. */
   setBackAt = Infinity;
+  setBackMs = 0;
   /** From when on everything works, and when the world ended. */
   calm: Span = { from: Infinity, to: Infinity };
 }

@@ -65,6 +65,7 @@ export function strike(targets: Targets, { kind, slot, ms }: Omit<Fault, 'at'>):
       return servers.loseData();
     case 'the clock of Redis is set back':
       history.setBackAt = stage.now;
+      history.setBackMs = ms;
       return servers.all.forEach((server) => server.step(-ms));
     case 'the lock is released by force':
       return operator.forceRelease();

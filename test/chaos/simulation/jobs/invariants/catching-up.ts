@@ -88,8 +88,12 @@ export function isRedisBehind({ history, plan, tolerance, spread }: Inquiry, due
     due + spread + plan.period >= time && due <= time + 2 * (plan.period + tolerance) + spread;
 
   // If all replicas are ahead, a tick that is entered late agrees with Redis. The next one then looks like such a fall.
-  const areAllAhead = plan.skews.every((skew) => skew > tolerance);
-  const agreeing = history.writes.filter(({ at, mark = Infinity }) => areAllAhead && mark <= at + tolerance);
+  const moves = history.writes.filter(({ mark }, index) => mark !== history.writes[index - 1]?.mark);
+  const agreeing = moves.filter(({ at, mark = Infinity }) => {
+    const redisNow = at < history.setBackAt ? at : at - history.setBackMs;
+    const areAllAhead = plan.skews.every((skew) => at + skew > redisNow + tolerance);
+    return areAllAhead && mark <= redisNow + tolerance;
+  });
   const firstRefusal = history.reports.find(({ reason, at }) => reason === 'clock' && at >= history.setBackAt);
   return followsClosely(firstRefusal?.at ?? Infinity) || agreeing.some(({ at }) => followsClosely(at));
 }

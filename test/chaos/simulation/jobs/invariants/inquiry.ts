@@ -149,6 +149,12 @@ export class Inquiry {
     );
   }
 
+  /** Whether a replica whose interval is longer than that of `life` has reported the tick as missed. */
+  isMissedUnderLongerPeriod(due: number | undefined, life: Life): boolean {
+    const misses = this.history.reports.filter((report) => report.outcome === 'missed' && report.due === due);
+    return this.plan.scheduler === 'interval' && misses.some((miss) => miss.life.period > life.period);
+  }
+
   /** The first write that has an end of this run. */
   endOf({ run }: Start): Write | undefined {
     return this.history.writes.find((write) => isSameRun(run, write.run) && write.run?.state !== 'running');

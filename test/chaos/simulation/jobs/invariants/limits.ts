@@ -60,7 +60,9 @@ export type Limit =
   // Fleets that do not agree
   /** Limits of jobs: If the clocks of the replicas and of Redis differ by more than minHold, a tick can run early, twice or not at all, and reports can be wrong. */
   | 'wrongClock'
-  /** Edge cases: If the clock of Redis falls behind by more than minHold, the job misses its ticks for up to two periods plus twice minHold. */
+  /** Edge cases: If the clock of Redis falls behind by more than minHold, the job misses its ticks for up to two periods plus twice minHold. This happens again after a tick that begins so late that it agrees with Redis. */
   | 'redisFallsBehind'
+  /** Edge cases: While an interval gets a shorter period, a run may get the due of an old tick that was reported as missed. */
+  | 'dueOfMissedTick'
   /** Edge cases: While a schedule changes, a tick that only the old or only the new schedule has may be dropped without a report. */
   | 'changedSchedule';

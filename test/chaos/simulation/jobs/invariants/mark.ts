@@ -19,5 +19,6 @@ export function checkMark(inquiry: Inquiry, write: Write): void {
   inquiry.report('mark', 'the mark moves back', what, {
     twiceAfterDataLoss: inquiry.losesData(Math.min(known.at, readAt), write.at),
     reportOnQuorum: inquiry.hasMinorityWrite(span, write),
+    dueOfMissedTick: inquiry.isMissedUnderLongerPeriod(write.mark, write.life),
   });
 }

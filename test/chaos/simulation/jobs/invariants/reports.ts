@@ -172,7 +172,9 @@ function isLostBeforeReply(inquiry: Inquiry, entry: Write | undefined): boolean 
 
 /** Whether the writer has died, was paused, or has lost Redis or its lock between its write and the reply. */
 export function isStruckAt(inquiry: Inquiry, { life, at }: Write): boolean {
-  const isReleased = inquiry.history.forcedReleases.some(({ from, to }) => from <= at + inquiry.commandsMs && to >= at);
+  // The message of a release and the write may cross on their ways.
+  const unnoticed = { from: at - 2 * inquiry.plan.latency, to: at + inquiry.commandsMs };
+  const isReleased = inquiry.history.forcedReleases.some((release) => meets(release, unnoticed));
   return !inquiry.works(life, { from: at, to: at + inquiry.commandsMs }) || isReleased;
 }
 

@@ -62,6 +62,7 @@ export function checkIntervalRuns(inquiry: Inquiry): void {
     const span = { from: history.calls.find((call) => call.due === due)?.at ?? run.from, to: Math.max(at, run.from) };
     inquiry.report('no false report', `a tick of an interval that runs is missed: ${reason}`, `tick ${due}`, {
       reportWithoutRecord: reason === 'backend',
+      dueOfMissedTick: inquiry.isMissedUnderLongerPeriod(due, run.life),
       reportAfterDataLoss: inquiry.losesData(span.from, span.to),
       reportOnQuorum: inquiry.hasMinorityWrite(span),
     });
