@@ -56,6 +56,8 @@ export type Limit =
   | 'unheardShutdown'
   /** Jobs: An interrupted tick does not begin again after a forced release. */
   | 'releasedByForce'
+  /** Edge cases: If a process dies just as it claims the tick of an interval, the key of that tick stays for the job's ttl. The runs in that time and the next one may be late. */
+  | 'abandonedClaim'
 
   // Fleets that do not agree
   /** Limits of jobs: If the clocks of the replicas and of Redis differ by more than minHold, a tick can run early, twice or not at all, and reports can be wrong. */

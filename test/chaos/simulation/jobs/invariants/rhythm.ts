@@ -1,5 +1,6 @@
 // A job runs as often as its schedule says: not less often while all is well, and a timer not more often.
 import { meets, type Life, type Run, type Span } from '../history.js';
+import { ttlOf } from '../plan.js';
 import { isRedisBehind } from './catching-up.js';
 import { describeRun, type Inquiry } from './inquiry.js';
 import { isOfOneSchedule } from './reports.js';
@@ -96,8 +97,18 @@ export function checkIntervalRhythm(inquiry: Inquiry, run: Run): void {
   if (hasNewPeriod || hasFault || history.serverOutages.some((outage) => meets(outage, span))) return;
 
   if (present.every(isSound) && present.some(isReady)) {
-    inquiry.report('made up for', 'an interval loses its rhythm', `after ${describeRun(run)}`);
+    inquiry.report('made up for', 'an interval loses its rhythm', `after ${describeRun(run)}`, {
+      abandonedClaim: hasAbandonedClaim(inquiry, calledAt),
+    });
   }
+}
+
+/** Whether a replica has died just after a call, and the lease of its claim may last until this time. */
+function hasAbandonedClaim({ history, plan, commandsMs }: Inquiry, time: number): boolean {
+  const lastCalls = history.calls.filter(
+    ({ life, at }) => life.hasShutDown !== true && life.endedAt <= at + commandsMs,
+  );
+  return lastCalls.some(({ at }) => at <= time && time <= at + commandsMs + ttlOf(plan.options));
 }
 
 /** Whether the caller was up for the whole time, and no replica that could have claimed a tick had any trouble. */
