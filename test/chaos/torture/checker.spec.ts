@@ -210,6 +210,16 @@ describe('the checker of the torture', () => {
       { kind: 'killed', ms: 100, first: 30, every: 400 },
     ]);
   });
+
+  it('counts the wait of a worker that only gets locks from other masters, until it begins to shut down', () => {
+    const failOvers = [{ kind: 'killed', keys: ['k'], from: 100, writable: 200 }];
+    const history = historyOf([section('a', 230, 240, { keys: ['elsewhere'] })], { failOvers });
+    history.workerReady('a', 0);
+    history.workerStopsCalling('a', 2_700);
+    history.beat('a', { type: 'beat', at: 5_000, held: [], pauses: [], counts: {} });
+    history.workerEnded('a', 5_000);
+    expect(measureFailOvers(history)).toMatchObject([{ every: 2_500 }]);
+  });
 });
 
 describe('the checker of the torture: how long a lock was free while somebody waited', () => {

@@ -1,5 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { locksAfter } from '../harness/checker/fail-overs.ts';
 import { COMMAND_TIMEOUT_MS } from '../harness/checker/free-time.ts';
+import { now } from '../harness/clock.mjs';
 import { WorkerProcess } from '../harness/workers/worker-process.ts';
 import { longKeysOf } from './keys.mjs';
 import { Dice } from '../../support/random.mjs';
@@ -53,10 +55,13 @@ export class Crew {
     return running.length === 0 ? undefined : random.pick(...running);
   }
 
-  /** Returns a function that says whether each worker of this moment has got another lock since, or has ended. */
-  watchForLocks() {
-    const before = [...this.#workers.values()].map((worker) => [worker, worker.got]);
-    return () => before.every(([worker, got]) => worker.got > got || !this.#workers.has(worker.name));
+  /** Returns a function that says whether each worker of this moment has got a lock from the new master, or has ended. */
+  watchForLocks(failOver) {
+    const names = [...this.#workers.keys()];
+    return () => {
+      const served = new Set(locksAfter(failOver, this.#context.history.sections).map(({ worker }) => worker));
+      return names.every((name) => served.has(name) || !this.#workers.has(name));
+    };
   }
 
   /** The name of the worker behind the proxy. Empty while that worker is being replaced. */
@@ -133,10 +138,11 @@ export class Crew {
   }
 
   async #end({ name, child, pid, isReady, isKilled, exited }) {
+    const { history } = this.#context;
+    history.workerStopsCalling(name, now());
     child.kill('SIGCONT');
     child.kill('SIGTERM');
     const hangTimer = setTimeout(() => {
-      const { history } = this.#context;
       const left = [...history.sections.values()].filter(({ worker, end }) => worker === name && end === undefined);
       const keys = left.flatMap((section) => section.keys).join(', ');
       history.trouble(`worker ${name} did not end within ${OBEY_MS} ms of SIGTERM; locks under way: ${keys || 'none'}`);

@@ -1,5 +1,13 @@
 import { lengthWithin } from './free-time.js';
-import type { History } from './history.js';
+import type { FailOver, History, Section } from './history.js';
+
+/** The locks that workers got from the new master of a failover, oldest first. */
+export function locksAfter({ keys, writable = Infinity }: FailOver, sections: History['sections']): Section[] {
+  return [...sections.values()]
+    .filter(({ worker, begin }) => worker !== 'outside' && begin >= writable)
+    .filter((section) => keys?.some((key) => section.keys.includes(key)) ?? true)
+    .sort((a, b) => a.begin - b.begin);
+}
 
 /**
  * How long callers waited because of each failover. Leaves out the times in which a process or the machine stood still.
@@ -15,17 +23,15 @@ export function measureFailOvers({
   pauses,
   stalls,
 }: Pick<History, 'failOvers' | 'sections' | 'lives' | 'pauses' | 'stalls'>) {
-  const all = [...sections.values()].filter(({ worker }) => worker !== 'outside').sort((a, b) => a.begin - b.begin);
-  return failOvers.flatMap(({ kind, keys, from, writable }) => {
+  return failOvers.flatMap((failOver) => {
+    const { kind, from, writable } = failOver;
     if (writable === undefined) return [];
-    const after = all.filter(
-      (section) => section.begin >= writable && (keys?.some((key) => section.keys.includes(key)) ?? true),
-    );
+    const after = locksAfter(failOver, sections);
     const first = after[0]?.begin ?? NaN;
     const waits = [...lives]
       .filter(([, life]) => life.from < from && life.to > writable)
       .map(([worker, life]) => {
-        const end = after.find((section) => section.worker === worker)?.begin ?? life.to;
+        const end = Math.min(after.find((section) => section.worker === worker)?.begin ?? Infinity, life.to);
         return end - writable - lengthWithin(writable, end, [...stalls, ...(pauses.get(worker) ?? [])]);
       });
     return {

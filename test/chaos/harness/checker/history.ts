@@ -115,7 +115,7 @@ export class History {
   wants = new Map<string, Want>();
   /** The permits of all holders of each key, at several moments. `undefined` if the holders are not known. */
   looks = new Map<string, { readonly at: number; readonly permits: readonly number[] | undefined }[]>();
-  /** When each worker took locks. */
+  /** When each worker made new calls for locks. */
   lives = new Map<string, Span>();
   /** Locks that were handed off, by ticket: the section that did it, the key, and until when the key stays taken. */
   handOffs = new Map<string, { readonly section: string; readonly key: string; readonly until: number }>();
@@ -187,6 +187,7 @@ export class History {
     this.failOvers.push(entry);
     if (losesWrites) this.losses.push(loss);
     return {
+      entry,
       /** All running Sentinels name the new master. */
       isNamed: (at: number): void => {
         if (hasSentinels) loss.to = at + LEAVES_SENTINEL_MASTER_WITHIN_MS;
@@ -278,11 +279,16 @@ export class History {
     this.lives.set(worker, { from: at, to: Infinity });
   }
 
+  /** A worker that shuts down makes no new calls. The calls that it has made go on, and are still checked. */
+  workerStopsCalling(worker: string, at: number): void {
+    const life = this.lives.get(worker);
+    if (life !== undefined) life.to = Math.min(life.to, at);
+  }
+
   /** The worker may have stood still since its last message. The server may still execute its last commands. */
   workerEnded(worker: string, at: number): void {
     this.#paused(worker, [this.#heard.get(worker) ?? at, at]);
-    const life = this.lives.get(worker);
-    if (life !== undefined) life.to = at;
+    this.workerStopsCalling(worker, at);
     for (const want of this.wants.values()) if (want.worker === worker) want.to = Math.min(want.to, at);
     for (const [name, loss] of this.#open) {
       if (!name.startsWith(`${worker} `)) continue;

@@ -38,7 +38,7 @@ export async function failOver({
     record.isNamed(now());
     record.isWritable(await untilWritable(clients.of(next), keys?.[0]));
     server.isTakenOverBy(next);
-    const haveAllGotLocks = crew?.watchForLocks() ?? (() => true);
+    const haveAllGotLocks = crew?.watchForLocks(record.entry) ?? (() => true);
     const isDead = old.state === 'dead';
     if (isDead) record.isOver(now());
     await onTakeover?.();
