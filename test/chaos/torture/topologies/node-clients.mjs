@@ -1,4 +1,5 @@
 import { Redis } from 'ioredis';
+import { cleanUp } from '../../../support/clean-up.ts';
 
 const COMMAND_TIMEOUT_MS = 400;
 const RETRY_MS = 20;
@@ -18,6 +19,7 @@ export class NodeClients {
         disconnectTimeout: RETRY_MS,
       });
       client.on('error', () => undefined);
+      cleanUp(() => client.disconnect());
       this.#clients.set(port, client);
     }
   }

@@ -17,6 +17,8 @@ export async function openSentinel({ servers, topology, clients, history, keys, 
   let master = await topology.master();
   /** When it was last known to be the only master. */
   let seenAt = now();
+  /** Makes foreign programs leave a replaced master. A frozen one would grant them locks when it resumes. */
+  let takeover = new AbortController();
 
   /** Resolves with `undefined` while a failover is under way. */
   async function read() {
@@ -62,10 +64,12 @@ export async function openSentinel({ servers, topology, clients, history, keys, 
     /** The proxies between this worker and the Sentinels. */
     sentinelProxiesOf: ({ index }) => proxies[index],
     isWhole: async () => !servers.isFailingOver,
-    use: (action) => useClient(master.url, action),
+    use: (action) => useClient(master.url, action, takeover.signal),
     /** The master has all keys. */
     keysOf: async () => undefined,
     isTakenOverBy(next) {
+      takeover.abort();
+      takeover = new AbortController();
       master = next;
       seenAt = now();
       servers.isFailingOver = false;

@@ -3,8 +3,8 @@ import { Redis } from 'ioredis';
 /** A frozen node accepts the connection and does not answer. */
 const TIMEOUT_MS = 10_000;
 
-/** Runs `action` with its own connection. No command is sent twice. */
-export async function useClient(url, action) {
+/** Runs `action` with its own connection, which `signal` closes. No command is sent twice. */
+export async function useClient(url, action, signal) {
   const client = new Redis(url, {
     lazyConnect: true,
     retryStrategy: () => null,
@@ -13,12 +13,15 @@ export async function useClient(url, action) {
   });
   client.on('error', () => undefined); // Commands fail too.
   // Commands under way fail with their connection.
-  const hangTimer = setTimeout(() => client.disconnect(), TIMEOUT_MS);
+  const close = () => client.disconnect();
+  const hangTimer = setTimeout(close, TIMEOUT_MS);
+  signal?.addEventListener('abort', close);
   try {
     await client.connect();
     return await action(client);
   } finally {
     clearTimeout(hangTimer);
-    client.disconnect();
+    signal?.removeEventListener('abort', close);
+    close();
   }
 }
