@@ -87,7 +87,7 @@ const PROBLEMS = logAt('warn', {
   /** Nest does not know that a handler is locked, and does not run the interceptor for it. */
   hiddenFromNest: (target: string, decorator: string) =>
     `Another decorator hides the ${decorator} on ${target} from Nest. ` +
-    `Move ${decorator} above it. ` +
+    `Move ${decorator} above it, together with all other decorators below it: it would hide a guard too. ` +
     'Until then, the lock is released when the method returns, even if it returned a stream.',
   /** A key is made of what the client sent, but the handler itself gets the value through a pipe. */
   rawPart: (target: string, raw: string, piped: string) =>
@@ -104,10 +104,11 @@ const PROBLEMS = logAt('warn', {
     `${target} releases its lock before its transaction commits, ` +
     'so the next caller may read old data and lose an update. ' +
     'Put @WithLock() above @Transactional().',
-  /** The Observable of a locked method was garbage-collected without a subscription. Logged once for each method. */
+  /** The Observable of a locked method has got no subscriber. Logged once for each method. */
   neverSubscribed: (target: string) =>
     `A call of ${target} has not run, because nobody subscribed to its Observable. ` +
-    'Subscribe to it, or make the method async and await lastValueFrom() inside it.',
+    'Subscribe to it, or make the method async and await lastValueFrom() inside it. ' +
+    'Ignore this if your code subscribes later, or leaves the call out on purpose.',
   /** No key could be made for the first call of a method. Logged once for each decorator. */
   keyNeverMade: (target: string, why: string) =>
     `No call of ${target} has had a valid key yet: ${why} Check the key of its @WithLock().`,
@@ -323,6 +324,12 @@ const FAULTS = logAt('error', {
     `The leader of "${key}" threw an error. This process will try to lead again in 1 s: ${textOf(error)}`,
   /** A run that the module has started itself threw an error, which no scheduler gets. */
   jobFailed: (name: string, error: unknown) => `Job "${name}" threw an error: ${textOf(error)}`,
+  /** Nest has called a method that returns an Observable, and does not subscribe to it. */
+  callbackFailed: (target: string, error: unknown) => `A call of ${target} has failed: ${textOf(error)}`,
+  /** The caller of a method without a return type has looked for `subscribe()`, and has not awaited the promise. */
+  takenForObservable: (target: string, error: unknown) =>
+    `A call of ${target} has failed, and nobody awaits it. ` +
+    `If the method returns an Observable, write the return type Observable<…>. The error is: ${textOf(error)}`,
   /** An error that is a bug in the app, and that the app may never see: a client has got it, or a caller drops it. */
   bug: (error: Error) => error.message,
 });

@@ -8,6 +8,7 @@ import { startJobs } from '../on-one-replica/start-jobs.js';
 import { foreignServices } from '../service/package-copies.js';
 import { putFilterFirst } from '../nest/redis-lock-exception.filter.js';
 import { AppLifecycle } from '../nest/app-lifecycle.js';
+import { completeProxiesOfInstances } from '../with-lock/proxy-above.js';
 import { completeMethods, shareLateMetadata } from '../with-lock/startup/decorated-methods.js';
 import { checkMethods } from '../with-lock/startup/method-check.js';
 import { watchTransactions } from '../with-lock/startup/transaction-watch.js';
@@ -43,6 +44,7 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
   /** Nest calls this after all global filters are registered, and before it creates routes. It adds no middleware. */
   configure(): void {
     putFilterFirst(this.modules);
+    completeProxiesOfInstances(this.modules);
   }
 
   /**
@@ -56,6 +58,7 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
     app.prepareOnce(() => {
       // Nest does not call `configure()` in microservices.
       putFilterFirst(this.modules);
+      completeProxiesOfInstances(this.modules);
       app.closeOnError(() => {
         assertSingletons(this.modules);
         checkMethods(app);

@@ -6,7 +6,7 @@
  */
 import type { InjectionToken, Type } from '@nestjs/common';
 import type { ModulesContainer } from '@nestjs/core';
-import { replacementOf, type Method } from './replacement.js';
+import { replacementOf, type ApplyTrap, type Method } from './replacement.js';
 
 export type Module = NonNullable<ReturnType<ModulesContainer['get']>>;
 
@@ -110,6 +110,19 @@ export function isOverridden(object: object, owner: object, key: string | symbol
   return Object.hasOwn(object, key) || isOverridden(Object.getPrototypeOf(object) as object, owner, key);
 }
 
+/** The prototype chain of an object, the nearest first. */
+export function prototypesOf(object: object): object[] {
+  const prototype = Reflect.getPrototypeOf(object);
+  return prototype === null ? [] : [prototype, ...prototypesOf(prototype)];
+}
+
+/** Returns an own or inherited method, without calling a getter. */
+export function findMethod(object: object, key: string | symbol): Method | undefined {
+  const owner = [object, ...prototypesOf(object)].find((each) => Object.hasOwn(each, key));
+  const value: unknown = owner && Reflect.getOwnPropertyDescriptor(owner, key)?.value;
+  return typeof value === 'function' ? (value as Method) : undefined;
+}
+
 /** The classes of all controllers and providers that Nest instantiates itself. */
 export function* classesOf(modules: ModulesContainer): Iterable<Type> {
   for (const { metatype, isNotMetatype } of controllersAndProvidersOf(modules)) {
@@ -140,8 +153,8 @@ function* ownMethodsOf(owner: object): Iterable<ClassMethod> {
 }
 
 /** Replaces a method of a class, and returns the replacement. */
-export function replaceMethod([owner, key, method]: ClassMethod, apply: Parameters<typeof replacementOf>[1]): object {
-  const value = replacementOf(method, apply);
+export function replaceMethod([owner, key, method]: ClassMethod, apply: ApplyTrap): object {
+  const value = replacementOf(method, { apply });
   Reflect.defineProperty(owner, key, { ...Reflect.getOwnPropertyDescriptor(owner, key), value });
   return value;
 }

@@ -1,12 +1,15 @@
 /*
  * Creates the functions that replace methods. Other libraries must not be able to tell a replacement from its method.
  *
- * So a replacement cannot inherit the metadata of its method, although `Reflect.getMetadata()` searches the prototype
- * chain: `@nestjs/observe` 0.3 takes a function with an unusual prototype for a field, and lets it run on a Proxy that
- * has no private members. The metadata is copied instead.
+ * So a replacement cannot inherit the metadata of its method while the app runs, although `Reflect.getMetadata()`
+ * searches the prototype chain: `@nestjs/observe` 0.3 takes a function with an unusual prototype for a field, and lets
+ * it run on a Proxy that has no private members. The metadata is copied instead.
  */
 
 export type Method = (...args: any[]) => unknown;
+
+export type ApplyTrap = (method: Method, self: unknown, args: unknown[]) => unknown;
+export type PrototypeTrap = (method: Method) => object | null;
 
 interface Replaced {
   readonly method: Method;
@@ -17,8 +20,8 @@ interface Replaced {
 const replaced = new WeakMap<object, Replaced>();
 
 /** Creates a function that replaces a method, and keeps its name, length, kind, other properties and metadata. */
-export function replacementOf<T extends Method>(method: T, apply: NonNullable<ProxyHandler<T>['apply']>): T {
-  const replacement = new Proxy(method, { apply });
+export function replacementOf(method: Method, traps: { apply: ApplyTrap; getPrototypeOf?: PrototypeTrap }): Method {
+  const replacement = new Proxy(method, traps);
   replaced.set(replacement, { method, shared: new Map() });
   copyMetadataUp(replacement);
   return replacement;

@@ -4,6 +4,7 @@ import { lockLog } from '../events/redis-lock.logger.js';
 import type { LockKeyContext } from '../interfaces/with-lock-options.interface.js';
 import { optionsOf } from './call-options.js';
 import { applyFailurePolicy, type CallDecision } from './call-policy.js';
+import { unlessReadEarly } from './handler/without-arguments.js';
 import type { LockedMethod } from './locked-method.js';
 import { warnOfReverseProxy } from './reverse-proxy.js';
 import type { ServiceAdapter } from './service-adapter.js';
@@ -19,7 +20,7 @@ export async function acquireForCall(
 
   const key = keyOf(method, context);
   service.keyChecker.checkCall(method, key);
-  const options = optionsOf(method, context);
+  const options = unlessReadEarly(context.args, () => optionsOf(method, context));
 
   try {
     const lock = await service.acquire(method, key, options, cancellation);
@@ -37,7 +38,7 @@ export async function acquireForCall(
 function keyOf(method: LockedMethod, context: LockKeyContext): string | readonly string[] {
   const { keys, target } = method;
   try {
-    const key = keys.keysOf(context);
+    const key = unlessReadEarly(context.args, () => keys.keysOf(context));
     method.state.mayWarnOfKey = false;
     warnOfReverseProxy(context, key);
     return key;

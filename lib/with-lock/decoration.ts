@@ -72,7 +72,7 @@ export function describeLock(
 /** Replaces the method with the proxy, and adds the interceptor. */
 export function replaceWithLocked(place: Place, method: LockedMethod, hooks: ProxyHooks): PropertyDescriptor {
   const { target, propertyKey, descriptor, declaredAs } = place;
-  const proxy = lockProxy(method, lockFiller(target, declaredAs), hooks);
+  const proxy = lockProxy(target, method, lockFiller(target, declaredAs), hooks);
 
   // One interceptor serves all decorators of the method.
   const needsInterceptor = !isLocked(method.original);

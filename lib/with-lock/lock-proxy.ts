@@ -1,5 +1,5 @@
 import type { Lock } from '../interfaces/lock.interface.js';
-import { replacementOf } from '../nest/replacement.js';
+import { replacementOf, type ApplyTrap, type Method } from '../nest/replacement.js';
 import type { ParameterFiller } from './current-lock.decorator.js';
 import { expectedInContext, type ExpectedCall } from './handler/expected-call.js';
 import {
@@ -9,8 +9,7 @@ import {
   withoutCarrier,
 } from './handler/other-decorators.js';
 import type { LockedMethod, PlainCall, RunOriginal } from './locked-method.js';
-
-type Method = (...args: any[]) => unknown;
+import { inheritDuringDefinition } from './proxy-above.js';
 
 /** Calls the original method, once a call has its lock. */
 export type Invoke = (original: Method, self: unknown, args: readonly unknown[], lock: Lock | undefined) => unknown;
@@ -26,10 +25,15 @@ export interface ProxyHooks {
 }
 
 /** Creates what replaces the method in its class. It passes the call of a request to that request's `HandlerCall`. */
-export function lockProxy(method: LockedMethod, fillCurrentLock: ParameterFiller, hooks: ProxyHooks): Method {
+export function lockProxy(
+  owner: object,
+  method: LockedMethod,
+  fillCurrentLock: ParameterFiller,
+  hooks: ProxyHooks,
+): Method {
   const { onPlainCall, invoke = invokeDirectly } = hooks;
 
-  return replacementOf(method.original as Method, (original, self, given) => {
+  const apply: ApplyTrap = (original, self, given) => {
     method.state.transactionWatch?.onLock();
     const runOriginal: RunOriginal = (args, lock) => invoke(original, self, fillCurrentLock(args, lock), lock);
 
@@ -38,7 +42,8 @@ export function lockProxy(method: LockedMethod, fillCurrentLock: ParameterFiller
     if (isAmongDecorators(expected)) return runAmongDecorators(expected, args, runOriginal);
 
     return expected.call.runMethod(args, runOriginal);
-  });
+  };
+  return replacementOf(method.original as Method, { apply, getPrototypeOf: inheritDuringDefinition(owner, method) });
 }
 
 interface Claim {

@@ -3,7 +3,7 @@
  * before the pipes have produced them.
  *
  * A template shows whether it needs the arguments, but a function has to be called to find out. It must not go on with
- * made-up values, and only an exception can stop it. No other file knows that exception.
+ * made-up values, and only an exception can stop it. The function may catch that exception, so the read is recorded too.
  */
 
 /** The lock has to be acquired after the pipes. */
@@ -11,19 +11,41 @@ export interface Postponed {
   readonly action: 'postpone';
 }
 
-class NoArgumentsYet extends Error {}
+class NoArgumentsYet extends Error {
+  override readonly message = 'The arguments of the method exist after the pipes. This function is then called again.';
+}
+
+const earlyReads = new WeakMap<readonly unknown[], NoArgumentsYet>();
 
 /** Code may pass this list around, as a destructured parameter does, but reading from it throws. */
-const NO_ARGUMENTS: readonly unknown[] = new Proxy([], { get: throwOnRead, has: throwOnRead, ownKeys: throwOnRead });
-
-function throwOnRead(): never {
-  throw new NoArgumentsYet('The arguments of the method exist after the pipes. This function is then called again.');
+function missingArguments(): readonly unknown[] {
+  const onRead = (): never => {
+    const error = new NoArgumentsYet();
+    earlyReads.set(args, error);
+    throw error;
+  };
+  const args = new Proxy([], { get: onRead, has: onRead, ownKeys: onRead, getOwnPropertyDescriptor: onRead });
+  return args;
 }
 
 /** Settles like `acquire`, unless that reads the arguments which it gets. */
 export function tryWithoutArguments<T>(acquire: (args: readonly unknown[]) => Promise<T>): Promise<T | Postponed> {
-  return acquire(NO_ARGUMENTS).catch((error: unknown) => {
+  return acquire(missingArguments()).catch((error: unknown) => {
     if (error instanceof NoArgumentsYet) return { action: 'postpone' };
     throw error;
   });
+}
+
+/** Runs functions of the app. If they read `args` too early, neither their result nor their error counts. */
+export function unlessReadEarly<T>(args: readonly unknown[], callApp: () => T): T {
+  try {
+    return callApp();
+  } finally {
+    throwIfReadEarly(args);
+  }
+}
+
+export function throwIfReadEarly(args: readonly unknown[]): void {
+  const error = earlyReads.get(args);
+  if (error !== undefined) throw error;
 }

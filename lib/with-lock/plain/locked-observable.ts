@@ -5,31 +5,17 @@ import { currentScope, runInScope, type Scope } from '../../engine/scope/async-s
 import { CancellationToken } from '../../engine/util/cancellation-token.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import { isThenable } from '../../nest/thenable.js';
-import { lockLog } from '../../events/redis-lock.logger.js';
 import { lossToThrow } from '../call-policy.js';
-import type { LockedMethod, PlainCall } from '../locked-method.js';
+import type { PlainCall } from '../locked-method.js';
+import { captureCaller, type AsCaller } from './caller-context.js';
 import { acquireForPlainCall, callLocked } from './plain-call.js';
 
 const UNSUBSCRIBED = new Error('The subscriber left while it waited for the lock.');
 
-/**
- * Without a lock, a method around `ClientProxy.emit()` does its work even if nobody subscribes. Under a lock it does
- * not, and only the garbage collector can tell that no subscriber will come.
- */
-const unsubscribed = new FinalizationRegistry<LockedMethod>(({ state, target }) => {
-  if (state.mayWarnOfNoSubscriber) lockLog.neverSubscribed(target);
-  state.mayWarnOfNoSubscriber = false;
-});
-
-/** The result of a method that declares an Observable. Each subscription runs the method under its own lock. */
+/** Each subscription runs the method under its own lock. */
 export function observeLocked(call: PlainCall): Observable<unknown> {
-  const observable = new Observable((subscriber) => {
-    unsubscribed.unregister(call);
-    new LockedSubscription(call, subscriber).start();
-  });
-
-  unsubscribed.register(observable, call.method, call);
-  return observable;
+  const asCaller = captureCaller();
+  return new Observable((subscriber) => new LockedSubscription(call, asCaller, subscriber).start());
 }
 
 /** Treats a value as Nest treats the return value of a handler. */
@@ -51,16 +37,17 @@ class LockedSubscription {
 
   constructor(
     private readonly call: PlainCall,
+    private readonly asCaller: AsCaller,
     private readonly subscriber: Subscriber<unknown>,
   ) {}
 
   start(): void {
-    const { call, subscriber } = this;
+    const { call, asCaller, subscriber } = this;
     const cancellation = new CancellationToken();
     subscriber.add(() => cancellation.cancel(UNSUBSCRIBED));
 
     const body = (lock: Lock | undefined): Promise<unknown> => this.#run(lock);
-    callLocked({ ...call, body }, () => acquireForPlainCall(call, cancellation)).then(
+    callLocked({ ...call, body }, () => asCaller(() => acquireForPlainCall(call, cancellation))).then(
       // This is the last value, or the fallback of a call that has not run.
       (rest) => asObservable(rest).subscribe(subscriber),
       (error: unknown) => subscriber.error(error),
@@ -69,11 +56,11 @@ class LockedSubscription {
 
   /** Runs under the lock. Resolves with what is left to emit. */
   async #run(lock: Lock | undefined): Promise<Observable<unknown>> {
-    const { call, subscriber } = this;
+    const { call, asCaller, subscriber } = this;
     if (subscriber.closed) return of();
 
     // A decorator below the lock may return a promise of the Observable.
-    const result = call.body(lock);
+    const result = asCaller(() => call.body(lock));
     const source = asObservable(isThenable(result) ? await result : result);
 
     // The teardown of the source still has the lock, and has to find it.

@@ -1,0 +1,61 @@
+import type { Observable, Subscriber, TeardownLogic } from 'rxjs';
+import { inMicrotask } from '../../engine/time/real-time.js';
+import { lockLog } from '../../events/redis-lock.logger.js';
+import type { LockedMethod } from '../locked-method.js';
+
+/** Code that awaits an Observable on purpose, as Nest does in a request, subscribes right afterwards. */
+const SUBSCRIBER_TIMEOUT_MS = 1_000;
+
+const dropped = new FinalizationRegistry(warnOnce);
+
+/** For each method, a token that its calls share until the next microtask. */
+const batches = new Map<LockedMethod, object>();
+
+/**
+ * Warns if a call of the app gets no subscriber. Without a lock, a method around `ClientProxy.emit()` would do its work
+ * all the same.
+ *
+ * A subscriber may come at any time. So there are only two signs: the Observable is awaited like a promise, or it is
+ * garbage-collected.
+ */
+export class SubscriberWatch {
+  readonly #batch: object;
+  #hasSubscriber = false;
+  #timer: NodeJS.Timeout | undefined;
+
+  constructor(
+    private readonly method: LockedMethod,
+    private readonly runs: Observable<unknown>,
+  ) {
+    this.#batch = batchOf(method);
+    dropped.register(this, method, this.#batch);
+  }
+
+  expectSubscriber(): void {
+    if (this.#hasSubscriber || !this.method.state.mayWarnOfNoSubscriber) return;
+    this.#timer ??= setTimeout(warnOnce, SUBSCRIBER_TIMEOUT_MS, this.method).unref();
+  }
+
+  subscribe(subscriber: Subscriber<unknown>): TeardownLogic {
+    this.#hasSubscriber = true;
+    clearTimeout(this.#timer);
+    // Calls that were made together may be the steps of a `concat()`, which need not reach all of them.
+    dropped.unregister(this.#batch);
+    return this.runs.subscribe(subscriber);
+  }
+}
+
+function batchOf(method: LockedMethod): object {
+  const current = batches.get(method);
+  if (current !== undefined) return current;
+
+  const batch = {};
+  batches.set(method, batch);
+  inMicrotask(() => batches.delete(method));
+  return batch;
+}
+
+function warnOnce({ state, target }: LockedMethod): void {
+  if (state.mayWarnOfNoSubscriber) lockLog.neverSubscribed(target);
+  state.mayWarnOfNoSubscriber = false;
+}
