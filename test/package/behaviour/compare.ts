@@ -1,0 +1,59 @@
+import { isDeepStrictEqual } from 'node:util';
+import { parseRecord, type Observation } from './record-format.js';
+
+/** A fact about one case that differs from a release. `''` means that it was not observed. */
+export interface Difference {
+  readonly release: string;
+  readonly fact: string;
+  readonly at: readonly string[];
+  readonly was: string;
+  readonly now: string;
+}
+
+/** A function computes the new value from the old one. */
+type Change = readonly [fact: string, was: string | RegExp, now: string | RegExp | ((was: string) => string)];
+
+/** Allows some cases to differ from some releases. The records of all other releases still apply to them. */
+export interface Explanation {
+  readonly kind: 'corrected result' | 'conflict between releases';
+  readonly reason: string;
+  readonly releases: readonly string[];
+  /** Written as in a record. */
+  readonly cases: readonly string[];
+  readonly changes: readonly Change[] | 'as in the other records';
+}
+
+/** A count of commands that has fallen is not a difference. */
+export function differencesFrom(release: string, record: string, today: string): Difference[] {
+  const [before, after] = [parseRecord(record), parseRecord(today)];
+  if (!isDeepStrictEqual(before.axes, after.axes)) {
+    throw new Error(`The grid has changed. Take the record of ${release} again, as CONTRIBUTING.md says.`);
+  }
+
+  const [old, current] = [byCase(before.observations), byCase(after.observations)];
+  return [...new Map([...old, ...current])].flatMap(([id, { fact, at }]) => {
+    const [was, now] = [old.get(id)?.value ?? '', current.get(id)?.value ?? ''];
+    const isKept = fact === 'commands' ? Number.parseInt(now) <= Number.parseInt(was) : now === was;
+    return isKept ? [] : { release, fact, at, was, now };
+  });
+}
+
+function byCase(observations: readonly Observation[]): Map<string, Observation> {
+  return new Map(observations.map((each) => [[each.fact, ...each.at].join('|'), each]));
+}
+
+export function explains({ releases, cases, changes }: Explanation, difference: Difference): boolean {
+  const hasCase = (line: string): boolean =>
+    line.split(' | ').every((column, index) => column === '*' || column.split(', ').includes(difference.at[index]!));
+  const isChange = ([fact, was, now]: Change): boolean =>
+    fact === difference.fact &&
+    matches(was, difference.was) &&
+    matches(typeof now === 'function' ? now(difference.was) : now, difference.now);
+
+  const hasChange = changes === 'as in the other records' || changes.some(isChange);
+  return releases.includes(difference.release) && hasChange && cases.some(hasCase);
+}
+
+function matches(expected: string | RegExp, value: string): boolean {
+  return typeof expected === 'string' ? value === expected : expected.test(value);
+}
