@@ -1,4 +1,5 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { runInThisContext } from 'node:vm';
 import { Injectable } from '@nestjs/common';
@@ -12,6 +13,8 @@ import { startContext, type NestContext } from '../../support/nest-context.js';
 import { untilWaiting } from '../../support/until-waiting.js';
 
 type Make = (lock?: Lock) => Observable<unknown>;
+
+const tenant = new AsyncLocalStorage<string>();
 
 class AwaitableReply extends Observable<string> {
   then(onValue: (value: string) => unknown): unknown {
@@ -50,6 +53,16 @@ class Rates {
   @WithLock('rate', { reentry: 'share' })
   sharing(): Observable<unknown> {
     return of('shared');
+  }
+
+  @WithLock(() => `rate:${tenant.getStore()}`)
+  ofTenant(make: Make): Observable<unknown> {
+    return make();
+  }
+
+  @WithLock('rate')
+  inferred(error: Error) {
+    return Promise.reject(error);
   }
 
   @WithLock('rate')
@@ -238,14 +251,34 @@ describe("a provider's method that declares an Observable", () => {
     await expect(firstValueFrom(rates.strict(make))).rejects.toMatchObject({ code: 'LOCK_LOST' });
   });
 
-  it('warns once if its Observable is dropped without a subscription', async () => {
-    await lastValueFrom(rates.skipping());
+  it('warns once if its Observable is dropped without a subscription, but not about a step that concat() leaves out', async () => {
+    await firstValueFrom(rx.concat(rates.skipping(), rates.skipping()));
     rates.forgotten();
     rates.forgotten();
 
     await eventually(() => (collectGarbage(), nest.log.at('warn').length > 0));
     await nextTurn();
     expect(nest.log.at('warn')).toEqual([expect.stringContaining('Rates.forgotten')]);
+  });
+
+  it('warns without the garbage collector if its Observable is awaited like a promise', async () => {
+    await lastValueFrom(await Promise.resolve(rates.skipping()));
+    const kept = await Promise.resolve(rates.sharing());
+
+    await eventually(() => nest.log.at('warn').length > 0);
+    expect(nest.log.at('warn')).toEqual([expect.stringContaining('Rates.sharing')]);
+    expect(await lastValueFrom(kept)).toBe('shared');
+  });
+
+  it('runs with its key function in the async context of the call, and subscribes in that of the subscriber', async () => {
+    const make: Make = () =>
+      rx.concat(
+        of(tenant.getStore(), locks.current()?.key),
+        rx.defer(() => of(tenant.getStore())),
+      );
+    const values = tenant.run('north', () => rates.ofTenant(make));
+
+    expect(await tenant.run('operator', () => allOf(values))).toEqual(['north', 'rate:north', 'operator']);
   });
 });
 
@@ -270,12 +303,21 @@ describe("a provider's method that returns an Observable without declaring it", 
     ['with an interface as its type', (make) => rates.undeclaredByInterface(make) as Observable<unknown>],
     ['under a tracer', (make) => (trace(rates) as Rates).undeclared(make)],
   ])('%s', (_, call) => {
-    it.each(['pipe', 'subscribe'] as const)('throws the remedy from %s(), and does not run', async (member) => {
-      let runs = 0;
-      expect(() => call(() => of((runs += 1)))[member]()).toThrow(REMEDY);
+    it.each(['pipe', 'subscribe'] as const)('has no %s(), and logs the remedy', async (member) => {
+      expect(() => call(() => of(1))[member]()).toThrow(TypeError);
 
       await expectCleanEnd();
-      expect(runs).toBe(0);
+      expect(nest.log.at('error')).toEqual([expect.stringMatching(REMEDY)]);
+    });
+
+    it('logs the remedy too if the call fails before it has shown its Observable', async () => {
+      await locks.withLock('rate', async () => {
+        expect(() => call(() => of(1)).pipe()).toThrow(TypeError);
+        await eventually(() => nest.log.at('error').length > 0);
+      });
+
+      await expectCleanEnd();
+      expect(nest.log.at('error')).toEqual([expect.stringMatching(REMEDY)]);
     });
 
     it('fails with the remedy inside an operator', async () => {
@@ -294,6 +336,17 @@ describe("a provider's method that returns an Observable without declaring it", 
 
 it('an Observable that can be awaited counts as a promise', async () => {
   expect(await rates.awaitable()).toBe('awaited');
+});
+
+it('a promise without a declared type has no members of an Observable, and its error only goes to its caller', async () => {
+  const error = new Error('failed');
+  const result = rates.inferred(error);
+
+  for (const member of ['pipe', 'subscribe']) {
+    expect([member in result, Reflect.get(result, member)]).toEqual([false, undefined]);
+  }
+  await expect(result).rejects.toBe(error);
+  expect(nest.log.at('error')).toEqual([]);
 });
 
 it('a method that declares a promise does not look like an Observable to other decorators', async () => {

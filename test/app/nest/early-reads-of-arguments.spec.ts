@@ -1,0 +1,66 @@
+// A function of the app reads `args` before the pipes, and catches the exception that is meant to stop it.
+import { describe, expect, it } from '@jest/globals';
+import { BadRequestException, Controller, Get, Param } from '@nestjs/common';
+import { CurrentLock, WithLock, type Lock, type LockKey, type WithLockOptions } from 'nestjs-redis-lock';
+import { startHttpApp, type HttpApp } from '../../support/http-app.js';
+
+async function serve(
+  key: LockKey,
+  options: WithLockOptions = {},
+): Promise<HttpApp & { get(id: string): Promise<any> }> {
+  @Controller()
+  class Pages {
+    @Get(':id')
+    @WithLock(key, { wait: 0, ...options })
+    async refresh(@Param('id') _id: string, @CurrentLock() lock: Lock): Promise<unknown> {
+      return { key: lock.key, metadata: (await http.locks.inspect(lock.key))?.metadata };
+    }
+  }
+  const http = await startHttpApp({ controllers: [Pages] });
+  return { ...http, get: async (id) => (await fetch(`${http.url}/${encodeURIComponent(id)}`)).json() };
+}
+
+describe.each<[string, () => any]>([
+  ['returns a fallback', () => 'fallback'],
+  ['returns nothing', () => undefined],
+  [
+    'throws its own error',
+    () => {
+      throw new BadRequestException();
+    },
+  ],
+])('a function whose catch %s is called again after the pipes', (_, onError) => {
+  function firstArgument({ args }: { readonly args: readonly unknown[] }): string {
+    try {
+      return String(args[0]);
+    } catch {
+      return onError();
+    }
+  }
+
+  it('as the key', async () => {
+    const { get, log } = await serve(firstArgument);
+    expect(await get('shop')).toMatchObject({ key: 'shop' });
+    expect([...log.at('warn'), ...log.at('error')]).toEqual([]);
+  });
+
+  it('as metadata', async () => {
+    const { get } = await serve('page', { metadata: firstArgument });
+    expect(await get('shop')).toMatchObject({ metadata: 'shop' });
+  });
+
+  it('as ticket', async () => {
+    const { get, locks } = await serve('page', { ticket: firstArgument });
+    const ticket = await (await locks.acquire('page')).handOff('5m');
+    expect(await get(ticket)).toMatchObject({ key: 'page' });
+  });
+
+  it.each<[string, (context: any) => unknown]>([
+    ['onBusy', (context) => ({ taken: firstArgument(context) })],
+    ['an async onBusy', (context) => Promise.resolve().then(() => ({ taken: firstArgument(context) }))],
+  ])('as %s', async (_name, onBusy) => {
+    const { get, takeAsStranger } = await serve('page', { onBusy });
+    await takeAsStranger('page');
+    expect(await get('shop')).toEqual({ taken: 'shop' });
+  });
+});

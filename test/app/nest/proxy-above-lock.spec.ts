@@ -1,0 +1,118 @@
+// A decorator above the lock wraps the method in a Proxy, and copies no metadata.
+import { beforeEach, describe, expect, it } from '@jest/globals';
+import { Controller, Get, Injectable, Param, SetMetadata, UseGuards, type Type } from '@nestjs/common';
+import { EventEmitter2, EventEmitterModule, OnEvent } from '@nestjs/event-emitter';
+import { WithLock } from 'nestjs-redis-lock';
+import { applyDecorators } from '../../support/apply-decorators.js';
+import { startHttpApp } from '../../support/http-app.js';
+import { trace, wrapping } from '../../support/neighbours.js';
+import { startContext } from '../../support/nest-context.js';
+
+let seen: unknown[];
+beforeEach(() => void (seen = []));
+
+function proxyOf<T extends (...args: any[]) => unknown>(method: T): T {
+  return new Proxy(method, { apply: (_, self, args) => (seen.push(args), method.apply(self, args)) });
+}
+
+const proxied: MethodDecorator = (_target, _key, descriptor: PropertyDescriptor) => {
+  descriptor.value = proxyOf(descriptor.value);
+};
+
+/** The guard is a class, so Nest has to find it in its first scan. It refuses the account that has its name. */
+const guard = (name: string): MethodDecorator =>
+  UseGuards(
+    class {
+      canActivate(execution: any): boolean {
+        seen.push(name);
+        return execution.switchToHttp().getRequest().params.id !== name;
+      }
+    },
+  );
+
+const route = Get(':id');
+const lock = (name = 'account'): MethodDecorator => WithLock(`${name}:{0}`) as MethodDecorator;
+
+function accountsWith(...decorators: MethodDecorator[]): Type<{ remove(id: string): Promise<string> }> {
+  @Controller()
+  class Accounts {
+    readonly #verb = 'removed';
+
+    async remove(@Param('id') id: string): Promise<string> {
+      return `${this.#verb} ${id}`;
+    }
+  }
+  applyDecorators(Accounts.prototype, 'remove', decorators);
+  return Accounts;
+}
+
+describe('a guard below the lock runs once, and the Proxy gets no hidden argument', () => {
+  async function expectGuarded(type: Type, steps: readonly unknown[]): Promise<void> {
+    const { url } = await startHttpApp({ controllers: [type] });
+    expect(await (await fetch(`${url}/7`)).text()).toBe('removed 7');
+    expect(seen).toEqual(steps);
+    expect((await fetch(`${url}/low`)).status).toBe(403);
+  }
+
+  it.each<[string, MethodDecorator[], unknown[]]>([
+    ['below the route', [route, proxied, lock()], [['7']]],
+    ['above the route', [proxied, lock(), route], [['7']]],
+    ['below another guard', [route, guard('high'), proxied, lock()], ['high', ['7']]],
+    ['below another Proxy', [route, proxied, proxied, lock()], [['7'], ['7']]],
+    ['below a function that copies', [route, wrapping((call, args) => call(args)), proxied, lock()], [['7']]],
+    ['between two locks', [route, lock('upper'), proxied, lock()], [['7']]],
+    ['above two locks', [route, proxied, lock('upper'), guard('middle'), lock()], ['middle', ['7']]],
+  ])('with the Proxy %s', (_, above, steps) => expectGuarded(accountsWith(...above, guard('low')), ['low', ...steps]));
+
+  it('in a subclass', async () => {
+    @Controller()
+    class Heir extends accountsWith(route, proxied, lock(), guard('low')) {}
+    await expectGuarded(Heir, ['low', ['7']]);
+  });
+
+  it('with a Proxy that the constructor makes', async () => {
+    @Controller()
+    class Heir extends accountsWith(route, lock(), guard('low')) {
+      constructor() {
+        super();
+        this.remove = proxyOf(this.remove);
+      }
+    }
+    await expectGuarded(Heir, ['low', ['7']]);
+  });
+});
+
+it('a list that is set above the Proxy replaces the one below it', async () => {
+  const type = accountsWith(SetMetadata('roles', ['admin']), proxied, lock(), SetMetadata('roles', ['guest']));
+  await startContext({ providers: [type] });
+  expect(Reflect.getMetadata('roles', type.prototype.remove)).toEqual(['admin']);
+});
+
+it('a provider from a factory gets the events of both sides of the Proxy', async () => {
+  @Injectable()
+  class Mail {
+    @OnEvent('above')
+    @proxied
+    @WithLock('mail')
+    @OnEvent('below')
+    async send(): Promise<string> {
+      return 'sent';
+    }
+  }
+  const providers = [{ provide: Mail, useFactory: () => new Mail() }];
+  const { app } = await startContext({ imports: [EventEmitterModule.forRoot()], providers });
+
+  for (const event of ['above', 'below']) expect(await app.get(EventEmitter2).emitAsync(event)).toEqual(['sent']);
+});
+
+it('a method that is loaded after the start can read its private members under a tracer', async () => {
+  await startContext({});
+  const Accounts = await Promise.resolve(accountsWith(proxied, lock()));
+  expect(await (trace(new Accounts()) as InstanceType<typeof Accounts>).remove('7')).toBe('removed 7');
+});
+
+it('a method that a decorator has frozen can be locked', async () => {
+  const type = accountsWith(proxied, lock(), (_target, _key, { value }) => void Object.freeze(value));
+  const { app } = await startContext({ providers: [type] });
+  expect(await app.get(type).remove('7')).toBe('removed 7');
+});
