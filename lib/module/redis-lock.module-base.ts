@@ -8,7 +8,7 @@ import { startJobs } from '../on-one-replica/start-jobs.js';
 import { foreignServices } from '../service/package-copies.js';
 import { putFilterFirst } from '../nest/redis-lock-exception.filter.js';
 import { AppLifecycle } from '../nest/app-lifecycle.js';
-import { completeProxiesOfInstances } from '../with-lock/proxy-above.js';
+import { wrapInheritedCallbacks } from '../with-lock/plain/observable-callbacks.js';
 import { completeMethods, shareLateMetadata } from '../with-lock/startup/decorated-methods.js';
 import { checkMethods } from '../with-lock/startup/method-check.js';
 import { watchTransactions } from '../with-lock/startup/transaction-watch.js';
@@ -39,12 +39,12 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
     super();
     AppLifecycle.of(modules).closeOnError(() => assertUniqueNames(modules));
     completeMethods(modules);
+    wrapInheritedCallbacks(modules);
   }
 
   /** Nest calls this after all global filters are registered, and before it creates routes. It adds no middleware. */
   configure(): void {
     putFilterFirst(this.modules);
-    completeProxiesOfInstances(this.modules);
   }
 
   /**
@@ -58,7 +58,6 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
     app.prepareOnce(() => {
       // Nest does not call `configure()` in microservices.
       putFilterFirst(this.modules);
-      completeProxiesOfInstances(this.modules);
       app.closeOnError(() => {
         assertSingletons(this.modules);
         checkMethods(app);

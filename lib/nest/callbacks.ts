@@ -7,26 +7,24 @@
 import { GATEWAY } from './nest-metadata.js';
 import { scheduleOf } from './schedule-metadata.js';
 
-/** What Nest does with the result of a callback. */
-export type ResultUse = 'awaits' | 'ignores';
+/**
+ * What Nest does with the result of a callback. `needs the outcome` means that it awaits the result, and then completes
+ * a queue's job or closes the app.
+ */
+export type ResultUse = 'ignores' | 'awaits' | 'needs the outcome';
 
-const BY_METADATA: readonly (readonly [key: string, ResultUse])[] = [
-  ['EVENT_LISTENER_METADATA', 'awaits'],
-  // Bull ignores the result of a method that takes a `done` callback.
-  ['bull:module_queue_process', 'ignores'],
-  ['bull:module_on_queue_event', 'ignores'],
-  ['bullmq:worker_events_metadata', 'ignores'],
-  ['bullmq:queue_events_metadata', 'ignores'],
-];
+const EVENT_LISTENER = 'EVENT_LISTENER_METADATA';
+const BULL_PROCESSOR = 'bull:module_queue_process';
+const QUEUE_LISTENERS = ['bull:module_on_queue_event', 'bullmq:worker_events_metadata', 'bullmq:queue_events_metadata'];
 
 /** Some names only count in a class that has the metadata `classKey`. */
 const BY_NAME = new Map<string | symbol, { readonly use: ResultUse; readonly classKey?: string }>([
   ['onModuleInit', { use: 'awaits' }],
   ['onApplicationBootstrap', { use: 'awaits' }],
-  ['onModuleDestroy', { use: 'awaits' }],
-  ['beforeApplicationShutdown', { use: 'awaits' }],
-  ['onApplicationShutdown', { use: 'awaits' }],
-  ['process', { use: 'awaits', classKey: 'bullmq:processor_metadata' }],
+  ['onModuleDestroy', { use: 'needs the outcome' }],
+  ['beforeApplicationShutdown', { use: 'needs the outcome' }],
+  ['onApplicationShutdown', { use: 'needs the outcome' }],
+  ['process', { use: 'needs the outcome', classKey: 'bullmq:processor_metadata' }],
   ['handle', { use: 'awaits', classKey: '__eventsHandler__' }],
   ['afterInit', { use: 'ignores', classKey: GATEWAY }],
   ['handleConnection', { use: 'ignores', classKey: GATEWAY }],
@@ -34,13 +32,19 @@ const BY_NAME = new Map<string | symbol, { readonly use: ResultUse; readonly cla
 ]);
 
 /** Returns `undefined` unless the method is such a callback. */
-export function resultUseOf(type: object, name: string | symbol, method: object): ResultUse | undefined {
-  const { use, classKey } = BY_NAME.get(name) ?? {};
-  const uses = [
-    ...BY_METADATA.map(([key, each]) => Reflect.hasMetadata(key, method) && each),
-    (classKey === undefined || Reflect.hasMetadata(classKey, type)) && use,
-  ];
+export function resultUseOf(
+  type: object,
+  name: string | symbol,
+  method: { readonly length: number },
+): ResultUse | undefined {
+  const has = (key: string): boolean => Reflect.hasMetadata(key, method);
+  if (QUEUE_LISTENERS.some(has)) return 'ignores';
+  // Bull 4 takes a second parameter for a `done` callback.
+  if (has(BULL_PROCESSOR)) return method.length > 1 ? 'ignores' : 'needs the outcome';
 
-  if (uses.includes('ignores')) return 'ignores';
-  return uses.includes('awaits') || scheduleOf(method) !== undefined ? 'awaits' : undefined;
+  const { use, classKey } = BY_NAME.get(name) ?? {};
+  const isInRightClass = classKey === undefined || Reflect.hasMetadata(classKey, type);
+  if (use !== undefined && isInRightClass) return use;
+
+  return has(EVENT_LISTENER) || scheduleOf(method) !== undefined ? 'awaits' : undefined;
 }

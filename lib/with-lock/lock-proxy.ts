@@ -1,5 +1,5 @@
 import type { Lock } from '../interfaces/lock.interface.js';
-import { replacementOf, type ApplyTrap, type Method } from '../nest/replacement.js';
+import type { ApplyTrap, Method } from '../nest/replacement.js';
 import type { ParameterFiller } from './current-lock.decorator.js';
 import { expectedInContext, type ExpectedCall } from './handler/expected-call.js';
 import {
@@ -9,7 +9,7 @@ import {
   withoutCarrier,
 } from './handler/other-decorators.js';
 import type { LockedMethod, PlainCall, RunOriginal } from './locked-method.js';
-import { inheritDuringDefinition } from './proxy-above.js';
+import { transparentReplacementOf } from './proxy-above.js';
 
 /** Calls the original method, once a call has its lock. */
 export type Invoke = (original: Method, self: unknown, args: readonly unknown[], lock: Lock | undefined) => unknown;
@@ -43,7 +43,7 @@ export function lockProxy(
 
     return expected.call.runMethod(args, runOriginal);
   };
-  return replacementOf(method.original as Method, { apply, getPrototypeOf: inheritDuringDefinition(owner, method) });
+  return transparentReplacementOf(owner, method, apply);
 }
 
 interface Claim {

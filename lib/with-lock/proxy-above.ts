@@ -8,41 +8,54 @@
  * for that copy: Nest ignores a guard whose class it has not found in its first scan.
  */
 import { types } from 'node:util';
-import type { ModulesContainer } from '@nestjs/core';
 import { inMicrotask } from '../engine/time/real-time.js';
-import { findMethod, prototypesOf, singletonsOf } from '../nest/discovery.js';
+import { findMethod } from '../nest/discovery.js';
 import { interceptorsOf, setInterceptors } from '../nest/nest-metadata.js';
-import type { PrototypeTrap } from '../nest/replacement.js';
+import { replacementOf, type ApplyTrap, type Method, type PrototypeTrap } from '../nest/replacement.js';
 import { WithLockInterceptor } from './handler/with-lock.interceptor.js';
-import { isLocked, LOCKED_METHODS, lockedMethodsOfClass, type LockedMethod } from './locked-method.js';
+import { isLocked, LOCKED_METHODS, lockedMethodsOf, type LockedMethod } from './locked-method.js';
 
-/** Creates the trap through which the lock's proxy passes on the metadata below it. `owner` defines the method. */
-export function inheritDuringDefinition(owner: object, { original, propertyKey }: LockedMethod): PrototypeTrap {
-  const parent = withoutLocks(original);
+/** Creates the lock's proxy so that a Proxy around it shows the metadata below it. `owner` defines the method. */
+export function transparentReplacementOf(owner: object, method: LockedMethod, apply: ApplyTrap): Method {
+  const parent = withoutLocks(method.original);
   let isDefined = false;
+
+  // A Proxy must report the true prototype of a frozen function.
+  const getPrototypeOf: PrototypeTrap = (original) =>
+    isDefined || !Object.isExtensible(original) ? Reflect.getPrototypeOf(original) : parent;
+  const replacement = replacementOf(method.original as Method, { apply, getPrototypeOf });
 
   // All decorators of a class run synchronously.
   inMicrotask(() => {
-    const outermost = findMethod(owner, propertyKey);
-    if (outermost !== undefined) copyMissingMetadata(outermost, outermost);
+    const outermost = findMethod(owner, method.propertyKey);
+    if (outermost !== undefined && Reflect.getPrototypeOf(outermost) === parent) {
+      // A decorator that does copy the metadata may have left out what its Proxy seemed to have already.
+      const hasCopied = lockedMethodsOf(outermost).includes(method);
+      copyMissingMetadata(hasCopied ? replacement : parent, outermost);
+      // A function that mimics the method has copied its prototype.
+      Reflect.setPrototypeOf(outermost, Reflect.getPrototypeOf(method.original));
+    }
     isDefined = true;
   });
-
-  // A Proxy must report the true prototype of a frozen function.
-  return (method) => (isDefined || !Object.isExtensible(method) ? Reflect.getPrototypeOf(method) : parent);
+  return replacement;
 }
 
-/** A constructor may put a Proxy on its instance. Nest then takes the route from the class, but the guards from there. */
-export function completeProxiesOfInstances(modules: ModulesContainer): void {
-  for (const instance of singletonsOf(modules)) {
-    const prototypes = prototypesOf(instance);
+/**
+ * A constructor may bind the method, or wrap it in a Proxy. Nest then takes the route from the class, but the guards
+ * from the instance. It injects the lock service right after the constructor, in each scope, so a setter sees that.
+ */
+export function watchInstances(owner: object, { serviceProperty, propertyKey }: LockedMethod): void {
+  function set(this: object, value: unknown): void {
+    Object.defineProperty(this, serviceProperty, { value, writable: true, enumerable: true, configurable: true });
 
-    for (const { propertyKey } of prototypes.flatMap(lockedMethodsOfClass)) {
-      const own: unknown = Reflect.getOwnPropertyDescriptor(instance, propertyKey)?.value;
-      const ofClass = findMethod(prototypes[0] as object, propertyKey);
-      if (types.isProxy(own) && ofClass !== undefined) copyMissingMetadata(withoutLocks(ofClass), own as object);
-    }
+    const own: unknown = Reflect.getOwnPropertyDescriptor(this, propertyKey)?.value;
+    if (typeof own !== 'function') return;
+
+    const ofClass = findMethod(Reflect.getPrototypeOf(this) as object, propertyKey);
+    const isOfMethod = types.isProxy(own) || own.name === `bound ${ofClass?.name}`;
+    if (isOfMethod && ofClass !== undefined) copyMissingMetadata(withoutLocks(ofClass), own);
   }
+  Object.defineProperty(owner, serviceProperty, { set, configurable: true });
 }
 
 /**

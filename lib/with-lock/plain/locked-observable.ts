@@ -9,13 +9,16 @@ import { lossToThrow } from '../call-policy.js';
 import type { PlainCall } from '../locked-method.js';
 import { captureCaller, type AsCaller } from './caller-context.js';
 import { acquireForPlainCall, callLocked } from './plain-call.js';
+import { SubscriberWatch } from './subscriber-watch.js';
+import { WatchedObservable } from './watched-observable.js';
 
 const UNSUBSCRIBED = new Error('The subscriber left while it waited for the lock.');
 
-/** Each subscription runs the method under its own lock. */
+/** The result of a method that declares an Observable. Each subscription runs the method under its own lock. */
 export function observeLocked(call: PlainCall): Observable<unknown> {
   const asCaller = captureCaller();
-  return new Observable((subscriber) => new LockedSubscription(call, asCaller, subscriber).start());
+  const runs = new Observable((subscriber) => new LockedSubscription(call, asCaller, subscriber).start());
+  return new WatchedObservable(new SubscriberWatch(call.method, runs));
 }
 
 /** Treats a value as Nest treats the return value of a handler. */

@@ -2,6 +2,7 @@ import type { Observable, Subscriber, TeardownLogic } from 'rxjs';
 import { inMicrotask } from '../../engine/time/real-time.js';
 import { lockLog } from '../../events/redis-lock.logger.js';
 import type { LockedMethod } from '../locked-method.js';
+import type { ObservableListener } from './watched-observable.js';
 
 /** Code that awaits an Observable on purpose, as Nest does in a request, subscribes right afterwards. */
 const SUBSCRIBER_TIMEOUT_MS = 1_000;
@@ -12,13 +13,13 @@ const dropped = new FinalizationRegistry(warnOnce);
 const batches = new Map<LockedMethod, object>();
 
 /**
- * Warns if a call of the app gets no subscriber. Without a lock, a method around `ClientProxy.emit()` would do its work
+ * Warns if a call gets no subscriber. Without a lock, a method around `ClientProxy.emit()` would do its work
  * all the same.
  *
  * A subscriber may come at any time. So there are only two signs: the Observable is awaited like a promise, or it is
  * garbage-collected.
  */
-export class SubscriberWatch {
+export class SubscriberWatch implements ObservableListener {
   readonly #batch: object;
   #hasSubscriber = false;
   #timer: NodeJS.Timeout | undefined;
@@ -31,12 +32,12 @@ export class SubscriberWatch {
     dropped.register(this, method, this.#batch);
   }
 
-  expectSubscriber(): void {
+  onAwait(): void {
     if (this.#hasSubscriber || !this.method.state.mayWarnOfNoSubscriber) return;
     this.#timer ??= setTimeout(warnOnce, SUBSCRIBER_TIMEOUT_MS, this.method).unref();
   }
 
-  subscribe(subscriber: Subscriber<unknown>): TeardownLogic {
+  onSubscribe(subscriber: Subscriber<unknown>): TeardownLogic {
     this.#hasSubscriber = true;
     clearTimeout(this.#timer);
     // Calls that were made together may be the steps of a `concat()`, which need not reach all of them.

@@ -2,14 +2,14 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { BullModule, getQueueToken, OnWorkerEvent, Processor, WorkerHost } from '@nestjs/bullmq';
-import { Inject, type Type } from '@nestjs/common';
+import { Controller, Get, Inject, type Type } from '@nestjs/common';
 import { CqrsModule, EventBus, EventsHandler } from '@nestjs/cqrs';
 import { EventEmitter2, EventEmitterModule, OnEvent } from '@nestjs/event-emitter';
 import { WsAdapter } from '@nestjs/platform-ws';
 import { Cron, Interval, ScheduleModule, SchedulerRegistry, Timeout } from '@nestjs/schedule';
 import { WebSocketGateway } from '@nestjs/websockets';
 import { RedisLockService, WithLock } from 'nestjs-redis-lock';
-import { defer, lastValueFrom, NEVER, Observable, of, Subject, toArray } from 'rxjs';
+import { concat, defer, lastValueFrom, NEVER, Observable, of, range, Subject, take, throwError, toArray } from 'rxjs';
 import { applyDecorators } from '../../support/apply-decorators.js';
 import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 import { eventually } from '../../support/eventually.js';
@@ -85,6 +85,23 @@ describe('the method runs once, under its lock', () => {
 
   it('for @Timeout()', async () => expectRuns(await start(outboxWith([Timeout(0), lock])), 1));
 
+  it('for the schedule of an override', async () => {
+    class Heir extends outboxWith([lock]) {
+      @Timeout(0)
+      flush(): unknown {
+        return super.flush();
+      }
+    }
+    await expectRuns(await start(Heir), 1);
+  });
+
+  it('for the schedule of a provider from a factory', async () => {
+    const Outbox = outboxWith([Timeout(0), lock]);
+    const useFactory = (locks: RedisLockService): unknown => Object.assign(new Outbox(), { locks });
+    const providers = [{ provide: Outbox, inject: [RedisLockService], useFactory }];
+    await expectRuns(await startContext({ imports: [ScheduleModule.forRoot()], providers }), 1);
+  });
+
   it('for @Interval()', async () => {
     const nest = await start(outboxWith([Interval('flush', 20), lock]));
     await eventually(() => runs.length > 0);
@@ -106,9 +123,10 @@ describe('the method runs once, under its lock', () => {
     await expectRuns(nest, 1);
   });
 
-  it('for a job of BullMQ, and for the event of its worker', async () => {
+  it('for a job of BullMQ, which fails with it, and for that event of its worker', async () => {
+    source = throwError(() => new Error('no broker'));
     const processor = outboxWith([lock], 'process', WorkerHost as unknown as Type);
-    const type = outboxWith([OnWorkerEvent('completed'), lock], 'flush', processor);
+    const type = outboxWith([OnWorkerEvent('failed'), lock], 'flush', processor);
     Processor('mail')(type);
 
     const { host, port } = await startRedis();
@@ -131,17 +149,41 @@ describe('the method runs once, under its lock', () => {
 });
 
 it.each(['onModuleDestroy', 'beforeApplicationShutdown', 'onApplicationShutdown'])(
-  'the log names %s() if the app closes before that hook has its lock',
+  'the app does not close before %s() has run',
   async (hook) => {
-    const { app, log } = await start(outboxWith([lock], hook));
+    const { app } = await start(outboxWith([lock], hook));
     await app.close();
-    expect(log.at('error')).toEqual([expect.stringContaining(`Outbox.${hook}`)]);
+    expect(runs).toEqual(['outbox']);
   },
 );
 
-describe('a listener', () => {
+it('the operators of a decorator above apply to a call by Nest', async () => {
+  source = concat(of('first'), NEVER);
+  const firstOnly = wrapping((call, args) => (call(args) as Observable<unknown>).pipe(take(1)));
+
+  const nest = await start(outboxWith([OnEvent('paid'), firstOnly, lock]));
+  nest.events.emit('paid');
+  await expectRuns(nest, 1);
+});
+
+it('a listener that is a route too can be retried by a decorator, in each app', async () => {
+  const twice = wrapping(async (call, args) => (await call(args), call(args)));
+  const type = outboxWith([Get(), OnEvent('paid'), twice, lock]);
+  Controller()(type);
+
+  for (const count of [2, 4]) {
+    const http = await startHttpApp({ controllers: [type] });
+    expect(await (await fetch(http.url)).text()).toBe('last');
+    await expectRuns(http, count);
+  }
+});
+
+describe.each<[string, MethodDecorator[]]>([
+  ['a listener', []],
+  ['a listener below another decorator', [wrapping((call, args) => call(args))]],
+])('%s', (_, others) => {
   let nest: Awaited<ReturnType<typeof start>>;
-  beforeEach(async () => void (nest = await start(outboxWith([OnEvent('paid'), lock]))));
+  beforeEach(async () => void (nest = await start(outboxWith([OnEvent('paid'), ...others, lock]))));
 
   it('holds its lock until its Observable ends, and logs its error', async () => {
     const subject = new Subject();
@@ -158,7 +200,7 @@ describe('a listener', () => {
 
   it('waits for its subscriber if the app calls it', async () => {
     const values = nest.flush();
-    expect('then' in values).toBe(false);
+    expect(['then' in values, values.constructor]).toEqual([false, Observable]);
     await expectRuns(nest, 0);
 
     expect(await lastValueFrom(values)).toBe('last');
@@ -173,6 +215,16 @@ describe('a listener', () => {
       expect(await lastValueFrom(values.pipe(toArray()))).toEqual(['first', 'last']);
       await expectRuns(nest, count);
     }
+  });
+
+  it.each([
+    [1_000, 999],
+    [1_001, 'LOCK_OPTIONS'],
+  ])('after %d values, gives a late subscriber %s', async (count, outcome) => {
+    source = range(count);
+    const [values] = await nest.events.emitAsync('paid');
+    await expectRuns(nest, 1);
+    expect(await lastValueFrom(values).catch(({ code }) => code)).toBe(outcome);
   });
 
   it('releases its lock when a late subscriber leaves', async () => {

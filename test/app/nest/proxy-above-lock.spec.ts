@@ -1,6 +1,6 @@
 // A decorator above the lock wraps the method in a Proxy, and copies no metadata.
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { Controller, Get, Injectable, Param, SetMetadata, UseGuards, type Type } from '@nestjs/common';
+import { Controller, Get, Injectable, Param, Scope, SetMetadata, UseGuards, type Type } from '@nestjs/common';
 import { EventEmitter2, EventEmitterModule, OnEvent } from '@nestjs/event-emitter';
 import { WithLock } from 'nestjs-redis-lock';
 import { applyDecorators } from '../../support/apply-decorators.js';
@@ -70,16 +70,34 @@ describe('a guard below the lock runs once, and the Proxy gets no hidden argumen
     await expectGuarded(Heir, ['low', ['7']]);
   });
 
-  it('with a Proxy that the constructor makes', async () => {
-    @Controller()
+  it.each([
+    ['wraps the method', Scope.DEFAULT, [['7']]],
+    ['wraps the method in each request', Scope.REQUEST, [['7']]],
+    ['binds the method', Scope.DEFAULT, []],
+  ])('if the constructor %s', async (action, scope, steps) => {
+    @Controller({ scope })
     class Heir extends accountsWith(route, lock(), guard('low')) {
       constructor() {
         super();
-        this.remove = proxyOf(this.remove);
+        this.remove = action.startsWith('binds') ? this.remove.bind(this) : proxyOf(this.remove);
       }
     }
-    await expectGuarded(Heir, ['low', ['7']]);
+    await expectGuarded(Heir, ['low', ...steps]);
   });
+});
+
+it('a Proxy that only copies the metadata which it lacks keeps the guards on both sides of the lock', async () => {
+  const careful: MethodDecorator = (_target, _key, descriptor: PropertyDescriptor) => {
+    const [inner, outer] = [descriptor.value, proxyOf(descriptor.value)];
+    const missing = Reflect.getMetadataKeys(inner).filter((key) => !Reflect.hasMetadata(key, outer));
+    for (const key of missing) Reflect.defineMetadata(key, Reflect.getMetadata(key, inner), outer);
+    descriptor.value = outer;
+  };
+
+  const { url } = await startHttpApp({
+    controllers: [accountsWith(route, careful, guard('high'), lock(), guard('low'))],
+  });
+  for (const id of ['high', 'low']) expect((await fetch(`${url}/${id}`)).status).toBe(403);
 });
 
 it('a list that is set above the Proxy replaces the one below it', async () => {
@@ -105,11 +123,23 @@ it('a provider from a factory gets the events of both sides of the Proxy', async
   for (const event of ['above', 'below']) expect(await app.get(EventEmitter2).emitAsync(event)).toEqual(['sent']);
 });
 
-it('a method that is loaded after the start can read its private members under a tracer', async () => {
-  await startContext({});
-  const Accounts = await Promise.resolve(accountsWith(proxied, lock()));
-  expect(await (trace(new Accounts()) as InstanceType<typeof Accounts>).remove('7')).toBe('removed 7');
-});
+const mimicking: MethodDecorator = (target, key, descriptor: PropertyDescriptor) => {
+  const prototype = Object.getPrototypeOf(descriptor.value);
+  wrapping((call, args) => call(args))(target, key, descriptor);
+  Object.setPrototypeOf(descriptor.value, prototype);
+};
+
+it.each([
+  ['a Proxy', proxied],
+  ['a function with its prototype', mimicking],
+])(
+  'below %s, a method that is loaded after the start can read its private members under a tracer',
+  async (_, wrapper) => {
+    await startContext({});
+    const Accounts = await Promise.resolve(accountsWith(wrapper, lock()));
+    expect(await (trace(new Accounts()) as InstanceType<typeof Accounts>).remove('7')).toBe('removed 7');
+  },
+);
 
 it('a method that a decorator has frozen can be locked', async () => {
   const type = accountsWith(proxied, lock(), (_target, _key, { value }) => void Object.freeze(value));

@@ -1,0 +1,71 @@
+import { Subject, type Observable, type ObservableNotification, type Subscriber } from 'rxjs';
+import { dematerialize, materialize } from 'rxjs/operators';
+import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import { lockLog } from '../../events/redis-lock.logger.js';
+import type { ObservableListener } from './watched-observable.js';
+
+/** A run may emit for ever, and usually gets no subscriber. */
+const MAX_KEPT_VALUES = 1_000;
+
+type Message = ObservableNotification<unknown>;
+
+/**
+ * One call of a callback of Nest, which starts when its Observable is awaited. The caller may also be the app, which
+ * subscribes afterwards. So the first subscriber joins the run that has started, and does not cause another one.
+ */
+export class CallbackRun implements ObservableListener {
+  #status: 'idle' | 'unobserved' | 'overflowed' | 'subscribed' = 'idle';
+  /** What the run has emitted while it was unobserved. */
+  #backlog: Message[] = [];
+  readonly #messages = new Subject<Message>();
+  #stop: (() => void) | undefined;
+
+  constructor(
+    private readonly target: string,
+    private readonly result: Observable<unknown>,
+  ) {}
+
+  onAwait(): void {
+    if (this.#status !== 'idle') return;
+
+    this.#status = 'unobserved';
+    const subscription = this.result.pipe(materialize()).subscribe((message) => this.#onMessage(message));
+    this.#stop = () => subscription.unsubscribe();
+  }
+
+  onSubscribe(subscriber: Subscriber<unknown>): void {
+    if (this.#status === 'overflowed') throw tooLate(this.target);
+
+    if (this.#status === 'unobserved') this.#join(subscriber);
+    else this.result.subscribe(subscriber);
+    this.#status = 'subscribed';
+  }
+
+  #join(subscriber: Subscriber<unknown>): void {
+    this.#status = 'subscribed';
+    subscriber.add(this.#stop);
+    this.#messages.pipe(dematerialize()).subscribe(subscriber);
+    for (const message of this.#backlog.splice(0)) this.#messages.next(message);
+  }
+
+  #onMessage(message: Message): void {
+    if (this.#status === 'subscribed') {
+      this.#messages.next(message);
+      return;
+    }
+
+    if (message.kind === 'E') lockLog.callbackFailed(this.target, message.error);
+    if (message.kind === 'N' && this.#backlog.length === MAX_KEPT_VALUES) {
+      this.#status = 'overflowed';
+      this.#backlog = [];
+    }
+    if (this.#status === 'unobserved') this.#backlog.push(message);
+  }
+}
+
+function tooLate(target: string): RedisLockOptionsError {
+  const message =
+    `${target} started when its Observable was awaited, and has emitted more than ${MAX_KEPT_VALUES} values since. ` +
+    'Subscribe right after the call.';
+  return new RedisLockOptionsError({ option: target, message });
+}

@@ -1,0 +1,74 @@
+/*
+ * A method that declares an Observable waits for its subscriber. But Nest never subscribes to its callbacks, such as a
+ * method under `@Cron()`, and without a lock their bodies would run. So a wrapper subscribes in Nest's place.
+ *
+ * The app may call the same method, and subscribe later. Only one thing tells the two callers apart: Nest awaits the
+ * result. The wrapper is above all other decorators, because they may await the result too, or add operators to it.
+ */
+import type { ModulesContainer } from '@nestjs/core';
+import { defer, isObservable, lastValueFrom, type Observable } from 'rxjs';
+import { inMicrotask } from '../../engine/time/real-time.js';
+import { resultUseOf, type ResultUse } from '../../nest/callbacks.js';
+import { findMethod, methodHostsOf, prototypesOf } from '../../nest/discovery.js';
+import { originalOf, replacementOf, type ApplyTrap } from '../../nest/replacement.js';
+import { expectedInContext } from '../handler/expected-call.js';
+import { lockedMethodsOf, lockedMethodsOfClass, type LockedMethod } from '../locked-method.js';
+import { CallbackRun } from './callback-run.js';
+import { WatchedObservable } from './watched-observable.js';
+
+const observableMethods = new WeakSet<LockedMethod>();
+
+/** For each prototype, the functions that have a wrapper there. Apps of one process share their classes. */
+const wrapped = new WeakMap<object, readonly object[]>();
+
+/** Wraps the method when all decorators of its class have run. A class from a factory is not known at the start. */
+export function registerObservableMethod(owner: object, method: LockedMethod): void {
+  observableMethods.add(method);
+  inMicrotask(() => wrapIfCallback(owner, method));
+}
+
+/** A method may only become a callback in a subclass, which can also override it. */
+export function wrapInheritedCallbacks(modules: ModulesContainer): void {
+  for (const host of methodHostsOf(modules)) {
+    const inherited = prototypesOf(host).flatMap(lockedMethodsOfClass);
+    for (const method of inherited.filter((each) => observableMethods.has(each))) wrapIfCallback(host, method);
+  }
+}
+
+function wrapIfCallback(host: object, { propertyKey, target }: LockedMethod): void {
+  const called = findMethod(host, propertyKey);
+  if (called === undefined || isWrapped(host, called)) return;
+
+  const use = resultUseOf(host.constructor, propertyKey, called);
+  if (use === undefined) return;
+
+  const adapt = (result: unknown): unknown => (isObservable(result) ? resultForNest(target, result, use) : result);
+  const apply: ApplyTrap = (decorated, self, args) => {
+    // If the method is a handler too, Nest does subscribe in a request.
+    const isRequest = lockedMethodsOf(called).some((each) => expectedInContext(each) !== undefined);
+    const result: unknown = Reflect.apply(decorated, self, args);
+    if (isRequest) return result;
+    return result instanceof Promise ? result.then(adapt) : adapt(result);
+  };
+
+  wrapped.set(host, [...(wrapped.get(host) ?? []), originalOf(called)]);
+  const value = replacementOf(called, { apply });
+  Reflect.defineProperty(host, propertyKey, { value, writable: true, configurable: true });
+}
+
+function isWrapped(host: object, called: object): boolean {
+  return [host, ...prototypesOf(host)].some((each) => wrapped.get(each)?.includes(originalOf(called)));
+}
+
+function resultForNest(target: string, result: Observable<unknown>, use: ResultUse): Observable<unknown> {
+  if (use === 'needs the outcome') {
+    const then: Promise<unknown>['then'] = (onValue, onError) =>
+      lastValueFrom(result, { defaultValue: undefined }).then(onValue, onError);
+    const copy = defer(() => result);
+    return Object.assign(copy, { then });
+  }
+
+  const run = new CallbackRun(target, result);
+  if (use === 'ignores') inMicrotask(() => run.onAwait());
+  return new WatchedObservable(run);
+}
