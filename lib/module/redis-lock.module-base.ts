@@ -9,6 +9,7 @@ import { foreignServices } from '../service/package-copies.js';
 import { putFilterFirst } from '../nest/redis-lock-exception.filter.js';
 import { AppLifecycle } from '../nest/app-lifecycle.js';
 import { wrapInheritedCallbacks } from '../with-lock/plain/observable-callbacks.js';
+import { completeMethodsOfInstances } from '../with-lock/proxy-above.js';
 import { completeMethods, shareLateMetadata } from '../with-lock/startup/decorated-methods.js';
 import { checkMethods } from '../with-lock/startup/method-check.js';
 import { watchTransactions } from '../with-lock/startup/transaction-watch.js';
@@ -45,6 +46,7 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
   /** Nest calls this after all global filters are registered, and before it creates routes. It adds no middleware. */
   configure(): void {
     putFilterFirst(this.modules);
+    completeMethodsOfInstances(this.modules);
   }
 
   /**
@@ -58,6 +60,7 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
     app.prepareOnce(() => {
       // Nest does not call `configure()` in microservices.
       putFilterFirst(this.modules);
+      completeMethodsOfInstances(this.modules);
       app.closeOnError(() => {
         assertSingletons(this.modules);
         checkMethods(app);

@@ -13,7 +13,6 @@ import { WithLockInterceptor } from './handler/with-lock.interceptor.js';
 import type { KeySource } from './key/key-template.js';
 import { addLockedMethod, isLocked, type LockedMethod } from './locked-method.js';
 import { lockProxy, type ProxyHooks } from './lock-proxy.js';
-import { watchInstances } from './proxy-above.js';
 
 const DEFAULT_POLICY = { onBusy: 'throw', onBackendError: 'throw', onLost: 'continue', until: 'complete' } as const;
 
@@ -65,6 +64,7 @@ export function describeLock(
       isInOutage: false,
       sender: undefined,
       mayWarnOfNoSubscriber: true,
+      subscriptions: 0,
       transactionWatch: undefined,
     },
   };
@@ -81,7 +81,6 @@ export function replaceWithLocked(place: Place, method: LockedMethod, hooks: Pro
   descriptor.value = proxy;
   // Decorators above this one may read the method from its prototype.
   Object.defineProperty(target, propertyKey, descriptor);
-  watchInstances(target, method);
 
   if (needsInterceptor) UseInterceptors(WithLockInterceptor)(target, propertyKey, descriptor);
   return descriptor;

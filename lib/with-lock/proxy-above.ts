@@ -8,12 +8,13 @@
  * for that copy: Nest ignores a guard whose class it has not found in its first scan.
  */
 import { types } from 'node:util';
+import type { ModulesContainer } from '@nestjs/core';
 import { inMicrotask } from '../engine/time/real-time.js';
-import { findMethod } from '../nest/discovery.js';
+import { findMethod, prototypesOf, singletonsOf } from '../nest/discovery.js';
 import { interceptorsOf, setInterceptors } from '../nest/nest-metadata.js';
 import { replacementOf, type ApplyTrap, type Method, type PrototypeTrap } from '../nest/replacement.js';
 import { WithLockInterceptor } from './handler/with-lock.interceptor.js';
-import { isLocked, LOCKED_METHODS, lockedMethodsOf, type LockedMethod } from './locked-method.js';
+import { isLocked, LOCKED_METHODS, lockedMethodsOf, lockedMethodsOfClass, type LockedMethod } from './locked-method.js';
 
 /** Creates the lock's proxy so that a Proxy around it shows the metadata below it. `owner` defines the method. */
 export function transparentReplacementOf(owner: object, method: LockedMethod, apply: ApplyTrap): Method {
@@ -42,20 +43,24 @@ export function transparentReplacementOf(owner: object, method: LockedMethod, ap
 
 /**
  * A constructor may bind the method, or wrap it in a Proxy. Nest then takes the route from the class, but the guards
- * from the instance. It injects the lock service right after the constructor, in each scope, so a setter sees that.
+ * from the instance. Call this when the instances exist.
  */
-export function watchInstances(owner: object, { serviceProperty, propertyKey }: LockedMethod): void {
-  function set(this: object, value: unknown): void {
-    Object.defineProperty(this, serviceProperty, { value, writable: true, enumerable: true, configurable: true });
+export function completeMethodsOfInstances(modules: ModulesContainer): void {
+  for (const instance of singletonsOf(modules)) {
+    for (const { propertyKey } of prototypesOf(instance).flatMap(lockedMethodsOfClass)) {
+      const own: unknown = Reflect.getOwnPropertyDescriptor(instance, propertyKey)?.value;
+      const ofClass = findMethod(Reflect.getPrototypeOf(instance) as object, propertyKey);
+      if (ofClass === undefined || !isProxyOrBound(own, ofClass)) continue;
 
-    const own: unknown = Reflect.getOwnPropertyDescriptor(this, propertyKey)?.value;
-    if (typeof own !== 'function') return;
-
-    const ofClass = findMethod(Reflect.getPrototypeOf(this) as object, propertyKey);
-    const isOfMethod = types.isProxy(own) || own.name === `bound ${ofClass?.name}`;
-    if (isOfMethod && ofClass !== undefined) copyMissingMetadata(withoutLocks(ofClass), own);
+      // A tracer hands out a wrapper of the property, which may have copied the metadata already.
+      const called = Reflect.get(instance, propertyKey) as Method;
+      for (const each of [own, called]) copyMissingMetadata(withoutLocks(ofClass), each);
+    }
   }
-  Object.defineProperty(owner, serviceProperty, { set, configurable: true });
+}
+
+function isProxyOrBound(value: unknown, method: Method): value is Method {
+  return typeof value === 'function' && (types.isProxy(value) || value.name.endsWith(`bound ${method.name}`));
 }
 
 /**

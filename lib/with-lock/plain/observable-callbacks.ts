@@ -12,7 +12,7 @@ import { resultUseOf, type ResultUse } from '../../nest/callbacks.js';
 import { findMethod, methodHostsOf, prototypesOf } from '../../nest/discovery.js';
 import { originalOf, replacementOf, type ApplyTrap } from '../../nest/replacement.js';
 import { expectedInContext } from '../handler/expected-call.js';
-import { lockedMethodsOf, lockedMethodsOfClass, type LockedMethod } from '../locked-method.js';
+import { lockedMethodsOfClass, type LockedMethod } from '../locked-method.js';
 import { CallbackRun } from './callback-run.js';
 import { WatchedObservable } from './watched-observable.js';
 
@@ -42,12 +42,20 @@ function wrapIfCallback(host: object, { propertyKey, target }: LockedMethod): vo
   const use = resultUseOf(host.constructor, propertyKey, called);
   if (use === undefined) return;
 
+  const locks = [host, ...prototypesOf(host)]
+    .flatMap(lockedMethodsOfClass)
+    .filter((each) => each.propertyKey === propertyKey);
+  const countSubscriptions = (): number => locks.reduce((sum, { state }) => sum + state.subscriptions, 0);
   const adapt = (result: unknown): unknown => (isObservable(result) ? resultForNest(target, result, use) : result);
+
   const apply: ApplyTrap = (decorated, self, args) => {
-    // If the method is a handler too, Nest does subscribe in a request.
-    const isRequest = lockedMethodsOf(called).some((each) => expectedInContext(each) !== undefined);
+    const isRequest = locks.some((each) => expectedInContext(each) !== undefined);
+    const earlierSubscriptions = countSubscriptions();
     const result: unknown = Reflect.apply(decorated, self, args);
-    if (isRequest) return result;
+
+    // Nest subscribes if it calls the method as a handler, and another decorator may have subscribed already.
+    const hasSubscriber = isRequest || countSubscriptions() > earlierSubscriptions;
+    if (hasSubscriber) return result;
     return result instanceof Promise ? result.then(adapt) : adapt(result);
   };
 

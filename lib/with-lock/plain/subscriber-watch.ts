@@ -39,6 +39,7 @@ export class SubscriberWatch implements ObservableListener {
 
   onSubscribe(subscriber: Subscriber<unknown>): TeardownLogic {
     this.#hasSubscriber = true;
+    this.method.state.subscriptions += 1;
     clearTimeout(this.#timer);
     // Calls that were made together may be the steps of a `concat()`, which need not reach all of them.
     dropped.unregister(this.#batch);

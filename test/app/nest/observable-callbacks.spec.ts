@@ -60,6 +60,16 @@ describe('the method runs once, under its lock', () => {
   it.each<[string, MethodDecorator[]]>([
     ['alone', []],
     ['below another lock', [WithLock('upper') as MethodDecorator]],
+    [
+      'below a decorator that subscribes, and returns the Observable',
+      [
+        wrapping((call, args) => {
+          const result = (call(args) as Observable<unknown>).pipe(toArray());
+          result.subscribe();
+          return result;
+        }),
+      ],
+    ],
     ['below an async decorator', [wrapping(async (call, args) => call(args))]],
     ['below a decorator that subscribes', [wrapping((call, args) => lastValueFrom(call(args) as Observable<unknown>))]],
     [

@@ -1,6 +1,6 @@
 // A decorator above the lock wraps the method in a Proxy, and copies no metadata.
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { Controller, Get, Injectable, Param, Scope, SetMetadata, UseGuards, type Type } from '@nestjs/common';
+import { Controller, Get, Injectable, Param, SetMetadata, UseGuards, type Type } from '@nestjs/common';
 import { EventEmitter2, EventEmitterModule, OnEvent } from '@nestjs/event-emitter';
 import { WithLock } from 'nestjs-redis-lock';
 import { applyDecorators } from '../../support/apply-decorators.js';
@@ -70,16 +70,16 @@ describe('a guard below the lock runs once, and the Proxy gets no hidden argumen
     await expectGuarded(Heir, ['low', ['7']]);
   });
 
-  it.each([
-    ['wraps the method', Scope.DEFAULT, [['7']]],
-    ['wraps the method in each request', Scope.REQUEST, [['7']]],
-    ['binds the method', Scope.DEFAULT, []],
-  ])('if the constructor %s', async (action, scope, steps) => {
-    @Controller({ scope })
+  it.each<[string, (method: any, self: object) => any, unknown[]]>([
+    ['wraps the method', proxyOf, [['7']]],
+    ['binds the method', (method, self) => method.bind(self), []],
+    ['binds the method twice', (method, self) => method.bind(self).bind(self), []],
+  ])('if the constructor %s', async (_, wrap, steps) => {
+    @Controller()
     class Heir extends accountsWith(route, lock(), guard('low')) {
       constructor() {
         super();
-        this.remove = action.startsWith('binds') ? this.remove.bind(this) : proxyOf(this.remove);
+        this.remove = wrap(this.remove, this);
       }
     }
     await expectGuarded(Heir, ['low', ...steps]);
