@@ -11,6 +11,15 @@ export function copyMetadata(from: object, to: object): void {
 
 /** Creates a decorator that wraps the method, and copies its metadata. */
 export function wrapping(wrap: Wrap, by: 'function' | 'Proxy' = 'function'): MethodDecorator {
+  return (target, name, descriptor: PropertyDescriptor) => {
+    const inner = descriptor.value as Method;
+    wrappingBare(wrap, by)(target, name, descriptor);
+    copyMetadata(inner, descriptor.value as Method);
+  };
+}
+
+/** Creates a decorator that wraps the method, and copies no metadata. */
+export function wrappingBare(wrap: Wrap, by: 'function' | 'Proxy' = 'function'): MethodDecorator {
   return (_target, _name, descriptor: PropertyDescriptor) => {
     const inner = descriptor.value as Method;
     function outer(this: unknown, ...args: unknown[]): unknown {
@@ -19,7 +28,6 @@ export function wrapping(wrap: Wrap, by: 'function' | 'Proxy' = 'function'): Met
 
     descriptor.value =
       by === 'function' ? outer : new Proxy(inner, { apply: (_, self, args) => outer.apply(self, args) });
-    copyMetadata(inner, descriptor.value as Method);
   };
 }
 
@@ -27,6 +35,8 @@ export function wrapping(wrap: Wrap, by: 'function' | 'Proxy' = 'function'): Met
 export class Queue {
   readonly #jobs: (() => Promise<void>)[] = [];
   #isBusy = false;
+
+  constructor(private readonly order: 'oldest first' | 'newest first' = 'oldest first') {}
 
   get waiting(): number {
     return this.#jobs.length;
@@ -41,10 +51,26 @@ export class Queue {
 
   async #next(): Promise<void> {
     this.#isBusy = true;
-    const job = this.#jobs.shift();
+    const job = this.order === 'oldest first' ? this.#jobs.shift() : this.#jobs.pop();
     await job?.();
     if (this.#jobs.length > 0) return this.#next();
     this.#isBusy = false;
+  }
+}
+
+/** Starts the jobs of one turn of the event loop together, in the async context of the first. DataLoader does the same. */
+export class Batches {
+  readonly #jobs: (() => Promise<void>)[] = [];
+
+  add(job: () => unknown): Promise<unknown> {
+    return new Promise((resolve, reject) => {
+      this.#jobs.push(() => (async () => job())().then(resolve, reject));
+      if (this.#jobs.length === 1) setImmediate(() => this.#startAll());
+    });
+  }
+
+  #startAll(): void {
+    for (const job of this.#jobs.splice(0)) void job();
   }
 }
 

@@ -1,8 +1,13 @@
 // What the test draws: a method, the neighbours of its locks, and its callers.
 import fc from 'fast-check';
 
-const KEYS_OF_ARGUMENTS = ['argument', 'function of arguments'] as const;
+const KEYS_OF_ARGUMENTS = ['argument', 'function of arguments', 'function with fallback'] as const;
 const KEYS_OF_REQUEST = ['request', 'function of request'] as const;
+
+export const QUEUES = ['queues', 'reorders', 'batches'] as const;
+/** These neighbours make a call wait for others. */
+export const WAITS = [...QUEUES, 'locks'] as const;
+export const RETRIES = ['retries', 'retries with another key'] as const;
 
 const DECORATORS = [
   'passes on',
@@ -13,11 +18,12 @@ const DECORATORS = [
   'fills in',
   'copies',
   'names its parameters',
-  'retries',
-  'queues',
-  'locks',
+  'sets the context',
+  'times out',
+  ...RETRIES,
+  ...WAITS,
 ] as const;
-const INTERCEPTORS = ['retries', 'times out', 'queues', 'locks', 'calls twice', 'does the work'] as const;
+const INTERCEPTORS = ['sets the context', 'retries', 'times out', 'calls twice', 'does the work', ...WAITS] as const;
 
 const PROMISES = ['async', 'promise', 'lazy query'] as const;
 const ITERABLES = ['generator', 'iterable'] as const;
@@ -34,13 +40,18 @@ export interface Layer {
   readonly lock?: KeyKind;
   readonly decorator?: DecoratorKind;
   readonly wrapsBy?: 'function' | 'Proxy';
+  /** A bare wrapper copies no metadata. */
+  readonly isBare?: boolean;
   readonly interceptor?: InterceptorKind;
+  readonly guard?: true;
 }
 
 export interface CallPlan {
   /** Calls with the same `id` have the same keys. */
   readonly id: string;
-  /** What the body does in its first runs. Later runs return. A stall makes an interceptor time out. */
+  /** The second argument. Calls with the same `id` and `note` have identical arguments. */
+  readonly note: string;
+  /** What the body does in its first runs. Later runs return. A stall makes a neighbour time out. */
   readonly runs: readonly ('fails' | 'stalls')[];
 }
 
@@ -49,6 +60,8 @@ export interface Scenario {
   /** From the top to the bottom. */
   readonly stack: readonly Layer[];
   readonly result: ResultKind;
+  /** The async context in which a provider's Observable is subscribed, or its iterable is iterated. */
+  readonly consumedIn: 'the context of the call' | 'another context';
   /** Callers pass two arguments. Decorators may add the others. */
   readonly parameters: 2 | 4;
   readonly heritage: 'own' | 'inherited' | 'called through super';
@@ -62,6 +75,7 @@ const isOneOf = (list: readonly unknown[], value: unknown): boolean => list.incl
 export const usesArguments = ({ lock }: Layer): boolean => isOneOf(KEYS_OF_ARGUMENTS, lock);
 export const isIterated = ({ result }: Scenario): boolean => isOneOf(ITERABLES, result);
 export const isInterceptor = ({ interceptor }: Layer): boolean => interceptor !== undefined;
+export const isGuard = ({ guard }: Layer): boolean => guard !== undefined;
 export const isLock = ({ lock }: Layer): boolean => lock !== undefined;
 
 /** Whether the layer is a decorator or an interceptor of one of these kinds. */
@@ -71,7 +85,7 @@ export function is(...kinds: readonly (DecoratorKind | InterceptorKind)[]): (lay
 
 /** Whether the layer is a decorator that returns a promise of its own. */
 export function isAsync(layer: Layer): boolean {
-  return layer.decorator !== undefined && is('awaits', 'retries', 'queues', 'locks')(layer);
+  return layer.decorator !== undefined && is('awaits', 'times out', ...RETRIES, ...WAITS)(layer);
 }
 
 /** Whether a layer that is `upper` stands above one that is `lower`. */
@@ -79,17 +93,36 @@ export function isAbove(stack: readonly Layer[], upper: (layer: Layer) => boolea
   return stack.some(upper) && stack.findIndex(upper) < stack.findLastIndex(lower);
 }
 
+export function positionsOf(stack: readonly Layer[], matches: (layer: Layer, index: number) => boolean): number[] {
+  return stack.flatMap((layer, index) => (matches(layer, index) ? index : []));
+}
+
+/** The layers in the order in which a call reaches them. "When the lock is acquired" in docs/decorator.md has it. */
+export function stepsOf({ host, stack }: Scenario): readonly Layer[] {
+  if (host === 'provider') return stack;
+
+  const lowestLock = stack.findLastIndex(isLock);
+  return [
+    ...stack.slice(lowestLock).filter(isInterceptor).reverse(),
+    ...stack.filter((layer) => isLock(layer) && !usesArguments(layer)),
+    ...stack.slice(0, lowestLock).filter(isInterceptor).reverse(),
+    ...stack.filter((layer) => layer.decorator !== undefined || usesArguments(layer)),
+  ];
+}
+
 /** Objects of fast-check have no prototype otherwise, which clutters a counterexample. */
 const record = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>
   fc.record<T>(model, { noNullPrototype: true });
 
-function stacksOf(keys: readonly KeyKind[], interceptors: readonly fc.Arbitrary<Layer>[]): fc.Arbitrary<Layer[]> {
+const wrapsBy = fc.constantFrom('function', 'Proxy');
+const decorators = (...kinds: DecoratorKind[]) => record<Layer>({ decorator: fc.constantFrom(...kinds), wrapsBy });
+const interceptors = (...kinds: InterceptorKind[]) => record<Layer>({ interceptor: fc.constantFrom(...kinds) });
+const guards = fc.constant<Layer>({ guard: true });
+const bareWrappers = record<Layer>({ decorator: fc.constant('passes on'), wrapsBy, isBare: fc.constant(true) });
+
+function stacksOf(keys: readonly KeyKind[], neighbour: fc.Arbitrary<Layer>): fc.Arbitrary<Layer[]> {
   const lock = record<Layer>({ lock: fc.constantFrom(...keys) });
-  const decorator = record<Layer>({
-    decorator: fc.constantFrom(...DECORATORS),
-    wrapsBy: fc.constantFrom('function', 'Proxy'),
-  });
-  const neighbours = fc.array(fc.oneof(decorator, ...interceptors), { maxLength: 3 });
+  const neighbours = fc.array(neighbour, { maxLength: 3 });
   const secondLock = fc.option(fc.tuple(lock, neighbours), { nil: [], freq: 2 });
 
   return fc.tuple(neighbours, lock, neighbours, secondLock).map((parts) => parts.flat(2));
@@ -102,6 +135,7 @@ function scenariosOf(
 ): fc.Arbitrary<Scenario> {
   const call = record<CallPlan>({
     id: fc.constantFrom('a', 'a', 'b'),
+    note: fc.constantFrom('usual', 'usual', 'special'),
     runs: fc.array(fc.constantFrom('fails', 'stalls'), { maxLength: 2 }),
   });
 
@@ -109,6 +143,7 @@ function scenariosOf(
     host: fc.constantFrom(...hosts),
     stack,
     result: fc.constantFrom(...results),
+    consumedIn: fc.constantFrom('the context of the call', 'another context'),
     parameters: fc.constantFrom(2, 4),
     heritage: fc.constantFrom('own', 'inherited', 'called through super'),
     instrument: fc.constantFrom('none', 'bare Proxy', 'tracer'),
@@ -132,23 +167,52 @@ function worksWithoutLocks({ host, stack, result, parameters, heritage, ...scena
     count('times out') + count('calls twice') > 1,
     count('calls twice') > 0 && scenario.calls.some(({ runs }) => runs.length > 0),
     count('fills in') + count('names its parameters') > 0 && parameters < 4,
-    // The body would not get the argument that says which call it serves.
-    count('prepends') > 1,
   ];
   return !flaws.includes(true);
 }
 
-export const providers = scenariosOf(['provider'], stacksOf(['constant', ...KEYS_OF_ARGUMENTS], []), [
+const KEYS_OF_CALL = ['constant', ...KEYS_OF_ARGUMENTS] as const;
+const HANDLERS = ['handler', 'serverless handler'] as const;
+
+export const providers = scenariosOf(['provider'], stacksOf(KEYS_OF_CALL, decorators(...DECORATORS)), [
   ...PROMISES,
   ...ITERABLES,
   'observable',
 ]);
 
 export const handlers = scenariosOf(
-  ['handler', 'serverless handler'],
+  HANDLERS,
   stacksOf(
-    ['constant', ...KEYS_OF_ARGUMENTS, ...KEYS_OF_REQUEST],
-    [record<Layer>({ interceptor: fc.constantFrom(...INTERCEPTORS) })],
+    [...KEYS_OF_CALL, ...KEYS_OF_REQUEST],
+    fc.oneof(
+      { arbitrary: decorators(...DECORATORS), weight: 5 },
+      { arbitrary: interceptors(...INTERCEPTORS), weight: 4 },
+      { arbitrary: guards, weight: 1 },
+    ),
   ),
   [...PROMISES, 'observable', ...RESPONSES],
 );
+
+/** A request has the most states under these neighbours. `handlers` rarely draws several of them together. */
+export const retriedHandlers = scenariosOf(
+  ['serverless handler'],
+  stacksOf(
+    ['argument', 'function of arguments', 'request'],
+    fc.oneof(
+      decorators(...RETRIES),
+      decorators('times out', ...QUEUES),
+      interceptors('retries', 'times out', ...QUEUES),
+    ),
+  ),
+  ['async', 'observable'],
+).filter(({ stack, calls }) => stack.some(is(...RETRIES)) && calls.some(({ runs }) => runs.length > 0));
+
+/** A bare wrapper can hide a lock from Nest. Its calls are then plain calls, which have no request. */
+export const handlersWithBareWrappers = scenariosOf(
+  ['serverless handler'],
+  stacksOf(
+    KEYS_OF_CALL,
+    fc.oneof(guards, bareWrappers, fc.oneof(decorators('awaits'), interceptors('sets the context'))),
+  ),
+  PROMISES,
+).filter(({ stack }) => stack.some(isGuard) && stack.some(({ isBare }) => isBare));

@@ -3,35 +3,66 @@ import { ServerResponse } from 'node:http';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { INestApplication, Type } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { RedisLockService } from 'nestjs-redis-lock';
+import { RedisLockService, type Lock } from 'nestjs-redis-lock';
 import { RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { lastValueFrom, type Observable } from 'rxjs';
+import { deferred } from '../../../support/deferred.js';
 import { eventually } from '../../../support/eventually.js';
 import { trace } from '../../../support/neighbours.js';
 import { RootModule } from '../../../support/root-module.js';
 import { requestWithoutServer } from '../../../support/serverless-request.js';
-import { keyAt } from './layers.js';
-import { isAsync, isIterated, isLock, usesArguments, type CallPlan, type Scenario } from './scenario.js';
-import { defineSubject, type Subject, type Witness } from './subject.js';
+import { currentContext, runAsCall, runInContext, type CallContext } from './call-context.js';
+import { keyAt, ORDERS } from './layers.js';
+import {
+  isAsync,
+  isGuard,
+  isIterated,
+  isLock,
+  positionsOf,
+  stepsOf,
+  type CallPlan,
+  type Scenario,
+} from './scenario.js';
+import { defineSubject, type Subject, type Version, type Witness } from './subject.js';
 
 /** Detects a lock that is never released. It is short, because shrinking a failure waits for it many times. */
 const RELEASE_LIMIT_MS = 3_000;
+/** Detects a call that waits for the holder of another key. */
+const CALL_LIMIT_MS = 10_000;
 
 /** What one run of the body has seen. */
 export interface Run {
   readonly self: string;
   readonly args: readonly unknown[];
+  /** The async context in which the method was called. */
+  readonly context: CallContext;
+  /** The async context in which its work began. An Observable, an iterable and a lazy query begin theirs later. */
+  readonly contextOfWork: CallContext;
   /** The positions in the stack of the layers whose locks `locks.current(key)` finds. */
   readonly heldLayers: readonly number[];
   /** The key of `locks.current()`. */
   readonly innermostKey: string | undefined;
+  /** The keys that the call still holds from failed runs, although this run does not need them. */
+  readonly staleKeys: readonly string[];
 }
 
-export interface CallRecord {
-  readonly plan: CallPlan;
-  readonly runs: Run[];
+export class CallRecord {
+  readonly runs: Run[] = [];
+  readonly locksOfFailedRuns: Lock[] = [];
+  /** The positions of the interceptors that have run. */
+  readonly interceptors: number[] = [];
+  /** The async context of each run of a key function, with the position of its lock. */
+  readonly keyContexts: (CallContext & { readonly index: number })[] = [];
+  /** The body waits for this in each run. */
+  pause?: () => Promise<void>;
   outcome?: unknown;
   response?: ServerResponse;
+
+  /** @param refusedBy - the position of a guard that refuses this call. */
+  constructor(
+    readonly plan: CallPlan,
+    readonly refusedBy?: number,
+  ) {}
 }
 
 /** Who has asked or begun: a call, or the rival that asked for one of its keys right after it. */
@@ -52,7 +83,7 @@ export class History {
 export class Stage implements Witness {
   readonly timers = new Map<string, () => void>();
   locks!: RedisLockService;
-  readonly #types: Record<'locked' | 'twin', Type<Subject>>;
+  readonly #types: Record<Version, Type<Subject>>;
   #app!: INestApplication;
   #history = new History();
   /** Set while calls run together. */
@@ -80,6 +111,9 @@ export class Stage implements Witness {
       forceCloseConnections: true,
       ...options,
     });
+    this.#app.use(({ query }: { query: { call: string } }, _: unknown, next: () => void) =>
+      runAsCall(query.call, next),
+    );
     await (host === 'handler' ? this.#app.listen(0, '127.0.0.1') : this.#app.init());
     this.locks = this.#app.get(RedisLockService);
   }
@@ -89,7 +123,7 @@ export class Stage implements Witness {
   }
 
   /** Makes one call after the other, so each finds its keys free. */
-  async playInTurns(version: 'locked' | 'twin'): Promise<History> {
+  async playInTurns(version: Version): Promise<History> {
     for (const call of this.#beginRound()) {
       await this.#call(version, call);
       await this.#untilIdle();
@@ -104,8 +138,63 @@ export class Stage implements Witness {
 
     await Promise.all(this.#beginRound().map((call) => this.#call('locked', call)));
     await Promise.all(rivals);
+    this.#rivals = undefined;
     await this.#untilIdle();
     return this.#history;
+  }
+
+  /** Pauses the first call in its body until all calls with other keys have ended. The remaining calls come last. */
+  async playBesideHolder(): Promise<History> {
+    const [holder = '', ...others] = this.#beginRound();
+    const [paused, resumed] = [deferred(), deferred()];
+    this.#recordOf(holder).pause = () => {
+      paused.resolve();
+      return resumed.promise;
+    };
+    const sharesKey = (call: string): boolean => this.#keysOf(call).some((key) => this.#keysOf(holder).includes(key));
+
+    const held = this.#call('locked', holder);
+    await Promise.race([paused.promise, held]);
+    const independent = others.filter((call) => !sharesKey(call));
+    const haveEndedBesideHolder = (): boolean =>
+      independent.every((call) => this.#recordOf(call).outcome !== undefined);
+    const callInTurns = async (calls: readonly string[]): Promise<void> => {
+      for (const call of calls) await this.#call('locked', call);
+    };
+    await Promise.all([
+      callInTurns(independent),
+      eventually(haveEndedBesideHolder, CALL_LIMIT_MS).finally(resumed.resolve),
+    ]);
+    await held;
+
+    await callInTurns(others.filter(sharesKey));
+    await this.#untilIdle();
+    return this.#history;
+  }
+
+  /** Makes one request for each guard, which only that guard refuses. */
+  async playRefused(version: Version): Promise<History> {
+    const plan = { id: 'a', note: 'usual', runs: [] };
+    const records = positionsOf(this.scenario.stack, isGuard).map((index) => new CallRecord(plan, index));
+
+    for (const call of this.#beginRound(records)) await this.#call(version, call);
+    await this.#untilIdle();
+    return this.#history;
+  }
+
+  // Events of the layers
+
+  admits(index: number): boolean {
+    return this.#recordOf(currentContext().call).refusedBy !== index;
+  }
+
+  onIntercept(index: number): void {
+    this.#recordOf(currentContext().call).interceptors.push(index);
+  }
+
+  onKey(index: number): void {
+    const context = currentContext();
+    this.#recordOf(context.call).keyContexts.push({ ...context, index });
   }
 
   // Events of the method
@@ -117,22 +206,34 @@ export class Stage implements Witness {
     this.#sendRival(call, nextTurn());
   }
 
-  onRun(call: string, { self, args }: Pick<Run, 'self' | 'args'>): ReturnType<Witness['onRun']> {
-    const { plan, runs } = this.#recordOf(call);
+  async onRun(context: CallContext, self: string, args: readonly unknown[]): ReturnType<Witness['onRun']> {
+    const { call, retriedBy } = context;
+    const { plan, runs, locksOfFailedRuns, pause } = this.#recordOf(call);
     const { stack } = this.scenario;
+    const keys = this.#keysOf(call, retriedBy);
     if (runs.length === 0) this.#history.begun.push({ call, by: 'call' });
 
     runs.push({
       self,
       args: Array.from(args, (each) => (each instanceof ServerResponse ? 'the response' : each)),
-      heldLayers: [...stack.keys()].filter((index) => this.locks.current(keyAt(stack, index, plan.id))),
+      context,
+      contextOfWork: currentContext(),
+      heldLayers: [...stack.keys()].filter((index) => this.locks.current(keyAt(stack, index, plan.id, retriedBy))),
       innermostKey: this.locks.current()?.key,
+      staleKeys: locksOfFailedRuns.filter(({ isHeld, key }) => isHeld && !keys.includes(key)).map(({ key }) => key),
     });
-    return plan.runs[runs.length - 1];
+
+    // A run that stalls may still be working when the next one begins, possibly under the lock of a failed run.
+    const task = plan.runs[runs.length - 1];
+    if (task === 'stalls') locksOfFailedRuns.length = 0;
+    if (task === 'fails') locksOfFailedRuns.push(...keys.flatMap((key) => this.locks.current(key) ?? []));
+
+    await pause?.();
+    return task;
   }
 
-  onWork(call: string): () => void {
-    return this.#beginWork(call, this.#keysOf(call));
+  onWork({ call, retriedBy }: CallContext): () => void {
+    return this.#beginWork(call, this.#keysOf(call, retriedBy));
   }
 
   responseOf(call: string): ServerResponse {
@@ -141,21 +242,20 @@ export class Stage implements Witness {
 
   // Callers
 
-  #beginRound(): string[] {
+  #beginRound(records = this.scenario.calls.map((plan) => new CallRecord(plan))): string[] {
     this.#history = new History();
-    for (const [index, plan] of this.scenario.calls.entries()) {
-      this.#history.calls.set(`call-${index}`, { plan, runs: [] });
-    }
+    for (const [index, record] of records.entries()) this.#history.calls.set(`call-${index}`, record);
     return [...this.#history.calls.keys()];
   }
 
-  async #call(version: 'locked' | 'twin', call: string): Promise<void> {
+  async #call(version: Version, call: string): Promise<void> {
     const record = this.#recordOf(call);
     const { host } = this.scenario;
-    const path = `/${version}/${record.plan.id}/${call}`;
+    const path = `/${version}/${record.plan.id}/${record.plan.note}?call=${call}`;
 
     if (host === 'provider') {
-      record.outcome = await this.#callProvider(version, call).catch((error: unknown) => ({ error: String(error) }));
+      const called = runAsCall(call, () => this.#callProvider(version, call));
+      record.outcome = await called.catch((error: unknown) => ({ error: String(error) }));
     } else if (host === 'serverless handler') {
       record.outcome = await requestWithoutServer(this.#app, path);
     } else {
@@ -164,10 +264,11 @@ export class Stage implements Witness {
     }
   }
 
-  async #callProvider(version: 'locked' | 'twin', call: string): Promise<unknown> {
+  async #callProvider(version: Version, call: string): Promise<unknown> {
     const hasAsyncDecorator = this.scenario.stack.some(isAsync);
     this.#history.asked.push(call);
-    const result = this.#app.get(this.#types[version]).run({ id: this.#recordOf(call).plan.id }, call);
+    const { id, note } = this.#recordOf(call).plan;
+    const result = this.#app.get(this.#types[version]).run(ORDERS[id], note);
 
     const iterate = async (): Promise<unknown[]> => {
       const values: unknown[] = [];
@@ -178,7 +279,9 @@ export class Stage implements Witness {
     const subscribe = async (): Promise<unknown> =>
       lastValueFrom((hasAsyncDecorator ? await result : result) as Observable<unknown>);
     const isObserved = this.scenario.result === 'observable';
-    const outcome = isIterated(this.scenario) ? iterate() : isObserved ? subscribe() : result;
+    const consume = (): unknown => (isIterated(this.scenario) ? iterate() : isObserved ? subscribe() : result);
+    const isConsumedElsewhere = this.scenario.consumedIn === 'another context';
+    const outcome = isConsumedElsewhere ? runInContext({ setBy: 'the consumer' }, consume) : consume();
 
     // Without an async decorator, the call has asked for its lock by now.
     this.#sendRival(call, hasAsyncDecorator ? nextTurn() : undefined);
@@ -203,12 +306,11 @@ export class Stage implements Witness {
     return this.#history.calls.get(call) as CallRecord;
   }
 
-  /** The keys of a call, in the order in which it acquires them. A request acquires those of arguments last. */
-  #keysOf(call: string): string[] {
-    const { stack, host } = this.scenario;
-    const locks = [...stack.entries()].filter(([, layer]) => isLock(layer));
-    if (host !== 'provider') locks.sort(([, one], [, other]) => +usesArguments(one) - +usesArguments(other));
-    return locks.map(([index]) => keyAt(stack, index, this.#recordOf(call).plan.id));
+  /** The keys of a call, in the order in which it acquires them. */
+  #keysOf(call: string, retriedBy: readonly number[] = []): string[] {
+    const { stack } = this.scenario;
+    const locks = stepsOf(this.scenario).filter(isLock);
+    return locks.map((layer) => keyAt(stack, stack.indexOf(layer), this.#recordOf(call).plan.id, retriedBy));
   }
 
   #beginWork(name: string, keys: readonly string[]): () => void {

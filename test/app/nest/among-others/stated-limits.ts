@@ -7,7 +7,10 @@ import {
   isInterceptor,
   isIterated,
   isLock,
+  QUEUES,
+  RETRIES,
   usesArguments,
+  WAITS,
   type Layer,
   type Scenario,
 } from './scenario.js';
@@ -34,7 +37,7 @@ function runsTwiceAtOnce({ stack, result }: Scenario): boolean {
  */
 function abandonsWorkOfInterceptor({ stack }: Scenario): boolean {
   const interceptors = stack.filter(isInterceptor);
-  const awaits = is('queues', 'locks');
+  const awaits = is(...WAITS);
   return isAbove(interceptors, is('does the work'), awaits) && isAbove(interceptors, awaits, is('times out'));
 }
 
@@ -53,7 +56,7 @@ function carriedLayers({ host, stack }: Scenario): Layer[][] {
 /** "Decorators that wrap the method": the rules about the hidden argument. */
 function disturbsCarrier(layers: readonly Layer[]): boolean {
   const isLost = layers.some(is('copies', 'names its parameters'));
-  const isNeeded = layers.some(is('retries', 'queues'));
+  const isNeeded = layers.some(is(...RETRIES, ...QUEUES));
   const readsAppendedArgument = isAbove(layers, is('appends'), is('fills in', 'names its parameters'));
   return (isLost && isNeeded) || readsAppendedArgument;
 }
@@ -62,8 +65,12 @@ function disturbsCarrier(layers: readonly Layer[]): boolean {
 export function mayDeadlock({ host, stack }: Scenario): boolean {
   const innerInterceptors = stack.slice(0, stack.findLastIndex(isLock)).filter(isInterceptor).reverse();
   const steps = [...innerInterceptors, ...stack.filter((layer) => !isInterceptor(layer))];
-  const afterRetry = steps.slice(steps.findIndex(is('retries')));
-  return host !== 'provider' && steps.some(is('retries')) && isAbove(afterRetry, is('queues', 'locks'), usesArguments);
+  // Two attempts that start together stay together in a queue, unless it reorders them.
+  const repeats = stack.some(is('reorders')) ? is(...RETRIES, 'calls twice') : is(...RETRIES);
+  const afterRetry = steps.slice(steps.findIndex(repeats));
+  return (
+    host !== 'provider' && steps.some(repeats) && isAbove(afterRetry, is('queues', 'reorders', 'locks'), usesArguments)
+  );
 }
 
 /** "A locked method that calls another": a queue can start a job in the async context of another caller. */
@@ -72,10 +79,28 @@ export function queueHidesLock({ stack }: Scenario, index: number): boolean {
   const inner = isInterceptor(stack[index] ?? {})
     ? stack.filter((layer, at) => !isInterceptor(layer) || at < index)
     : stack.filter((layer, at) => !isInterceptor(layer) && at > index);
-  return inner.some(is('queues'));
+  return inner.some(is(...QUEUES));
 }
 
 /** "Methods that are not handlers": if an iterable result is awaited first, its iteration asks for the lock anew. */
 export function asksAgainToIterate(scenario: Scenario): boolean {
   return isIterated(scenario) && (scenario.instrument === 'tracer' || scenario.stack.some(isAsync));
+}
+
+/** "Decorators that wrap the method": a bare wrapper hides metadata. A Proxy around a lock shows what is below that lock. */
+export function wrapperHidesLayer({ stack }: Scenario, index: number): boolean {
+  const replacesMethod = (layer: Layer): boolean => isLock(layer) || layer.decorator !== undefined;
+  const isProxyOfLock = (layer: Layer, at: number): boolean =>
+    layer.wrapsBy === 'Proxy' && isLock(stack.slice(at + 1, index).find(replacesMethod) ?? {});
+  return stack.slice(0, index).some((layer, at) => layer.isBare && !isProxyOfLock(layer, at));
+}
+
+/** "Methods that are not handlers": an `async *` method is locked from the request for its first value. */
+export function makesKeyInIteration({ result }: Scenario): boolean {
+  return result === 'generator';
+}
+
+/** "Methods that are not handlers": the decorator returns a promise of its own, so it is what starts a lazy query. */
+export function startsQueryItself({ result, stack }: Scenario): boolean {
+  return result === 'lazy query' && isAbove(stack, is('sets the context'), isLock);
 }

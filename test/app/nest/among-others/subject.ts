@@ -6,20 +6,20 @@ import { Controller, Get, GoneException, Injectable, Param, Res, StreamableFile,
 import type { CanActivate, Type } from '@nestjs/common';
 import { Observable } from 'rxjs';
 import { applyDecorators } from '../../../support/apply-decorators.js';
-import { decoratorOf, type Surroundings } from './layers.js';
-import { isLock, type CallPlan, type ResultKind, type Scenario } from './scenario.js';
+import { currentContext, type CallContext } from './call-context.js';
+import { decoratorsOf, decoratorsOfTwin, ORDERS, type Surroundings } from './layers.js';
+import type { CallPlan, ResultKind, Scenario } from './scenario.js';
 
-/** Receives the events of the method. A call is named by its second argument. */
+export type Version = 'locked' | 'twin';
+
+/** Receives the events of the method. `context` is the async context in which the method was called. */
 export interface Witness extends Surroundings {
-  /** A request has arrived. Nest runs the interceptors next. */
+  /** A request has passed its guards. Nest runs the interceptors next. */
   onRequest(call: string, response: ServerResponse): void;
-  /** The body begins. Returns what it has to do. */
-  onRun(
-    call: string,
-    run: { readonly self: string; readonly args: readonly unknown[] },
-  ): CallPlan['runs'][number] | undefined;
+  /** The body begins. Resolves with what it has to do, once it may continue. */
+  onRun(context: CallContext, self: string, args: readonly unknown[]): Promise<CallPlan['runs'][number] | undefined>;
   /** Work begins that needs the locks of the call. Returns a function that ends it. */
-  onWork(call: string): () => void;
+  onWork(context: CallContext): () => void;
   responseOf(call: string): ServerResponse;
 }
 
@@ -51,23 +51,22 @@ function describeThis(self: object): string {
 
 /** One call of the method. */
 class Body {
-  readonly call: string;
+  readonly context = currentContext();
+  readonly call = this.context.call;
 
   constructor(
     private readonly witness: Witness,
     private readonly self: object,
     private readonly args: readonly unknown[],
-  ) {
-    this.call = String(args.find((each) => typeof each === 'string' && each.startsWith('call-')));
-  }
+  ) {}
 
   /** The main part. `onBegun` gets a function that ends the work early, for a result that can be cancelled. */
   async run(onBegun?: (cancel: () => void) => void): Promise<string> {
-    const { witness, call, args } = this;
-    const plan = witness.onRun(call, { self: describeThis(this.self), args });
-    const end = witness.onWork(call);
+    const { witness, context, call, args } = this;
+    const end = witness.onWork(context);
     onBegun?.(end);
 
+    const plan = await witness.onRun(context, describeThis(this.self), args);
     await nextTurn();
     if (plan === 'stalls') {
       witness.timers.get(call)?.();
@@ -82,7 +81,7 @@ class Body {
 
   /** The part that comes after the method has returned. */
   async finish(): Promise<string> {
-    const end = this.witness.onWork(this.call);
+    const end = this.witness.onWork(this.context);
     await nextTurn();
     await nextTurn();
     end();
@@ -147,7 +146,7 @@ function methodOf(result: ResultKind, witness: Witness): Subject['run'] {
 }
 
 /** Defines the controller or provider of a scenario. Its twin has the same neighbours, but no `@WithLock()`. */
-export function defineSubject(scenario: Scenario, version: 'locked' | 'twin', witness: Witness): Type<Subject> {
+export function defineSubject(scenario: Scenario, version: Version, witness: Witness): Type<Subject> {
   const Base: Type = scenario.hasPrivateMember ? Secretive : Plain;
   class Owner extends Base {
     run(..._args: unknown[]): unknown {
@@ -161,9 +160,7 @@ export function defineSubject(scenario: Scenario, version: 'locked' | 'twin', wi
   Reflect.defineMetadata('design:paramtypes', Array(scenario.parameters).fill(Object), Owner.prototype, 'run');
   if (scenario.result === 'observable') Reflect.defineMetadata('design:returntype', Observable, Owner.prototype, 'run');
 
-  const layers = scenario.stack.flatMap((layer, index) =>
-    version === 'twin' && isLock(layer) ? [] : decoratorOf(layer, index, witness),
-  );
+  const layers = (version === 'twin' ? decoratorsOfTwin : decoratorsOf)(scenario.stack, witness);
   const route = scenario.host === 'provider' ? [] : routeOf(Owner.prototype, scenario, witness);
   applyDecorators(Owner.prototype, 'run', [...route, ...layers]);
 
@@ -179,16 +176,15 @@ export function defineSubject(scenario: Scenario, version: 'locked' | 'twin', wi
 }
 
 function routeOf(prototype: object, { result }: Scenario, witness: Witness): MethodDecorator[] {
-  Param('id', { transform: (id: string) => ({ id }) })(prototype, 'run', 0);
-  Param('call')(prototype, 'run', 1);
+  Param('id', { transform: (id: string) => ORDERS[id] })(prototype, 'run', 0);
+  Param('note')(prototype, 'run', 1);
   if (result === 'own response') Res()(prototype, 'run', 2);
 
   const doorman: CanActivate = {
     canActivate(execution) {
-      const http = execution.switchToHttp();
-      witness.onRequest(http.getRequest().params.call, http.getResponse());
+      witness.onRequest(currentContext().call, execution.switchToHttp().getResponse());
       return true;
     },
   };
-  return [Get(':id/:call'), UseGuards(doorman)];
+  return [Get(':id/:note'), UseGuards(doorman)];
 }
