@@ -36,13 +36,13 @@ export class CallbackRun implements ObservableListener {
   onSubscribe(subscriber: Subscriber<unknown>): void {
     if (this.#status === 'overflowed') throw tooLate(this.target);
 
-    if (this.#status === 'unobserved') this.#join(subscriber);
-    else this.result.subscribe(subscriber);
+    const hasRunToJoin = this.#status === 'unobserved';
     this.#status = 'subscribed';
+    if (hasRunToJoin) this.#join(subscriber);
+    else this.result.subscribe(subscriber);
   }
 
   #join(subscriber: Subscriber<unknown>): void {
-    this.#status = 'subscribed';
     subscriber.add(this.#stop);
     this.#messages.pipe(dematerialize()).subscribe(subscriber);
     for (const message of this.#backlog.splice(0)) this.#messages.next(message);

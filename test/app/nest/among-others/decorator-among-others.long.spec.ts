@@ -7,7 +7,6 @@ import fc from 'fast-check';
 import { SEED } from '../../../support/seed.js';
 import { TEST_LIMIT_MS } from '../../../support/timeouts.mjs';
 import { keyAt } from './layers.js';
-import { OPEN_FINDINGS } from './open-findings.js';
 import {
   handlers,
   handlersWithBareWrappers,
@@ -41,8 +40,6 @@ it.each([
 it(`a handler keeps its lock and its guards among wrappers that copy no metadata (SEED=${SEED})`, async () => {
   await forAll(handlersWithBareWrappers, SCENARIOS / 2, compareAmongBareWrappers);
 });
-
-it.failing.each([...OPEN_FINDINGS])('open finding: $title', ({ example }) => checkInApp(example, compareWithTwin));
 
 async function compareWithTwin(stage: Stage, scenario: Scenario): Promise<void> {
   const twin = await stage.playInTurns('twin');
@@ -81,9 +78,7 @@ async function compareAmongBareWrappers(stage: Stage, scenario: Scenario): Promi
 type Check = (stage: Stage, scenario: Scenario) => Promise<void>;
 
 async function forAll(scenarios: fc.Arbitrary<Scenario>, count: number, check: Check): Promise<void> {
-  const isOpen = (scenario: Scenario): boolean => OPEN_FINDINGS.some(({ appliesTo }) => appliesTo(scenario));
-  const checked = scenarios.filter((scenario) => manual.isSupported(scenario) && !isOpen(scenario));
-  const property = fc.asyncProperty(checked, (scenario) => checkInApp(scenario, check));
+  const property = fc.asyncProperty(scenarios.filter(manual.isSupported), (scenario) => checkInApp(scenario, check));
   await fc.assert(property, { seed: SEED, numRuns: Math.ceil(count) });
 }
 

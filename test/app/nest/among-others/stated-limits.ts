@@ -16,7 +16,7 @@ import {
 } from './scenario.js';
 
 export function isSupported(scenario: Scenario): boolean {
-  const limits = [resolvesToIterable, runsTwiceAtOnce, abandonsWorkOfInterceptor];
+  const limits = [resolvesToIterable, runsTwiceAtOnce, abandonsWorkOfInterceptor, timesOutBelowLock];
   return !limits.some((applies) => applies(scenario)) && !carriedLayers(scenario).some(disturbsCarrier);
 }
 
@@ -39,6 +39,12 @@ function abandonsWorkOfInterceptor({ stack }: Scenario): boolean {
   const interceptors = stack.filter(isInterceptor);
   const awaits = is(...WAITS);
   return isAbove(interceptors, is('does the work'), awaits) && isAbove(interceptors, awaits, is('times out'));
+}
+
+/** "Interceptors that retry or time out": to the lock, the timeout of a decorator below it is the end of the method. */
+function timesOutBelowLock({ stack, calls }: Scenario): boolean {
+  const stalls = calls.some(({ runs }) => runs.includes('stalls'));
+  return stalls && isAbove(stack, isLock, ({ decorator }) => decorator === 'times out');
 }
 
 /** For each `@WithLock()` of a handler, the decorators between it and the one above. */
