@@ -26,6 +26,8 @@ const START_POLL_MS = 100;
 /**
  * The module's `defaults` do not apply, because they are meant for the locks of the app. The label is the same for all
  * jobs, because their names may be made at run time, and each label is a time series.
+ *
+ * A pause is forgettable. Otherwise a server of a quorum that restarts empty would grant no locks for up to a week.
  */
 const PAUSE_OPTIONS: AcquireOptions = {
   ...DEFAULT_OPTIONS,
@@ -33,6 +35,7 @@ const PAUSE_OPTIONS: AcquireOptions = {
   reentry: 'wait',
   label: 'job pause',
   metadata: 'paused on the dashboard',
+  isForgettable: true,
 };
 
 /** `requested`: the run is neither known to have begun nor refused. `unknown`: this process does not have the job. */

@@ -1,6 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { hostname } from 'node:os';
 import { unescape } from 'node:querystring';
+import { FORGETTABLE_MARK } from '../store/forgettable.js';
 import { EXCLUSIVE, permitsOf, permitsPrefixFor, permitsPrefixOf } from '../store/permits.js';
 
 /*
@@ -28,6 +29,8 @@ export interface ValueOptions {
   readonly metadata?: string | undefined;
   /** Default: `EXCLUSIVE`. */
   readonly permits?: number;
+  /** Default: `false`. */
+  readonly isForgettable?: boolean;
 }
 
 /**
@@ -47,9 +50,9 @@ export class ValueGenerator {
     this.#prefix = `${host}:${process.pid}:${instance}#`;
   }
 
-  next({ metadata, permits = EXCLUSIVE }: ValueOptions = {}): string {
+  next({ metadata, permits = EXCLUSIVE, isForgettable = false }: ValueOptions = {}): string {
     this.#counter += 1;
-    const token = this.#prefix + this.#counter.toString(36);
+    const token = this.#prefix + (isForgettable ? FORGETTABLE_MARK : '') + this.#counter.toString(36);
 
     if (permits === EXCLUSIVE) return metadata === undefined ? token : `${token} ${metadata}`;
     if (metadata === undefined) return permitsPrefixFor(permits) + token;

@@ -1,0 +1,16 @@
+/*
+ * A forgettable lock protects no work, so a store may lose it before it expires. The pause of a job is such a lock.
+ * A quorum does not lengthen its quarantine for it.
+ *
+ * The value says whether a lock is forgettable, because each command for the lock carries the value, even a retry long
+ * after the release. The mark is a leading zero in the counter of the owner token, as in `host:1:abc#07`. No other
+ * counter has one, an app cannot influence that part, and all versions read it as an ordinary owner token.
+ */
+
+export const FORGETTABLE_MARK = '0';
+
+/** The first `#` of a value is that of its owner token, and metadata comes later. */
+export function isForgettable(value: string): boolean {
+  const separator = value.indexOf('#');
+  return separator >= 0 && value.startsWith(FORGETTABLE_MARK, separator + 1);
+}
