@@ -3,9 +3,10 @@ import { newAbortController } from '../engine/util/cancellation-token.js';
 import type { AddableCronJob } from '../interfaces/job-options.interface.js';
 import type { JobLog } from './core/job-log.interface.js';
 import type { Job, JobOutcome, KnownSchedule, ManualCall, Tick } from './core/job.js';
-import type { ScheduledHere } from './core/plan-watch.js';
+import type { Unwatch } from './core/plan-watch.js';
 import type { JobBody } from './core/run.js';
 import type { JobRunner } from './core/runner.js';
+import type { ScheduledHere } from './core/watched-job.js';
 import { CronFirings } from './schedules/cron-firings.js';
 import { activeScheduleOf, CronSchedule, onlyTickOf } from './schedules/cron-schedule.js';
 
@@ -15,7 +16,7 @@ export interface AddedJobInit {
   readonly job: Job;
   readonly cronJob: AddableCronJob;
   readonly body: JobBody<unknown>;
-  readonly lookAfter: (scheduled: ScheduledHere) => Promise<void>;
+  readonly lookAfter: (scheduled: ScheduledHere) => Unwatch;
 }
 
 /** A job of `addJob()`. It does for a `CronJob` what the decorator and the scheduler do for a method. */
@@ -25,6 +26,7 @@ export class AddedJob {
   readonly #removed = newAbortController();
   readonly #firings = new CronFirings();
   readonly #job: Job;
+  #unwatch: Unwatch | undefined;
 
   constructor(private readonly init: AddedJobInit) {
     // The timer has the async context of `addJob()`, whose caller may hold the lock of the job. No tick shares that.
@@ -48,6 +50,7 @@ export class AddedJob {
   /** Also ends the calls that wait. A run goes on. */
   remove(): void {
     this.#removed.abort();
+    if (this.#unwatch !== undefined) void this.work.track(this.#unwatch());
     this.stopTimer();
   }
 
@@ -63,7 +66,7 @@ export class AddedJob {
 
   #catchUp(activeSchedule: () => KnownSchedule | undefined): void {
     const makeUp = (tick: Tick): void => void this.#run(tick);
-    void this.work.track(this.init.lookAfter({ job: this.#job, activeSchedule, makeUp }));
+    this.#unwatch = this.init.lookAfter({ job: this.#job, activeSchedule, makeUp });
   }
 
   /** `cron` refuses to start a job whose date has passed. That tick can still be made up for, or reported. */

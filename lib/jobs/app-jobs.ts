@@ -15,11 +15,12 @@ import type { RunOnceResult } from '../interfaces/job.interface.js';
 import { LockClosedError } from '../errors/lock-closed.error.js';
 import { AddedJob } from './added-job.js';
 import type { JobLog } from './core/job-log.interface.js';
-import { DATES, type Job, type JobOutcome, type ManualCall, type Tick } from './core/job.js';
-import { MAX_POLL_INTERVAL_MS, type ScheduledHere } from './core/plan-watch.js';
+import { DATES, type AgainCondition, type Job, type JobOutcome, type ManualCall, type Tick } from './core/job.js';
+import { MAX_POLL_INTERVAL_MS, type Unwatch, type WatchTimes } from './core/plan-watch.js';
 import type { JobBody } from './core/run.js';
 import type { JobRunner } from './core/runner.js';
 import type { StoredRecords } from './core/stored-records.js';
+import type { ScheduledHere } from './core/watched-job.js';
 import {
   checkAddedJob,
   checkRemoveJobOptions,
@@ -61,11 +62,16 @@ export class AppJobs {
   /** By name: the work of the jobs that were removed, for as long as it goes on. */
   readonly #leftoverWork = new Map<string, WaitGroup>();
   readonly #firings = new CronFirings();
+  readonly #watchTimes: WatchTimes;
   #isClosing = false;
 
   constructor(private readonly init: AppJobsInit) {
     this.runner = init.runner;
     this.records = init.runner.records;
+    this.#watchTimes = {
+      catchUpDelay: init.catchUpDelay,
+      maxPollInterval: init.maxPollInterval ?? MAX_POLL_INTERVAL_MS,
+    };
   }
 
   /** Adds the defaults to checked options. */
@@ -89,11 +95,12 @@ export class AppJobs {
   }
 
   async runNow(name: string, given: RunNowOptions): Promise<RunOnceResult<unknown>> {
-    const call = withCallContext('runNow()', checkRunNowOptions, given);
-    const job = this.#known.get(name);
-    if (job === undefined) throw this.#unknownJobError(name);
+    return this.#runManually(name, withCallContext('runNow()', checkRunNowOptions, given));
+  }
 
-    return resultOf(await job.runManually(call));
+  /** "Run again" on the dashboard. It does not wait for the lock. The reason is `elsewhere` if the condition fails. */
+  runAgain(name: string, due: number, again: AgainCondition): Promise<RunOnceResult<unknown>> {
+    return this.#runManually(name, { due, wait: 0, again });
   }
 
   addJob(name: string, cronJob: AddableCronJob, given: AddJobOptions, body: JobBody<unknown>): void {
@@ -132,9 +139,8 @@ export class AppJobs {
   }
 
   /** As `JobRunner.lookAfter()`, with the options of the module. */
-  lookAfter(scheduled: ScheduledHere): Promise<void> {
-    const { catchUpDelay: delay, maxPollInterval = MAX_POLL_INTERVAL_MS } = this.init;
-    return this.runner.lookAfter({ ...scheduled, delay, maxPollInterval });
+  lookAfter(scheduled: ScheduledHere): Unwatch {
+    return this.runner.lookAfter(scheduled, this.#watchTimes);
   }
 
   /** The app begins to shut down. No scheduler knows the added jobs, so their timers are stopped here. */
@@ -146,6 +152,13 @@ export class AppJobs {
     for (const job of this.#known.values()) {
       if (job instanceof AddedJob) job.stopTimer();
     }
+  }
+
+  async #runManually(name: string, call: ManualCall): Promise<RunOnceResult<unknown>> {
+    const job = this.#known.get(name);
+    if (job === undefined) throw this.#unknownJobError(name);
+
+    return resultOf(await job.runManually(call));
   }
 
   /** A job may be added and removed again while a run of the earlier one is still going. */

@@ -142,20 +142,25 @@ function attach(app: AppLifecycle, scheduled: ScheduledJob, source: TickSource):
   }
   if (scheduled.isOverridden || service.internals.isPassThrough) return;
 
-  const begin = (): void => void lookAfter(scheduled, source).catch(failureLogOf(job));
+  const begin = (): void => lookAfter(scheduled, source);
   const initialDelay = schedule.decorator === '@Cron()' ? (schedule.options.initialDelay ?? 0) : 0;
   if (initialDelay > 0) setTimeout(begin, initialDelay).unref();
   else begin();
 }
 
-async function lookAfter(scheduled: ScheduledJob, source: TickSource): Promise<void> {
+function lookAfter(scheduled: ScheduledJob, source: TickSource): void {
   const { job, service } = scheduled;
+  const logFailure = failureLogOf(job);
 
-  await service.internals.jobs.lookAfter({
-    job: job.jobIn(service),
-    activeSchedule: () => source.activeSchedule(),
-    makeUp: (tick) => void callMethod(scheduled, { tick }).catch(failureLogOf(job)),
-  });
+  try {
+    service.internals.jobs.lookAfter({
+      job: job.jobIn(service),
+      activeSchedule: () => source.activeSchedule(),
+      makeUp: (tick) => void callMethod(scheduled, { tick }).catch(logFailure),
+    });
+  } catch (error) {
+    logFailure(error);
+  }
 }
 
 function failureLogOf({ name }: DecoratedJob): (error: unknown) => void {

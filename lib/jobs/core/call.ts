@@ -7,10 +7,19 @@ import { LockQueueFullError } from '../../errors/lock-queue-full.error.js';
 import type { RunningJob } from '../../interfaces/job.interface.js';
 import type { JobContext } from './context.js';
 import { closedSkip, decide, isAheadOfRedis, latestStartOf, waitsForRedisUntil, type CallState } from './decide.js';
-import { ELSEWHERE, LATE, PREVIOUS_RUN_WAIT_MS, toleranceOf, type Job, type Skip, type Tick } from './job.js';
+import {
+  ELSEWHERE,
+  LATE,
+  PREVIOUS_RUN_WAIT_MS,
+  toleranceOf,
+  type AgainCondition,
+  type Job,
+  type Skip,
+  type Tick,
+} from './job.js';
 import { positionOf, type View } from './record-rules.js';
 import { entryForOldReplica } from './old-replicas.js';
-import { isOvertaken } from './pending-calls.js';
+import { overtakenBy } from './pending-calls.js';
 import { idOf } from './record-format.js';
 import { retryUntil, sleep, type Waiting } from './retry.js';
 import { Run } from './run.js';
@@ -36,6 +45,8 @@ export interface CallInit {
   readonly tick: Tick | undefined;
   /** The `due` of the tick. For a manual call, the one that it has asked for, or else its time. */
   readonly due: number;
+  /** As in `ManualCall`. */
+  readonly again?: AgainCondition | undefined;
   /** Whether this replica has just run the tick, and was interrupted. The tick then needs no claim. */
   readonly followsOwnRun: boolean;
   /** Cancelled by a later tick, by a shutdown, and by the caller's signal. */
@@ -62,6 +73,7 @@ export class Call {
   readonly #stop: CancellationToken;
   readonly #followsOwnRun: boolean;
   readonly #due: number;
+  readonly #again: AgainCondition | undefined;
   readonly #calledAt: number;
   /** The fake timers of a test may jump before the first promise of a call settles. That does not make it late. */
   readonly #jumpedMs: number;
@@ -75,12 +87,13 @@ export class Call {
   /** The last run whose start this call has taken back. */
   #takenBackId: string | undefined;
 
-  constructor(context: JobContext, { job, tick, due, stop, followsOwnRun }: CallInit) {
+  constructor(context: JobContext, { job, tick, due, again, stop, followsOwnRun }: CallInit) {
     const now = context.clock.epoch();
     this.#context = context;
     this.#job = job;
     this.#tick = tick;
     this.#due = due;
+    this.#again = again;
     this.#stop = stop;
     this.#followsOwnRun = followsOwnRun;
     this.#calledAt = followsOwnRun || tick === undefined ? now : Math.min(tick.calledAt, now);
@@ -161,6 +174,7 @@ export class Call {
 
     return {
       tick: this.#tick,
+      again: this.#again && { due: this.#due, condition: this.#again },
       now: this.#now,
       isClaimant: this.#isClaimant,
       isElsewhere: this.#isElsewhere,
@@ -168,7 +182,7 @@ export class Call {
       lockTimeout: this.#lockTimeout,
       ownRunId: this.#holding?.run?.id,
       isRunningHere: record.mark !== undefined && runs.hasTick(this.#job.name, record.mark),
-      isOvertaken: isOvertaken(this.#stop),
+      overtakenBy: overtakenBy(this.#stop),
       isClosing: calls.isClosing,
     };
   }
@@ -288,7 +302,8 @@ export class Call {
     const tick = this.#tick;
     const { lock } = holding;
 
-    holding.run ??= new Run(this.#context, { job, tick, lock, due: tick?.due ?? this.#due });
+    const isAgain = this.#again !== undefined;
+    holding.run ??= new Run(this.#context, { job, tick, lock, due: tick?.due ?? this.#due, isAgain });
     if (!(await holding.run.tryEnterStart(view))) return 'pending';
 
     // Since the decision, other runs may have computed for a long time, or the process may have been frozen.

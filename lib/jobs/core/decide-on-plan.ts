@@ -1,12 +1,15 @@
-// What a replica does if the tick that the record has planned does not begin. These are pure functions.
-import { MIN_TOLERANCE_MS, type Job, type KnownSchedule, type Tick } from './job.js';
+// What a replica does if the record does not plan its next tick, or the planned tick does not begin.
+// These are pure functions.
+import { MIN_TOLERANCE_MS, toleranceOf, type Job, type KnownSchedule, type Tick } from './job.js';
 import {
   dropPlannedTick,
   firstOwedTick,
   firstUnreportedTick,
   lastTickOfTimer,
+  missOpenTicks,
   missTicks,
   plannedTick,
+  plannedTickHere,
   planNextTick,
   postponeTimer,
   tickAfter,
@@ -15,7 +18,7 @@ import {
 } from './record-rules.js';
 
 /** How late a tick is before the replicas step in. It is enough for a scheduler, and the tick is not overdue yet. */
-const GRACE_MS = MIN_TOLERANCE_MS;
+export const GRACE_MS = MIN_TOLERANCE_MS;
 
 /** A tick that is made up for begins after the grace. So with `catchUp`, that is at most this share of the period. */
 const RHYTHM_SHARE = 0.1;
@@ -29,6 +32,8 @@ export interface PlanState {
   readonly catchesUpAt: number;
   /** When this replica last called the job for a tick that its timer did not have. */
   readonly madeUpAt: number;
+  /** The last tick for which the job was called here, until the plan has been seen to move past it. */
+  readonly openTick: number | undefined;
 }
 
 export type PlanStep =
@@ -50,17 +55,22 @@ export function decideOnPlan(job: Job, view: View, state: PlanState): PlanStep {
 }
 
 /**
- * A tick of another schedule stays in the plan until it has passed, because that schedule may be the new one. A tick of
- * this replica's own schedule is left to its scheduler, or to `decideAtStart()`.
+ * The plan is the earliest tick of any replica, because none can tell which schedule is the new one. So a tick of another
+ * schedule stays until it has passed.
  */
-function decideForCalendar(job: Job, view: View, { schedule, now, startedAt, catchesUpAt }: PlanState): PlanStep {
+function decideForCalendar(job: Job, view: View, state: PlanState): PlanStep {
+  const { schedule, now, startedAt, catchesUpAt } = state;
   const planned = plannedTick(view.record);
+
+  const own = ownTickOfCalendar(job, view, state);
+  if (own < planned) return write(planNextTick(view, own));
+
   // The clock of this replica may be behind that of the operator.
   const timeLeft = planned + GRACE_MS - Math.max(now, view.redisNow);
   if (timeLeft > 0) return waitUntil(now + timeLeft);
 
   const owed = firstOwedTick(job, view, schedule);
-  if (owed <= planned) return waitUntil(Infinity);
+  if (owed <= planned) return decideOnOverdueTick(job, view, owed, state);
   if (startedAt <= planned) return write(planNextTick(view, owed));
 
   // An app may set its real pattern just after the start, and then has to make up for the tick.
@@ -68,17 +78,41 @@ function decideForCalendar(job: Job, view: View, { schedule, now, startedAt, cat
   return isStarting ? waitUntil(catchesUpAt) : write(dropPlannedTick(view, owed));
 }
 
+/** A tick that has passed may have run before Redis lost the record. It only counts if this replica has missed it. */
+function ownTickOfCalendar(job: Job, view: View, state: PlanState): number {
+  const { schedule, now } = state;
+  const { mark = -Infinity } = view.record;
+
+  const missed = tickMissedHere(job, view, state);
+  const isStillOwed = missed !== undefined && missed > mark && schedule.nextAfter(missed - 1) === missed;
+  return isStillOwed ? missed : schedule.nextAfter(Math.max(now, view.redisNow, mark));
+}
+
+/** A tick for which the job was not called here is left to the scheduler, or to `decideAtStart()`. */
+function decideOnOverdueTick(job: Job, view: View, owed: number, state: PlanState): PlanStep {
+  const { schedule, now, openTick = -Infinity } = state;
+  const due = openTick < owed ? undefined : schedule.lastBetween(owed, openTick);
+  if (due === undefined) return waitUntil(Infinity);
+
+  // A miss is final. So it waits until no replica may run the tick any more.
+  const timeLeft = due + Math.max(toleranceOf(job), job.catchUp) + GRACE_MS - Math.min(now, view.redisNow);
+  if (timeLeft > 0) return waitUntil(now + Math.max(timeLeft, GRACE_MS));
+  return write(missOpenTicks(job, view, { due, calledAt: due, schedule }));
+}
+
 /** Each replica counts from its own start. If the one that ran last is gone, the others fire up to a period late. */
 function decideForTimer(job: Job, view: View, state: PlanState): PlanStep {
   const { schedule, now, startedAt, catchesUpAt, madeUpAt } = state;
-  const { record, clockSkewMs } = view;
+  const { clockSkewMs } = view;
   const period = tickAfter(job, schedule, now) - now;
   const grace = job.catchUp > 0 ? Math.min(GRACE_MS, Math.ceil(RHYTHM_SHARE * period)) : GRACE_MS;
   // Any replica may run a tick now, and plan the next one a period later.
   const wait = (until: number): PlanStep => waitUntil(Math.min(until, now + period + grace));
 
-  // 1. Wait for the planned tick. If it was planned with a shorter period, this replica owes no tick yet.
-  const planned = (record.next ?? Infinity) + clockSkewMs;
+  // 1. Wait for the planned tick. It may be missing, or may have been planned with a longer or a shorter period.
+  const planned = plannedTickHere(view, schedule);
+  const own = ownTickOfTimer(job, view, state);
+  if (own + GRACE_MS < planned) return write(planNextTick(view, own - clockSkewMs));
   if (now < planned + grace) return wait(planned + grace);
 
   const owed = firstOwedTick(job, view, schedule);
@@ -90,9 +124,12 @@ function decideForTimer(job: Job, view: View, state: PlanState): PlanStep {
   if (makesUp && now < catchesUpAt) return wait(catchesUpAt);
   if (makesUp) return { kind: 'call', tick: { due, calledAt: now, schedule, isMadeUp: true } };
 
-  // 3. This replica was called for the tick, and has reported that Redis did not work. The job stays overdue.
+  // 3. This replica was called for the tick, and has reported that Redis did not work. The record has to show that too.
+  const last = { due, calledAt: due, schedule };
   const previous = lastTickOfTimer(view) ?? planned - period;
-  if ((view.reportedHere?.to ?? -Infinity) >= previous + job.minHold) return wait(Infinity);
+  if ((view.reportedHere?.to ?? -Infinity) >= previous + job.minHold) {
+    return now < due + job.catchUp ? wait(due + job.catchUp) : write(missOpenTicks(job, view, last));
+  }
 
   // 4. The timer of a replica that was up at the tick fires within a period. So the tick gets one more period.
   const latest = previous + 2 * period;
@@ -100,7 +137,27 @@ function decideForTimer(job: Job, view: View, state: PlanState): PlanStep {
 
   // 5. Report the miss. A replica that has started since the tick first lets the others take step 4.
   const reportsAt = Math.max(catchesUpAt, due + job.catchUp, planned + 2 * grace);
-  return now < reportsAt ? wait(reportsAt) : write(missTicks(job, view, owed, { due, calledAt: due, schedule }));
+  return now < reportsAt ? wait(reportsAt) : write(missTicks(job, view, owed, last));
+}
+
+/** A period after the last call. If that has passed or is not known, the timer of this replica fires within a period. */
+function ownTickOfTimer(job: Job, view: View, state: PlanState): number {
+  const { schedule } = state;
+  const { mark, calledAt = mark } = view.record;
+  const latest = tickAfter(job, schedule, view.redisNow) + view.clockSkewMs;
+  if (calledAt === undefined) return tickMissedHere(job, view, state) ?? latest;
+
+  const afterLastCall = tickAfter(job, schedule, calledAt);
+  return afterLastCall > view.redisNow ? afterLastCall + view.clockSkewMs : latest;
+}
+
+/** The open tick, if this replica has reported it as missed because Redis did not work. */
+function tickMissedHere(
+  { runsWithoutRedis }: Job,
+  { reportedHere }: View,
+  { openTick }: PlanState,
+): number | undefined {
+  return !runsWithoutRedis && reportedHere?.to === openTick ? openTick : undefined;
 }
 
 function waitUntil(until: number): PlanStep {

@@ -2,8 +2,28 @@
 // `redisNow` and the record's `calledAt`.
 import { LockClosedError } from '../../errors/lock-closed.error.js';
 import type { JobRun } from '../../interfaces/job.interface.js';
-import { DATES, ELSEWHERE, isTimer, LATE, toleranceOf, type Job, type Schedule, type Skip, type Tick } from './job.js';
-import { mayRunAgain, missTick, positionOf, timeToRunAgain, type Entry, type View } from './record-rules.js';
+import {
+  DATES,
+  ELSEWHERE,
+  isTimer,
+  LATE,
+  toleranceOf,
+  type AgainCondition,
+  type Job,
+  type Schedule,
+  type Skip,
+  type Tick,
+} from './job.js';
+import {
+  hasSucceeded,
+  isOfferedAgain,
+  mayRunAgain,
+  missTick,
+  positionOf,
+  timeToRunAgain,
+  type Entry,
+  type View,
+} from './record-rules.js';
 import { idOf } from './record-format.js';
 
 /** How long the owner of a run that has lost its lock has to enter why, before the run counts as crashed. */
@@ -15,6 +35,8 @@ const WRONG_CLOCK: Skip = { ran: false, reason: 'clock' };
 export interface CallState {
   /** `undefined` for a manual call. */
   readonly tick: Tick | undefined;
+  /** Set for a manual call by which an operator runs a tick again. */
+  readonly again?: { readonly due: number; readonly condition: AgainCondition } | undefined;
   readonly now: number;
   /** Whether this call has taken the key of its tick. */
   readonly isClaimant: boolean;
@@ -28,8 +50,8 @@ export interface CallState {
   readonly ownRunId: string | undefined;
   /** Whether a run of the tick at the mark has not returned yet in this process. */
   readonly isRunningHere: boolean;
-  /** Whether this replica has been called for a later tick. */
-  readonly isOvertaken: boolean;
+  /** The `due` of a later call on this replica, if there has been one. */
+  readonly overtakenBy: number | undefined;
   /** Whether the app is shutting down. */
   readonly isClosing: boolean;
 }
@@ -61,7 +83,7 @@ export function decide(job: Job, view: View, call: CallState): Step {
     return now < until ? { kind: 'wait', until } : { kind: 'close', run };
   }
 
-  if (tick === undefined) return runUnlessTaken(view, call);
+  if (tick === undefined) return isRequestOutdated(view, call) ? leave(ELSEWHERE) : runUnlessTaken(view, call);
 
   switch (positionOf(job, view, tick)) {
     case 'after the mark':
@@ -73,10 +95,17 @@ export function decide(job: Job, view: View, call: CallState): Step {
   }
 }
 
+/** Only the holder of the lock can tell, because a run of the tick may be about to succeed. */
+function isRequestOutdated({ record }: View, { again, lockedAt }: CallState): boolean {
+  if (again === undefined || lockedAt === undefined) return false;
+
+  return again.condition === 'if still offered' ? !isOfferedAgain(record, again.due) : hasSucceeded(record, again.due);
+}
+
 /** No replica has begun the tick or reported it. */
 function decideTickAfterMark(job: Job, view: View, call: TickCall): Step {
   const { tick, now } = call;
-  const waitsUntil = call.isOvertaken ? now : catchUpUntil(job, tick);
+  const waitsUntil = call.overtakenBy === undefined ? catchUpUntil(job, tick) : now;
 
   // A miss is final for all replicas. So a replica whose clock is wrong leaves a tick alone while the others have time.
   const missAfter = (deadline: number, skip: Skip): Step => {
@@ -87,6 +116,7 @@ function decideTickAfterMark(job: Job, view: View, call: TickCall): Step {
   // The tick only looks owed because its record was deleted.
   if (call.isElsewhere) return leave(ELSEWHERE);
   if (isClockOfReplicaWrong(job, view, tick)) return leave(WRONG_CLOCK);
+  if (isLockTaken(call) && isTakenOver(job, call)) return leave(ELSEWHERE);
   if (isLockTaken(call) && now >= waitsUntil) return missAfter(catchUpUntil(job, tick), overlapOf(view, call));
   if (now > latestStartOf(job, tick)) return missAfter(latestStartOf(job, tick), LATE);
 
@@ -97,6 +127,11 @@ function decideTickAfterMark(job: Job, view: View, call: TickCall): Step {
   return lockOrBegin(call, waitsUntil);
 }
 
+/** All calls of a timer within `minHold` are one tick. So the later call waits for this very tick, which is not missed. */
+function isTakenOver(job: Job, { tick, now, overtakenBy = Infinity }: TickCall): boolean {
+  return isTimer(tick) && overtakenBy < tick.calledAt + job.minHold && now < catchUpUntil(job, tick);
+}
+
 /**
  * The tick has begun, or was reported. While it may need another attempt, the call stands by: it waits for the lock,
  * which it gets when the run is over. If the tick still needs that attempt then, the call begins it.
@@ -104,7 +139,7 @@ function decideTickAfterMark(job: Job, view: View, call: TickCall): Step {
 function decideTickAtMark(job: Job, view: View, call: TickCall): Step {
   const waitsUntil = repeatableUntil(job, view, call.tick.schedule);
 
-  if (call.now >= waitsUntil || call.isOvertaken) return leave(ELSEWHERE);
+  if (call.now >= waitsUntil || call.overtakenBy !== undefined) return leave(ELSEWHERE);
   // This process still runs the tick. The call that has begun that run repeats it, once the job has returned.
   if (call.isRunningHere) return leave(ELSEWHERE);
   if (call.isClosing) return leave(closedSkip(job));

@@ -2,8 +2,12 @@ import { cancelWith } from '../../engine/util/abort-listeners.js';
 import { CancellationToken, type AbortSignalLike } from '../../engine/util/cancellation-token.js';
 
 /** The reasons of a cancellation never reach a caller. */
-const OVERTAKEN = Symbol('a later tick has arrived');
 const CLOSING = Symbol('the app is shutting down');
+
+/** The reason if a later tick has arrived. */
+class Overtaken {
+  constructor(readonly by: number | undefined) {}
+}
 
 /** The `due` of work that each tick overtakes. */
 export const BEFORE_ALL_TICKS = -Infinity;
@@ -12,8 +16,6 @@ interface PendingCall {
   readonly due: number | undefined;
   readonly signal: AbortSignalLike | undefined;
   readonly stop: CancellationToken;
-  /** Resolves when the call is no longer pending. */
-  readonly settled: Promise<void>;
 }
 
 /**
@@ -39,14 +41,12 @@ export class PendingCalls {
     work: (stop: CancellationToken) => Promise<T>,
   ): Promise<T> {
     const calls = this.#byJob.get(name) ?? new Set();
-    let onSettled = (): void => undefined;
-    const settled = new Promise<void>((resolve) => (onSettled = resolve));
-    const call = { due, signal, stop: new CancellationToken(), settled };
+    const call = { due, signal, stop: new CancellationToken() };
 
     if (this.#isClosing) call.stop.cancel(CLOSING);
     for (const other of calls) {
-      if (overtakes(call, other)) other.stop.cancel(OVERTAKEN);
-      if (overtakes(other, call)) call.stop.cancel(OVERTAKEN);
+      if (overtakes(call, other)) other.stop.cancel(new Overtaken(due));
+      if (overtakes(other, call)) call.stop.cancel(new Overtaken(other.due));
     }
 
     this.#byJob.set(name, calls.add(call));
@@ -55,25 +55,12 @@ export class PendingCalls {
     } finally {
       calls.delete(call);
       if (calls.size === 0) this.#byJob.delete(name);
-      onSettled();
     }
   }
 
   /** Whether a call for a tick of this job is not settled yet. */
   hasTick(name: string): boolean {
-    return this.#ticksOf(name).length > 0;
-  }
-
-  /** Resolves when the present calls for ticks of this job are settled. */
-  async untilTicksSettled(name: string): Promise<void> {
-    for (const { settled } of this.#ticksOf(name)) await settled;
-  }
-
-  /** Resolves when there is a call for a tick of this job, the app shuts down, or the signal aborts. */
-  untilTick(name: string, signal: AbortSignalLike | undefined): Promise<void> {
-    return this.track(name, BEFORE_ALL_TICKS, signal, async (stop) => {
-      if (!stop.aborted) await new Promise<void>((resolve) => stop.addEventListener('abort', () => resolve()));
-    });
+    return [...(this.#byJob.get(name) ?? [])].some(({ due = BEFORE_ALL_TICKS }) => due > BEFORE_ALL_TICKS);
   }
 
   close(): void {
@@ -82,14 +69,11 @@ export class PendingCalls {
       for (const { stop } of calls) stop.cancel(CLOSING);
     }
   }
-
-  #ticksOf(name: string): PendingCall[] {
-    return [...(this.#byJob.get(name) ?? [])].filter(({ due = BEFORE_ALL_TICKS }) => due > BEFORE_ALL_TICKS);
-  }
 }
 
-export function isOvertaken(stop: CancellationToken): boolean {
-  return stop.reason === OVERTAKEN;
+/** The `due` of the call that has overtaken the one with this token, if any has. */
+export function overtakenBy({ reason }: CancellationToken): number | undefined {
+  return reason instanceof Overtaken ? reason.by : undefined;
 }
 
 /** A call whose caller has given up overtakes nothing. Its job may have been removed, and added again since. */

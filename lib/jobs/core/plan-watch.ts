@@ -1,105 +1,222 @@
-import type { CatchUpInit } from './catch-up.js';
+import { AsyncResource } from 'node:async_hooks';
+import type { Timer } from '../../engine/time/clock.js';
+import { CancellationToken } from '../../engine/util/cancellation-token.js';
+import { WaitGroup } from '../../engine/util/wait-group.js';
+import { LockBackendError } from '../../errors/lock-backend.error.js';
 import type { JobContext } from './context.js';
-import { decideOnPlan } from './decide-on-plan.js';
-import type { KnownSchedule, Tick } from './job.js';
-import { retryUntil, sleep, type Waiting } from './retry.js';
+import type { Job, Tick } from './job.js';
+import { PollQueue } from './poll-queue.js';
+import { FIRST_RETRY_MS, nextRetryDelay, sleep } from './retry.js';
+import { WatchedJob, type CheckResult, type ScheduledHere } from './watched-job.js';
 
 /** Less than the time after which a tick counts as overdue. */
 const MIN_POLL_INTERVAL_MS = 4_000;
 
-/** Some services bill each command, and an app may have thousands of jobs. */
+/** Some services bill each command. */
 export const MAX_POLL_INTERVAL_MS = 300_000;
 
-/** A job whose schedule this replica knows. */
-export interface ScheduledHere extends Pick<CatchUpInit, 'job' | 'activeSchedule'> {
-  /** Calls the job for a tick, as its scheduler would. It must not throw. */
-  readonly makeUp: (tick: Tick) => void;
-}
-
-export interface PlanWatchInit extends ScheduledHere, CatchUpInit {
-  /** The longest time between two reads of the record, in milliseconds. */
+/** Both are in milliseconds. */
+export interface WatchTimes {
+  /** How long a job has to be here before this replica makes up for a tick or reports one. */
+  readonly catchUpDelay: number;
+  /** The longest time between a check of a job and its next poll. */
   readonly maxPollInterval: number;
 }
 
+/** Ends the watch of a job whose signal has aborted. Resolves when the watch can no longer write its record. */
+export type Unwatch = () => Promise<void>;
+
 /**
- * Keeps the *plan* of a job true, for as long as this replica has the job. The plan is the record's next tick, by which
- * an operator tells whether the job is overdue. The replica that has written it may be gone, and the others may have
- * another schedule, or timers that fire at other times. The rules are in `decideOnPlan()`.
+ * - `resting`: there is nothing to check until a call is settled. The job has no timer, so a test can run all of its
+ *   fake timers.
+ * - `waiting`: for the time that its rules have named, or for its poll.
+ * - `checking`, and `outdated` if something has happened since that check began.
+ * - `failed`: Redis did not work. The job waits for a retry that succeeds.
+ */
+type State = 'resting' | 'waiting' | 'checking' | 'outdated' | 'failed' | 'removed';
+
+interface Slot {
+  readonly job: WatchedJob;
+  readonly times: WatchTimes;
+  /** The async context in which the job was added. Its events and the ticks that are made up for belong there. */
+  readonly scope: AsyncResource;
+  readonly work: WaitGroup;
+  state: State;
+  timer: Timer;
+  /** As in `CheckResult`. */
+  until: number;
+  /** When the job was added, or a check last wrote its record. */
+  quietSince: number;
+}
+
+/**
+ * Keeps the *plans* of all jobs of a replica true. A plan is the record's next tick, by which an operator tells whether
+ * the job is overdue. Redis may have lost it. Or the replica that has written it may be gone, and the others may have
+ * another schedule, or timers that fire at other times. `WatchedJob` checks one job, and this class decides when:
  *
- * The watch reads the record shortly after the planned tick. But another replica may plan an earlier tick at any time,
- * and nothing announces that. So the watch also polls, each time after as long as it has been since its start or its
- * last entry. That is soon enough in a deploy: however long an old replica takes to reach its tick, the tick that it
- * plans then is at least as far away.
+ * 1. **When its rules say so,** which is at the start and shortly after the planned tick. These checks never wait.
+ * 2. **As a poll,** because nothing announces a change of the record. A poll is due after a reconnect, and after as
+ *    long as the job has been quiet. `PollQueue` bounds their rate.
+ * 3. **As a retry.** While Redis does not work, one job tries for all. The ticks themselves report the outage.
  */
 export class PlanWatch {
-  readonly #startedAt: number;
-  #quietSince: number;
-  #madeUpAt = -Infinity;
+  /** Several methods may have one name. */
+  readonly #byName = new Map<string, readonly Slot[]>();
+  readonly #polls: PollQueue<Slot>;
+  readonly #failed = new Set<Slot>();
+  readonly #closed = new CancellationToken();
+  #isRetrying = false;
 
-  constructor(
-    private readonly context: JobContext,
-    private readonly init: PlanWatchInit,
-  ) {
-    this.#startedAt = context.clock.epoch();
-    this.#quietSince = this.#startedAt;
+  constructor(private readonly context: JobContext) {
+    this.#polls = new PollQueue(context.clock, (slot) => void this.#poll(slot));
   }
 
-  /**
-   * Resolves when the app shuts down, or the signal of the job aborts. Keeps trying while Redis does not work, and
-   * never rejects: the ticks themselves report an outage.
-   */
-  run(): Promise<void> {
-    const { clock, calls } = this.context;
-    const { name, lock } = this.init.job;
+  add(scheduled: ScheduledHere, times: WatchTimes): Unwatch {
+    const { name } = scheduled.job;
+    const slot: Slot = {
+      job: new WatchedJob(this.context, scheduled, times.catchUpDelay),
+      times,
+      scope: new AsyncResource('nestjs-redis-lock:job'),
+      work: new WaitGroup(),
+      state: 'resting',
+      timer: undefined,
+      until: Infinity,
+      quietSince: this.context.clock.epoch(),
+    };
 
-    const watching = calls.track(name, undefined, lock.signal, async (stop) => {
-      const waiting: Waiting = { clock, stop, keepAlive: 'background' };
-      while (!stop.aborted) {
-        // A job that is stopped keeps no timer, so a test can still run all of its fake timers.
-        if (this.#schedule === undefined) await calls.untilTick(name, lock.signal);
-        else await retryUntil(Infinity, waiting, () => this.#takeStep(waiting));
-
-        // A call of this process has the last word on its tick.
-        await calls.untilTicksSettled(name);
-      }
-    });
-    return watching.catch(() => undefined);
+    this.#byName.set(name, this.#slotsOf(name).concat(slot));
+    void this.#check(slot);
+    return () => this.#remove(name, slot);
   }
 
-  async #takeStep(waiting: Waiting): Promise<void> {
-    const { recordKeeper, clock, calls } = this.context;
-    const { job, makeUp, delay } = this.init;
+  onCallSettled({ name, lock }: Job, tick: Tick): void {
+    for (const slot of this.#slotsOf(name)) {
+      // If the caller has given up, its job may have been removed, and this one added since.
+      if (lock.signal?.aborted !== true) slot.job.noteCall(tick);
 
-    const view = await recordKeeper.read(job);
-    const schedule = this.#schedule;
-    if (schedule === undefined || waiting.stop?.aborted === true || calls.hasTick(job.name)) return;
-
-    const now = clock.epoch();
-    const times = { now, startedAt: this.#startedAt, catchesUpAt: this.#startedAt + delay, madeUpAt: this.#madeUpAt };
-    const step = decideOnPlan(job, view, { schedule, ...times });
-    switch (step.kind) {
-      case 'call':
-        this.#madeUpAt = now;
-        makeUp(step.tick);
-        break;
-      case 'write':
-        this.#quietSince = now;
-        await recordKeeper.tryWrite(job, step.entry);
-        break;
-      case 'wait':
-        await sleep(Math.min(step.until - now, this.#pollIntervalAt(now)), waiting);
-        break;
+      const isCheckPlanned = slot.state === 'waiting' && slot.until < Infinity;
+      if (!isCheckPlanned) this.#wake(slot);
     }
   }
 
-  /** `undefined` if the job is stopped, or its only date has passed. */
-  get #schedule(): KnownSchedule | undefined {
-    const schedule = this.init.activeSchedule();
-    const isOver = schedule?.isOneDate === true && schedule.nextAfter(this.context.clock.epoch()) === Infinity;
-    return isOver ? undefined : schedule;
+  /** The server may have lost its data, or may be another one. */
+  onReconnect(): void {
+    for (const slot of this.#slots) {
+      if (slot.state === 'waiting') this.#polls.add(slot);
+    }
   }
 
-  #pollIntervalAt(now: number): number {
-    return Math.min(Math.max(now - this.#quietSince, MIN_POLL_INTERVAL_MS), this.init.maxPollInterval);
+  close(): void {
+    this.#closed.cancel(undefined);
+    for (const slot of this.#slots) this.#moveTo('removed', slot);
+    this.#byName.clear();
+  }
+
+  get #slots(): Slot[] {
+    return [...this.#byName.values()].flat();
+  }
+
+  #slotsOf(name: string): readonly Slot[] {
+    return this.#byName.get(name) ?? [];
+  }
+
+  #remove(name: string, slot: Slot): Promise<void> {
+    const others = this.#slotsOf(name).filter((other) => other !== slot);
+    if (others.length === 0) this.#byName.delete(name);
+    else this.#byName.set(name, others);
+
+    this.#moveTo('removed', slot);
+    return slot.work.wait();
+  }
+
+  /** Ends whatever the job has waited for. */
+  #moveTo(state: State, slot: Slot): void {
+    this.context.clock.clearTimer(slot.timer);
+    this.#polls.delete(slot);
+    this.#failed.delete(slot);
+    slot.timer = undefined;
+    slot.state = state;
+  }
+
+  #wake(slot: Slot): void {
+    if (slot.state === 'checking') slot.state = 'outdated';
+    else if (slot.state === 'resting' || slot.state === 'waiting') void this.#check(slot);
+  }
+
+  /** Never rejects. */
+  async #check(slot: Slot): Promise<CheckResult | 'failed' | undefined> {
+    const { job, scope, work } = slot;
+    const checkAfter = (rest: Promise<void>): void => void work.track(rest).then(() => this.#wake(slot));
+
+    // Any other error comes from the schedule, and the scheduler reports it.
+    this.#moveTo('checking', slot);
+    const result = await work
+      .track(scope.runInAsyncScope(() => job.check(checkAfter)))
+      .catch((error: unknown) => (error instanceof LockBackendError ? ('failed' as const) : undefined));
+
+    if (slot.state === 'removed') return result;
+    if (result === 'failed') this.#retryLater(slot);
+    else if (slot.state === 'outdated') void this.#check(slot);
+    else if (result === undefined) this.#moveTo('resting', slot);
+    else this.#wait(slot, result);
+    return result;
+  }
+
+  #wait(slot: Slot, { until, hasWritten }: CheckResult): void {
+    const { clock } = this.context;
+    const now = clock.epoch();
+    this.#moveTo('waiting', slot);
+    slot.until = until;
+    if (hasWritten) slot.quietSince = now;
+
+    const pollIn = Math.min(Math.max(now - slot.quietSince, MIN_POLL_INTERVAL_MS), slot.times.maxPollInterval);
+    if (until <= now + pollIn) this.#setTimerOfRules(slot);
+    else slot.timer = clock.setTimer(pollIn, () => this.#onPollDue(slot), 'background');
+  }
+
+  /** The poll may have to wait for longer than the rules can. */
+  #onPollDue(slot: Slot): void {
+    if (slot.until < Infinity) this.#setTimerOfRules(slot);
+    this.#polls.add(slot);
+  }
+
+  #setTimerOfRules(slot: Slot): void {
+    const { clock } = this.context;
+    slot.timer = clock.setTimer(Math.max(0, slot.until - clock.epoch()), () => void this.#check(slot), 'background');
+  }
+
+  /** A loss of data or a rollback rarely hits only one job. So while polls find work, the next ones do not wait. */
+  async #poll(slot: Slot): Promise<void> {
+    const result = await this.#check(slot);
+    if (result !== 'failed' && result?.hasWritten === true) this.#polls.serveBatch();
+  }
+
+  #retryLater(slot: Slot): void {
+    this.#moveTo('failed', slot);
+    this.#failed.add(slot);
+    if (!this.#isRetrying) void this.#retry();
+  }
+
+  /** The jobs take turns, because Redis may only fail for some of them, as in a Cluster. */
+  async #retry(): Promise<void> {
+    const { clock } = this.context;
+
+    this.#isRetrying = true;
+    for (let delay = FIRST_RETRY_MS; this.#failed.size > 0; delay = nextRetryDelay(delay)) {
+      await sleep(delay, { clock, stop: this.#closed, keepAlive: 'background' });
+      if (!(await this.#tryOneJob())) continue;
+
+      for (const slot of this.#failed) void this.#check(slot);
+    }
+    this.#isRetrying = false;
+  }
+
+  /** Returns whether Redis works. A job with nothing to check cannot tell, so the next one tries. */
+  async #tryOneJob(): Promise<boolean> {
+    for (const slot of this.#failed) {
+      const result = await this.#check(slot);
+      if (result !== undefined) return result !== 'failed';
+    }
+    return false;
   }
 }

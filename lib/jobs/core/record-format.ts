@@ -26,7 +26,7 @@ const ENDING_BY_STATE: Record<JobRun['state'], Ending | undefined> = {
   interrupted: 'crashed',
 };
 
-/** What has become of the tick at the mark. A manual call does not change it. */
+/** What has become of the tick at the mark. No manual call changes it, except a "Run again" that succeeds. */
 export interface Progress {
   /** The latest run of the tick. See `idOf()`. */
   readonly runId: string;

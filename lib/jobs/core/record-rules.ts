@@ -54,6 +54,8 @@ export interface RunEnd {
   readonly error?: unknown;
   /** Set if the job was never called for the tick, and the time for that is over. The tick then counts as missed. */
   readonly miss?: { readonly previousRun: JobRun | undefined } | undefined;
+  /** Whether an operator has asked to run the tick again. */
+  readonly isAgain?: boolean | undefined;
 }
 
 // Reading the record
@@ -102,9 +104,25 @@ export function missedTickOf({ mark, progress, begun = [], run }: JobRecord): nu
   return run !== undefined && run.startedAt >= mark ? undefined : mark;
 }
 
+/** Whether the dashboard would offer "Run again" for this tick: it was missed, or the last run has not finished it. */
+export function isOfferedAgain(record: JobRecord, due: number): boolean {
+  const isShown = missedTickOf(record) === due || record.run?.due === due;
+  return isShown && !hasSucceeded(record, due);
+}
+
+/** As far as the record knows. That is the last run, and the tick at the mark. */
+export function hasSucceeded({ run, mark, progress }: JobRecord, due: number): boolean {
+  return (run?.due === due && run.state === 'succeeded') || (mark === due && progress?.ending === 'succeeded');
+}
+
 /** The next tick of a calendar, by the schedule of the replica that wrote the record. */
 export function plannedTick({ mark = -Infinity, next = Infinity }: JobRecord): number {
   return next > mark ? next : Infinity;
+}
+
+/** The next tick of a calendar or a timer, by the clock of this replica. */
+export function plannedTickHere({ record, clockSkewMs }: View, { kind }: Schedule): number {
+  return kind === 'timer' ? (record.next ?? Infinity) + clockSkewMs : plannedTick(record);
 }
 
 /** The tick that follows the one at `time`. A timer cannot run sooner than `minHold`, however short its period is. */
@@ -159,7 +177,11 @@ export function moveMark(job: Job, view: View, tick: Tick): Entry {
 export function firstUnreportedTick(job: Job, view: View, schedule: Schedule): number {
   const first = firstOwedTick(job, view, schedule);
   const { reportedHere } = view;
-  if (reportedHere === undefined || first > reportedHere.to) return first;
+  if (reportedHere === undefined || first === Infinity) return first;
+
+  // The record expects a timer a period after its last call, but any call after `minHold` is for that tick.
+  const leeway = schedule.kind === 'timer' ? tickAfter(job, schedule, first) - first - job.minHold : 0;
+  if (first - leeway > reportedHere.to) return first;
 
   // The calls of a timer do not coincide with the ticks that the record expects, so this compares the following tick.
   const isReported = schedule.nextAfter(first) > reportedHere.from;
@@ -180,6 +202,13 @@ export function missTicks(job: Job, view: View, first: number, last: Tick): Entr
   const { mark, calledAt = mark ?? NEVER_CALLED } = view.record;
   const record = isTimer(last) ? { ...moved, calledAt } : moved;
   return { record, reports: [{ kind: 'down', due: first }] };
+}
+
+/** Gives up the ticks up to `last`, and only reports those that this process has not reported during an outage. */
+export function missOpenTicks(job: Job, view: View, last: Tick): Entry {
+  const first = firstUnreportedTick(job, view, last.schedule);
+  const entry = missTicks(job, view, first, last);
+  return first <= last.due ? entry : { ...entry, reports: [] };
 }
 
 export function planNextTick({ record }: View, next: number): Entry {
@@ -256,9 +285,19 @@ export function endRun(record: JobRecord, end: RunEnd): Entry {
   const progress = record.progress?.runId === runId ? { ...record.progress, ending } : undefined;
 
   return {
-    record: { ...record, run: isLastRun ? end.run : record.run, progress: progress ?? record.progress },
+    record: {
+      ...record,
+      run: isLastRun ? end.run : record.run,
+      progress: progress ?? progressAfterOtherRun(record, end),
+    },
     reports: isNewInterruption ? [{ kind: 'interrupted', end, progress }] : [],
   };
+}
+
+/** Once an operator has finished the tick at the mark, neither a replica nor another operator may repeat it. */
+function progressAfterOtherRun({ mark, progress }: JobRecord, { run, ending, isAgain }: RunEnd): Progress | undefined {
+  const hasFinishedMark = isAgain === true && ending === 'succeeded' && run.due === mark;
+  return hasFinishedMark ? { attempt: 1, crashes: 0, ...progress, runId: idOf(run), ending } : progress;
 }
 
 /** Leaves the record as if the call had found itself late before it entered its start. */

@@ -83,11 +83,11 @@ export class JobReporter {
     if (!runsAnyway(job, skip)) this.#missed(job, tick.due, skip);
   }
 
-  /** A manual call has not run. That is one cause each time, so it is always a warning. */
+  /** A manual call has not run. That is one cause each time, so it is a warning unless its work is done already. */
   leftManualCall(job: Job, due: number, skip: Skip): void {
     if (runsAnyway(job, skip)) return;
 
-    this.log.jobCallSkipped(job.name, skip.reason, skip.error);
+    if (skip.reason !== 'elsewhere') this.log.jobCallSkipped(job.name, skip.reason, skip.error);
     this.#publish(job, { outcome: 'skipped', due, reason: skip.reason, error: skip.error });
   }
 

@@ -3,7 +3,7 @@ import type { AbortSignalLike } from '../../engine/util/cancellation-token.js';
 import { LockBackendError } from '../../errors/lock-backend.error.js';
 
 /** The delay after the first failure. It doubles up to the longest one. */
-const FIRST_RETRY_MS = 100;
+export const FIRST_RETRY_MS = 100;
 const LONGEST_RETRY_MS = 2_000;
 
 export interface Waiting {
@@ -18,7 +18,7 @@ export interface Waiting {
  * `until`, in milliseconds since 1970, or if `stop` aborts.
  */
 export async function retryUntil<T>(until: number, waiting: Waiting, work: () => Promise<T>): Promise<T> {
-  for (let delay = FIRST_RETRY_MS; ; delay = Math.min(2 * delay, LONGEST_RETRY_MS)) {
+  for (let delay = FIRST_RETRY_MS; ; delay = nextRetryDelay(delay)) {
     try {
       return await work();
     } catch (error) {
@@ -28,6 +28,10 @@ export async function retryUntil<T>(until: number, waiting: Waiting, work: () =>
       if (waiting.stop?.aborted === true) throw error;
     }
   }
+}
+
+export function nextRetryDelay(delay: number): number {
+  return Math.min(2 * delay, LONGEST_RETRY_MS);
 }
 
 /** Resolves after `ms` milliseconds, or as soon as `stop` aborts. */

@@ -27,6 +27,8 @@ export interface RunInit {
   readonly tick: Tick | undefined;
   /** The `due` of the tick. For a manual call, the one that it has asked for, or else its time. */
   readonly due: number;
+  /** Whether an operator runs the tick `due` again. */
+  readonly isAgain: boolean;
   /** The lock of the job. */
   readonly lock: LockHandle;
 }
@@ -158,12 +160,12 @@ export class Run {
     if (this.#end !== undefined) return this.#end.entered;
 
     const { recordKeeper, clock, reporter } = this.context;
-    const { job, lock } = this.init;
+    const { job, lock, isAgain } = this.init;
     const state = ending === 'succeeded' || ending === 'failed' ? ending : 'interrupted';
     const hasError = ending !== 'succeeded' && ending !== 'not begun';
     this.#run = { ...this.#run, state, endedAt: clock.epoch(), ...(hasError && { error: errorTextOf(job, error) }) };
 
-    const end = { run: this.#run, ending, error, miss };
+    const end = { run: this.#run, ending, error, miss, isAgain };
     this.#end = { ending, entered: recordKeeper.enterEnd(job, end, lock, this.#startedRecord) };
 
     // Another replica may notice an interruption too, so the record decides which of them reports it.

@@ -39,8 +39,8 @@
  * when the record shows that it has begun. With `'repeat'`, they *stand by* instead: they wait for the lock until the
  * run has ended, and then the record tells them whether to leave or to begin the next attempt.
  *
- * A replica that starts looks for missed ticks in catch-up.ts, by the rules in decide-at-start.ts. For as long as it is
- * up, plan-watch.ts keeps the record's next tick true, by the rules in decide-on-plan.ts.
+ * Between the ticks, plan-watch.ts lets watched-job.ts check each record. A replica that starts looks for missed ticks,
+ * by the rules in decide-at-start.ts. While it is up, it keeps the record's next tick true, by those in decide-on-plan.ts.
  */
 import type { LockEngine } from '../../engine/lock-engine.js';
 import type { RecordStore } from '../../engine/store/record-store.interface.js';
@@ -50,17 +50,17 @@ import type { RunningJob } from '../../interfaces/job.interface.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import { ActiveRuns, type RunFacts } from './active-runs.js';
 import { Call, type CallInit, type CallResult } from './call.js';
-import { findOwedTick } from './catch-up.js';
 import type { JobContext } from './context.js';
 import type { JobLog } from './job-log.interface.js';
 import type { Job, JobOutcome, ManualCall, Tick } from './job.js';
 import { PendingCalls } from './pending-calls.js';
-import { PlanWatch, type PlanWatchInit } from './plan-watch.js';
+import { PlanWatch, type Unwatch, type WatchTimes } from './plan-watch.js';
 import { RecordKeeper } from './record-keeper.js';
 import { JobReporter, type JobEvent } from './reporter.js';
 import { RunStarts } from './run-starts.js';
 import type { JobBody, Run } from './run.js';
 import { StoredRecords } from './stored-records.js';
+import type { ScheduledHere } from './watched-job.js';
 import { watchWithheldTicks } from './withheld-ticks.js';
 
 export interface JobRunnerInit {
@@ -76,6 +76,7 @@ export class JobRunner {
   readonly records: StoredRecords;
   readonly #context: JobContext;
   readonly #log: JobLog;
+  readonly #watch: PlanWatch;
 
   constructor({ engine, store, clock, log, publish }: JobRunnerInit) {
     const records = new StoredRecords(store, engine, clock);
@@ -94,6 +95,8 @@ export class JobRunner {
       calls: new PendingCalls(),
       runs: new ActiveRuns(),
     };
+    this.#watch = new PlanWatch(this.#context);
+    engine.onReconnect(() => this.#watch.onReconnect());
   }
 
   /**
@@ -119,8 +122,8 @@ export class JobRunner {
 
   /** A manual call whose run belongs to `due`. It leaves the mark alone, even if `due` is a tick. */
   runManually<T>(job: Job, call: ManualCall, body: JobBody<T>): Promise<JobOutcome<T>> {
-    const { due = this.#context.clock.epoch(), wait = job.lock.wait } = call;
-    return this.#run({ job: { ...job, lock: { ...job.lock, wait } }, tick: undefined, due }, body);
+    const { due = this.#context.clock.epoch(), wait = job.lock.wait, again } = call;
+    return this.#run({ job: { ...job, lock: { ...job.lock, wait } }, tick: undefined, due, again }, body);
   }
 
   /** Lets `work` count as a run in this process, although the record does not know of it. */
@@ -140,16 +143,16 @@ export class JobRunner {
 
   /**
    * Does what no scheduler does for a job, from now until the app shuts down or the signal of the job aborts: it makes
-   * up for ticks, reports those that were missed, and plans the next one. Never rejects.
+   * up for ticks, reports those that were missed, and plans the next one.
    */
-  async lookAfter(init: PlanWatchInit): Promise<void> {
-    const catchingUp = findOwedTick(this.#context, init).then((tick) => tick && init.makeUp(tick));
-    await Promise.all([catchingUp, new PlanWatch(this.#context, init).run()]);
+  lookAfter(scheduled: ScheduledHere, times: WatchTimes): Unwatch {
+    return this.#watch.add(scheduled, times);
   }
 
   /** The app begins to shut down. Runs are signalled and go on, but no further tick begins in this process. */
   startDraining(): void {
     this.#context.calls.close();
+    this.#watch.close();
     this.#context.runs.close();
   }
 
@@ -159,12 +162,13 @@ export class JobRunner {
     return this.#context.recordKeeper.close();
   }
 
-  async #run<T>({ job, tick, due }: Pick<CallInit, 'job' | 'tick' | 'due'>, body: JobBody<T>): Promise<JobOutcome<T>> {
+  async #run<T>(init: Omit<CallInit, 'stop' | 'followsOwnRun'>, body: JobBody<T>): Promise<JobOutcome<T>> {
+    const { job, tick, due } = init;
     const { engine, clock, reporter } = this.#context;
     const stopWatching = watchWithheldTicks(clock, tick, (withheld) => this.#runWithheld(job, withheld, body));
 
     try {
-      const call = await this.#settleCall({ job, tick, due, followsOwnRun: false });
+      const call = await this.#settleCall({ ...init, followsOwnRun: false });
       switch (call.kind) {
         case 'run':
           return { ran: true, result: await this.#executeAndRepeat(job, call.run, body) };
@@ -186,7 +190,8 @@ export class JobRunner {
     const { job, tick } = init;
     const settle = (stop: CancellationToken): Promise<CallResult> =>
       new Call(this.#context, { ...init, stop }).settle();
-    return this.#context.calls.track(job.name, tick?.due, job.lock.signal, settle);
+    const settling = this.#context.calls.track(job.name, tick?.due, job.lock.signal, settle);
+    return tick === undefined ? settling : settling.finally(() => this.#watch.onCallSettled(job, tick));
   }
 
   /**

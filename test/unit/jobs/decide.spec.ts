@@ -32,7 +32,7 @@ const CALL: CallState = {
   lockTimeout: undefined,
   ownRunId: undefined,
   isRunningHere: false,
-  isOvertaken: false,
+  overtakenBy: undefined,
   isClosing: false,
 };
 
@@ -75,8 +75,8 @@ describe('a tick after the mark', () => {
       ['is missed if the lock stays taken', {}, OWED, TIMED_OUT, 'miss: overlap'],
       ['waits for the lock within catchUp', CATCH_UP, OWED, TIMED_OUT, 'lock'],
       ['begins if it gets the lock after a wait', CATCH_UP, OWED, { ...TIMED_OUT, ...LOCKED }, 'begin'],
-      ['stops waiting for a later tick', CATCH_UP, OWED, { ...TIMED_OUT, isOvertaken: true }, 'miss: overlap'],
-      ['tries the lock once even if a later tick is here', CATCH_UP, OWED, { isOvertaken: true }, 'lock'],
+      ['stops waiting for a later tick', CATCH_UP, OWED, { ...TIMED_OUT, overtakenBy: T + HOUR }, 'miss: overlap'],
+      ['tries the lock once even if a later tick is here', CATCH_UP, OWED, { overtakenBy: T + HOUR }, 'lock'],
       ['is in time at the end of minHold', {}, OWED, { ...LOCKED, now: T + MINUTE }, 'begin'],
       ['is late after minHold', {}, OWED, { ...LOCKED, now: T + MINUTE + 1 }, 'miss: late'],
       ['is not late within catchUp', CATCH_UP, OWED, { ...LOCKED, now: T + 20 * MINUTE }, 'begin'],
@@ -155,7 +155,7 @@ describe('the tick at the mark', () => {
         'is not repeated if a later tick is here',
         REPEAT,
         endedBy('crashed'),
-        { isOvertaken: true },
+        { overtakenBy: T + HOUR },
         'leave: elsewhere',
       ],
       ['is not repeated during a shutdown', REPEAT, endedBy('crashed'), { isClosing: true }, 'leave: closed'],

@@ -1,0 +1,179 @@
+import type { CancellationToken } from '../../engine/util/cancellation-token.js';
+import type { JobContext } from './context.js';
+import { decideAtStart } from './decide-at-start.js';
+import { decideOnPlan, GRACE_MS, type PlanStep } from './decide-on-plan.js';
+import type { Job, KnownSchedule, Tick } from './job.js';
+import { BEFORE_ALL_TICKS } from './pending-calls.js';
+import { plannedTickHere, type View } from './record-rules.js';
+import { retryUntil } from './retry.js';
+
+const NO_STEP: PlanStep = { kind: 'wait', until: Infinity };
+
+/** A job whose schedule this replica knows. */
+export interface ScheduledHere {
+  readonly job: Job;
+  /** Returns the present schedule, or `undefined` while the job is stopped. The app may change both at any time. */
+  readonly activeSchedule: () => KnownSchedule | undefined;
+  /** Calls the job for a tick, as its scheduler would. It must not throw. */
+  readonly makeUp: (tick: Tick) => void;
+}
+
+export interface CheckResult {
+  /** When the rules need the next check, in milliseconds since 1970. `Infinity` if they wait for nothing. */
+  readonly until: number;
+  readonly hasWritten: boolean;
+}
+
+/**
+ * What one replica does for one job between its ticks: it makes up for ticks, reports those that were missed, and plans
+ * the next one. The rules are in `decideAtStart()` and `decideOnPlan()`. This class keeps what they need to know, and
+ * does what they say. It has no timer: `PlanWatch` decides when it checks.
+ */
+export class WatchedJob {
+  /** `decideAtStart()` applies until it has nothing left to do, or the scheduler has called the job. */
+  #phase: 'starting' | 'waiting for a run' | 'started' = 'starting';
+  readonly #startedAt: number;
+  readonly #catchesUpAt: number;
+  #madeUpAt = -Infinity;
+  #openTick: number | undefined;
+  /** The plan that this replica has replaced at its start. A replica with the old schedule may put it back. */
+  #replacedTick = Infinity;
+
+  /** @param catchUpDelay - the module's option, in milliseconds. */
+  constructor(
+    private readonly context: JobContext,
+    private readonly scheduled: ScheduledHere,
+    catchUpDelay: number,
+  ) {
+    this.#startedAt = context.clock.epoch();
+    this.#catchesUpAt = this.#startedAt + catchUpDelay;
+  }
+
+  /** A call of this replica for the tick is settled. */
+  noteCall({ due }: Tick): void {
+    this.#phase = 'started';
+    this.#openTick = due;
+  }
+
+  /**
+   * Reads the record and takes the step that follows from it, until that step is to wait. Resolves with `undefined` if
+   * there is nothing to check until a call for a tick is settled.
+   *
+   * @param checkAfter - gets work that outlasts this check, and never rejects. Another check has to follow it.
+   * @throws {LockBackendError} when Redis does not work.
+   */
+  async check(checkAfter: (work: Promise<void>) => void): Promise<CheckResult | undefined> {
+    const { recordKeeper, clock } = this.context;
+    const { job, makeUp, activeSchedule } = this.scheduled;
+    let hasWritten = false;
+
+    // A job that is stopped at the start makes up for nothing when it is started later.
+    if (activeSchedule() === undefined) this.#phase = 'started';
+
+    while (this.#scheduleToCheck() !== undefined) {
+      const view = await recordKeeper.read(job);
+      const schedule = this.#scheduleToCheck();
+      if (schedule === undefined) break;
+
+      const startStep = this.#advanceStart(view, schedule, checkAfter);
+      const step = startStep.kind === 'wait' ? this.#stepOnPlan(view, schedule, startStep.until) : startStep;
+      switch (step.kind) {
+        case 'call':
+          this.#madeUpAt = clock.epoch();
+          makeUp(step.tick);
+          break;
+        case 'write':
+          await recordKeeper.tryWrite(job, step.entry);
+          hasWritten = true;
+          break;
+        case 'wait':
+          if (plannedTickHere(view, schedule) > (this.#openTick ?? Infinity)) this.#openTick = undefined;
+          return this.#scheduleToCheck() && { until: step.until, hasWritten };
+      }
+    }
+    return undefined;
+  }
+
+  /** `undefined` if the job is stopped or over, or while a call of this process has the last word on its tick. */
+  #scheduleToCheck(): KnownSchedule | undefined {
+    const { calls } = this.context;
+    const { job, activeSchedule } = this.scheduled;
+    if (calls.isClosing || job.lock.signal?.aborted === true || calls.hasTick(job.name)) return undefined;
+
+    const schedule = activeSchedule();
+    return schedule !== undefined && this.#phase !== 'starting' && this.#isOver(schedule) ? undefined : schedule;
+  }
+
+  #isOver(schedule: KnownSchedule): boolean {
+    const hasPassed = schedule.isOneDate === true && schedule.nextAfter(this.context.clock.epoch()) === Infinity;
+    return hasPassed && this.#openTick === undefined;
+  }
+
+  /** Moves on to the next phase if that is due. Returns the step that the start needs. */
+  #advanceStart(view: View, schedule: KnownSchedule, checkAfter: (work: Promise<void>) => void): PlanStep {
+    if (this.#phase !== 'starting') return NO_STEP;
+
+    const now = this.context.clock.epoch();
+    const step = decideAtStart(this.scheduled.job, view, { schedule, now, catchesUpAt: this.#catchesUpAt });
+    switch (step.kind) {
+      case 'wait':
+        return step;
+      case 'write':
+        this.#replacedTick = plannedTickHere(view, schedule);
+        return step;
+      case 'call':
+        this.#phase = 'started';
+        return step;
+      case 'nothing':
+        this.#phase = 'started';
+        return NO_STEP;
+      case 'wait for the run':
+        this.#phase = 'waiting for a run';
+        checkAfter(this.#waitForRun());
+        return NO_STEP;
+    }
+  }
+
+  /** @param latest - no wait lasts beyond this time. */
+  #stepOnPlan(view: View, schedule: KnownSchedule, latest: number): PlanStep {
+    if (this.#isOver(schedule)) return { kind: 'wait', until: latest };
+
+    const now = this.context.clock.epoch();
+    const times = { now, startedAt: this.#startedAt, catchesUpAt: this.#catchesUpAt, madeUpAt: this.#madeUpAt };
+    const step = decideOnPlan(this.scheduled.job, view, { schedule, openTick: this.#openTick, ...times });
+    if (step.kind !== 'wait') return step;
+
+    // The clock of this replica may be behind that of the operator.
+    const afterReplaced =
+      this.#replacedTick + GRACE_MS + (schedule.kind === 'timer' ? 0 : Math.min(view.clockSkewMs, 0));
+    return { kind: 'wait', until: Math.min(step.until, latest, afterReplaced > now ? afterReplaced : Infinity) };
+  }
+
+  /** A tick, a shutdown and the signal of the job end the wait, and with it the start. */
+  async #waitForRun(): Promise<void> {
+    const { clock, calls } = this.context;
+    const { job } = this.scheduled;
+
+    try {
+      await calls.track(job.name, BEFORE_ALL_TICKS, job.lock.signal, (stop) =>
+        retryUntil(Infinity, { clock, stop, keepAlive: 'background' }, () =>
+          closeRunIfCrashed(this.context, job, stop),
+        ),
+      );
+      if (this.#phase === 'waiting for a run') this.#phase = 'starting';
+    } catch {
+      this.#phase = 'started';
+    }
+  }
+}
+
+/** A run that has not ended when the next holder gets its lock has crashed. */
+function closeRunIfCrashed({ engine, recordKeeper }: JobContext, job: Job, stop: CancellationToken): Promise<void> {
+  const options = { ...job.lock, wait: Infinity, reentry: 'wait', maxHold: undefined, signal: stop } as const;
+
+  return engine.hold(engine.acquire([job.name], options), async (lock) => {
+    const view = await recordKeeper.read(job);
+    const { run } = view.record;
+    if (run?.state === 'running' && lock.isHeld) await recordKeeper.closeRun(job, view, run, lock);
+  });
+}
