@@ -97,6 +97,10 @@ export function toleranceOf({ minHold }: Job): number {
   return Math.max(minHold, MIN_TOLERANCE_MS);
 }
 
+export function isOneDate(schedule: Schedule | undefined): schedule is KnownSchedule & { isOneDate: true } {
+  return schedule?.isOneDate === true;
+}
+
 export function isTimer({ schedule }: Tick): boolean {
   return schedule.kind === 'timer';
 }

@@ -2,7 +2,7 @@ import type { CancellationToken } from '../../engine/util/cancellation-token.js'
 import type { JobContext } from './context.js';
 import { decideAtStart } from './decide-at-start.js';
 import { decideOnPlan, GRACE_MS, type PlanStep } from './decide-on-plan.js';
-import type { Job, KnownSchedule, Tick } from './job.js';
+import { isOneDate, type Job, type KnownSchedule, type Tick } from './job.js';
 import { BEFORE_ALL_TICKS } from './pending-calls.js';
 import { plannedTickHere, type View } from './record-rules.js';
 import { retryUntil } from './retry.js';
@@ -35,7 +35,8 @@ export class WatchedJob {
   readonly #startedAt: number;
   readonly #catchesUpAt: number;
   #madeUpAt = -Infinity;
-  #openTick: number | undefined;
+  /** As in `PlanState`. */
+  #openTick: Tick | undefined;
   /** The plan that this replica has replaced at its start. A replica with the old schedule may put it back. */
   #replacedTick = Infinity;
 
@@ -50,9 +51,9 @@ export class WatchedJob {
   }
 
   /** A call of this replica for the tick is settled. */
-  noteCall({ due }: Tick): void {
+  noteCall(tick: Tick): void {
     this.#phase = 'started';
-    this.#openTick = due;
+    this.#openTick = tick;
   }
 
   /**
@@ -87,7 +88,7 @@ export class WatchedJob {
           hasWritten = true;
           break;
         case 'wait':
-          if (plannedTickHere(view, schedule) > (this.#openTick ?? Infinity)) this.#openTick = undefined;
+          if (plannedTickHere(view, schedule) > (this.#openTick?.due ?? Infinity)) this.#openTick = undefined;
           return this.#scheduleToCheck() && { until: step.until, hasWritten };
       }
     }
@@ -100,12 +101,14 @@ export class WatchedJob {
     const { job, activeSchedule } = this.scheduled;
     if (calls.isClosing || job.lock.signal?.aborted === true || calls.hasTick(job.name)) return undefined;
 
-    const schedule = activeSchedule();
+    // A job for one date stops when it fires, but its tick may still have to be entered as missed.
+    const fired = this.#openTick?.schedule;
+    const schedule = activeSchedule() ?? (isOneDate(fired) ? fired : undefined);
     return schedule !== undefined && this.#phase !== 'starting' && this.#isOver(schedule) ? undefined : schedule;
   }
 
   #isOver(schedule: KnownSchedule): boolean {
-    const hasPassed = schedule.isOneDate === true && schedule.nextAfter(this.context.clock.epoch()) === Infinity;
+    const hasPassed = isOneDate(schedule) && schedule.nextAfter(this.context.clock.epoch()) === Infinity;
     return hasPassed && this.#openTick === undefined;
   }
 
@@ -140,7 +143,7 @@ export class WatchedJob {
 
     const now = this.context.clock.epoch();
     const times = { now, startedAt: this.#startedAt, catchesUpAt: this.#catchesUpAt, madeUpAt: this.#madeUpAt };
-    const step = decideOnPlan(this.scheduled.job, view, { schedule, openTick: this.#openTick, ...times });
+    const step = decideOnPlan(this.scheduled.job, view, { schedule, openTick: this.#openTick?.due, ...times });
     if (step.kind !== 'wait') return step;
 
     // The clock of this replica may be behind that of the operator.

@@ -2,43 +2,12 @@ import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { Cron, Interval, SchedulerRegistry, Timeout } from '@nestjs/schedule';
 import { CronJob, CronTime } from 'cron';
 import { LockTestControl } from 'nestjs-redis-lock/testing';
-import { viewOfJob } from '../../../lib/cli/job-view.js';
-import { around, Fleet, NAME, testingModules, type FleetInit, type Replica } from './support/fleet.js';
-
-const SECOND = 1_000;
-const MINUTE = 60 * SECOND;
-const HOUR = 60 * MINUTE;
-const START = Date.parse('2030-01-01T02:00:30Z');
+import { around, type Fleet, type FleetInit, type Replica } from './support/fleet.js';
+import { HOUR, MINUTE, pass, SECOND, START, startFleet } from './support/monitored-fleet.js';
 
 const everyMinute = { schedule: Cron('* * * * *', { timeZone: 'UTC' }) };
 const yearly = { schedule: Cron('0 0 1 7 *', { timeZone: 'UTC' }) };
 const JULY = '2030-07-01T00:00:00.000Z';
-
-const pass = (ms: number): Promise<void> => jest.advanceTimersByTimeAsync(ms);
-
-/** One replica under fake timers, and a monitor that asks as `jobs --exit-code` does. */
-async function startFleet(init: FleetInit) {
-  jest.useFakeTimers({ now: START });
-  const modules = testingModules();
-  const fleet = new Fleet(modules, init);
-  const first = await fleet.add();
-
-  const { locks } = await new Fleet(modules, { schedule: Cron('* * * * *', { disabled: true }) }).add();
-  const look = async (name = NAME) => viewOfJob((await locks.internals.jobs.records.describe(name))!, Date.now());
-
-  /** The times, since the start, at which the job was in trouble. */
-  const alarms: number[] = [];
-  const monitor = async (ms: number, name = NAME): Promise<void> => {
-    for (const end = Date.now() + ms; Date.now() < end;) {
-      await pass(Math.min(3 * SECOND, end - Date.now()));
-      if ((await look(name)).isInTrouble) alarms.push(Date.now() - START);
-    }
-  };
-
-  const runTimes: number[] = [];
-  fleet.work = () => runTimes.push(Date.now() - START);
-  return { fleet, first, look, monitor, alarms, runTimes };
-}
 
 async function replace(fleet: Fleet, old: Replica): Promise<Replica> {
   const replica = await fleet.add();

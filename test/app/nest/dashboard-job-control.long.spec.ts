@@ -199,6 +199,47 @@ describe.each(Object.keys(BACKENDS))('a job whose locks are in %s', (backend) =>
   });
 });
 
+describe('"Run again" for a tick that has failed', () => {
+  /** Each request is for that tick, and resolves when the lock of the job is free again. */
+  async function afterFailure() {
+    const lock = sharedStore();
+    const work = jest.fn<Work>();
+    const [one, other] = [await start({ lock, providers: [exporter(work)] }), await start({ lock })];
+    await addJob(other, work);
+
+    const due = Date.now();
+    await expect(one.locks.runOnce('export', { due: new Date(due) }, fail)).rejects.toThrow();
+    const request = async (app: HttpApp, more: object) => {
+      const outcome = await outcomeOf(app, 'run', { name: 'export', due, ...more });
+      await eventually(async () => (await app.locks.inspect('export')) === null);
+      return outcome;
+    };
+    return { one, other, work, request };
+  }
+
+  const fail = () => Promise.reject(new Error('mail is down'));
+  const FROM_PAGE = { wasOffered: true };
+
+  it.each([FROM_PAGE, {}])('repeats it until it has succeeded, and then never, with %j', async (body) => {
+    const { one, other, work, request } = await afterFailure();
+    work.mockImplementationOnce(fail);
+
+    expect([await request(one, body), await request(other, body)]).toEqual(['started', 'started']);
+    expect([await request(one, body), await request(other, body)]).toEqual(['changed', 'changed']);
+    await one.locks.runNow('export');
+    expect(await request(one, body)).toBe('changed');
+    expect(work).toHaveBeenCalledTimes(3);
+  });
+
+  it('is refused for an outdated page after a later tick, while a program can still ask for it', async () => {
+    const { one, work, request } = await afterFailure();
+    await one.locks.runOnce('export', { due: new Date(Date.now() + 1) }, () => undefined);
+
+    expect([await request(one, FROM_PAGE), await request(one, {})]).toEqual(['changed', 'started']);
+    expect(work).toHaveBeenCalledTimes(1);
+  });
+});
+
 describe('a run from the dashboard', () => {
   it('belongs to the tick that the request names, and ends the trouble', async () => {
     const runs: unknown[] = [];

@@ -1,0 +1,115 @@
+// What jobs cost between their ticks, and how soon they notice a change. test/package/behaviour counts real commands.
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { CronJob } from 'cron';
+import type { RedisLockService } from 'nestjs-redis-lock';
+import { LockTestControl } from 'nestjs-redis-lock/testing';
+import { DISTANT_PATTERN } from '../../support/distant-tick.js';
+import { eventually } from '../../support/eventually.js';
+import { startRedis } from '../../support/redis-server.js';
+import { Fleet, modulesOn } from './support/fleet.js';
+import { MINUTE, pass, SECOND, startFleet } from './support/monitored-fleet.js';
+
+const DAILY = '0 0 * * *';
+
+function addJobs(locks: RedisLockService, count: number, cronTime = DAILY): void {
+  for (let job = 0; job < count; job += 1) {
+    locks.addJob(`tenant:${job}`, CronJob.from({ cronTime, timeZone: 'UTC', onTick: () => {} }), {}, () => {});
+  }
+}
+
+const countKnown = async ({ internals }: RedisLockService) => (await internals.jobs.records.list(Infinity)).length;
+
+afterEach(() => {
+  jest.useRealTimers();
+});
+
+describe('under fake timers,', () => {
+  async function startReplica() {
+    const { locks, app } = (await startFleet({})).first;
+    const control = app.get(LockTestControl);
+    const read = jest.spyOn(control.store.records, 'read');
+
+    /** The names of the jobs whose records are read, once for each read. */
+    const readsIn = async (ms: number): Promise<string[]> => {
+      read.mockClear();
+      await pass(ms);
+      return read.mock.calls.map(([name]) => name);
+    };
+    return { locks, control, readsIn };
+  }
+
+  it('each of 50 jobs is read as often as a single one', async () => {
+    const [one, many] = [await startReplica(), await startReplica()];
+    const countsOf = async ({ locks, readsIn }: typeof one, jobs: number): Promise<number[]> => {
+      addJobs(locks, jobs);
+      const counts = [];
+      await pass(0);
+      while (counts.length < 200) counts.push((await readsIn(SECOND)).length / jobs);
+      return counts;
+    };
+
+    expect(await countsOf(many, 50)).toEqual(await countsOf(one, 1));
+  });
+
+  it('600 jobs share two reads a second, and each gets its turn', async () => {
+    const { locks, readsIn } = await startReplica();
+    addJobs(locks, 600);
+    await pass(10 * SECOND);
+
+    const reads = await readsIn(5 * MINUTE);
+    expect([reads.length, new Set(reads).size]).toEqual([600, 600]);
+  });
+
+  it('one job retries for all in an outage, and all go on when it succeeds', async () => {
+    const { locks, control, readsIn } = await startReplica();
+    control.fail();
+    addJobs(locks, 300);
+    await pass(10 * SECOND);
+    expect(await readsIn(MINUTE)).toHaveLength(30);
+
+    control.recover();
+    await pass(2 * SECOND);
+    expect(await countKnown(locks)).toBe(300);
+  });
+
+  it('a new schedule raises no alarm, although most polls wait', async () => {
+    const { fleet, first, monitor, alarms } = await startFleet({});
+    first.locks.addJob('tenant:599', new CronJob('* * * * *', () => {}), {}, () => {});
+    await pass(3 * SECOND);
+    addJobs((await fleet.add()).locks, 600);
+
+    await monitor(20 * SECOND, 'tenant:599');
+    await first.app.close();
+    await monitor(MINUTE, 'tenant:599');
+    expect(alarms).toEqual([]);
+  });
+});
+
+describe('on a real Redis,', () => {
+  it('a restart without data brings all records back, without waiting for their turns', async () => {
+    const redis = await startRedis();
+    const { locks } = await new Fleet(modulesOn(redis.url), { module: { catchUpDelay: 0 } }).add();
+    addJobs(locks, 500, DISTANT_PATTERN);
+    await eventually(async () => (await countKnown(locks)) === 500);
+
+    await redis.forget();
+    await eventually(async () => (await countKnown(locks).catch(() => 0)) === 500);
+    expect(await locks.internals.jobs.records.describe('tenant:499')).toMatchObject({ nextTick: expect.any(Number) });
+  });
+
+  it('a tick that is caught up has the async context of its own addJob()', async () => {
+    const { locks } = await new Fleet(modulesOn((await startRedis()).url), { module: { catchUpDelay: 200 } }).add();
+    const context = new AsyncLocalStorage<string>();
+    const seen = new Map<string, string | undefined>();
+
+    for (const tenant of ['ada', 'bob']) {
+      const cronJob = new CronJob(new Date(Date.now() - MINUTE), () => {});
+      context.run(tenant, () =>
+        locks.addJob(tenant, cronJob, { catchUp: '1h' }, () => seen.set(tenant, context.getStore())),
+      );
+    }
+    await eventually(() => seen.size === 2);
+    expect(Object.fromEntries(seen)).toEqual({ ada: 'ada', bob: 'bob' });
+  });
+});
