@@ -21,6 +21,8 @@ export interface Life extends Span {
   /** When it was frozen, or could not use Redis. */
   readonly troubles: (Span & { readonly isPause: boolean })[];
   readonly removals: Removal[];
+  /** When it got a new connection to a server. */
+  readonly reconnects: number[];
 }
 
 /** From a call of `removeJob()` until the job was added again. */
@@ -35,6 +37,17 @@ export interface Call {
   readonly at: number;
 }
 
+/** A call of an interval that has taken the key of the tick. */
+export type Claim = Call;
+
+/** A use of "Run again", from the reading of the page until the call has ended. */
+export interface Click extends Span {
+  readonly life: Life;
+  readonly due: number;
+  /** Why the job did not run. */
+  reason?: string;
+}
+
 /** One execution of the method. */
 export interface Run extends Span {
   readonly life: Life;
@@ -42,6 +55,7 @@ export interface Run extends Span {
   readonly due: number | undefined;
   /** The write that has entered its start, if Redis had accepted one when the method began. */
   readonly start: Start | undefined;
+  readonly isRunAgain: boolean;
   readonly hadLock: boolean;
   /** What its `RunningJob` says. */
   readonly told: Pick<JobRun, 'due' | 'attempt'>;
@@ -78,6 +92,8 @@ export interface Report extends Pick<JobEvent, 'outcome' | 'due' | 'reason' | 'a
 
 /** What `lastRun()`, the dashboard and the command say about the job. */
 export interface Look extends Span {
+  readonly isKnown: boolean;
+  readonly nextTick: number | undefined;
   readonly run: JobRun | null;
   readonly missedTick: number | undefined;
   readonly isInTrouble: boolean;
@@ -86,6 +102,7 @@ export interface Look extends Span {
 /** The time in which one server has one value in the key of the job's lock. */
 export interface Hold extends Span {
   readonly value: string;
+  readonly isPause: boolean;
   /** When an operator removed it. */
   forcedAt?: number;
 }
@@ -93,6 +110,8 @@ export interface Hold extends Span {
 export class History {
   readonly lives: Life[] = [];
   readonly calls: Call[] = [];
+  readonly claims: Claim[] = [];
+  readonly clicks: Click[] = [];
   readonly runs: Run[] = [];
   readonly reports: Report[] = [];
   readonly looks: Look[] = [];

@@ -63,6 +63,17 @@ export function strike(targets: Targets, { kind, slot, ms }: Omit<Fault, 'at'>):
     }
     case 'Redis loses its data':
       return servers.loseData();
+    case 'Redis restarts empty':
+      stopServers(targets, servers.all, history.outages, { ms, isDown: true });
+      return servers.loseData();
+    case 'the job is paused':
+      return operator.pause(ms);
+    case 'the job is resumed':
+      return operator.resume();
+    case 'the job is forgotten':
+      return operator.forget();
+    case 'is run again':
+      return operator.runAgainAfter(ms, (due, readAt) => fleet.runAgain(slot, due, readAt));
     case 'the clock of Redis is set back':
       history.setBackAt = stage.now;
       history.setBackMs = ms;

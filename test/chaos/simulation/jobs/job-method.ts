@@ -78,7 +78,9 @@ export class JobMethod {
 
     const holders = [...this.#running].filter(([, other]) => other.replica.process.isAtRest && other.lock.isHeld);
     const beside = holders.map(([other]) => other);
-    const run: Run = { life, due, from: now, to: Infinity, start, hadLock: lock.isHeld, told, beside };
+    const clicks = history.clicks.filter((click) => click.life === life && click.to === Infinity);
+    const isRunAgain = due === undefined && clicks.some((click) => click.due === told.due);
+    const run: Run = { life, due, from: now, to: Infinity, start, isRunAgain, hadLock: lock.isHeld, told, beside };
 
     history.runs.push(run);
     this.#running.set(run, { lock, replica });

@@ -3,7 +3,7 @@ import type { JobBody } from '../../../../lib/jobs/core/run.js';
 import type { TickSource } from '../../../../lib/on-one-replica/ticks/tick-source.js';
 import { IntervalTicks, TimeoutTicks } from '../../../../lib/on-one-replica/ticks/timer-ticks.js';
 import type { JobMethod } from './job-method.js';
-import { FIRST_TICK, JOB } from './plan.js';
+import { FIRST_TICK, IDLE_JOB, JOB } from './plan.js';
 import type { Replica } from './replica.js';
 import type { Stage } from './stage.js';
 
@@ -17,6 +17,17 @@ function calendarOf(period: number): KnownSchedule {
     nextAfter: (time) => lastUpTo(time) + period,
     lastBetween: (from, to) => (lastUpTo(to) >= from ? lastUpTo(to) : undefined),
   };
+}
+
+/** Gives the replica jobs whose first tick comes long after the end of the world. */
+export function addIdleJobs(replica: Replica, count: number): void {
+  const schedule = calendarOf(FIRST_TICK + 7 * 24 * 3_600_000);
+
+  for (let index = 0; index < count; index += 1) {
+    const job = replica.jobs.define(`${IDLE_JOB}-${index}`, {});
+    const makeUp = (): void => replica.onError(new Error(`${job.name} is called, although it is never due.`));
+    replica.jobs.lookAfter({ job, activeSchedule: () => schedule, makeUp });
+  }
 }
 
 /** Plays what NestJS and the package `cron` do in one replica: the timers, and the start of the job. */
@@ -42,6 +53,10 @@ export class JobScheduler {
   }
 
   start(): void {
+    const { replica, method } = this;
+    const body: JobBody<void> = (lock, run) => method.run(replica, lock, run);
+    replica.jobs.register(JOB, { runManually: (call) => replica.jobs.runner.runManually(this.#job, call, body) });
+
     if (this.#timerTicks === undefined) this.#startCalendar();
     else this.#startTimer(this.#timerTicks);
   }
@@ -96,7 +111,7 @@ export class JobScheduler {
   }
 
   #lookAfter(activeSchedule: () => KnownSchedule | undefined): void {
-    void this.replica.jobs.lookAfter({ job: this.#job, activeSchedule, makeUp: (tick) => void this.#run(tick) });
+    this.replica.jobs.lookAfter({ job: this.#job, activeSchedule, makeUp: (tick) => void this.#run(tick) });
   }
 
   #run(tick: Tick | undefined): Promise<void> {

@@ -7,8 +7,10 @@ import { REMOVE_RECORD } from '../../../../lib/stores/scripts/remove-record.scri
 import { WRITE_RECORD } from '../../../../lib/stores/scripts/write-record.script.js';
 import { SimulatedRedis, SPACE, type ScriptCall } from '../redis/simulated-redis.js';
 import type { Hold, Life, Write } from './history.js';
-import { FIRST_TICK, JOB } from './plan.js';
+import { FIRST_TICK, IDLE_JOB, JOB } from './plan.js';
 import type { Stage } from './stage.js';
+
+const TIMER_KEY = `${JOB}@timer`;
 
 interface StoredFields {
   readonly tick?: number;
@@ -66,10 +68,15 @@ export class JobServers {
   #run(index: number, life: Life, call: ScriptCall): unknown {
     const { script, keys, args } = call;
     const reply = (this.all[index] as SimulatedRedis).run(call);
+    if (keys[0]?.includes(IDLE_JOB) === true) return reply;
 
     const hold = this.#holds[index];
     if (keys[0] === JOB) this.#noteHolder(index);
-    if (script === FORCE_RELEASE && hold?.to === this.stage.now) hold.forcedAt = hold.to;
+    if (keys[0] === TIMER_KEY) this.#noteClaim(life);
+
+    // "Resume" uses the same script, but takes the lock from no holder.
+    const isForced = script === FORCE_RELEASE && hold?.isPause === false;
+    if (isForced && hold.to === this.stage.now) hold.forcedAt = hold.to;
     if (script === REMOVE_RECORD) this.#noteDeletion(life);
 
     const hasWritten = script === WRITE_RECORD && WRITE_RECORD.decode(reply, false) === 'written';
@@ -87,9 +94,21 @@ export class JobServers {
     if (last !== undefined) last.to = last.value === value ? to : Math.min(last.to, now);
     if (value === undefined || last?.value === value) return;
 
-    const hold = { from: now, to, value };
+    const hold = { from: now, to, value, isPause: value.includes('paused on the dashboard') };
     this.#holds[index] = hold;
     history.holds.push(hold);
+  }
+
+  #noteClaim(life: Life): void {
+    const { history, now, log } = this.stage;
+    const ticks = this.all.map(
+      (server) => Number(/tick (\d+)/u.exec(server.holder(TIMER_KEY) ?? '')?.[1]) - FIRST_TICK,
+    );
+    const due = ticks.find((tick) => ticks.filter((other) => other === tick).length > ticks.length / 2);
+    if (due === undefined || history.claims.some((claim) => claim.due === due)) return;
+
+    history.claims.push({ life, due, at: now });
+    log?.(life.name, `CLAIMS ${due}`);
   }
 
   #noteDeletion({ name }: Life): void {
@@ -104,12 +123,13 @@ export class JobServers {
     if (known !== undefined) return void known.servers.set(index, known.servers.get(index) ?? now);
 
     const { tick, next, run, progress } = JSON.parse(text) as StoredFields;
+    const usesRunNow = this.stage.plan.isAdded || history.clicks.length > 0;
     const write: Write = {
       ...{ at: now, life, version: Number(version), servers: new Map([[index, now]]) },
       mark: tick === undefined ? undefined : tick - FIRST_TICK,
       next: next === undefined ? undefined : next - FIRST_TICK,
       run: run && sinceFirstTick(run),
-      isOfRunNow: this.stage.plan.isAdded && run !== undefined && idOf(run) !== progress?.runId,
+      isOfRunNow: usesRunNow && run !== undefined && idOf(run) !== progress?.runId,
     };
     this.#writes.set(`${version} ${text}`, write);
     history.writes.push(write);

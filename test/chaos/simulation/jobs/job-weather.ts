@@ -1,5 +1,6 @@
 // Makes the plan of a world from its seed. Each weather changes an ordinary plan, to reach one kind of trouble often.
 import { Dice } from '../../../support/random.mjs';
+import { INCIDENTS } from './incidents.js';
 import {
   hasTimer,
   OF_A_QUORUM,
@@ -20,7 +21,7 @@ import {
 } from './plan.js';
 import { Rollouts } from './rollouts.js';
 
-const WEATHERS = {
+const STORMS = {
   'jobs on ordinary days': (plan) => plan,
   'jobs that catch up': withCatchUp,
   'jobs on a quorum': onQuorum,
@@ -34,11 +35,21 @@ const WEATHERS = {
   'jobs whose new schedule may be rolled back': withRollout,
 } satisfies Record<string, (plan: Plan, dice: Dice) => Plan>;
 
+const WEATHERS = { ...STORMS, ...INCIDENTS };
+
+/** One world in this many has an incident. It has no common factor with the number of storms, so all of them occur. */
+const INCIDENT_EVERY = 3;
+
 export type JobWeather = keyof typeof WEATHERS;
 
 export const JOB_WEATHERS = Object.keys(WEATHERS) as JobWeather[];
 
-export const jobWeatherOf = (seed: number): JobWeather => JOB_WEATHERS[seed % JOB_WEATHERS.length] as JobWeather;
+export function jobWeatherOf(seed: number): JobWeather {
+  const hasIncident = (seed + 1) % INCIDENT_EVERY === 0;
+  const names = Object.keys(hasIncident ? INCIDENTS : STORMS);
+  const turn = hasIncident ? Math.floor(seed / INCIDENT_EVERY) : seed;
+  return names[turn % names.length] as JobWeather;
+}
 
 export function planOf(seed: number): Plan {
   const dice = new Dice(seed);
@@ -65,7 +76,7 @@ function ordinaryPlan(seed: number, dice: Dice): Plan {
   // A world lasts until the slowest clock has caught up, so the clocks differ by a few periods at most.
   const range = Math.min(3 * period, dice.pick(0, 0, 40, 800, toleranceOf(options) / 10, 0.8 * toleranceOf(options)));
   const calm: Plan = {
-    ...{ seed, scheduler, isAdded: false, period, options, servers: 1, works: [], faults: [], traps: [] },
+    ...{ seed, scheduler, isAdded: false, period, options, servers: 1, idleJobs: 0, works: [], faults: [], traps: [] },
     waitsForCompletion: (scheduler === 'cron' || scheduler === 'recipe') && dice.chance(0.15),
     catchUpDelay: dice.pick(0, 2_000, 2_000, 2_000, 8_000, Infinity),
     skews: dice.times(dice.pick(1, 2, 2, 3, 3), () => dice.below(range) - range / 2),

@@ -47,6 +47,7 @@ export class JobWorld {
     for (const slot of plan.skews.keys()) stage.at(stage.now + slot * stagger, () => fleet.start(slot));
     for (const fault of plan.faults) stage.at(fault.at, () => strike(this.#targets, fault));
     operator.planLooks();
+    operator.planFollowUps();
     operator.monitor();
 
     stage.busyUntil = Math.max(stormEndOf(plan), ...plan.faults.map(({ at }) => at));

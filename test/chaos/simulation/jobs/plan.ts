@@ -1,8 +1,11 @@
-/** The name of the one job of a world. */
+/** The name of the job that a world is about. */
 export const JOB = 'job';
 
+/** How the names of all other jobs begin. */
+export const IDLE_JOB = 'idle';
+
 /** The time of day of the first tick. It is a multiple of every period. All other times count from it. */
-export const FIRST_TICK = 1_800_001_200_000;
+export const FIRST_TICK = 1_800_057_600_000;
 
 /** For how many periods faults happen. */
 export const STORM_TICKS = 4;
@@ -30,6 +33,11 @@ export type FaultKind =
   | 'is added'
   | 'is scaled down'
   | 'Redis loses its data'
+  | 'Redis restarts empty'
+  | 'the job is paused'
+  | 'the job is resumed'
+  | 'the job is forgotten'
+  | 'is run again'
   | 'the clock of Redis is set back'
   | 'the lock is released by force'
   | 'is called by hand'
@@ -42,7 +50,10 @@ export interface Fault {
   readonly kind: FaultKind;
   /** The replica, or the server of a quorum. */
   readonly slot: number;
-  /** How long the fault lasts, how long until the replica or its job starts again, or how far the clock is set. */
+  /**
+   * How long the fault lasts, how long until the replica or its job starts again, or how far the clock is set. For
+   * "Run again", the time from reading the page to the click.
+   */
   readonly ms: number;
 }
 
@@ -79,6 +90,8 @@ export interface Plan {
     readonly backendWait?: number;
   };
   readonly catchUpDelay: number;
+  /** How many other jobs each replica has. They are never due. */
+  readonly idleJobs: number;
   /** More than one are a quorum. */
   readonly servers: number;
   /** How far the clock of each first replica is ahead of the true time. Added ones take these in turn. */

@@ -10,13 +10,13 @@ import { lockLog } from '../../../../lib/events/redis-lock.logger.js';
 import { QuorumStore } from '../../../../lib/stores/quorum/quorum-store.js';
 import { markerOf } from '../../../../lib/stores/redis/redis-keys.js';
 import { randomFrom } from '../../../support/random.mjs';
-import { SimulatedLink } from '../process/simulated-link.js';
 import { SimulatedProcess } from '../process/simulated-process.js';
 import { SPACE } from '../redis/simulated-redis.js';
 import { CALM } from '../world/weathers.js';
-import type { Life } from './history.js';
+import type { Click, Life } from './history.js';
 import type { JobServers } from './job-servers.js';
-import { FIRST_TICK, periodAt, SHUTDOWN_GRACE_MS } from './plan.js';
+import { FIRST_TICK, JOB, periodAt, SHUTDOWN_GRACE_MS } from './plan.js';
+import { ReconnectingLink } from './reconnecting-link.js';
 import type { Stage } from './stage.js';
 
 /** Performance: outages last for minutes here, and each attempt to connect is an event. */
@@ -36,7 +36,7 @@ export class Replica {
   readonly life: Life;
   readonly process: SimulatedProcess;
   readonly clock: Clock;
-  readonly links: readonly SimulatedLink[];
+  readonly links: readonly ReconnectingLink[];
   readonly engine: LockEngine;
   readonly jobs: AppJobs;
   #cutOffUntil = -Infinity;
@@ -48,7 +48,17 @@ export class Replica {
   ) {
     const { time, plan, history, now } = stage;
     const period = periodAt(plan, now);
-    this.life = { name, skew, period, from: now, to: Infinity, endedAt: Infinity, troubles: [], removals: [] };
+    this.life = {
+      name,
+      skew,
+      period,
+      from: now,
+      to: Infinity,
+      endedAt: Infinity,
+      troubles: [],
+      removals: [],
+      reconnects: [],
+    };
 
     // Each process has its own random numbers, so that a simpler plan changes little else.
     const random = randomFrom(plan.seed + 7_919 * history.lives.length);
@@ -57,7 +67,8 @@ export class Replica {
     this.clock = clock;
 
     this.links = this.#connect(servers, random);
-    const link = this.links[0] as SimulatedLink;
+    for (const each of this.links) each.onReconnect(() => this.life.reconnects.push(stage.now));
+    const link = this.links[0] as ReconnectingLink;
     const store = plan.servers === 1 ? link : new QuorumStore({ nodes: this.links, clock, random });
 
     const log = silentLog((error) => this.onError(error));
@@ -74,6 +85,23 @@ export class Replica {
 
   onError(error: unknown): void {
     if (!(error instanceof JobFailure)) this.stage.history.errors.push(`${this.life.name}: ${(error as Error).stack}`);
+  }
+
+  /** Serves a click on "Run again", on a page that was read at `readAt`. To be called in an event of the process. */
+  async runAgain(due: number, readAt: number): Promise<void> {
+    const { stage, life, jobs } = this;
+    if (!jobs.has(JOB)) return;
+
+    const click: Click = { life, due, from: readAt, to: Infinity };
+    stage.history.clicks.push(click);
+    stage.log?.(life.name, `CLICK on "Run again" for ${due}`);
+    try {
+      const outcome = await jobs.runAgain(JOB, FIRST_TICK + due, 'if still offered');
+      if (!outcome.ran) click.reason = outcome.reason;
+    } catch (error) {
+      this.onError(error);
+    }
+    click.to = stage.now;
   }
 
   freeze(ms: number): void {
@@ -131,11 +159,12 @@ export class Replica {
       post(kind, () => {
         stage.skew = life.skew;
         work();
+        for (const link of this.links) link.notifyIfReconnected();
       });
     return process;
   }
 
-  #connect(servers: JobServers, random: () => number): SimulatedLink[] {
+  #connect(servers: JobServers, random: () => number): ReconnectingLink[] {
     const { stage, process, life } = this;
     const { time, plan, log } = stage;
     const weather = { ...CALM, name: 'of jobs', latency: plan.latency };
@@ -151,7 +180,7 @@ export class Replica {
     const marker = plan.servers > 1 && { marker: markerOf(SPACE) };
 
     const seen = servers.seenBy(life, () => stage.now < this.#cutOffUntil);
-    return seen.map((server) => new SimulatedLink({ ...common, ...marker, server, weather: () => weather }));
+    return seen.map((server) => new ReconnectingLink({ ...common, ...marker, server, weather: () => weather }));
   }
 
   #onEvent({ outcome, due, reason, attempt }: JobEvent): void {

@@ -39,6 +39,7 @@ function* simplerThan(plan: Plan): Generator<Plan> {
   if (skews.some((skew) => skew !== 0)) yield { ...plan, skews: skews.map(() => 0) };
 
   if (plan.release !== undefined) yield { ...plan, release: undefined };
+  if (plan.idleJobs > 0) yield { ...plan, idleJobs: 0 };
   if (plan.waitsForCompletion) yield { ...plan, waitsForCompletion: false };
   if (plan.scheduler === 'recipe' || plan.scheduler === 'date') yield { ...plan, scheduler: 'cron' };
   yield* withFewerOptions(plan);

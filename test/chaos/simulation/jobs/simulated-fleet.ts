@@ -1,7 +1,7 @@
 import { AddedJobOwner } from './added-job-owner.js';
 import type { Life } from './history.js';
 import { JobMethod } from './job-method.js';
-import { JobScheduler } from './job-scheduler.js';
+import { addIdleJobs, JobScheduler } from './job-scheduler.js';
 import type { JobServers } from './job-servers.js';
 import { SHUTDOWN_GRACE_MS } from './plan.js';
 import { Replica } from './replica.js';
@@ -52,6 +52,8 @@ export class SimulatedFleet {
     stage.log?.(name, `STARTS with period ${replica.life.period}`);
 
     replica.process.post('user', () => {
+      addIdleJobs(replica, stage.plan.idleJobs);
+
       const Scheduler = stage.plan.isAdded ? AddedJobOwner : JobScheduler;
       member.scheduler = new Scheduler(stage, replica, this.#method);
       member.scheduler.start();
@@ -61,6 +63,11 @@ export class SimulatedFleet {
   callByHand(slot: number): void {
     const member = this.#slots[slot];
     member?.replica.process.post('user', () => member.scheduler?.callByHand());
+  }
+
+  runAgain(slot: number, due: number, readAt: number): void {
+    const replica = this.replicaIn(slot);
+    replica?.process.post('user', () => void replica.runAgain(due, readAt));
   }
 
   removeJob(slot: number, ms: number, keepsRecord = false): void {

@@ -3,14 +3,18 @@ import { hasTimer, type Plan } from '../plan.js';
 import { checkMadeUp, checkRepeated } from './catching-up.js';
 import { checkAlarm } from './false-alarms.js';
 import { Inquiry, type JobViolation } from './inquiry.js';
+import { checkKnown, checkNextTick } from './known.js';
 import { checkLastRun } from './last-run.js';
 import { checkMark } from './mark.js';
 import { checkOnce } from './once.js';
 import { checkMissedTick, checkTickWithoutRun } from './operator-view.js';
-import { checkRemoval } from './removal.js';
+import { checkFollowingTick, checkWaitingTick, ticksOfInterval } from './owed-intervals.js';
+import { checkGone, checkRemoval } from './removal.js';
 import { checkReportOfRun, checkReportsOfTick } from './reports.js';
+import { checkRefusal, checkRunAgain } from './run-again.js';
 import { checkKnowsItself, checkNoOverlap, checkOwed } from './runs.js';
 import { checkIntervalRhythm, checkIntervalRuns, checkTickRuns, checkTimerGaps } from './rhythm.js';
+import { checkCalledTick, checkIdleInterval } from './true-alarms.js';
 
 /** Judges a history by the promises under "Jobs" in docs/guarantees.md. jobs.long.spec.ts lists the invariants. */
 export function checkInvariants(plan: Plan, history: History): JobViolation[] {
@@ -21,12 +25,18 @@ export function checkInvariants(plan: Plan, history: History): JobViolation[] {
     checkLastRun(inquiry, look);
     checkMissedTick(inquiry, look);
     checkAlarm(inquiry, look);
+    checkCalledTick(inquiry, look);
+    checkKnown(inquiry, look);
+    checkNextTick(inquiry, look);
+    checkGone(inquiry, look);
   }
+  for (const click of history.clicks) checkRefusal(inquiry, click);
   for (const write of history.writes) checkMark(inquiry, write);
   for (const run of history.runs) {
     checkNoOverlap(inquiry, run);
     checkKnowsItself(inquiry, run);
     checkOnce(inquiry, run);
+    checkRunAgain(inquiry, run);
     checkReportOfRun(inquiry, run);
   }
   for (const life of history.lives) life.removals.forEach((removal) => checkRemoval(inquiry, life, removal));
@@ -42,6 +52,11 @@ function checkTimer(inquiry: Inquiry): void {
 
   checkIntervalRuns(inquiry);
   for (const run of inquiry.history.runs) checkIntervalRhythm(inquiry, run);
+  for (const look of inquiry.history.looks) checkIdleInterval(inquiry, look);
+  for (const claim of ticksOfInterval(inquiry)) {
+    checkWaitingTick(inquiry, claim);
+    checkFollowingTick(inquiry, claim);
+  }
 }
 
 function checkCalendar(inquiry: Inquiry): void {
@@ -59,7 +74,8 @@ function checkCalendar(inquiry: Inquiry): void {
 /** The ticks of each schedule, for as long as it is the latest one or a replica has it. The last period is left open. */
 function ticksOf({ history, spread }: Inquiry): number[] {
   const { lives, calm } = history;
-  const end = calm.to - Math.max(...lives.map(({ period }) => period)) - spread - 3_000;
+  const remaining = lives.filter(({ to }) => to === Infinity);
+  const end = calm.to - Math.max(...remaining.map(({ period }) => period)) - spread - 3_000;
 
   const ticks = new Set<number>();
   for (const { period, from, to } of lives) {

@@ -1,6 +1,7 @@
 // What `catchUp` and 'repeat' promise for the ticks of a calendar.
 import { meets, type Life, type Span } from '../history.js';
 import { isCutOffByShutdown, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
+import { addedAt } from './noticing.js';
 import { isKnownToRecord, isOfOneSchedule, isStruckAt, outcomeOf } from './reports.js';
 
 /** A time in which a replica had to begin the tick. */
@@ -49,6 +50,10 @@ export function checkRepeated(inquiry: Inquiry, due: number): void {
 
   const chance = findChance(inquiry, due, { from: last.lost?.at ?? last.to, to: due + catchUp }, history.lives);
   if (chance === undefined) return;
+
+  // A tick for which "Run again" has succeeded needs no repetition.
+  const again = history.runs.filter((run) => run.isRunAgain && run.told.due === due && run.from < chance.to);
+  if (again.some((run) => outcomeOf(run) === 'succeeded')) return;
 
   const unheard = shutdowns.filter((run) => !inquiry.couldWrite(run.life, run.lost?.at ?? run.to)).length;
   const notBegun = inquiry.startsWithoutRun(due).filter((start) => isStruckAt(inquiry, start)).length;
@@ -127,11 +132,6 @@ function isReadyFor(inquiry: Inquiry, due: number, life: Life, time: Span): bool
 /** Whether the replica has had the job ever since its clock reached the tick. */
 function wasCalled(due: number, life: Life, until: number): boolean {
   return addedAt(life, until) + life.skew < due;
-}
-
-/** Since when the replica has the job, at this time. While the job is removed, that is in the future. */
-function addedAt({ from, removals }: Life, time: number): number {
-  return removals.findLast((removal) => removal.from <= time)?.to ?? from;
 }
 
 function hasOutage({ history }: Inquiry, { troubles }: Life, span: Span): boolean {

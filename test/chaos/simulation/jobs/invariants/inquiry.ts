@@ -18,7 +18,7 @@ export const REACTION_MS = 6_000;
 const COMMAND_TIMEOUT_MS = 2_000;
 
 /** How long a command that was sent before a trouble may still fail after it. */
-const AFTERMATH_MS = COMMAND_TIMEOUT_MS + 200;
+export const AFTERMATH_MS = COMMAND_TIMEOUT_MS + 200;
 
 /** The questions that several invariants ask about a history, and the violations that they have found. */
 export class Inquiry {

@@ -2,6 +2,7 @@
 import type { Look, Report, Span } from '../history.js';
 import { hasTimer } from '../plan.js';
 import { describeRun, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
+import { mustBePlanned } from './noticing.js';
 import { isKnownToRecord, isOfOneSchedule } from './reports.js';
 
 /** The tick that a look shows as missed is the one that was reported last, and the job has not run since. */
@@ -43,6 +44,7 @@ export function checkTickWithoutRun(inquiry: Inquiry, due: number): void {
 
     inquiry.report('operator', 'a tick without a run does not show', `at ${look.from.toFixed(0)}, tick ${due}`, {
       ...limitsOf(inquiry, { from: due - plan.period - inquiry.spread, to: look.to }),
+      ...(mustBePlanned(inquiry, due, look.to) && { reportAfterDataLoss: false }),
       unknownTicks:
         plan.scheduler === 'date' || plan.scheduler === 'recipe' || !isKnownToRecord(inquiry, due, look.from),
       changedSchedule: isOfOneSchedule(inquiry, due),

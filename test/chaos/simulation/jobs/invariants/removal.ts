@@ -1,5 +1,5 @@
 // "removeJob() stops the job on this replica, and deletes its record" unless it gets `keepRecord`.
-import { meets, type Life, type Removal } from '../history.js';
+import { meets, type Life, type Look, type Removal } from '../history.js';
 import { describeRun, REACTION_MS, type Inquiry } from './inquiry.js';
 
 export function checkRemoval(inquiry: Inquiry, life: Life, removal: Removal): void {
@@ -24,5 +24,23 @@ export function checkRemoval(inquiry: Inquiry, life: Life, removal: Removal): vo
   const deletedAt = history.deletions.findLast((at) => at <= end) ?? -Infinity;
   if (deletedAt < Math.max(removal.from, written?.at ?? -Infinity)) {
     inquiry.report('removed', 'a removed job has a record', `${life.name} at ${end.toFixed(0)}`);
+  }
+}
+
+/** A job that was removed from all replicas stays gone, whatever happens once they have deleted its record. */
+export function checkGone(inquiry: Inquiry, look: Look): void {
+  const { lives, runs } = inquiry.history;
+  const removalOf = ({ removals }: Life): Removal | undefined =>
+    removals.find(({ from, to, keepsRecord }) => from < look.from && look.to < to && !keepsRecord);
+
+  const present = lives.filter((life) => meets(life, look));
+  const from = Math.min(...present.map((life) => removalOf(life)?.from ?? Infinity));
+  if (!look.isKnown || from === Infinity) return;
+
+  const involved = lives.filter((life) => life.from <= look.to && life.endedAt >= from - REACTION_MS);
+  const removedAt = Math.max(...involved.map((life) => removalOf(life)?.from ?? Infinity));
+  const to = Math.max(removedAt, ...runs.filter((run) => run.from <= look.to).map((run) => run.to)) + REACTION_MS;
+  if (to < look.from && involved.every((life) => inquiry.works(life, { from, to }))) {
+    inquiry.report('removed', 'a job that no replica has is known', `at ${look.from.toFixed(0)}`);
   }
 }

@@ -2,6 +2,7 @@
 import { meets, type Report, type Run, type Write } from '../history.js';
 import { isSameRun } from '../job-servers.js';
 import { describeRun, isCutOffByShutdown, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
+import { mustBePlanned } from './noticing.js';
 
 /** "A tick that does not run is reported once, and a tick that runs is not." For calendars. */
 export function checkReportsOfTick(inquiry: Inquiry, due: number): void {
@@ -178,8 +179,11 @@ export function isStruckAt(inquiry: Inquiry, { life, at }: Write): boolean {
   return !inquiry.works(life, { from: at, to: at + inquiry.commandsMs }) || isReleased;
 }
 
-/** Whether a record that Redis still had at this time was made before the tick, and knew the schedule. */
-export function isKnownToRecord({ history }: Inquiry, due: number, time: number): boolean {
+/** Whether a record that Redis still had at this time was made before the tick, and knew the schedule, or had to. */
+export function isKnownToRecord(inquiry: Inquiry, due: number, time: number): boolean {
+  const { history } = inquiry;
+  if (mustBePlanned(inquiry, due, time)) return true;
+
   const lostAt = Math.max(...[...history.dataLosses, ...history.deletions].filter((at) => at < time));
   const first = history.writes.find(({ at, mark, next }) => at > lostAt && at < time && (mark ?? next) !== undefined);
   return (first?.mark ?? first?.next ?? Infinity) <= due;
@@ -193,10 +197,11 @@ function isBetweenDates({ plan, history }: Inquiry, due: number, passing: Write 
   return plan.scheduler === 'recipe' && before?.next === undefined && passing?.next === undefined;
 }
 
-/** Whether a replica whose schedule does not have the tick has kept the record around it. */
+/** Whether a replica whose schedule does not have the tick has kept the record around it, and too late to be corrected. */
 export function isOfOneSchedule(inquiry: Inquiry, due: number): boolean {
   const { writes } = inquiry.history;
   const { from, to } = inquiry.timeOf(due);
+  if (mustBePlanned(inquiry, due, to)) return false;
 
   const since =
     writes.findLast(({ at, mark }, index) => at < from && mark !== writes[index - 1]?.mark)?.at ?? -Infinity;

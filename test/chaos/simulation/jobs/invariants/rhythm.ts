@@ -82,6 +82,9 @@ export function checkIntervalRhythm(inquiry: Inquiry, run: Run): void {
   const hasNextRun = history.runs.some((next) => next.from > run.from && next.from <= span.to);
   if (hasNextRun || span.to > history.calm.to || run.to > calledAt + period / 2) return;
 
+  // "A paused job misses its ticks." owed-intervals.ts checks what follows the pause.
+  if (history.holds.some((hold) => hold.isPause && meets(hold, { ...span, from: calledAt + period }))) return;
+
   const present = history.lives.filter((life) => meets({ from: life.from, to: life.endedAt }, span));
   const isSound = (life: Life): boolean =>
     (life.endedAt > span.to || life.hasShutDown === true) &&

@@ -1,0 +1,175 @@
+// Weathers in which a healthy job has one kind of incident. Their periods are often much longer than the time that a
+// replica needs to notice something, so the next tick does not hide what an incident has left behind.
+import type { Dice } from '../../../support/random.mjs';
+import { OF_A_REPLICA, QUICK, STORM_TICKS, type Fault, type FaultKind, type Plan, type Work } from './plan.js';
+
+export const INCIDENTS = {
+  'jobs that are paused': withPauses,
+  'jobs that two operators run again': withRunAgain,
+  'jobs whose record is lost': withLostRecord,
+  'jobs with an outage at a tick': withOutageAtTick,
+  'jobs that are down after a rollback': withRollback,
+  'jobs whose runs outlast their period': withLongRuns,
+} satisfies Record<string, (plan: Plan, dice: Dice) => Plan>;
+
+/** Faults that may come on top of any incident. */
+const STRAYS: readonly FaultKind[] = [
+  ...OF_A_REPLICA,
+  'Redis is down',
+  'the job is paused',
+  'the job is forgotten',
+  'is called by hand',
+];
+
+const MINUTE = 60_000;
+const HOUR = 60 * MINUTE;
+
+function withPauses(ordinary: Plan, dice: Dice): Plan {
+  const plan = healthy(ordinary, dice, dice.pick(20_000, MINUTE, MINUTE, 4 * MINUTE));
+  const { period } = plan;
+
+  const faults = dice.times(dice.pick(1, 1, 2), () => {
+    const pause = fault('the job is paused', dice.below(3 * period), 1_000 + dice.below(dice.pick(1, 2.5) * period));
+    const meanwhile = dice.times(dice.below(3), () => {
+      const kind = dice.pick<FaultKind>('the job is resumed', 'the job is resumed', 'all shut down', 'is run again');
+      return fault(kind, pause.at + dice.below(1.2 * pause.ms), dice.below(10_000));
+    });
+    return [pause, ...meanwhile];
+  });
+  return adding(plan, faults.flat());
+}
+
+/** Ticks fail, crash or are missed. Both operators open the page, and each of them clicks some time later. */
+function withRunAgain(ordinary: Plan, dice: Dice): Plan {
+  const plan = healthy(ordinary, dice, dice.pick(20_000, MINUTE, 4 * MINUTE));
+  const { period, skews } = plan;
+
+  const works = dice.times(3 * STORM_TICKS, (): Work => {
+    const ends = dice.pick<Work['ends']>('returns', 'returns', 'returns', 'throws', 'throws', 'crashes');
+    return { ms: dice.below(dice.pick(50, 3_000)), ends, obeysSignal: dice.chance(0.5) };
+  });
+  const faults = dice.times(STORM_TICKS - 1, (index) => {
+    const openedAt = index * period + dice.below(dice.pick(10_000, period));
+    const clicks = dice.times(2, () =>
+      fault('is run again', openedAt, dice.below(dice.pick(20, 5_000, 5_000, period)), dice.below(skews.length)),
+    );
+    const kind = dice.pick<FaultKind>('the job is paused', 'Redis is down', 'all die');
+    return index > 0 && dice.chance(0.4) ? [around(index * period, kind, plan, dice), ...clicks] : clicks;
+  });
+  return adding({ ...plan, works }, faults.flat());
+}
+
+/** An added job may also be removed, from one replica or from all. The replicas are often down at the next tick. */
+function withLostRecord(ordinary: Plan, dice: Dice): Plan {
+  const plan = { ...healthy(ordinary, dice, dice.pick(MINUTE, 4 * MINUTE, 20 * MINUTE, HOUR)), servers: 1 };
+  const { period } = plan;
+  const tick = laterTick(plan, dice);
+  const at = tick - dice.below(period);
+
+  const kind = dice.chance(0.6) ? 'Redis restarts empty' : dice.pick('Redis loses its data', 'the job is forgotten');
+  const faults = [fault(kind, at, dice.below(dice.pick(300, 10_000)))];
+  if (dice.chance(0.6)) faults.push(downtimeAt(tick, plan, dice));
+  if (plan.isAdded && dice.chance(0.7)) {
+    const removal = dice.pick<FaultKind>('removes the job', 'all remove the job', 'all remove the job');
+    faults.push(fault(removal, Math.max(0, at - dice.below(period / 2)), dice.below(2 * period)));
+  }
+  return adding(plan, faults);
+}
+
+/** No replica can begin a tick, or its claimant dies. An operator often runs the job afterwards. */
+function withOutageAtTick(ordinary: Plan, dice: Dice): Plan {
+  const plan = healthy(ordinary, dice, dice.pick(MINUTE, 4 * MINUTE, 20 * MINUTE, HOUR));
+  const { period, skews, latency, scheduler, servers } = plan;
+  const tick = laterTick(plan, dice);
+
+  const restart = servers === 1 ? 'Redis restarts empty' : 'Redis is down';
+  const outage = around(tick, dice.pick('Redis is down', restart, 'Redis freezes', 'is cut off'), plan, dice);
+
+  const claimant = scheduler === 'interval' ? 0 : skews.indexOf(Math.max(...skews));
+  const claimedAt = scheduler === 'interval' ? tick : tick - Math.max(...skews);
+  const death = fault('dies', claimedAt + dice.below(40 * latency) / 10, dice.below(period), claimant);
+
+  const byHand = dice.times(dice.below(3), () =>
+    fault(dice.pick('is called by hand', 'is run again'), tick + dice.below(dice.pick(MINUTE, period)), 0),
+  );
+  return adding(plan, [dice.chance(0.75) ? outage : death, ...byHand]);
+}
+
+/** A canary or all replicas have another schedule for a while. All replicas are down at the tick after the rollback. */
+function withRollback(ordinary: Plan, dice: Dice): Plan {
+  const plan = healthy(ordinary, dice, dice.pick(MINUTE, 4 * MINUTE, 20 * MINUTE, HOUR));
+  const { period, skews } = plan;
+  const tick = laterTick(plan, dice);
+  const until = tick - period + 10_000 + dice.below(0.6 * period);
+  const from = Math.max(0, until - 1_000 - dice.below(dice.pick(8_000, period)));
+
+  const canary = [fault('is added', from + 1, 0, skews.length), fault('is scaled down', until, 0, skews.length)];
+  const deploys = [from, until].flatMap((at) =>
+    skews.map((_, slot) => fault('shuts down', at + 900 * slot, 500, slot)),
+  );
+
+  const release = { from, until, period: period * dice.pick(0.5, 1.5, 2, 4, 4) };
+  return adding({ ...plan, release }, [...(dice.chance(0.7) ? canary : deploys), downtimeAt(tick, plan, dice)]);
+}
+
+function withLongRuns(ordinary: Plan, dice: Dice): Plan {
+  const plan = healthy(ordinary, dice, dice.pick(20_000, 30_000, MINUTE, 4 * MINUTE));
+
+  const works = dice.times(STORM_TICKS - 1, (): Work => {
+    const ms = plan.period + dice.below(dice.pick(0.8, 0.8, 2) * plan.period);
+    return dice.chance(0.4) ? QUICK : { ms, ends: dice.chance(0.8) ? 'returns' : 'throws', obeysSignal: true };
+  });
+  return { ...plan, works };
+}
+
+// Parts of these plans
+
+/** A job whose schedule the replicas know, with clocks that agree and few other faults. */
+function healthy(ordinary: Plan, dice: Dice, period: number): Plan {
+  const scheduler = dice.pick<Plan['scheduler']>('cron', 'interval');
+  const isCron = scheduler === 'cron';
+  const catchUp = period * dice.pick(0, 0, 0.2, 0.9, 0.9, 3);
+  const options: Plan['options'] = {
+    ...(catchUp > 0 && { catchUp }),
+    ...(catchUp > 0 && dice.chance(0.4) && { onInterrupted: 'repeat' as const }),
+    ...(dice.chance(0.5) && { ttl: dice.pick(5_000, 10_000) }),
+    ...(isCron && dice.chance(0.4) && { minHold: 5_000 }),
+  };
+
+  const skews = ordinary.skews.map((skew) => skew % 1_000);
+  const at = dice.below(STORM_TICKS * period);
+  const stray = fault(dice.pick(...STRAYS), at, dice.below(10_000), dice.below(skews.length));
+
+  // Performance: a quorum and many jobs multiply the commands, so they only come with the shorter periods.
+  return {
+    ...{ ...ordinary, scheduler, period, options, skews, works: [] },
+    faults: dice.chance(0.3) ? [stray] : [],
+    traps: dice.chance(0.25) ? [{ kind: stray.kind, ms: stray.ms, write: dice.below(3 * STORM_TICKS) }] : [],
+    isAdded: isCron && dice.chance(0.4),
+    waitsForCompletion: isCron && ordinary.waitsForCompletion,
+    servers: period <= MINUTE && dice.chance(0.1) ? 3 : 1,
+    idleJobs: period <= 4 * MINUTE && dice.chance(0.04) ? dice.pick(49, 70) : dice.pick(0, 0, 0, 1, 3),
+  };
+}
+
+function laterTick({ period }: Plan, dice: Dice): number {
+  return period * (1 + dice.below(STORM_TICKS - 1));
+}
+
+function downtimeAt(tick: number, plan: Plan, dice: Dice): Fault {
+  return around(tick, dice.pick('all shut down', 'all die'), plan, dice);
+}
+
+/** A fault that begins shortly before the tick, and ends after it. */
+function around(tick: number, kind: FaultKind, { period }: Plan, dice: Dice): Fault {
+  const before = dice.below(5_000);
+  return fault(kind, tick - before, before + 1_000 + dice.below(dice.pick(10_000, Math.min(period / 2, 90_000))));
+}
+
+function fault(kind: FaultKind, at: number, ms: number, slot = 0): Fault {
+  return { at, kind, slot, ms };
+}
+
+function adding(plan: Plan, faults: readonly Fault[]): Plan {
+  return { ...plan, faults: [...plan.faults, ...faults] };
+}

@@ -1,0 +1,88 @@
+// What `catchUp` promises for the ticks of an interval. A later tick may run in place of the one that is owed.
+import type { Claim, Life, Span } from '../history.js';
+import { ttlOf } from '../plan.js';
+import { REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
+import { attends, lastRivalBefore, plannedAt, reactionOf } from './noticing.js';
+import { isStruckAt } from './reports.js';
+
+/** "Ticks are at least minHold apart." If the key of a tick ends early, the next claim still belongs to that tick. */
+export function ticksOfInterval({ history, commandsMs }: Inquiry): Claim[] {
+  // A tick runs without a claim if its key is left over from an earlier one.
+  const unclaimed = history.runs.flatMap(({ life, due, from }) =>
+    due === undefined || history.claims.some((claim) => claim.due === due) ? [] : [{ life, due, at: from }],
+  );
+
+  const ticks: Claim[] = [];
+  for (const claim of [...history.claims, ...unclaimed].sort((one, other) => one.at - other.at)) {
+    const gap = claim.at - (ticks.at(-1)?.at ?? -Infinity);
+    if (unclaimed.includes(claim) || gap >= 0.9 * claim.life.period - commandsMs) ticks.push(claim);
+  }
+  return ticks.filter((tick) => !unclaimed.includes(tick));
+}
+
+/** A tick that waits for a long run or a pause runs when the lock is free. */
+export function checkWaitingTick(inquiry: Inquiry, { life, at, due }: Claim): void {
+  const calledAt = inquiry.history.calls.find((call) => call.due === due)?.at ?? at;
+  const until = Math.min(firstRunAfter(inquiry, calledAt), calledAt + inquiry.catchUp);
+  const chance = findChance(inquiry, { from: at, to: until }, REACTION_MS, (time) => attends(inquiry, life, time));
+  if (chance === undefined) return;
+
+  const what = `tick ${due}, ${life.name} could have begun it from ${chance.from.toFixed(0)}`;
+  inquiry.report('made up for', 'the waiting tick of an interval is not', what, {
+    ...limitsOf(inquiry, { from: calledAt, to: chance.to }),
+    changedSchedule: lastRivalBefore(inquiry, life.period, chance.to) >= at - life.period,
+  });
+}
+
+/** The tick that follows this one runs as soon as a replica is up, Redis works and the lock is free. */
+export function checkFollowingTick(inquiry: Inquiry, { life: { period }, at }: Claim): void {
+  const { history, plan, catchUp } = inquiry;
+  const due = at + period;
+  const earliest = at + 0.9 * period - inquiry.commandsMs;
+  const until = Math.min(firstRunAfter(inquiry, earliest), earliest + catchUp);
+
+  const isReady = (life: Life, time: Span): boolean =>
+    life.period === period && life.from + plan.catchUpDelay <= time.from && attends(inquiry, life, time);
+  const isAnyReady = (time: Span): boolean => history.lives.some((life) => isReady(life, time));
+  const chance = findChance(inquiry, { from: due, to: until }, reactionOf(inquiry), isAnyReady);
+  if (chance === undefined) return;
+
+  const isEntered = history.writes.some((write) => write.at >= at && write.at < earliest);
+  const hasRival = lastRivalBefore(inquiry, period, chance.to) >= at;
+  const what = `due at ${due.toFixed(0)}, a replica could have begun it from ${chance.from.toFixed(0)}`;
+  inquiry.report('made up for', 'a missed tick of an interval is not', what, {
+    ...limitsOf(inquiry, { from: earliest, to: chance.to }),
+    abandonedClaim: hasAbandonedClaim(inquiry, { from: at, to: chance.to }),
+    noRecord: !isEntered || inquiry.forgets(at, chance.to),
+    changedSchedule: hasRival && plannedAt(inquiry, period, chance.to) >= due,
+  });
+}
+
+function firstRunAfter({ history }: Inquiry, time: number): number {
+  return history.runs.find(({ due, from }) => due !== undefined && from >= time)?.from ?? history.calm.to;
+}
+
+/** A time of this length within `span`, in which a replica was ready and the lock was free. */
+function findChance(inquiry: Inquiry, span: Span, ms: number, isReady: (time: Span) => boolean): Span | undefined {
+  for (let from = span.from; from + ms < span.to; from += 1_000) {
+    const time = { from, to: from + ms };
+    if (isReady(time) && inquiry.isLockFree(time)) return time;
+  }
+  return undefined;
+}
+
+function limitsOf(inquiry: Inquiry, { from, to }: Span): Excuses {
+  const { starts, setBackAt } = inquiry.history;
+  return {
+    startWithoutRun: starts.some((start) => from <= start.at && start.at <= to && isStruckAt(inquiry, start)),
+    wrongClock: setBackAt <= to,
+  };
+}
+
+/** Whether a replica has died just as it claimed a tick, and the lease of that claim lasts into this time. */
+function hasAbandonedClaim({ history, plan, commandsMs }: Inquiry, { from, to }: Span): boolean {
+  const abandoned = history.claims.filter(
+    ({ life, at }) => life.hasShutDown !== true && life.endedAt <= at + commandsMs,
+  );
+  return abandoned.some(({ at }) => at <= to && from <= at + ttlOf(plan.options));
+}

@@ -1,0 +1,20 @@
+import { SimulatedLink } from '../process/simulated-link.js';
+
+/** A link that notifies its listeners of each new connection, as the real store does. */
+export class ReconnectingLink extends SimulatedLink {
+  readonly #listeners: (() => void)[] = [];
+  #connectedAt = -Infinity;
+
+  override onReconnect(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** Call this after each event of the process. In the weather of jobs, only a new connection moves `goodSince`. */
+  notifyIfReconnected(): void {
+    const { goodSince } = this;
+    if (goodSince === Infinity || goodSince === this.#connectedAt) return;
+
+    this.#connectedAt = goodSince;
+    for (const listener of this.#listeners) listener();
+  }
+}
