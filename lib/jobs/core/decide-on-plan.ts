@@ -30,6 +30,8 @@ export interface PlanState {
   readonly startedAt: number;
   /** Before this time, the process may still be a script that is about to end. */
   readonly catchesUpAt: number;
+  /** When its scheduler last called the job, or else `startedAt`. */
+  readonly firedAt: number;
   /** When this replica last called the job for a tick that its timer did not have. */
   readonly madeUpAt: number;
   /** The last tick for which the job was called here, until the plan has been seen to move past it. */
@@ -140,15 +142,17 @@ function decideForTimer(job: Job, view: View, state: PlanState): PlanStep {
   return now < reportsAt ? wait(reportsAt) : write(missTicks(job, view, owed, last));
 }
 
-/** A period after the last call. If that has passed or is not known, the timer of this replica fires within a period. */
+/** A period after the last call, which is the last one here if the record has none. */
 function ownTickOfTimer(job: Job, view: View, state: PlanState): number {
-  const { schedule } = state;
+  const { schedule, now, firedAt } = state;
   const { mark, calledAt = mark } = view.record;
-  const latest = tickAfter(job, schedule, view.redisNow) + view.clockSkewMs;
-  if (calledAt === undefined) return tickMissedHere(job, view, state) ?? latest;
 
-  const afterLastCall = tickAfter(job, schedule, calledAt);
-  return afterLastCall > view.redisNow ? afterLastCall + view.clockSkewMs : latest;
+  const missed = tickMissedHere(job, view, state);
+  if (calledAt === undefined && missed !== undefined) return missed;
+
+  // If that time has passed, the timer of this replica fires within a period.
+  const afterLastCall = tickAfter(job, schedule, calledAt === undefined ? firedAt : calledAt + view.clockSkewMs);
+  return afterLastCall > now ? afterLastCall : tickAfter(job, schedule, now);
 }
 
 /** The open tick, if this replica has reported it as missed because Redis did not work. */

@@ -32,10 +32,11 @@ export interface CheckResult {
 export class WatchedJob {
   /** `decideAtStart()` applies until it has nothing left to do, or the scheduler has called the job. */
   #phase: 'starting' | 'waiting for a run' | 'started' = 'starting';
+  // `PlanState` explains these.
   readonly #startedAt: number;
   readonly #catchesUpAt: number;
+  #firedAt: number;
   #madeUpAt = -Infinity;
-  /** As in `PlanState`. */
   #openTick: Tick | undefined;
   /** The plan that this replica has replaced at its start. A replica with the old schedule may put it back. */
   #replacedTick = Infinity;
@@ -48,12 +49,14 @@ export class WatchedJob {
   ) {
     this.#startedAt = context.clock.epoch();
     this.#catchesUpAt = this.#startedAt + catchUpDelay;
+    this.#firedAt = this.#startedAt;
   }
 
   /** A call of this replica for the tick is settled. */
   noteCall(tick: Tick): void {
     this.#phase = 'started';
     this.#openTick = tick;
+    if (tick.isMadeUp !== true) this.#firedAt = tick.calledAt;
   }
 
   /**
@@ -142,8 +145,15 @@ export class WatchedJob {
     if (this.#isOver(schedule)) return { kind: 'wait', until: latest };
 
     const now = this.context.clock.epoch();
-    const times = { now, startedAt: this.#startedAt, catchesUpAt: this.#catchesUpAt, madeUpAt: this.#madeUpAt };
-    const step = decideOnPlan(this.scheduled.job, view, { schedule, openTick: this.#openTick?.due, ...times });
+    const step = decideOnPlan(this.scheduled.job, view, {
+      schedule,
+      now,
+      startedAt: this.#startedAt,
+      catchesUpAt: this.#catchesUpAt,
+      firedAt: this.#firedAt,
+      madeUpAt: this.#madeUpAt,
+      openTick: this.#openTick?.due,
+    });
     if (step.kind !== 'wait') return step;
 
     // The clock of this replica may be behind that of the operator.

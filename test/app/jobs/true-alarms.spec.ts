@@ -48,7 +48,7 @@ describe.each(SCHEDULES)('%s', (_, schedule) => {
     await first.locks.internals.jobs.records.remove(NAME);
     await pass(MINUTE);
 
-    expect(await look()).toMatchObject({ status: 'new' });
+    expect(await look()).toMatchObject({ status: 'new', nextTick: FIRST_TICK });
   });
 });
 

@@ -24,7 +24,15 @@ type Row = [string, Partial<Job>, View, Partial<PlanState>, step: unknown];
 /** By default, the replica has been up for a day. */
 function stepOf(schedule: KnownSchedule, job: Partial<Job>, view: View, state: Partial<PlanState>): unknown {
   const now = view.redisNow + view.clockSkewMs;
-  const usual = { schedule, now, startedAt: T - 24 * HOUR, catchesUpAt: 0, madeUpAt: -Infinity, openTick: undefined };
+  const usual = {
+    schedule,
+    now,
+    startedAt: T - 24 * HOUR,
+    catchesUpAt: 0,
+    firedAt: T - MINUTE,
+    madeUpAt: -Infinity,
+    openTick: undefined,
+  };
 
   const step = decideOnPlan(jobWith(job), view, { ...usual, ...state });
   if (step.kind === 'call') return { call: step.tick.due };
@@ -81,7 +89,7 @@ describe('a replica with an interval', () => {
 
   it.each<Row>([
     ['looks again after the planned tick', {}, viewOf(OWED, T - MINUTE), {}, { wait: T + SECOND }],
-    ['brings back a record that was lost', {}, viewOf(LOST), {}, plans(T + HOUR)],
+    ['brings back a record that was lost', {}, viewOf(LOST), {}, plans(T - MINUTE + HOUR)],
     ['plans the tick there that it has missed', {}, { ...viewOf(LOST), ...withoutRedis }, called, plans(T)],
     ['corrects the plan of a longer period', {}, viewOf(LATER, T - MINUTE), {}, plans(T)],
     ['does so after its own period too', {}, viewOf(LATER, T + MINUTE), {}, plans(T + MINUTE + HOUR)],
