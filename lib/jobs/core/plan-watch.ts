@@ -9,8 +9,8 @@ import { PollQueue } from './poll-queue.js';
 import { FIRST_RETRY_MS, nextRetryDelay, sleep } from './retry.js';
 import { WatchedJob, type CheckResult, type ScheduledHere } from './watched-job.js';
 
-/** Less than the time after which a tick counts as overdue. */
-const MIN_POLL_INTERVAL_MS = 4_000;
+/** How long a job has been quiet at its first poll. That is less than the time after which a tick counts as overdue. */
+const FIRST_POLL_MS = 4_000;
 
 /** Some services bill each command. */
 export const MAX_POLL_INTERVAL_MS = 300_000;
@@ -169,7 +169,8 @@ export class PlanWatch {
     slot.until = until;
     if (hasWritten) slot.quietSince = now;
 
-    const pollIn = Math.min(Math.max(now - slot.quietSince, MIN_POLL_INTERVAL_MS), slot.times.maxPollInterval);
+    const quietFor = Math.max(0, now - slot.quietSince);
+    const pollIn = Math.min(Math.max(quietFor, FIRST_POLL_MS - quietFor), slot.times.maxPollInterval);
     if (until <= now + pollIn) this.#setTimerOfRules(slot);
     else slot.timer = clock.setTimer(pollIn, () => this.#onPollDue(slot), 'background');
   }

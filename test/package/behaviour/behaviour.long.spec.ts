@@ -48,6 +48,11 @@ describe('the comparison', () => {
     expect(failures.some((each) => explains({ ...regression, releases: [V0_4_0] }, each))).toBe(true);
   });
 
+  it('would have stopped 0.5.0 for the cost of many idle jobs', () => {
+    const failures = compare(V0_4_0, record).filter(isUnexplained);
+    expect(failures.filter(({ fact }) => fact === 'commands')).toMatchObject([{ at: ['an idle hour with 1000 jobs'] }]);
+  });
+
   it('lets each cost fall, but not rise', () => {
     const [behaviour, cost] = record.split('# commands') as [string, string];
     const failuresAfter = (change: number): Difference[] => {

@@ -10,8 +10,8 @@ export interface Difference {
   readonly now: string;
 }
 
-/** A function computes the new value from the old one. */
-type Change = readonly [fact: string, was: string | RegExp, now: string | RegExp | ((was: string) => string)];
+/** A function computes the new value from the old one. A number is an upper bound. */
+type Change = readonly [fact: string, was: string | RegExp, now: string | RegExp | number | ((was: string) => string)];
 
 /** Allows some cases to differ from some releases. The records of all other releases still apply to them. */
 export interface Explanation {
@@ -54,6 +54,7 @@ export function explains({ releases, cases, changes }: Explanation, difference: 
   return releases.includes(difference.release) && hasChange && cases.some(hasCase);
 }
 
-function matches(expected: string | RegExp, value: string): boolean {
+function matches(expected: string | RegExp | number, value: string): boolean {
+  if (typeof expected === 'number') return Number.parseInt(value) <= expected;
   return typeof expected === 'string' ? value === expected : expected.test(value);
 }

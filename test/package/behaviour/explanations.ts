@@ -128,7 +128,14 @@ export const OF_COST: readonly Explanation[] = [
     kind: 'conflict between releases',
     reason: 'Since 0.5.0, a job is not overdue after a deploy. For that, each job reads its record between its ticks.',
     releases: [V0_4_0],
-    cases: ['a tick, an idle hour with 1 job, an idle hour with 1000 jobs'],
+    cases: ['a tick, an idle hour with 1 job'],
     changes: 'as in the other records',
+  },
+  {
+    kind: 'conflict between releases',
+    reason: 'Many jobs share those reads, which add at most 8 commands a second.',
+    releases: [V0_4_0],
+    cases: ['an idle hour with 1000 jobs'],
+    changes: [['commands', '320', 320 + 8 * 3_600]],
   },
 ];
