@@ -70,6 +70,8 @@ export class QuorumLock {
   #state: 'acquiring' | 'held' | 'failed' | 'released' = 'acquiring';
   /** For how many milliseconds the servers may keep the value. 0 if this object has never sent it to them. */
   #ttl = 0;
+  /** Until when the key stays taken after its release, as `steadyNow()` counts. 0 if it does not. */
+  #keepUntil = 0;
   /** Each server's last reply to a renewal. A reply that arrives after the decision is used by the next renewal. */
   readonly #lastRenewals = new Map<QuorumNode, RenewOutcome | StoreFailure>();
 
@@ -155,7 +157,7 @@ export class QuorumLock {
   /** Releases the key on all servers, as `LockStore.release()` does on one. Rejects with a `StoreFailure`. */
   release(keepFor: number, heldFor: number): Promise<ReleaseOutcome> {
     const { quorum, key, value } = this;
-    const keepUntil = keepFor === 0 ? 0 : steadyNow(quorum.clock) + keepFor;
+    this.#keepUntil = keepFor === 0 ? 0 : steadyNow(quorum.clock) + keepFor;
     this.#end('released');
 
     return broadcast<ReleaseOutcome, ReleaseOutcome>({
@@ -164,7 +166,7 @@ export class QuorumLock {
       decide: decideReleased,
       onReply: (node, reply) => {
         const mayHaveValue = reply instanceof StoreFailure || node.cleaner.isInDoubt(value);
-        if (mayHaveValue) this.#cleanUpOn(node, keepUntil);
+        if (mayHaveValue) this.#cleanUpOn(node, this.#keepUntil);
       },
     }).catch(expiredIfDataLost);
   }
@@ -260,9 +262,10 @@ export class QuorumLock {
     if (isInDoubt) node.cleaner.markInDoubt(this.value);
     if (!this.#hasEnded) return;
 
-    // The reply is late: nobody wants what the server has just stored, or may still store.
+    // The reply is late: nobody holds what the server has just stored, or may still store. If the key stays taken, this
+    // server keeps it too. Otherwise it would be on a bare majority, and the restart of one server would free it.
     const isGranted = !isFailure && reply.status === 'acquired';
-    if (isGranted || node.cleaner.isInDoubt(this.value)) this.#cleanUpOn(node);
+    if (isGranted || node.cleaner.isInDoubt(this.value)) this.#cleanUpOn(node, this.#keepUntil);
   }
 
   /** Removes the value from the servers that may have granted the key. Without `votes`, those are all servers. */
@@ -291,9 +294,9 @@ export class QuorumLock {
   /**
    * Removes the value from a server, as soon as that server responds.
    *
-   * @param keepUntil - when the key should expire, as `steadyNow()` counts. By default it is removed at once.
+   * @param keepUntil - when the key should expire, as `steadyNow()` counts. With 0 it is removed at once.
    */
-  #cleanUpOn(node: QuorumNode, keepUntil = 0): void {
+  #cleanUpOn(node: QuorumNode, keepUntil: number): void {
     if (this.#ttl > 0) node.cleaner.remove({ key: this.key, value: this.value, ttl: this.#ttl, keepUntil });
   }
 }
