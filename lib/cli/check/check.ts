@@ -6,6 +6,7 @@ import { explainFailure } from './explain-failure.js';
 import { ok, problem, type Finding } from './finding.js';
 import { checkLocking, checkScripts, checkWakeUps } from './lock-checks.js';
 import { Probe, type CheckedServer } from './probe.js';
+import { checkQuarantine, readMember, UNKNOWN_MEMBER } from './quarantine-checks.js';
 import * as server from './server-checks.js';
 
 /** All checks end after this long, however slowly a server replies. */
@@ -15,6 +16,8 @@ const TIME_LIMIT_MS = 9_000;
 class ServerCheck {
   readonly findings: Finding[] = [];
   /** Only read for a quorum. */
+  member = UNKNOWN_MEMBER;
+  /** Values that differ between independent servers. Only read for a quorum. */
   identities: readonly string[] = [];
   #step: Finding['check'] = 'connection';
 
@@ -65,7 +68,10 @@ class ServerCheck {
     findings.push(await server.checkEviction(probe));
     this.#step = 'listing';
     findings.push(await server.checkListing(probe));
-    if (this.target.endpoint.kind === 'quorum') this.identities = await server.readIdentities(probe);
+    if (this.target.endpoint.kind === 'quorum') {
+      this.member = await readMember(probe);
+      this.identities = [this.member.nodeId, await server.readRunId(probe)].flatMap((id) => id ?? []);
+    }
 
     // A server that has stopped replying must not pass as one that only refuses the optional commands.
     this.#step = 'connection';
@@ -111,9 +117,14 @@ async function checkServers(target: Target): Promise<ServerFindings[]> {
 
   const checks = servers.map((each) => new ServerCheck(each, target));
   const findings = await Promise.all(checks.map((each) => each.run(timeUp)));
+  const members = checks.map(({ member }) => member);
   return checks.map((each, index) => ({
     name: each.checked.name,
-    findings: [...(findings[index] ?? []), ...findTwin(each, checks.slice(0, index))],
+    findings: [
+      ...(findings[index] ?? []),
+      ...findTwin(each, checks.slice(0, index)),
+      ...checkQuarantine(each.member, members),
+    ],
   }));
 }
 

@@ -11,7 +11,8 @@ export interface Finding {
     | 'locking'
     | 'wake-ups'
     | 'eviction'
-    | 'listing';
+    | 'listing'
+    | 'quarantine';
   /** With a problem, locks do not work or are not safe. With a warning, they work with a limitation. */
   readonly level: 'ok' | 'warning' | 'problem';
   readonly message: string;

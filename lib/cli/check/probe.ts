@@ -49,8 +49,10 @@ export class Probe {
     return runScript(this.#connection, { script, keys, args, decode: (reply) => reply });
   }
 
-  runOnLock<Outcome>(script: LockScript<Outcome>, args: readonly string[]): Promise<Outcome> {
-    return runScript(this.#connection, { script, keys: this.keys(...script.keys), args, decode: script.decode });
+  /** @param marker - makes the script treat the server as one of a quorum. */
+  runOnLock<Outcome>(script: LockScript<Outcome>, args: readonly string[], marker?: string): Promise<Outcome> {
+    const keys = keysOf(this.server.space, this.server.key, script.keys, marker);
+    return runScript(this.#connection, { script, keys, args, decode: script.decode });
   }
 }
 

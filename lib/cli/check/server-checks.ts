@@ -1,6 +1,5 @@
 // Checks of what a server is and how it is set up. They only read.
 import { evictionPolicyOf } from '../../stores/redis/server-monitor.js';
-import { markerOf } from '../../stores/redis/redis-keys.js';
 import { CLUSTER_NODE, reasonOf, REPLICA, SENTINEL } from './explain-failure.js';
 import { ok, problem, warning, type Finding } from './finding.js';
 import { isRejection, type Probe } from './probe.js';
@@ -42,12 +41,9 @@ export async function readFacts(probe: Probe): Promise<ServerFacts> {
   return { product: 'redis', version, mode, role };
 }
 
-/** Values that differ between independent servers: the ID of the process, and the node ID that a quorum has stored. */
-export async function readIdentities(probe: Probe): Promise<string[]> {
-  const marker = await probe.sendOptional((client) => client.get(markerOf(probe.server.space)));
-  const info = await probe.sendOptional((client) => client.info('server'));
-  const nodeId = typeof marker === 'string' ? marker.split(' ')[0] : undefined;
-  return [nodeId, fieldOf(info, 'run_id')].flatMap((id) => id ?? []);
+/** The ID of the server's process, if the server tells it. */
+export async function readRunId(probe: Probe): Promise<string | undefined> {
+  return fieldOf(await probe.sendOptional((client) => client.info('server')), 'run_id');
 }
 
 export function checkRole({ mode, role }: ServerFacts, { server }: Probe): Finding {

@@ -163,6 +163,12 @@ export interface LockStore {
   /** Reads the key. */
   inspect(key: string): Promise<StoredLock | null>;
 
+  /**
+   * Rejects if a quarantine keeps the store from granting locks, which a read does not show. Changes no lock. Only a
+   * quorum and its servers have quarantines.
+   */
+  checkQuarantine?(): Promise<void>;
+
   /** Reads several keys; `null` for those that are free or hold data that is not a lock. */
   inspectAll(keys: readonly string[]): Promise<readonly (StoredLock | null)[]>;
 

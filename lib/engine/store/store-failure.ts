@@ -11,6 +11,8 @@ export interface StoreFailureInit {
    * identifies it as a member, and is then `'waiting'` for the leases that it may have forgotten to end.
    */
   readonly quarantine?: 'waiting' | 'no id' | undefined;
+  /** For how many more milliseconds one server is `'waiting'`. */
+  readonly quarantineLeftMs?: number | undefined;
   readonly cause?: unknown;
 }
 
@@ -19,13 +21,15 @@ export class StoreFailure extends Error {
   readonly transient: boolean;
   readonly applied: 'no' | 'unknown';
   readonly quarantine: StoreFailureInit['quarantine'];
+  readonly quarantineLeftMs: number | undefined;
 
-  constructor(message: string, { transient, applied, quarantine, cause }: StoreFailureInit) {
+  constructor(message: string, { transient, applied, quarantine, quarantineLeftMs, cause }: StoreFailureInit) {
     super(message, cause === undefined ? undefined : { cause });
     this.name = 'StoreFailure';
     this.transient = transient;
     this.applied = applied;
     this.quarantine = quarantine;
+    this.quarantineLeftMs = quarantineLeftMs;
   }
 }
 

@@ -9,6 +9,7 @@ import {
 } from '../../engine/store/lock-store.interface.js';
 import type { ReleaseOutcome } from '../../interfaces/lock.interface.js';
 import type { Votes } from './broadcast.js';
+import { judgeQuorum, type QuarantineState, type QuorumVerdict } from './quarantine.js';
 import { withoutNumber } from './stored-value.js';
 
 /*
@@ -125,6 +126,12 @@ export function decideForceReleased(votes: Votes<boolean[]>): boolean | undefine
   if (votes.count((removed) => removed.includes(true)) > 0) return true;
 
   return votes.pending === 0 ? false : undefined;
+}
+
+/** A pending vote can change each verdict but `open`. */
+export function decideQuarantine(votes: Votes<QuarantineState>): QuorumVerdict | undefined {
+  const verdict = judgeQuorum([...votes.replies.values()], votes.majority);
+  return verdict === 'open' || votes.pending === 0 ? verdict : undefined;
 }
 
 /** The lock that a majority stores, or `null` if there is none. */

@@ -1,11 +1,11 @@
 import type { Redis } from 'ioredis';
-import type { AcquireOutcome, StoreFailure } from '../../engine/store/lock-store.interface.js';
+import type { AcquireOutcome, RenewOutcome, StoreFailure } from '../../engine/store/lock-store.interface.js';
 import { isReply } from '../connection/redis-failure.js';
 
 export interface ServerMonitorInit {
   /** Called once for each outage, and with `undefined` at its end. */
   readonly onOutage?: (reason: Error | undefined) => void;
-  /** Called when the server replies, but rejects new locks, and with `undefined` when it grants one again. */
+  /** Called when the server rejects new locks or is quarantined, and with `undefined` when it grants them again. */
   readonly onRefusal?: ((reason: Error | undefined) => void) | undefined;
   /** Called if the servers may evict locks when their memory is full. */
   readonly onEviction?: ((policy: string) => void) | undefined;
@@ -13,6 +13,15 @@ export interface ServerMonitorInit {
 
 /** Stands for a single server or a whole Cluster, where the address of one master is expected. */
 export const WHOLE_STORE = '';
+
+/**
+ * The end of a quarantine is calculated from each reply, so it varies with the delay of that reply. If it moves by more
+ * than this, the server has lost its data again, or an operator has shortened the quarantine.
+ */
+const QUARANTINE_TOLERANCE_MS = 5_000;
+
+/** Why a server grants no locks. `endsAt` is in milliseconds since 1970, by the clock of this process. */
+type Refusal = { readonly kind: 'error' } | { readonly kind: 'quarantine'; readonly endsAt: number };
 
 /** Reads the reply to `INFO memory`. Undefined if it names no policy, or if there is no limit that causes evictions. */
 export function evictionPolicyOf(info: string): string | undefined {
@@ -24,7 +33,7 @@ export function evictionPolicyOf(info: string): string | undefined {
 export class ServerMonitor {
   /** The addresses of the masters that cannot be used. The outage lasts until there are none. */
   readonly #unavailable = new Set<string>();
-  #isRefusing = false;
+  #refusal: Refusal | undefined;
   #evictionPolicy: string | undefined;
 
   constructor(private readonly init: ServerMonitorInit) {}
@@ -56,26 +65,56 @@ export class ServerMonitor {
     this.#evictionPolicy = policy;
   }
 
-  /** An attempt that gets an error reply begins a refusal, and one that acquires its lock ends it. */
+  /** An attempt that gets an error reply or meets a quarantine begins a refusal. One that acquires its lock ends it. */
   watch(attempt: Promise<AcquireOutcome>): void {
     if (this.init.onRefusal === undefined) return;
 
     attempt.then(
       ({ status }) => {
-        if (status === 'acquired') this.#setRefusal(undefined);
+        if (status === 'acquired') this.#endRefusal();
       },
       (failure: unknown) => {
         const { cause } = failure as StoreFailure;
-        if (isReply(cause)) this.#setRefusal(cause as Error);
+        if (isReply(cause)) this.#noteError(cause as Error);
+        else this.#noteQuarantine(failure as StoreFailure);
       },
     );
   }
 
-  #setRefusal(refusal: Error | undefined): void {
-    const isRefusing = refusal !== undefined;
-    if (isRefusing === this.#isRefusing) return;
+  /** A quarantined server refuses to renew a lease that it lacks. It only replies `expired` after the quarantine. */
+  watchRenewal(renewal: Promise<RenewOutcome>): void {
+    if (this.init.onRefusal === undefined) return;
 
-    this.#isRefusing = isRefusing;
-    this.init.onRefusal?.(refusal);
+    renewal.then(
+      (outcome) => {
+        if (outcome === 'expired' && this.#refusal?.kind === 'quarantine') this.#endRefusal();
+      },
+      (failure: unknown) => this.#noteQuarantine(failure as StoreFailure),
+    );
+  }
+
+  #noteError(error: Error): void {
+    if (this.#refusal?.kind === 'error') return;
+
+    this.#refusal = { kind: 'error' };
+    this.init.onRefusal?.(error);
+  }
+
+  #noteQuarantine({ quarantineLeftMs }: StoreFailure): void {
+    if (quarantineLeftMs === undefined) return;
+
+    const endsAt = Date.now() + quarantineLeftMs;
+    const known = this.#refusal;
+    if (known?.kind === 'quarantine' && Math.abs(endsAt - known.endsAt) <= QUARANTINE_TOLERANCE_MS) return;
+
+    this.#refusal = { kind: 'quarantine', endsAt };
+    this.init.onRefusal?.(new Error(`it has lost its data, and is in quarantine until ${new Date(endsAt).toJSON()}`));
+  }
+
+  #endRefusal(): void {
+    if (this.#refusal === undefined) return;
+
+    this.#refusal = undefined;
+    this.init.onRefusal?.(undefined);
   }
 }

@@ -53,3 +53,9 @@ export function decodeIdentify(reply: unknown): QuorumMember | null {
   const [nodeId, longestTtl] = reply as [string, string];
   return { nodeId, longestTtl: Number(longestTtl) };
 }
+
+/** Reads the reply to a `GET` of the marker. Returns `null` if the server has no node ID. */
+export function parseMarker(reply: unknown): QuorumMember | null {
+  const match = typeof reply === 'string' ? /^(\S+) opens \d+ ttl (\d+)/u.exec(reply) : null;
+  return decodeIdentify(match?.slice(1));
+}

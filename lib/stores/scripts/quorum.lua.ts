@@ -40,9 +40,12 @@ export function refuseIfQuarantined(condition = 'marker', readClock = READ_CLOCK
 export function unlessQuarantined(reply: number): number {
   if (reply > NO_NODE_ID) return reply;
 
-  const hasNoNodeId = reply === NO_NODE_ID;
-  const message = hasNoNodeId
-    ? 'a server is new, or has lost its data'
-    : `a server has lost its data, and may have forgotten locks for another ${NO_NODE_ID - reply} ms`;
-  throw new StoreFailure(message, { transient: true, applied: 'no', quarantine: hasNoNodeId ? 'no id' : 'waiting' });
+  const refusal = { transient: true, applied: 'no' } as const;
+  if (reply === NO_NODE_ID) {
+    throw new StoreFailure('a server is new, or has lost its data', { ...refusal, quarantine: 'no id' });
+  }
+
+  const quarantineLeftMs = NO_NODE_ID - reply;
+  const message = `a server has lost its data, and may have forgotten locks for another ${quarantineLeftMs} ms`;
+  throw new StoreFailure(message, { ...refusal, quarantine: 'waiting', quarantineLeftMs });
 }

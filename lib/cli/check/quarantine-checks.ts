@@ -1,0 +1,64 @@
+// Checks whether the servers of a quorum are quarantined. The command does not know the leases of the app, so it never
+// assigns a node ID: that could begin a quarantine which is too short.
+import { DEFAULT_TTL_MS } from '../../redis-lock.constants.js';
+import { majorityOf } from '../../stores/quorum/broadcast.js';
+import { judgeQuorum, quarantineStateOf, TRIAL_RENEWAL, type QuarantineState } from '../../stores/quorum/quarantine.js';
+import { markerOf } from '../../stores/redis/redis-keys.js';
+import { parseMarker } from '../../stores/scripts/identify.script.js';
+import { encodeRenew, RENEW } from '../../stores/scripts/renew.script.js';
+import { formatDuration, formatTime } from '../terminal-text.js';
+import { ok, problem, warning, type Finding } from './finding.js';
+import type { Probe } from './probe.js';
+
+/** What one server says about its part in the quorum. */
+export interface MemberFacts {
+  readonly state: QuarantineState;
+  /** When the server replied, in milliseconds since 1970 by the clock of this machine. */
+  readonly readAt: number;
+  readonly nodeId?: string;
+  /** The longest lease that processes have reported to the server, in milliseconds. */
+  readonly longestTtl?: number;
+}
+
+export const UNKNOWN_MEMBER: MemberFacts = { state: { status: 'unknown' }, readAt: 0 };
+
+/** Never rejects. */
+export async function readMember(probe: Probe): Promise<MemberFacts> {
+  const marker = markerOf(probe.server.space);
+  const shortens = false;
+
+  const [stored, state] = await Promise.all([
+    probe.sendOptional((client) => client.get(marker)),
+    quarantineStateOf(probe.runOnLock(RENEW, encodeRenew(TRIAL_RENEWAL.value, TRIAL_RENEWAL.ttl, shortens), marker)),
+  ]);
+  return { state, readAt: Date.now(), ...parseMarker(stored) };
+}
+
+/** The finding for one of the `members`. A quarantine is only a problem if the other servers are not a majority. */
+export function checkQuarantine({ state, readAt }: MemberFacts, members: readonly MemberFacts[]): Finding[] {
+  if (state.status === 'unknown') return [];
+
+  const states = members.map((member) => member.state);
+  const verdict = judgeQuorum(states, majorityOf(members));
+  if (verdict === 'new') return [ok('quarantine', 'The quorum is new for this prefix, and grants locks at once.')];
+
+  const length = formatDuration(Math.max(DEFAULT_TTL_MS, ...members.map(({ longestTtl = 0 }) => longestTtl)));
+  if (state.status === 'open') {
+    return [ok('quarantine', `The server grants locks. If it restarts empty, it grants none for at least ${length}.`)];
+  }
+
+  const report = verdict === 'open' ? warning : problem;
+  const effect = verdict === 'open' ? 'A majority still grants locks.' : 'No majority can grant a lock.';
+
+  if (state.status === 'no id') {
+    const message = `The server is empty. When an app next uses it, a quarantine of at least ${length} begins.`;
+    const remedy = 'Let your app try a lock or run its health check, and check again. Restart no other server yet.';
+    return [report('quarantine', `${message} ${effect}`, remedy)];
+  }
+
+  const end = `${formatTime(readAt + state.leftMs)}, for another ${formatDuration(state.leftMs)}`;
+  const remedy =
+    'Wait until then, and restart no other server meanwhile. ' +
+    'If no lock of your app lasts that long, see "Shorten the quarantine" in docs/high-availability.md.';
+  return [report('quarantine', `The server has lost its data, and is in quarantine until ${end}. ${effect}`, remedy)];
+}
