@@ -2,7 +2,7 @@
 import type { Life, Look } from '../history.js';
 import { hasTimer } from '../plan.js';
 import { REACTION_MS, type Inquiry } from './inquiry.js';
-import { lastLossBefore, noticedAt, plannedAt } from './noticing.js';
+import { isDeletedWhileWaiting, lastLossBefore, noticedAt, plannedAt } from './noticing.js';
 
 export function checkKnown(inquiry: Inquiry, look: Look): void {
   if (look.nextTick !== undefined) return;
@@ -11,7 +11,9 @@ export function checkKnown(inquiry: Inquiry, look: Look): void {
   if (knownAt > look.from) return;
 
   const kind = look.isKnown ? 'a job that a replica has shows no next tick' : 'a job that a replica has is unknown';
-  inquiry.report('operator', kind, `at ${look.from.toFixed(0)}, expected from ${knownAt.toFixed(0)}`);
+  inquiry.report('operator', kind, `at ${look.from.toFixed(0)}, expected from ${knownAt.toFixed(0)}`, {
+    deletedWhileWaiting: isDeletedWhileWaiting(inquiry, look),
+  });
 }
 
 /** A replica writes its own next tick if the record has planned a later one. */

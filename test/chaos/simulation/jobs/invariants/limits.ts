@@ -46,6 +46,8 @@ export type Limit =
   | 'unknownTicks'
   /** Edge cases: A process may die, pause, or lose Redis or its lock just as Redis records the start of a run. The tick then counts as interrupted although the job never began. */
   | 'startWithoutRun'
+  /** Edge cases: A replica does not restore a deleted record while a tick of that job waits there for the lock. */
+  | 'deletedWhileWaiting'
 
   // Making up for a tick
   /** Limits of jobs: If Redis loses its data, a missed tick may not be caught up. docs/jobs.md, "Catch up on a missed tick": A new job has no record yet. */

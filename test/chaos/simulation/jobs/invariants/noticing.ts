@@ -59,6 +59,19 @@ export function mustBePlanned(inquiry: Inquiry, due: number, time: number): bool
   return [...periods].some((period) => due % period === 0 && plannedAt(inquiry, period, time) < due - inquiry.spread);
 }
 
+/** Whether the record was deleted, and a tick may have waited for the lock until shortly before the look. */
+export function isDeletedWhileWaiting(inquiry: Inquiry, look: Span): boolean {
+  const { history, catchUp } = inquiry;
+  const deletedAt = lastLossBefore(inquiry, look.to);
+  if (catchUp === 0 || !history.deletions.includes(deletedAt)) return false;
+
+  const from = look.from - reactionOf(inquiry);
+  return history.calls.some(({ at }) => {
+    const wait = { from: Math.max(at, from), to: Math.min(at + catchUp, look.to) };
+    return wait.from <= wait.to && !inquiry.isLockFree(wait);
+  });
+}
+
 /** The replica reads the record in each of these times, unless it has trouble then. */
 function timesToRead(inquiry: Inquiry, life: Life, since: number): Span[] {
   const reaction = reactionOf(inquiry);

@@ -1,28 +1,39 @@
 // What `catchUp` promises for the ticks of an interval. A later tick may run in place of the one that is owed.
-import type { Claim, Life, Span } from '../history.js';
+import { meets, type Claim, type Life, type Span } from '../history.js';
 import { ttlOf } from '../plan.js';
 import { REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
 import { attends, lastRivalBefore, plannedAt, reactionOf } from './noticing.js';
 import { isStruckAt } from './reports.js';
 
 /** "Ticks are at least minHold apart." If the key of a tick ends early, the next claim still belongs to that tick. */
-export function ticksOfInterval({ history, commandsMs }: Inquiry): Claim[] {
-  // A tick runs without a claim if its key is left over from an earlier one.
-  const unclaimed = history.runs.flatMap(({ life, due, from }) =>
-    due === undefined || history.claims.some((claim) => claim.due === due) ? [] : [{ life, due, at: from }],
-  );
+export function ticksOfInterval(inquiry: Inquiry): Claim[] {
+  const { history, commandsMs } = inquiry;
+  const begun = history.starts.flatMap(({ mark, run }) => (mark === run.due ? [mark] : []));
 
   const ticks: Claim[] = [];
-  for (const claim of [...history.claims, ...unclaimed].sort((one, other) => one.at - other.at)) {
-    const gap = claim.at - (ticks.at(-1)?.at ?? -Infinity);
-    if (unclaimed.includes(claim) || gap >= 0.9 * claim.life.period - commandsMs) ticks.push(claim);
+  for (const claim of history.claims) {
+    const { from, to } = timeOfTick(inquiry, claim.due);
+    const lately = { from: from - 0.9 * claim.life.period - commandsMs, to };
+    const others = [...begun, ...ticks.map(({ due }) => due)].filter((due) => due !== claim.due);
+    if (!others.some((due) => meets(timeOfTick(inquiry, due), lately))) ticks.push(claim);
   }
-  return ticks.filter((tick) => !unclaimed.includes(tick));
+  return ticks;
+}
+
+/** A tick counts from its claim. A replica with trouble may claim it again, at any time until the record has it. */
+function timeOfTick(inquiry: Inquiry, due: number): Span {
+  const { calls, claims, writes } = inquiry.history;
+  const claim = claims.find((each) => each.due === due);
+  const enteredAt = writes.find(({ mark }) => mark === due)?.at ?? claim?.at ?? Infinity;
+
+  const from = calls.find((call) => call.due === due)?.at ?? enteredAt;
+  const isSmooth = claim !== undefined && inquiry.couldWrite(claim.life, claim.at);
+  return { from, to: isSmooth ? Math.min(claim.at, enteredAt) : enteredAt };
 }
 
 /** A tick that waits for a long run or a pause runs when the lock is free. */
 export function checkWaitingTick(inquiry: Inquiry, { life, at, due }: Claim): void {
-  const calledAt = inquiry.history.calls.find((call) => call.due === due)?.at ?? at;
+  const calledAt = timeOfTick(inquiry, due).from;
   const until = Math.min(firstRunAfter(inquiry, calledAt), calledAt + inquiry.catchUp);
   const chance = findChance(inquiry, { from: at, to: until }, REACTION_MS, (time) => attends(inquiry, life, time));
   if (chance === undefined) return;
@@ -35,11 +46,13 @@ export function checkWaitingTick(inquiry: Inquiry, { life, at, due }: Claim): vo
 }
 
 /** The tick that follows this one runs as soon as a replica is up, Redis works and the lock is free. */
-export function checkFollowingTick(inquiry: Inquiry, { life: { period }, at }: Claim): void {
+export function checkFollowingTick(inquiry: Inquiry, previous: Claim): void {
   const { history, plan, catchUp } = inquiry;
+  const { period } = previous.life;
+  const { from: calledAt, to: at } = timeOfTick(inquiry, previous.due);
   const due = at + period;
-  const earliest = at + 0.9 * period - inquiry.commandsMs;
-  const until = Math.min(firstRunAfter(inquiry, earliest), earliest + catchUp);
+  const earliest = calledAt + 0.9 * period - inquiry.commandsMs;
+  const until = Math.min(firstRunAfter(inquiry, calledAt, previous.due), earliest + catchUp);
 
   const isReady = (life: Life, time: Span): boolean =>
     life.period === period && life.from + plan.catchUpDelay <= time.from && attends(inquiry, life, time);
@@ -47,19 +60,21 @@ export function checkFollowingTick(inquiry: Inquiry, { life: { period }, at }: C
   const chance = findChance(inquiry, { from: due, to: until }, reactionOf(inquiry), isAnyReady);
   if (chance === undefined) return;
 
-  const isEntered = history.writes.some((write) => write.at >= at && write.at < earliest);
+  const isEntered = history.writes.some((write) => write.at >= calledAt && write.at < due);
   const hasRival = lastRivalBefore(inquiry, period, chance.to) >= at;
   const what = `due at ${due.toFixed(0)}, a replica could have begun it from ${chance.from.toFixed(0)}`;
   inquiry.report('made up for', 'a missed tick of an interval is not', what, {
     ...limitsOf(inquiry, { from: earliest, to: chance.to }),
-    abandonedClaim: hasAbandonedClaim(inquiry, { from: at, to: chance.to }),
+    abandonedClaim: hasAbandonedClaim(inquiry, { from: calledAt, to: chance.to }),
     noRecord: !isEntered || inquiry.forgets(at, chance.to),
     changedSchedule: hasRival && plannedAt(inquiry, period, chance.to) >= due,
   });
 }
 
-function firstRunAfter({ history }: Inquiry, time: number): number {
-  return history.runs.find(({ due, from }) => due !== undefined && from >= time)?.from ?? history.calm.to;
+function firstRunAfter({ history }: Inquiry, time: number, except?: number): number {
+  return (
+    history.runs.find(({ due, from }) => due !== undefined && due !== except && from >= time)?.from ?? history.calm.to
+  );
 }
 
 /** A time of this length within `span`, in which a replica was ready and the lock was free. */

@@ -3,7 +3,15 @@ import { meets, type Call, type Look, type Span } from '../history.js';
 import { hasTimer } from '../plan.js';
 import { isRedisBehind } from './catching-up.js';
 import { REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
-import { attends, hasJob, lastLossBefore, lastRivalBefore, plannedAt, reactionOf } from './noticing.js';
+import {
+  attends,
+  hasJob,
+  isDeletedWhileWaiting,
+  lastLossBefore,
+  lastRivalBefore,
+  plannedAt,
+  reactionOf,
+} from './noticing.js';
 import { outcomeOf } from './reports.js';
 
 /**
@@ -91,11 +99,14 @@ function hasLaterTick({ plan, history, spread }: Inquiry, call: Call, look: Look
 function limitsOf(inquiry: Inquiry, { life, at, due }: Call, look: Look): Excuses {
   const { history, plan } = inquiry;
 
-  // A loss only excuses what the record had before it. The replica itself still knows a tick that was never entered.
+  // A loss is no excuse if the replica had no Redis from its call on, because it then knows that it has missed the tick.
+  const lostAt = lastLossBefore(inquiry, look.to);
+  const hadRedis = lostAt >= at && [at, lostAt - 1].some((time) => inquiry.works(life, { from: time, to: time }));
   const since = hasTimer(plan) ? due - life.period + REACTION_MS / 6 : due;
   const entry = history.writes.find(({ mark = -Infinity }) => mark >= since);
   return {
-    reportAfterDataLoss: entry !== undefined && inquiry.forgets(entry.at, look.to),
+    reportAfterDataLoss: hadRedis || (entry !== undefined && inquiry.forgets(entry.at, look.to)),
+    deletedWhileWaiting: isDeletedWhileWaiting(inquiry, look),
     reportOnQuorum: inquiry.hasMinorityWrite({ from: at, to: look.to }),
     changedSchedule: lastRivalBefore(inquiry, life.period, look.to) >= at,
     wrongClock: inquiry.hasWrongClock(life, look.to) || inquiry.isPassedEarly(due),
