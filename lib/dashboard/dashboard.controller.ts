@@ -4,7 +4,7 @@ import { LockKeyError } from '../errors/lock-key.error.js';
 import { printValue } from '../errors/print-value.js';
 import { RedisLockError } from '../errors/redis-lock.error.js';
 import { Dashboard, type Permissions } from './dashboard.js';
-import { MAX_PAUSE_MS, type TickToRepeat } from './job-control.js';
+import { MAX_PAUSE_MS } from './job-control.js';
 import { PAGE, POLICY } from './page/page.js';
 
 /** The common part of the requests of Express and Fastify. */
@@ -94,8 +94,8 @@ export class DashboardController {
   @Post('run')
   run(@Req() request: PageRequest, @Res() response: PageResponse): Promise<void> {
     return this.#act(request, response, 'allowJobControl', (body, operator) => {
-      const [name, tick] = [nameIn(body), tickIn(body)];
-      return this.dashboard.controlJob((jobs) => jobs.run(name, tick, operator));
+      const [name, due] = [nameIn(body), dueIn(body)];
+      return this.dashboard.controlJob((jobs) => jobs.run(name, due, operator));
     });
   }
 
@@ -148,9 +148,9 @@ function nameIn({ name }: Body): string {
   return name;
 }
 
-function tickIn({ due, wasOffered }: Body): TickToRepeat | undefined {
+function dueIn({ due }: Body): number | undefined {
   if (due === undefined || due === null) return undefined;
-  if (isIntegerIn(due, 0, MAX_DATE_MS)) return { due, wasOffered: wasOffered === true };
+  if (isIntegerIn(due, 0, MAX_DATE_MS)) return due;
 
   throw new BadBody(`"due" is ${printValue(due)}. Pass the tick in milliseconds since 1970, or leave it out.`);
 }

@@ -40,17 +40,9 @@ const PAUSE_OPTIONS: AcquireOptions = {
 
 /**
  * `requested`: the run is neither known to have begun nor refused. `unknown`: this process does not have the job.
- * `changed`: the tick that was to run again has succeeded, or may have.
+ * `changed`: the tick that was to run again has succeeded.
  */
 export type RunOutcome = 'started' | 'requested' | 'unknown' | 'changed' | JobSkipReason;
-
-/** A request to run a tick again. */
-export interface TickToRepeat {
-  /** Milliseconds since 1970. */
-  readonly due: number;
-  /** Whether the operator has chosen the tick from the page. It then only runs while the page would still offer it. */
-  readonly wasOffered: boolean;
-}
 
 /** `changed`: the job is paused already. `running`: its lock is held. `unknown`: Redis has no such job. */
 export type PauseOutcome = 'paused' | 'changed' | 'running' | 'unknown';
@@ -67,15 +59,19 @@ export type ResumeOutcome = 'resumed' | 'free' | 'running' | 'unknown';
 export class JobControl {
   constructor(private readonly locks: RedisLockService) {}
 
-  /** Resolves when the run has begun or was refused, and does not wait for its end. */
-  async run(name: string, tick: TickToRepeat | undefined, operator: string): Promise<RunOutcome> {
+  /**
+   * Resolves when the run has begun or was refused, and does not wait for its end.
+   *
+   * @param due - the tick to run again, in milliseconds since 1970.
+   */
+  async run(name: string, due: number | undefined, operator: string): Promise<RunOutcome> {
     if (!this.locks.internals.jobs.has(toStoredKey(name))) return 'unknown';
 
-    lockLog.jobRunOnDashboard(name, tick?.due, operator);
+    lockLog.jobRunOnDashboard(name, due, operator);
     const requestedAt = Date.now();
     const deadline = performance.now() + START_WAIT_MS;
-    const request = { name, due: tick?.due ?? requestedAt, requestedAt };
-    const call = this.#runNow(request, tick, operator);
+    const request = { name, due: due ?? requestedAt, isAgain: due !== undefined, requestedAt };
+    const call = this.#runNow(request, operator);
 
     // `runNow()` settles with the end of the run, so only the record shows its start. That also holds for a call
     // that is over, because a decorator above `@OnOneReplica()` may have returned or thrown without calling the job.
@@ -118,20 +114,11 @@ export class JobControl {
   }
 
   /** Never rejects. The operator may have a response by the time the call ends, so problems go to the log. */
-  async #runNow(
-    { name, due }: RunRequest,
-    tick: TickToRepeat | undefined,
-    operator: string,
-  ): Promise<RunOutcome | 'over'> {
-    const { locks } = this;
+  async #runNow({ name, due, isAgain }: RunRequest, operator: string): Promise<RunOutcome | 'over'> {
     try {
-      const outcome = await (tick === undefined
-        ? locks.runNow(name, { due: new Date(due), wait: 0 })
-        : locks.internals.jobs.runAgain(
-            toStoredKey(name),
-            due,
-            tick.wasOffered ? 'if still offered' : 'unless succeeded',
-          ));
+      const outcome = isAgain
+        ? await this.locks.internals.jobs.runAgain(toStoredKey(name), due)
+        : await this.locks.runNow(name, { due: new Date(due), wait: 0 });
       if (outcome.ran) return 'over';
 
       lockLog.jobRunOnDashboardRefused(name, outcome.reason, operator);
@@ -177,5 +164,6 @@ export class JobControl {
 interface RunRequest {
   readonly name: string;
   readonly due: number;
+  readonly isAgain: boolean;
   readonly requestedAt: number;
 }

@@ -15,7 +15,7 @@ import type { RunOnceResult } from '../interfaces/job.interface.js';
 import { LockClosedError } from '../errors/lock-closed.error.js';
 import { AddedJob } from './added-job.js';
 import type { JobLog } from './core/job-log.interface.js';
-import { DATES, type AgainCondition, type Job, type JobOutcome, type ManualCall, type Tick } from './core/job.js';
+import { DATES, type Job, type JobOutcome, type ManualCall, type Tick } from './core/job.js';
 import { MAX_POLL_INTERVAL_MS, type Unwatch, type WatchTimes } from './core/plan-watch.js';
 import type { JobBody } from './core/run.js';
 import type { JobRunner } from './core/runner.js';
@@ -98,9 +98,9 @@ export class AppJobs {
     return this.#runManually(name, withCallContext('runNow()', checkRunNowOptions, given));
   }
 
-  /** "Run again" on the dashboard. It does not wait for the lock. The reason is `elsewhere` if the condition fails. */
-  runAgain(name: string, due: number, again: AgainCondition): Promise<RunOnceResult<unknown>> {
-    return this.#runManually(name, { due, wait: 0, again });
+  /** "Run again" on the dashboard. It does not wait for the lock. The reason is `elsewhere` if the tick has succeeded. */
+  runAgain(name: string, due: number): Promise<RunOnceResult<unknown>> {
+    return this.#runManually(name, { due, wait: 0, isAgain: true });
   }
 
   addJob(name: string, cronJob: AddableCronJob, given: AddJobOptions, body: JobBody<unknown>): void {

@@ -511,7 +511,7 @@ const runAction = ({ name }) => ({
     started: 'was started.',
     requested: 'was asked to run, but is not known to have begun. Check its status and the log.',
     unknown: 'was not started: the process that got the request does not have it.',
-    changed: 'was not started: that tick has succeeded, or a later run or tick has replaced it. Check its status.',
+    changed: 'was not started: that tick has succeeded in the meantime.',
     overlap: 'was not started: it is running or paused, or other code holds its lock.',
     backend: 'was not started: Redis did not work.',
     closed: 'was not started: the process that got the request is shutting down.',
@@ -526,7 +526,7 @@ const runAgainAction = (job) => ({
     'The job runs from the beginning for this tick, in the process that gets this request.',
   ],
   confirm: 'Run again',
-  body: () => ({ name: job.name, due: tickToRepeat(job), wasOffered: true }),
+  body: () => ({ name: job.name, due: tickToRepeat(job) }),
 });
 
 const PAUSES = [

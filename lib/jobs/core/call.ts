@@ -12,8 +12,8 @@ import {
   LATE,
   PREVIOUS_RUN_WAIT_MS,
   toleranceOf,
-  type AgainCondition,
   type Job,
+  type ManualCall,
   type Skip,
   type Tick,
 } from './job.js';
@@ -45,8 +45,8 @@ export interface CallInit {
   readonly tick: Tick | undefined;
   /** The `due` of the tick. For a manual call, the one that it has asked for, or else its time. */
   readonly due: number;
-  /** As in `ManualCall`. */
-  readonly again?: AgainCondition | undefined;
+  /** Set for a call of `runNow()`. */
+  readonly manual?: ManualCall | undefined;
   /** Whether this replica has just run the tick, and was interrupted. The tick then needs no claim. */
   readonly followsOwnRun: boolean;
   /** Cancelled by a later tick, by a shutdown, and by the caller's signal. */
@@ -73,10 +73,11 @@ export class Call {
   readonly #stop: CancellationToken;
   readonly #followsOwnRun: boolean;
   readonly #due: number;
-  readonly #again: AgainCondition | undefined;
+  readonly #manual: ManualCall | undefined;
   readonly #calledAt: number;
   /** The fake timers of a test may jump before the first promise of a call settles. That does not make it late. */
   readonly #jumpedMs: number;
+  readonly #ownTick: Tick | undefined;
   /** For a timer, the claim replaces this with the tick of the claimant. */
   #tick: Tick | undefined;
   #claim: TickClaim | undefined;
@@ -87,13 +88,14 @@ export class Call {
   /** The last run whose start this call has taken back. */
   #takenBackId: string | undefined;
 
-  constructor(context: JobContext, { job, tick, due, again, stop, followsOwnRun }: CallInit) {
+  constructor(context: JobContext, { job, tick, due, manual, stop, followsOwnRun }: CallInit) {
     const now = context.clock.epoch();
     this.#context = context;
     this.#job = job;
+    this.#ownTick = tick;
     this.#tick = tick;
     this.#due = due;
-    this.#again = again;
+    this.#manual = manual;
     this.#stop = stop;
     this.#followsOwnRun = followsOwnRun;
     this.#calledAt = followsOwnRun || tick === undefined ? now : Math.min(tick.calledAt, now);
@@ -139,7 +141,10 @@ export class Call {
     const { recordKeeper, clock } = this.#context;
     const job = this.#job;
 
-    const view = await this.#readAndUpdateIsElsewhere();
+    const view = await recordKeeper.read(job);
+    this.#updateTick(view);
+    this.#updateIsElsewhere(view);
+
     const holding = this.#holding;
     if (holding !== undefined && hasLostLock(holding, view)) {
       await this.#unlock();
@@ -174,7 +179,7 @@ export class Call {
 
     return {
       tick: this.#tick,
-      again: this.#again && { due: this.#due, condition: this.#again },
+      manual: this.#manual,
       now: this.#now,
       isClaimant: this.#isClaimant,
       isElsewhere: this.#isElsewhere,
@@ -199,21 +204,28 @@ export class Call {
     return this.#claim?.kind === 'won';
   }
 
-  async #readAndUpdateIsElsewhere(): Promise<View> {
-    const view = await this.#context.recordKeeper.read(this.#job);
+  /** After a stall, the key of a timer may be out of step with the record. It must not hide a tick that is owed. */
+  #updateTick(view: View): void {
+    const hasAdoptedOldTick = this.#claim?.kind === 'lost' && !this.#isOwed(view, this.#tick);
+    if (hasAdoptedOldTick && this.#isOwed(view, this.#ownTick)) this.#tick = this.#ownTick;
+  }
+
+  #isOwed(view: View, tick: Tick | undefined): boolean {
+    return tick === undefined || positionOf(this.#job, view, tick) === 'after the mark';
+  }
+
+  #updateIsElsewhere(view: View): void {
     const { mark, next = Infinity } = view.record;
 
     // A record that was deleted, or made anew since, knows nothing of the tick. The call then keeps what it has seen.
     const coversTick = mark !== undefined || next <= this.#due;
     if (coversTick) this.#isElsewhere = this.#isElsewhereIn(view);
-    return view;
   }
 
   #isElsewhereIn(view: View): boolean {
     const { run } = view.record;
     const isOwnRun = run !== undefined && idOf(run) === this.#holding?.run?.id;
-    const isOwed = this.#tick === undefined || positionOf(this.#job, view, this.#tick) === 'after the mark';
-    return !isOwed && !isOwnRun;
+    return !this.#isOwed(view, this.#tick) && !isOwnRun;
   }
 
   /** Whether this call has taken back a start of the tick at the mark, and no other replica has begun it since. */
@@ -302,8 +314,7 @@ export class Call {
     const tick = this.#tick;
     const { lock } = holding;
 
-    const isAgain = this.#again !== undefined;
-    holding.run ??= new Run(this.#context, { job, tick, lock, due: tick?.due ?? this.#due, isAgain });
+    holding.run ??= new Run(this.#context, { job, tick, lock, due: tick?.due ?? this.#due, manual: this.#manual });
     if (!(await holding.run.tryEnterStart(view))) return 'pending';
 
     // Since the decision, other runs may have computed for a long time, or the process may have been frozen.

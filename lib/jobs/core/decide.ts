@@ -8,15 +8,14 @@ import {
   isTimer,
   LATE,
   toleranceOf,
-  type AgainCondition,
   type Job,
+  type ManualCall,
   type Schedule,
   type Skip,
   type Tick,
 } from './job.js';
 import {
   hasSucceeded,
-  isOfferedAgain,
   mayRunAgain,
   missTick,
   positionOf,
@@ -35,8 +34,8 @@ const WRONG_CLOCK: Skip = { ran: false, reason: 'clock' };
 export interface CallState {
   /** `undefined` for a manual call. */
   readonly tick: Tick | undefined;
-  /** Set for a manual call by which an operator runs a tick again. */
-  readonly again?: { readonly due: number; readonly condition: AgainCondition } | undefined;
+  /** Set for a call of `runNow()`. */
+  readonly manual?: ManualCall | undefined;
   readonly now: number;
   /** Whether this call has taken the key of its tick. */
   readonly isClaimant: boolean;
@@ -96,10 +95,9 @@ export function decide(job: Job, view: View, call: CallState): Step {
 }
 
 /** Only the holder of the lock can tell, because a run of the tick may be about to succeed. */
-function isRequestOutdated({ record }: View, { again, lockedAt }: CallState): boolean {
-  if (again === undefined || lockedAt === undefined) return false;
-
-  return again.condition === 'if still offered' ? !isOfferedAgain(record, again.due) : hasSucceeded(record, again.due);
+function isRequestOutdated({ record }: View, { manual, lockedAt }: CallState): boolean {
+  const due = manual?.isAgain === true ? manual.due : undefined;
+  return due !== undefined && lockedAt !== undefined && hasSucceeded(record, due);
 }
 
 /** No replica has begun the tick or reported it. */

@@ -60,18 +60,12 @@ export interface Tick {
   readonly takeWithheld?: (() => Tick | undefined) | undefined;
 }
 
-/**
- * When an operator's request to run a tick again still holds. The record only has the last run, so it cannot always tell
- * whether an earlier one has succeeded. `'if still offered'` refuses in that case, and `'unless succeeded'` runs.
- */
-export type AgainCondition = 'if still offered' | 'unless succeeded';
-
 /** The checked options of `runNow()`, in milliseconds. */
 export interface ManualCall {
   readonly due: number | undefined;
   readonly wait: number | undefined;
-  /** Set if an operator runs the tick `due` again. */
-  readonly again?: AgainCondition | undefined;
+  /** Set for "Run again" on the dashboard, which does not run a tick that has succeeded. */
+  readonly isAgain?: boolean;
 }
 
 /** Why a call did not run its job. */

@@ -66,7 +66,7 @@ export interface JobRecord {
   readonly run?: JobRun | undefined;
   /** Absent if version 0.3.0 may have begun that run. */
   readonly runFormat?: 4 | undefined;
-  /** Identify the last few entries that had something to report. */
+  /** Identify the last few entries that a replica may ask for later. See receipts.ts. */
   readonly receipts?: readonly string[] | undefined;
 }
 

@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import type { LockEngine } from '../../engine/lock-engine.js';
 import type { Clock } from '../../engine/time/clock.js';
 import { CancellationToken } from '../../engine/util/cancellation-token.js';
@@ -10,6 +9,7 @@ import {
   crashOf,
   endRun,
   nextVersion,
+  rememberSuccess,
   restoreStart,
   type Entry,
   type Report,
@@ -17,13 +17,11 @@ import {
   type View,
 } from './record-rules.js';
 import { withoutTicksOfOldReplicas } from './old-replicas.js';
+import { hasReceipt, newReceipt, withReceipt } from './receipts.js';
 import { idOf, type JobRecord } from './record-format.js';
 import type { JobReporter } from './reporter.js';
 import { retryUntil } from './retry.js';
 import type { StoredRecords } from './stored-records.js';
-
-/** How many receipts a record keeps. */
-const KEPT_RECEIPTS = 8;
 
 /** How long work goes on in the background at least. There is a limit, because such work could pile up for ever. */
 const BACKGROUND_MS = 3_600_000;
@@ -82,12 +80,11 @@ export class RecordKeeper {
     if (entry.reports.length === 0) return records.tryReplace(job.name, entry.record, rank);
 
     const reports = await withoutTicksOfOldReplicas(engine, job, entry.reports);
-    const receipt = randomBytes(6).toString('base64url');
-    const receipts = [receipt, ...(entry.record.receipts ?? [])].slice(0, KEPT_RECEIPTS);
+    const receipt = newReceipt();
 
     let written: JobRecord | undefined;
     try {
-      written = await records.tryReplace(job.name, { ...entry.record, receipts }, rank);
+      written = await records.tryReplace(job.name, withReceipt(entry.record, receipt), rank);
       return written;
     } finally {
       // Even a refused write may have been accepted before: the connection resends a command whose reply it has lost.
@@ -158,7 +155,8 @@ export class RecordKeeper {
   async #writeEnd(job: Job, end: RunEnd, lock: Lock, started: JobRecord | undefined): Promise<void> {
     let written: JobRecord | undefined;
     while (written === undefined) {
-      const record = restoreStart(await this.read(job), started);
+      const view = await this.read(job);
+      const record = rememberSuccess(restoreStart(view, started), end, lock.isHeld);
       written = await this.tryWrite(job, endRun(record, end), lock);
     }
 
@@ -189,7 +187,7 @@ export class RecordKeeper {
     const { record } = await records.read(job.name);
 
     for (const write of beforeRead) {
-      const wasAccepted = record.receipts?.includes(write.receipt) === true;
+      const wasAccepted = hasReceipt(record, write.receipt);
       if (wasAccepted) reporter.reportAll(job, write.reports, clock.epoch());
       if (wasAccepted || record.version > write.base) writes.delete(write);
     }

@@ -1,7 +1,18 @@
 // Pure functions that interpret the record of a job, and make every change to it. Such a change is an *entry*: the next
 // record, and what its writer has to report once Redis has accepted it.
 import type { JobRun } from '../../interfaces/job.interface.js';
-import { DATES, isTimer, LATE, toleranceOf, type Job, type Schedule, type Skip, type Tick } from './job.js';
+import {
+  DATES,
+  isTimer,
+  LATE,
+  toleranceOf,
+  type Job,
+  type ManualCall,
+  type Schedule,
+  type Skip,
+  type Tick,
+} from './job.js';
+import { hasReceipt, receiptOfSuccess, withReceipt } from './receipts.js';
 import { idOf, type Ending, type JobRecord, type Progress } from './record-format.js';
 
 /** A job that kills its process must not kill all replicas, one after the other. */
@@ -54,8 +65,8 @@ export interface RunEnd {
   readonly error?: unknown;
   /** Set if the job was never called for the tick, and the time for that is over. The tick then counts as missed. */
   readonly miss?: { readonly previousRun: JobRun | undefined } | undefined;
-  /** Whether an operator has asked to run the tick again. */
-  readonly isAgain?: boolean | undefined;
+  /** Set for a call of `runNow()`. */
+  readonly manual?: ManualCall | undefined;
 }
 
 // Reading the record
@@ -104,15 +115,12 @@ export function missedTickOf({ mark, progress, begun = [], run }: JobRecord): nu
   return run !== undefined && run.startedAt >= mark ? undefined : mark;
 }
 
-/** Whether the dashboard would offer "Run again" for this tick: it was missed, or the last run has not finished it. */
-export function isOfferedAgain(record: JobRecord, due: number): boolean {
-  const isShown = missedTickOf(record) === due || record.run?.due === due;
-  return isShown && !hasSucceeded(record, due);
-}
-
-/** As far as the record knows. That is the last run, and the tick at the mark. */
-export function hasSucceeded({ run, mark, progress }: JobRecord, due: number): boolean {
-  return (run?.due === due && run.state === 'succeeded') || (mark === due && progress?.ending === 'succeeded');
+/** As far as the record knows. That is the last run, the tick at the mark, and the ticks with a receipt. */
+export function hasSucceeded(record: JobRecord, due: number): boolean {
+  const { run, mark, progress } = record;
+  const hasLastRunSucceeded = run?.due === due && run.state === 'succeeded';
+  const hasMarkSucceeded = mark === due && progress?.ending === 'succeeded';
+  return hasLastRunSucceeded || hasMarkSucceeded || hasReceipt(record, receiptOfSuccess(due));
 }
 
 /** The next tick of a calendar, by the schedule of the replica that wrote the record. */
@@ -294,10 +302,19 @@ export function endRun(record: JobRecord, end: RunEnd): Entry {
   };
 }
 
-/** Once an operator has finished the tick at the mark, neither a replica nor another operator may repeat it. */
-function progressAfterOtherRun({ mark, progress }: JobRecord, { run, ending, isAgain }: RunEnd): Progress | undefined {
-  const hasFinishedMark = isAgain === true && ending === 'succeeded' && run.due === mark;
+/** Once an operator has finished the tick at the mark, `'repeat'` must not begin it again. */
+function progressAfterOtherRun({ mark, progress }: JobRecord, { run, ending, manual }: RunEnd): Progress | undefined {
+  const hasFinishedMark = manual?.isAgain === true && ending === 'succeeded' && run.due === mark;
   return hasFinishedMark ? { attempt: 1, crashes: 0, ...progress, runId: idOf(run), ending } : progress;
+}
+
+/**
+ * Remembers a success beyond the next run, if a dashboard may have offered "Run again" for its tick. That is not the case
+ * for a first attempt whose end is entered under its lock.
+ */
+export function rememberSuccess(record: JobRecord, { run, ending, manual }: RunEnd, holdsLock: boolean): JobRecord {
+  const mayBeOffered = manual?.due !== undefined || run.attempt > 1 || !holdsLock;
+  return ending === 'succeeded' && mayBeOffered ? withReceipt(record, receiptOfSuccess(run.due)) : record;
 }
 
 /** Leaves the record as if the call had found itself late before it entered its start. */

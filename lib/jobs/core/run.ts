@@ -5,7 +5,7 @@ import type { Lock } from '../../interfaces/lock.interface.js';
 import type { RunFacts } from './active-runs.js';
 import type { JobContext } from './context.js';
 import { errorTextOf } from './error-text.js';
-import { isTimer, MIN_TOLERANCE_MS, type Job, type Tick } from './job.js';
+import { isTimer, MIN_TOLERANCE_MS, type Job, type ManualCall, type Tick } from './job.js';
 import { beginRun, type RunEnd, type View } from './record-rules.js';
 import { idOf, type Ending, type JobRecord } from './record-format.js';
 
@@ -27,8 +27,8 @@ export interface RunInit {
   readonly tick: Tick | undefined;
   /** The `due` of the tick. For a manual call, the one that it has asked for, or else its time. */
   readonly due: number;
-  /** Whether an operator runs the tick `due` again. */
-  readonly isAgain: boolean;
+  /** Set for a call of `runNow()`. */
+  readonly manual: ManualCall | undefined;
   /** The lock of the job. */
   readonly lock: LockHandle;
 }
@@ -160,12 +160,12 @@ export class Run {
     if (this.#end !== undefined) return this.#end.entered;
 
     const { recordKeeper, clock, reporter } = this.context;
-    const { job, lock, isAgain } = this.init;
+    const { job, lock, manual } = this.init;
     const state = ending === 'succeeded' || ending === 'failed' ? ending : 'interrupted';
     const hasError = ending !== 'succeeded' && ending !== 'not begun';
     this.#run = { ...this.#run, state, endedAt: clock.epoch(), ...(hasError && { error: errorTextOf(job, error) }) };
 
-    const end = { run: this.#run, ending, error, miss, isAgain };
+    const end = { run: this.#run, ending, error, miss, manual };
     this.#end = { ending, entered: recordKeeper.enterEnd(job, end, lock, this.#startedRecord) };
 
     // Another replica may notice an interruption too, so the record decides which of them reports it.

@@ -122,8 +122,8 @@ export class JobRunner {
 
   /** A manual call whose run belongs to `due`. It leaves the mark alone, even if `due` is a tick. */
   runManually<T>(job: Job, call: ManualCall, body: JobBody<T>): Promise<JobOutcome<T>> {
-    const { due = this.#context.clock.epoch(), wait = job.lock.wait, again } = call;
-    return this.#run({ job: { ...job, lock: { ...job.lock, wait } }, tick: undefined, due, again }, body);
+    const { due = this.#context.clock.epoch(), wait = job.lock.wait } = call;
+    return this.#run({ job: { ...job, lock: { ...job.lock, wait } }, tick: undefined, due, manual: call }, body);
   }
 
   /** Lets `work` count as a run in this process, although the record does not know of it. */

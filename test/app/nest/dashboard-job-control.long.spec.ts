@@ -209,34 +209,44 @@ describe('"Run again" for a tick that has failed', () => {
 
     const due = Date.now();
     await expect(one.locks.runOnce('export', { due: new Date(due) }, fail)).rejects.toThrow();
-    const request = async (app: HttpApp, more: object) => {
-      const outcome = await outcomeOf(app, 'run', { name: 'export', due, ...more });
+    const request = async (app: HttpApp) => {
+      const outcome = await outcomeOf(app, 'run', { name: 'export', due });
       await eventually(async () => (await app.locks.inspect('export')) === null);
       return outcome;
     };
-    return { one, other, work, request };
+    return { one, other, work, due, request };
   }
 
   const fail = () => Promise.reject(new Error('mail is down'));
-  const FROM_PAGE = { wasOffered: true };
+  const runLaterTick = ({ locks }: HttpApp) =>
+    locks.runOnce('export', { due: new Date(Date.now() + 1) }, () => undefined);
 
-  it.each([FROM_PAGE, {}])('repeats it until it has succeeded, and then never, with %j', async (body) => {
+  it('repeats it until it has succeeded, and then never', async () => {
     const { one, other, work, request } = await afterFailure();
     work.mockImplementationOnce(fail);
 
-    expect([await request(one, body), await request(other, body)]).toEqual(['started', 'started']);
-    expect([await request(one, body), await request(other, body)]).toEqual(['changed', 'changed']);
+    expect([await request(one), await request(other)]).toEqual(['started', 'started']);
+    expect([await request(one), await request(other)]).toEqual(['changed', 'changed']);
     await one.locks.runNow('export');
-    expect(await request(one, body)).toBe('changed');
+    await runLaterTick(one);
+    expect(await request(one)).toBe('changed');
     expect(work).toHaveBeenCalledTimes(3);
   });
 
-  it('is refused for an outdated page after a later tick, while a program can still ask for it', async () => {
-    const { one, work, request } = await afterFailure();
-    await one.locks.runOnce('export', { due: new Date(Date.now() + 1) }, () => undefined);
+  it('still repeats it after a later tick', async () => {
+    const { one, other, request } = await afterFailure();
+    await runLaterTick(one);
 
-    expect([await request(one, FROM_PAGE), await request(one, {})]).toEqual(['changed', 'started']);
-    expect(work).toHaveBeenCalledTimes(1);
+    expect([await request(one), await request(other)]).toEqual(['started', 'changed']);
+  });
+
+  it('is refused once runNow() has finished that tick, which runNow() itself is not', async () => {
+    const { one, other, due, request } = await afterFailure();
+    await one.locks.runNow('export', { due: new Date(due) });
+    await runLaterTick(one);
+
+    expect(await request(other)).toBe('changed');
+    expect(await one.locks.runNow('export', { due: new Date(due) })).toMatchObject({ ran: true });
   });
 });
 
