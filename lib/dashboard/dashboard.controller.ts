@@ -35,7 +35,7 @@ class BadBody extends Error {}
 const MAX_DATE_MS = 8.64e15;
 
 /** Properties that may name a user, the clearest first. */
-const NAMES = ['username', 'email', 'name', 'id', 'sub'];
+const NAMES = ['username', 'email', 'name', 'id', 'sub', 'userId'];
 
 /** The headers of every response. Nobody may cache or embed keys and metadata. */
 const HEADERS = {
@@ -182,7 +182,7 @@ function isFromOtherSite({ headers }: PageRequest): boolean {
 function senderOf({ user, ip = 'an unknown address' }: PageRequest): string {
   const known = typeof user === 'object' && user !== null ? (user as Readonly<Record<string, unknown>>) : { id: user };
   const name = NAMES.map((each) => known[each]).find((each) => ['string', 'number'].includes(typeof each));
-  return `${name === undefined ? 'somebody' : printValue(name)} from ${ip}`;
+  return `${name === undefined ? 'an unnamed operator' : printValue(name)} from ${ip}`;
 }
 
 /** @param body - a page, or what becomes JSON. */

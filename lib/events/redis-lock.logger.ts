@@ -216,6 +216,7 @@ function explainMiss({ reason, error, lastRun, overtakenBy }: Skip): string {
       return (
         `The run that began at ${isoTime(lastRun.startedAt)} on ${replicaOf(lastRun)} ` +
         'has not released the lock of the job. Ticks are dropped until it does. ' +
+        'If its process has died, check whether the job is paused. ' +
         'With catchUp, the latest tick runs afterwards. If the job may hang, set maxHold.'
       );
     }
@@ -258,7 +259,8 @@ const JOB_PROBLEMS = logAt('warn', {
     '. Call it again later.',
   /** The operator may not have seen the reason, because the request does not wait for long. */
   jobRunOnDashboardRefused: (name: string, reason: JobSkipReason, operator: string) =>
-    `Job "${name}" has not begun the run that ${operator} requested on the dashboard. The reason is "${reason}".`,
+    `Job "${name}" has not begun the run that ${operator} requested on the dashboard. ` +
+    (reason === 'elsewhere' ? 'That tick has succeeded already.' : `The reason is "${reason}".`),
   /** Logged once until a write succeeds. */
   jobRecordFailed: (name: string, error: unknown) =>
     `The end of a run of job "${name}" is not recorded yet. This process keeps trying, ` +

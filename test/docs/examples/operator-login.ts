@@ -15,9 +15,13 @@ export class OperatorGuard implements CanActivate {
     if (!password) return false; // without a password, nobody gets in
 
     const http = context.switchToHttp();
-    const { authorization = '' } = http.getRequest<IncomingMessage>().headers;
+    const request = http.getRequest<IncomingMessage & { user?: unknown }>();
+    const { authorization = '' } = request.headers;
     const expected = `Basic ${Buffer.from(`operator:${password}`).toString('base64')}`;
-    if (timingSafeEqual(sha256(authorization), sha256(expected))) return true;
+    if (timingSafeEqual(sha256(authorization), sha256(expected))) {
+      request.user = { username: 'operator' }; // the name in the log
+      return true;
+    }
 
     // This header makes the browser ask for a name and a password.
     this.adapterHost.httpAdapter.setHeader(http.getResponse(), 'WWW-Authenticate', 'Basic realm="Locks"');

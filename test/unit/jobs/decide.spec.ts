@@ -59,6 +59,28 @@ function stepOf([, job, record, call, , clockSkewMs = 0]: Case): string {
 const check = (...row: Case): void => expect(stepOf(row)).toBe(row[4]);
 const table = (rows: Case[]): (readonly [string, Case])[] => rows.map((row) => [row[0], row]);
 
+describe('"Run again"', () => {
+  const again = { tick: undefined, manual: { due: T, wait: 0, isAgain: true } };
+  const [locked, later] = [{ ...again, ...LOCKED }, afterRun(T + HOUR, 'succeeded')];
+
+  it.each(
+    table([
+      ['runs a tick that has failed', {}, endedBy('failed'), locked, 'begin'],
+      ['does so after a later tick', {}, later, locked, 'begin'],
+      ['only decides under the lock', {}, endedBy('succeeded'), again, 'lock'],
+      ['leaves a tick that has succeeded', {}, endedBy('succeeded'), locked, 'leave: elsewhere'],
+      [
+        'does so after another manual call',
+        {},
+        { ...endedBy('succeeded'), run: later.run },
+        locked,
+        'leave: elsewhere',
+      ],
+      ['does so by its receipt', {}, { ...later, receipts: [`done ${T}`] }, locked, 'leave: elsewhere'],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
 describe('a tick after the mark', () => {
   it.each(
     table([

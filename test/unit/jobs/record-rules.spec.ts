@@ -4,13 +4,16 @@ import {
   beginRun,
   crashOf,
   endRun,
+  hasSucceeded,
   missedTickOf,
   moveMark,
   nextVersion,
+  rememberSuccess,
   restoreStart,
   stopRun,
 } from '../../../lib/jobs/core/record-rules.js';
 import { entryForOldReplica } from '../../../lib/jobs/core/old-replicas.js';
+import { newReceipt, withReceipt } from '../../../lib/jobs/core/receipts.js';
 import type { RunEnd, TickRange } from '../../../lib/jobs/core/record-rules.js';
 import { decodeRecord, encodeRecord, idOf, type Ending, type JobRecord } from '../../../lib/jobs/core/record-format.js';
 import { afterRun, HOUR, jobWith, RUN, T, tickAt, TIMER, viewOf } from './sample-records.js';
@@ -20,6 +23,41 @@ const DONE = afterRun(T, 'succeeded');
 const RUNNING = afterRun(T, undefined);
 
 const hours = (count: number): number => T + count * HOUR;
+
+describe('a success', () => {
+  const success: RunEnd = { run: DONE.run!, ending: 'succeeded' };
+  const manual = { due: T, wait: 0 };
+  const later = afterRun(hours(99), 'succeeded');
+
+  it.each<[string, Partial<RunEnd>, holdsLock: boolean, isRemembered: boolean]>([
+    ['of a call with a due is remembered', { manual }, true, true],
+    ['of a repetition is remembered', { run: { ...success.run, attempt: 2 } }, true, true],
+    ['that is entered late is remembered', {}, false, true],
+    ['of an ordinary tick needs no receipt', {}, true, false],
+    ['is needed for a receipt', { manual, ending: 'failed' }, true, false],
+  ])('%s', (_, end, holdsLock, isRemembered) => {
+    expect(hasSucceeded(rememberSuccess(later, { ...success, ...end }, holdsLock), T)).toBe(isRemembered);
+  });
+
+  it('is only forgotten after 16 others, however many reports follow', () => {
+    const ticks = Array.from({ length: 17 }, (_, count) => hours(count));
+    let record = later;
+    for (const due of ticks) {
+      record = rememberSuccess(record, { ...success, run: { ...success.run, due } }, false);
+      record = withReceipt(record, newReceipt());
+    }
+
+    expect(ticks.filter((due) => !hasSucceeded(record, due))).toEqual([T]);
+  });
+
+  it.each([
+    [true, 'succeeded'],
+    [false, 'crashed'],
+  ])('with isAgain: %s leaves a tick that has crashed as %s', (isAgain, ending) => {
+    const end = { ...success, run: { ...success.run, startedAt: T + 1 }, manual: { ...manual, isAgain } };
+    expect(endRun(afterRun(T, 'crashed'), end).record.progress?.ending).toBe(ending);
+  });
+});
 
 describe('the mark', () => {
   it.each<[string, JobRecord, Tick, firstMissed: number | undefined, reportedHere?: TickRange]>([
