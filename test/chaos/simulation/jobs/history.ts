@@ -40,7 +40,7 @@ export interface Call {
 /** A call of an interval that has taken the key of the tick. */
 export type Claim = Call;
 
-/** A use of "Run again", from the reading of the page until the call has ended. */
+/** The call that a click on "Run again" makes. */
 export interface Click extends Span {
   readonly life: Life;
   readonly due: number;

@@ -51,7 +51,7 @@ function withRunAgain(ordinary: Plan, dice: Dice): Plan {
   const faults = dice.times(STORM_TICKS - 1, (index) => {
     const openedAt = index * period + dice.below(dice.pick(10_000, period));
     const clicks = dice.times(2, () =>
-      fault('is run again', openedAt, dice.below(dice.pick(20, 5_000, 5_000, period)), dice.below(skews.length)),
+      fault('is run again', openedAt, dice.below(dice.pick(20, 5_000, period, 3 * period)), dice.below(skews.length)),
     );
     const kind = dice.pick<FaultKind>('the job is paused', 'Redis is down', 'all die');
     return index > 0 && dice.chance(0.4) ? [around(index * period, kind, plan, dice), ...clicks] : clicks;

@@ -73,7 +73,7 @@ export function strike(targets: Targets, { kind, slot, ms }: Omit<Fault, 'at'>):
     case 'the job is forgotten':
       return operator.forget();
     case 'is run again':
-      return operator.runAgainAfter(ms, (due, readAt) => fleet.runAgain(slot, due, readAt));
+      return operator.runAgainAfter(ms, (due) => fleet.runAgain(slot, due));
     case 'the clock of Redis is set back':
       history.setBackAt = stage.now;
       history.setBackMs = ms;

@@ -98,7 +98,7 @@ export class Operator {
   }
 
   /** Reads the page now. If that offers "Run again", clicks on it after `ms` without reading the page again. */
-  runAgainAfter(ms: number, click: (due: number, readAt: number) => void): void {
+  runAgainAfter(ms: number, click: (due: number) => void): void {
     const { stage } = this;
     stage.staysBusyFor(ms);
 
@@ -106,7 +106,7 @@ export class Operator {
       const { from, missedTick, run } = await this.#look();
       const hasEndedBadly = run?.state === 'failed' || run?.state === 'interrupted';
       const due = missedTick ?? (hasEndedBadly ? run.due : undefined);
-      if (due !== undefined) stage.at(from + ms, () => click(due, from));
+      if (due !== undefined) stage.at(from + ms, () => click(due));
     });
   }
 

@@ -87,16 +87,16 @@ export class Replica {
     if (!(error instanceof JobFailure)) this.stage.history.errors.push(`${this.life.name}: ${(error as Error).stack}`);
   }
 
-  /** Serves a click on "Run again", on a page that was read at `readAt`. To be called in an event of the process. */
-  async runAgain(due: number, readAt: number): Promise<void> {
+  /** Serves a click on "Run again". To be called in an event of the process. */
+  async runAgain(due: number): Promise<void> {
     const { stage, life, jobs } = this;
     if (!jobs.has(JOB)) return;
 
-    const click: Click = { life, due, from: readAt, to: Infinity };
+    const click: Click = { life, due, from: stage.now, to: Infinity };
     stage.history.clicks.push(click);
     stage.log?.(life.name, `CLICK on "Run again" for ${due}`);
     try {
-      const outcome = await jobs.runAgain(JOB, FIRST_TICK + due, 'if still offered');
+      const outcome = await jobs.runAgain(JOB, FIRST_TICK + due);
       if (!outcome.ran) click.reason = outcome.reason;
     } catch (error) {
       this.onError(error);

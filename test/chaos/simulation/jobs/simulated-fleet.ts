@@ -65,9 +65,9 @@ export class SimulatedFleet {
     member?.replica.process.post('user', () => member.scheduler?.callByHand());
   }
 
-  runAgain(slot: number, due: number, readAt: number): void {
+  runAgain(slot: number, due: number): void {
     const replica = this.replicaIn(slot);
-    replica?.process.post('user', () => void replica.runAgain(due, readAt));
+    replica?.process.post('user', () => void replica.runAgain(due));
   }
 
   removeJob(slot: number, ms: number, keepsRecord = false): void {

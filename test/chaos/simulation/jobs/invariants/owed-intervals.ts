@@ -20,14 +20,15 @@ export function ticksOfInterval(inquiry: Inquiry): Claim[] {
   return ticks;
 }
 
-/** A tick counts from its claim. A replica with trouble may claim it again, at any time until the record has it. */
+/** A tick counts from its claim. After trouble or a shutdown, it may be claimed again until the record has it. */
 function timeOfTick(inquiry: Inquiry, due: number): Span {
   const { calls, claims, writes } = inquiry.history;
   const claim = claims.find((each) => each.due === due);
   const enteredAt = writes.find(({ mark }) => mark === due)?.at ?? claim?.at ?? Infinity;
 
   const from = calls.find((call) => call.due === due)?.at ?? enteredAt;
-  const isSmooth = claim !== undefined && inquiry.couldWrite(claim.life, claim.at);
+  const isSmooth =
+    claim !== undefined && inquiry.couldWrite(claim.life, claim.at) && claim.life.to > claim.at + inquiry.commandsMs;
   return { from, to: isSmooth ? Math.min(claim.at, enteredAt) : enteredAt };
 }
 

@@ -19,21 +19,10 @@ export function checkRunAgain(inquiry: Inquiry, run: Run): void {
   });
 }
 
-/** A click is only refused as out of date if something has happened to the job since the page was read. */
-export function checkRefusal(inquiry: Inquiry, click: Click): void {
-  const { writes, runs } = inquiry.history;
-  if (click.reason !== 'elsewhere') return;
+/** A click is only refused as out of date if its tick has succeeded. */
+export function checkRefusal(inquiry: Inquiry, { to, due, reason }: Click): void {
+  const runs = inquiry.history.runs.filter((run) => run.told.due === due && run.to <= to);
+  if (reason !== 'elsewhere' || runs.some((run) => outcomeOf(run) === 'succeeded')) return;
 
-  const { from, to, due } = click;
-  const shown = writes.findLast(({ at }) => at < from);
-  const hasMoved = writes.some(
-    ({ at, mark, run }) => from <= at && at <= to && (mark !== shown?.mark || run?.startedAt !== shown?.run?.startedAt),
-  );
-  const hasSucceeded = runs.some((run) => run.told.due === due && run.to <= to && outcomeOf(run) === 'succeeded');
-  if (hasMoved || hasSucceeded) return;
-
-  inquiry.report('operator', '"Run again" refuses the tick that the page offers', `tick ${due}, at ${to.toFixed(0)}`, {
-    reportAfterDataLoss: inquiry.forgets(from, to),
-    reportOnQuorum: inquiry.hasMinorityWrite(click),
-  });
+  inquiry.report('operator', '"Run again" refuses a tick that has not succeeded', `tick ${due}, at ${to.toFixed(0)}`);
 }
