@@ -51,10 +51,6 @@ export function checkRepeated(inquiry: Inquiry, due: number): void {
   const chance = findChance(inquiry, due, { from: last.lost?.at ?? last.to, to: due + catchUp }, history.lives);
   if (chance === undefined) return;
 
-  // A tick for which "Run again" has succeeded needs no repetition.
-  const again = history.runs.filter((run) => run.isRunAgain && run.told.due === due && run.from < chance.to);
-  if (again.some((run) => outcomeOf(run) === 'succeeded')) return;
-
   const unheard = shutdowns.filter((run) => !inquiry.couldWrite(run.life, run.lost?.at ?? run.to)).length;
   const notBegun = inquiry.startsWithoutRun(due).filter((start) => isStruckAt(inquiry, start)).length;
   inquiry.report('made up for', 'an interrupted run is not', describeChance(due, chance), {
@@ -107,7 +103,10 @@ export function isRedisBehind({ history, plan, tolerance, spread }: Inquiry, due
 function findChance(inquiry: Inquiry, due: number, span: Span, lives: readonly Life[]): Chance | undefined {
   const { history, spread } = inquiry;
   const nextTick = Math.min(...history.lives.map(({ period }) => (Math.floor(due / period) + 1) * period));
-  const end = Math.min(span.to, nextTick) - spread;
+
+  // A tick for which "Run again" has succeeded is no longer owed.
+  const again = history.runs.find((run) => run.isRunAgain && run.told.due === due && outcomeOf(run) === 'succeeded');
+  const end = Math.min(span.to, nextTick, again?.from ?? Infinity) - spread;
 
   for (let from = span.from; from + REACTION_MS < end; from += 1_000) {
     const time = { from, to: from + REACTION_MS };

@@ -36,7 +36,9 @@ function latestNextTick(inquiry: Inquiry, lives: readonly Life[], period: number
 
   // An interval counts from its last call. After a loss, only the timers of the replicas know when that was.
   const lostAt = lastLossBefore(inquiry, look.to);
-  const isCalledSince = history.calls.some(({ at }) => lostAt - period / 10 - REACTION_MS <= at && at <= look.to);
+  const isCalledSince = [...history.calls, ...history.starts].some(
+    ({ at }) => lostAt - period / 10 - REACTION_MS <= at && at <= look.to,
+  );
   const timers = lives.filter(({ endedAt }) => endedAt >= lostAt);
   const isOnTime = ({ troubles }: Life): boolean => !troubles.some(({ isPause }) => isPause);
   if (isCalledSince || !timers.every(isOnTime)) return look.to + period + 2 * spread + REACTION_MS;

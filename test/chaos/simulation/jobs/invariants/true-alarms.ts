@@ -9,6 +9,7 @@ import {
   isDeletedWhileWaiting,
   lastLossBefore,
   lastRivalBefore,
+  noticedAt,
   plannedAt,
   reactionOf,
 } from './noticing.js';
@@ -101,11 +102,13 @@ function limitsOf(inquiry: Inquiry, { life, at, due }: Call, look: Look): Excuse
 
   // A loss is no excuse if the replica had no Redis from its call on, because it then knows that it has missed the tick.
   const lostAt = lastLossBefore(inquiry, look.to);
-  const hadRedis = lostAt >= at && [at, lostAt - 1].some((time) => inquiry.works(life, { from: time, to: time }));
+  const isRecent = lostAt > -Infinity && noticedAt(inquiry, history.lives, lostAt) > at;
+  const hadRedis = [at, Math.max(at, lostAt - 1)].some((time) => inquiry.works(life, { from: time, to: time }));
+
   const since = hasTimer(plan) ? due - life.period + REACTION_MS / 6 : due;
   const entry = history.writes.find(({ mark = -Infinity }) => mark >= since);
   return {
-    reportAfterDataLoss: hadRedis || (entry !== undefined && inquiry.forgets(entry.at, look.to)),
+    reportAfterDataLoss: (isRecent && hadRedis) || (entry !== undefined && inquiry.forgets(entry.at, look.to)),
     deletedWhileWaiting: isDeletedWhileWaiting(inquiry, look),
     reportOnQuorum: inquiry.hasMinorityWrite({ from: at, to: look.to }),
     changedSchedule: lastRivalBefore(inquiry, life.period, look.to) >= at,
