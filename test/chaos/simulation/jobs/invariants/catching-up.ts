@@ -33,6 +33,8 @@ export function checkMadeUp(inquiry: Inquiry, due: number): void {
     inquiry.report('made up for', 'a start without a run is not', describeChance(due, second), {
       ...limitsOfChance(inquiry, due, second),
       outageWithoutCatchUp: catchUp === 0 && hasOutage(inquiry, start.life, { from: due - spread, to: second.from }),
+      outageBeyondCatchUp:
+        second.from > due + catchUp && hasOutage(inquiry, start.life, { from: due + catchUp, to: due + catchUp }),
     });
   }
 }

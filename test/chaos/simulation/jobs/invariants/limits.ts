@@ -54,6 +54,8 @@ export type Limit =
   | 'noRecord'
   /** Edge cases: Without catchUp, a call only waits backendWait for Redis. */
   | 'outageWithoutCatchUp'
+  /** docs/jobs.md, "Options": backendWait is how long a tick keeps trying while Redis does not work. catchUp extends this time. */
+  | 'outageBeyondCatchUp'
   /** Jobs: A shutdown counts as a crash if the replica cannot record it in Redis. */
   | 'unheardShutdown'
   /** Jobs: An interrupted tick does not begin again after a forced release. */

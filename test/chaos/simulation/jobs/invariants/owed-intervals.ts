@@ -1,5 +1,5 @@
 // What `catchUp` promises for the ticks of an interval. A later tick may run in place of the one that is owed.
-import { meets, type Call, type Claim, type Life, type Span } from '../history.js';
+import { meets, type Claim, type Life, type Span } from '../history.js';
 import { ttlOf } from '../plan.js';
 import { REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
 import { attends, lastRivalBefore, plannedAt, reactionOf } from './noticing.js';
@@ -88,15 +88,8 @@ function findChance(inquiry: Inquiry, span: Span, ms: number, isReady: (time: Sp
 }
 
 function limitsOf(inquiry: Inquiry, { from, to }: Span): Excuses {
-  const { starts, calls, serverOutages, setBackAt } = inquiry.history;
-  const rivals = calls.filter(
-    ({ at }) => from <= at && at <= to && serverOutages.some((outage) => meets(outage, { from: at, to: at })),
-  );
-  const claimsTogether = (one: Call): boolean =>
-    rivals.some((other) => other.life !== one.life && Math.abs(other.at - one.at) < inquiry.commandsMs);
-
+  const { starts, setBackAt } = inquiry.history;
   return {
-    splitClaim: rivals.some(claimsTogether),
     startWithoutRun: starts.some((start) => from <= start.at && start.at <= to && isStruckAt(inquiry, start)),
     wrongClock: setBackAt <= to,
   };
