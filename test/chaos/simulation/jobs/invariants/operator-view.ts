@@ -29,7 +29,9 @@ export function checkMissedTick(inquiry: Inquiry, look: Look): void {
   if (miss === undefined || hasStartSince(inquiry, miss.due, look)) return;
 
   if (!look.isInTrouble || missedTick < miss.due - marginOf(inquiry)) {
-    const span = { from: miss.at - REACTION_MS, to: look.to };
+    // A process that is frozen reports a miss long after it has entered it.
+    const entry = history.writes.find(({ life, mark }) => life === miss.life && mark === miss.due);
+    const span = { from: Math.min(miss.at - REACTION_MS, entry?.at ?? Infinity), to: look.to };
     inquiry.report('operator', 'a missed tick does not show', `${at}, tick ${miss.due}`, limitsOf(inquiry, span));
   }
 }
