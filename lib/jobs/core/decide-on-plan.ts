@@ -44,16 +44,7 @@ export type PlanStep =
   | { readonly kind: 'wait'; readonly until: number };
 
 export function decideOnPlan(job: Job, view: View, state: PlanState): PlanStep {
-  const { schedule } = state;
-
-  // With `onBackendError: 'run'`, this replica may have run the planned tick while Redis did not work.
-  if (job.runsWithoutRedis && view.record.next !== undefined) {
-    const next = firstUnreportedTick(job, view, schedule);
-    const skewMs = schedule.kind === 'timer' ? view.clockSkewMs : 0;
-    if (next > firstOwedTick(job, view, schedule)) return write(planNextTick(view, next - skewMs));
-  }
-
-  return schedule.kind === 'timer' ? decideForTimer(job, view, state) : decideForCalendar(job, view, state);
+  return state.schedule.kind === 'timer' ? decideForTimer(job, view, state) : decideForCalendar(job, view, state);
 }
 
 /**
@@ -63,6 +54,12 @@ export function decideOnPlan(job: Job, view: View, state: PlanState): PlanStep {
 function decideForCalendar(job: Job, view: View, state: PlanState): PlanStep {
   const { schedule, now, startedAt, catchesUpAt } = state;
   const planned = plannedTick(view.record);
+
+  // With `onBackendError: 'run'`, this replica may have run the planned tick while Redis did not work.
+  if (job.runsWithoutRedis && view.record.next !== undefined) {
+    const next = firstUnreportedTick(job, view, schedule);
+    if (next > firstOwedTick(job, view, schedule)) return write(planNextTick(view, next));
+  }
 
   const own = ownTickOfCalendar(job, view, state);
   if (own < planned) return write(planNextTick(view, own));
@@ -126,10 +123,13 @@ function decideForTimer(job: Job, view: View, state: PlanState): PlanStep {
   if (makesUp && now < catchesUpAt) return wait(catchesUpAt);
   if (makesUp) return { kind: 'call', tick: { due, calledAt: now, schedule, isMadeUp: true } };
 
-  // 3. This replica was called for the tick, and has reported that Redis did not work. The record has to show that too.
+  // 3. This replica was called for the tick while Redis did not work. It has run it anyway, or has reported the miss.
+  const unreported = firstUnreportedTick(job, view, schedule);
+  if (job.runsWithoutRedis && unreported > now) return write(planNextTick(view, unreported - clockSkewMs));
+
   const last = { due, calledAt: due, schedule };
   const previous = lastTickOfTimer(view) ?? planned - period;
-  if ((view.reportedHere?.to ?? -Infinity) >= previous + job.minHold) {
+  if (!job.runsWithoutRedis && (view.reportedHere?.to ?? -Infinity) >= previous + job.minHold) {
     return now < due + job.catchUp ? wait(due + job.catchUp) : write(missOpenTicks(job, view, last));
   }
 

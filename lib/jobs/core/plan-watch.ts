@@ -1,12 +1,11 @@
 import { AsyncResource } from 'node:async_hooks';
 import type { Timer } from '../../engine/time/clock.js';
-import { CancellationToken } from '../../engine/util/cancellation-token.js';
 import { WaitGroup } from '../../engine/util/wait-group.js';
 import { LockBackendError } from '../../errors/lock-backend.error.js';
 import type { JobContext } from './context.js';
 import type { Job, Tick } from './job.js';
 import { PollQueue } from './poll-queue.js';
-import { FIRST_RETRY_MS, nextRetryDelay, sleep } from './retry.js';
+import { SharedRetry } from './shared-retry.js';
 import { WatchedJob, type CheckResult, type ScheduledHere } from './watched-job.js';
 
 /** How long a job has been quiet at its first poll. That is less than the time after which a tick counts as overdue. */
@@ -45,8 +44,10 @@ interface Slot {
   timer: Timer;
   /** As in `CheckResult`. */
   until: number;
-  /** When the job was added, or a check last wrote its record. */
+  /** When the job was added, or a check last changed a record that it had found. */
   quietSince: number;
+  /** Whether a poll has written the record since the last reconnect. */
+  isRepaired: boolean;
 }
 
 /**
@@ -57,18 +58,22 @@ interface Slot {
  * 1. **When its rules say so,** which is at the start and shortly after the planned tick. These checks never wait.
  * 2. **As a poll,** because nothing announces a change of the record. A poll is due after a reconnect, and after as
  *    long as the job has been quiet. `PollQueue` bounds their rate.
- * 3. **As a retry.** While Redis does not work, one job tries for all. The ticks themselves report the outage.
+ * 3. **As a retry.** While Redis does not work, `SharedRetry` tries for all jobs. The ticks themselves report the outage.
  */
 export class PlanWatch {
   /** Several methods may have one name. */
   readonly #byName = new Map<string, readonly Slot[]>();
   readonly #polls: PollQueue<Slot>;
-  readonly #failed = new Set<Slot>();
-  readonly #closed = new CancellationToken();
-  #isRetrying = false;
+  readonly #retries: SharedRetry<Slot>;
 
   constructor(private readonly context: JobContext) {
-    this.#polls = new PollQueue(context.clock, (slot) => void this.#poll(slot));
+    const { clock } = context;
+    this.#polls = new PollQueue(clock, (slot) => this.#poll(slot));
+    this.#retries = new SharedRetry({
+      clock,
+      retry: (slot) => this.#retry(slot),
+      resume: (slot) => this.#polls.admit(slot),
+    });
   }
 
   add(scheduled: ScheduledHere, times: WatchTimes): Unwatch {
@@ -82,6 +87,7 @@ export class PlanWatch {
       timer: undefined,
       until: Infinity,
       quietSince: this.context.clock.epoch(),
+      isRepaired: false,
     };
 
     this.#byName.set(name, this.#slotsOf(name).concat(slot));
@@ -101,13 +107,15 @@ export class PlanWatch {
 
   /** The server may have lost its data, or may be another one. */
   onReconnect(): void {
+    this.#retries.resumeAll();
     for (const slot of this.#slots) {
+      slot.isRepaired = false;
       if (slot.state === 'waiting') this.#polls.add(slot);
     }
   }
 
   close(): void {
-    this.#closed.cancel(undefined);
+    this.#retries.close();
     for (const slot of this.#slots) this.#moveTo('removed', slot);
     this.#byName.clear();
   }
@@ -133,19 +141,20 @@ export class PlanWatch {
   #moveTo(state: State, slot: Slot): void {
     this.context.clock.clearTimer(slot.timer);
     this.#polls.delete(slot);
-    this.#failed.delete(slot);
+    this.#retries.delete(slot);
     slot.timer = undefined;
     slot.state = state;
   }
 
   #wake(slot: Slot): void {
     if (slot.state === 'checking') slot.state = 'outdated';
-    else if (slot.state === 'resting' || slot.state === 'waiting') void this.#check(slot);
+    else if (slot.state !== 'outdated' && slot.state !== 'removed') void this.#check(slot);
   }
 
   /** Never rejects. */
   async #check(slot: Slot): Promise<CheckResult | 'failed' | undefined> {
     const { job, scope, work } = slot;
+    const hasFailedBefore = slot.state === 'failed';
     const checkAfter = (rest: Promise<void>): void => void work.track(rest).then(() => this.#wake(slot));
 
     // Any other error comes from the schedule, and the scheduler reports it.
@@ -155,19 +164,19 @@ export class PlanWatch {
       .catch((error: unknown) => (error instanceof LockBackendError ? ('failed' as const) : undefined));
 
     if (slot.state === 'removed') return result;
-    if (result === 'failed') this.#retryLater(slot);
+    if (result === 'failed') this.#retryLater(slot, hasFailedBefore);
     else if (slot.state === 'outdated') void this.#check(slot);
     else if (result === undefined) this.#moveTo('resting', slot);
     else this.#wait(slot, result);
     return result;
   }
 
-  #wait(slot: Slot, { until, hasWritten }: CheckResult): void {
+  #wait(slot: Slot, { until, written }: CheckResult): void {
     const { clock } = this.context;
     const now = clock.epoch();
     this.#moveTo('waiting', slot);
     slot.until = until;
-    if (hasWritten) slot.quietSince = now;
+    if (written === 'a change') slot.quietSince = now;
 
     const quietFor = Math.max(0, now - slot.quietSince);
     const pollIn = Math.min(Math.max(quietFor, FIRST_POLL_MS - quietFor), slot.times.maxPollInterval);
@@ -186,38 +195,26 @@ export class PlanWatch {
     slot.timer = clock.setTimer(Math.max(0, slot.until - clock.epoch()), () => void this.#check(slot), 'background');
   }
 
-  /** A loss of data or a rollback rarely hits only one job. So while polls find work, the next ones do not wait. */
+  /**
+   * A loss of data or a rollback rarely hits only one job. So while polls find work, the next ones do not wait. Each job
+   * counts once, because a full Redis may evict one record for each that is repaired.
+   */
   async #poll(slot: Slot): Promise<void> {
     const result = await this.#check(slot);
-    if (result !== 'failed' && result?.hasWritten === true) this.#polls.serveBatch();
+    if (result === 'failed' || result?.written === undefined || slot.isRepaired) return;
+
+    slot.isRepaired = true;
+    this.#polls.serveBatch();
   }
 
-  #retryLater(slot: Slot): void {
+  #retryLater(slot: Slot, hasFailedBefore: boolean): void {
     this.#moveTo('failed', slot);
-    this.#failed.add(slot);
-    if (!this.#isRetrying) void this.#retry();
+    this.#retries.add(slot, { hasFailedBefore });
   }
 
-  /** The jobs take turns, because Redis may only fail for some of them, as in a Cluster. */
-  async #retry(): Promise<void> {
-    const { clock } = this.context;
-
-    this.#isRetrying = true;
-    for (let delay = FIRST_RETRY_MS; this.#failed.size > 0; delay = nextRetryDelay(delay)) {
-      await sleep(delay, { clock, stop: this.#closed, keepAlive: 'background' });
-      if (!(await this.#tryOneJob())) continue;
-
-      for (const slot of this.#failed) void this.#check(slot);
-    }
-    this.#isRetrying = false;
-  }
-
-  /** Returns whether Redis works. A job with nothing to check cannot tell, so the next one tries. */
-  async #tryOneJob(): Promise<boolean> {
-    for (const slot of this.#failed) {
-      const result = await this.#check(slot);
-      if (result !== undefined) return result !== 'failed';
-    }
-    return false;
+  async #retry(slot: Slot): Promise<'works' | 'fails' | 'unknown'> {
+    const result = await this.#check(slot);
+    if (result === undefined) return 'unknown';
+    return result === 'failed' ? 'fails' : 'works';
   }
 }

@@ -9,16 +9,24 @@ const MAX_CREDIT = 200;
 /** Performance: waking an idle process costs more than a poll, so polls that have to wait leave in batches. */
 const BATCH = 10;
 
+/** Polls share the connection of the locks, which must not wait behind thousands of them. */
+const MAX_IN_FLIGHT = 50;
+
 /** A token bucket that bounds the polls of a replica, however many jobs it has. The jobs take turns. */
 export class PollQueue<T> {
+  /** These jobs wait for credit. */
   readonly #waiting = new Set<T>();
+  /** These only wait for a poll in flight to end. */
+  readonly #admitted = new Set<T>();
+  #inFlight = 0;
   #credit = MAX_CREDIT;
   #creditedAt: number;
   #timer: Timer;
 
+  /** @param poll - must not reject. */
   constructor(
     private readonly clock: Clock,
-    private readonly poll: (job: T) => void,
+    private readonly poll: (job: T) => Promise<void>,
   ) {
     this.#creditedAt = clock.now();
   }
@@ -29,7 +37,14 @@ export class PollQueue<T> {
     if (this.#timer === undefined) this.#serve(0);
   }
 
+  /** Lets the job pass without credit. */
+  admit(job: T): void {
+    this.#admitted.add(job);
+    this.#startPolls();
+  }
+
   delete(job: T): void {
+    this.#admitted.delete(job);
     this.#waiting.delete(job);
     if (this.#waiting.size === 0) this.#stopTimer();
   }
@@ -53,7 +68,20 @@ export class PollQueue<T> {
       }
       this.#credit -= 1;
       this.#waiting.delete(job);
-      this.poll(job);
+      this.admit(job);
+    }
+  }
+
+  #startPolls(): void {
+    for (const job of this.#admitted) {
+      if (this.#inFlight >= MAX_IN_FLIGHT) return;
+
+      this.#admitted.delete(job);
+      this.#inFlight += 1;
+      void this.poll(job).then(() => {
+        this.#inFlight -= 1;
+        this.#startPolls();
+      });
     }
   }
 

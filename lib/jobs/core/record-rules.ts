@@ -115,12 +115,13 @@ export function missedTickOf({ mark, progress, begun = [], run }: JobRecord): nu
   return run !== undefined && run.startedAt >= mark ? undefined : mark;
 }
 
-/** As far as the record knows. That is the last run, the tick at the mark, and the ticks with a receipt. */
+/** Whether the latest run of the tick has. The record knows its last run, the mark, and the ticks with a receipt. */
 export function hasSucceeded(record: JobRecord, due: number): boolean {
   const { run, mark, progress } = record;
-  const hasLastRunSucceeded = run?.due === due && run.state === 'succeeded';
+  if (run?.due === due) return run.state === 'succeeded';
+
   const hasMarkSucceeded = mark === due && progress?.ending === 'succeeded';
-  return hasLastRunSucceeded || hasMarkSucceeded || hasReceipt(record, receiptOfSuccess(due));
+  return hasMarkSucceeded || hasReceipt(record, receiptOfSuccess(due));
 }
 
 /** The next tick of a calendar, by the schedule of the replica that wrote the record. */
@@ -187,13 +188,18 @@ export function firstUnreportedTick(job: Job, view: View, schedule: Schedule): n
   const { reportedHere } = view;
   if (reportedHere === undefined || first === Infinity) return first;
 
-  // The record expects a timer a period after its last call, but any call after `minHold` is for that tick.
-  const leeway = schedule.kind === 'timer' ? tickAfter(job, schedule, first) - first - job.minHold : 0;
-  if (first - leeway > reportedHere.to) return first;
+  const earliestCall = schedule.kind === 'timer' ? earliestCallOfTimer(job, view, schedule, first) : first;
+  if (earliestCall > reportedHere.to) return first;
 
   // The calls of a timer do not coincide with the ticks that the record expects, so this compares the following tick.
   const isReported = schedule.nextAfter(first) > reportedHere.from;
-  return isReported ? schedule.nextAfter(reportedHere.to) : first;
+  return isReported ? Math.max(first, schedule.nextAfter(reportedHere.to)) : first;
+}
+
+/** The record expects `tick` one or two periods after the last one, but any call after `minHold` is for that tick. */
+function earliestCallOfTimer(job: Job, view: View, schedule: Schedule, tick: number): number {
+  const period = tickAfter(job, schedule, tick) - tick;
+  return Math.min(tick, (lastTickOfTimer(view) ?? tick - period) + job.minHold);
 }
 
 /** Gives up a tick after the mark, for which the job was called. */

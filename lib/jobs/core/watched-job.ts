@@ -7,6 +7,9 @@ import { BEFORE_ALL_TICKS } from './pending-calls.js';
 import { plannedTickHere, type View } from './record-rules.js';
 import { retryUntil } from './retry.js';
 
+/** A check takes a few steps. Clocks that jump can make its rules undo each other, and that must not flood Redis. */
+const MAX_STEPS = 10;
+
 const NO_STEP: PlanStep = { kind: 'wait', until: Infinity };
 
 /** A job whose schedule this replica knows. */
@@ -21,7 +24,7 @@ export interface ScheduledHere {
 export interface CheckResult {
   /** When the rules need the next check, in milliseconds since 1970. `Infinity` if they wait for nothing. */
   readonly until: number;
-  readonly hasWritten: boolean;
+  readonly written: 'a new record' | 'a change' | undefined;
 }
 
 /**
@@ -69,12 +72,14 @@ export class WatchedJob {
   async check(checkAfter: (work: Promise<void>) => void): Promise<CheckResult | undefined> {
     const { recordKeeper, clock } = this.context;
     const { job, makeUp, activeSchedule } = this.scheduled;
-    let hasWritten = false;
+    let written: CheckResult['written'];
 
     // A job that is stopped at the start makes up for nothing when it is started later.
     if (activeSchedule() === undefined) this.#phase = 'started';
 
-    while (this.#scheduleToCheck() !== undefined) {
+    for (let steps = 0; this.#scheduleToCheck() !== undefined; steps += 1) {
+      if (steps === MAX_STEPS) return { until: Infinity, written };
+
       const view = await recordKeeper.read(job);
       const schedule = this.#scheduleToCheck();
       if (schedule === undefined) break;
@@ -88,11 +93,11 @@ export class WatchedJob {
           break;
         case 'write':
           await recordKeeper.tryWrite(job, step.entry);
-          hasWritten = true;
+          written = view.record.version === 0 ? 'a new record' : 'a change';
           break;
         case 'wait':
           if (plannedTickHere(view, schedule) > (this.#openTick?.due ?? Infinity)) this.#openTick = undefined;
-          return this.#scheduleToCheck() && { until: step.until, hasWritten };
+          return this.#scheduleToCheck() && { until: step.until, written };
       }
     }
     return undefined;

@@ -12,6 +12,12 @@ import { MINUTE, pass, SECOND, startFleet } from './support/monitored-fleet.js';
 
 const DAILY = '0 0 * * *';
 
+const SPOIL_RECORDS = `
+  for _, key in ipairs(redis.call('KEYS', '*tenant*')) do
+    redis.call('DEL', key)
+    redis.call('LPUSH', key, 'not a record')
+  end`;
+
 function addJobs(locks: RedisLockService, count: number, cronTime = DAILY): void {
   for (let job = 0; job < count; job += 1) {
     locks.addJob(`tenant:${job}`, CronJob.from({ cronTime, timeZone: 'UTC', onTick: () => {} }), {}, () => {});
@@ -61,16 +67,29 @@ describe('under fake timers,', () => {
     expect([reads.length, new Set(reads).size]).toEqual([600, 600]);
   });
 
-  it('one job retries for all in an outage, and all go on when it succeeds', async () => {
+  it('two jobs retry for all in an outage, and all go on when one succeeds', async () => {
     const { locks, control, readsIn } = await startReplica();
     control.fail();
     addJobs(locks, 300);
     await pass(10 * SECOND);
-    expect(await readsIn(MINUTE)).toHaveLength(30);
+    expect(await readsIn(MINUTE)).toHaveLength(60);
 
     control.recover();
     await pass(2 * SECOND);
     expect(await countKnown(locks)).toBe(300);
+  });
+
+  it('records that vanish again and again, as on a server that evicts, do not lift the limit', async () => {
+    const { locks, control, readsIn } = await startReplica();
+    addJobs(locks, 300);
+
+    const readsPerRound = [];
+    while (readsPerRound.length < 20) {
+      for (let job = 0; job < 300; job += 1) await control.store.records.remove(`tenant:${job}`);
+      readsPerRound.push((await readsIn(5 * SECOND)).length);
+    }
+    // A poll that writes reads twice.
+    expect(Math.max(...readsPerRound.slice(5))).toBe(20);
   });
 
   it('a new schedule raises no alarm, although most polls wait', async () => {
@@ -96,6 +115,24 @@ describe('on a real Redis,', () => {
     await redis.forget();
     await eventually(async () => (await countKnown(locks).catch(() => 0)) === 500);
     expect(await locks.internals.jobs.records.describe('tenant:499')).toMatchObject({ nextTick: expect.any(Number) });
+  });
+
+  it('records that always fail do not hold up another job after an outage', async () => {
+    const redis = await startRedis();
+    const { locks } = await new Fleet(modulesOn(redis.url), { module: { catchUpDelay: 0 } }).add();
+    const { records } = locks.internals.jobs;
+    addJobs(locks, 100, DISTANT_PATTERN);
+    await eventually(async () => (await countKnown(locks)) === 100);
+    await redis.command('EVAL', SPOIL_RECORDS, 0);
+    const [read, write] = [jest.spyOn(records, 'read'), jest.spyOn(records, 'tryReplace')];
+    await eventually(() => new Set(read.mock.calls.flat()).size === 100);
+
+    await redis.command('CONFIG', 'SET', 'maxmemory', 1);
+    locks.addJob('healthy', new CronJob(DISTANT_PATTERN, () => {}), {}, () => {});
+    await expect((await eventually(() => write.mock.results[0]))!.value).rejects.toThrow();
+    await redis.command('CONFIG', 'SET', 'maxmemory', 0);
+
+    expect(await eventually(() => records.describe('healthy'))).toMatchObject({ lastRun: null });
   });
 
   it('a tick that is caught up has the async context of its own addJob()', async () => {

@@ -85,6 +85,7 @@ describe('a replica with an interval', () => {
   const postponed: JobRecord = { ...OWED, next: T + HOUR };
   const missed: JobRecord = { ...postponed, mark: T, progress: undefined };
   const justStarted = { startedAt: T + 1 };
+  const calledLate = { ...viewOf(postponed, T + HOUR + SECOND), reportedHere: { from: T + MINUTE, to: T + MINUTE } };
   const calledEarly = { ...late, reportedHere: { from: T - 5, to: T - 5 } };
 
   it.each<Row>([
@@ -102,6 +103,8 @@ describe('a replica with an interval', () => {
     ['gives none if its own call has failed', {}, { ...late, ...withoutRedis }, {}, entersMiss],
     ['does not report that tick twice if the call was early', {}, calledEarly, {}, entersMiss],
     ['does not miss it if it has run anyway', ANYWAY, calledEarly, {}, plans(T - 5 + HOUR)],
+    ['leaves the plan alone until then', ANYWAY, { ...calledEarly, redisNow: T - 1 }, {}, { wait: T + SECOND }],
+    ['does not miss a postponed tick either', ANYWAY, calledLate, {}, plans(T + MINUTE + HOUR)],
     ['leaves a tick from before its start to the others', {}, late, justStarted, { wait: T + 2 * SECOND }],
     ['reports that tick if there are none', {}, viewOf(OWED, T + MINUTE), justStarted, misses(T)],
     ['makes up for a tick with catchUp', CATCH_UP, late, {}, { call: T }],

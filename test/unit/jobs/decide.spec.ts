@@ -67,6 +67,7 @@ describe('"Run again"', () => {
     table([
       ['runs a tick that has failed', {}, endedBy('failed'), locked, 'begin'],
       ['does so after a later tick', {}, later, locked, 'begin'],
+      ['does so after an earlier success', {}, { ...endedBy('failed'), receipts: [`done ${T}`] }, locked, 'begin'],
       ['only decides under the lock', {}, endedBy('succeeded'), again, 'lock'],
       ['leaves a tick that has succeeded', {}, endedBy('succeeded'), locked, 'leave: elsewhere'],
       [
