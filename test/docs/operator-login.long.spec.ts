@@ -5,9 +5,13 @@ import { NestFactory } from '@nestjs/core';
 import { ExpressAdapter } from '@nestjs/platform-express';
 import { FastifyAdapter } from '@nestjs/platform-fastify';
 import { RedisLockModule } from 'nestjs-redis-lock';
+import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import { cleanUp } from '../support/clean-up.js';
+import { startHttpApp } from '../support/http-app.js';
+import { leaveJobRecord } from '../support/job-records.js';
+import { uniqueKey } from '../support/unique-key.js';
 import { DashboardModule as ExemptDashboardModule, LoginModule } from './examples/global-guard.js';
-import { DashboardModule } from './examples/operator-login.js';
+import { DashboardModule, OperatorGuard } from './examples/operator-login.js';
 
 function setVariables(variables: Readonly<Record<string, string>>): void {
   Object.assign(process.env, variables);
@@ -15,6 +19,17 @@ function setVariables(variables: Readonly<Record<string, string>>): void {
     for (const name of Object.keys(variables)) Reflect.deleteProperty(process.env, name);
   });
 }
+
+it('docs/monitoring.md: the guard names the operator in the log', async () => {
+  setVariables({ DASHBOARD_PASSWORD: 'hunter2' });
+  const imports = [RedisLockDashboardModule.forRoot({ guards: [OperatorGuard], allowJobControl: true })];
+  const app = await startHttpApp({ imports, lock: { keyPrefix: `${uniqueKey('app')}:` } });
+  await leaveJobRecord(app.locks, 'export', { next: Date.now() });
+
+  const headers = { authorization: `Basic ${btoa('operator:hunter2')}`, 'content-type': 'application/json' };
+  await fetch(`${app.url}/locks/pause`, { method: 'POST', headers, body: JSON.stringify({ name: 'export', ms: 1 }) });
+  expect(app.log.at('log')).toContainEqual(expect.stringMatching(/["']operator["']/u));
+});
 
 describe.each([
   { platform: 'Express', adapter: () => new ExpressAdapter() },

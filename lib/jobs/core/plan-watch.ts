@@ -30,7 +30,7 @@ export type Unwatch = () => Promise<void>;
  *   fake timers.
  * - `waiting`: for the time that its rules have named, or for its poll.
  * - `checking`, and `outdated` if something has happened since that check began.
- * - `failed`: Redis did not work. The job waits for a retry that succeeds.
+ * - `failed`: Redis did not work. The job waits for a retry that succeeds, or for its poll.
  */
 type State = 'resting' | 'waiting' | 'checking' | 'outdated' | 'failed' | 'removed';
 
@@ -44,7 +44,7 @@ interface Slot {
   timer: Timer;
   /** As in `CheckResult`. */
   until: number;
-  /** When the job was added, or a check last changed a record that it had found. */
+  /** When the job was added, began to fail, or last changed a record that it had found. */
   quietSince: number;
   /** Whether a poll has written the record since the last reconnect. */
   isRepaired: boolean;
@@ -172,11 +172,16 @@ export class PlanWatch {
   }
 
   #wait(slot: Slot, { until, written }: CheckResult): void {
+    if (written === 'a change') slot.quietSince = this.context.clock.epoch();
+    this.#moveTo('waiting', slot);
+    this.#setTimer(slot, until);
+    this.#retries.resumeDue();
+  }
+
+  #setTimer(slot: Slot, until: number): void {
     const { clock } = this.context;
     const now = clock.epoch();
-    this.#moveTo('waiting', slot);
     slot.until = until;
-    if (written === 'a change') slot.quietSince = now;
 
     const quietFor = Math.max(0, now - slot.quietSince);
     const pollIn = Math.min(Math.max(quietFor, FIRST_POLL_MS - quietFor), slot.times.maxPollInterval);
@@ -187,6 +192,7 @@ export class PlanWatch {
   /** The poll may have to wait for longer than the rules can. */
   #onPollDue(slot: Slot): void {
     if (slot.until < Infinity) this.#setTimerOfRules(slot);
+    this.#retries.markDue(slot);
     this.#polls.add(slot);
   }
 
@@ -208,8 +214,10 @@ export class PlanWatch {
   }
 
   #retryLater(slot: Slot, hasFailedBefore: boolean): void {
+    if (!hasFailedBefore) slot.quietSince = this.context.clock.epoch();
     this.#moveTo('failed', slot);
-    this.#retries.add(slot, { hasFailedBefore });
+    this.#setTimer(slot, Infinity);
+    this.#retries.add(slot);
   }
 
   async #retry(slot: Slot): Promise<'works' | 'fails' | 'unknown'> {

@@ -11,38 +11,51 @@ export interface SharedRetryInit<T> {
 }
 
 /**
- * The jobs for which Redis did not work. One loop retries for all of them, and resumes all when it succeeds.
+ * The jobs for which Redis did not work. They take turns to retry, and all are resumed when one succeeds.
  *
- * Redis may keep failing for some jobs only, as in a Cluster. So each round tries the job that has begun to fail last,
- * which stands for a general outage, and one other job in turn.
+ * Those turns may all go to jobs that keep failing, as when one master of a Cluster is down. So a job whose poll is *due*
+ * is also resumed when Redis works for any other job.
  */
 export class SharedRetry<T> {
   readonly #waiting = new Set<T>();
+  readonly #due = new Set<T>();
   readonly #closed = new CancellationToken();
-  #newest: T | undefined;
   #isRunning = false;
 
   constructor(private readonly init: SharedRetryInit<T>) {}
 
-  add(job: T, { hasFailedBefore }: { readonly hasFailedBefore: boolean }): void {
+  add(job: T): void {
     this.#waiting.add(job);
-    if (!hasFailedBefore) this.#newest = job;
     if (!this.#isRunning) void this.#run();
+  }
+
+  markDue(job: T): void {
+    if (this.#waiting.has(job)) this.#due.add(job);
   }
 
   delete(job: T): void {
     this.#waiting.delete(job);
+    this.#due.delete(job);
   }
 
   resumeAll(): void {
-    const jobs = [...this.#waiting];
-    this.#waiting.clear();
-    for (const job of jobs) this.init.resume(job);
+    this.#resume(this.#waiting);
+  }
+
+  resumeDue(): void {
+    this.#resume(this.#due);
   }
 
   close(): void {
     this.#waiting.clear();
     this.#closed.cancel(undefined);
+  }
+
+  #resume(jobs: ReadonlySet<T>): void {
+    for (const job of jobs) {
+      this.delete(job);
+      this.init.resume(job);
+    }
   }
 
   async #run(): Promise<void> {
@@ -51,20 +64,14 @@ export class SharedRetry<T> {
     this.#isRunning = true;
     for (let delay = FIRST_RETRY_MS; this.#waiting.size > 0; delay = nextRetryDelay(delay)) {
       await sleep(delay, { clock, stop: this.#closed, keepAlive: 'background' });
-      if ((await this.#tryNewest()) || (await this.#tryNextInTurn())) this.resumeAll();
+      if (await this.#tryNextInTurn()) this.resumeAll();
     }
     this.#isRunning = false;
-    this.#newest = undefined;
-  }
-
-  async #tryNewest(): Promise<boolean> {
-    const job = this.#newest;
-    return job !== undefined && this.#waiting.has(job) && (await this.init.retry(job)) === 'works';
   }
 
   async #tryNextInTurn(): Promise<boolean> {
     for (const job of this.#waiting) {
-      const outcome = job === this.#newest ? 'unknown' : await this.init.retry(job);
+      const outcome = await this.init.retry(job);
       if (outcome !== 'unknown') return outcome === 'works';
     }
     return false;

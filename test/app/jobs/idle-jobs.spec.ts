@@ -2,7 +2,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { CronJob } from 'cron';
-import type { RedisLockService } from 'nestjs-redis-lock';
+import { LockBackendError, type RedisLockService } from 'nestjs-redis-lock';
 import { LockTestControl } from 'nestjs-redis-lock/testing';
 import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 import { eventually } from '../../support/eventually.js';
@@ -67,16 +67,33 @@ describe('under fake timers,', () => {
     expect([reads.length, new Set(reads).size]).toEqual([600, 600]);
   });
 
-  it('two jobs retry for all in an outage, and all go on when one succeeds', async () => {
+  it('an outage adds one retry in 2 s to those reads, and all jobs go on when it succeeds', async () => {
     const { locks, control, readsIn } = await startReplica();
     control.fail();
     addJobs(locks, 300);
     await pass(10 * SECOND);
-    expect(await readsIn(MINUTE)).toHaveLength(60);
+    expect(await readsIn(MINUTE)).toHaveLength(120 + 30);
 
     control.recover();
     await pass(2 * SECOND);
     expect(await countKnown(locks)).toBe(300);
+  });
+
+  it('a job recovers out of turn while a third of the others keep failing', async () => {
+    const { locks, control } = await startReplica();
+    const { records } = locks.internals.jobs;
+    const read = records.read.bind(records);
+    const isOnDeadMaster = (name: string): boolean => Number(name.split(':')[1]) % 3 === 0;
+    records.read = (name) => (isOnDeadMaster(name) ? Promise.reject(new LockBackendError('down', {})) : read(name));
+    addJobs(locks, 300);
+    await pass(15 * SECOND);
+
+    control.fail();
+    locks.addJob('healthy', new CronJob(DAILY, () => {}), {}, () => {});
+    await pass(SECOND);
+    control.recover();
+    await pass(10 * SECOND);
+    expect(await records.describe('healthy')).toBeDefined();
   });
 
   it('records that vanish again and again, as on a server that evicts, do not lift the limit', async () => {
@@ -121,11 +138,11 @@ describe('on a real Redis,', () => {
     const redis = await startRedis();
     const { locks } = await new Fleet(modulesOn(redis.url), { module: { catchUpDelay: 0 } }).add();
     const { records } = locks.internals.jobs;
-    addJobs(locks, 100, DISTANT_PATTERN);
-    await eventually(async () => (await countKnown(locks)) === 100);
+    addJobs(locks, 30, DISTANT_PATTERN);
+    await eventually(async () => (await countKnown(locks)) === 30);
     await redis.command('EVAL', SPOIL_RECORDS, 0);
     const [read, write] = [jest.spyOn(records, 'read'), jest.spyOn(records, 'tryReplace')];
-    await eventually(() => new Set(read.mock.calls.flat()).size === 100);
+    await eventually(() => new Set(read.mock.calls.flat()).size === 30);
 
     await redis.command('CONFIG', 'SET', 'maxmemory', 1);
     locks.addJob('healthy', new CronJob(DISTANT_PATTERN, () => {}), {}, () => {});

@@ -108,6 +108,24 @@ export const JOB_MUTATIONS = mutations({
     replace: 'previous + period',
     weather: 'intervals that are deployed and scaled down',
   },
+  'jobs: a missing or later plan stays': {
+    invariant: 'operator',
+    file: 'jobs/core/decide-on-plan.ts',
+    find: 'if (own < planned)',
+    replace: 'if (own < 0)',
+  },
+  'jobs: a reconnect is no reason to poll': {
+    invariant: 'operator',
+    file: 'jobs/core/plan-watch.ts',
+    find: "if (slot.state === 'waiting') this.#polls.add(slot);",
+    replace: '',
+  },
+  'jobs: "Run again" ignores a success': {
+    invariant: 'once',
+    file: 'jobs/core/decide.ts',
+    find: 'manual?.isAgain === true',
+    replace: 'manual?.isAgain === false',
+  },
   'jobs: a holder sends one version twice': {
     invariant: 'once',
     file: 'jobs/core/record-keeper.ts',

@@ -66,6 +66,13 @@ export class Inquiry {
     return this.losesLocks(from, to) || this.history.deletions.some((at) => from <= at && at <= to);
   }
 
+  /** Whether a server has missed a deletion before this time, and no run has begun on it since. */
+  hasUndeletedRecord(time: number): boolean {
+    const { serverOutages, deletions, starts } = this.history;
+    const missed = serverOutages.filter(({ from, to }) => deletions.some((at) => from <= at && at <= to));
+    return missed.some(({ to }) => to <= time && !starts.some(({ at }) => to < at && at < time));
+  }
+
   losesLocks(from: number, to: number): boolean {
     return this.history.dataLosses.some((at) => from <= at && at <= to);
   }

@@ -34,6 +34,8 @@ export type Limit =
   | 'reportAfterDataLoss'
   /** Edge cases: On a quorum, a report may be doubled, lost or wrong if a write of the record reaches only a minority of the servers. */
   | 'reportOnQuorum'
+  /** Edge cases: On a quorum, a record that is deleted while a server does not respond can come back from that server, and replace a newer one. */
+  | 'undeletedRecord'
   /** Edge cases: If a process dies under @Timeout(), that is only reported when the job runs again. */
   | 'reportOfTimeout'
   /** Edge cases: On a quorum, replicas that claim a tick together may split the servers while a server or one of those replicas does not respond. */

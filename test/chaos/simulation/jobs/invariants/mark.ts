@@ -19,6 +19,7 @@ export function checkMark(inquiry: Inquiry, write: Write): void {
   inquiry.report('mark', 'the mark moves back', what, {
     twiceAfterDataLoss: inquiry.losesData(Math.min(known.at, readAt), write.at),
     reportOnQuorum: inquiry.hasMinorityWrite(span, write),
+    undeletedRecord: inquiry.hasUndeletedRecord(write.at),
     dueOfMissedTick: inquiry.isMissedUnderLongerPeriod(write.mark, write.life),
   });
 }

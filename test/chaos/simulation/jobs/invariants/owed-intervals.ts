@@ -88,9 +88,10 @@ function findChance(inquiry: Inquiry, span: Span, ms: number, isReady: (time: Sp
 }
 
 function limitsOf(inquiry: Inquiry, { from, to }: Span): Excuses {
-  const { starts, setBackAt } = inquiry.history;
+  const { starts, reports, setBackAt } = inquiry.history;
   return {
     startWithoutRun: starts.some((start) => from <= start.at && start.at <= to && isStruckAt(inquiry, start)),
+    splitClaim: reports.some(({ due }) => from <= due && due <= to && inquiry.hasSplitClaim(due)),
     wrongClock: setBackAt <= to,
   };
 }

@@ -17,6 +17,7 @@ export function checkReportsOfTick(inquiry: Inquiry, due: number): void {
     const excuses: Excuses = {
       ...limitsOfRecord(inquiry, due),
       reportWithoutRecord: isWithoutRecord(miss) && hasCause(inquiry, miss),
+      undeletedRecord: misses.some(({ at }) => inquiry.hasUndeletedRecord(at)),
       splitClaim: miss.reason === 'backend' && inquiry.hasSplitClaim(due),
       reportOfForgottenDate: isOfOvertakenDate(inquiry, miss) && laterTicksBefore(inquiry, miss) >= 8,
       reportOfOvertakenDate: misses.some((each) => isOfOvertakenDate(inquiry, each)) && !hasRun,
