@@ -70,6 +70,8 @@ export type Limit =
   | 'wrongClock'
   /** Edge cases: If the clock of Redis falls behind by more than minHold, the job misses its ticks for up to two periods plus twice minHold. This happens again after a tick that begins so late that it agrees with Redis. */
   | 'redisFallsBehind'
+  /** Edge cases: While an interval gets a shorter period, the key of an old tick can delay one run by up to a period. */
+  | 'keyOfLongerPeriod'
   /** Edge cases: While an interval gets a shorter period, a run may get the due of an old tick that was reported as missed. */
   | 'dueOfMissedTick'
   /** Edge cases: While a schedule changes, a tick that only the old or only the new schedule has may be dropped without a report. */

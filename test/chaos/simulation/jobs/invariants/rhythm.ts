@@ -3,6 +3,7 @@ import { meets, type Life, type Run, type Span } from '../history.js';
 import { ttlOf } from '../plan.js';
 import { isRedisBehind } from './catching-up.js';
 import { describeRun, type Inquiry } from './inquiry.js';
+import { isStruckAt } from './reports.js';
 import { isOfOneSchedule } from './reports.js';
 
 /** "Such a tick begins up to a second late." */
@@ -102,6 +103,9 @@ export function checkIntervalRhythm(inquiry: Inquiry, run: Run): void {
   if (present.every(isSound) && present.some(isReady)) {
     inquiry.report('made up for', 'an interval loses its rhythm', `after ${describeRun(run)}`, {
       abandonedClaim: hasAbandonedClaim(inquiry, calledAt),
+      startWithoutRun: history.starts.some(
+        (start) => run.to < start.at && start.at <= span.to && isStruckAt(inquiry, start),
+      ),
     });
   }
 }

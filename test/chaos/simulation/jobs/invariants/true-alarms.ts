@@ -107,7 +107,10 @@ function limitsOf(inquiry: Inquiry, { life, at, due }: Call, look: Look): Excuse
 
   const since = hasTimer(plan) ? due - life.period + REACTION_MS / 6 : due;
   const entry = history.writes.find(({ mark = -Infinity }) => mark >= since);
+  const oldClaims = history.claims.filter((claim) => claim.at < at && claim.life.period > life.period);
+  const isKeyTaken = oldClaims.some((claim) => at < claim.at + 0.9 * claim.life.period);
   return {
+    keyOfLongerPeriod: isKeyTaken && look.from < at + life.period,
     reportAfterDataLoss: (isRecent && hadRedis) || (entry !== undefined && inquiry.forgets(entry.at, look.to)),
     deletedWhileWaiting: isDeletedWhileWaiting(inquiry, look),
     reportOnQuorum: inquiry.hasMinorityWrite({ from: at, to: look.to }),
