@@ -18,7 +18,7 @@ import {
 } from './record-rules.js';
 
 /** How late a tick is before the replicas step in. It is enough for a scheduler, and the tick is not overdue yet. */
-export const GRACE_MS = MIN_TOLERANCE_MS;
+const GRACE_MS = MIN_TOLERANCE_MS;
 
 /** A tick that is made up for begins after the grace. So with `catchUp`, that is at most this share of the period. */
 const RHYTHM_SHARE = 0.1;
@@ -36,6 +36,8 @@ export interface PlanState {
   readonly madeUpAt: number;
   /** The last tick for which the job was called here, until the plan has been seen to move past it. */
   readonly openTick: number | undefined;
+  /** The record's `next` that this replica has replaced at its start. */
+  readonly replacedPlan: number | undefined;
 }
 
 export type PlanStep =
@@ -44,7 +46,19 @@ export type PlanStep =
   | { readonly kind: 'wait'; readonly until: number };
 
 export function decideOnPlan(job: Job, view: View, state: PlanState): PlanStep {
-  return state.schedule.kind === 'timer' ? decideForTimer(job, view, state) : decideForCalendar(job, view, state);
+  const { schedule, now, replacedPlan = Infinity } = state;
+  const isTimer = schedule.kind === 'timer';
+  const step = isTimer ? decideForTimer(job, view, state) : decideForCalendar(job, view, state);
+  if (step.kind !== 'wait') return step;
+
+  // In a deploy, an old replica may put its tick back, and then stop. That tick must neither stay nor become overdue.
+  const timeLeft = replacedPlan + GRACE_MS - (isTimer ? now - view.clockSkewMs : Math.max(now, view.redisNow));
+  if (timeLeft <= 0) return step;
+
+  const owed = view.record.next === replacedPlan ? firstOwedTick(job, view, schedule) : -Infinity;
+  const isOfOldSchedule = owed > plannedTickHere(view, schedule);
+  if (isOfOldSchedule) return write(planNextTick(view, isTimer ? owed - view.clockSkewMs : owed));
+  return waitUntil(Math.min(step.until, now + timeLeft));
 }
 
 /**
@@ -155,13 +169,13 @@ function ownTickOfTimer(job: Job, view: View, state: PlanState): number {
   return afterLastCall > now ? afterLastCall : tickAfter(job, schedule, now);
 }
 
-/** The open tick, if this replica has reported it as missed because Redis did not work. */
-function tickMissedHere(
-  { runsWithoutRedis }: Job,
-  { reportedHere }: View,
-  { openTick }: PlanState,
-): number | undefined {
-  return !runsWithoutRedis && reportedHere?.to === openTick ? openTick : undefined;
+/**
+ * The open tick, if this replica has reported it as missed because Redis did not work. A job for one date does not count,
+ * because it may have run elsewhere and deleted its own record.
+ */
+function tickMissedHere(job: Job, { reportedHere }: View, { schedule, openTick }: PlanState): number | undefined {
+  const isMissed = !job.runsWithoutRedis && reportedHere?.to === openTick;
+  return isMissed && schedule.isOneDate !== true ? openTick : undefined;
 }
 
 function waitUntil(until: number): PlanStep {

@@ -44,7 +44,7 @@ interface Slot {
   timer: Timer;
   /** As in `CheckResult`. */
   until: number;
-  /** When the job was added, began to fail, or last changed a record that it had found. */
+  /** When the job was added, began to fail, or last had to step in for a tick. */
   quietSince: number;
   /** Whether a poll has written the record since the last reconnect. */
   isRepaired: boolean;
@@ -72,7 +72,7 @@ export class PlanWatch {
     this.#retries = new SharedRetry({
       clock,
       retry: (slot) => this.#retry(slot),
-      resume: (slot) => this.#polls.admit(slot),
+      resume: (slot) => (slot.until <= clock.epoch() ? void this.#check(slot) : this.#polls.admit(slot)),
     });
   }
 
@@ -85,7 +85,7 @@ export class PlanWatch {
       work: new WaitGroup(),
       state: 'resting',
       timer: undefined,
-      until: Infinity,
+      until: -Infinity,
       quietSince: this.context.clock.epoch(),
       isRepaired: false,
     };
@@ -100,8 +100,7 @@ export class PlanWatch {
       // If the caller has given up, its job may have been removed, and this one added since.
       if (lock.signal?.aborted !== true) slot.job.noteCall(tick);
 
-      const isCheckPlanned = slot.state === 'waiting' && slot.until < Infinity;
-      if (!isCheckPlanned) this.#wake(slot);
+      if (!waitsForRules(slot)) this.#wake(slot);
     }
   }
 
@@ -172,26 +171,26 @@ export class PlanWatch {
   }
 
   #wait(slot: Slot, { until, written }: CheckResult): void {
-    if (written === 'a change') slot.quietSince = this.context.clock.epoch();
+    if (written === 'a tick that has passed') slot.quietSince = this.context.clock.epoch();
     this.#moveTo('waiting', slot);
-    this.#setTimer(slot, until);
+    slot.until = until;
+    this.#setTimer(slot);
     this.#retries.resumeDue();
   }
 
-  #setTimer(slot: Slot, until: number): void {
+  #setTimer(slot: Slot): void {
     const { clock } = this.context;
     const now = clock.epoch();
-    slot.until = until;
 
     const quietFor = Math.max(0, now - slot.quietSince);
     const pollIn = Math.min(Math.max(quietFor, FIRST_POLL_MS - quietFor), slot.times.maxPollInterval);
-    if (until <= now + pollIn) this.#setTimerOfRules(slot);
+    if (waitsForRules(slot) && slot.until <= now + pollIn) this.#setTimerOfRules(slot);
     else slot.timer = clock.setTimer(pollIn, () => this.#onPollDue(slot), 'background');
   }
 
   /** The poll may have to wait for longer than the rules can. */
   #onPollDue(slot: Slot): void {
-    if (slot.until < Infinity) this.#setTimerOfRules(slot);
+    if (waitsForRules(slot)) this.#setTimerOfRules(slot);
     this.#retries.markDue(slot);
     this.#polls.add(slot);
   }
@@ -216,7 +215,7 @@ export class PlanWatch {
   #retryLater(slot: Slot, hasFailedBefore: boolean): void {
     if (!hasFailedBefore) slot.quietSince = this.context.clock.epoch();
     this.#moveTo('failed', slot);
-    this.#setTimer(slot, Infinity);
+    this.#setTimer(slot);
     this.#retries.add(slot);
   }
 
@@ -225,4 +224,8 @@ export class PlanWatch {
     if (result === undefined) return 'unknown';
     return result === 'failed' ? 'fails' : 'works';
   }
+}
+
+function waitsForRules({ state, until }: Slot): boolean {
+  return state === 'waiting' && until < Infinity;
 }

@@ -1,7 +1,7 @@
 import type { CancellationToken } from '../../engine/util/cancellation-token.js';
 import type { JobContext } from './context.js';
 import { decideAtStart } from './decide-at-start.js';
-import { decideOnPlan, GRACE_MS, type PlanStep } from './decide-on-plan.js';
+import { decideOnPlan, type PlanStep } from './decide-on-plan.js';
 import { isOneDate, type Job, type KnownSchedule, type Tick } from './job.js';
 import { BEFORE_ALL_TICKS } from './pending-calls.js';
 import { plannedTickHere, type View } from './record-rules.js';
@@ -9,6 +9,9 @@ import { retryUntil } from './retry.js';
 
 /** A check takes a few steps. Clocks that jump can make its rules undo each other, and that must not flood Redis. */
 const MAX_STEPS = 10;
+
+/** How long a job for one date tries to enter its miss. Without a limit, a test could not run all of its fake timers. */
+const LAST_ENTRY_MS = 1_200_000;
 
 const NO_STEP: PlanStep = { kind: 'wait', until: Infinity };
 
@@ -24,7 +27,8 @@ export interface ScheduledHere {
 export interface CheckResult {
   /** When the rules need the next check, in milliseconds since 1970. `Infinity` if they wait for nothing. */
   readonly until: number;
-  readonly written: 'a new record' | 'a change' | undefined;
+  /** What the check has written over, if anything. */
+  readonly written: 'a tick that has passed' | 'another plan' | undefined;
 }
 
 /**
@@ -34,15 +38,14 @@ export interface CheckResult {
  */
 export class WatchedJob {
   /** `decideAtStart()` applies until it has nothing left to do, or the scheduler has called the job. */
-  #phase: 'starting' | 'waiting for a run' | 'started' = 'starting';
+  #phase: 'starting' | 'waiting for a run' | 'started';
   // `PlanState` explains these.
   readonly #startedAt: number;
   readonly #catchesUpAt: number;
   #firedAt: number;
   #madeUpAt = -Infinity;
   #openTick: Tick | undefined;
-  /** The plan that this replica has replaced at its start. A replica with the old schedule may put it back. */
-  #replacedTick = Infinity;
+  #replacedPlan: number | undefined;
 
   /** @param catchUpDelay - the module's option, in milliseconds. */
   constructor(
@@ -50,6 +53,7 @@ export class WatchedJob {
     private readonly scheduled: ScheduledHere,
     catchUpDelay: number,
   ) {
+    this.#phase = scheduled.activeSchedule() === undefined ? 'started' : 'starting';
     this.#startedAt = context.clock.epoch();
     this.#catchesUpAt = this.#startedAt + catchUpDelay;
     this.#firedAt = this.#startedAt;
@@ -74,8 +78,11 @@ export class WatchedJob {
     const { job, makeUp, activeSchedule } = this.scheduled;
     let written: CheckResult['written'];
 
-    // A job that is stopped at the start makes up for nothing when it is started later.
-    if (activeSchedule() === undefined) this.#phase = 'started';
+    // A job that is stopped when it could catch up does not do so when it is started later.
+    if (this.#phase === 'starting' && activeSchedule() === undefined) {
+      if (clock.epoch() < this.#catchesUpAt) return { until: this.#catchesUpAt, written };
+      this.#phase = 'started';
+    }
 
     for (let steps = 0; this.#scheduleToCheck() !== undefined; steps += 1) {
       if (steps === MAX_STEPS) return { until: Infinity, written };
@@ -93,7 +100,7 @@ export class WatchedJob {
           break;
         case 'write':
           await recordKeeper.tryWrite(job, step.entry);
-          written = view.record.version === 0 ? 'a new record' : 'a change';
+          written = plannedTickHere(view, schedule) <= clock.epoch() ? 'a tick that has passed' : 'another plan';
           break;
         case 'wait':
           if (plannedTickHere(view, schedule) > (this.#openTick?.due ?? Infinity)) this.#openTick = undefined;
@@ -116,8 +123,9 @@ export class WatchedJob {
   }
 
   #isOver(schedule: KnownSchedule): boolean {
-    const hasPassed = isOneDate(schedule) && schedule.nextAfter(this.context.clock.epoch()) === Infinity;
-    return hasPassed && this.#openTick === undefined;
+    const { catchUp, minHold } = this.scheduled.job;
+    const afterwards = this.#openTick === undefined ? 0 : Math.max(catchUp, minHold) + LAST_ENTRY_MS;
+    return isOneDate(schedule) && schedule.nextAfter(this.context.clock.epoch() - afterwards) === Infinity;
   }
 
   /** Moves on to the next phase if that is due. Returns the step that the start needs. */
@@ -130,7 +138,7 @@ export class WatchedJob {
       case 'wait':
         return step;
       case 'write':
-        this.#replacedTick = plannedTickHere(view, schedule);
+        this.#replacedPlan = view.record.next;
         return step;
       case 'call':
         this.#phase = 'started';
@@ -149,22 +157,17 @@ export class WatchedJob {
   #stepOnPlan(view: View, schedule: KnownSchedule, latest: number): PlanStep {
     if (this.#isOver(schedule)) return { kind: 'wait', until: latest };
 
-    const now = this.context.clock.epoch();
     const step = decideOnPlan(this.scheduled.job, view, {
       schedule,
-      now,
+      now: this.context.clock.epoch(),
       startedAt: this.#startedAt,
       catchesUpAt: this.#catchesUpAt,
       firedAt: this.#firedAt,
       madeUpAt: this.#madeUpAt,
       openTick: this.#openTick?.due,
+      replacedPlan: this.#replacedPlan,
     });
-    if (step.kind !== 'wait') return step;
-
-    // The clock of this replica may be behind that of the operator.
-    const afterReplaced =
-      this.#replacedTick + GRACE_MS + (schedule.kind === 'timer' ? 0 : Math.min(view.clockSkewMs, 0));
-    return { kind: 'wait', until: Math.min(step.until, latest, afterReplaced > now ? afterReplaced : Infinity) };
+    return step.kind === 'wait' ? { kind: 'wait', until: Math.min(step.until, latest) } : step;
   }
 
   /** A tick, a shutdown and the signal of the job end the wait, and with it the start. */

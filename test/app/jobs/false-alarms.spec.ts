@@ -237,6 +237,16 @@ describe('after an outage at its tick,', () => {
 });
 
 describe("a test's fake timers", () => {
+  it('come to an end if Redis fails for good at the tick of a job for one date', async () => {
+    jest.useFakeTimers({ now: START });
+    const { fleet, first } = await startFleet({ schedule: Cron(new Date(START + MINUTE)) });
+    await pass(MINUTE - SECOND);
+    first.app.get(LockTestControl).fail();
+    await jest.runAllTimersAsync();
+
+    expect(fleet.outcomes).toEqual(['missed: backend']);
+  });
+
   it('fire only a few times while half a year passes', async () => {
     const { runTimes } = await startFleet(yearly);
     await jest.advanceTimersToNextTimerAsync(60);

@@ -18,31 +18,41 @@ afterEach(() => {
   jest.useRealTimers();
 });
 
-describe.each(SCHEDULES)('%s', (_, schedule) => {
-  it.each([
-    ['keeps its data', {}, false],
-    ['loses its data', {}, true],
-    ['is away for longer than catchUp', { catchUp: 10 * SECOND }, false],
-  ])('shows the tick of an outage as missed until a manual run, if Redis %s', async (_, options, losesData) => {
-    const { fleet, first, look } = await startFleet({ schedule: schedule(), options });
-    const control = first.app.get(LockTestControl);
-    await pass(HOUR - SECOND);
-    if (losesData) await first.locks.internals.jobs.records.remove(NAME);
-    control.fail();
-    await pass(20 * SECOND);
-    control.recover();
+const OUTAGES = [
+  ...SCHEDULES.map(([job, schedule]) => ({ job, schedule, redis: 'keeps its data', catchUp: 0 })),
+  ...SCHEDULES.map(([job, schedule]) => ({
+    job,
+    schedule,
+    redis: 'is away for longer than catchUp',
+    catchUp: 10 * SECOND,
+  })),
+  ...HOURLY.map(([job, schedule]) => ({ job, schedule, redis: 'loses its data', catchUp: 0 })),
+];
 
-    await pass(3 * SECOND);
-    expect(await look()).toMatchObject({ isInTrouble: true });
-    await pass(MINUTE);
-    expect(await look()).toMatchObject({ status: 'missed', missedTick: FIRST_TICK });
+describe('after a fault of Redis,', () => {
+  it.each(OUTAGES)(
+    '$job shows the tick of an outage as missed until a manual run, if Redis $redis',
+    async ({ schedule, redis, catchUp }) => {
+      const { fleet, first, look } = await startFleet({ schedule: schedule(), options: { catchUp } });
+      const control = first.app.get(LockTestControl);
+      await pass(HOUR - SECOND);
+      if (redis === 'loses its data') await first.locks.internals.jobs.records.remove(NAME);
+      control.fail();
+      await pass(20 * SECOND);
+      control.recover();
 
-    await first.locks.runNow(NAME);
-    expect(await look()).toMatchObject({ isInTrouble: false });
-    expect(fleet.outcomes).toEqual(['missed: backend', 'succeeded']);
-  });
+      await pass(3 * SECOND);
+      expect(await look()).toMatchObject({ isInTrouble: true });
+      await pass(MINUTE);
+      expect(await look()).toMatchObject({ status: 'missed', missedTick: FIRST_TICK });
 
-  it('is known again after Redis has lost its record', async () => {
+      await first.locks.runNow(NAME);
+      expect(await look()).toMatchObject({ isInTrouble: false });
+      expect(fleet.outcomes).toEqual(['missed: backend', 'succeeded']);
+    },
+  );
+
+  it.each(SCHEDULES)('%s is known again if its record was lost', async (_, schedule) => {
     const { first, look } = await startFleet({ schedule: schedule() });
     await pass(MINUTE);
     await first.locks.internals.jobs.records.remove(NAME);
@@ -72,6 +82,35 @@ it.each([
   await fleet.add();
   await pass(5 * SECOND);
   expect(runTimes).toHaveLength(2);
+});
+
+it('a job for one date whose record was deleted during an outage stays gone', async () => {
+  const { first } = await startFleet({ schedule: Cron(new Date(START + HOUR)) });
+  const [{ records }, control] = [first.locks.internals.jobs, first.app.get(LockTestControl)];
+  await pass(HOUR - SECOND);
+  await records.remove(NAME);
+  control.fail();
+  await pass(MINUTE);
+  control.recover();
+  await pass(MINUTE);
+
+  expect(await records.describe(NAME)).toBeUndefined();
+});
+
+it('a job that is only stopped for a part of catchUpDelay catches up', async () => {
+  const init = { schedule: HOURLY[0][1](), options: { catchUp: HOUR }, module: { catchUpDelay: MINUTE } };
+  const { fleet, first, runTimes } = await startFleet(init);
+  await pass(SECOND);
+  await first.app.close();
+  await pass(HOUR);
+
+  const { cronJob } = await fleet.add();
+  await pass(SECOND);
+  await cronJob.stop();
+  await pass(10 * SECOND);
+  cronJob.start();
+  await pass(MINUTE);
+  expect(runTimes).toHaveLength(1);
 });
 
 it('a job that the replicas remove one after the other stays gone', async () => {

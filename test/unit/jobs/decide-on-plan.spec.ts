@@ -32,6 +32,7 @@ function stepOf(schedule: KnownSchedule, job: Partial<Job>, view: View, state: P
     firedAt: T - MINUTE,
     madeUpAt: -Infinity,
     openTick: undefined,
+    replacedPlan: undefined,
   };
 
   const step = decideOnPlan(jobWith(job), view, { ...usual, ...state });
@@ -63,6 +64,14 @@ describe('a replica with a calendar', () => {
     ['plans the tick that it has missed', {}, { ...viewOf(LOST), ...withoutRedis }, called, plans(T)],
     ['does not if it has run it anyway', ANYWAY, { ...viewOf(LOST), ...withoutRedis }, called, plans(T + HOUR)],
     ['does not once that was entered', {}, { ...viewOf(LOST), ...withoutRedis }, {}, plans(T + HOUR)],
+    ['replaces the old tick again', {}, viewOf(FOREIGN, T - HOUR), { replacedPlan: FOREIGN.next }, plans(T)],
+    [
+      'looks again at that tick',
+      {},
+      viewOf(OWED, T - HOUR),
+      { replacedPlan: FOREIGN.next },
+      { wait: FOREIGN.next + SECOND },
+    ],
     ['replaces a later plan', {}, viewOf(LATER, T - MINUTE), {}, plans(T)],
     ['waits while others may run the tick of its call', {}, viewOf(OWED, T + SECOND), called, { wait: final }],
     ['waits for catchUp too', CATCH_UP, viewOf(OWED, final), called, { wait: T + CATCH_UP.catchUp + SECOND }],

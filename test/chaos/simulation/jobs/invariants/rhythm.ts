@@ -3,8 +3,7 @@ import { meets, type Life, type Run, type Span } from '../history.js';
 import { ttlOf } from '../plan.js';
 import { isRedisBehind } from './catching-up.js';
 import { describeRun, type Inquiry } from './inquiry.js';
-import { isStruckAt } from './reports.js';
-import { isOfOneSchedule } from './reports.js';
+import { isOfOneSchedule, isStruckAt } from './reports.js';
 
 /** "Such a tick begins up to a second late." */
 const RHYTHM_DELAY_MS = 1_000;
