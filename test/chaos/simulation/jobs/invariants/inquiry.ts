@@ -201,7 +201,11 @@ export class Inquiry {
   hasSplitClaim(due: number): boolean {
     const { reports, serverOutages, calls } = this.history;
     const rivals = calls.filter((call) => call.due === due);
-    const silences = [...serverOutages, ...rivals.flatMap(({ life }) => life.troubles)];
+    const deadRivals = rivals.filter(
+      ({ life, at }) => life.hasShutDown !== true && life.endedAt <= at + this.commandsMs,
+    );
+    const deaths = deadRivals.map(({ life }) => ({ from: life.endedAt, to: Infinity }));
+    const silences = [...serverOutages, ...deaths, ...rivals.flatMap(({ life }) => life.troubles)];
 
     const failures = reports.filter((report) => report.due === due && report.reason === 'backend');
     const spans = failures.map(({ at }) => ({ from: due - this.spread, to: at }));

@@ -109,13 +109,18 @@ function limitsOf(inquiry: Inquiry, { life, at, due }: Call, look: Look): Excuse
   const entry = history.writes.find(({ mark = -Infinity }) => mark >= since);
   const oldClaims = history.claims.filter((claim) => claim.at < at && claim.life.period > life.period);
   const isKeyTaken = oldClaims.some((claim) => at < claim.at + 0.9 * claim.life.period);
+
+  // By clocks that differ by more than the `minHold` of an interval, a run may seem to have begun after a later tick.
+  const lastRun = history.runs.findLast(({ from }) => from < at);
+  const lead = (lastRun?.life.skew ?? -Infinity) - Math.min(...plan.skews);
+  const seemsLater = hasTimer(plan) && lead > 0.9 * life.period && at - life.period <= (lastRun?.from ?? 0) + lead;
   return {
     keyOfLongerPeriod: isKeyTaken && look.from < at + life.period,
     reportAfterDataLoss: (isRecent && hadRedis) || (entry !== undefined && inquiry.forgets(entry.at, look.to)),
     deletedWhileWaiting: isDeletedWhileWaiting(inquiry, look),
     reportOnQuorum: inquiry.hasMinorityWrite({ from: at, to: look.to }),
     changedSchedule: lastRivalBefore(inquiry, life.period, look.to) >= at,
-    wrongClock: inquiry.hasWrongClock(life, look.to) || inquiry.isPassedEarly(due),
+    wrongClock: inquiry.hasWrongClock(life, look.to) || inquiry.isPassedEarly(due) || seemsLater,
     redisFallsBehind: isRedisBehind(inquiry, due),
   };
 }
