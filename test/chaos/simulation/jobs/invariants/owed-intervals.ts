@@ -62,12 +62,16 @@ export function checkFollowingTick(inquiry: Inquiry, previous: Claim): void {
   if (chance === undefined) return;
 
   const isEntered = history.writes.some((write) => write.at >= calledAt && write.at < due);
+  // If the record was lost just before the previous tick, a replica that starts later makes one that lacks that tick.
+  const lastWrite = history.writes.findLast((write) => write.at < calledAt);
+  const hasMark = history.writes.some((write) => write.at >= calledAt && write.at < due && write.mark !== undefined);
+  const isMadeAnew = !hasMark && inquiry.losesData(lastWrite?.at ?? -Infinity, at);
   const hasRival = lastRivalBefore(inquiry, period, chance.to) >= at;
   const what = `due at ${due.toFixed(0)}, a replica could have begun it from ${chance.from.toFixed(0)}`;
   inquiry.report('made up for', 'a missed tick of an interval is not', what, {
     ...limitsOf(inquiry, { from: earliest, to: chance.to }),
     abandonedClaim: hasAbandonedClaim(inquiry, { from: calledAt, to: chance.to }),
-    noRecord: !isEntered || inquiry.forgets(at, chance.to),
+    noRecord: !isEntered || isMadeAnew || inquiry.forgets(at, chance.to),
     changedSchedule: hasRival && plannedAt(inquiry, period, chance.to) >= due,
   });
 }
