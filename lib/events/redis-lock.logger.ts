@@ -57,7 +57,16 @@ function wakeUpRemedyFor({ message }: Error): string {
 // oxlint-disable-next-line no-template-curly-in-string -- the text shows code
 const USE_LOCK_KEY = 'Build the key with the tag lockKey, as in lockKey`order:${id}`.';
 
+/** `count` is above 1 for a line that sums up a flood. */
+function describeUnhandled(kind: 'event' | 'message', target: string, count: number, error: unknown): string {
+  if (count > 1) return `${count} more ${kind}s were not handled by ${target}. The last one: ${textOf(error)}`;
+  return `${kind === 'event' ? 'An event' : 'A message'} was not handled by ${target}: ${textOf(error)}`;
+}
+
 const PROBLEMS = logAt('warn', {
+  /** Only a warning, because the sender may have got the error, or the broker delivers the message again. */
+  messageNotHandled: (target: string, count: number, error: unknown) =>
+    describeUnhandled('message', target, count, error),
   lost: (error: LockLostError) => error.message,
   releaseUnconfirmed: (_key: string, cause: unknown) => textOf(cause),
   dropped: (key: string, callSite: string | undefined) =>
@@ -321,12 +330,13 @@ const DETAILS = logAt('debug', {
 });
 
 const FAULTS = logAt('error', {
+  eventNotHandled: (target: string, count: number, error: unknown) => describeUnhandled('event', target, count, error),
   /** The function of `lead()` threw an error, which no caller gets. */
   leaderFailed: (key: string, error: unknown) =>
     `The leader of "${key}" threw an error. This process will try to lead again in 1 s: ${textOf(error)}`,
   /** A run that the module has started itself threw an error, which no scheduler gets. */
   jobFailed: (name: string, error: unknown) => `Job "${name}" threw an error: ${textOf(error)}`,
-  /** Nest has called a method that returns an Observable, and does not subscribe to it. */
+  /** Nest has called a method, and is not subscribed to its result. */
   callbackFailed: (target: string, error: unknown) => `A call of ${target} has failed: ${textOf(error)}`,
   /** The caller of a method without a return type has looked for `subscribe()`, and has not awaited the promise. */
   takenForObservable: (target: string, error: unknown) =>
