@@ -39,6 +39,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
   #isPrepared = false;
   #isShuttingDown = false;
   #callsFinished: Promise<unknown> | undefined;
+  readonly #lastSteps = new Set<() => Promise<void>>();
 
   private constructor(readonly modules: ModulesContainer) {
     this.#registerLastHooks();
@@ -79,6 +80,11 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
     prepare();
   }
 
+  /** Runs `step` when all services have closed. The shutdown waits for it. */
+  afterClose(step: () => Promise<void>): void {
+    this.#lastSteps.add(step);
+  }
+
   /** Whether the app provides the instance through `useValue` or `useFactory`. Nest injects nothing into those. */
   has(instance: object): boolean {
     return providersOf(this.modules).some((provider) => provider.isNotMetatype && provider.instance === instance);
@@ -116,6 +122,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
     await this.#forEachService(({ shutdown }) => shutdown.drainAllHolders());
     await this.#forEachService(({ shutdown }) => shutdown.close());
     if (this.#state === 'open') this.#state = 'closed';
+    for (const step of this.#lastSteps) await step();
   }
 
   /** Leaders and waiting requests are stopped at once. Other holders have time until the servers close. */

@@ -3,14 +3,8 @@ import type { ExecutionContext, NestInterceptor } from '@nestjs/common';
 import { catchError } from 'rxjs/operators';
 import type { AppLifecycle } from './app-lifecycle.js';
 import { classesOf, methodsOf } from './discovery.js';
-import {
-  FILTERS,
-  getMetadataList,
-  handlesDeliberately,
-  interceptorsOf,
-  isEventStream,
-  setInterceptors,
-} from './nest-metadata.js';
+import { appFiltersOf } from './messages/recall.filter.js';
+import { handlesDeliberately, interceptorsOf, isEventStream, setInterceptors } from './nest-metadata.js';
 import { putFilterFirst, type RedisLockExceptionFilter } from './redis-lock-exception.filter.js';
 import { unhandledLockErrorIn } from './transports/error-responses.js';
 import { mapErrorsOfFieldResolvers } from './transports/graphql.transport.js';
@@ -55,7 +49,7 @@ export function installErrorMapping(
 
 /** Filters of a class or handler run before the global ones, and expect Nest's exceptions. */
 function hasOwnFilters(target: object): boolean {
-  return Reflect.hasMetadata(FILTERS, target);
+  return appFiltersOf(target).length > 0;
 }
 
 /**
@@ -85,6 +79,6 @@ const errorMappingInterceptor: NestInterceptor = {
 
 function isHandledByApp(execution: ExecutionContext, error: unknown): boolean {
   const targets = [execution.getHandler(), execution.getClass()];
-  const filters = targets.flatMap((target) => getMetadataList(target, FILTERS));
+  const filters = targets.flatMap(appFiltersOf);
   return filters.some((filter) => handlesDeliberately(filter as object, error, unhandledLockErrorIn(error)));
 }

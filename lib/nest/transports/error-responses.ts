@@ -90,6 +90,11 @@ export function tagAsLockError<T extends Error>(error: RedisLockError, exception
   return Object.assign(exception, { code, waitedMs, retryAfterMs, reason });
 }
 
+/** Returns the lock error that an exception was converted from. Other errors are returned unchanged. */
+export function unconverted(error: unknown): unknown {
+  return CONVERTED in Object(error) ? (error as Error).cause : error;
+}
+
 /** Logs a lock error that is sent to a client. Nest treats the converted exception as handled, and logs nothing. */
 export function logErrorResponse(error: RedisLockError): void {
   if (responseFor(error) === BUG) lockLog.bug(error);

@@ -50,7 +50,7 @@ export function connectionOfCall(call: GrpcCall): Closable {
   return { destroyed: call.cancelled, once: (_close, listener) => call.on('cancelled', listener) };
 }
 
-function isGrpcCall(value: unknown): value is GrpcCall {
+export function isGrpcCall(value: unknown): value is GrpcCall {
   const { sendMetadata, on, metadata } = (value ?? {}) as Readonly<Record<string, unknown>>;
   const { set } = (metadata ?? {}) as Readonly<Record<string, unknown>>;
   return [sendMetadata, on, set].every((method) => typeof method === 'function');

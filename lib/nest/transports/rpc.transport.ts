@@ -37,8 +37,8 @@ export const rpc: Transport = {
 };
 
 /**
- * An event gets no response, so it fails with an ordinary error. Nest logs that, and settles the message if the broker
- * waits for it (`nackOnInternalError`). For an `RpcException`, Nest would do neither.
+ * An event gets no response, so it fails with an ordinary error. Nest then settles the message if the broker waits for
+ * that (`nackOnInternalError`), which it would not do for an `RpcException`.
  */
 function unhandledEventError(error: RedisLockError, execution: ExecutionContext): Error {
   const target = `${execution.getClass().name}.${execution.getHandler().name}`;

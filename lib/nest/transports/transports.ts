@@ -40,7 +40,7 @@ export async function toTransportError(host: ArgumentsHost, error: unknown): Pro
   try {
     // Nest treats an `HttpException` as the common case, so that is the form for an unknown transport.
     const exception = await (transportOf(host) ?? http).toException(lockError, host);
-    // Nest logs the errors of events itself, and the exception filter logs those that were not converted.
+    // The `Delivery` logs the errors of events, and the exception filter logs those that were not converted.
     const needsLog = exception !== lockError && !handlesEvents((host as ExecutionContext).getHandler());
     if (needsLog) logErrorResponse(lockError);
     return exception;

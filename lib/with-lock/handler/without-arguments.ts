@@ -11,7 +11,7 @@ export interface Postponed {
   readonly action: 'postpone';
 }
 
-class NoArgumentsYet extends Error {
+export class NoArgumentsYet extends Error {
   override readonly message = 'The arguments of the method exist after the pipes. This function is then called again.';
 }
 

@@ -1,0 +1,21 @@
+import { findMarker, type Scope, type ScopeMarker } from './async-scope.js';
+
+/** Marks code that has something to do while it waits for any lock, such as sending heartbeats. */
+export abstract class WaitObserver implements ScopeMarker {
+  abstract readonly isOver: boolean;
+  readonly lock = undefined;
+  scope: Scope | undefined;
+
+  /** Returns a function to call when the wait has ended. */
+  abstract beginWait(): () => void;
+}
+
+/** Reports an acquisition to the observer of this async context, if there is one. */
+export function observeWait<T>(acquisition: Promise<T>): Promise<T> {
+  const observer = findMarker(isOpenObserver);
+  return observer === undefined ? acquisition : acquisition.finally(observer.beginWait());
+}
+
+function isOpenObserver(marker: ScopeMarker): marker is WaitObserver {
+  return marker instanceof WaitObserver && !marker.isOver;
+}

@@ -1,0 +1,57 @@
+import { inspect } from 'node:util';
+import type { ClassMethod } from '../discovery.js';
+import { MESSAGE_PATTERN } from '../nest-metadata.js';
+import { handlesEvents } from '../transports/rpc.transport.js';
+
+export interface MessageHandler {
+  /** `Class.method` */
+  readonly target: string;
+  readonly isEvent: boolean;
+  /** Whether another handler gets the same event. */
+  readonly isSharedEvent: boolean;
+}
+
+/** A handler is known by its list of patterns. A tracer may replace the method later, but copies that list. */
+type Patterns = readonly unknown[];
+
+/** A function that wraps a method often has no name. */
+const names = new WeakMap<Patterns, string>();
+const sharing = new WeakSet<Patterns>();
+
+function patternsOf(method: object): Patterns {
+  return Reflect.getMetadata(MESSAGE_PATTERN, method) as Patterns;
+}
+
+export function handlesMessages(method: object): boolean {
+  return Array.isArray(patternsOf(method));
+}
+
+/** Takes note of all handlers of one app. */
+export function registerHandlers(handlers: readonly ClassMethod[]): void {
+  const lastByEvent = new Map<string, Patterns>();
+
+  for (const [, key, method] of handlers) {
+    const patterns = patternsOf(method);
+    names.set(patterns, String(key));
+    if (!handlesEvents(method)) continue;
+
+    for (const event of patterns.map(eventNameOf)) {
+      const other = lastByEvent.get(event);
+      if (other !== undefined) sharing.add(other).add(patterns);
+      lastByEvent.set(event, patterns);
+    }
+  }
+}
+
+function eventNameOf(pattern: unknown): string {
+  return typeof pattern === 'string' ? pattern : inspect(pattern, { sorted: true, depth: Infinity });
+}
+
+export function describeHandler(instance: object, method: { readonly name: string }): MessageHandler {
+  const patterns = patternsOf(method);
+  return {
+    target: `${instance.constructor.name}.${names.get(patterns) ?? method.name}`,
+    isEvent: handlesEvents(method),
+    isSharedEvent: sharing.has(patterns),
+  };
+}

@@ -1,0 +1,35 @@
+/*
+ * An event is shared if it has several handlers. Nest 10, and 11 and 12 up to at least 11.2.6 and 12.1.1, drop the
+ * results of all of them as soon as one fails or ends without a value. A handler without interceptors runs anyway, but
+ * one with an interceptor only runs while its result is subscribed.
+ */
+import { defer, ReplaySubject, type Observable } from 'rxjs';
+// Before 7.2, rxjs exports its operators only from this path.
+import { tap } from 'rxjs/operators';
+import { afterPromises } from '../../engine/time/real-time.js';
+
+/**
+ * Starts `source` now, and lets it run to its end. The first subscriber joins that run. A later one, such as a transport
+ * that retries, starts its own.
+ *
+ * @param onUnseenError - gets an error that the first subscriber has missed.
+ */
+export function runToEnd(source: Observable<unknown>, onUnseenError: (error: unknown) => void): Observable<unknown> {
+  const run = new ReplaySubject<unknown>(1);
+  let isErrorSeen = false;
+  let isJoined = false;
+
+  const reportIfUnseen = (error: unknown): void => {
+    if (!isErrorSeen) onUnseenError(error);
+  };
+  // Nest subscribes a few promise jobs later, if at all.
+  run.subscribe({ error: (error) => afterPromises(() => reportIfUnseen(error)) });
+  source.subscribe(run);
+
+  return defer(() => {
+    if (isJoined) return source;
+
+    isJoined = true;
+    return run.pipe(tap({ error: () => (isErrorSeen = true) }));
+  });
+}

@@ -1,0 +1,77 @@
+import { nativeClock as clock, type Timer } from '../../engine/time/clock.js';
+import { lockErrorOf } from '../../errors/lock-error-of.js';
+import { lockLog } from '../../events/redis-lock.logger.js';
+
+/** How many messages of a flood get a line of their own. */
+const SINGLE_LINES = 3;
+
+/** The first count comes soon, because the process may be killed. Later ones come more rarely. */
+const FIRST_PERIOD_MS = 1_000;
+const PERIOD_GROWTH = 4;
+const LONGEST_PERIOD_MS = 60_000;
+
+type Line = 'eventNotHandled' | 'messageNotHandled';
+
+/** Belongs to the process, as Nest's logger does. */
+const floods = new Map<string, Flood>();
+
+/** Logs a message that `target` did not handle, or counts it for a later line. */
+export function logUnhandled(line: Line, target: string, error: unknown): void {
+  const id = `${line} ${target} ${lockErrorOf(error)?.code}`;
+  const flood = floods.get(id) ?? new Flood(line, target, () => floods.delete(id));
+  floods.set(id, flood);
+  flood.add(error);
+}
+
+/** Logs all counts now. */
+export function flushUnhandledLog(): void {
+  for (const flood of floods.values()) flood.end();
+}
+
+/** The unhandled messages of one handler that have the same cause. It ends after a whole period without one. */
+class Flood {
+  #total = 0;
+  #unlogged = 0;
+  #lastError: unknown;
+  #timer: Timer;
+
+  constructor(
+    private readonly line: Line,
+    private readonly target: string,
+    private readonly onEnd: () => void,
+  ) {
+    this.#beginPeriod(FIRST_PERIOD_MS);
+  }
+
+  add(error: unknown): void {
+    this.#total += 1;
+    this.#unlogged += 1;
+    this.#lastError = error;
+    if (this.#total <= SINGLE_LINES) this.#log();
+  }
+
+  end(): void {
+    clock.clearTimer(this.#timer);
+    this.#log();
+    this.onEnd();
+  }
+
+  #beginPeriod(length: number): void {
+    const totalBefore = this.#total;
+    const onOver = (): void => {
+      if (this.#total === totalBefore) {
+        this.end();
+        return;
+      }
+
+      this.#log();
+      this.#beginPeriod(Math.min(length * PERIOD_GROWTH, LONGEST_PERIOD_MS));
+    };
+    this.#timer = clock.setTimer(length, onOver, 'background');
+  }
+
+  #log(): void {
+    if (this.#unlogged > 0) lockLog[this.line](this.target, this.#unlogged, this.#lastError);
+    this.#unlogged = 0;
+  }
+}
