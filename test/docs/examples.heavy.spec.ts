@@ -134,7 +134,8 @@ it('refused event: is repeated until the lock is free', async () => {
     transport: Transport.RMQ,
     options: { urls: [broker], queue: 'orders', noAck: false },
   };
-  @Module({ imports: [RedisLockModule.forRoot({ connection: url })], controllers: [PaidOrders] })
+  const locks = RedisLockModule.forRoot({ connection: url, defaults: { wait: 0 } });
+  @Module({ imports: [locks], controllers: [PaidOrders] })
   class ShippingModule {}
   const service = await NestFactory.createMicroservice(ShippingModule, { ...options, logger: false });
   await service.listen();

@@ -1,19 +1,25 @@
-import { Controller } from '@nestjs/common';
+import { Catch, Controller, UseFilters, type ArgumentsHost, type ExceptionFilter } from '@nestjs/common';
 import { Ctx, EventPattern, Payload, RmqContext } from '@nestjs/microservices';
-import { WithLock } from 'nestjs-redis-lock';
+import { LockKeyError, RedisLockError, WithLock } from 'nestjs-redis-lock';
+import { of } from 'rxjs';
+
+@Catch(RedisLockError)
+export class RequeueFilter implements ExceptionFilter {
+  catch(error: RedisLockError, host: ArgumentsHost) {
+    const context = host.switchToRpc().getContext<RmqContext>();
+    const requeue = !(error instanceof LockKeyError); // an event without its key would fail again
+    context.getChannelRef().nack(context.getMessage(), false, requeue);
+    return of(undefined);
+  }
+}
 
 @Controller()
 export class PaidOrders {
   readonly shipped: string[] = [];
 
   @EventPattern({ event: 'order.paid' })
-  @WithLock('order:{data.id}', {
-    wait: 0,
-    onBusy: ({ execution }) => {
-      const context = execution?.switchToRpc().getContext<RmqContext>();
-      context?.getChannelRef().nack(context.getMessage()); // back into the queue
-    },
-  })
+  @UseFilters(RequeueFilter)
+  @WithLock('order:{0.id}')
   async ship(@Payload() { id }: { id: string }, @Ctx() context: RmqContext) {
     this.shipped.push(id);
     context.getChannelRef().ack(context.getMessage());
