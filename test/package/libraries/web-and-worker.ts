@@ -1,9 +1,10 @@
 // A web process and a worker have the same modules, and only the worker runs the jobs.
 import assert from 'node:assert/strict';
+import { randomUUID } from 'node:crypto';
 import { test, type TestContext } from 'node:test';
 import { Injectable, type ModuleMetadata } from '@nestjs/common';
 import { Cron, Interval, ScheduleModule, Timeout } from '@nestjs/schedule';
-import { OnOneReplica } from 'nestjs-redis-lock';
+import { OnOneReplica, type RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { eventually } from '../../support/eventually.js';
 import { startApp } from './start-app.js';
 
@@ -35,8 +36,8 @@ const moduleOf = ({ isWorker }: { isWorker: boolean }) => ({
   providers: [Jobs],
 });
 
-async function start(t: TestContext, parts: ModuleMetadata) {
-  const replica = await startApp(t, parts);
+async function start(t: TestContext, parts: ModuleMetadata, options?: RedisLockModuleOptions) {
+  const replica = await startApp(t, parts, options);
   return { ...replica, runs: replica.app.get(Jobs).runs };
 }
 
@@ -55,7 +56,9 @@ test('the web process runs no tick and logs no warning, but can look up and run 
 });
 
 test('with only cronJobs: false, the web process still runs intervals', async (t) => {
-  const web = await start(t, { imports: [ScheduleModule.forRoot({ cronJobs: false })], providers: [Jobs] });
+  // With the records of the test above, a tick between the two tests would be logged as missed.
+  const options = { keyPrefix: `${randomUUID()}:` };
+  const web = await start(t, { imports: [ScheduleModule.forRoot({ cronJobs: false })], providers: [Jobs] }, options);
 
   await eventually(() => web.runs.interval >= 1);
 
