@@ -30,6 +30,14 @@ export function providerNamesByModule(modules: ModulesContainer): string[][] {
   );
 }
 
+/** The tokens of all providers, as text. They are known before any instance exists. */
+export function tokenNamesOf(modules: ModulesContainer): string[] {
+  const tokens = [...modules.values()].flatMap(({ providers }) => [...providers.keys()]);
+  const names = tokens.map((token): unknown => (typeof token === 'function' ? token.name : token));
+  // Nest accepts any object as a token, and not every object can be converted to text.
+  return names.filter((name) => !isObject(name)).map(String);
+}
+
 function controllersAndProvidersOf(modules: ModulesContainer): InstanceWrapper[] {
   return [...modules.values()].flatMap(({ controllers, providers }) => [
     ...controllers.values(),
@@ -79,10 +87,12 @@ export function providersWithMethods(modules: ModulesContainer, names: readonly 
  * instance may be a Proxy that throws, or a mock that has every property.
  */
 export function instancesWithMembers(modules: ModulesContainer, names: readonly string[]): object[] {
-  return [...singletonsOf(modules)].filter((instance) => {
-    const prototype = Reflect.getPrototypeOf(instance);
-    return prototype !== null && names.every((name) => name in prototype);
-  });
+  return [...singletonsOf(modules)].filter((instance) => inheritsMembers(instance, names));
+}
+
+export function inheritsMembers(value: unknown, names: readonly string[]): boolean {
+  const prototype = isObject(value) ? Reflect.getPrototypeOf(value) : null;
+  return prototype !== null && names.every((name) => name in prototype);
 }
 
 /**

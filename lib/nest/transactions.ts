@@ -1,10 +1,10 @@
 /*
  * Finds the database transactions that are open in the current async context. The libraries are not imported: their
- * providers are recognised by their public methods. Checked against typeorm-transactional 0.5 and
- * `@nestjs-cls/transactional` 3.3, which `test/package` runs.
+ * providers are recognised by their public methods. Checked against typeorm-transactional 0.5,
+ * `@nestjs-cls/transactional` 3.3 and MikroORM 6.6, which `test/package` runs, and against MikroORM 7.2.
  */
 import type { ModulesContainer } from '@nestjs/core';
-import { instancesWithMembers } from './discovery.js';
+import { inheritsMembers, instancesWithMembers, singletonsOf, tokenNamesOf } from './discovery.js';
 
 /** Returns an object that stands for the open transaction, or `undefined` if there is none. */
 export type TransactionReader = () => object | undefined;
@@ -20,10 +20,30 @@ interface DataSource {
   readonly manager?: { readonly queryRunner?: { readonly isTransactionActive: boolean } };
 }
 
-/** One reader for each database connection that the app provides. */
+/** Of MikroORM. None of these methods needs `allowGlobalContext`. */
+interface EntityManager {
+  readonly config: unknown;
+  getTransactionContext(): unknown;
+  /** Returns the fork of the async context. MikroORM marks this method as internal. */
+  getContext(validate: false): EntityManager;
+  getEventManager(): object;
+}
+
+const ENTITY_MANAGER_MEMBERS = ['transactional', 'isInTransaction', 'getTransactionContext'];
+
+/** Matches the tokens that the libraries use, also for named connections. */
+const DATABASE_TOKEN = /transaction_?host|data_?source|mikro_?orm|entity_?manager/iu;
+
+/** Guesses whether the app will have readers, before its providers exist. */
+export function mayHaveTransactions(modules: ModulesContainer): boolean {
+  return tokenNamesOf(modules).some((name) => DATABASE_TOKEN.test(name));
+}
+
+/** The readers for all database connections that the app provides. */
 export function transactionReadersOf(modules: ModulesContainer): TransactionReader[] {
   const hosts = instancesWithMembers(modules, ['withTransaction', 'isTransactionActive', 'tx']) as TransactionHost[];
   const dataSources = instancesWithMembers(modules, ['createQueryRunner', 'createEntityManager']) as DataSource[];
+  const managers = entityManagersOf(modules);
 
   const readers = [
     ...hosts.map((host) => () => (host.isTransactionActive() ? (Object(host.tx) as object) : undefined)),
@@ -31,17 +51,45 @@ export function transactionReadersOf(modules: ModulesContainer): TransactionRead
       const runner = dataSource.manager?.queryRunner;
       return runner?.isTransactionActive === true ? runner : undefined;
     }),
+    ...managers.map((manager) => () => {
+      const transaction = manager.getTransactionContext();
+      return transaction ? (Object(transaction) as object) : undefined;
+    }),
+    ...managers.map((manager) => () => pendingFlushOf(manager)),
   ];
-  return readers.map(neverThrowing);
+  return readers.map((read) => () => tryRead(read));
 }
 
-/** A class of the app may have the same members with another meaning. That must not fail a call. */
-function neverThrowing(read: TransactionReader): TransactionReader {
-  return () => {
-    try {
-      return read();
-    } catch {
-      return undefined;
-    }
+/** The provider of the manager may be request-scoped or missing. `MikroORM` and repositories have one as `em`. */
+function entityManagersOf(modules: ModulesContainer): EntityManager[] {
+  const managerOf = (instance: object): EntityManager | undefined => {
+    // Reading the property could call a getter.
+    const em: unknown = Reflect.getOwnPropertyDescriptor(instance, 'em')?.value;
+    return [instance, em].find((each): each is EntityManager => inheritsMembers(each, ENTITY_MANAGER_MEMBERS));
   };
+
+  const managers = [...singletonsOf(modules)].flatMap((instance) => tryRead(() => managerOf(instance)) ?? []);
+  return [...new Set(managers)];
+}
+
+/**
+ * With a propagation such as `SUPPORTS`, MikroORM 7 opens no transaction, but still flushes a fork after the method has
+ * returned. That fork has its own event manager, unlike the fork of a request context.
+ */
+function pendingFlushOf(manager: EntityManager): object | undefined {
+  const fork = manager.getContext(false);
+  // Two ORMs with one context name, as in two apps of a process, find each other's forks.
+  if (fork.config !== manager.config) return undefined;
+
+  const events = fork.getEventManager();
+  return events === manager.getEventManager() ? undefined : events;
+}
+
+/** A provider may be a Proxy that throws, or have the same members with another meaning. That must not fail the app. */
+function tryRead<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
 }

@@ -34,8 +34,11 @@ export function lockProxy(
   const { onPlainCall, invoke = invokeDirectly } = hooks;
 
   const apply: ApplyTrap = (original, self, given) => {
-    method.state.transactionWatch?.onLock();
-    const runOriginal: RunOriginal = (args, lock) => invoke(original, self, fillCurrentLock(args, lock), lock);
+    const onAcquired = method.state.transactionWatch?.onLock();
+    const runOriginal: RunOriginal = (args, lock) => {
+      if (lock !== undefined) onAcquired?.(lock);
+      return invoke(original, self, fillCurrentLock(args, lock), lock);
+    };
 
     const { expected, args } = tryClaim(method, given);
     if (expected === undefined) return onPlainCall({ method, self, args, body: (lock) => runOriginal(args, lock) });

@@ -14,6 +14,8 @@ export const LIBRARIES = 'Nest 11, with other libraries';
 const PROGRAMS = [
   ['transactions.js', 'typeorm-transactional'],
   ['transactions.js', '@nestjs-cls/transactional'],
+  ['mikro-orm.js'],
+  ['commander.js'],
   ['cache.js'],
   ['--import=./sentry-instrument.js', 'sentry.js'],
   ['procedures.js'],

@@ -1,14 +1,18 @@
-import { AppLifecycle } from '../../nest/app-lifecycle.js';
-import { replaceMethod } from '../../nest/discovery.js';
-import { originalOf, type Method } from '../../nest/replacement.js';
-import { transactionReadersOf, type TransactionReader } from '../../nest/transactions.js';
-import { transportsOf } from '../../nest/transports/transports.js';
+import type { LockHandle } from '../../engine/lock/lock-handle.js';
+import { currentScope, overlapInScope, runInScope, type Scope } from '../../engine/scope/async-scope.js';
 import { lockLog } from '../../events/redis-lock.logger.js';
-import type { LockedMethod } from '../locked-method.js';
-import { decoratedMethods, type DecoratedMethod } from './decorated-methods.js';
+import type { Lock } from '../../interfaces/lock.interface.js';
+import { AppLifecycle } from '../../nest/app-lifecycle.js';
+import { originalOf } from '../../nest/replacement.js';
+import { transactionReadersOf, type TransactionReader } from '../../nest/transactions.js';
+import type { CallWatch } from '../locked-method.js';
+import { locksReleasedInsideDecorators, reportCallsToWatch } from './decorated-methods.js';
 
 /** The apps of a process share their classes, so a watch may get a call from any of them. */
 const readersByApp = new WeakMap<AppLifecycle, readonly TransactionReader[]>();
+
+/** Each lock has its own watch, but a method with several locks gets only one warning. */
+const warnedMethods = new WeakSet<object>();
 
 /** Starts to watch the methods that may have `@Transactional()` above `@WithLock()`. All others stay as they are. */
 export function watchTransactions(app: AppLifecycle): void {
@@ -16,26 +20,11 @@ export function watchTransactions(app: AppLifecycle): void {
   if (readers.length === 0) return;
   readersByApp.set(app, readers);
 
-  // A decorator that is above any lock of a method is above the lowest one, which is listed last.
-  const lowestLocks = new Map(Array.from(decoratedMethods(app.modules), (each) => [each.called, each]));
-
-  for (const { method, called, owner } of [...lowestLocks.values()].filter(mayCommitAfterRelease)) {
-    if (method.state.transactionWatch !== undefined) continue;
-
-    const watch = new TransactionWatch(method);
-    method.state.transactionWatch = watch;
-    replaceMethod([owner, method.propertyKey, called as Method], (decorated, self, args) => {
-      watch.onCall();
-      return Reflect.apply(decorated, self, args);
-    });
+  for (const decorated of locksReleasedInsideDecorators(app.modules)) {
+    const { method, called } = decorated;
+    method.state.transactionWatch ??= new TransactionWatch(method.target, originalOf(called));
+    reportCallsToWatch(decorated);
   }
-}
-
-function mayCommitAfterRelease({ method, called }: DecoratedMethod): boolean {
-  const hasDecoratorAbove = typeof called === 'function' && originalOf(called) !== method.original;
-  // By default, a handler holds its lock until the decorators above it have ended.
-  const releasesOnReturn = transportsOf(called).length === 0 || method.policy.until === 'return';
-  return hasDecoratorAbove && releasesOnReturn && method.isJob !== true;
 }
 
 /**
@@ -44,29 +33,48 @@ function mayCommitAfterRelease({ method, called }: DecoratedMethod): boolean {
  * `@Transactional()` leaves no metadata, so only a call can show that: a transaction is open when the call reaches the
  * lock, and was not when the call began. The first call that gives a clear answer ends the watch.
  */
-class TransactionWatch {
+class TransactionWatch implements CallWatch {
   readonly #transactionsOfCallers = new WeakSet<object>();
   #isOver = false;
 
-  constructor(private readonly method: LockedMethod) {}
+  constructor(
+    private readonly target: string,
+    private readonly outermost: object,
+  ) {}
 
-  /** A call begins, above all decorators. */
   onCall(): void {
     if (this.#isOver) return;
     for (const transaction of openTransactions()) this.#transactionsOfCallers.add(transaction);
   }
 
-  /** A call has reached the lock. */
-  onLock(): void {
-    if (this.#isOver) return;
+  onLock(): ((lock: Lock) => void) | undefined {
+    if (this.#isOver) return undefined;
 
     const open = openTransactions();
-    const hasOpenedOne = open.some((transaction) => !this.#transactionsOfCallers.has(transaction));
-    if (hasOpenedOne) lockLog.transactionAboveLock(this.method.target);
-
+    this.#isOver = open.length === 0;
     // In a transaction of its caller, `@Transactional()` joins that one, and looks like any other decorator.
-    this.#isOver = hasOpenedOne || open.length === 0;
+    if (open.every((transaction) => this.#transactionsOfCallers.has(transaction))) return undefined;
+
+    // A shared lock stays held after the method has returned. A later call may still acquire its own.
+    const scopeOfCaller = currentScope();
+    return (lock) => {
+      if (!isSharedWith(scopeOfCaller, lock as LockHandle)) this.#warn();
+    };
   }
+
+  #warn(): void {
+    this.#isOver = true;
+    if (warnedMethods.has(this.outermost)) return;
+
+    warnedMethods.add(this.outermost);
+    lockLog.transactionAboveLock(this.target);
+  }
+}
+
+/** Whether the scope has another handle on the same lock, as after `reentry: 'share'`. Such handles have one signal. */
+function isSharedWith(scope: Scope | undefined, lock: LockHandle): boolean {
+  const outer = runInScope(scope, () => overlapInScope(lock.engineId, lock.keys));
+  return outer !== lock && outer?.signal === lock.signal;
 }
 
 function openTransactions(): object[] {

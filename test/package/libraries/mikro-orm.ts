@@ -1,0 +1,207 @@
+// Deposits into an account in PostgreSQL with MikroORM, whose decorators copy no metadata. Version 7 needs Node 22.
+import assert from 'node:assert/strict';
+import { test, type TestContext } from 'node:test';
+import { CreateRequestContext, Transactional } from '@mikro-orm/core';
+import { getMikroORMToken, MikroOrmModule } from '@mikro-orm/nestjs';
+import { EntityManager, EntitySchema, MikroORM, PostgreSqlDriver, TransactionPropagation } from '@mikro-orm/postgresql';
+import {
+  Controller,
+  Inject,
+  Injectable,
+  Post,
+  Scope,
+  UseGuards,
+  type ExecutionContext,
+  type ModuleMetadata,
+} from '@nestjs/common';
+import { Interval, ScheduleModule } from '@nestjs/schedule';
+import { OnOneReplica, WithLock } from 'nestjs-redis-lock';
+import { Checkpoint } from '../../support/checkpoint.js';
+import { eventually } from '../../support/eventually.js';
+import { startApp } from './start-app.js';
+
+const Account = new EntitySchema<{ id: number; balance: number }>({
+  name: 'MikroAccount',
+  properties: { id: { type: 'integer', primary: true }, balance: { type: 'integer' } },
+});
+const DATABASE = { driver: PostgreSqlDriver, clientUrl: process.env.POSTGRES_URL, entities: [Account] };
+
+let reads = 0;
+
+/** A method is warned about once in a process, so each test has its own class. */
+function defineAccounts(...decorators: MethodDecorator[]) {
+  @Controller()
+  class Accounts {
+    constructor(readonly em: EntityManager) {}
+
+    async deposit() {
+      const account = await this.em.findOneOrFail(Account, 7);
+      reads += 1;
+      account.balance += 1;
+    }
+  }
+
+  const descriptor = Object.getOwnPropertyDescriptor(Accounts.prototype, 'deposit');
+  Object.defineProperty(
+    Accounts.prototype,
+    'deposit',
+    Reflect.decorate(decorators, Accounts.prototype, 'deposit', descriptor),
+  );
+  return Accounts;
+}
+
+const lock = () => WithLock('account:7') as MethodDecorator;
+const guard = () =>
+  UseGuards({ canActivate: (call: ExecutionContext) => call.switchToHttp().getRequest().query.user === 'ann' });
+
+async function startBank(t: TestContext, { imports = [], ...parts }: ModuleMetadata, scope = Scope.DEFAULT) {
+  const bank = await startApp(t, { ...parts, imports: [MikroOrmModule.forRoot({ ...DATABASE, scope }), ...imports] });
+  const { em } = bank.app.get(MikroORM);
+
+  return {
+    ...bank,
+    em,
+    balance: async () => (await em.fork().findOneOrFail(Account, 7)).balance,
+    transactionWarnings: () =>
+      bank.warnings.filter((line) => /Accounts\.deposit.*@Transactional\(\)/u.test(line)).length,
+  };
+}
+
+test.beforeEach(async () => {
+  reads = 0;
+  const orm = await MikroORM.init(DATABASE);
+  await orm.em.execute('create table if not exists mikro_account (id int primary key, balance int)');
+  await orm.em.fork().upsert(Account, { id: 7, balance: 0 });
+  await orm.close();
+});
+
+/** Stops a first deposit just before its commit, and lets a second one get as far as it can. Returns the balance. */
+async function depositTwice(bank: Awaited<ReturnType<typeof startBank>>, deposit: () => Promise<unknown>) {
+  const commit = new Checkpoint();
+  bank.em.getEventManager().registerSubscriber({ beforeTransactionCommit: () => commit.pass() });
+
+  const first = deposit();
+  await commit.arrived();
+  const second = deposit();
+  await eventually(async () => reads === 2 || (await bank.waitingFor('account:7')) === 1);
+
+  commit.open();
+  await Promise.all([first, second]);
+  return bank.balance();
+}
+
+for (const propagation of [
+  TransactionPropagation.REQUIRED,
+  TransactionPropagation.REQUIRES_NEW,
+  TransactionPropagation.NESTED,
+]) {
+  test(`a provider with the lock above the transaction keeps all deposits: ${propagation}`, async (t) => {
+    const Accounts = defineAccounts(CreateRequestContext(), lock(), Transactional({ propagation }));
+    const bank = await startBank(t, { providers: [Accounts] });
+    const deposit = () => bank.app.get(Accounts).deposit();
+
+    assert.equal(await depositTwice(bank, deposit), 2);
+    await Promise.all(Array.from({ length: 30 }, deposit));
+    assert.equal(await bank.balance(), 32);
+    assert.deepEqual(bank.warnings, []);
+  });
+
+  test(`a provider with the lock below the transaction loses one, and the log warns: ${propagation}`, async (t) => {
+    const Accounts = defineAccounts(Transactional({ propagation }), lock());
+    const bank = await startBank(t, { providers: [Accounts] });
+
+    assert.equal(await depositTwice(bank, () => bank.app.get(Accounts).deposit()), 1);
+    assert.equal(bank.transactionWarnings(), 1);
+  });
+}
+
+for (const scope of [Scope.DEFAULT, Scope.REQUEST]) {
+  test(`a route with the lock below the transaction loses a deposit, and the log warns: ${Scope[scope]}`, async (t) => {
+    const bank = await startBank(t, { controllers: [defineAccounts(Post(), guard(), Transactional(), lock())] }, scope);
+
+    assert.equal(await depositTwice(bank, () => bank.request('POST', '?user=ann')), 1);
+    assert.equal(bank.transactionWarnings(), 1);
+    assert.equal((await bank.request('POST', '?user=bob')).status, 403);
+  });
+
+  // The warnings say to move the lock above the transaction, together with all other decorators below it.
+  for (const order of [
+    [guard, lock],
+    [lock, guard],
+  ]) {
+    test(`a route that follows the warnings keeps its deposits and its guard: ${Scope[scope]}, ${order[0].name} first`, async (t) => {
+      const Accounts = defineAccounts(Post(), ...order.map((decorator) => decorator()), Transactional());
+      const bank = await startBank(t, { controllers: [Accounts] }, scope);
+
+      assert.equal(await depositTwice(bank, () => bank.request('POST', '?user=ann')), 2);
+      assert.equal((await bank.request('POST', '?user=bob')).status, 403);
+      assert.deepEqual(bank.warnings, []);
+    });
+  }
+}
+
+test('the right order causes no warning if the first call comes from a transaction', async (t) => {
+  const Accounts = defineAccounts(CreateRequestContext(), lock(), Transactional());
+  const bank = await startBank(t, { providers: [Accounts] });
+
+  await bank.em.transactional(() => bank.app.get(Accounts).deposit());
+  assert.deepEqual(bank.warnings, []);
+});
+
+test('the transaction hides a guard below it, also without a lock', async (t) => {
+  const bank = await startBank(t, { controllers: [defineAccounts(Post(), Transactional(), guard())] });
+
+  assert.equal((await bank.request('POST', '?user=bob')).status, 201);
+});
+
+test('the log warns about an inherited method with a transaction on a second connection', async (t) => {
+  @Injectable()
+  class ArchivedAccounts extends defineAccounts(Transactional(), lock()) {
+    constructor(@Inject(getMikroORMToken('archive')) orm: MikroORM) {
+      super(orm.em);
+    }
+  }
+  const archive = MikroOrmModule.forRoot({ ...DATABASE, contextName: 'archive', registerRequestContext: false });
+  const bank = await startBank(t, { imports: [archive], providers: [ArchivedAccounts] });
+
+  await bank.app.get(ArchivedAccounts).deposit();
+  assert.equal(bank.transactionWarnings(), 1);
+});
+
+test('an entity that was loaded before the lock is stale under it, unless it is refreshed', async (t) => {
+  @Controller()
+  class Statements {
+    constructor(readonly em: EntityManager) {}
+
+    @Post()
+    async print() {
+      await this.em.findOneOrFail(Account, 7);
+      await this.em.fork().nativeUpdate(Account, 7, { balance: 5 });
+      return this.read();
+    }
+
+    @WithLock('account:7')
+    @Transactional()
+    async read() {
+      const { balance: cached } = await this.em.findOneOrFail(Account, 7);
+      const { balance: refreshed } = await this.em.findOneOrFail(Account, 7, { refresh: true });
+      return { cached, refreshed };
+    }
+  }
+  const bank = await startBank(t, { controllers: [Statements] });
+
+  assert.deepEqual(JSON.parse((await bank.request('POST', '')).text), { cached: 0, refreshed: 5 });
+});
+
+for (const place of ['above', 'below']) {
+  test(`a job with @CreateRequestContext() ${place} @OnOneReplica() commits each run`, async (t) => {
+    const job = OnOneReplica(place) as MethodDecorator;
+    const both = place === 'above' ? [CreateRequestContext(), job] : [job, CreateRequestContext()];
+    const Accounts = defineAccounts(Interval(500), ...both, Transactional());
+    const worker = await startBank(t, { imports: [ScheduleModule.forRoot()], providers: [Accounts] });
+
+    await eventually(async () => (await worker.balance()) === reads && reads >= 2);
+    await eventually(async () => (await worker.locks.lastRun(place))?.state === 'succeeded');
+    assert.deepEqual(worker.warnings, []);
+  });
+}
