@@ -6,6 +6,7 @@ import { getRedisLockToken } from '../service/redis-lock.tokens.js';
 import type { ServiceInternals } from '../service/service-internals.js';
 import { exportedInstanceOf, providersOf } from './discovery.js';
 import { finishWithServers, isServing } from './http-server-hooks.js';
+import { drainAndRespond } from './pending-responses.js';
 import { StartupWatch } from './startup-watch.js';
 
 const LAST_HOOKS = Symbol('nestjs-redis-lock:hooks');
@@ -33,6 +34,8 @@ const appRefs = new Set<WeakRef<AppLifecycle>>();
 export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShutdown {
   /** The calls of locked handlers, from before they wait for their lock until they have released it. */
   readonly calls = new WaitGroup();
+  /** Those of `calls` that a microservice has to respond to. */
+  readonly rpcRequests = new WaitGroup();
   readonly start = new StartupWatch();
 
   #state: AppState = 'open';
@@ -111,7 +114,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
    * that those holders use.
    */
   async beforeApplicationShutdown(): Promise<void> {
-    if (!isServing(this.modules)) await this.#forEachService(({ shutdown }) => shutdown.drainCurrentHolders());
+    if (!isServing(this.modules)) await this.#drainCurrentHolders();
   }
 
   /**
@@ -131,7 +134,12 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
 
     this.#isShuttingDown = true;
     void this.#forEachService(({ shutdown }) => shutdown.startDraining());
-    finishWithServers(this.modules, () => this.#forEachService(({ shutdown }) => shutdown.drainCurrentHolders()));
+    finishWithServers(this.modules, () => this.#drainCurrentHolders());
+  }
+
+  #drainCurrentHolders(): Promise<void> {
+    const drain = (): Promise<void> => this.#forEachService(({ shutdown }) => shutdown.drainCurrentHolders());
+    return drainAndRespond(this.rpcRequests, drain);
   }
 
   /**
