@@ -1,0 +1,27 @@
+import { Injectable } from '@nestjs/common';
+import { RmqContext } from '@nestjs/microservices';
+import { WithLock } from 'nestjs-redis-lock';
+import { report, settings } from './protocol.js';
+
+export interface Order {
+  readonly id?: string;
+}
+
+export function acknowledge(context: unknown): void {
+  if (settings.acknowledges && context instanceof RmqContext) context.getChannelRef().ack(context.getMessage());
+}
+
+/** The body of each locked method. */
+export function work(context?: unknown) {
+  report('run');
+  acknowledge(context);
+  return 'result';
+}
+
+@Injectable()
+export class LockedProvider {
+  @WithLock('order:{0.id}')
+  async pay(_order: Order, context: unknown) {
+    return work(context);
+  }
+}
