@@ -12,7 +12,7 @@ type NestedErrors = Partial<Record<'cause' | 'errors' | 'error' | 'suppressed', 
  * work whose signal aborts fails with an error of its own, such as an `AbortError`, which has the loss as its cause.
  */
 export function lockErrorOf(thrown: unknown): RedisLockError | undefined {
-  if (thrown instanceof RedisLockError) return thrown;
+  if (thrown === undefined || thrown instanceof RedisLockError) return thrown;
 
   // A breadth-first search: iterating over a set also visits the entries that are added meanwhile.
   const found = new Set([thrown]);

@@ -114,7 +114,9 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
    * that those holders use.
    */
   async beforeApplicationShutdown(): Promise<void> {
-    if (!isServing(this.modules)) await this.#drainCurrentHolders();
+    // Nest 12 closes the microservices of a hybrid app without waiting for its HTTP server.
+    if (isServing(this.modules)) await drainAndRespond(this.rpcRequests);
+    else await this.#drainCurrentHolders();
   }
 
   /**

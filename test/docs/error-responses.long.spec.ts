@@ -119,7 +119,10 @@ describe.each([
   it('is only logged as an error if it is a bug in the app', () => {
     const bugs = Object.values(ERROR_RESPONSES).filter(({ status }) => status === HttpStatus.INTERNAL_SERVER_ERROR);
     expect(hybrid.log.at('error')).toHaveLength(bugs.length * rows.length);
-    expect(hybrid.log.at('warn')).toEqual([]);
+  });
+
+  it('is only logged as a warning by a microservice, whose sender may not wait for it', () => {
+    expect(hybrid.log.at('warn').filter((line) => !line.includes('Handlers.message'))).toEqual([]);
   });
 });
 

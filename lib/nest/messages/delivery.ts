@@ -4,16 +4,13 @@ import { runWithMarker } from '../../engine/scope/async-scope.js';
 import { WaitObserver } from '../../engine/scope/wait-observer.js';
 import type { CancellationToken } from '../../engine/util/cancellation-token.js';
 import { lockErrorOf } from '../../errors/lock-error-of.js';
-import { lockLog } from '../../events/redis-lock.logger.js';
 import { unconverted } from '../transports/error-responses.js';
 import { CLIENT_GONE } from '../transports/http.transport.js';
 import type { Broker } from './broker.interface.js';
 import type { MessageHandler } from './message-handlers.js';
-import { MessageRecalled } from './recall.filter.js';
+import { isRecallable, MessageRecalled } from './recall.filter.js';
 import { runToEnd } from './shared-events.js';
 import { logUnhandled } from './unhandled-log.js';
-
-const GIVEN_UP = 'Its sender disconnected, or an interceptor gave up, while it waited for its lock.';
 
 /**
  * One message of a microservice on its way through one handler, outside of all interceptors. It guarantees two things:
@@ -26,10 +23,12 @@ const GIVEN_UP = 'Its sender disconnected, or an interceptor gave up, while it w
 export class Delivery extends WaitObserver {
   isOver = false;
 
-  /** Why the handler has not got its own lock. It is only logged at the end, because an interceptor may retry. */
+  /** Why a lock was refused. It is only logged at the end, because an interceptor may retry. */
   #refusal: unknown;
   #recall: MessageRecalled | undefined;
   readonly #waits = new Set<{ readonly cancellation: CancellationToken | undefined }>();
+  /** Passes an error to Nest, and unsubscribes from the interceptors. */
+  #fail: ((error: unknown) => void) | undefined;
   #stopKeeping: (() => void) | undefined;
 
   constructor(
@@ -40,7 +39,7 @@ export class Delivery extends WaitObserver {
   }
 
   /** @param handle - resolves with the result of the method, or with an Observable if it has interceptors. */
-  async run(handle: () => Promise<unknown>): Promise<unknown> {
+  async run(handle: () => unknown): Promise<unknown> {
     let result: unknown;
     try {
       result = await this.#inScope(handle);
@@ -58,6 +57,17 @@ export class Delivery extends WaitObserver {
     return this.handler.isSharedEvent ? runToEnd(watched, (error) => this.#onUnseenError(error)) : watched;
   }
 
+  /** Runs the pipes and the method. The error of a lock that they use is noted before an interceptor can replace it. */
+  async runMethod(next: () => unknown): Promise<unknown> {
+    this.#refusal = undefined;
+    try {
+      return await next();
+    } catch (error) {
+      this.#refusal ??= lockErrorOf(error);
+      throw error;
+    }
+  }
+
   /** Performance: an async context slows down all promises, and only a broker needs to know of the waits. */
   #inScope<T>(body: () => T): T {
     return this.broker === undefined ? body() : runWithMarker(this, body);
@@ -67,12 +77,16 @@ export class Delivery extends WaitObserver {
     return new Observable((subscriber) => {
       // A custom transport may subscribe again, to retry.
       this.isOver = false;
+      this.#refusal = undefined;
+      this.#recall = undefined;
       subscriber.add(() => this.#end());
 
       const fail = (error: unknown): void => {
         this.#end(error);
         subscriber.error(error);
       };
+      this.#fail = fail;
+
       // An interceptor of the app may have replaced a recall with a value, or with another error.
       const observer = {
         next: (value: unknown) => (this.#recall ? fail(this.#recall) : subscriber.next(value)),
@@ -88,8 +102,7 @@ export class Delivery extends WaitObserver {
 
     this.isOver = true;
     this.#updateKeeping();
-    this.#log(this.#refusal ?? lockErrorOf(error));
-    this.#refusal = undefined;
+    this.#log(this.#recall ?? this.#refusal ?? lockErrorOf(error));
     keepOutOfNestLog(error);
   }
 
@@ -97,7 +110,11 @@ export class Delivery extends WaitObserver {
 
   /** @param cancellation - only for the handler's own lock. Any other wait is in the middle of the method's work. */
   beginWait(cancellation?: CancellationToken): () => void {
-    if (this.#recall !== undefined) cancellation?.cancel(this.#recall);
+    if (this.#recall !== undefined && cancellation !== undefined) {
+      // An interceptor retries a recalled message, and might never give up.
+      cancellation.cancel(this.#recall);
+      this.#fail?.(this.#recall);
+    }
 
     const wait = { cancellation };
     this.#waits.add(wait);
@@ -121,7 +138,7 @@ export class Delivery extends WaitObserver {
 
   #onRecall(broker: Broker, cause: Error): void {
     // The reply to a heartbeat may come after Nest has got its result.
-    if (this.isOver) return;
+    if (this.isOver || !isRecallable(this.handler.method)) return;
 
     for (const { cancellation } of this.#waits) {
       if (cancellation === undefined) continue;
@@ -140,9 +157,10 @@ export class Delivery extends WaitObserver {
 
   /** The handler has not got its own lock. After the timeout of an interceptor, this comes when the delivery is over. */
   onRefused(error: unknown): void {
-    const refusal = error === CLIENT_GONE ? GIVEN_UP : error;
-    if (this.isOver) this.#log(refusal);
-    else this.#refusal = refusal;
+    if (this.#recall !== undefined) return;
+
+    this.#refusal = lockErrorOf(error) ?? describeOtherRefusal(error);
+    if (this.isOver) this.#log(this.#refusal);
   }
 
   #log(refusal: unknown): void {
@@ -153,9 +171,16 @@ export class Delivery extends WaitObserver {
   }
 
   #onUnseenError(error: unknown): void {
-    const isLogged = this.#recall !== undefined || lockErrorOf(error) !== undefined;
-    if (!isLogged) lockLog.callbackFailed(this.handler.target, error);
+    const isLogged = (this.#recall ?? this.#refusal ?? lockErrorOf(error)) !== undefined;
+    if (!isLogged) this.#log(error);
   }
+}
+
+/** An error of the app is not quoted, because it may contain the data of the message. */
+function describeOtherRefusal(error: unknown): string {
+  return error === CLIENT_GONE
+    ? 'Its sender disconnected, or an interceptor gave up, while it waited for its lock.'
+    : 'A function of its @WithLock(), such as the key or onBusy, threw an error.';
 }
 
 /**

@@ -2,8 +2,8 @@
  * Runs each message of a microservice as a `Delivery`.
  *
  * An interceptor cannot do that. It only runs if Nest subscribes to it, the app's global interceptors come before it, and
- * it would make the handlers without a lock lazy too. So this file wraps the internal method by which Nest applies all
- * interceptors. Checked against Nest 10.4, 11.1 and 12.7, which `test/package` runs.
+ * it would make the handlers without a lock lazy too. So this file wraps the internal methods by which Nest applies
+ * guards and interceptors. Checked against Nest 10.4, 11.1 and 12.7, which `test/package` runs.
  */
 import type { ArgumentsHost } from '@nestjs/common';
 import { ExternalContextCreator, type ModulesContainer } from '@nestjs/core';
@@ -14,17 +14,17 @@ import { getCoreProvider, methodsOf } from '../discovery.js';
 import { isGrpcCall } from '../transports/grpc-call.js';
 import { Delivery } from './delivery.js';
 import { kafkaOf } from './kafka.broker.js';
-import { describeHandler, handlesMessages, registerHandlers, type MessageHandler } from './message-handlers.js';
+import { describeHandler, handlesMessages, registerHandlers } from './message-handlers.js';
 import { rabbitMqOf } from './rabbitmq.broker.js';
-import { addRecallFilter } from './recall.filter.js';
 import { flushUnhandledLog } from './unhandled-log.js';
 
 type Handler = { readonly name: string };
-type Call = [interceptors: unknown, args: unknown[], instance: object, handler: Handler, next: unknown, type?: string];
+type Call = [enhancers: unknown, args: unknown[], instance: object, handler: Handler];
 
-/** Nest creates several of these, so the method is replaced on their prototype. */
-interface InterceptorsConsumer {
-  intercept: (...call: Call) => Promise<unknown>;
+/** Nest creates several consumers of each kind, so the methods are replaced on their prototypes. */
+interface Consumers {
+  guardsConsumer?: { tryActivate?: (...call: [...Call, type?: string]) => unknown };
+  interceptorsConsumer?: { intercept?: (...call: [...Call, next: () => unknown, type?: string]) => unknown };
 }
 
 const deliveriesByArgs = new WeakMap<readonly unknown[], Delivery>();
@@ -36,14 +36,11 @@ export function deliveryOf(host: ArgumentsHost): Delivery | undefined {
 }
 
 /** Does nothing in an app without a microservice. A further call finds the handlers that are new. */
-export function installDeliveries(app: AppLifecycle, isLocked: (method: object) => boolean): void {
+export function installDeliveries(app: AppLifecycle): void {
   const handlers = [...methodsOf(app.modules)].filter(([, , method]) => handlesMessages(method));
   if (handlers.length === 0) return;
 
   registerHandlers(handlers);
-  for (const [, , method] of handlers) {
-    if (isLocked(method)) addRecallFilter(method);
-  }
   app.afterClose(logLastMessages);
   if (!isNestWrapped) wrapNest(app.modules);
 }
@@ -55,26 +52,44 @@ async function logLastMessages(): Promise<void> {
 }
 
 function wrapNest(modules: ModulesContainer): void {
-  const creator = getCoreProvider(modules, ExternalContextCreator) as { interceptorsConsumer?: object } | undefined;
-  const prototype = Object.getPrototypeOf(creator?.interceptorsConsumer ?? {}) as Partial<InterceptorsConsumer>;
-  const { intercept } = prototype;
-  if (intercept === undefined) {
+  const consumers = getCoreProvider(modules, ExternalContextCreator) as Consumers | undefined;
+  const guards = prototypeOf(consumers?.guardsConsumer);
+  const interceptors = prototypeOf(consumers?.interceptorsConsumer);
+
+  const { tryActivate } = guards;
+  const { intercept } = interceptors;
+  if (tryActivate === undefined || intercept === undefined) {
     lockLog.bug(new Error('unknown Nest'));
     return;
   }
 
   isNestWrapped = true;
-  prototype.intercept = function (...call) {
-    const [, args, instance, handler, , type] = call;
-    const isMessage = type === 'rpc' && handlesMessages(handler) && !args.some(isGrpcCall);
-    if (!isMessage) return intercept.apply(this, call);
+  // A guard may call a locked method. The guards end before the interceptors begin, so each has its own delivery.
+  guards.tryActivate = function (...call) {
+    const [, args, instance, handler, type] = call;
+    const delivery = newDelivery(type, args, instance, handler);
+    return delivery === undefined ? tryActivate.apply(this, call) : delivery.run(() => tryActivate.apply(this, call));
+  };
+  interceptors.intercept = function (...call) {
+    const [, args, instance, handler, next, type] = call;
+    const delivery = newDelivery(type, args, instance, handler);
+    if (delivery === undefined) return intercept.apply(this, call);
 
-    const delivery = newDelivery(describeHandler(instance, handler), Object(args[1]) as object);
     deliveriesByArgs.set(args, delivery);
+    call[4] = () => delivery.runMethod(next);
     return delivery.run(() => intercept.apply(this, call));
   };
 }
 
-function newDelivery(handler: MessageHandler, context: object): Delivery {
-  return new Delivery(handler, kafkaOf(context, handler.isSharedEvent) ?? rabbitMqOf(context, handler.isEvent));
+function prototypeOf<T extends object>(consumer: T | undefined): T {
+  return Object.getPrototypeOf(consumer ?? {}) as T;
+}
+
+function newDelivery(type: unknown, args: unknown[], instance: object, method: Handler): Delivery | undefined {
+  const isMessage = type === 'rpc' && handlesMessages(method) && !args.some(isGrpcCall);
+  if (!isMessage) return undefined;
+
+  const handler = describeHandler(instance, method);
+  const context = Object(args[1]) as object;
+  return new Delivery(handler, kafkaOf(context) ?? rabbitMqOf(context, handler.isEvent));
 }

@@ -5,70 +5,100 @@
 import { defer, type Observable } from 'rxjs';
 import { nativeClock as clock, type Timer } from '../../engine/time/clock.js';
 import type { Broker } from './broker.interface.js';
+import { rpcServers } from './rpc-servers.js';
 
 /** Brokers accept no `sessionTimeout` below 6 s by default. kafkajs drops heartbeats within its `heartbeatInterval`. */
 const HEARTBEAT_INTERVAL_MS = 1_000;
 
-/** The replies to a consumer that is no longer a member of its group. */
-const REMOVED_FROM_GROUP: readonly unknown[] = ['UNKNOWN_MEMBER_ID', 'ILLEGAL_GENERATION'];
-
-type KafkaError = Error & { readonly type?: string };
+/** Only an error that the broker has sent has a `type`. */
+type KafkaError = Error & { readonly type?: string; readonly retriable?: boolean };
 
 /** The part of Nest's `KafkaContext` that is used here. */
 interface KafkaContext {
-  getHeartbeat?(): (() => unknown) | undefined;
+  getHeartbeat(): () => unknown;
+  getConsumer(): { commitOffsets(offsets: object[]): Promise<void> };
+  getTopic(): string;
+  getPartition(): number;
+  getMessage(): { readonly offset: string };
 }
 
 /** Returns `undefined` if the message did not arrive by Kafka. */
-export function kafkaOf(context: KafkaContext, isSharedEvent: boolean): Broker | undefined {
-  const heartbeat = context.getHeartbeat?.();
-  return typeof heartbeat === 'function' ? new Kafka(heartbeat, isSharedEvent) : undefined;
+export function kafkaOf(context: Partial<KafkaContext>): Broker | undefined {
+  return typeof context.getHeartbeat?.() === 'function' ? new Kafka(context as KafkaContext) : undefined;
 }
 
 class Kafka implements Broker {
   /** Outlasts a wait, because many short waits add up. */
   #nextBeatAt = clock.now() + HEARTBEAT_INTERVAL_MS;
+  /** Only set during a wait. */
+  #timer: Timer;
 
-  constructor(
-    private readonly heartbeat: () => unknown,
-    private readonly isSharedEvent: boolean,
-  ) {}
+  constructor(private readonly context: KafkaContext) {}
 
   keepMessage(onRecall: (cause: Error) => void): () => void {
-    let timer: Timer;
-    const schedule = (): void => {
-      timer = clock.setTimerAt(this.#nextBeatAt, onDue, 'background');
+    this.#scheduleBeat(onRecall);
+    return () => {
+      clock.clearTimer(this.#timer);
+      this.#timer = undefined;
     };
-    const onDue = (): void => {
-      this.#nextBeatAt = clock.now() + HEARTBEAT_INTERVAL_MS;
-      schedule();
-      void this.#beat(onRecall);
-    };
+  }
 
-    schedule();
-    return () => clock.clearTimer(timer);
+  #scheduleBeat(onRecall: (cause: Error) => void): void {
+    this.#timer = clock.setTimerAt(this.#nextBeatAt, () => void this.#beat(onRecall), 'background');
   }
 
   async #beat(onRecall: (cause: Error) => void): Promise<void> {
+    this.#nextBeatAt = clock.now() + HEARTBEAT_INTERVAL_MS;
+    this.#scheduleBeat(onRecall);
+
     try {
-      await this.heartbeat();
+      await this.context.getHeartbeat()();
     } catch (thrown) {
       const error = Object(thrown) as KafkaError;
-      // The group is probably rebalancing, and stands still until this consumer rejoins. But a second delivery would
-      // repeat the other handlers of a shared event, so that one waits on for as long as it can still commit.
-      if (!this.isSharedEvent || REMOVED_FROM_GROUP.includes(error.type)) onRecall(error);
+      const isWaiting = this.#timer !== undefined;
+      if (isWaiting && !(await this.#tryKeepAfter(error))) onRecall(error);
+    }
+  }
+
+  /** A message is kept for as long as the consumer can commit it, because a second delivery repeats other work too. */
+  async #tryKeepAfter({ type, retriable }: KafkaError): Promise<boolean> {
+    // After a broken connection, the next heartbeat will tell.
+    if (type === undefined) return retriable === true;
+    if (type !== 'REBALANCE_IN_PROGRESS') return false;
+
+    // Kafka accepts commits until the rebalance times out, but not every compatible broker does.
+    return commitsAutomatically() ? this.#tryCommitEarlierMessages() : true;
+  }
+
+  /** kafkajs has just done the same, unless this is its first message. A new group would then go on at the topic's end. */
+  async #tryCommitEarlierMessages(): Promise<boolean> {
+    const { context } = this;
+    try {
+      const { offset } = context.getMessage();
+      await context
+        .getConsumer()
+        .commitOffsets([{ topic: context.getTopic(), partition: context.getPartition(), offset }]);
+      return true;
+    } catch {
+      return false;
     }
   }
 
   leaveMessage(cause: KafkaError): Observable<never> {
     return defer(async () => {
-      throw await retriable(cause);
+      throw await toRetriable(cause);
     });
   }
 }
 
+/** If the app may manage its offsets itself, they are left alone. */
+function commitsAutomatically(): boolean {
+  const servers = rpcServers();
+  return servers.length > 0 && servers.every(({ options }) => options?.run?.autoCommit ?? true);
+}
+
 /** Nest would send any other error of a request to its sender, and commit. kafkajs reads `type` to rejoin its group. */
-async function retriable(cause: KafkaError): Promise<Error> {
+async function toRetriable(cause: KafkaError): Promise<Error> {
   try {
     // The package is optional. Bundlers need a literal name, and only tolerate a missing package inside `try`.
     const { KafkaRetriableException } = await import('@nestjs/microservices');

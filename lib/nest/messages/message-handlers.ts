@@ -4,6 +4,7 @@ import { MESSAGE_PATTERN } from '../nest-metadata.js';
 import { handlesEvents } from '../transports/rpc.transport.js';
 
 export interface MessageHandler {
+  readonly method: object;
   /** `Class.method` */
   readonly target: string;
   readonly isEvent: boolean;
@@ -50,6 +51,7 @@ function eventNameOf(pattern: unknown): string {
 export function describeHandler(instance: object, method: { readonly name: string }): MessageHandler {
   const patterns = patternsOf(method);
   return {
+    method,
     target: `${instance.constructor.name}.${names.get(patterns) ?? method.name}`,
     isEvent: handlesEvents(method),
     isSharedEvent: sharing.has(patterns),

@@ -1,11 +1,11 @@
 /*
  * When a channel closes, RabbitMQ requeues its unacknowledged messages. amqplib does not tell which those are, so this
- * file watches the channel's `ack()`, and reads protected fields of Nest's `ServerRMQ`. If it cannot tell, a message
+ * file watches the channel's `ack()`, and reads the settings of Nest's server. If it cannot tell, a message
  * counts as acknowledged and is handled. Checked against Nest 10.4, 11.1 and 12.6, which `test/package` runs.
  */
 import { EMPTY, NEVER, type Observable } from 'rxjs';
-import { AppLifecycle } from '../app-lifecycle.js';
 import type { Broker } from './broker.interface.js';
+import { rpcServers, type RpcServer } from './rpc-servers.js';
 
 /** Of amqplib. */
 interface Channel {
@@ -18,12 +18,6 @@ interface Channel {
 interface RmqContext {
   getChannelRef?(): Partial<Channel> | undefined;
   getMessage?(): object;
-}
-
-interface Server {
-  readonly channel?: Record<'_channel', unknown> | null;
-  readonly noAck?: boolean;
-  readonly queueOptions?: { readonly exclusive?: boolean; readonly autoDelete?: boolean };
 }
 
 const watches = new WeakMap<Channel, ChannelWatch>();
@@ -52,14 +46,14 @@ function isChannel(value: Partial<Channel> | undefined): value is Channel {
 }
 
 class ChannelWatch {
-  readonly #server: Server | undefined;
+  readonly #server: RpcServer | undefined;
   readonly #acknowledged = new WeakSet<object>();
   readonly #closeListeners = new Set<() => void>();
   #acks: 'none yet' | 'one by one' | 'in bulk' = 'none yet';
   #isClosed = false;
 
   constructor(channel: Channel) {
-    this.#server = serversOfApps().find((server) => server.channel?.['_channel'] === channel);
+    this.#server = rpcServers().find((server) => server.channel?.['_channel'] === channel);
 
     channel.ack = spyOn(channel.ack, (message, allUpTo) => this.#onAck(allUpTo ? undefined : message));
     channel.ackAll = spyOn(channel.ackAll, () => this.#onAck(undefined));
@@ -94,16 +88,6 @@ class ChannelWatch {
 
     if (this.#acks === 'none yet') this.#acks = 'one by one';
   }
-}
-
-/** Nest 10 and 11.0 do not list their servers. */
-function serversOfApps(): Server[] {
-  const servers: Server[] = [];
-  for (const { modules } of AppLifecycle.all()) {
-    const registry = (modules as { getRpcTargetRegistry?(): Observable<unknown> }).getRpcTargetRegistry?.();
-    registry?.subscribe((server) => servers.push(server as Server)).unsubscribe();
-  }
-  return servers;
 }
 
 /** A Proxy keeps the properties of the method, which may be a mock in the app's tests. */

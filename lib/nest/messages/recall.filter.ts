@@ -1,6 +1,8 @@
 import { Catch, type ExceptionFilter } from '@nestjs/common';
+import type { ModulesContainer } from '@nestjs/core';
 import type { Observable } from 'rxjs';
-import { FILTERS, getMetadataList } from '../nest-metadata.js';
+import { methodsOf } from '../discovery.js';
+import { FILTERS, getMetadataList, MESSAGE_PATTERN } from '../nest-metadata.js';
 
 /** Ends the wait of a message that its broker will deliver again. */
 export class MessageRecalled extends Error {
@@ -25,9 +27,17 @@ class RecallFilter implements ExceptionFilter<MessageRecalled> {
 
 const recallFilter = new RecallFilter();
 
-/** Nest tries the last filter of a handler first. */
-export function addRecallFilter(handler: object): void {
-  Reflect.defineMetadata(FILTERS, [...appFiltersOf(handler), recallFilter], handler);
+/** Call this before Nest registers the handlers. Nest tries the last filter of a handler first. */
+export function addRecallFilters(modules: ModulesContainer, isLocked: (method: object) => boolean): void {
+  for (const [, , method] of methodsOf(modules)) {
+    const isNeeded = isLocked(method) && Reflect.hasMetadata(MESSAGE_PATTERN, method);
+    if (isNeeded) Reflect.defineMetadata(FILTERS, [...appFiltersOf(method), recallFilter], method);
+  }
+}
+
+/** A handler that got its pattern or a filter after the app was created cannot be recalled safely. */
+export function isRecallable(handler: object): boolean {
+  return getMetadataList(handler, FILTERS).at(-1) === recallFilter;
 }
 
 /** The filters that the app has put on a class or handler. */

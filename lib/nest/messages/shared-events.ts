@@ -6,7 +6,7 @@
 import { defer, ReplaySubject, type Observable } from 'rxjs';
 // Before 7.2, rxjs exports its operators only from this path.
 import { tap } from 'rxjs/operators';
-import { afterPromises } from '../../engine/time/real-time.js';
+import { realSetImmediate } from '../../engine/time/real-time.js';
 
 /**
  * Starts `source` now, and lets it run to its end. The first subscriber joins that run. A later one, such as a transport
@@ -19,12 +19,16 @@ export function runToEnd(source: Observable<unknown>, onUnseenError: (error: unk
   let isErrorSeen = false;
   let isJoined = false;
 
-  const reportIfUnseen = (error: unknown): void => {
-    if (!isErrorSeen) onUnseenError(error);
+  const onError = (error: unknown): void => {
+    run.error(error);
+    if (isErrorSeen) return;
+
+    // Nest may still subscribe, a few promise jobs later.
+    realSetImmediate(() => {
+      if (!isErrorSeen) onUnseenError(error);
+    });
   };
-  // Nest subscribes a few promise jobs later, if at all.
-  run.subscribe({ error: (error) => afterPromises(() => reportIfUnseen(error)) });
-  source.subscribe(run);
+  source.subscribe({ next: (value) => run.next(value), error: onError, complete: () => run.complete() });
 
   return defer(() => {
     if (isJoined) return source;

@@ -12,13 +12,10 @@ import { untilWaiting } from '../../support/until-waiting.js';
 import { rejection } from '../../support/watch.js';
 import { InProcessServer, startConsumer } from './in-process-server.js';
 
-const stubborn: NestInterceptor = {
-  intercept: (_, next) =>
-    next.handle().pipe(
-      retry(2),
-      catchError(() => of('swallowed')),
-    ),
+const swallowing: NestInterceptor = {
+  intercept: (_, next) => next.handle().pipe(catchError(() => of('swallowed'))),
 };
+const retrying: NestInterceptor = { intercept: (_, next) => next.handle().pipe(retry({ delay: 1 })) };
 
 type Work = () => void;
 
@@ -39,8 +36,15 @@ class Stock {
   @EventPattern('swallowing')
   @UseFilters({ catch: () => of('swallowed') })
   @WithLock('item', { wait: '1m' })
-  @UseInterceptors(stubborn)
+  @UseInterceptors(swallowing)
   async swallowing(work: Work): Promise<void> {
+    work();
+  }
+
+  @EventPattern('retrying')
+  @WithLock('item', { wait: '1m' })
+  @UseInterceptors(retrying)
+  async retrying(work: Work): Promise<void> {
     work();
   }
 
@@ -81,8 +85,10 @@ async function startWaiting(pattern: string, context: object, server?: InProcess
 }
 
 describe('a message of Kafka that waits for a lock', () => {
-  const contextWith = (heartbeat: unknown) => new KafkaContext([{}, 0, 'sold', {}, heartbeat, {}] as never);
-  const failingWith = (type: string) => jest.fn(() => Promise.reject(Object.assign(new Error('refused'), { type })));
+  const contextWith = (heartbeat: unknown, commitOffsets = heartbeat) =>
+    new KafkaContext([{ offset: '5' }, 0, 'sold', { commitOffsets }, heartbeat, {}] as never);
+  const failingWith = (fields: object) => jest.fn(() => Promise.reject(Object.assign(new Error('refused'), fields)));
+  const rebalance = { type: 'REBALANCE_IN_PROGRESS' };
 
   it('sends one heartbeat after another', async () => {
     const heartbeat = jest.fn(async () => {});
@@ -94,19 +100,27 @@ describe('a message of Kafka that waits for a lock', () => {
   it.each([
     ['request', 'REBALANCE_IN_PROGRESS'],
     ['swallowing', 'REBALANCE_IN_PROGRESS'],
+    ['retrying', 'ILLEGAL_GENERATION'],
     ['shared', 'UNKNOWN_MEMBER_ID'],
-  ])('is left to its next delivery if a heartbeat fails (%s, %s)', async (pattern, type) => {
-    const { result, runsAfterRelease, linesAbout } = await startWaiting(pattern, contextWith(failingWith(type)));
+  ])('is left to its next delivery if it cannot be committed (%s, %s)', async (pattern, type) => {
+    const { result, runsAfterRelease, linesAbout } = await startWaiting(pattern, contextWith(failingWith({ type })));
     const error = await rejection(result);
     expect([error instanceof KafkaRetriableException, error.type]).toEqual([true, type]);
     expect(await runsAfterRelease()).toBe(0);
     expect(linesAbout(`Stock.${pattern}`)).toHaveLength(1);
   });
 
-  it.each(['nested', 'shared'])('waits through a rebalance if its work has begun (%s)', async (pattern) => {
-    const heartbeat = failingWith('REBALANCE_IN_PROGRESS');
-    const { result, runsAfterRelease } = await startWaiting(pattern, contextWith(heartbeat));
+  it.each([
+    { why: 'a rebalance', error: rebalance, commits: [{ topic: 'sold', partition: 0, offset: '5' }] },
+    { why: 'a rebalance, with manual commits', error: rebalance, run: { autoCommit: false } },
+    { why: 'a broken connection', error: { retriable: true } },
+    { why: 'any failure, once its method has begun', error: { type: 'UNKNOWN_MEMBER_ID' }, pattern: 'nested' },
+  ])('waits through $why', async ({ error, commits, run, pattern = 'event' }) => {
+    const [heartbeat, commit] = [failingWith(error), jest.fn()];
+    const server = Object.assign(new InProcessServer(), { options: { run } });
+    const { result, runsAfterRelease } = await startWaiting(pattern, contextWith(heartbeat, commit), server);
     await eventually(() => heartbeat.mock.calls.length > 0);
+    expect(commit.mock.calls[0]?.[0]).toEqual(commits);
     expect(await runsAfterRelease()).toBe(1);
     await result;
   });
@@ -142,7 +156,9 @@ describe('a message of RabbitMQ whose channel closes', () => {
 
   it(`never begins afterwards, and leaves no lock, whenever that happens (seed ${SEED})`, async () => {
     const { server, locks } = await startConsumer({ controllers: [Stock] });
-    const patterns = fc.array(fc.constantFrom('event', 'swallowing', 'stacked', 'shared'), { minLength: 1 });
+    const patterns = fc.array(fc.constantFrom('event', 'swallowing', 'retrying', 'stacked', 'shared'), {
+      minLength: 1,
+    });
 
     const closeAfter = async (sent: string[], turns: number): Promise<void> => {
       const channel = new Channel();

@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { Controller, UseFilters, UseInterceptors, type NestInterceptor } from '@nestjs/common';
+import { Controller, Injectable, UseFilters, UseGuards, UseInterceptors, type NestInterceptor } from '@nestjs/common';
 import { APP_FILTER } from '@nestjs/core';
 import { EventPattern, MessagePattern } from '@nestjs/microservices';
 import { WithLock } from 'nestjs-redis-lock';
@@ -13,6 +13,14 @@ import { startConsumer } from './in-process-server.js';
 
 const intercepting = (operator: any) =>
   UseInterceptors({ intercept: (_, next) => next.handle().pipe(operator) } satisfies NestInterceptor);
+
+@Injectable()
+class LockedGuard {
+  @WithLock('order', { wait: 0 })
+  async canActivate(): Promise<boolean> {
+    return true;
+  }
+}
 
 /** How many messages the lines stand for. */
 const totalOf = (lines: string[]): number => lines.reduce((sum, line) => sum + Number(/^\d+/u.exec(line) ?? 1), 0);
@@ -49,12 +57,20 @@ describe.each([
     ['the key needs the arguments', [WithLock(({ args }) => (args.length > 0 ? 'order' : ''), { wait: 0 })], []],
     ['a filter swallows the error', [UseFilters({ catch: () => of(0) }), refusing()], []],
     ['an interceptor swallows the error', [refusing(), intercepting(catchError(() => of(0)))], []],
+    ['an interceptor hides the error of a method that it calls', [intercepting(catchError(() => of(0)))], [refusing()]],
+    ['a guard needs the lock', [UseGuards(LockedGuard)], []],
     ['an interceptor times out', [WithLock('order'), intercepting(timeout(1))], []],
   ])('is logged once if %s', async (_, onHandler, onCallee) => {
     const { app, server, lines } = await start(onHandler, onCallee);
     await Promise.allSettled([server.deliver('paid')]);
     await app.close();
     expect(lines()).toHaveLength(1);
+  });
+
+  it('is logged without the text of an error that its key function throws', async () => {
+    const { server, lines } = await start([WithLock(({ data }) => JSON.parse(data as string))]);
+    await Promise.allSettled([server.deliver('paid', 'secret')]);
+    expect(lines().join()).toMatch(/^(?!.*secret).+/u);
   });
 
   it('is not logged if a retry gets the lock', async () => {
