@@ -14,7 +14,9 @@ import { formatDuration, formatTime } from './terminal-text.js';
 
 export const JOB_HEADER = ['JOB', 'LAST RUN', 'STARTED', 'DURATION', 'REPLICA', 'NEXT TICK', 'PROBLEM'];
 
-const MESSAGE_HINT = 'To see the message of an error here, give its job the option recordErrorMessage: true.';
+const MESSAGE_HINT =
+  'To see the message of an error here, give its job the option recordErrorMessage: true. ' +
+  'Leave it off if messages may contain secrets.';
 
 /** A job as the command shows it. */
 export interface JobView {

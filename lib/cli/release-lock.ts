@@ -22,7 +22,8 @@ const OUTCOMES = {
   ],
   unidentified: [
     EXIT.notReleased,
-    'Nothing was released, because an empty or binary value does not identify its holder. Remove the key with DEL.',
+    'Nothing was released, because an empty or binary value does not identify its holder. ' +
+      'Find out what wrote the key. Remove it with DEL only if it is a lock whose holder has stopped.',
   ],
 } as const;
 

@@ -111,7 +111,8 @@ function checkQuery(server: RedisOptions): void {
   const name = /^[a-z][a-z_.-]{0,39}$/iu.test(unknown) ? `"${unknown}"` : 'an option';
   throw new UsageError(
     `The query of the URL has ${name}, which the command does not know. Remove it. ` +
-      'For a self-signed certificate, pass --insecure or --tls-ca. For a server name, pass --sni.',
+      'A database belongs in the path, as in /3. For a server name, pass --sni. ' +
+      'For a self-signed certificate, pass --tls-ca. The last resort is --insecure, which trusts any server.',
   );
 }
 

@@ -1,6 +1,7 @@
 import { Logger } from '@nestjs/common';
 import type { LockLostError } from '../errors/lock-lost.error.js';
 import { printable, printValue, quoted } from '../errors/print-value.js';
+import { AVOID_EVICTION, IF_KEY_CHANGES, IF_LOCKS_MOVE } from '../errors/remedies.js';
 import type { JobRun, JobSkipReason } from '../interfaces/job.interface.js';
 import type { Outlook } from '../jobs/core/job-log.interface.js';
 import type { Skip } from '../jobs/core/job.js';
@@ -51,7 +52,8 @@ function wakeUpRemedyFor({ message }: Error): string {
   return message.includes('CROSSSLOT')
     ? "To wake them at once, put a hash tag into keyPrefix, such as '{lock}:'. " +
         'Stop all processes before you change it, because those with different prefixes do not exclude each other.'
-    : 'Allow both commands, and the channels, to wake them at once.';
+    : 'Allow both commands, and the channels <keyPrefix>inbox:*, to wake them at once. ' +
+        'If your client has a keyPrefix too, put that in front.';
 }
 
 // oxlint-disable-next-line no-template-curly-in-string -- the text shows code
@@ -103,11 +105,13 @@ const PROBLEMS = logAt('warn', {
     `@WithLock() on ${target} uses {${raw}} as the client sent it, so two spellings of one value, ` +
     'such as /1 and /01, are two locks. ' +
     `Use {${piped}}, the argument after the pipes. ` +
-    'If you need the lock before the pipes, use a key function.',
+    'If you need the lock before the pipes, use a key function that gives each value one spelling. ' +
+    `${IF_KEY_CHANGES}.`,
   /** The replicas wait for each other, and then all do the same work. */
   onAllReplicas: (target: string, decorator: string) =>
     `@WithLock() on ${target} is under ${decorator}, so each replica runs the job, one after the other. ` +
-    'Use @OnOneReplica() to run it once, or set onBusy.',
+    'Use @OnOneReplica() instead to run it once, with the key as its name. ' +
+    'Set onBusy only if several replicas may run the same tick.',
   /** The transaction is still open when the lock is released. Logged once for each method. */
   transactionAboveLock: (target: string) =>
     `${target} releases its lock before its transaction commits, ` +
@@ -119,30 +123,37 @@ const PROBLEMS = logAt('warn', {
     'Subscribe to it, or make the method async and await lastValueFrom() inside it. ' +
     'Ignore this if your code subscribes later, or leaves the call out on purpose.',
   /** No key could be made for the first call of a method. Logged once for each decorator. */
-  keyNeverMade: (target: string, why: string) =>
-    `No call of ${target} has had a valid key yet: ${why} Check the key of its @WithLock().`,
+  keyNeverMade: (target: string, why: string, mayNeedUpload: boolean) =>
+    `No call of ${target} has had a valid key yet: ${why} Check the key of its @WithLock().` +
+    (mayNeedUpload
+      ? ' The multipart body had not been read yet. ' +
+        'If the key needs one of its fields, put @WithLock() above @UseInterceptors(FileInterceptor(…)). ' +
+        'Keep interceptors that need the lock above @WithLock().'
+      : ''),
   /** A key has the text of a template, but its values are not escaped. Logged once for each template. */
   misspeltKey: (key: string, template: string, target: string) =>
     `The key ${printValue(key)} fits the template ${printValue(template)} of ${target}, ` +
     'but has characters that the template escapes. ' +
     'So the two lock different keys, and do NOT exclude each other. ' +
-    USE_LOCK_KEY,
+    `${USE_LOCK_KEY} ${IF_KEY_CHANGES}.`,
   /** A key for the service, or from a key function, is written like a template. Logged once for each placeholder. */
   unfilledPlaceholder: (key: string, placeholder: string) =>
     `The key ${printValue(key)} is locked as it is: ${printValue(placeholder)} is not replaced by a value. ` +
     'Only the templates of @WithLock() have placeholders. ' +
-    USE_LOCK_KEY,
+    `${USE_LOCK_KEY} ${IF_KEY_CHANGES}.`,
   /** A template has the syntax of a route or of JavaScript. Logged once for each template. */
   foreignPlaceholder: (target: string, template: string, placeholder: string) =>
     `@WithLock() on ${target} has ${printValue(placeholder)} in its template ${printValue(template)}. ` +
     (placeholder.startsWith('$')
       ? 'The "$" becomes part of the key, which then differs from the key that lockKey makes. Remove the "$".'
       : 'That is not a placeholder, so calls with different values share one lock. ' +
-        'Write {0} for the first argument of the method, or use a key function with lockKey.'),
+        'Write {0} for the first argument of the method, or use a key function with lockKey.') +
+    ` ${IF_KEY_CHANGES}.`,
   /** All clients behind a proxy have one key. Logged once for each app. */
   proxyAsClient: (target: string, remedy: string) =>
     `The key of ${target} has the address of a proxy, so all clients behind it share one lock. ` +
-    `Let the app trust its proxy: ${remedy}.`,
+    `Let the app trust only its proxy, which has to set X-Forwarded-For: ${remedy}. ` +
+    'If the app has no proxy, change nothing: a client has sent such a header itself.',
   /** A method does not run because of `onBackendError: 'skip'`. Logged once per outage. */
   skipped: (target: string, cause: Error) =>
     `${target} is skipped until its lock can be acquired again: ${cause.message}`,
@@ -154,7 +165,8 @@ const PROBLEMS = logAt('warn', {
   /** The `keyPrefix` contains a word such as `undefined`. An error would stop apps that have used it all along. */
   prefixOfMissingValue: (keyPrefix: string) =>
     `The keyPrefix is ${printValue(keyPrefix)}, which looks like a variable that is not set. ` +
-    'This process does not exclude processes that have the right prefix. Set the variable.',
+    'This process does not exclude processes that have the right prefix. Set the variable. ' +
+    `${IF_LOCKS_MOVE}.`,
   /** An option for TLS is empty text, which counts as not set. */
   emptyTls: (option: string) =>
     `Option "${option}" is empty, so it does not switch TLS on. ` +
@@ -162,13 +174,12 @@ const PROBLEMS = logAt('warn', {
   /** Nothing reads an option. `service` is the name of the lock module. */
   ignoredOption: (option: string, remedy: string, service: string | undefined) =>
     `${option} is ignored${service === undefined ? '' : ` by the lock module ${printValue(service)}`}. ${remedy}. ` +
-    'If that moves the locks to another server, database or prefix, stop all processes first: ' +
-    'old and new ones would not exclude each other.',
+    `${IF_LOCKS_MOVE}.`,
   /** By its `maxmemory-policy`, the server may delete locks that are held. */
   evicts: (policy: string) =>
     `Redis evicts keys when its memory is full (maxmemory-policy ${policy}). ` +
     'It may evict a lock that is held, and give it to another caller. ' +
-    'Set maxmemory-policy noeviction, or use a separate Redis for the locks.',
+    `${AVOID_EVICTION}.`,
   /** Methods run without their locks in production. */
   passThrough: () =>
     'NOTHING IS LOCKED: RedisLockTestingModule runs with passThrough in production. Import RedisLockModule instead.',
@@ -205,13 +216,13 @@ function explainMiss({ reason, error, lastRun, overtakenBy }: Skip): string {
     case 'late':
       return overtakenBy === undefined
         ? 'The job was called later than minHold and catchUp allow. ' +
-            'Raise one of them, or find out what has held up the process.'
+            'Raise catchUp, or find out what has held up the process.'
         : `The later tick of ${isoTime(overtakenBy)} came first, and the record does not show a run of this one. ` +
             'Pass the ticks in their order.';
     case 'clock':
       return (
         'That time, or the clock of this machine, is ahead of the clock of Redis by more than minHold. ' +
-        'Synchronise the clocks of this machine and of Redis, or raise minHold.'
+        'Synchronise the clocks of this machine and of Redis, and pass no tick before it is due.'
       );
     case 'closed':
     case 'overlap':
@@ -226,7 +237,8 @@ function explainMiss({ reason, error, lastRun, overtakenBy }: Skip): string {
         `The run that began at ${isoTime(lastRun.startedAt)} on ${replicaOf(lastRun)} ` +
         'has not released the lock of the job. Ticks are dropped until it does. ' +
         'If its process has died, check whether the job is paused. ' +
-        'With catchUp, the latest tick runs afterwards. If the job may hang, set maxHold.'
+        'With catchUp, the latest tick runs afterwards. ' +
+        'If the job may hang, set maxHold, and make the job stop when its signal aborts, or two runs can overlap.'
       );
     }
   }
@@ -235,7 +247,8 @@ function explainMiss({ reason, error, lastRun, overtakenBy }: Skip): string {
 const OUTLOOKS: Record<Outlook, string> = {
   repeated: 'It begins again within catchUp, unless a later tick is due.',
   'not asked for':
-    "Set catchUp and onInterrupted: 'repeat' to run it again. If a deploy cut it off, raise shutdownGrace.",
+    "Set catchUp and onInterrupted: 'repeat' to run it again, but only if the job is safe to run twice. " +
+    'If a deploy cut it off, raise shutdownGrace.',
   stopped: 'Its lock was released by force, so it is not repeated.',
   'crashed twice': 'It has crashed twice, so it is not repeated. Find out why its process died or lost the lock.',
   'too late': 'It is not repeated, because catchUp is over. Let catchUp outlast the longest run plus ttl.',
@@ -285,12 +298,14 @@ const JOB_PROBLEMS = logAt('warn', {
   jobNameShared: (name: string, methods: readonly string[]) =>
     `@OnOneReplica() has the name "${name}" on ${methods.join(' and ')}. ` +
     'They count as one job, so only one of them runs when they are due together. ' +
-    'Give each its own name. In a base class, call locks.runOnce() with a name for each subclass.',
+    'Give each its own name. In a base class, call locks.runOnce() with a name for each subclass. ' +
+    'Deploy that while no tick is due or running, or it may run under both names.',
   /** `option` is the option of `ScheduleModule` that switches this kind of job on or off. */
   jobNotScheduled: (target: string, decorator: string, option: string) =>
     `@OnOneReplica() on ${target} finds no running ${decorator} in this app, so each call counts as a manual call. ` +
     'To run the job in this process, import ScheduleModule.forRoot(). ' +
-    `To leave it to other processes, import ScheduleModule.forRoot({ ${option}: false }).`,
+    `To leave it to other processes, import ScheduleModule.forRoot({ ${option}: false }). ` +
+    `Import it only once. Either choice applies to every ${decorator} of this app.`,
 });
 
 const NEWS = logAt('log', {

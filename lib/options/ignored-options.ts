@@ -1,16 +1,20 @@
 import { printValue } from '../errors/print-value.js';
+import { KEEP_SETTINGS } from '../errors/remedies.js';
 import { hasMethods } from './connection/app-client-options.js';
 import { isClientSetting, isPlainObject } from './connection/connection-option.js';
 import { CLUSTER_OPTIONS, SENTINEL_OPTIONS, SERVER_OPTIONS } from './connection/option-names.js';
 import { parseAddress } from './connection/redis-address.js';
 import { isSet } from './connection/server-address.js';
-import { CALL_OPTION_RULES } from './lock-options.js';
-import { copyModuleOptions, MODULE_OPTIONS } from './module-options.js';
+import { canBeDefault, copyModuleOptions, MODULE_OPTIONS } from './module-options.js';
 import { findSimilarName } from './similar-name.js';
+import { isEmptyText } from './text-values.js';
 
 /*
  * Finds the options that Nest or ioredis would drop without a word. They only cause warnings: an error would stop apps
  * that run with them, and applying them would move the locks of those apps in the middle of a deploy.
+ *
+ * Many apps pass one configuration to their cache, their queues and this module. An option may be right for those, so a
+ * remedy that would change the locks first advises leaving it out.
  */
 
 /** Describes an option that has no effect, without its value. */
@@ -39,6 +43,19 @@ const IOREDIS_OPTIONS = [...SERVER_OPTIONS, ...CLUSTER_OPTIONS.filter((name) => 
 const ADDRESS_IN_SOCKET = ['host', 'port', 'path', 'tls'];
 
 const REMOVE_IT = 'Check its spelling, or remove it';
+const LEAVE_IT_OUT = 'Leave it out of the options for this module';
+
+/** What an option does to the locks, if a cache or a queue has a similar one for its own purpose. */
+const EFFECTS: Readonly<Record<string, string>> = {
+  commandTimeout: 'limit how long locks wait for a reply from Redis, in milliseconds',
+  db: 'move the locks to that database',
+  keyPrefix: 'move the locks to that prefix',
+  tls: 'switch TLS on',
+  ttl: 'be the lease of all locks, in milliseconds',
+  wait: 'limit how long callers wait for any lock, in milliseconds',
+};
+
+const ANY_EFFECT = 'apply to all locks';
 
 /** @param options - the argument of `forRootAsync()`. */
 export function findIgnoredAsyncOptions(options: object): IgnoredOption[] {
@@ -49,13 +66,17 @@ export function findIgnoredAsyncOptions(options: object): IgnoredOption[] {
 }
 
 function remedyBesideFactory(name: string): string {
-  if (MODULE_OPTIONS.includes(name)) return 'Return it from the factory';
-  if (isClientSetting(name)) return 'Put it into "connection", and return that from the factory';
-  if (Object.hasOwn(CALL_OPTION_RULES, name)) return 'Put it into "defaults", and return that from the factory';
+  if (MODULE_OPTIONS.includes(name)) return advise('Return it from the factory', EFFECTS[name]);
+  if (isClientSetting(name)) return advise('Put it into "connection", and return that from the factory', EFFECTS[name]);
+  if (canBeDefault(name)) {
+    return advise('Put it into "defaults", and return that from the factory', EFFECTS[name] ?? ANY_EFFECT);
+  }
 
   const meant = findSimilarName(name, [...ASYNC_OPTIONS, ...MODULE_OPTIONS]);
   if (meant === undefined) return REMOVE_IT;
-  return ASYNC_OPTIONS.includes(meant) ? renameTo(meant) : `${renameTo(meant)}, and return it from the factory`;
+  if (meant === 'name') return advise(renameTo(meant), 'name this lock service');
+  if (ASYNC_OPTIONS.includes(meant)) return renameTo(meant);
+  return advise(`${renameTo(meant)}, and return it from the factory`, EFFECTS[meant]);
 }
 
 /**
@@ -84,17 +105,17 @@ function inClusterOptions(options: Readonly<Record<string, unknown>>): IgnoredOp
   const { redisOptions } = options;
   const own = unknownNames(options, CLUSTER_OPTIONS).map((name) => ({
     option: optionIn('connection.options', name),
-    remedy: remedyInClusterOptions(name),
+    remedy: remedyInClusterOptions(name, options),
   }));
   return isObject(redisOptions) ? [...own, ...inServer(redisOptions, 'connection.options.redisOptions')] : own;
 }
 
-function remedyInClusterOptions(name: string): string {
+function remedyInClusterOptions(name: string, options: Readonly<Record<string, unknown>>): string {
   const meant = findSimilarName(name, SERVER_OPTIONS);
   if (meant === undefined || findSimilarName(name, CLUSTER_OPTIONS) !== undefined) {
-    return remedyInConnection(name, CLUSTER_OPTIONS);
+    return remedyInConnection(name, CLUSTER_OPTIONS, options);
   }
-  return `Pass it as "${meant}" in "connection.options.redisOptions"`;
+  return adviseUnlessSet(`Pass it as "${meant}" in "connection.options.redisOptions"`, meant, options.redisOptions);
 }
 
 function inServer(server: unknown, path: string): IgnoredOption[] {
@@ -104,26 +125,33 @@ function inServer(server: unknown, path: string): IgnoredOption[] {
 
   const own = unknownNames(server, IOREDIS_OPTIONS).map((name) => ({
     option: optionIn(path, name),
-    remedy: remedyInConnection(name, SERVER_OPTIONS),
+    remedy: remedyInConnection(name, SERVER_OPTIONS, server),
   }));
   const sentinels = Array.isArray(server.sentinels) ? (server.sentinels as readonly object[]) : [];
-  return [...own, ...inSocket(server.socket, path), ...sentinels.flatMap((sentinel) => inSentinel(sentinel, path))];
+  return [...own, ...inSocket(server, path), ...sentinels.flatMap((sentinel) => inSentinel(sentinel, server, path))];
 }
 
 /** @param path - the option that contains `socket`. */
-function inSocket(socket: unknown, path: string): IgnoredOption[] {
+function inSocket(server: Readonly<Record<string, unknown>>, path: string): IgnoredOption[] {
+  const { socket } = server;
   const names = isObject(socket) ? ADDRESS_IN_SOCKET.filter((name) => isSet(socket, name)) : [];
-  return names.map((name) => ({ option: optionIn(`${path}.socket`, name), remedy: `Pass it directly in "${path}"` }));
+  return names.map((name) => ({
+    option: optionIn(`${path}.socket`, name),
+    remedy: adviseUnlessSet(`Pass it directly in "${path}"`, name, server),
+  }));
 }
 
 /** @param path - the option that contains `sentinels`. */
-function inSentinel(sentinel: object, path: string): IgnoredOption[] {
+function inSentinel(sentinel: object, server: object, path: string): IgnoredOption[] {
   return unknownNames(sentinel, SENTINEL_OPTIONS).map((name) => {
     // The login and the TLS of the Sentinels have names such as `sentinelPassword`.
     const meant = findSimilarName(`sentinel${name}`, SERVER_OPTIONS) ?? SERVER_OPTIONS.find((each) => each === name);
     return {
       option: optionIn(`${path}.sentinels`, name),
-      remedy: meant === undefined ? remedyInConnection(name, SENTINEL_OPTIONS) : `Pass it as "${meant}" in "${path}"`,
+      remedy:
+        meant === undefined
+          ? remedyInConnection(name, SENTINEL_OPTIONS, sentinel)
+          : adviseUnlessSet(`Pass it as "${meant}" in "${path}"`, meant, server),
     };
   });
 }
@@ -133,22 +161,41 @@ function inQuery(address: string, path: string): IgnoredOption[] {
 
   // A `?` in a password that is not encoded makes the rest of that password look like a query.
   const mayBePassword = address.lastIndexOf('@') > address.indexOf('?');
-  return unknownNames(parseAddress(address, path), IOREDIS_OPTIONS).map((name) => ({
+  const server = parseAddress(address, path);
+  return unknownNames(server, IOREDIS_OPTIONS).map((name) => ({
     option: `${mayBePassword ? 'An unknown option' : `Option ${printValue(name)}`} in the URL of "${path}"`,
     remedy: mayBePassword
       ? 'Remove it. If it is part of a password, encode that with encodeURIComponent()'
-      : remedyInConnection(name, SERVER_OPTIONS),
+      : remedyInConnection(name, SERVER_OPTIONS, server),
   }));
 }
 
-/** @param known - the options that belong in the place where `name` was found. */
-function remedyInConnection(name: string, known: readonly string[]): string {
+/** @param known - the options that belong in `place`, where `name` was found. */
+function remedyInConnection(name: string, known: readonly string[], place: object): string {
   const meant = findSimilarName(name, known);
-  if (meant !== undefined) return renameTo(meant);
+  if (meant !== undefined) return adviseUnlessSet(renameTo(meant), meant, place);
 
-  if (name === 'url') return 'Pass its parts as options, such as "host" and "port"';
-  if (MODULE_OPTIONS.includes(name)) return 'Pass it beside "connection", as an option of the module';
-  return Object.hasOwn(CALL_OPTION_RULES, name) ? 'Put it into "defaults", beside "connection"' : REMOVE_IT;
+  if (name === 'url') return `Pass its parts as options, such as "host" and "port". ${KEEP_SETTINGS}`;
+  if (MODULE_OPTIONS.includes(name)) return advise('Pass it beside "connection"', EFFECTS[name] ?? ANY_EFFECT);
+  if (canBeDefault(name)) return advise('Put it into "defaults", beside "connection"', EFFECTS[name] ?? ANY_EFFECT);
+  return REMOVE_IT;
+}
+
+/** The change sets the option `meant` in `place`. It must not replace a value that the locks use, such as `tls`. */
+function adviseUnlessSet(change: string, meant: string, place: unknown): string {
+  const hasValue = isObject(place) && isSet(place, meant) && !isEmptyText(place[meant]);
+  if (hasValue) return `${LEAVE_IT_OUT}, because "${meant}" is already set`;
+
+  // In a connection, `commandTimeout` has no effect on the locks.
+  return meant === 'commandTimeout' ? change : advise(change, EFFECTS[meant]);
+}
+
+/** @param effect - what the change does to the locks, if the app may not want that. */
+function advise(change: string, effect: string | undefined): string {
+  if (effect === undefined) return change;
+
+  const clause = change.charAt(0).toLowerCase() + change.slice(1);
+  return `${LEAVE_IT_OUT}, unless it is meant to ${effect}. In that case, ${clause}`;
 }
 
 function unknownNames(options: object, known: readonly string[]): string[] {

@@ -62,7 +62,8 @@ export function assertFewKeys(keys: readonly unknown[]): readonly unknown[] {
 
   throw keyError(
     `${keys.length} keys are too many for one lock; the limit is ${MAX_KEYS}. ` +
-      'Lock what they have in common, or take them in smaller sets.',
+      'Lock what they have in common, or take them in smaller sets. ' +
+      'A common key only excludes callers that lock it too.',
   );
 }
 

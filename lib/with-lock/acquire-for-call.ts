@@ -1,3 +1,4 @@
+import type { IncomingMessage } from 'node:http';
 import type { CancellationToken } from '../engine/util/cancellation-token.js';
 import { LockKeyError } from '../errors/lock-key.error.js';
 import { lockLog } from '../events/redis-lock.logger.js';
@@ -47,8 +48,20 @@ function keyOf(method: LockedMethod, context: LockKeyContext): string | readonly
     if (isKeyError && method.state.mayWarnOfKey) {
       method.state.mayWarnOfKey = false;
       // A template's error names the part, never what the client sent. A key function's error may contain anything.
-      lockLog.keyNeverMade(target, keys.text === undefined ? 'its key function failed.' : error.message);
+      const why = keys.text === undefined ? 'its key function failed.' : error.message;
+      lockLog.keyNeverMade(target, why, mayNeedUpload(method, context));
     }
     throw error;
   }
+}
+
+/** An interceptor reads the fields of an upload. Above `@WithLock()`, it runs too late for a key that uses them. */
+function mayNeedUpload({ keys }: LockedMethod, context: LockKeyContext): boolean {
+  const mayUseBody = keys.text === undefined || keys.parts.some(({ root }) => root === 'body');
+
+  // Fastify has Node's request as `raw`.
+  const request = (context.request ?? {}) as Partial<IncomingMessage> & { readonly raw?: IncomingMessage };
+  const { headers, readableEnded } = request.raw ?? request;
+  const isUnreadUpload = /^multipart\//iu.test(headers?.['content-type'] ?? '') && readableEnded !== true;
+  return mayUseBody && isUnreadUpload;
 }

@@ -30,6 +30,11 @@ export function warnOfReverseProxy(context: LockKeyContext, key: string | readon
   if (!keyHasProxy) return;
 
   warnedServers.add(server);
-  const remedy = 'raw' in request ? 'new FastifyAdapter({ trustProxy: true })' : "app.set('trust proxy', 1)";
+
+  // With `true` or a number of hops, a client may be able to choose its own address. The peer of this request is not
+  // suggested either, because any client can send the header.
+  const trusted = "'<address or subnet of the proxy>'";
+  const remedy =
+    'raw' in request ? `new FastifyAdapter({ trustProxy: ${trusted} })` : `app.set('trust proxy', ${trusted})`;
   lockLog.proxyAsClient(context.target, remedy);
 }

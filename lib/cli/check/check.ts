@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { IF_LOCKS_MOVE } from '../../errors/remedies.js';
 import { EXIT, type Line, type Report } from '../report.js';
 import { withoutPasswords, type Target } from '../target.js';
 import { findServers } from './checked-servers.js';
@@ -134,7 +135,7 @@ function findTwin({ identities }: ServerCheck, others: readonly ServerCheck[]): 
   if (twin === undefined) return [];
 
   const message = `This is the same server as ${twin.checked.name}, or it has a copy of that server's data.`;
-  return [problem('role', message, 'Use independent servers for a quorum.')];
+  return [problem('role', message, `Use independent servers for a quorum. ${IF_LOCKS_MOVE}.`)];
 }
 
 function linesOf({ name, findings }: ServerFindings): Line[] {

@@ -34,16 +34,28 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
   [/\bsentinels?\b/iu, 'Check the URLs of the Sentinels, the name of the master, and REDIS_SENTINEL_PASSWORD.'],
   [
     /NOAUTH|WRONGPASS|invalid password/u,
-    'Check the user and the password in the URL: redis://user:password@host:port. Without a URL, check REDIS_PASSWORD.',
+    'Check the user and the password in the URL: redis://user:password@host:port. Keep rediss:// for TLS. ' +
+      'Without a URL, check REDIS_PASSWORD.',
   ],
   [/refuses database/u, 'Check the number of the database in the URL, and allow +select to the user.'],
   [/certificate required|bad certificate|unknown ca/iu, 'Pass a client certificate as --tls-cert and --tls-key.'],
   [/certificate/iu, "If the server's certificate comes from a private CA, pass that CA as --tls-ca."],
-  [/TLS|SSL/u, 'Use a URL with rediss:// if the server expects TLS, and redis:// if it does not.'],
+  [
+    /TLS|SSL/u,
+    'Use a URL with rediss:// if the server expects TLS, and redis:// if it does not. ' +
+      'With redis://, the password is not encrypted.',
+  ],
   [/max number of clients/u, 'Raise maxclients on the server, or close connections that are not needed.'],
   [/\bDENIED\b/u, 'Set a password on the server, because it is in protected mode.'],
-  [/\bOOM\b/u, 'Free some memory on the server, or raise maxmemory.'],
-  [/NOREPLICAS/u, 'Bring the replicas back, or lower min-replicas-to-write.'],
+  [
+    /\bOOM\b/u,
+    'Free some memory on the server, or raise maxmemory. ' +
+      'Do not flush it or let it evict keys: that deletes held locks.',
+  ],
+  [
+    /NOREPLICAS/u,
+    'Bring the replicas back, or lower min-replicas-to-write. With a lower value, a failover can lose more locks.',
+  ],
   [/MISCONF/u, 'Repair the disk of the server, which refuses writes while it cannot save.'],
   [/\b(?:LOADING|BUSY)\b/u, 'Wait until the server has loaded its data or finished its script, and check again.'],
   [/ENOTFOUND|EAI_AGAIN/u, 'Check the host name.'],

@@ -1,5 +1,6 @@
 // Checks of what a server is and how it is set up. They only read.
 import { evictionPolicyOf } from '../../stores/redis/server-monitor.js';
+import { AVOID_EVICTION } from '../../errors/remedies.js';
 import { CLUSTER_NODE, reasonOf, REPLICA, SENTINEL } from './explain-failure.js';
 import { ok, problem, warning, type Finding } from './finding.js';
 import { isRejection, type Probe } from './probe.js';
@@ -95,7 +96,9 @@ export async function checkRoundTrip(probe: Probe): Promise<Finding> {
 export async function checkEviction(probe: Probe): Promise<Finding> {
   const info = await probe.sendOptional((client) => client.info('memory'));
   if (typeof info !== 'string' || fieldOf(info, 'maxmemory_policy') === undefined) {
-    const remedy = 'Allow +info to the user, or make sure yourself that maxmemory-policy is noeviction.';
+    const remedy =
+      'Allow +info to the user, or make sure yourself that maxmemory-policy is noeviction. ' +
+      'Do not set that on a cache: it would refuse writes once it is full.';
     return warning('eviction', 'The server does not tell its eviction policy.', remedy);
   }
 
@@ -104,7 +107,7 @@ export async function checkEviction(probe: Probe): Promise<Finding> {
   return problem(
     'eviction',
     `With the policy ${policy}, a full server evicts locks that are held, and a second caller can acquire them.`,
-    'Set maxmemory-policy to noeviction, or keep the locks on a server that is not a cache.',
+    `${AVOID_EVICTION}.`,
   );
 }
 
@@ -114,7 +117,12 @@ export async function checkListing(probe: Probe): Promise<Finding> {
     return ok('listing', 'The user may run SCAN.');
   } catch (failure) {
     const message = `Locks work without SCAN, but list, jobs and the dashboard do not: ${reasonOf(failure)}.`;
-    return warning('listing', message, 'If you need them, allow +scan to the user, and use no proxy that blocks it.');
+    return warning(
+      'listing',
+      message,
+      'If you need them, allow +scan to the user, and use no proxy that blocks it. ' +
+        'SCAN shows the user the names of all keys in the database.',
+    );
   }
 }
 

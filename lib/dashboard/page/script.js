@@ -411,7 +411,10 @@ function makeJobNotes(jobs, { process, allowJobControl }) {
     notes.push(['A tick that stays blocked is missed. If the job has catchUp, the latest one may run afterwards.']);
   }
   if (jobs.some(({ lastRun }) => lastRun?.lacksErrorMessage)) {
-    notes.push(['To see the message of an error, give its job the option recordErrorMessage.']);
+    notes.push([
+      'To see the message of an error, give its job the option recordErrorMessage. ' +
+        'Leave it off if messages may contain secrets.',
+    ]);
   }
   return notes.map((note) => make('p.note', ...note));
 }

@@ -60,15 +60,20 @@ export function checkTicket(keys: readonly string[], { permits }: { readonly per
 export function checkHandOff(store: Pick<LockStore, 'replace'>, leases: HeldLeases, handleCount: number): void {
   if (store.replace === undefined) {
     throw handOffError(
-      'handOff() does not work on independent servers. Release the lock, and acquire it where it is needed.',
+      'handOff() does not work on independent servers. Release the lock, and acquire it where it is needed. ' +
+        'Another caller may hold it in between.',
     );
   }
   if (leases.length > 1) {
-    throw handOffError('handOff() works on a single key, but this lock has several. Acquire one lock per key.');
+    throw handOffError(
+      'handOff() works on a single key, but this lock has several. Acquire one lock per key, ' +
+        'always in the same order.',
+    );
   }
   if (permitsOf(leases[0].value) !== EXCLUSIVE) {
     throw handOffError(
-      'handOff() does not work with permits or shared. Release the lock, and acquire it where it is needed.',
+      'handOff() does not work with permits or shared. Release the lock, and acquire it where it is needed. ' +
+        'Another caller may hold it in between.',
     );
   }
   if (handleCount > 1) throw sharedWithInnerCallError();

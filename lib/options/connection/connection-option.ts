@@ -7,6 +7,7 @@ import type { Address } from '../../stores/connection/address.js';
 import type { Endpoint, RedisEndpoint, ServerEndpoint, ServerOptions } from '../../stores/connection/endpoint.js';
 import { toCluster, toAppCluster, type ClusterClient } from './cluster-option.js';
 import { printValue } from '../../errors/print-value.js';
+import { IF_LOCKS_MOVE, LOCALHOST_IS_LOCAL } from '../../errors/remedies.js';
 import { fromIoredis, hasMethods, readOnce } from './app-client-options.js';
 import { toNodeRedisEndpoint } from './node-redis-option.js';
 import { toQuorum } from './quorum-option.js';
@@ -77,7 +78,11 @@ export function endpointOf(options: RedisLockModuleOptions): Endpoint {
   // An explicit `undefined` probably comes from an environment variable that is not set. With the default, each machine
   // would lock on its own localhost.
   if ('connection' in options && (options.connection as unknown) === undefined) {
-    throw wrongOption('connection', 'undefined', `${WHAT_TO_PASS}, or leave it out for ${DEFAULT_CONNECTION}`);
+    throw wrongOption(
+      'connection',
+      'undefined',
+      `${WHAT_TO_PASS}, or leave it out for ${DEFAULT_CONNECTION}. ${LOCALHOST_IS_LOCAL}`,
+    );
   }
 
   const { connection = DEFAULT_CONNECTION } = options;
@@ -102,7 +107,8 @@ export function assertNoClientSettings(unknownOptions: readonly string[]): void 
   // The value is not printed, because it may contain a password.
   const message =
     `Unknown option "${option}" of the lock module. Put it into "connection", ` +
-    "as in { connection: { host, port, password } } or { connection: 'redis://localhost:6379' }.";
+    "as in { connection: { host, port, password } } or { connection: 'redis://localhost:6379' }. " +
+    `${IF_LOCKS_MOVE}.`;
   throw new RedisLockOptionsError({ option, message });
 }
 

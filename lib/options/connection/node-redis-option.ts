@@ -1,4 +1,5 @@
 import type { NodeRedisClient } from '../../interfaces/redis-client.interface.js';
+import { KEEP_SETTINGS } from '../../errors/remedies.js';
 import type { ClusterEndpoint, RedisEndpoint, ServerOptions } from '../../stores/connection/endpoint.js';
 import { hasMethods, readOnce } from './app-client-options.js';
 import { wrongOption } from '../option-rules.js';
@@ -7,8 +8,9 @@ import type { Address, AddressMap } from '../../stores/connection/address.js';
 import type { CredentialsProvider, Login } from '../../stores/connection/credentials.js';
 import { parseAddress } from './redis-address.js';
 
-const PASS_SENTINELS = 'pass { sentinels: [{ host, port }], name, password } instead, or update redis to version 6';
-const PASS_NODES = 'pass { cluster: [{ host, port }] } instead';
+const PASS_SENTINELS =
+  'pass { sentinels: [{ host, port }], name, password } instead, or update redis to version 6. ' + KEEP_SETTINGS;
+const PASS_NODES = `pass { cluster: [{ host, port }] } instead. ${KEEP_SETTINGS}`;
 
 /**
  * Recognises the clients that `createClient()`, `createCluster()` and `createSentinel()` of node-redis make. Returns

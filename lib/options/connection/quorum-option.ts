@@ -1,4 +1,5 @@
 import type { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import { IF_LOCKS_MOVE } from '../../errors/remedies.js';
 import type { QuorumEndpoint, RedisEndpoint } from '../../stores/connection/endpoint.js';
 import { wrongOption } from '../option-rules.js';
 
@@ -29,12 +30,12 @@ function checkCount(count: number): void {
     const remedy =
       `a quorum needs at least ${MIN_SERVERS} independent servers, so that one of them may fail; ` +
       `pass ${MIN_SERVERS} or 5, or one connection without an array`;
-    throw quorumError(`of ${count}`, remedy);
+    throw quorumError(`of ${count}`, `${remedy}. ${IF_LOCKS_MOVE}`);
   }
 
   if (count % 2 === 0) {
     const remedy = `${count} servers tolerate no more failures than ${count - 1}; pass ${count - 1} or ${count + 1}`;
-    throw quorumError(`of ${count}`, remedy);
+    throw quorumError(`of ${count}`, `${remedy}. ${IF_LOCKS_MOVE}`);
   }
 }
 

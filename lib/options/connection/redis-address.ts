@@ -1,6 +1,7 @@
 import type { RedisOptions } from 'ioredis';
 import { unwrap } from '../../engine/util/unwrap.js';
 import type { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import { KEEP_SETTINGS } from '../../errors/remedies.js';
 import { parseTlsFlag, readIoredisText } from './ioredis-text.js';
 import { wrongOption } from '../option-rules.js';
 import {
@@ -30,9 +31,13 @@ const OTHER_FORMS: readonly (readonly [form: RegExp, value: string, remedy: stri
     'a Unix socket in another form',
     "pass its path alone, from the root on, as in '/run/redis.sock'",
   ],
-  [/^[a-z+-]*sentinel:\/\//iu, 'a URL of Sentinels', 'pass { sentinels: [{ host, port }], name }'],
-  [/^[a-z+-]*cluster:\/\//iu, 'a URL of a Cluster', 'pass { cluster: [{ host, port }] }'],
-  [/^[^@?=]*,[^@=]*$/u, 'a list', 'pass { cluster: [{ host, port }] }, or an array of independent servers'],
+  [/^[a-z+-]*sentinel:\/\//iu, 'a URL of Sentinels', `pass { sentinels: [{ host, port }], name }. ${KEEP_SETTINGS}`],
+  [/^[a-z+-]*cluster:\/\//iu, 'a URL of a Cluster', `pass { cluster: [{ host, port }] }. ${KEEP_SETTINGS}`],
+  [
+    /^[^@?=]*,[^@=]*$/u,
+    'a list',
+    `pass { cluster: [{ host, port }] }, or an array of independent servers. ${KEEP_SETTINGS}`,
+  ],
 ];
 
 /** User and password, host, port, path, query. */
@@ -43,7 +48,8 @@ const STRING_OPTIONS = /name|password|prefix|host|path|role|tag|tls/iu;
 
 const UNENCODED_PASSWORD = [
   'a URL whose password has a character that ends it, such as / ? # or %',
-  'encode user and password with encodeURIComponent(), or pass them as options: { host, port, password }',
+  'encode user and password with encodeURIComponent(), or pass them as options: { host, port, password }. ' +
+    KEEP_SETTINGS,
 ] as const;
 
 const HOW_TO_WRITE =
@@ -152,7 +158,10 @@ function readUrl(
 
   const isTlsOffInQuery = typeof options.tls === 'string' && parseTlsFlag(options.tls) === false;
   if (isEncrypted && isTlsOffInQuery) {
-    throw addressError('a URL whose scheme asks for TLS, and whose query switches tls off', 'leave out one of them');
+    throw addressError(
+      'a URL whose scheme asks for TLS, and whose query switches tls off',
+      'leave out one of them. Keep the scheme to encrypt the connection',
+    );
   }
 
   return {

@@ -1,5 +1,6 @@
 import type { RedisOptions } from 'ioredis';
 import { printValue } from '../../errors/print-value.js';
+import { LOCALHOST_IS_LOCAL } from '../../errors/remedies.js';
 import { readIoredisText } from './ioredis-text.js';
 import { wrongOption } from '../option-rules.js';
 import { EXPAND_IT, IS_IT_SET } from '../text-values.js';
@@ -137,7 +138,11 @@ export function assertAddressIsSet(option: string, options: object): void {
   const unset = ADDRESS_OPTIONS.find((name) => name in options && !isSet(options, name));
   if (unset === undefined || ADDRESS_OPTIONS.some((name) => isSet(options, name))) return;
 
-  throw wrongOption(`${option}.${unset}`, 'undefined', 'pass where Redis is, or leave it out for localhost');
+  throw wrongOption(
+    `${option}.${unset}`,
+    'undefined',
+    `pass where Redis is, or leave it out for localhost. ${LOCALHOST_IS_LOCAL}`,
+  );
 }
 
 export function isSet(options: object, name: string): boolean {

@@ -62,7 +62,9 @@ export function checkAppClientTls(client: RedisClient): void {
   const wantsTlsBehindSentinels = Boolean(sentinels) && Boolean(tls);
   const mayApplyTls = enableTLSForSentinelMode === true || Connector !== undefined;
   if (wantsTlsBehindSentinels && !mayApplyTls) {
-    const remedy = 'make the client with enableTLSForSentinelMode: true, or without tls';
+    const remedy =
+      'make the client with enableTLSForSentinelMode: true, or without tls. ' +
+      'Without tls, the password and the data are not encrypted';
     throw wrongOption('connection', 'a client behind Sentinels whose tls ioredis ignores', remedy);
   }
 
@@ -105,7 +107,11 @@ type AppClientOptions = RedisOptions & { readonly redisOptions?: RedisOptions };
 function checkSentinels(options: RedisOptions, option: string): void {
   const { tls, sentinelTLS, sentinelPassword, enableTLSForSentinelMode: isSwitchedOn } = options;
   if (tls && isSwitchedOn === false) {
-    throw wrongOption(`${option}.enableTLSForSentinelMode`, 'false, and tls is set', 'leave out one of them');
+    throw wrongOption(
+      `${option}.enableTLSForSentinelMode`,
+      'false, and tls is set',
+      'leave out one of them. Keep tls to encrypt the connection',
+    );
   }
 
   // `tls` does not cover the Sentinels. An explicit `enableTLSForSentinelMode` shows that the user knows that.

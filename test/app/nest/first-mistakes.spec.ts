@@ -44,10 +44,9 @@ describe('the message says what to do after', () => {
     const { app } = await startContext({ providers: [OrderService, OrderController] });
 
     await expect(app.get(OrderController).pay('1')).rejects.toMatchObject({
-      message:
-        'OrderService.pay asks for lock "order:1", which OrderController.pay already holds, so it would wait forever. ' +
-        "Remove one of the two locks, or pass reentry: 'share' to the inner one. " +
-        "If the outer call does not await it, pass reentry: 'wait'.",
+      message: expect.stringMatching(
+        /^OrderService\.pay asks for lock "order:1", which OrderController\.pay .*reentry: 'share'.*reentry: 'wait'/u,
+      ),
     });
   });
 

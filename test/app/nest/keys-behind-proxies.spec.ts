@@ -32,22 +32,22 @@ class Visits {
 }
 
 const TRUST: Readonly<
-  Record<string, { readonly remedy: RegExp; readonly adapter: () => Promise<AbstractHttpAdapter> }>
+  Record<string, { readonly remedy: RegExp; readonly adapter: (proxy: string) => Promise<AbstractHttpAdapter> }>
 > = {
   Express: {
-    remedy: /app\.set\('trust proxy', 1\)/u,
-    adapter: async () => {
+    remedy: /'trust proxy', '/u,
+    adapter: async (proxy) => {
       const { ExpressAdapter } = await import('@nestjs/platform-express');
       const adapter = new ExpressAdapter();
-      adapter.set('trust proxy', 1);
+      adapter.set('trust proxy', proxy);
       return adapter;
     },
   },
   Fastify: {
-    remedy: /new FastifyAdapter\(\{ trustProxy: true \}\)/u,
-    adapter: async () => {
+    remedy: /trustProxy: '/u,
+    adapter: async (proxy) => {
       const { FastifyAdapter } = await import('@nestjs/platform-fastify');
-      return new FastifyAdapter({ trustProxy: true });
+      return new FastifyAdapter({ trustProxy: proxy });
     },
   },
 };
@@ -69,9 +69,18 @@ describe.each(PLATFORMS)('the address of a client as a key, on $platform', ({ pl
   });
 
   it('is that of the client if the app trusts its proxy', async () => {
-    const adapter = await trusting();
+    const adapter = await trusting('127.0.0.1');
     http = await startHttpApp({ adapter: () => adapter, controllers: [Visits] });
     expect(await visit('template', { 'x-forwarded-for': '192.0.2.7' })).toBe('visit:192.0.2.7');
     expect(http.log.at('warn')).toEqual([]);
+  });
+
+  it.each([
+    ['through the proxy', '127.0.0.0/8', 'visit:192.0.2.7'],
+    ['past the proxy', '192.0.2.1', 'visit:127.0.0.1'],
+  ])('cannot be chosen by a client that comes %s', async (_, proxy, key) => {
+    const adapter = await trusting(proxy);
+    http = await startHttpApp({ adapter: () => adapter, controllers: [Visits] });
+    expect(await visit('template', { 'x-forwarded-for': '192.0.2.99, 192.0.2.7' })).toBe(key);
   });
 });

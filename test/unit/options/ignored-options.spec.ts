@@ -83,6 +83,43 @@ describe('an option in the connection', () => {
   });
 });
 
+describe('an option of a cache or a queue', () => {
+  const remediesFor = (name: string): string[] =>
+    [
+      findIgnoredAsyncOptions({ [name]: 300 }),
+      findIgnoredConnectionOptions({ host, [name]: 300 }),
+      findIgnoredConnectionOptions(`redis://${host}?${name}=300`),
+      findIgnoredConnectionOptions({ cluster: [node], options: { [name]: 300 } }),
+    ].map(([ignored]) => ignored!.remedy);
+
+  it.each([
+    ['ttl', /lease.*milliseconds.*"defaults"/u],
+    ['wait', /milliseconds.*"defaults"/u],
+    ['renew', /locks.*"defaults"/u],
+    ['prefix', /locks.*"keyPrefix"/u],
+    ['namespace', /locks.*"keyPrefix"/u],
+  ])('with the name %s has a remedy that names the effect before the new place', (name, expected) => {
+    for (const remedy of remediesFor(name)) expect(remedy).toMatch(expected);
+  });
+
+  it.each(['shared', 'permits', 'signal', 'ticket'])('is not sent to the defaults, which refuse %s', (name) => {
+    expect(remediesFor(name).join()).not.toContain('defaults');
+  });
+
+  it.each<[string, unknown, unknown]>([
+    ['tls', { host, ssl: false }, { host, ssl: false, tls: {} }],
+    ['tls', `redis://${host}?ssl=false`, `rediss://${host}?ssl=false`],
+    ['db', `redis://${host}?database=3`, `redis://${host}/1?database=3`],
+    ['host', { port: 1, server: 'cache' }, { host, server: 'cache' }],
+    ['name', { sentinels: [{ ...node, name: 'first' }] }, { sentinels: [{ ...node, name: 'first' }], name: 'main' }],
+  ])('has another remedy if it would replace the value of %s', (meant, unset, set) => {
+    const [rename, keep] = [unset, set].map((each) => findIgnoredConnectionOptions(each)[0]!.remedy);
+
+    expect([rename, keep]).toEqual([naming(meant), naming(meant)]);
+    expect(keep).not.toBe(rename);
+  });
+});
+
 describe('nothing is ignored in', () => {
   const lazily = { ...node, lazyConnect: true };
   const credentialsProvider = { type: 'async-credentials-provider' };

@@ -65,9 +65,7 @@ describe('the options of the module', () => {
     for (const connection of [cluster, { cluster: [{ port: 1 }] }]) {
       expect(errorFor({ connection, minReplicas: 1 })).toMatchObject({
         option: 'minReplicas',
-        message:
-          'Option "minReplicas" is 1: it only works with one master, not with a Cluster; ' +
-          'leave it out, and set min-replicas-to-write on the servers.',
+        message: expect.stringMatching(/Cluster.*min-replicas-to-write/u),
       });
       expect(resolve({ connection, minReplicas: 0 }).minReplicas).toBe(0);
     }

@@ -1,0 +1,19 @@
+/*
+ * Sentences that several remedies share, without their full stop. People follow a remedy to the letter, and roll it out
+ * while the old processes still run. So a remedy has to name the condition under which it is safe.
+ */
+
+const STOP_FIRST = 'stop all processes first: old and new ones would not exclude each other';
+
+export const IF_LOCKS_MOVE = `If that moves the locks to another server, database or prefix, ${STOP_FIRST}`;
+
+export const IF_KEY_CHANGES = `If that changes a key that is in use, ${STOP_FIRST}`;
+
+/** Follows an example of a connection that has little more than an address. */
+export const KEEP_SETTINGS = 'Keep the login, the database and TLS';
+
+export const LOCALHOST_IS_LOCAL = 'Locks on localhost do not exclude processes on other machines';
+
+export const AVOID_EVICTION =
+  'Set maxmemory-policy noeviction, unless this Redis is also a cache: it would refuse writes once it is full. ' +
+  `In that case, use a separate Redis for the locks, and ${STOP_FIRST}`;
