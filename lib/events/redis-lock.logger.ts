@@ -1,6 +1,8 @@
 import { Logger } from '@nestjs/common';
-import type { LockLostError } from '../errors/lock-lost.error.js';
+import { hasInterrupted } from '../errors/interrupted-work.js';
+import { LockLostError } from '../errors/lock-lost.error.js';
 import { printable, printValue, quoted } from '../errors/print-value.js';
+import { RedisLockError } from '../errors/redis-lock.error.js';
 import { AVOID_EVICTION, IF_KEY_CHANGES, IF_LOCKS_MOVE } from '../errors/remedies.js';
 import type { JobRun, JobSkipReason } from '../interfaces/job.interface.js';
 import type { Outlook } from '../jobs/core/job-log.interface.js';
@@ -61,14 +63,21 @@ const USE_LOCK_KEY = 'Build the key with the tag lockKey, as in lockKey`order:${
 
 /** `count` is above 1 for a line that sums up a flood. */
 function describeUnhandled(kind: 'event' | 'message', target: string, count: number, error: unknown): string {
-  if (count > 1) return `${count} more ${kind}s were not handled by ${target}. The last one: ${textOf(error)}`;
-  return `${kind === 'event' ? 'An event' : 'A message'} was not handled by ${target}: ${textOf(error)}`;
+  const hasBegun = error instanceof LockLostError || (error instanceof RedisLockError && hasInterrupted(error));
+  const why = textOf(error) + (hasBegun ? ' Its work had begun, so check that before you send it again.' : '');
+
+  if (count > 1) return `${count} more ${kind}s were not handled by ${target}. The last one: ${why}`;
+  return `${kind === 'event' ? 'An event' : 'A message'} was not handled by ${target}: ${why}`;
 }
 
 const PROBLEMS = logAt('warn', {
   /** Only a warning, because the sender may have got the error, or the broker delivers the message again. */
   messageNotHandled: (target: string, count: number, error: unknown) =>
     describeUnhandled('message', target, count, error),
+  /** The internals of Nest have changed. */
+  messagesNotWatched: () =>
+    'The messages of microservices cannot be watched in this version of Nest. ' +
+    'Locks work, but a refused message may not be logged, and one that waits may run twice. Update nestjs-redis-lock.',
   lost: (error: LockLostError) => error.message,
   releaseUnconfirmed: (_key: string, cause: unknown) => textOf(cause),
   dropped: (key: string, callSite: string | undefined) =>
@@ -116,7 +125,7 @@ const PROBLEMS = logAt('warn', {
   transactionAboveLock: (target: string) =>
     `${target} releases its lock before its transaction commits, ` +
     'so the next caller may read old data and lose an update. ' +
-    'Put @WithLock() above @Transactional().',
+    'Put @WithLock() above @Transactional(), together with all other decorators below it: it may hide a guard too.',
   /** The Observable of a locked method has got no subscriber. Logged once for each method. */
   neverSubscribed: (target: string) =>
     `A call of ${target} has not run, because nobody subscribed to its Observable. ` +
@@ -351,7 +360,7 @@ const FAULTS = logAt('error', {
     `The leader of "${key}" threw an error. This process will try to lead again in 1 s: ${textOf(error)}`,
   /** A run that the module has started itself threw an error, which no scheduler gets. */
   jobFailed: (name: string, error: unknown) => `Job "${name}" threw an error: ${textOf(error)}`,
-  /** Nest has called a method, and is not subscribed to its result. */
+  /** Nest has called a method that returns an Observable, and does not subscribe to it. */
   callbackFailed: (target: string, error: unknown) => `A call of ${target} has failed: ${textOf(error)}`,
   /** The caller of a method without a return type has looked for `subscribe()`, and has not awaited the promise. */
   takenForObservable: (target: string, error: unknown) =>

@@ -59,7 +59,7 @@ function wrapNest(modules: ModulesContainer): void {
   const { tryActivate } = guards;
   const { intercept } = interceptors;
   if (tryActivate === undefined || intercept === undefined) {
-    lockLog.bug(new Error('unknown Nest'));
+    lockLog.messagesNotWatched();
     return;
   }
 

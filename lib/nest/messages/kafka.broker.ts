@@ -66,7 +66,8 @@ class Kafka implements Broker {
     if (type === undefined) return retriable === true;
     if (type !== 'REBALANCE_IN_PROGRESS') return false;
 
-    // Kafka accepts commits until the rebalance times out, but not every compatible broker does.
+    // Kafka's `GroupCoordinator` accepts commits until the rebalance times out. Other brokers, such as the mock of
+    // librdkafka, refuse them.
     return commitsAutomatically() ? this.#tryCommitEarlierMessages() : true;
   }
 

@@ -36,7 +36,8 @@ export function rabbitMqOf(context: RmqContext, isEvent: boolean): Broker | unde
       watch.onClose(() => {
         if (watch.requeues(message)) onRecall(new Error('Its channel has closed.'));
       }),
-    // The sender of a request would take any end as its response. The next delivery has to send that.
+    // The sender of a request would take any end as its response. The next delivery has to send that. The price
+    // is that Nest 12's `gracefulShutdown` will wait for its whole `gracePeriod`.
     leaveMessage: (): Observable<never> => (isEvent ? EMPTY : NEVER),
   };
 }
