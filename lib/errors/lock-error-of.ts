@@ -15,7 +15,7 @@ export function lockErrorOf(thrown: unknown): RedisLockError | undefined {
   if (thrown === undefined || thrown instanceof RedisLockError) return thrown;
 
   // A breadth-first search: iterating over a set also visits the entries that are added meanwhile.
-  const found = new Set([thrown]);
+  const found = new Set<unknown>([thrown]);
   for (const each of found) {
     try {
       if (each instanceof LockLostError) return each;

@@ -1,5 +1,4 @@
-// The fake timers of an app's tests leave this import alone.
-import { setTimeout as sleep } from 'node:timers/promises';
+import { realSleep } from '../engine/time/real-time.js';
 import type { WaitGroup } from '../engine/util/wait-group.js';
 
 /** Enough for a waiting request to be refused, or for a release. New requests must not hold up the shutdown. */
@@ -18,7 +17,7 @@ export async function drainAndRespond(requests: WaitGroup, drain?: () => Promise
   if (!hadRequests) return;
 
   const timeout = new AbortController();
-  await Promise.race([requests.wait(), sleep(RESPONSE_TIMEOUT_MS, undefined, { signal: timeout.signal })]);
+  await Promise.race([requests.wait(), realSleep(RESPONSE_TIMEOUT_MS, undefined, { signal: timeout.signal })]);
   timeout.abort();
-  await sleep(SEND_MS);
+  await realSleep(SEND_MS);
 }

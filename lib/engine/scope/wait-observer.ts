@@ -8,12 +8,21 @@ export abstract class WaitObserver implements ScopeMarker {
 
   /** Returns a function to call when the wait has ended. */
   abstract beginWait(): () => void;
+
+  /** What the observer has begun during a wait, and has to finish before the caller goes on. Never rejects. */
+  abstract get pending(): Promise<unknown> | undefined;
 }
 
 /** Reports an acquisition to the observer of this async context, if there is one. */
 export function observeWait<T>(acquisition: Promise<T>): Promise<T> {
   const observer = findMarker(isOpenObserver);
-  return observer === undefined ? acquisition : acquisition.finally(observer.beginWait());
+  if (observer === undefined) return acquisition;
+
+  const endWait = observer.beginWait();
+  return acquisition.finally(async () => {
+    endWait();
+    await observer.pending;
+  });
 }
 
 function isOpenObserver(marker: ScopeMarker): marker is WaitObserver {

@@ -2,11 +2,13 @@
  * The ways past the fake timers of an app's tests. Leases and waits follow the `Clock`, so a test can advance them. But
  * no test advances its timers to flush a socket or to deliver a result, so such steps are scheduled here.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
 import { MessageChannel } from 'node:worker_threads';
 
-// These three are only real if the package is loaded before the fake timers are installed.
+// These four are only real if the package is loaded before the fake timers are installed.
 export const realNextTick = process.nextTick.bind(process);
 export const realSetImmediate = setImmediate;
+export const realSleep = sleep;
 export const realNow = performance.now.bind(performance);
 
 const RESOLVED = Promise.resolve();

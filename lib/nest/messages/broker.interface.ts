@@ -2,6 +2,9 @@ import type { Observable } from 'rxjs';
 
 /** A broker that lends a message to its consumer, and may recall it to deliver it again. An object serves one message. */
 export interface Broker {
+  /** A command of `keepMessage()` that the handler must not overtake. Never rejects. */
+  readonly pending?: Promise<unknown> | undefined;
+
   /**
    * Keeps the message with this consumer for as long as possible.
    *

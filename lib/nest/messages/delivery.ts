@@ -126,6 +126,10 @@ export class Delivery extends WaitObserver {
     };
   }
 
+  get pending(): Promise<unknown> | undefined {
+    return this.broker?.pending;
+  }
+
   #updateKeeping(): void {
     const { broker } = this;
     if (this.#waits.size > 0 && !this.isOver) {

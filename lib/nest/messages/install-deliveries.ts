@@ -12,6 +12,7 @@ import { lockLog } from '../../events/redis-lock.logger.js';
 import type { AppLifecycle } from '../app-lifecycle.js';
 import { getCoreProvider, methodsOf } from '../discovery.js';
 import { isGrpcCall } from '../transports/grpc-call.js';
+import type { Broker } from './broker.interface.js';
 import { Delivery } from './delivery.js';
 import { kafkaOf } from './kafka.broker.js';
 import { describeHandler, handlesMessages, registerHandlers } from './message-handlers.js';
@@ -90,6 +91,14 @@ function newDelivery(type: unknown, args: unknown[], instance: object, method: H
   if (!isMessage) return undefined;
 
   const handler = describeHandler(instance, method);
-  const context = Object(args[1]) as object;
-  return new Delivery(handler, kafkaOf(context) ?? rabbitMqOf(context, handler.isEvent));
+  return new Delivery(handler, brokerOf(Object(args[1]) as object, handler.isEvent));
+}
+
+function brokerOf(context: object, isEvent: boolean): Broker | undefined {
+  try {
+    return kafkaOf(context) ?? rabbitMqOf(context, isEvent);
+  } catch {
+    // A test of the app may pass an incomplete context.
+    return undefined;
+  }
 }

@@ -28,6 +28,9 @@ export function kafkaOf(context: Partial<KafkaContext>): Broker | undefined {
 }
 
 class Kafka implements Broker {
+  /** The one commit of this class. kafkajs retries it, and after a later commit it would move the offset back. */
+  pending: Promise<boolean> | undefined;
+
   /** Outlasts a wait, because many short waits add up. */
   #nextBeatAt = clock.now() + HEARTBEAT_INTERVAL_MS;
   /** Only set during a wait. */
@@ -62,13 +65,14 @@ class Kafka implements Broker {
 
   /** A message is kept for as long as the consumer can commit it, because a second delivery repeats other work too. */
   async #tryKeepAfter({ type, retriable }: KafkaError): Promise<boolean> {
-    // After a broken connection, the next heartbeat will tell.
-    if (type === undefined) return retriable === true;
-    if (type !== 'REBALANCE_IN_PROGRESS') return false;
+    // kafkajs calls this error retriable, but only finds the new coordinator when it rejoins.
+    if (type === 'NOT_COORDINATOR_FOR_GROUP') return false;
+    // After a passing fault, such as a broken connection, the next heartbeat will tell.
+    if (type !== 'REBALANCE_IN_PROGRESS') return retriable === true;
 
     // Kafka's `GroupCoordinator` accepts commits until the rebalance times out. Other brokers, such as the mock of
     // librdkafka, refuse them.
-    return commitsAutomatically() ? this.#tryCommitEarlierMessages() : true;
+    return commitsAutomatically() ? (this.pending ??= this.#tryCommitEarlierMessages()) : true;
   }
 
   /** kafkajs has just done the same, unless this is its first message. A new group would then go on at the topic's end. */

@@ -1,10 +1,11 @@
 // The stand-ins have the members that the module reads. `test/package` runs the real libraries on PostgreSQL.
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { Injectable, Post, type Provider } from '@nestjs/common';
 import { MessagePattern } from '@nestjs/microservices';
 import { WithLock } from 'nestjs-redis-lock';
-import { applyDecorators } from '../../support/apply-decorators.js';
+import { applyDecorators, naive } from '../../support/apply-decorators.js';
 import { wrapping } from '../../support/neighbours.js';
 import { startContext } from '../../support/nest-context.js';
 
@@ -242,6 +243,30 @@ it('finds the manager of a repository under any token, beside a provider that ca
 
   await app.get(Wallet).pay();
   expect(log.at('warn')).toEqual(ONE_WARNING);
+});
+
+it('warns of a transaction that a provider puts around a decorated method at the start', async () => {
+  const Wallet = defineWallet('other lock');
+  const useFactory = async (): Promise<void> => {
+    await nextTurn();
+    const { pay } = Wallet.prototype;
+    Wallet.prototype.pay = function () {
+      return inTransaction(() => pay.call(this)) as Promise<string>;
+    };
+  };
+  const { app, log } = await startContext({ providers: [Wallet, EntityManager, { provide: 'explorer', useFactory }] });
+
+  await app.get(Wallet).pay();
+  expect(log.at('warn')).toEqual(ONE_WARNING);
+});
+
+it('a watched handler keeps its identity, by which a guard may know it', async () => {
+  const Wallet = defineWallet('other lock');
+  applyDecorators(Wallet.prototype, 'pay', [Post(), naive]);
+  const { pay } = Wallet.prototype;
+
+  await startContext({ providers: [Wallet, EntityManager] });
+  expect(Wallet.prototype.pay).toBe(pay);
 });
 
 it('an app without these libraries keeps its methods as they are', async () => {

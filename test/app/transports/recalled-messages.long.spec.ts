@@ -6,6 +6,7 @@ import { EventPattern, KafkaContext, KafkaRetriableException, MessagePattern, Rm
 import fc from 'fast-check';
 import { WithLock } from 'nestjs-redis-lock';
 import { catchError, of, retry } from 'rxjs';
+import { deferred } from '../../support/deferred.js';
 import { eventually } from '../../support/eventually.js';
 import { SEED } from '../../support/seed.js';
 import { untilWaiting } from '../../support/until-waiting.js';
@@ -81,7 +82,7 @@ async function startWaiting(pattern: string, context: object, server?: InProcess
     await lock.release();
     return consumer.locks.withLock('item', () => work.mock.calls.length);
   };
-  return { ...consumer, result, runsAfterRelease };
+  return { ...consumer, lock, work, result, runsAfterRelease };
 }
 
 describe('a message of Kafka that waits for a lock', () => {
@@ -123,6 +124,19 @@ describe('a message of Kafka that waits for a lock', () => {
     expect(commit.mock.calls[0]?.[0]).toEqual(commits);
     expect(await runsAfterRelease()).toBe(1);
     await result;
+  });
+
+  it('does not overtake its own commit, which would move the offset back', async () => {
+    const reply = deferred();
+    const commit = jest.fn(() => reply.promise);
+    const { locks, lock, work, result } = await startWaiting('event', contextWith(failingWith(rebalance), commit));
+    await eventually(() => commit.mock.calls.length > 0);
+    await lock.release();
+    await eventually(async () => work.mock.calls.length > 0 || (await locks.inspect('item'))?.waiting === 0);
+    expect(work).not.toHaveBeenCalled();
+    reply.resolve();
+    await result;
+    expect(work).toHaveBeenCalledTimes(1);
   });
 });
 
