@@ -19,9 +19,9 @@ export function observeWait<T>(acquisition: Promise<T>): Promise<T> {
   if (observer === undefined) return acquisition;
 
   const endWait = observer.beginWait();
-  return acquisition.finally(async () => {
+  return acquisition.finally(() => {
     endWait();
-    await observer.pending;
+    return observer.pending;
   });
 }
 

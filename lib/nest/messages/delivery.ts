@@ -39,15 +39,18 @@ export class Delivery extends WaitObserver {
   }
 
   /** @param handle - resolves with the result of the method, or with an Observable if it has interceptors. */
-  async run(handle: () => unknown): Promise<unknown> {
-    let result: unknown;
-    try {
-      result = await this.#inScope(handle);
-    } catch (error) {
-      this.#end(error);
-      throw error;
-    }
+  run(handle: () => unknown): Promise<unknown> {
+    // Performance: this and `runMethod()` are not async, which saves promises for each message.
+    return Promise.resolve(this.#inScope(handle)).then(
+      (result) => this.#onResult(result),
+      (error: unknown) => {
+        this.#end(error);
+        throw error;
+      },
+    );
+  }
 
+  #onResult(result: unknown): unknown {
     if (!isObservable(result)) {
       this.#end();
       return result;
@@ -58,14 +61,12 @@ export class Delivery extends WaitObserver {
   }
 
   /** Runs the pipes and the method. The error of a lock that they use is noted before an interceptor can replace it. */
-  async runMethod(next: () => unknown): Promise<unknown> {
+  runMethod(next: () => unknown): Promise<unknown> {
     this.#refusal = undefined;
-    try {
-      return await next();
-    } catch (error) {
+    return Promise.resolve(next()).catch((error: unknown) => {
       this.#refusal ??= lockErrorOf(error);
       throw error;
-    }
+    });
   }
 
   /** Performance: an async context slows down all promises, and only a broker needs to know of the waits. */
@@ -101,6 +102,8 @@ export class Delivery extends WaitObserver {
     if (this.isOver) return;
 
     this.isOver = true;
+    // Background work may keep this object alive, and must not keep the response.
+    this.#fail = undefined;
     this.#updateKeeping();
     this.#log(this.#recall ?? this.#refusal ?? lockErrorOf(error));
     keepOutOfNestLog(error);
