@@ -1,6 +1,9 @@
 import { copyFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { compileFunction } from 'node:vm';
 import { beforeAll, expect, it } from '@jest/globals';
+import { transformSync } from '@swc/core';
+import { Redis } from 'ioredis';
 import { commandPath, resultOf, start, type Result } from '../app/cli/run-command.js';
 import { makeCertificates } from '../support/certificates.js';
 import { compileOnce } from '../support/run-compiled.js';
@@ -63,8 +66,17 @@ const BLOCKS = readExample('docs/managed-redis.md')
     })),
   );
 
-const codeOf = ({ section }: Service, language: string): string =>
+const codeOf = (section: string, language: string): string =>
   BLOCKS.find((block) => block.section === section && block.language === language)?.code ?? '';
+
+/** The title of the page. The code below it is shared by all settings. */
+const INTRODUCTION = '# Managed Redis';
+
+/** The setting of a section, with the shared code, as one JavaScript expression. */
+function settingOf(section: string): string {
+  const shared = transformSync(codeOf(INTRODUCTION, 'ts'), { jsc: { parser: { syntax: 'typescript' } } }).code;
+  return `(() => { ${shared} return [${codeOf(section, 'ts')}][0]; })()`;
+}
 
 const environments = new Map<Service, Record<string, string>>();
 let appFolder: string;
@@ -72,7 +84,12 @@ let programs: { readonly APPS: string; readonly COMMAND: string };
 
 /** Runs a line in a shell, as an app or an operator of this service would. */
 function runOn(service: Service, line: string): Promise<Result> {
-  const env = { ...environments.get(service), ...programs, NODE: process.execPath, SETTING: codeOf(service, 'ts') };
+  const env = {
+    ...environments.get(service),
+    ...programs,
+    NODE: process.execPath,
+    SETTING: settingOf(service.section),
+  };
   return resultOf(start('sh', ['-c', `cd "$0" && exec ${line}`, appFolder], env));
 }
 
@@ -92,11 +109,27 @@ beforeAll(async () => {
 
 it('has a stand-in for each code block of the page', () => {
   const tested = new Set(SERVICES.flatMap(({ section }) => [`${section}: ts`, `${section}: sh`]));
+  tested.add(`${INTRODUCTION}: ts`);
   expect(BLOCKS.map(({ section, language }) => `${section}: ${language}`).sort()).toEqual([...tested].sort());
 });
 
+const VARIABLES = BLOCKS.filter(({ language }) => language === 'ts').flatMap(({ section, code }) =>
+  [...code.matchAll(/REDIS_\w+/gu)].map(([variable]) => ({ section, variable })),
+);
+
+it.each(VARIABLES)('stops the start if $variable is missing or empty: $section', ({ section, variable }) => {
+  // No module is started, because a faulty setting would connect to whatever listens on localhost.
+  const scope = { Redis, readFileSync: () => 'a certificate', RedisLockModule: { forRoot: () => undefined } };
+  const evaluate = compileFunction(settingOf(section), ['process', ...Object.keys(scope)]);
+
+  for (const value of [undefined, '']) {
+    const env = { REDIS_URL: 'rediss://redis.example', REDIS_HOST: 'redis.example', [variable]: value };
+    expect(() => evaluate({ env }, ...Object.values(scope))).toThrow(`${variable} is not set`);
+  }
+});
+
 it.each(SERVICES)('two apps share a lock, and check finds no fault but eviction: $name', async (service) => {
-  const checkLine = codeOf(service, 'sh').replace('npx --no nestjs-redis-lock', '"$NODE" "$COMMAND" --json');
+  const checkLine = codeOf(service.section, 'sh').replace('npx --no nestjs-redis-lock', '"$NODE" "$COMMAND" --json');
   const [apps, check] = await Promise.all([runOn(service, '"$NODE" "$APPS"'), runOn(service, checkLine)]);
   const { eviction } = service;
 
