@@ -1,24 +1,41 @@
-// One process of the shop. It runs the app of sample/src unchanged, and replaces the three providers that stand for the
-// outside world with ones that report to the page.
+// One process of the shop. It runs the routes and services of sample/src unchanged. The store, the card terminal and the
+// job are replaced with ones that report to the page.
 import type { AddressInfo } from 'node:net';
 import type { NestExpressApplication } from '@nestjs/platform-express';
+import { ScheduleModule } from '@nestjs/schedule';
 import { Test } from '@nestjs/testing';
-import { AppModule } from '../src/app.module.js';
+import { RedisLockModule } from 'nestjs-redis-lock';
+import { REDIS_URL } from '../src/redis-url.js';
 import { CardTerminal } from '../src/shop/card-terminal.js';
-import { ReportPrinter } from '../src/shop/report-printer.js';
+import { SalesReportJob } from '../src/shop/sales-report.job.js';
+import { ShopModule } from '../src/shop/shop.module.js';
 import { StockStore } from '../src/shop/stock-store.js';
 import { RemoteStockStore } from './surroundings/remote-stock-store.js';
-import { StagedPrinter } from './surroundings/staged-printer.js';
+import { SHOP_NAME } from './surroundings/shop-name.js';
+import { StagedReportJob } from './surroundings/staged-report.job.js';
 import { StagedTerminal } from './surroundings/staged-terminal.js';
 import { SurroundingsModule } from './surroundings/surroundings.module.js';
 
-const shop = await Test.createTestingModule({ imports: [AppModule, SurroundingsModule] })
+const locks = RedisLockModule.forRoot({
+  connection: REDIS_URL,
+  // These suit the faults of the demo.
+  defaults: {
+    metadata: SHOP_NAME, // The dashboard shows it next to the lock.
+    ttl: '3s', // How long the others wait after a holder has died.
+    wait: '90s', // Longer than the slow buyer takes.
+    backendWait: '30s', // How long a buyer waits while Redis is down.
+  },
+});
+
+const shop = await Test.createTestingModule({
+  imports: [locks, ScheduleModule.forRoot(), ShopModule, SurroundingsModule],
+})
   .overrideProvider(StockStore)
   .useClass(RemoteStockStore)
   .overrideProvider(CardTerminal)
   .useClass(StagedTerminal)
-  .overrideProvider(ReportPrinter)
-  .useClass(StagedPrinter)
+  .overrideProvider(SalesReportJob)
+  .useClass(StagedReportJob)
   .compile();
 const app = shop.createNestApplication<NestExpressApplication>({
   logger: ['error'], // The launcher reports an outage of Redis, once for all shops.

@@ -3,7 +3,7 @@
 import assert from 'node:assert';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFile, cp, mkdir, readFile, writeFile } from 'node:fs/promises';
+import { copyFile, cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import '@swc-node/register/esm-register';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
@@ -26,6 +26,7 @@ const PACKAGES_OF_ROUTES = [
 const PACKAGES_OF_SPECS = ['@suites/unit@3.1.1', '@suites/di.nestjs@3.1.0', '@suites/doubles.vitest@3.1.0'];
 
 const EXAMPLES = join(import.meta.dirname, '..', 'docs', 'examples');
+const SAMPLE = join(import.meta.dirname, '..', '..', 'sample');
 
 /** A variable of the shell would override the app's `.env`. */
 const APP_ENV = { REDIS_URL: undefined, PORT: '0' };
@@ -99,6 +100,9 @@ export async function checkNestNew(report, { dir, tarball, env }) {
       await check(name, () => callTwice(url, routes, { order: order++, disconnects: false }));
       await check(`${name} after a disconnect`, () => callTwice(url, routes, { order: order++, disconnects: true }));
     }
+
+    await app.stop();
+    await check('builds a copy of the sample, and passes its specs', () => copySample(cwd, env.REDIS_URL));
   } finally {
     await app?.stop();
     collector.stop();
@@ -136,6 +140,16 @@ async function createApp(dir, { tarball, redisUrl, collectorUrl }) {
     'providers: [': '$&Reminders, ',
   });
   return app;
+}
+
+/** Follows "Start your own app from it" in sample/README.md. */
+async function copySample(cwd, redisUrl) {
+  await npmInstall(cwd, 'ioredis');
+  for (const path of ['src', 'test/app.e2e-spec.ts']) await rm(join(cwd, path), { recursive: true });
+  for (const folder of ['src', 'test']) await cp(join(SAMPLE, folder), join(cwd, folder), { recursive: true });
+
+  for (const script of ['build', 'test', 'test:e2e'])
+    await mustRun('npm', ['run', script], { cwd, env: { REDIS_URL: redisUrl } });
 }
 
 /** Replaces each key with its value, in which `$&` stands for the key. Throws unless the key occurs exactly once. */

@@ -1,14 +1,14 @@
 import { Body, Controller, Get, HttpCode, Param, Post } from '@nestjs/common';
-import type { Ledger, Order } from '../../src/shop/item.interface.js';
-import { StockStore } from '../../src/shop/stock-store.js';
 import { StaleWriterError } from '../../src/shop/stale-writer.error.js';
+import type { Delivery } from '../../src/shop/stock-store.js';
+import { Books, type Ledger, type Order } from './books.js';
 import { News } from './news.js';
 
 /** The stock, for the processes of the shop. */
 @Controller('books/:itemId')
 export class BooksController {
   constructor(
-    private readonly books: StockStore,
+    private readonly books: Books,
     private readonly news: News,
   ) {}
 
@@ -19,7 +19,7 @@ export class BooksController {
 
   @Post('read')
   @HttpCode(200)
-  read(@Param('itemId') itemId: string, @Body('fencingToken') fencingToken?: number): Promise<number> {
+  read(@Param('itemId') itemId: string, @Body('fencingToken') fencingToken?: number): number {
     return this.books.read(itemId, fencingToken);
   }
 
@@ -31,7 +31,7 @@ export class BooksController {
     @Body('order') order: Order,
   ): Promise<void> {
     try {
-      await this.books.write(itemId, stock, order);
+      this.books.write(itemId, stock, order);
     } catch (error) {
       if (error instanceof StaleWriterError)
         await this.news.report({ type: 'refused', order, fence: this.books.fence(itemId) });
@@ -41,9 +41,14 @@ export class BooksController {
   }
 
   @Post('restock')
-  @HttpCode(204)
-  async restock(@Param('itemId') itemId: string, @Body('amount') amount: number): Promise<void> {
-    await this.books.restock(itemId, amount);
-    await this.news.report({ type: 'books', ledger: this.books.ledger(itemId) });
+  @HttpCode(200)
+  async restock(
+    @Param('itemId') itemId: string,
+    @Body('delivery') delivery: Delivery,
+    @Body('fencingToken') fencingToken: number,
+  ): Promise<boolean> {
+    const isAdded = this.books.add(itemId, delivery, fencingToken);
+    if (isAdded) await this.news.report({ type: 'books', ledger: this.books.ledger(itemId) });
+    return isAdded;
   }
 }

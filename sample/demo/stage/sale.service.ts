@@ -1,13 +1,16 @@
 import { ConflictException, Injectable } from '@nestjs/common';
 import type { Fault } from './shop-event.js';
+import { Books } from './books.js';
 import { CrowdService } from './crowd.service.js';
 import { FaultService } from './fault.service.js';
 import { JobService } from './job.service.js';
 import { News } from './news.js';
+import { OFFER } from './offer.js';
 
 @Injectable()
 export class SaleService {
   constructor(
+    private readonly books: Books,
     private readonly crowd: CrowdService,
     private readonly faults: FaultService,
     private readonly job: JobService,
@@ -21,6 +24,7 @@ export class SaleService {
     const heal = fault && this.faults.arm(fault);
     await this.news.report({ type: 'opened', withLock, fault });
     try {
+      this.books.clear(OFFER.itemId);
       await this.crowd.deliver();
       await this.crowd.buy(withLock);
     } finally {

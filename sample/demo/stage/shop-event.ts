@@ -1,5 +1,5 @@
 import type { LockLostReason } from 'nestjs-redis-lock';
-import type { Ledger, Order } from '../../src/shop/item.interface.js';
+import type { Ledger, Order } from './books.js';
 
 /**
  * The result of an order. `too late`: the write was refused, because a later holder of the lock was first. `cut off`: the

@@ -1,8 +1,8 @@
 import { Module, type DynamicModule } from '@nestjs/common';
 import { APP_GUARD } from '@nestjs/core';
-import { StockStore } from '../../src/shop/stock-store.js';
 import { LocalGuard } from '../local.guard.js';
 import { BooksController } from './books.controller.js';
+import { Books } from './books.js';
 import { CrowdService } from './crowd.service.js';
 import { FaultService } from './fault.service.js';
 import { JobController } from './job.controller.js';
@@ -17,14 +17,7 @@ import { StageController } from './stage.controller.js';
 /** The page and its buttons, the buyers, the stock and the events. A shop runs without any of it. */
 @Module({
   controllers: [StageController, BooksController, NewsController, JobController, ManualController],
-  providers: [
-    SaleService,
-    CrowdService,
-    FaultService,
-    JobService,
-    StockStore,
-    { provide: APP_GUARD, useClass: LocalGuard },
-  ],
+  providers: [SaleService, CrowdService, FaultService, JobService, Books, { provide: APP_GUARD, useClass: LocalGuard }],
 })
 export class StageModule {
   static for(parts: Parts, news: News): DynamicModule {

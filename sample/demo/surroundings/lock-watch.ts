@@ -1,7 +1,7 @@
 import { subscribe, unsubscribe, type ChannelListener } from 'node:diagnostics_channel';
 import { Injectable, type BeforeApplicationShutdown, type OnModuleInit } from '@nestjs/common';
 import type { LockChannels, LockHeldMessage, LockLostMessage } from 'nestjs-redis-lock';
-import { SHOP_NAME } from '../../src/shop/shop-name.js';
+import { SHOP_NAME } from './shop-name.js';
 import { StageLink } from './stage-link.js';
 
 const CHANNELS = ['held', 'released', 'lost'] as const;

@@ -1,8 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Injectable } from '@nestjs/common';
 import { RedisLockService } from 'nestjs-redis-lock';
-import { SHOP_NAME } from '../../src/shop/shop-name.js';
-import { ReportPrinter } from '../../src/shop/report-printer.js';
+import { SHOP_NAME } from './shop-name.js';
 import { StageLink } from './stage-link.js';
 
 /** A run, the lease of a killed shop (3 s) and the repetition all fit between two ticks. */
@@ -10,15 +9,13 @@ const PRINT_MS = 2_000;
 
 /** Prints nothing. It takes its time, and shows the run on the page. */
 @Injectable()
-export class StagedPrinter extends ReportPrinter {
+export class StagedPrinter {
   constructor(
     private readonly locks: RedisLockService,
     private readonly stage: StageLink,
-  ) {
-    super();
-  }
+  ) {}
 
-  override async print(): Promise<void> {
+  async print(): Promise<void> {
     const current = this.locks.currentRun();
     if (current === undefined) throw new Error('Only the job prints reports.');
 

@@ -1,6 +1,6 @@
 import { Injectable } from '@nestjs/common';
 import { CardTerminal } from '../../src/shop/card-terminal.js';
-import { SHOP_NAME } from '../../src/shop/shop-name.js';
+import { SHOP_NAME } from './shop-name.js';
 import { StageLink } from './stage-link.js';
 
 /** Shows each payment on the page. The page's process may delay its response, which makes the payment slow. */

@@ -1,17 +1,18 @@
-import { Body, Controller, Param, ParseIntPipe, Post } from '@nestjs/common';
+import { Body, Controller, Param, Post } from '@nestjs/common';
 import { DeliveryService } from './delivery.service.js';
+import { asAmount, asId } from './input.pipes.js';
 
 @Controller('items/:itemId/deliveries')
 export class DeliveryController {
   constructor(private readonly deliveries: DeliveryService) {}
 
-  /** @returns whether this process has unloaded the delivery. */
+  /** Responds with `false` if the item already has a delivery with this `id`. So a client can safely send it again. */
   @Post()
-  async deliver(
-    @Param('itemId') itemId: string,
-    @Body('id') id: string,
-    @Body('amount', ParseIntPipe) amount: number,
-  ): Promise<boolean> {
-    return (await this.deliveries.unload({ id, itemId, amount })) !== undefined;
+  deliver(
+    @Param('itemId', asId) itemId: string,
+    @Body('id', asId) id: string,
+    @Body('amount', asAmount) amount: number,
+  ) {
+    return this.deliveries.unload(itemId, { id, amount });
   }
 }

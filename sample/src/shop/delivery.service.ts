@@ -1,20 +1,16 @@
 import { Injectable } from '@nestjs/common';
-import { WithLock } from 'nestjs-redis-lock';
-import type { Delivery } from './item.interface.js';
-import { StockStore } from './stock-store.js';
+import { lockKey, RedisLockService } from 'nestjs-redis-lock';
+import { StockStore, type Delivery } from './stock-store.js';
 
 @Injectable()
 export class DeliveryService {
-  constructor(private readonly stock: StockStore) {}
+  constructor(
+    private readonly locks: RedisLockService,
+    private readonly stock: StockStore,
+  ) {}
 
-  /** Every process is notified of a delivery, and one unloads it: `minHold` keeps the lock until the slowest has tried. */
-  @WithLock('delivery:{0.id}', {
-    wait: 0,
-    onBusy: 'skip',
-    minHold: 5_000,
-  })
-  async unload(delivery: Delivery): Promise<'unloaded' | undefined> {
-    await this.stock.restock(delivery.itemId, delivery.amount);
-    return 'unloaded';
+  /** A sale in progress would overwrite the new stock. So a delivery locks the same key as a sale. */
+  async unload(itemId: string, delivery: Delivery): Promise<boolean> {
+    return this.locks.withLock(lockKey`item:${itemId}`, (lock) => this.stock.add(itemId, delivery, lock.fencingToken));
   }
 }

@@ -1,16 +1,13 @@
-import { Injectable } from '@nestjs/common';
+import { Injectable, Logger } from '@nestjs/common';
 import { Cron } from '@nestjs/schedule';
 import { OnOneReplica } from 'nestjs-redis-lock';
-import { ReportPrinter } from './report-printer.js';
 
 @Injectable()
 export class SalesReportJob {
-  constructor(private readonly printer: ReportPrinter) {}
-
-  /** One process prints each report. If it dies in the middle, another one prints the report again. */
+  /** One process prints each report. A tick that falls into a restart of all processes runs late. */
   @Cron('*/10 * * * * *')
-  @OnOneReplica('sales-report', { catchUp: '1m', onInterrupted: 'repeat', ttl: '3s' })
+  @OnOneReplica('sales-report', { catchUp: '1m' })
   async print(): Promise<void> {
-    await this.printer.print();
+    Logger.log('Printed the sales report.', SalesReportJob.name); // Stands for the work of the job.
   }
 }

@@ -2,7 +2,6 @@ import { Module } from '@nestjs/common';
 import { CardTerminal } from './card-terminal.js';
 import { DeliveryController } from './delivery.controller.js';
 import { DeliveryService } from './delivery.service.js';
-import { ReportPrinter } from './report-printer.js';
 import { SalesReportJob } from './sales-report.job.js';
 import { ShopController } from './shop.controller.js';
 import { ShopService } from './shop.service.js';
@@ -10,6 +9,6 @@ import { StockStore } from './stock-store.js';
 
 @Module({
   controllers: [ShopController, DeliveryController],
-  providers: [ShopService, DeliveryService, SalesReportJob, StockStore, CardTerminal, ReportPrinter],
+  providers: [ShopService, DeliveryService, SalesReportJob, StockStore, CardTerminal],
 })
 export class ShopModule {}

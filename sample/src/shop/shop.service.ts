@@ -1,6 +1,5 @@
 import { GoneException, Injectable } from '@nestjs/common';
 import { CardTerminal } from './card-terminal.js';
-import { SHOP_NAME } from './shop-name.js';
 import { StockStore } from './stock-store.js';
 
 @Injectable()
@@ -21,7 +20,7 @@ export class ShopService {
 
     await this.terminal.charge(buyer);
 
-    const order = { buyer, shop: SHOP_NAME, fencingToken };
-    await this.stock.write(itemId, stock - 1, order);
+    // If this write is refused, a real shop refunds the payment.
+    await this.stock.write(itemId, stock - 1, fencingToken);
   }
 }

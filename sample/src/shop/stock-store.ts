@@ -1,66 +1,70 @@
-import { Injectable } from '@nestjs/common';
-import type { Ledger, Order } from './item.interface.js';
+import { Injectable, Logger, type OnApplicationShutdown } from '@nestjs/common';
+import { Redis } from 'ioredis';
+import { REDIS_URL } from '../redis-url.js';
 import { StaleWriterError } from './stale-writer.error.js';
 
-/** Number of orders in a ledger. */
-const LAST_ORDERS = 6;
-
-interface Item {
-  readonly delivered: number;
-  readonly orders: Order[];
-  stock: number;
-  /** The greatest fencing token so far. */
-  fence: number;
+export interface Delivery {
+  readonly id: string;
+  readonly amount: number;
 }
+
+/** Begins each script. A read raises the fence too, because what a later holder has read must not change any more. */
+const CHECK_FENCE = `
+  local item, token = KEYS[1], ARGV[1]
+  if token ~= '' then
+    local fence = redis.call('HGET', item, 'fence') or 0
+    if tonumber(token) < tonumber(fence) then return 'stale' end
+    redis.call('HSET', item, 'fence', token)
+  end
+`;
+const READ = `return redis.call('HGET', item, 'stock') or 0`;
+const WRITE = `redis.call('HSET', item, 'stock', ARGV[2])`;
+const ADD = `
+  local id, amount = ARGV[2], ARGV[3]
+  if redis.call('HSETNX', item, 'delivery:' .. id, amount) == 0 then return 'repeated' end
+  redis.call('HINCRBY', item, 'stock', amount)
+  return 'added'
+`;
 
 /**
- * Stands for your database. It keeps the stock in memory, so processes do not share it.
+ * Keeps each item in a Redis hash. A method throws `StaleWriterError` if a greater fencing token has used the item.
+ * Redis runs a script in one step, so nothing can come between that check and the write.
  *
- * Its fencing check rejects a caller with `StaleWriterError` if a caller with a greater fencing token has already read
- * or written the item.
+ * A real database does better. A restart or a failover that loses a lock can also lose the latest stock, fence and
+ * deliveries here, while a database keeps what it has committed. It can also store the order in the same transaction.
  */
 @Injectable()
-export class StockStore {
-  private readonly items = new Map<string, Item>();
+export class StockStore implements OnApplicationShutdown {
+  private readonly redis: Redis;
+
+  constructor() {
+    if (REDIS_URL === 'memory:') throw new Error('REDIS_URL is "memory:", but the stock needs a redis:// address.');
+
+    this.redis = new Redis(REDIS_URL, { commandTimeout: 5_000 });
+    this.redis.on('error', (error) => Logger.warn(`The connection failed: ${String(error)}`, StockStore.name));
+  }
 
   async read(itemId: string, fencingToken?: number): Promise<number> {
-    const item = this.item(itemId);
-    checkFence(item, fencingToken);
-    return item.stock;
+    return Number(await this.run(READ, itemId, fencingToken));
   }
 
-  /** Writes the new stock, and the order that changed it. */
-  async write(itemId: string, stock: number, order: Order): Promise<void> {
-    const item = this.item(itemId);
-    checkFence(item, order.fencingToken);
-    item.stock = stock;
-    item.orders.unshift(order);
+  async write(itemId: string, stock: number, fencingToken?: number): Promise<void> {
+    await this.run(WRITE, itemId, fencingToken, stock);
   }
 
-  /** Starts from scratch with `amount` items and no orders. */
-  async restock(itemId: string, amount: number): Promise<void> {
-    this.items.set(itemId, { delivered: amount, stock: amount, orders: [], fence: this.fence(itemId) });
+  /** Adds a delivery to the stock, and keeps its ID for good. Returns `false` if the item already has that ID. */
+  async add(itemId: string, { id, amount }: Delivery, fencingToken: number): Promise<boolean> {
+    return (await this.run(ADD, itemId, fencingToken, id, amount)) === 'added';
   }
 
-  ledger(itemId: string): Ledger {
-    const { delivered, stock, orders } = this.item(itemId);
-    return { delivered, stock, sold: orders.length, lastOrders: orders.slice(0, LAST_ORDERS) };
+  /** Nest calls `onModuleDestroy()` too early, while the holder of a lock may still have to write. */
+  onApplicationShutdown(): void {
+    this.redis.disconnect();
   }
 
-  /** The greatest fencing token that has read or written the item. */
-  fence(itemId: string): number {
-    return this.item(itemId).fence;
+  private async run(script: string, itemId: string, fencingToken?: number, ...args: (string | number)[]) {
+    const reply = await this.redis.eval(CHECK_FENCE + script, 1, `shop:item:${itemId}`, fencingToken ?? '', ...args);
+    if (reply === 'stale') throw new StaleWriterError();
+    return reply;
   }
-
-  private item(itemId: string): Item {
-    const item = this.items.get(itemId) ?? { delivered: 0, stock: 0, orders: [], fence: 0 };
-    this.items.set(itemId, item);
-    return item;
-  }
-}
-
-/** Reading counts too, because the data that a later holder has read must not change any more. */
-function checkFence(item: Item, fencingToken = item.fence): void {
-  if (fencingToken < item.fence) throw new StaleWriterError();
-  item.fence = fencingToken;
 }

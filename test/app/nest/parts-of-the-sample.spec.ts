@@ -10,8 +10,6 @@ import { watchRedis } from '../../../sample/demo/launcher/watch-redis.js';
 import { MutexDemo } from '../../../sample/demo/mutex/mutex-demo.js';
 import { openBackend } from '../../../sample/demo/redis/open-backend.js';
 import { startRedisProcess } from '../../../tools/redis-server/redis-process.js';
-import { StaleWriterError } from '../../../sample/src/shop/stale-writer.error.js';
-import { StockStore } from '../../../sample/src/shop/stock-store.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { eventually } from '../../support/eventually.js';
 
@@ -33,25 +31,6 @@ it('the page shows whether the Redis of REDIS_URL responds', async () => {
   await eventually(() => state === 'silent');
   process.kill(redis.pid, 'SIGCONT');
   await eventually(() => state === 'up');
-});
-
-const OLDER = 1_795_294_127_768_359;
-const NEWER = OLDER + 1;
-
-it.each<[string, (books: StockStore) => Promise<unknown>]>([
-  ['written', (books) => books.write('1', 2, { buyer: 1, shop: 'shop-1', fencingToken: NEWER })],
-  ['read', (books) => books.read('1', NEWER)],
-])('the books refuse an older fencing token after a newer one has %s, also after a delivery', async (_, useNewer) => {
-  const books = new StockStore();
-  await books.restock('1', 3);
-  await useNewer(books);
-  const before = books.ledger('1');
-  const late = { buyer: 2, shop: 'shop-2', fencingToken: OLDER };
-  await expect(books.write('1', 0, late)).rejects.toThrow(StaleWriterError);
-  await expect(books.read('1', OLDER)).rejects.toThrow(StaleWriterError);
-  expect(books.ledger('1')).toEqual(before);
-  await books.restock('1', 3);
-  await expect(books.write('1', 2, late)).rejects.toThrow(StaleWriterError);
 });
 
 it('the mutex demo fails with a line for the step that went wrong', async () => {
