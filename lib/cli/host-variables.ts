@@ -3,7 +3,7 @@ import { readIoredisText } from '../options/connection/ioredis-text.js';
 import { faultOfAddress } from '../options/connection/server-address.js';
 import { UsageError } from './report.js';
 
-/** The variables that name a server without a URL, as in docs/getting-started.md, each with the remedy for a mistake. */
+/** The variables that name a server without a URL, as in docs/configuration.md, each with the remedy for a mistake. */
 const REMEDIES = {
   REDIS_HOST: 'Set it to a host name or an IP address alone. A port belongs in REDIS_PORT, and a URL in REDIS_URL.',
   REDIS_PORT: 'Set it to a number from 1 to 65535, or leave it out for the default port.',

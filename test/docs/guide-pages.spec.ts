@@ -6,6 +6,8 @@ import { RedisLockService, WithLock } from 'nestjs-redis-lock';
 import { LockTestControl, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { cleanUp } from '../support/clean-up.js';
 import { Catalogs } from './examples/catch-errors.js';
+import { OrderController } from './examples/order.controller.js';
+import { ShipmentController } from './examples/shipment.controller.js';
 
 @Controller()
 class StackedController {
@@ -34,7 +36,7 @@ class StackedController {
 async function startApp(): Promise<INestApplication> {
   const module = await Test.createTestingModule({
     imports: [RedisLockTestingModule.forRoot()],
-    controllers: [StackedController],
+    controllers: [StackedController, OrderController, ShipmentController],
     providers: [Catalogs],
   }).compile();
   const app = module.createNestApplication({ logger: false });
@@ -51,7 +53,18 @@ function watchKeys(app: INestApplication): readonly string[] {
   return keys;
 }
 
-describe('docs/decorator.md: several decorators on one method', () => {
+it('docs/getting-started.md: a shipment waits for the payment of its order', async () => {
+  const app = await startApp();
+  const shipments = app.get(ShipmentController);
+
+  const payment = app.get(OrderController).pay(8);
+
+  expect(await shipments.ship(9)).toEqual({ order: 9, shipped: false });
+  expect(await shipments.ship(8)).toEqual({ order: 8, shipped: true });
+  await payment;
+});
+
+describe('docs/decorator-reference.md: several decorators on one method', () => {
   it.each([
     { path: 'request/7', order: ['request:7', 'argument:7'] },
     { path: 'constant/7', order: ['constant', 'argument:7'] },

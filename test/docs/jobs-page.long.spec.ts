@@ -370,7 +370,7 @@ describe('the reference', () => {
 
   it('lists all reasons', () => {
     const [type = ''] = /(?<=type JobSkipReason =)[^;]+/u.exec(readExample('lib/interfaces/job.interface.ts')) ?? [];
-    expect(firstCells('docs/jobs.md', 'Reason')).toEqual([...(type.match(/\w+/gu) ?? []), 'down']);
+    expect(firstCells('docs/jobs-reference.md', 'Reason')).toEqual([...(type.match(/\w+/gu) ?? []), 'down']);
   });
 
   it('quotes the log as it is written', () => {

@@ -11,7 +11,7 @@ export class OrderController {
   }
 }
 
-const paid = new Set<number>(); // stands in for a column in your database
+export const paid = new Set<number>(); // stands in for a column in your database
 
 async function chargeUnlessPaid(order: number) {
   if (paid.has(order)) return { order, charged: false };

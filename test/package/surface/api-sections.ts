@@ -13,7 +13,7 @@ export const API_INTRODUCTION = `# API reference
 
 This page lists every export of the package with its types, defaults and errors. It is generated from the source, so your editor shows the same text.
 
-* **Times** are milliseconds. Options also accept [durations](configuration.md#durations) such as \`'30s'\`.
+* **Times** are milliseconds. Options also accept [durations](options.md#durations) such as \`'30s'\`.
 * **\`InputOf<T>\`** widens any type as [the \`…Input\` types](#the-input-types) do. \`DurationSetting\` and \`DurationArgument\` stand for a \`Duration\` that the compiler checks.
 * **\`LockBody<T>\`** is the function that runs under a lock: \`(lock: Lock) => T | PromiseLike<T>\`.
 * **Other types without an entry** come from Nest, ioredis or OpenTelemetry, or only help the compiler. For example, \`ArgsOf<Method>\` is the list of arguments of the decorated method.
@@ -57,7 +57,7 @@ export const API_SECTIONS: readonly ApiSection[] = [
     title: 'Scheduled jobs',
     path: '',
     guide:
-      '[scheduled jobs](jobs.md), whose [table of options](jobs.md#options) has the defaults that differ from those of a lock',
+      '[scheduled jobs](jobs.md), whose [table of options](options.md#a-job) has the defaults that differ from those of a lock',
     names: `OnOneReplica CurrentRun RunningJob JobOptions OnOneReplicaOptions AddJobOptions RemoveJobOptions RunNowOptions RunOnceOptions
       RunOnceResult JobSkipReason JobRun CronJobLike AddableCronJob OnOneReplicaDecorator`,
   },
@@ -110,7 +110,7 @@ export const API_SECTIONS: readonly ApiSection[] = [
   {
     title: 'Durations and text',
     path: '',
-    guide: '[configuration](configuration.md#durations)',
+    guide: '[configuration](options.md#durations)',
     names: `Duration LockOptionsInput LeadOptionsInput ListOptionsInput WithLockOptionsInput OnOneReplicaOptionsInput
       RunOnceOptionsInput RedisLockModuleOptionsInput RedisLockModuleAsyncOptionsInput ConnectionInput`,
   },

@@ -97,7 +97,7 @@ export function positionsOf(stack: readonly Layer[], matches: (layer: Layer, ind
   return stack.flatMap((layer, index) => (matches(layer, index) ? index : []));
 }
 
-/** The layers in the order in which a call reaches them. "When the lock is acquired" in docs/decorator.md has it. */
+/** The layers in the order in which a call reaches them. See "When the lock is acquired" in the manual. */
 export function stepsOf({ host, stack }: Scenario): readonly Layer[] {
   if (host === 'provider') return stack;
 

@@ -1,5 +1,5 @@
-// The exceptions to the properties. Each one names the heading in docs/decorator.md or docs/other-libraries.md that
-// states it.
+// The exceptions to the properties. Each one names the heading in docs/decorator.md, docs/decorator-reference.md or
+// docs/other-libraries.md that states it.
 import {
   is,
   isAbove,

@@ -52,11 +52,11 @@ export type Limit =
   | 'deletedWhileWaiting'
 
   // Making up for a tick
-  /** Limits of jobs: If Redis loses its data, a missed tick may not be caught up. docs/jobs.md, "Catch up on a missed tick": A new job has no record yet. */
+  /** Limits of jobs: If Redis loses its data, a missed tick may not be caught up. docs/jobs-reference.md, "Ticks that are not caught up": A new job has no record yet. */
   | 'noRecord'
   /** Edge cases: Without catchUp, a call only waits backendWait for Redis. */
   | 'outageWithoutCatchUp'
-  /** docs/jobs.md, "Options": backendWait is how long a tick keeps trying while Redis does not work. catchUp extends this time. */
+  /** docs/options.md, "A job": backendWait is how long a tick keeps trying while Redis does not work. catchUp extends this time. */
   | 'outageBeyondCatchUp'
   /** Jobs: A shutdown counts as a crash if the replica cannot record it in Redis. */
   | 'unheardShutdown'
