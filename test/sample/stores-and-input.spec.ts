@@ -6,9 +6,10 @@ import request from 'supertest';
 import { Books } from '../../sample/demo/stage/books.js';
 import { StaleWriterError } from '../../sample/src/shop/stale-writer.error.js';
 import { cleanUp } from '../support/clean-up.js';
+import { startRedis } from '../support/redis-server.js';
 
 // The app reads REDIS_URL when it is imported.
-process.env.REDIS_URL = process.env.TEST_REDIS_URL;
+process.env.REDIS_URL = (await startRedis()).url;
 const { AppModule } = await import('../../sample/src/app.module.js');
 const { StockStore } = await import('../../sample/src/shop/stock-store.js');
 
@@ -91,7 +92,7 @@ it("the demo's books refuse a late write from the last sale", () => {
 describe('the routes', () => {
   const NO_VALUES = [undefined, null, '', ' ', true, [1], {}];
   const BAD_NUMBERS = [...NO_VALUES, -3, '-3', 1.5, '1,000', 'ten', 1e21];
-  const BAD_IDS = ['undefined', 'null', 'NaN', '[object Object]', 'x'.repeat(201)];
+  const BAD_IDS = ['undefined', 'null', 'NaN', 'first ', '[object Object]', 'x'.repeat(201)];
 
   async function expectRefusal(path: string, body: object | undefined, field: string): Promise<void> {
     const response = await request(url).post(`/items/${path}`).send(body);
@@ -106,7 +107,7 @@ describe('the routes', () => {
   it('refuse a bad delivery, and do not remember it', async () => {
     const path = `${item}/deliveries`;
     for (const amount of [...BAD_NUMBERS, 0, 1e9 + 1]) await expectRefusal(path, { id: 'first', amount }, 'amount');
-    for (const id of [...NO_VALUES, ...BAD_IDS]) await expectRefusal(path, { id, amount: 1 }, 'id');
+    for (const id of [...NO_VALUES, ...BAD_IDS, 2 ** 53]) await expectRefusal(path, { id, amount: 1 }, 'id');
     for (const id of BAD_IDS) await expectRefusal(`${id}/deliveries`, { id: 'first', amount: 1 }, 'itemId');
 
     await request(url).get(`/items/${item}`).expect({ stock: 0 });

@@ -141,8 +141,8 @@ describe('two processes of sample/src on one Redis, without the demo', () => {
   });
 });
 
-it('the app does not start without a Redis for its stock', async () => {
-  await expect(startShop('memory:')).rejects.toThrow('REDIS_URL is "memory:"');
+it.each(['memory:', 'REDISS://127.0.0.1:1'])('the app does not start with %s, which ioredis misreads', async (url) => {
+  await expect(startShop(url)).rejects.toThrow('REDIS_URL');
 });
 
 async function startShop(redisUrl: string): Promise<Shop> {

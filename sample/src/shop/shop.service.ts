@@ -20,7 +20,7 @@ export class ShopService {
 
     await this.terminal.charge(buyer);
 
-    // If this write is refused, a real shop refunds the payment.
+    // After a StaleWriterError, a real shop refunds the payment.
     await this.stock.write(itemId, stock - 1, fencingToken);
   }
 }

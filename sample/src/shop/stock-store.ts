@@ -38,8 +38,11 @@ export class StockStore implements OnApplicationShutdown {
   private readonly redis: Redis;
 
   constructor() {
-    if (REDIS_URL === 'memory:') throw new Error('REDIS_URL is "memory:", but the stock needs a redis:// address.');
+    // The lock module accepts more than ioredis does, such as 'memory:'.
+    const isAddress = /^(rediss?:\/\/|[\w.-]+:\d+$)/.test(REDIS_URL);
+    if (!isAddress) throw new Error('The stock needs a Redis. Begin REDIS_URL with redis:// or rediss://.');
 
+    // A write that has timed out may still reach Redis later.
     this.redis = new Redis(REDIS_URL, { commandTimeout: 5_000 });
     this.redis.on('error', (error) => Logger.warn(`The connection failed: ${String(error)}`, StockStore.name));
   }
