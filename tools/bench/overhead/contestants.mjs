@@ -4,7 +4,7 @@ import { setup as setupByHand } from '../contestants/by-hand.mjs';
 /** Resolves with the `imports()` and `lockById()` of a contestant. An app loads no library but its own. */
 export async function load(name) {
   if (name === 'by-hand') return byHand();
-  if (name === 'before') return earlierBuild();
+  if (name.startsWith('nestjs-redis-lock-before')) return earlierBuild(name);
   return import(`../decorators/contestants/${name}.mjs`);
 }
 
@@ -31,9 +31,9 @@ function byHand() {
   };
 }
 
-/** The build of this package that `--before` names. */
-async function earlierBuild() {
-  const { RedisLockModule, WithLock } = await import('nestjs-redis-lock-before');
+/** A build of this package that `--before` names. */
+async function earlierBuild(name) {
+  const { RedisLockModule, WithLock } = await import(name);
   return {
     imports: ({ url }) => [RedisLockModule.forRoot({ connection: url })],
     lockById: (options) => WithLock('order:{0}', options),

@@ -16,10 +16,14 @@ import { toMarkdown } from './table.mjs';
 const options = readOptions({
   node: { takes: 'PATH', multiple: true, help: 'a Node to run the apps on, instead of this one; can be repeated' },
   rounds: { takes: 'NUMBER', default: 7, help: 'how often each route is measured; the table shows medians' },
-  before: { takes: 'FOLDER', help: 'also compares with another clone of this package, which has been built' },
+  before: {
+    takes: 'FOLDER',
+    multiple: true,
+    help: 'also compares with a built clone of this package; can be repeated',
+  },
   'no-build': { help: 'uses the package as it was built last' },
 });
-const { node: nodes = [process.execPath], rounds, before } = options;
+const { node: nodes = [process.execPath], rounds, before = [] } = options;
 const versions = nodes.map((node) => execFileSync(node, ['-p', 'process.versions.node'], { encoding: 'utf8' }).trim());
 const majors = versions.map((version) => version.split('.')[0]);
 const runtimes = nodes.flatMap((execPath, index) => {
@@ -28,8 +32,10 @@ const runtimes = nodes.flatMap((execPath, index) => {
 });
 
 prepare({ build: !options['no-build'], needsRivals: true });
-if (before !== undefined) copyBuild(before, 'nestjs-redis-lock-before');
-const contestants = ['by-hand', ...DECORATORS, 'ours', ...(before === undefined ? [] : ['before'])];
+const clones = before.map((folder, index) => ({ folder, name: `nestjs-redis-lock-before-${index}` }));
+for (const { folder, name } of clones) copyBuild(folder, name);
+const published = ['by-hand', ...DECORATORS, 'ours'];
+const contestants = [...published, ...clones.map(({ name }) => name)];
 
 /** The speed of a machine changes within a second. So in each round, every app has several short turns. */
 const TURNS_PER_ROUND = 8;
@@ -106,7 +112,7 @@ async function play(runtime, kind) {
 const ratioOf = (times, others) => spreadOf(times.map((time, round) => time / others[round]));
 
 function summarize(times) {
-  const cpu = Object.fromEntries(Object.entries(times).map(([name, values]) => [name, median(values)]));
+  const cpu = Object.fromEntries(published.map((name) => [name, median(times[name])]));
   return { cpu, ratio: ratioOf(times.ours, times[cheapestDecorator(cpu)]) };
 }
 
@@ -115,10 +121,12 @@ try {
   for (const runtime of runtimes)
     for (const kind of Object.keys(KINDS)) {
       console.error(`Node ${runtime.title}, ${kind}`);
-      for (const [route, { before: ofBefore, ...times }] of Object.entries(await play(runtime, kind))) {
+      for (const [route, times] of Object.entries(await play(runtime, kind))) {
         scenes.push({ route, node: runtime.title, kind, ...summarize(times) });
-        if (ofBefore === undefined) continue;
-        console.error(`  ${ROUTES[route]}: ${describeSpread(ratioOf(times.ours, ofBefore))} times as much as before`);
+        for (const { folder, name } of clones) {
+          const ratio = describeSpread(ratioOf(times.ours, times[name]));
+          console.error(`  ${ROUTES[route]}: ${ratio} times as much as ${folder}`);
+        }
       }
     }
 } finally {
