@@ -6,7 +6,7 @@ import { dts } from 'rollup-plugin-dts';
 const ENTRIES = ['index', 'dashboard/index', 'opentelemetry/index', 'terminus/index', 'testing/index'];
 const entries = (extension) => Object.fromEntries(ENTRIES.map((entry) => [entry, `dist/lib/${entry}${extension}`]));
 
-/** The dashboard's script and styles become strings. */
+/** The dashboard's script and styles become strings, so the package needs neither their files nor esbuild. */
 const inlineAssets = {
   name: 'inline-assets',
   async load(id) {

@@ -3,7 +3,13 @@ import { unescape } from 'node:querystring';
 import { LockKeyError } from '../errors/lock-key.error.js';
 import { printValue } from '../errors/print-value.js';
 import { RedisLockError } from '../errors/redis-lock.error.js';
-import { Dashboard, type Permissions } from './dashboard.js';
+import {
+  Dashboard,
+  type ActionResponse,
+  type DashboardData,
+  type Permissions,
+  type ProblemResponse,
+} from './dashboard.js';
 import { MAX_PAUSE_MS } from './job-control.js';
 import { PAGE, POLICY } from './page/page.js';
 
@@ -125,7 +131,7 @@ export class DashboardController {
     request: PageRequest,
     option: keyof Permissions,
     action: Action,
-  ): Promise<[status: number, body: object]> {
+  ): Promise<[status: number, body: ActionResponse | ProblemResponse]> {
     if (!this.dashboard.permissions[option]) return [403, { problem: NOT_ALLOWED[option] }];
     if (isFromOtherSite(request)) return [403, { problem: OTHER_SITE }];
 
@@ -186,7 +192,11 @@ function senderOf({ user, ip = 'an unknown address' }: PageRequest): string {
 }
 
 /** @param body - a page, or what becomes JSON. */
-function send(response: PageResponse, status: number, body: string | object): void {
+function send(
+  response: PageResponse,
+  status: number,
+  body: string | DashboardData | ActionResponse | ProblemResponse,
+): void {
   const isPage = typeof body === 'string';
 
   response.status(status);

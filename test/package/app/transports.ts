@@ -1,7 +1,9 @@
 // An app whose clients must get the code of a taken lock, also where packages are hard to find.
 import 'reflect-metadata';
 import * as assert from 'node:assert';
+import { createHash } from 'node:crypto';
 import { once } from 'node:events';
+import { Script } from 'node:vm';
 import { Controller, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { ClientProxyFactory, MessagePattern, Transport } from '@nestjs/microservices';
@@ -46,6 +48,21 @@ async function askSocket(url: string, event: string): Promise<unknown> {
   return (JSON.parse(String(answer)) as { data: unknown }).data;
 }
 
+/** The page has its whole script, and its policy lets a browser run that script. */
+async function checkDashboard(url: string): Promise<void> {
+  const response = await fetch(url);
+  const page = await response.text();
+  assert.match(page, /^<!doctype html>/u);
+
+  const script = /<script type="module">(.*?)<\/script>/su.exec(page)?.[1] ?? '';
+  assert.match(script, /Nothing is wrong/u);
+  assert.doesNotThrow(() => new Script(script), 'the script is cut off, or still has types or imports');
+
+  const hash = createHash('sha256').update(script).digest('base64');
+  const policy = response.headers.get('content-security-policy') ?? '';
+  assert.strictEqual(/script-src ([^;]*)/u.exec(policy)?.[1], `'sha256-${hash}'`);
+}
+
 /** Without the filter, the decorator makes the errors for clients. */
 async function serve(connection: string, exceptionFilter: boolean, handler: string): Promise<void> {
   const locks = RedisLockModule.forRoot({
@@ -73,7 +90,7 @@ async function serve(connection: string, exceptionFilter: boolean, handler: stri
     for (const answer of [await lastValueFrom(reply), await askSocket(url.replace('http', 'ws'), handler)])
       assert.strictEqual((answer as { code?: string }).code, 'LOCK_NOT_ACQUIRED', JSON.stringify(answer));
   });
-  assert.match(await (await fetch(`${url}/locks`)).text(), /^<!doctype html>/u);
+  await checkDashboard(`${url}/locks`);
   await client.close();
   await app.close();
 }

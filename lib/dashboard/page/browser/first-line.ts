@@ -1,0 +1,103 @@
+// The first line, which answers "is anything wrong?" whatever the filter is. A finding is *trouble*, which is red, or a
+// *doubt*: something that the page cannot see. Screen readers announce each change, so no text here counts seconds.
+import type { Incident } from '../../last-hour.js';
+import { listNames, make, makeName, type Content } from './elements.js';
+import { clock, count, duration, MINUTE_MS, nameOf } from './format.js';
+import { failure, isResponseLate, lastReadAt, processes, seen, type Seen } from './page-state.js';
+
+type Line = readonly Content[];
+
+interface Verdict {
+  readonly tone: 'loading' | 'trouble' | 'doubt' | 'paused' | 'well';
+  /** The most important line comes first. */
+  readonly lines: readonly Line[];
+}
+
+/** An incident is over when it is recorded. It still counts as trouble for this long, so that somebody sees it. */
+const RECENT_MS = 10 * MINUTE_MS;
+
+/** The server caches the lists for longer if a scan is slow. From this time on, the page says so. */
+const STALE_MS = 30000;
+
+/** Incidents of jobs are left out, because the status of a job says whether it is still in trouble. */
+const ALARMS: Record<Exclude<Incident['what'], 'job'>, [one: string, several: string]> = {
+  lost: ['A lock was lost', 'Locks were lost'],
+  unprotected: ['A method ran without its lock', 'Methods ran without their locks'],
+  refused: ['A caller was refused a lock', 'Callers were refused locks'],
+  outage: ['The connection to Redis failed', 'The connection to Redis failed'],
+};
+
+function findOutages(): Line[] {
+  if (failure !== undefined) return [[failure]];
+  if (seen?.redis.problem !== undefined) return [['The app cannot read the locks from Redis.']];
+  return seen?.jobs.problem === undefined ? [] : [['The app cannot read the jobs from Redis.']];
+}
+
+function findJobsInTrouble(): Line[] {
+  if (seen?.jobs.list === undefined) return [];
+
+  const { inTrouble, names } = seen.jobs.list.summary;
+  if (inTrouble === 0) return [];
+  return [[`${count(inTrouble, 'job is', 'jobs are')} in trouble: `, ...listNames(names, inTrouble)]];
+}
+
+/** Covers each process that has responded lately. A release by force is what an operator wanted. */
+function findIncidents(): Line[] {
+  const recent = [...processes.values()]
+    .flatMap(({ process }) => process.troubles.filter(({ at }) => process.now - at < RECENT_MS))
+    .filter(({ reason }) => reason !== 'forced')
+    .sort((one, other) => other.at - one.at);
+
+  return Object.entries(ALARMS).flatMap(([what, [one, several]]) => {
+    const [last, ...others] = recent.filter((incident) => incident.what === what);
+    if (last === undefined) return [];
+
+    const text = others.length === 0 && last.count === 1 ? `${one} at` : `${several}, most recently at`;
+    return [[`${text} ${clock(last.at)}`, ...(last.key ? [': ', makeName(last.key)] : ['.'])]];
+  });
+}
+
+function findDoubts({ redis, jobs }: Seen): Line[] {
+  const restMs = Math.max(redis.list?.restMs ?? 0, jobs.list?.restMs ?? 0);
+  const doubts = [];
+
+  if (isResponseLate) doubts.push('The app is slow to respond, so this page may be out of date.');
+  if (jobs.isFromBefore) doubts.push('An older version of the app has responded, so the jobs may be out of date.');
+  if (jobs.list?.isCut) doubts.push('Not all jobs were checked: Redis has too many.');
+  if (redis.list?.isCut) doubts.push('Not all locks were read: Redis has too many.');
+  if (restMs >= STALE_MS) doubts.push(`Scanning Redis is slow, so this page may be ${duration(restMs)} behind.`);
+  return doubts.map((doubt) => [doubt]);
+}
+
+function describeLastRead(): Line {
+  if (lastReadAt === undefined) return ['Trying again.'];
+  return [`Trying again. The last complete update was at ${clock(lastReadAt, 'medium')}.`];
+}
+
+/** Says what "nothing is wrong" rests on, because incidents are only known for the processes that have responded. */
+function describeChecks({ jobs, process }: Seen): Line {
+  const ofJobs = jobs.list?.hasAny ? 'No job is in trouble. ' : '';
+  const where = processes.size === 1 ? nameOf(process) : `the ${processes.size} processes that have responded`;
+  return [`${ofJobs}No lock has failed in the last ${duration(RECENT_MS)} in ${where}.`];
+}
+
+function judge(): Verdict {
+  const outages = findOutages();
+  const troubles = [...findJobsInTrouble(), ...findIncidents()];
+  if (outages.length > 0) return { tone: 'trouble', lines: [...outages, describeLastRead(), ...troubles] };
+  if (seen === undefined) return { tone: 'loading', lines: [['Loading…']] };
+
+  const doubts = findDoubts(seen);
+  const paused = seen.jobs.list?.summary.paused ?? 0;
+  const pause = `${count(paused, 'job is', 'jobs are')} paused.`;
+  const lines = [...troubles, ...doubts, ...(paused > 0 ? [[pause]] : [])];
+  if (troubles.length > 0) return { tone: 'trouble', lines };
+  if (doubts.length > 0) return { tone: 'doubt', lines };
+  if (paused > 0) return { tone: 'paused', lines: [[`Nothing is wrong, but ${pause}`], describeChecks(seen)] };
+  return { tone: 'well', lines: [['Nothing is wrong.'], describeChecks(seen)] };
+}
+
+export function makeFirstLine(): Element {
+  const { tone, lines } = judge();
+  return make('div', { id: 'state', role: 'status', 'data-tone': tone }, ...lines.map((line) => make('p', ...line)));
+}

@@ -1,0 +1,51 @@
+// Turns names, numbers and times into text.
+import type { ProcessId } from '../../lock-table.js';
+import { required } from './required.js';
+
+/** Shows invisible characters, and those that reverse text, by their numbers. Otherwise two keys could look alike. */
+export function visible(text: string): string {
+  return text.replace(
+    /[\p{C}\p{Zl}\p{Zp}]/gu,
+    (char) => `‹U+${required(char.codePointAt(0)).toString(16).toUpperCase().padStart(4, '0')}›`,
+  );
+}
+
+export const MINUTE_MS = 60000;
+
+const UNITS = [
+  ['d', 86400],
+  ['h', 3600],
+  ['min', 60],
+  ['s', 1],
+] as const;
+
+export function duration(ms: number): string {
+  if (ms < 1000) return ms < 1 ? '< 1 ms' : `${Math.round(ms)} ms`;
+  if (ms < 9950) return `${(ms / 1000).toFixed(1)} s`;
+  const seconds = Math.round(ms / 1000);
+  const first = UNITS.findIndex(([, length]) => seconds >= length);
+  const [unit, length] = required(UNITS[first]);
+  const whole = `${Math.floor(seconds / length)} ${unit}`;
+  const smaller = UNITS[first + 1];
+  if (smaller === undefined) return whole;
+
+  const left = Math.floor((seconds % length) / smaller[1]);
+  return left === 0 ? whole : `${whole} ${left} ${smaller[0]}`;
+}
+
+export const count = (number: number, one: string, several: string): string =>
+  `${number.toLocaleString('en')} ${number === 1 ? one : several}`;
+
+export const clock = (at: number, timeStyle: 'short' | 'medium' = 'short'): string =>
+  new Date(at).toLocaleTimeString([], { timeStyle });
+
+/** Performance: toLocaleString() would make a new formatter for each of up to 1,000 cells. */
+export const DATE_AND_TIME = new Intl.DateTimeFormat([], { dateStyle: 'medium', timeStyle: 'medium' });
+export const WITHOUT_SECONDS = new Intl.DateTimeFormat([], { dateStyle: 'medium', timeStyle: 'short' });
+export const WITH_ZONE = new Intl.DateTimeFormat([], { dateStyle: 'medium', timeStyle: 'long' });
+
+export const nameOf = (process: ProcessId | undefined): string =>
+  process === undefined ? 'another program' : `${process.host}, pid ${process.pid}`;
+
+/** During a deploy, a newer version of the app may send a word that this page has no text for. */
+export const lookUp = (texts: Readonly<Record<string, string>>, word = ''): string | undefined => texts[word];

@@ -1,0 +1,38 @@
+// Draws the whole page from the state.
+import { byId, make, update } from './elements.js';
+import { makeFirstLine } from './first-line.js';
+import { makeHour } from './hour-section.js';
+import { makeJobs } from './jobs-section.js';
+import { makeLocks } from './locks-section.js';
+import { lastOutcome, seen, type Seen } from './page-state.js';
+
+/** Jobs in trouble come first, so that they are on the first screen of a phone. */
+function makeSections(seen: Seen): Element[] {
+  const tables = [makeLocks(seen), ...makeJobs(seen)];
+  if (seen.jobs.list?.summary.inTrouble) tables.reverse();
+  return [...tables, makeHour(seen)];
+}
+
+/** On a phone, the links lead to what is below the first screen. */
+function makeToolbar(): Element {
+  const filter = { id: 'filter', type: 'search', placeholder: 'Filter', autocomplete: 'off', spellcheck: false };
+  const link = (id: string, text: string) => make('a', { href: `#${id}`, 'data-key': id }, text);
+  const jobs = seen?.jobs.list?.hasAny ? [link('jobs-title', 'Jobs')] : [];
+  const links = seen === undefined ? [] : [link('locks-title', 'Locks'), ...jobs, link('process', 'Last hour')];
+  return make(
+    'div.toolbar',
+    make('nav', ...links),
+    make('input', { ...filter, 'aria-label': 'Filter by key, metadata, holder or job' }),
+  );
+}
+
+export function show(): void {
+  const focused = document.activeElement;
+  const header = make('header', make('h1.unseen', 'Locks and jobs'), makeFirstLine(), makeToolbar());
+  const outcome = { id: 'outcome', role: 'status', tabindex: -1, ...(lastOutcome === '' && { hidden: '' }) };
+  const main = make('main', make('p', outcome, lastOutcome), ...(seen === undefined ? [] : makeSections(seen)));
+  update(byId('page'), make('div', { id: 'page' }, header, main));
+  // An element that was moved has lost the focus.
+  const hasLostFocus = focused instanceof HTMLElement && focused !== document.activeElement;
+  if (hasLostFocus && focused.isConnected) focused.focus({ preventScroll: true });
+}

@@ -1,0 +1,141 @@
+// The table of the locks in Redis.
+import type { ShownLock } from '../../dashboard.js';
+import { make, makeName } from './elements.js';
+import { count, duration, nameOf, visible } from './format.js';
+import { failure, type Seen } from './page-state.js';
+import type { LockList } from './requests.js';
+import {
+  isFiltered,
+  makeButton,
+  makeCells,
+  makeFoldButton,
+  makeTable,
+  OUT_OF_DATE,
+  shownOf,
+  showsTicks,
+  type Column,
+  type Table,
+} from './tables.js';
+
+/** The most lines about holders that are always visible. */
+const MAX_LINES = 5;
+
+/** Says who holds a lock or, if it is shared, how many do. */
+export function holderOf({ permits, holders, isReleased }: ShownLock): string {
+  if (isReleased) return `nobody: released by ${nameOf(holders[0]?.process)}`;
+  if (permits === 1) return nameOf(holders[0]?.process);
+  if (permits === null) return `readers in ${count(holders.length, 'process', 'processes')}`;
+  return `${holders.length} of at most ${count(permits, 'caller', 'callers')}`;
+}
+
+/** One line for each process that holds the lock, or for each of its metadata. */
+function linesOf({ holders }: ShownLock): string[] {
+  const times = new Map<string, number>();
+  for (const { process, metadata } of holders) {
+    const line = nameOf(process) + (metadata ? `: ${visible(metadata)}` : '');
+    times.set(line, (times.get(line) ?? 0) + 1);
+  }
+  return [...times].map(([line, each]) => (each === 1 ? line : `${line} (${each} times)`));
+}
+
+function describeHolders(lock: ShownLock): Element[] {
+  if (lock.permits === 1) {
+    return [make('bdi', holderOf(lock)), make('bdi.more', visible(lock.holders[0]?.metadata ?? ''))];
+  }
+
+  const lines = linesOf(lock);
+  const others = lines.splice(MAX_LINES);
+  const more = make('details', make('summary', `and ${others.length} more`), make('bdi', others.join('\n')));
+  return [make('span', holderOf(lock)), make('bdi', lines.join('\n')), ...(others.length === 0 ? [] : [more])];
+}
+
+export function heldOf({ heldMs, isHeldLonger }: ShownLock): string {
+  if (!isHeldLonger) return duration(heldMs);
+  return heldMs === 0 ? 'an unknown time' : `over ${duration(heldMs)}`;
+}
+
+/**
+ * Redis only knows which processes wait, and each has at least one caller. The process that serves the page also knows
+ * its own callers, and may be one of those processes.
+ */
+function describeQueue({ waitingProcesses, waitingHere }: ShownLock): Element[] {
+  const callers = waitingHere === 0 ? waitingProcesses : waitingHere + Math.max(0, waitingProcesses - 1);
+  if (callers === 0) return [make('span', 'nobody')];
+
+  const here = waitingHere === 0 ? [] : [make('span.more', `${waitingHere.toLocaleString('en')} in this process`)];
+  return [make('strong', `at least ${count(callers, 'caller', 'callers')}`), ...here];
+}
+
+function describeLease({ leaseMs, isReleased }: ShownLock): Element[] {
+  if (leaseMs === null) return [make('span', 'never expires')];
+  return [make('span', isReleased ? `expires in ${duration(leaseMs)}` : `${duration(leaseMs)} left`)];
+}
+
+function describeKind({ isJob, isTick, isReleased }: ShownLock): Element[] {
+  if (isTick) return [make('span.more', 'key of a tick')];
+  return isJob ? [make('span.more', isReleased ? 'pause of a job' : 'lock of a job')] : [];
+}
+
+const LOCK_COLUMNS: Column<[lock: ShownLock]>[] = [
+  ['Held by', 'holder', describeHolders],
+  ['Held for', 'held', (lock) => [make('span', heldOf(lock))]],
+  ['Lease', 'lease', describeLease],
+  ['Waiting', 'queue', describeQueue],
+];
+
+function makeLockRow(lock: ShownLock, { hasActions, isOld }: Table): Element {
+  const label = `Force release of ${visible(lock.key)}`;
+  const button = makeButton('release', 'Force release', label, isOld ? OUT_OF_DATE : undefined);
+  return make(
+    'tr',
+    { 'data-key': lock.key },
+    make('th', { scope: 'row' }, makeName(lock.key), ...describeKind(lock)),
+    ...makeCells(LOCK_COLUMNS, lock),
+    ...(hasActions ? [make('td.act', make('div', button))] : []),
+  );
+}
+
+function makeLockTable({ locks }: LockList, { redis: { problem }, allowForceRelease }: Seen): Element[] {
+  const isOld = Boolean(problem ?? failure);
+  const table: Table = { id: 'locks', first: 'Lock', columns: LOCK_COLUMNS, hasActions: allowForceRelease, isOld };
+  const rows = shownOf('locks', locks).map((lock) => makeLockRow(lock, table));
+  return [
+    makeTable(table, rows),
+    ...makeFoldButton('locks', locks),
+    make('p.note', 'A holder renews its lease for as long as its process runs, so a stuck lock does not expire.'),
+  ];
+}
+
+/** During a deploy, the response may come from a version that does not count what is held. */
+function describeTotal({ locks, total, held = total, isCut }: LockList): string {
+  const found = isFiltered() ? `${count(total, 'lock', 'locks')} found` : `${count(held, 'lock', 'locks')} held`;
+  const shown =
+    total > locks.length
+      ? `. The table shows the ${locks.length} that others wait for, or that are held for longest`
+      : '';
+  const more = isCut ? '. Redis has more locks, which were not searched' : '';
+  return `${found} across all processes${shown}${more}`;
+}
+
+/** Returns one switch, or none if there is nothing to show or to hide. */
+function makeTickSwitch(ticks = 0): Element[] {
+  if (ticks === 0 && !showsTicks()) return [];
+  return [make('label.more', make('input', { id: 'ticks', type: 'checkbox' }), ` Show the keys of ticks (${ticks})`)];
+}
+
+export function makeLocks(seen: Seen): Element {
+  const { list, problem } = seen.redis;
+  const none = isFiltered() ? 'No lock that is held matches the filter.' : 'No lock is held.';
+  return make(
+    'section',
+    { 'aria-labelledby': 'locks-title', 'data-key': 'locks' },
+    make(
+      'div.head',
+      make('h2', { id: 'locks-title' }, 'Locks'),
+      make('p', list === undefined ? '' : describeTotal(list)),
+      ...makeTickSwitch(list?.ticks),
+    ),
+    ...(problem ? [make('p.problem', visible(problem))] : []),
+    ...(list?.total ? makeLockTable(list, seen) : [make('p.empty', list ? none : 'The locks are not known yet.')]),
+  );
+}

@@ -1,0 +1,67 @@
+// What the page knows about the app. Other modules read the variables, and only this one writes them.
+import type { ProcessView } from '../../last-hour.js';
+import { nameOf } from './format.js';
+import type { JobList, LockList, PollResult, Snapshot } from './requests.js';
+
+interface Known<List> {
+  /** The last list that the app could read from Redis. */
+  readonly list?: List | undefined;
+  /** Why there is no newer list. */
+  readonly problem?: string;
+}
+
+export interface Seen extends Omit<Snapshot, 'redis' | 'jobs'> {
+  readonly redis: Known<LockList>;
+  readonly jobs: Known<JobList> & { readonly isFromBefore?: boolean };
+}
+
+/** A process without a response for this long counts as gone. */
+const GONE_MS = 120000;
+
+/** By host and pid. Behind a load balancer, each response may come from another process. */
+export const processes = new Map<string, { readonly process: ProcessView; readonly at: number }>();
+
+/** The latest response. While Redis is down, it has the locks and jobs that were known before. */
+export let seen: Seen | undefined;
+/** When a response last had both lists. */
+export let lastReadAt: number | undefined;
+/** The outcome of the last action. */
+export let lastOutcome = '';
+/** Why the last poll got no data, or `undefined`. */
+export let failure: string | undefined;
+export let isResponseLate = false;
+
+export function noteOutcome(text: string): void {
+  lastOutcome = text;
+}
+
+export function noteLateResponse(): void {
+  isResponseLate = true;
+}
+
+export function notePoll(result: PollResult): void {
+  isResponseLate = false;
+  if (result.redis === undefined) {
+    failure = result.message ?? 'The app sent an unexpected answer.';
+    return;
+  }
+
+  failure = undefined;
+  remember(result);
+}
+
+function remember(snapshot: Snapshot): void {
+  const { problem } = snapshot.redis;
+  const redis = problem === undefined ? { list: snapshot.redis } : { ...seen?.redis, problem };
+  seen = { ...seen, ...snapshot, redis, jobs: latestJobs(snapshot) };
+  if (problem === undefined && seen.jobs.problem === undefined) lastReadAt = Date.now();
+
+  processes.set(nameOf(snapshot.process), { process: snapshot.process, at: Date.now() });
+  for (const [name, { at }] of processes) if (Date.now() - at >= GONE_MS) processes.delete(name);
+}
+
+function latestJobs({ jobs }: Snapshot): Seen['jobs'] {
+  // During a deploy, the response may come from a version that lists no jobs, or does not judge them.
+  if (jobs?.summary === undefined) return { ...seen?.jobs, isFromBefore: true };
+  return jobs.problem === undefined ? { list: jobs } : { ...seen?.jobs, problem: jobs.problem };
+}
