@@ -30,12 +30,9 @@ export function providerNamesByModule(modules: ModulesContainer): string[][] {
   );
 }
 
-/** The tokens of all providers, as text. They are known before any instance exists. */
-export function tokenNamesOf(modules: ModulesContainer): string[] {
-  const tokens = [...modules.values()].flatMap(({ providers }) => [...providers.keys()]);
-  const names = tokens.map((token): unknown => (typeof token === 'function' ? token.name : token));
-  // Nest accepts any object as a token, and not every object can be converted to text.
-  return names.filter((name) => !isObject(name)).map(String);
+/** The tokens of all providers. They are known before any instance exists. Nest accepts any object as a token. */
+export function tokensOf(modules: ModulesContainer): unknown[] {
+  return [...modules.values()].flatMap(({ providers }) => [...providers.keys()]);
 }
 
 function controllersAndProvidersOf(modules: ModulesContainer): InstanceWrapper[] {

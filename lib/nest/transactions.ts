@@ -4,7 +4,7 @@
  * `@nestjs-cls/transactional` 3.3 and MikroORM 6.6, which `test/package` runs, and against MikroORM 7.2.
  */
 import type { ModulesContainer } from '@nestjs/core';
-import { inheritsMembers, instancesWithMembers, singletonsOf, tokenNamesOf } from './discovery.js';
+import { inheritsMembers, instancesWithMembers, singletonsOf, tokensOf } from './discovery.js';
 
 /** Returns an object that stands for the open transaction, or `undefined` if there is none. */
 export type TransactionReader = () => object | undefined;
@@ -29,20 +29,31 @@ interface EntityManager {
   getEventManager(): object;
 }
 
+const TRANSACTION_HOST_MEMBERS = ['withTransaction', 'isTransactionActive', 'tx'];
+const DATA_SOURCE_MEMBERS = ['createQueryRunner', 'createEntityManager'];
 const ENTITY_MANAGER_MEMBERS = ['transactional', 'isInTransaction', 'getTransactionContext'];
 
-/** Matches the tokens that the libraries use, also for named connections. */
+/** Matches the strings and symbols that the libraries use as tokens for named connections. */
 const DATABASE_TOKEN = /transaction_?host|data_?source|mikro_?orm|entity_?manager/iu;
 
 /** Guesses whether the app will have readers, before its providers exist. */
 export function mayHaveTransactions(modules: ModulesContainer): boolean {
-  return tokenNamesOf(modules).some((name) => DATABASE_TOKEN.test(name));
+  return tokensOf(modules).some(isDatabaseToken);
+}
+
+/** The name of a class proves nothing, because many apps have their own, such as `UsersDataSource`. */
+function isDatabaseToken(token: unknown): boolean {
+  if (typeof token === 'string' || typeof token === 'symbol') return DATABASE_TOKEN.test(String(token));
+  if (typeof token !== 'function') return false;
+
+  const hasAll = (members: readonly string[]): boolean => members.every((name) => name in Object(token.prototype));
+  return [TRANSACTION_HOST_MEMBERS, DATA_SOURCE_MEMBERS, ENTITY_MANAGER_MEMBERS].some(hasAll);
 }
 
 /** The readers for all database connections that the app provides. */
 export function transactionReadersOf(modules: ModulesContainer): TransactionReader[] {
-  const hosts = instancesWithMembers(modules, ['withTransaction', 'isTransactionActive', 'tx']) as TransactionHost[];
-  const dataSources = instancesWithMembers(modules, ['createQueryRunner', 'createEntityManager']) as DataSource[];
+  const hosts = instancesWithMembers(modules, TRANSACTION_HOST_MEMBERS) as TransactionHost[];
+  const dataSources = instancesWithMembers(modules, DATA_SOURCE_MEMBERS) as DataSource[];
   const managers = entityManagersOf(modules);
 
   const readers = [

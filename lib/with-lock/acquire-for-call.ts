@@ -21,7 +21,7 @@ export async function acquireForCall(
 
   const key = keyOf(method, context);
   service.keyChecker.checkCall(method, key);
-  const options = unlessReadEarly(context.args, () => optionsOf(method, context));
+  const options = optionsOf(method, context);
 
   try {
     const lock = await service.acquire(method, key, options, cancellation);

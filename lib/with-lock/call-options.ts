@@ -5,6 +5,7 @@ import { ignoreFailure } from '../nest/thenable.js';
 import { freezeChecked, LOCK_OPTION_RULES } from '../options/lock-options.js';
 import { checkOptions } from '../options/option-rules.js';
 import { MAX_METADATA_LENGTH } from '../redis-lock.constants.js';
+import { unlessReadEarly } from './handler/without-arguments.js';
 import { withRequest } from './key/key-context.js';
 import { decoratorOf, type LockedMethod } from './locked-method.js';
 
@@ -26,7 +27,11 @@ export function optionsOf(method: LockedMethod, context: LockKeyContext): LockOp
     withCallContext(callSite, () => checkOptions({ [name]: value ?? undefined }, LOCK_OPTION_RULES));
     return value;
   };
-  return freezeChecked({ ...lockOptions, metadata: evaluate('metadata'), ticket: evaluate('ticket') } as LockOptions);
+  return freezeChecked({
+    ...lockOptions,
+    metadata: evaluate('metadata'),
+    ticket: unlessReadEarly(context.args, () => evaluate('ticket')),
+  } as LockOptions);
 }
 
 /**

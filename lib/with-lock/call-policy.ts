@@ -6,7 +6,6 @@ import { lockLog } from '../events/redis-lock.logger.js';
 import type { LockSkippedMessage } from '../interfaces/lock-events.interface.js';
 import type { Lock } from '../interfaces/lock.interface.js';
 import type { LockKeyContext } from '../interfaces/with-lock-options.interface.js';
-import { throwIfReadEarly } from './handler/without-arguments.js';
 import { withRequest } from './key/key-context.js';
 import type { LockedMethod } from './locked-method.js';
 import type { ServiceAdapter } from './service-adapter.js';
@@ -49,16 +48,15 @@ export function applyFailurePolicy(call: FailedCall, error: unknown): CallDecisi
   throw error;
 }
 
-export async function applyOnBusy(call: FailedCall, error: LockNotAcquiredError): Promise<CallDecision> {
+export function applyOnBusy(call: FailedCall, error: LockNotAcquiredError): CallDecision | Promise<CallDecision> {
   const { onBusy } = call.method.policy;
   if (onBusy === 'throw') throw error;
   if (onBusy === 'skip') return skipCall(call, 'busy');
 
-  try {
-    return { action: 'skip', fallback: await onBusy({ ...withRequest(call.context), error }) };
-  } finally {
-    throwIfReadEarly(call.context.args);
-  }
+  return Promise.resolve(onBusy({ ...withRequest(call.context), error })).then((fallback) => ({
+    action: 'skip',
+    fallback,
+  }));
 }
 
 function applyOnBackendError(call: FailedCall, error: LockBackendError): CallDecision {

@@ -36,8 +36,16 @@ export function tryWithoutArguments<T>(acquire: (args: readonly unknown[]) => Pr
   });
 }
 
-/** Runs functions of the app. If they read `args` too early, neither their result nor their error counts. */
+/**
+ * Runs a function of the app that decides which lock a call gets. If it reads `args` too early, neither its result nor
+ * its error counts.
+ *
+ * Other functions keep the result of their `catch`. A second call of `onBusy` would repeat its work, and a wait for the
+ * arguments of `metadata` would let the pipes run without the lock.
+ */
 export function unlessReadEarly<T>(args: readonly unknown[], callApp: () => T): T {
+  // The read of an earlier function does not count against this one.
+  earlyReads.delete(args);
   try {
     return callApp();
   } finally {
@@ -45,7 +53,7 @@ export function unlessReadEarly<T>(args: readonly unknown[], callApp: () => T): 
   }
 }
 
-export function throwIfReadEarly(args: readonly unknown[]): void {
+function throwIfReadEarly(args: readonly unknown[]): void {
   const error = earlyReads.get(args);
   if (error !== undefined) throw error;
 }

@@ -46,7 +46,9 @@ function wrapIfCallback(host: object, { propertyKey, target }: LockedMethod): vo
     .flatMap(lockedMethodsOfClass)
     .filter((each) => each.propertyKey === propertyKey);
   const countSubscriptions = (): number => locks.reduce((sum, { state }) => sum + state.subscriptions, 0);
-  const adapt = (result: unknown): unknown => (isObservable(result) ? resultForNest(target, result, use) : result);
+  // An async decorator subscribes too late for that count.
+  const adapt = (result: unknown): unknown =>
+    isObservable(result) && !WatchedObservable.wasSubscribed(result) ? resultForNest(target, result, use) : result;
 
   const apply: ApplyTrap = (decorated, self, args) => {
     const isRequest = locks.some((each) => expectedInContext(each) !== undefined);

@@ -9,6 +9,7 @@ export interface ObservableListener {
 /** An Observable that notices when it is awaited, because `await` looks for `then()`. */
 export class WatchedObservable extends Observable<unknown> {
   readonly #listener: ObservableListener;
+  #wasSubscribed = false;
 
   static {
     // Some decorators recognise an Observable by the name of its constructor.
@@ -19,7 +20,15 @@ export class WatchedObservable extends Observable<unknown> {
   }
 
   constructor(listener: ObservableListener) {
-    super((subscriber) => listener.onSubscribe(subscriber));
+    super((subscriber) => {
+      this.#wasSubscribed = true;
+      return listener.onSubscribe(subscriber);
+    });
     this.#listener = listener;
+  }
+
+  /** Returns `false` for Observables of other classes. */
+  static wasSubscribed(observable: object): boolean {
+    return #wasSubscribed in observable && observable.#wasSubscribed;
   }
 }

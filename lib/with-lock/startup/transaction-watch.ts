@@ -4,7 +4,7 @@ import { lockLog } from '../../events/redis-lock.logger.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import { AppLifecycle } from '../../nest/app-lifecycle.js';
 import { originalOf } from '../../nest/replacement.js';
-import { transactionReadersOf, type TransactionReader } from '../../nest/transactions.js';
+import { mayHaveTransactions, transactionReadersOf, type TransactionReader } from '../../nest/transactions.js';
 import type { CallWatch } from '../locked-method.js';
 import { locksReleasedInsideDecorators, reportCallsToWatch } from './decorated-methods.js';
 
@@ -17,7 +17,8 @@ const warnedMethods = new WeakSet<object>();
 /** Starts to watch the methods that may have `@Transactional()` above `@WithLock()`. All others stay as they are. */
 export function watchTransactions(app: AppLifecycle): void {
   const readers = transactionReadersOf(app.modules);
-  if (readers.length === 0) return;
+  // After a wrong guess, the methods have their wrappers already, and those need the metadata that was added since.
+  if (readers.length === 0 && !mayHaveTransactions(app.modules)) return;
   readersByApp.set(app, readers);
 
   for (const decorated of locksReleasedInsideDecorators(app.modules)) {

@@ -44,23 +44,34 @@ describe.each<[string, () => any]>([
     expect([...log.at('warn'), ...log.at('error')]).toEqual([]);
   });
 
-  it('as metadata', async () => {
-    const { get } = await serve('page', { metadata: firstArgument });
-    expect(await get('shop')).toMatchObject({ metadata: 'shop' });
-  });
-
   it('as ticket', async () => {
     const { get, locks } = await serve('page', { ticket: firstArgument });
     const ticket = await (await locks.acquire('page')).handOff('5m');
     expect(await get(ticket)).toMatchObject({ key: 'page' });
   });
+});
 
-  it.each<[string, (context: any) => unknown]>([
-    ['onBusy', (context) => ({ taken: firstArgument(context) })],
-    ['an async onBusy', (context) => Promise.resolve().then(() => ({ taken: firstArgument(context) }))],
-  ])('as %s', async (_name, onBusy) => {
-    const { get, takeAsStranger } = await serve('page', { onBusy });
+describe('a function that does not choose the lock keeps the result of its catch', () => {
+  /** As a logger does it. */
+  function print({ args }: { readonly args: readonly unknown[] }): string {
+    try {
+      return JSON.stringify(args);
+    } catch {
+      return 'unreadable';
+    }
+  }
+
+  it('as metadata', async () => {
+    const { get } = await serve('page', { metadata: print });
+    expect(await get('shop')).toMatchObject({ metadata: 'unreadable' });
+  });
+
+  it('as onBusy, which does its work once', async () => {
+    const queued: string[] = [];
+    const { get, takeAsStranger } = await serve('page', { onBusy: (context) => queued.push(print(context)) });
     await takeAsStranger('page');
-    expect(await get('shop')).toEqual({ taken: 'shop' });
+
+    await get('shop');
+    expect(queued).toEqual(['unreadable']);
   });
 });

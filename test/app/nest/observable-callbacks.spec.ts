@@ -70,6 +70,16 @@ describe('the method runs once, under its lock', () => {
         }),
       ],
     ],
+    [
+      'below an async decorator that subscribes, and returns the Observable',
+      [
+        wrapping(async (call, args) => {
+          const result = (await call(args)) as Observable<unknown>;
+          result.subscribe();
+          return result;
+        }),
+      ],
+    ],
     ['below an async decorator', [wrapping(async (call, args) => call(args))]],
     ['below a decorator that subscribes', [wrapping((call, args) => lastValueFrom(call(args) as Observable<unknown>))]],
     [

@@ -190,7 +190,10 @@ it.each([
   expect(metadata()).toEqual(expect.arrayContaining(before));
 });
 
-it('a watched method shows the metadata that a provider writes on the function of the top decorator', async () => {
+it.each<[string, Provider]>([
+  ['a database', EntityManager],
+  ['a token that only sounds like one', { provide: 'USERS_DATA_SOURCE', useValue: {} }],
+])('beside %s, a method shows the metadata that a provider writes on its top decorator', async (_, database) => {
   const Wallet = defineWallet('other lock');
   const { pay } = Wallet.prototype;
   let seen: unknown;
@@ -203,7 +206,7 @@ it('a watched method shows the metadata that a provider writes on the function o
     },
   };
 
-  await startContext({ providers: [Wallet, EntityManager, explorer] });
+  await startContext({ providers: [Wallet, database, explorer] });
   expect(seen).toBe('admin');
 });
 
@@ -273,7 +276,7 @@ it('an app without these libraries keeps its methods as they are', async () => {
   const Wallet = defineWallet('other lock');
   const { pay } = Wallet.prototype;
 
-  await startContext({ providers: [Wallet] });
+  await startContext({ providers: [Wallet, class UsersDataSource {}] });
   expect(Wallet.prototype.pay).toBe(pay);
 });
 
