@@ -58,6 +58,18 @@ describe('under fake timers,', () => {
     expect(await countsOf(many, 50)).toEqual(await countsOf(one, 1));
   });
 
+  it('the polls of a job do not search for its next tick again', async () => {
+    const { locks, readsIn } = await startReplica();
+    const cronJob = CronJob.from({ cronTime: '7 0 1 * *', timeZone: 'Europe/Berlin', onTick: () => {} });
+    const search = jest.spyOn(cronJob.cronTime, 'getNextDateFrom');
+    locks.addJob('monthly', cronJob, {}, () => {});
+    await pass(10 * SECOND);
+    search.mockClear();
+
+    expect(await readsIn(60 * MINUTE)).toContain('monthly');
+    expect(search).toHaveBeenCalledTimes(0);
+  });
+
   it('600 jobs share two reads a second, and each gets its turn', async () => {
     const { locks, readsIn } = await startReplica();
     addJobs(locks, 600);
