@@ -72,6 +72,20 @@ export const OF_BEHAVIOUR: readonly Explanation[] = [
   },
   {
     kind: 'corrected result',
+    reason: 'Before the pipes, a fallback key looks like the right one. So each key function that reads args waits.',
+    releases: [V0_4_0, V0_5_0],
+    cases: ['the pipes if a key function catches its read of args'],
+    changes: [['small apps', 'locked', 'not locked']],
+  },
+  {
+    kind: 'corrected result',
+    reason: 'The method now runs in the context of its call, so it cannot change that of its subscriber.',
+    releases: [V0_4_0, V0_5_0],
+    cases: ['the context of an Observable whose method calls enterWith()'],
+    changes: [['small apps', /^(?:method|LOCK_OPTIONS)$/u, 'caller']],
+  },
+  {
+    kind: 'corrected result',
     reason: 'Under a tracer, a method could not read its private members.',
     releases: [V0_4_0],
     cases: ['* | * | * | * | tracer'],
@@ -113,6 +127,13 @@ export const OF_BEHAVIOUR: readonly Explanation[] = [
       ['runs', /^work/u, ''],
       ['arguments of the neighbour', '["7"]', ''],
     ],
+  },
+  {
+    kind: 'conflict between releases',
+    reason: 'A listener has to run without a subscriber, and cannot tell whether the emitter will subscribe later.',
+    releases: [V0_5_0],
+    cases: ['the runs of a listener before the caller of emitAsync() subscribes'],
+    changes: 'as in the other records',
   },
   {
     kind: 'conflict between releases',

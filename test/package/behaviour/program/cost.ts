@@ -1,4 +1,4 @@
-// Counts the commands that a real Redis runs, including those inside scripts.
+// Counts the commands that a real Redis runs, including those inside scripts, and the searches of `cron`.
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { INestApplicationContext } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
@@ -86,7 +86,27 @@ export async function observeCost(redisUrl: string): Promise<Observation[]> {
     observations.push({ fact: 'commands', at: [name], value: String(count) });
     await world.close();
   }
-  return observations;
+
+  const searches = await countSearches(new World(redisUrl, pending));
+  return [{ fact: 'searches by cron', at: ['an idle hour'], value: String(searches) }, ...observations];
+}
+
+/** A search for the next tick takes milliseconds of CPU time. Jobs with one pattern share it, so this has its own. */
+async function countSearches(world: World): Promise<number> {
+  const job = dailyJob(Date.now() + 6 * HOUR);
+  const search = job.cronTime.getNextDateFrom.bind(job.cronTime);
+  let searches = 0;
+  job.cronTime.getNextDateFrom = (...args) => {
+    searches += 1;
+    return search(...args);
+  };
+
+  (await world.startApp()).addJob('searched', job, {}, () => {});
+  await world.pass(10 * SECOND);
+  const atStart = searches;
+  await world.pass(HOUR);
+  await world.close();
+  return searches - atStart;
 }
 
 /** Returns a set that always has the unanswered commands and the unfinished connections of all clients. */
@@ -120,7 +140,12 @@ class World {
 
   async startApp(): Promise<RedisLockService> {
     const root = { module: class App {}, imports: [RedisLockModule.forRoot({ connection: this.redisUrl })] };
-    const app = await NestFactory.createApplicationContext(root, { logger: false, abortOnError: false });
+    // Without `snapshot`, Nest tells modules apart by `Math.random()`, which is constant here.
+    const app = await NestFactory.createApplicationContext(root, {
+      logger: false,
+      abortOnError: false,
+      snapshot: true,
+    });
     this.#apps.push(app);
     return app.get(RedisLockService);
   }

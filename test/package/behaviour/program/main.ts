@@ -3,9 +3,14 @@
 import { formatRecord } from '../record-format.js';
 import { observeCost } from './cost.js';
 import { AXES, observeDecorators } from './decorators.js';
+import { observeSmallApps } from './small-apps.js';
 
 const { OWN_REDIS_URL } = process.env;
 if (OWN_REDIS_URL === undefined) throw new Error('OWN_REDIS_URL is not set. Run: npm run behaviour -- COMMIT');
 
-const observations = [...(await observeDecorators()), ...(await observeCost(OWN_REDIS_URL))];
+const observations = [
+  ...(await observeDecorators()),
+  ...(await observeSmallApps()),
+  ...(await observeCost(OWN_REDIS_URL)),
+];
 process.stdout.write(formatRecord(AXES, observations), () => process.exit());

@@ -1,0 +1,121 @@
+// Apps that do not fit the grid. Each has one locked method, and returns what it observes.
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { Controller, Get, Param, type INestApplication, type PipeTransform, type Type } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import { EventEmitter2, EventEmitterModule, OnEvent } from '@nestjs/event-emitter';
+import { RedisLockModule, RedisLockService, WithLock, type LockKeyContext } from 'nestjs-redis-lock';
+import { defer, lastValueFrom, Observable, of } from 'rxjs';
+import { applyDecorators } from '../../../support/apply-decorators.js';
+import { wrapping } from '../../../support/neighbours.js';
+import type { Observation } from '../record-format.js';
+import { tenant } from './grid.js';
+
+type Worker = Type<{ work(): any }>;
+
+const openApps: INestApplication[] = [];
+
+const SMALL_APPS: Record<string, () => Promise<unknown>> = {
+  'the pipes if metadata catches its read of args': () => lockOfPipes(WithLock('key', { metadata: printArguments })),
+
+  'the pipes if a key function catches its read of args': () =>
+    lockOfPipes(WithLock((context: LockKeyContext) => printArguments(context) && 'key')),
+
+  'the calls of an onBusy that catches its read of args': async () => {
+    const calls: string[] = [];
+    const onBusy = (context: LockKeyContext): number => calls.push(printArguments(context));
+    const app = await start(defineWorker([Get(), WithLock('key', { wait: 0, onBusy })], () => 'done'));
+
+    await app.get(RedisLockService).withLock('key', () => request(app));
+    return calls.length;
+  },
+
+  'the runs of a listener whose async decorator subscribes': () => {
+    const subscribing = wrapping(async (call, args) => {
+      const result = (await call(args)) as Observable<unknown>;
+      result.subscribe();
+      return result;
+    });
+    return runsOfListener([subscribing]);
+  },
+
+  'the runs of a listener before the caller of emitAsync() subscribes': () => runsOfListener([]),
+
+  'the context of an Observable whose method calls enterWith()': async () => {
+    const work = (): Observable<unknown> => {
+      tenant.enterWith('method');
+      return defer(() => of(tenant.getStore()));
+    };
+    const type = defineWorker([WithLock('key')], work, Observable);
+    const worker = (await start(type)).get(type);
+    return tenant.run('caller', async () => lastValueFrom(await worker.work()));
+  },
+
+  'a decorated method beside a class that is named like a database': async () => {
+    const type = defineWorker([wrapping((call, args) => call(args)), WithLock('key')], () => 'done');
+    const { work } = type.prototype;
+
+    await start(type, class UsersDataSource {});
+    return type.prototype.work === work ? 'unchanged' : 'replaced';
+  },
+};
+
+export async function observeSmallApps(): Promise<Observation[]> {
+  const observations: Observation[] = [];
+  for (const [name, play] of Object.entries(SMALL_APPS)) {
+    const value = await play().catch((error: any) => error.code ?? error.name);
+    observations.push({ fact: 'small apps', at: [name], value: String(value) });
+    for (const app of openApps.splice(0)) await app.close();
+  }
+  return observations;
+}
+
+/** As a logger does it. */
+function printArguments({ args }: LockKeyContext): string {
+  try {
+    return JSON.stringify(args);
+  } catch {
+    return 'unreadable';
+  }
+}
+
+async function lockOfPipes(lock: unknown): Promise<string> {
+  const pipe: PipeTransform = { transform: () => (app.get(RedisLockService).current() ? 'locked' : 'not locked') };
+  const piped: MethodDecorator = (target, name) => Param('id', pipe)(target, name, 0);
+  const app = await start(defineWorker([Get(), lock, piped], (value) => value));
+  return request(app);
+}
+
+async function runsOfListener(above: readonly MethodDecorator[]): Promise<number> {
+  let runs = 0;
+  const app = await start(defineWorker([OnEvent('paid'), ...above, WithLock('key')], () => of(++runs), Observable));
+  await app.get(EventEmitter2).emitAsync('paid');
+
+  // Callers take turns, so each run that has started is over when this one gets the lock.
+  await nextTurn();
+  return app.get(RedisLockService).withLock('key', () => runs);
+}
+
+function defineWorker(decorators: unknown[], body: (value: unknown) => unknown, returnType: unknown = Promise): Worker {
+  class Subject {
+    work(value?: unknown): unknown {
+      return body(value);
+    }
+  }
+  Reflect.defineMetadata('design:returntype', returnType, Subject.prototype, 'work');
+  applyDecorators(Subject.prototype, 'work', decorators as MethodDecorator[]);
+  Controller()(Subject);
+  return Subject;
+}
+
+async function start(worker: Worker, ...providers: Type[]): Promise<INestApplication> {
+  const imports = [RedisLockModule.forRoot({ connection: 'memory:' }), EventEmitterModule.forRoot()];
+  const root = { module: class App {}, imports, controllers: [worker], providers };
+  const app = await NestFactory.create(root, { logger: false, abortOnError: false, forceCloseConnections: true });
+  openApps.push(app);
+  await app.listen(0, '127.0.0.1');
+  return app;
+}
+
+async function request(app: INestApplication): Promise<string> {
+  return (await fetch(await app.getUrl())).text();
+}
