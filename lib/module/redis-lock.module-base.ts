@@ -9,8 +9,6 @@ import { foreignServices } from '../service/package-copies.js';
 import { putFilterFirst } from '../nest/redis-lock-exception.filter.js';
 import { AppLifecycle } from '../nest/app-lifecycle.js';
 import { installDeliveries } from '../nest/messages/install-deliveries.js';
-import { addRecallFilters } from '../nest/messages/recall.filter.js';
-import { isLocked } from '../with-lock/locked-method.js';
 import { wrapInheritedCallbacks } from '../with-lock/plain/observable-callbacks.js';
 import { completeMethodsOfInstances } from '../with-lock/proxy-above.js';
 import { completeMethods, shareLateMetadata } from '../with-lock/startup/decorated-methods.js';
@@ -44,7 +42,6 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
     AppLifecycle.of(modules).closeOnError(() => assertUniqueNames(modules));
     completeMethods(modules);
     wrapInheritedCallbacks(modules);
-    addRecallFilters(modules, isLocked);
     installDeliveries(AppLifecycle.of(modules));
   }
 

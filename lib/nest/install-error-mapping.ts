@@ -3,8 +3,14 @@ import type { ExecutionContext, NestInterceptor } from '@nestjs/common';
 import { catchError } from 'rxjs/operators';
 import type { AppLifecycle } from './app-lifecycle.js';
 import { classesOf, methodsOf } from './discovery.js';
-import { appFiltersOf } from './messages/recall.filter.js';
-import { handlesDeliberately, interceptorsOf, isEventStream, setInterceptors } from './nest-metadata.js';
+import {
+  FILTERS,
+  getMetadataList,
+  handlesDeliberately,
+  interceptorsOf,
+  isEventStream,
+  setInterceptors,
+} from './nest-metadata.js';
 import { putFilterFirst, type RedisLockExceptionFilter } from './redis-lock-exception.filter.js';
 import { unhandledLockErrorIn } from './transports/error-responses.js';
 import { mapErrorsOfFieldResolvers } from './transports/graphql.transport.js';
@@ -49,7 +55,7 @@ export function installErrorMapping(
 
 /** Filters of a class or handler run before the global ones, and expect Nest's exceptions. */
 function hasOwnFilters(target: object): boolean {
-  return appFiltersOf(target).length > 0;
+  return Reflect.hasMetadata(FILTERS, target);
 }
 
 /**
@@ -79,6 +85,6 @@ const errorMappingInterceptor: NestInterceptor = {
 
 function isHandledByApp(execution: ExecutionContext, error: unknown): boolean {
   const targets = [execution.getHandler(), execution.getClass()];
-  const filters = targets.flatMap(appFiltersOf);
+  const filters = targets.flatMap((target) => getMetadataList(target, FILTERS));
   return filters.some((filter) => handlesDeliberately(filter as object, error, unhandledLockErrorIn(error)));
 }

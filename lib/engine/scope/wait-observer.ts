@@ -8,9 +8,6 @@ export abstract class WaitObserver implements ScopeMarker {
 
   /** Returns a function to call when the wait has ended. */
   abstract beginWait(): () => void;
-
-  /** What the observer has begun during a wait, and has to finish before the caller goes on. Never rejects. */
-  abstract get pending(): Promise<unknown> | undefined;
 }
 
 /** Reports an acquisition to the observer of this async context, if there is one. */
@@ -19,10 +16,7 @@ export function observeWait<T>(acquisition: Promise<T>): Promise<T> {
   if (observer === undefined) return acquisition;
 
   const endWait = observer.beginWait();
-  return acquisition.finally(() => {
-    endWait();
-    return observer.pending;
-  });
+  return acquisition.finally(endWait);
 }
 
 function isOpenObserver(marker: ScopeMarker): marker is WaitObserver {

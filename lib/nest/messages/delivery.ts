@@ -1,14 +1,14 @@
 import { HttpException } from '@nestjs/common';
 import { isObservable, Observable } from 'rxjs';
+// Before 7.2, rxjs exports its operators only from this path.
+import { tap } from 'rxjs/operators';
 import { runWithMarker } from '../../engine/scope/async-scope.js';
 import { WaitObserver } from '../../engine/scope/wait-observer.js';
-import type { CancellationToken } from '../../engine/util/cancellation-token.js';
 import { lockErrorOf } from '../../errors/lock-error-of.js';
 import { unconverted } from '../transports/error-responses.js';
 import { CLIENT_GONE } from '../transports/http.transport.js';
-import type { Broker } from './broker.interface.js';
+import type { Heartbeats } from './kafka-heartbeats.js';
 import type { MessageHandler } from './message-handlers.js';
-import { isRecallable, MessageRecalled } from './recall.filter.js';
 import { runToEnd } from './shared-events.js';
 import { logUnhandled } from './unhandled-log.js';
 
@@ -17,23 +17,21 @@ import { logUnhandled } from './unhandled-log.js';
  *
  * - If a lock keeps the message from being handled, the log names the handler. Nest does not tell a handler whether a
  *   sender waits for its response, so that goes for requests too.
- * - While the handler waits for any lock, the message stays with this consumer. If the broker recalls it anyway while
- *   the handler waits for its own lock, the method is left to the next delivery.
+ * - While the handler waits for any lock, a Kafka consumer sends heartbeats.
+ *
+ * A wait continues even if the consumer loses its channel or its group, because a second delivery is never certain. The
+ * message may expire, the broker may restart, a new group has no offset, and the app may drop what it has seen before.
  */
 export class Delivery extends WaitObserver {
   isOver = false;
 
   /** Why a lock was refused. It is only logged at the end, because an interceptor may retry. */
   #refusal: unknown;
-  #recall: MessageRecalled | undefined;
-  readonly #waits = new Set<{ readonly cancellation: CancellationToken | undefined }>();
-  /** Passes an error to Nest, and unsubscribes from the interceptors. */
-  #fail: ((error: unknown) => void) | undefined;
-  #stopKeeping: (() => void) | undefined;
+  #waits = 0;
 
   constructor(
     private readonly handler: MessageHandler,
-    private readonly broker: Broker | undefined,
+    private readonly heartbeats: Heartbeats | undefined,
   ) {
     super();
   }
@@ -69,9 +67,9 @@ export class Delivery extends WaitObserver {
     });
   }
 
-  /** Performance: an async context slows down all promises, and only a broker needs to know of the waits. */
+  /** Performance: an async context slows down all promises, and only Kafka needs to know of the waits. */
   #inScope<T>(body: () => T): T {
-    return this.broker === undefined ? body() : runWithMarker(this, body);
+    return this.heartbeats === undefined ? body() : runWithMarker(this, body);
   }
 
   #watch(result: Observable<unknown>): Observable<unknown> {
@@ -79,22 +77,10 @@ export class Delivery extends WaitObserver {
       // A custom transport may subscribe again, to retry.
       this.isOver = false;
       this.#refusal = undefined;
-      this.#recall = undefined;
       subscriber.add(() => this.#end());
 
-      const fail = (error: unknown): void => {
-        this.#end(error);
-        subscriber.error(error);
-      };
-      this.#fail = fail;
-
-      // An interceptor of the app may have replaced a recall with a value, or with another error.
-      const observer = {
-        next: (value: unknown) => (this.#recall ? fail(this.#recall) : subscriber.next(value)),
-        complete: () => (this.#recall ? fail(this.#recall) : subscriber.complete()),
-        error: (error: unknown) => fail(this.#recall ?? error),
-      };
-      return this.#inScope(() => result.subscribe(observer));
+      const watched = result.pipe(tap({ error: (error: unknown) => this.#end(error) }));
+      return this.#inScope(() => watched.subscribe(subscriber));
     });
   }
 
@@ -102,57 +88,26 @@ export class Delivery extends WaitObserver {
     if (this.isOver) return;
 
     this.isOver = true;
-    // Background work may keep this object alive, and must not keep the response.
-    this.#fail = undefined;
-    this.#updateKeeping();
-    this.#log(this.#recall ?? this.#refusal ?? lockErrorOf(error));
+    this.#updateHeartbeats();
+    this.#log(this.#refusal ?? lockErrorOf(error));
     keepOutOfNestLog(error);
   }
 
   // Waiting
 
-  /** @param cancellation - only for the handler's own lock. Any other wait is in the middle of the method's work. */
-  beginWait(cancellation?: CancellationToken): () => void {
-    if (this.#recall !== undefined && cancellation !== undefined) {
-      // An interceptor retries a recalled message, and might never give up.
-      cancellation.cancel(this.#recall);
-      this.#fail?.(this.#recall);
-    }
-
-    const wait = { cancellation };
-    this.#waits.add(wait);
-    this.#updateKeeping();
+  beginWait(): () => void {
+    this.#waits += 1;
+    this.#updateHeartbeats();
 
     return () => {
-      this.#waits.delete(wait);
-      this.#updateKeeping();
+      this.#waits -= 1;
+      this.#updateHeartbeats();
     };
   }
 
-  get pending(): Promise<unknown> | undefined {
-    return this.broker?.pending;
-  }
-
-  #updateKeeping(): void {
-    const { broker } = this;
-    if (this.#waits.size > 0 && !this.isOver) {
-      this.#stopKeeping ??= broker?.keepMessage((cause) => this.#onRecall(broker, cause));
-    } else {
-      this.#stopKeeping?.();
-      this.#stopKeeping = undefined;
-    }
-  }
-
-  #onRecall(broker: Broker, cause: Error): void {
-    // The reply to a heartbeat may come after Nest has got its result.
-    if (this.isOver || !isRecallable(this.handler.method)) return;
-
-    for (const { cancellation } of this.#waits) {
-      if (cancellation === undefined) continue;
-
-      this.#recall ??= new MessageRecalled(cause, broker.leaveMessage(cause));
-      cancellation.cancel(this.#recall);
-    }
+  #updateHeartbeats(): void {
+    if (this.#waits > 0 && !this.isOver) this.heartbeats?.start();
+    else this.heartbeats?.stop();
   }
 
   // The log
@@ -164,8 +119,6 @@ export class Delivery extends WaitObserver {
 
   /** The handler has not got its own lock. After the timeout of an interceptor, this comes when the delivery is over. */
   onRefused(error: unknown): void {
-    if (this.#recall !== undefined) return;
-
     this.#refusal = lockErrorOf(error) ?? describeOtherRefusal(error);
     if (this.isOver) this.#log(this.#refusal);
   }
@@ -173,12 +126,12 @@ export class Delivery extends WaitObserver {
   #log(refusal: unknown): void {
     if (refusal === undefined) return;
 
-    const isFailedEvent = this.handler.isEvent && this.#recall === undefined;
-    logUnhandled(isFailedEvent ? 'eventNotHandled' : 'messageNotHandled', this.handler.target, unconverted(refusal));
+    const { isEvent, target } = this.handler;
+    logUnhandled(isEvent ? 'eventNotHandled' : 'messageNotHandled', target, unconverted(refusal));
   }
 
   #onUnseenError(error: unknown): void {
-    const isLogged = (this.#recall ?? this.#refusal ?? lockErrorOf(error)) !== undefined;
+    const isLogged = (this.#refusal ?? lockErrorOf(error)) !== undefined;
     if (!isLogged) this.#log(error);
   }
 }

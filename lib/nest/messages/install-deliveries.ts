@@ -12,11 +12,9 @@ import { lockLog } from '../../events/redis-lock.logger.js';
 import type { AppLifecycle } from '../app-lifecycle.js';
 import { getCoreProvider, methodsOf } from '../discovery.js';
 import { isGrpcCall } from '../transports/grpc-call.js';
-import type { Broker } from './broker.interface.js';
 import { Delivery } from './delivery.js';
-import { kafkaOf } from './kafka.broker.js';
+import { heartbeatsOf } from './kafka-heartbeats.js';
 import { describeHandler, handlesMessages, registerHandlers } from './message-handlers.js';
-import { rabbitMqOf } from './rabbitmq.broker.js';
 import { flushUnhandledLog } from './unhandled-log.js';
 
 type Handler = { readonly name: string };
@@ -90,15 +88,5 @@ function newDelivery(type: unknown, args: unknown[], instance: object, method: H
   const isMessage = type === 'rpc' && handlesMessages(method) && !args.some(isGrpcCall);
   if (!isMessage) return undefined;
 
-  const handler = describeHandler(instance, method);
-  return new Delivery(handler, brokerOf(Object(args[1]) as object, handler.isEvent));
-}
-
-function brokerOf(context: object, isEvent: boolean): Broker | undefined {
-  try {
-    return kafkaOf(context) ?? rabbitMqOf(context, isEvent);
-  } catch {
-    // A test of the app may pass an incomplete context.
-    return undefined;
-  }
+  return new Delivery(describeHandler(instance, method), heartbeatsOf(args[1]));
 }

@@ -4,7 +4,6 @@ import { MESSAGE_PATTERN } from '../nest-metadata.js';
 import { handlesEvents } from '../transports/rpc.transport.js';
 
 export interface MessageHandler {
-  readonly method: object;
   /** `Class.method` */
   readonly target: string;
   readonly isEvent: boolean;
@@ -51,7 +50,6 @@ function eventNameOf(pattern: unknown): string {
 export function describeHandler(instance: object, method: { readonly name: string }): MessageHandler {
   const patterns = patternsOf(method);
   return {
-    method,
     target: `${instance.constructor.name}.${names.get(patterns) ?? method.name}`,
     isEvent: handlesEvents(method),
     isSharedEvent: sharing.has(patterns),

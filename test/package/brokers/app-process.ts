@@ -48,10 +48,6 @@ export class AppProcess {
       .map(({ text = '' }) => Number.parseInt(text) || 1);
   }
 
-  addReplica(): void {
-    this.#child.kill('SIGUSR2');
-  }
-
   /** Fails if the process hangs, or has crashed. */
   async shutDown(): Promise<void> {
     this.#child.kill('SIGTERM');

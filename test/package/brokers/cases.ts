@@ -66,13 +66,6 @@ function kafkaCases(): void {
   check({ ...event, controller: 'EventsToProvider' }, 'released after sessionTimeout', { runs: 1 });
   check(request, 'released after sessionTimeout', { runs: 1, reply: 'result' });
 
-  // A failed heartbeat ends the wait, and no filter can make the consumer commit the message.
-  const handedOver = { deliveries: 2, warnings: 1, runs: 1 };
-  for (const filter of [{}, { filter: 'SwallowAll' }] as const) {
-    check({ ...event, ...filter }, 'released after a rebalance', handedOver);
-    check({ ...request, ...filter }, 'released after a rebalance', { ...handedOver, reply: 'result' });
-  }
-
   check(event, 'released after a refusal', handledOnRetry);
   check(event, 'no value for the key', (deliveries) => ({ ...retried('errors')(deliveries), ...KEY_WARNING }));
   check({ ...event, filter: 'SkipInvalid' }, 'no value for the key', { errors: 1, ...KEY_WARNING });
@@ -82,22 +75,17 @@ function kafkaCases(): void {
 function rabbitMqCases(): void {
   const event: Setup = { transport: 'RabbitMQ, noAck: false', ...EVENT };
 
-  // A message only stops waiting if the broker will deliver it again.
-  const handedOver = { deliveries: 2, warnings: 1, runs: 1 };
-  check(event, 'released after the channel is lost', handedOver);
-  check({ ...event, ...REQUEST }, 'released after the channel is lost', { ...handedOver, reply: 'result' });
+  // A message keeps waiting, whether or not the broker will deliver it again.
+  check(event, 'released after the channel is lost', { deliveries: 2, runs: 2 });
   check({ ...event, transport: 'RabbitMQ' }, 'released after the channel is lost', { runs: 1 });
   check({ ...event, controller: 'AcknowledgedEvents' }, 'released after the channel is lost', { runs: 1 });
   check({ ...event, controller: 'AcknowledgedEvents' }, 'shutdown, released', { runs: 1 });
-
-  // A known limit: this message runs here, and again in the next consumer.
-  if (NEST_MAJOR === 10) check({ ...event, isFirstMessage: true }, 'shutdown, released', { runs: 1, kept: 1 });
 
   const requeued: Setup = { ...event, filter: 'Requeue' };
   check(requeued, 'released after a refusal', handledOnRetry);
   check({ ...requeued, isHybrid: true }, 'released after a refusal', handledOnRetry);
   check(requeued, 'no value for the key', { errors: 1, ...KEY_WARNING });
-  check(requeued, 'shutdown, stays taken', { warnings: 1, kept: 1 });
+  check(requeued, 'shutdown, stays taken', { errors: 1, kept: 1 });
 
   // Nest drops a refused event, and leaves a refused message unacknowledged.
   if (NEST_MAJOR >= 12) {

@@ -5,10 +5,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { NestFactory } from '@nestjs/core';
 import type { MicroserviceOptions } from '@nestjs/microservices';
 import { RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
-import { lastValueFrom } from 'rxjs';
 import { eventually } from '../../support/eventually.js';
 import { HANG_TIMEOUT_MS, LONG_TIMEOUTS } from '../../support/timeouts.mjs';
-import { AppProcess, NEST_MAJOR } from './app-process.js';
+import { AppProcess } from './app-process.js';
 import type { Settings } from './app/protocol.js';
 import type { Order } from './app/work.js';
 import { Sender } from './sender.js';
@@ -37,8 +36,6 @@ export interface Setup extends Partial<Omit<Settings, 'server' | 'pattern' | 'ac
   readonly controller: Settings['controller'];
   /** Options of the transport that only the app has. */
   readonly serverOptions?: object;
-  /** Nest 10 only reveals `noAck: false` by an acknowledgement, so other cases send an earlier message there. */
-  readonly isFirstMessage?: boolean;
 }
 
 const REDIS_URL = process.env.REDIS_URL!;
@@ -73,8 +70,6 @@ export async function startScene(test: TestContext, setup: Setup) {
   });
 
   await app.until('ready');
-  const needsEarlierMessage = acknowledges && NEST_MAJOR === 10 && !setup.isFirstMessage;
-  if (needsEarlierMessage) await lastValueFrom(sender.client.send('earlier', {}));
 
   const observe = (kept: number) => ({
     deliveries: app.count('delivery'),

@@ -88,15 +88,6 @@ export const SITUATIONS = {
     return scene;
   },
 
-  async 'released after a rebalance'(test, setup) {
-    const scene = await startScene(test, setup);
-    await scene.publishWaiter();
-    scene.app.addReplica();
-    await scene.app.until('rejoin');
-    await scene.release();
-    return scene;
-  },
-
   async 'released after the channel is lost'(test, setup) {
     const relay = await startRelay(await WIRINGS.RabbitMQ.port());
     const scene = await startScene(test, { ...setup, serverOptions: { urls: [`amqp://127.0.0.1:${relay.port}`] } });

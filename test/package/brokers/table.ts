@@ -1,5 +1,5 @@
 // A message that would have been handled without `@WithLock()` is handled with it, or its sender gets the error, or the
-// log names the handler that did not run. Waiting alone never causes a second delivery.
+// log names the handler that did not run.
 import type { Expected, Outcome, Setup } from './scene.js';
 import type { TransportName } from './wirings.js';
 
@@ -56,8 +56,8 @@ export const TABLE: Record<TransportName, Rows> = {
       released: { runs: 1 },
       'stays taken': { errors: 1, kept: 1 },
       'Redis down': { errors: 1, kept: 1 },
-      'shutdown, released': { warnings: 1, kept: 1 },
-      'shutdown, stays taken': { warnings: 1, kept: 1 },
+      'shutdown, released': { runs: 1, kept: 1 },
+      'shutdown, stays taken': { errors: 1, kept: 1 },
     },
     'emit to @MessagePattern': {
       released: { runs: 1 },

@@ -3,15 +3,7 @@ import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { applyDecorators, Controller, Scope, UseFilters, UseGuards, UseInterceptors } from '@nestjs/common';
 import type { CanActivate, NestInterceptor } from '@nestjs/common';
-import {
-  Ctx,
-  EventPattern,
-  GrpcMethod,
-  KafkaContext,
-  MessagePattern,
-  Payload,
-  RmqContext,
-} from '@nestjs/microservices';
+import { Ctx, EventPattern, GrpcMethod, MessagePattern, Payload, RmqContext } from '@nestjs/microservices';
 import { WithLock } from 'nestjs-redis-lock';
 import { EMPTY } from 'rxjs';
 import * as filters from './filters.js';
@@ -23,7 +15,6 @@ const { pattern, filter, sibling, delay } = settings;
 const reportDelivery: CanActivate = {
   canActivate(execution) {
     const context = execution.switchToRpc().getContext<unknown>();
-    if (context instanceof KafkaContext) context.getConsumer().on('consumer.group_join', () => report('rejoin'));
     if (context instanceof RmqContext) context.getChannelRef().once('close', () => report('channel closed'));
     report('delivery');
     return delay === 'a slow guard' ? sleep(100, true) : true;

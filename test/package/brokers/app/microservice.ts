@@ -1,22 +1,13 @@
-import { Controller, Module, type LoggerService } from '@nestjs/common';
+import { Module, type LoggerService } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { Ctx, MessagePattern, type MicroserviceOptions } from '@nestjs/microservices';
+import type { MicroserviceOptions } from '@nestjs/microservices';
 import { RedisLockModule } from 'nestjs-redis-lock';
 import { LONG_TIMEOUTS } from '../../../support/timeouts.mjs';
 import * as controllers from './controllers.js';
 import { report, settings } from './protocol.js';
-import { acknowledge, LockedProvider } from './work.js';
+import { LockedProvider } from './work.js';
 
-const { server, controller, acknowledges, redisUrl, wait, shutdownGrace } = settings;
-
-@Controller()
-class EarlierMessages {
-  @MessagePattern('earlier')
-  handle(@Ctx() context: unknown) {
-    acknowledge(context);
-    return true;
-  }
-}
+const { server, controller, redisUrl, wait, shutdownGrace } = settings;
 
 @Module({
   imports: [
@@ -27,7 +18,7 @@ class EarlierMessages {
       shutdownGrace,
     }),
   ],
-  controllers: [controllers[controller], ...(acknowledges ? [EarlierMessages] : [])],
+  controllers: [controllers[controller]],
   providers: [LockedProvider],
 })
 class AppModule {
@@ -63,8 +54,6 @@ async function startReplica(): Promise<void> {
   setImmediate(() => report('ready'));
 }
 
-// Kafka's mock broker rejects a member that syncs after the leader of its group. Within one process, none does.
-process.on('SIGUSR2', startReplica);
 // The pipe closes if the process of the cases is killed.
 process.stdin.on('end', () => process.exit(1)).resume();
 await startReplica();

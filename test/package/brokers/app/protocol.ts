@@ -20,7 +20,7 @@ export interface Settings {
   readonly shutdownGrace: number;
 }
 
-export type Step = 'ready' | 'delivery' | 'run' | 'rejoin' | 'channel closed' | '1 s of shutdown';
+export type Step = 'ready' | 'delivery' | 'run' | 'channel closed' | '1 s of shutdown';
 
 export interface Entry {
   readonly kind: Step | 'warn' | 'error';
