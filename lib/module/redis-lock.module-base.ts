@@ -9,6 +9,7 @@ import { foreignServices } from '../service/package-copies.js';
 import { putFilterFirst } from '../nest/redis-lock-exception.filter.js';
 import { AppLifecycle } from '../nest/app-lifecycle.js';
 import { installDeliveries } from '../nest/messages/install-deliveries.js';
+import { isLocked } from '../with-lock/locked-method.js';
 import { wrapInheritedCallbacks } from '../with-lock/plain/observable-callbacks.js';
 import { completeMethodsOfInstances } from '../with-lock/proxy-above.js';
 import { completeMethods, shareLateMetadata } from '../with-lock/startup/decorated-methods.js';
@@ -42,7 +43,7 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
     AppLifecycle.of(modules).closeOnError(() => assertUniqueNames(modules));
     completeMethods(modules);
     wrapInheritedCallbacks(modules);
-    installDeliveries(AppLifecycle.of(modules));
+    installDeliveries(AppLifecycle.of(modules), isLocked);
   }
 
   /** Nest calls this after all global filters are registered, and before it creates routes. It adds no middleware. */
@@ -71,7 +72,7 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
       watchTransactions(app);
       markRequests(this.modules);
       // Apps that read their topics from the configuration decorate their handlers after they are created.
-      installDeliveries(app);
+      installDeliveries(app, isLocked);
       app.start.whenStarted(() => shareLateMetadata(this.modules));
     });
   }

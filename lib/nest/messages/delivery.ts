@@ -62,7 +62,8 @@ export class Delivery extends WaitObserver {
   runMethod(next: () => unknown): Promise<unknown> {
     this.#refusal = undefined;
     return Promise.resolve(next()).catch((error: unknown) => {
-      this.#refusal ??= lockErrorOf(error);
+      const isNewRefusal = this.#refusal === undefined && lockErrorOf(error) !== undefined;
+      if (isNewRefusal) this.onRefused(error);
       throw error;
     });
   }
@@ -117,7 +118,7 @@ export class Delivery extends WaitObserver {
     this.#refusal = undefined;
   }
 
-  /** The handler has not got its own lock. After the timeout of an interceptor, this comes when the delivery is over. */
+  /** A lock was refused. If Nest or an interceptor has unsubscribed, this comes when the delivery is over. */
   onRefused(error: unknown): void {
     this.#refusal = lockErrorOf(error) ?? describeOtherRefusal(error);
     if (this.isOver) this.#log(this.#refusal);

@@ -35,11 +35,11 @@ export function deliveryOf(host: ArgumentsHost): Delivery | undefined {
 }
 
 /** Does nothing in an app without a microservice. A further call finds the handlers that are new. */
-export function installDeliveries(app: AppLifecycle): void {
+export function installDeliveries(app: AppLifecycle, isLocked: (method: object) => boolean): void {
   const handlers = [...methodsOf(app.modules)].filter(([, , method]) => handlesMessages(method));
   if (handlers.length === 0) return;
 
-  registerHandlers(handlers);
+  registerHandlers(handlers, isLocked);
   app.afterClose(logLastMessages);
   if (!isNestWrapped) wrapNest(app.modules);
 }

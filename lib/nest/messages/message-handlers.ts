@@ -7,7 +7,7 @@ export interface MessageHandler {
   /** `Class.method` */
   readonly target: string;
   readonly isEvent: boolean;
-  /** Whether another handler gets the same event. */
+  /** Whether the handler has a lock, and another handler gets the same event. */
   readonly isSharedEvent: boolean;
 }
 
@@ -27,8 +27,8 @@ export function handlesMessages(method: object): boolean {
 }
 
 /** Takes note of all handlers of one app. */
-export function registerHandlers(handlers: readonly ClassMethod[]): void {
-  const lastByEvent = new Map<string, Patterns>();
+export function registerHandlers(handlers: readonly ClassMethod[], isLocked: (method: object) => boolean): void {
+  const lastByEvent = new Map<string, object>();
 
   for (const [, key, method] of handlers) {
     const patterns = patternsOf(method);
@@ -37,8 +37,10 @@ export function registerHandlers(handlers: readonly ClassMethod[]): void {
 
     for (const event of patterns.map(eventNameOf)) {
       const other = lastByEvent.get(event);
-      if (other !== undefined) sharing.add(other).add(patterns);
-      lastByEvent.set(event, patterns);
+      lastByEvent.set(event, method);
+      if (other === undefined) continue;
+
+      for (const locked of [other, method].filter(isLocked)) sharing.add(patternsOf(locked));
     }
   }
 }

@@ -60,3 +60,38 @@ describe('a locked handler that shares its event', () => {
     expect(linesAbout('Orders.ship')).toHaveLength(1);
   });
 });
+
+describe('a handler without a lock that shares its event', () => {
+  @Controller()
+  class Mails {
+    @EventPattern('paid')
+    send(work: () => unknown): unknown {
+      return work();
+    }
+
+    @EventPattern('paid')
+    async count(_work: unknown): Promise<void> {}
+  }
+
+  it('has its Observable cancelled if Nest unsubscribes', async () => {
+    const { server } = await startConsumer({ controllers: [Mails] });
+    const request = new Subject<void>();
+    const result = (await server.getHandlerByPattern('paid')?.(() => request, {})) as Observable<unknown>;
+    const subscription = result.subscribe();
+    await eventually(() => request.observed);
+    subscription.unsubscribe();
+    expect(request.observed).toBe(false);
+  });
+
+  it('is logged if a lock that it uses is refused afterwards', async () => {
+    const { app, server, locks, linesAbout } = await startConsumer({ controllers: [Mails] });
+    await locks.withLock('order', { minHold: '1m' }, () => undefined);
+    const work = () => locks.acquire('order', { wait: '1m' });
+    const result = (await server.getHandlerByPattern('paid')?.(work, {})) as Observable<unknown>;
+    const subscription = result.subscribe();
+    await untilWaiting(locks, 'order');
+    subscription.unsubscribe();
+    await app.close();
+    expect(linesAbout('Mails.send')).toHaveLength(1);
+  });
+});
