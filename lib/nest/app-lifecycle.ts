@@ -24,6 +24,7 @@ const appRefs = new Set<WeakRef<AppLifecycle>>();
  * have to run before or after the hooks of all other providers:
  *
  * 1. The first `onModuleDestroy`: leaders are signalled to stop, and requests no longer wait for locks.
+ *    Microservices get a moment to respond.
  * 2. When the servers close, or in `beforeApplicationShutdown` if none listens: the current holders finish.
  * 3. The first `onApplicationShutdown`: locked handlers that still run finish.
  * 4. The last `onApplicationShutdown`: all remaining holders finish, and the services close.
@@ -34,14 +35,14 @@ const appRefs = new Set<WeakRef<AppLifecycle>>();
 export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShutdown {
   /** The calls of locked handlers, from before they wait for their lock until they have released it. */
   readonly calls = new WaitGroup();
-  /** Those of `calls` that a microservice has to respond to. */
-  readonly rpcRequests = new WaitGroup();
   readonly start = new StartupWatch();
 
   #state: AppState = 'open';
   #isPrepared = false;
   #isShuttingDown = false;
   #callsFinished: Promise<unknown> | undefined;
+  /** Those of `calls` that began before the shutdown, and that a microservice has to respond to. */
+  readonly #rpcRequests = new WaitGroup();
   readonly #lastSteps = new Set<() => Promise<void>>();
 
   private constructor(readonly modules: ModulesContainer) {
@@ -83,6 +84,11 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
     prepare();
   }
 
+  /** Requests keep arriving until the transport closes, so a shutdown only waits for the responses to earlier ones. */
+  trackRpcRequest(handled: Promise<void>): void {
+    if (!this.#isShuttingDown) void this.#rpcRequests.track(handled);
+  }
+
   /** Runs `step` when all services have closed. The shutdown waits for it. */
   afterClose(step: () => Promise<void>): void {
     this.#lastSteps.add(step);
@@ -114,9 +120,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
    * that those holders use.
    */
   async beforeApplicationShutdown(): Promise<void> {
-    // Nest 12 closes the microservices of a hybrid app without waiting for its HTTP server.
-    if (isServing(this.modules)) await drainAndRespond(this.rpcRequests);
-    else await this.#drainCurrentHolders();
+    if (!isServing(this.modules)) await this.#drainCurrentHolders();
   }
 
   /**
@@ -131,17 +135,20 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
   }
 
   /** Leaders and waiting requests are stopped at once. Other holders have time until the servers close. */
-  #beginShutdown(): void {
+  async #beginShutdown(): Promise<void> {
     if (this.#isShuttingDown) return;
 
     this.#isShuttingDown = true;
     void this.#forEachService(({ shutdown }) => shutdown.startDraining());
     finishWithServers(this.modules, () => this.#drainCurrentHolders());
+
+    // The servers accept new work during this wait, so it has to come before the app's providers are destroyed.
+    await drainAndRespond(this.#rpcRequests);
   }
 
   #drainCurrentHolders(): Promise<void> {
     const drain = (): Promise<void> => this.#forEachService(({ shutdown }) => shutdown.drainCurrentHolders());
-    return drainAndRespond(this.rpcRequests, drain);
+    return drainAndRespond(this.#rpcRequests, drain);
   }
 
   /**
@@ -159,7 +166,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
    */
   #registerFirstHooks(): void {
     // Leaders may run for hours, and hooks of the app may wait for them to stop.
-    const onModuleDestroy = (): void => this.#beginShutdown();
+    const onModuleDestroy = (): Promise<void> => this.#beginShutdown();
     const onApplicationShutdown = (): Promise<unknown> => this.#finishCalls();
 
     // This is the order in which Nest starts the modules.

@@ -1,7 +1,7 @@
 import { realSleep } from '../engine/time/real-time.js';
 import type { WaitGroup } from '../engine/util/wait-group.js';
 
-/** Enough for a waiting request to be refused, or for a release. New requests must not hold up the shutdown. */
+/** Enough for a waiting request to be refused, or for a release. */
 const RESPONSE_TIMEOUT_MS = 500;
 
 /** Nest does not tell when a response is sent. RabbitMQ has to confirm it, which TCP may delay by 40 ms each way. */
@@ -9,7 +9,7 @@ const SEND_MS = 200;
 
 /**
  * Runs `drain`, and gives the requests that it ends the time to respond. Nest closes the transports of microservices
- * right afterwards. A later response is lost, and in Nest 10 and 11 its unhandled rejection can crash the process.
+ * soon afterwards. A later response is lost, and in Nest 10 and 11 its unhandled rejection can crash the process.
  */
 export async function drainAndRespond(requests: WaitGroup, drain?: () => Promise<void>): Promise<void> {
   const hadRequests = requests.count > 0;
