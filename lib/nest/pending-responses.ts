@@ -16,8 +16,6 @@ export async function drainAndRespond(requests: WaitGroup, drain?: () => Promise
   await drain?.();
   if (!hadRequests) return;
 
-  const timeout = new AbortController();
-  await Promise.race([requests.wait(), realSleep(RESPONSE_TIMEOUT_MS, undefined, { signal: timeout.signal })]);
-  timeout.abort();
+  await realSleep(RESPONSE_TIMEOUT_MS, requests.wait());
   await realSleep(SEND_MS);
 }

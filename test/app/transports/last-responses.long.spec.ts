@@ -1,3 +1,5 @@
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
 import { expect, it, jest } from '@jest/globals';
 import { Controller } from '@nestjs/common';
 import { MessagePattern } from '@nestjs/microservices';
@@ -21,4 +23,15 @@ it('waits for the last responses before the providers are destroyed, because new
   await untilWaiting(locks, 'order');
   await app.close();
   expect(step.mock.calls.flat()).toEqual(['responded', 'destroyed']);
+});
+
+it('ends that wait under fake timers that were installed before the package was loaded', async () => {
+  const program = `
+    require('node:test').mock.timers.enable({ apis: ['setTimeout'] });
+    require('node:module').syncBuiltinESMExports();
+    import('./lib/engine/time/real-time.ts').then(({ realSleep }) => realSleep(200)).then(() => console.log('ended'));
+  `;
+  const args = ['--import', '@swc-node/register/esm-register', '--input-type=commonjs', '--eval', program];
+  const { stdout } = await promisify(execFile)(process.execPath, args);
+  expect(stdout).toContain('ended');
 });
