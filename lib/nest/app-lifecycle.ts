@@ -142,7 +142,8 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
     void this.#forEachService(({ shutdown }) => shutdown.startDraining());
     finishWithServers(this.modules, () => this.#drainCurrentHolders());
 
-    // The servers accept new work during this wait, so it has to come before the app's providers are destroyed.
+    // The servers accept new work during this wait, so it comes before the app's providers are destroyed. Nest 10.4 and
+    // 11.1 start all hooks of a module together, so there it cannot hold back the providers of the first module.
     await drainAndRespond(this.#rpcRequests);
   }
 

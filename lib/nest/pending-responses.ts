@@ -8,7 +8,7 @@ const RESPONSE_TIMEOUT_MS = 500;
 const SEND_MS = 200;
 
 /**
- * Runs `drain`, and gives the requests that it ends the time to respond. Nest closes the transports of microservices
+ * Gives the present requests the time to respond, after `drain` if any. Nest closes the transports of microservices
  * soon afterwards. A later response is lost, and in Nest 10 and 11 its unhandled rejection can crash the process.
  */
 export async function drainAndRespond(requests: WaitGroup, drain?: () => Promise<void>): Promise<void> {

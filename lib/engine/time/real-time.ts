@@ -39,7 +39,7 @@ export async function realSleep(ms: number, until?: Promise<unknown>): Promise<v
   const cell = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   void until?.then(() => Atomics.notify(cell, 0));
 
-  // Unlike a timer, this wait does not keep the process alive.
+  // Unlike a timer, `waitAsync()` does not keep the process alive, so an open port does that.
   const { port1: keepAlive } = new MessageChannel();
   keepAlive.ref();
   await (Atomics as unknown as AsyncAtomics).waitAsync(cell, 0, 0, ms).value;
