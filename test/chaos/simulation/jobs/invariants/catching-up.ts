@@ -79,10 +79,20 @@ function limitsOfChance(inquiry: Inquiry, due: number, chance: Chance): Excuses 
     releasedByForce: isStopped || inquiry.runsOf(due).some(({ lost }) => lost?.reason === 'forced'),
     noRecord: isUnknown || isDeleted || isOnMinority || inquiry.losesData(starts[0]?.at ?? Infinity, chance.to),
     splitClaim: inquiry.hasSplitClaim(due),
+    claimOnMinority: hasClaimOnMinority(inquiry, due, chance),
     wrongClock: inquiry.isPassedEarly(due),
     redisFallsBehind: isRedisBehind(inquiry, due),
     changedSchedule: isOfOneSchedule(inquiry, due),
   };
+}
+
+/** Whether a replica has died as it claimed the tick, and a server did not respond while that claim lasted. */
+function hasClaimOnMinority({ history, plan, commandsMs, tolerance }: Inquiry, due: number, chance: Span): boolean {
+  const abandoned = history.calls.filter(
+    (call) => call.due === due && call.life.hasShutDown !== true && call.life.endedAt <= call.at + commandsMs,
+  );
+  const isClaimed = abandoned.some(({ at }) => meets({ from: at, to: at + tolerance }, chance));
+  return plan.servers > 1 && isClaimed && history.serverOutages.some((outage) => meets(outage, chance));
 }
 
 /** Whether the tick is one of those that the job misses after the clock of Redis has fallen behind the replicas. */

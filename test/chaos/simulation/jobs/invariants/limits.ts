@@ -64,6 +64,8 @@ export type Limit =
   | 'releasedByForce'
   /** Edge cases: If a process dies just as it claims the tick of an interval, the key of that tick stays for the job's ttl. The runs in that time and the next one may be late. */
   | 'abandonedClaim'
+  /** Edge cases: On a quorum, a replica that dies as it claims a tick may leave the key on a minority. While another server does not respond, no replica gets a majority for that tick. */
+  | 'claimOnMinority'
 
   // Fleets that do not agree
   /** Limits of jobs: If the clocks of the replicas and of Redis differ by more than minHold, a tick can run early, twice or not at all, and reports can be wrong. */
