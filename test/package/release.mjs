@@ -5,8 +5,12 @@ import { join, resolve } from 'node:path';
 import { checkTarball } from './tarball.mjs';
 import { describeRelease, refuseChangelog, refuseChanges, refuseManifest, refuseTag } from './release-rules.mjs';
 import { Report } from './report.mjs';
+import { npmInstall } from './run.mjs';
 
 const ROOT = resolve(import.meta.dirname, '..', '..');
+
+// These tools check the tarball. The job that runs this file may publish, so their scripts must not run.
+await npmInstall(import.meta.dirname, '--ignore-scripts');
 
 const report = new Report();
 const dir = await mkdtemp(join(tmpdir(), 'release-'));
