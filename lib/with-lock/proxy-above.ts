@@ -16,29 +16,56 @@ import { replacementOf, type ApplyTrap, type Method, type PrototypeTrap } from '
 import { WithLockInterceptor } from './handler/with-lock.interceptor.js';
 import { isLocked, LOCKED_METHODS, lockedMethodsOf, lockedMethodsOfClass, type LockedMethod } from './locked-method.js';
 
+/** The metadata key that a function owns if it is the lock's proxy, or has copied all metadata of that proxy. */
+const COMPLETE = Symbol('nestjs-redis-lock:complete-metadata');
+
+/** The objects that the lock's proxies have as their prototypes while a class is being defined. */
+const parents = new WeakSet<object>();
+
 /** Creates the lock's proxy so that a Proxy around it shows the metadata below it. `owner` defines the method. */
 export function transparentReplacementOf(owner: object, method: LockedMethod, apply: ApplyTrap): Method {
-  const parent = withoutLocks(method.original);
+  const parent = Object.create(usualPrototypeOf(method.original)) as object;
+  parents.add(parent);
   let isDefined = false;
+
+  // A decorator above may delete metadata from the proxy, which must not inherit it then. Each search comes here first.
+  const keysAtStart = Reflect.getMetadataKeys(method.original) as unknown[];
+  const updatedParent = (): object => {
+    copyWithoutLocks(method.original, parent);
+    Reflect.defineMetadata(COMPLETE, false, parent);
+    for (const key of keysAtStart) {
+      if (!Reflect.hasOwnMetadata(key, replacement)) Reflect.deleteMetadata(key, parent);
+    }
+    return parent;
+  };
 
   // A Proxy must report the true prototype of a frozen function.
   const getPrototypeOf: PrototypeTrap = (original) =>
-    isDefined || !Object.isExtensible(original) ? Reflect.getPrototypeOf(original) : parent;
+    isDefined || !Object.isExtensible(original) ? Reflect.getPrototypeOf(original) : updatedParent();
   const replacement = replacementOf(method.original as Method, { apply, getPrototypeOf });
+  Reflect.defineMetadata(COMPLETE, true, replacement);
 
   // All decorators of a class run synchronously.
   inMicrotask(() => {
     const outermost = findMethod(owner, method.propertyKey);
     if (outermost !== undefined && Reflect.getPrototypeOf(outermost) === parent) {
-      // A decorator that does copy the metadata may have left out what its Proxy seemed to have already.
+      // A decorator that does copy the metadata may have left out what its Proxy seemed to have already. If it has
+      // copied everything, then what is missing was deleted.
       const hasCopied = lockedMethodsOf(outermost).includes(method);
-      copyMissingMetadata(hasCopied ? replacement : parent, outermost);
+      const isComplete = Reflect.getOwnMetadata(COMPLETE, outermost) === true;
+      if (!isComplete) copyMissingMetadata(hasCopied ? replacement : parent, outermost);
       // A function that mimics the method has copied its prototype.
       Reflect.setPrototypeOf(outermost, Reflect.getPrototypeOf(method.original));
     }
     isDefined = true;
   });
   return replacement;
+}
+
+/** The prototype that a method has when its class is defined. The method may be the proxy of a lower lock. */
+function usualPrototypeOf(method: object): object | null {
+  const prototype = Reflect.getPrototypeOf(method);
+  return prototype !== null && parents.has(prototype) ? Reflect.getPrototypeOf(prototype) : prototype;
 }
 
 /**
@@ -54,7 +81,7 @@ export function completeMethodsOfInstances(modules: ModulesContainer): void {
 
       // A tracer hands out a wrapper of the property, which may have copied the metadata already.
       const called = Reflect.get(instance, propertyKey) as Method;
-      for (const each of [own, called]) copyMissingMetadata(withoutLocks(ofClass), each);
+      for (const each of [own, called]) copyMissingMetadata(copyWithoutLocks(ofClass, {}), each);
     }
   }
 }
@@ -64,17 +91,19 @@ function isProxyOrBound(value: unknown, method: Method): value is Method {
 }
 
 /**
- * An object that inherits the metadata of a method, except that of its locks. If Nest saw those, the Proxy would get
- * the hidden argument of handler/carrier.ts, which it may not expect.
+ * Copies the metadata of a method, except that of its locks. If Nest saw those, the Proxy would get the hidden argument
+ * of handler/carrier.ts, which it may not expect.
  */
-function withoutLocks(method: object): object {
-  const heir = Object.create(method) as object;
-  if (!isLocked(method)) return heir;
+function copyWithoutLocks(method: object, target: object): object {
+  for (const key of Reflect.getMetadataKeys(method) as unknown[]) {
+    Reflect.defineMetadata(key, Reflect.getMetadata(key, method), target);
+  }
+  if (!isLocked(method)) return target;
 
   const others = interceptorsOf(method).filter((each) => each !== WithLockInterceptor);
-  setInterceptors(heir, others);
-  Reflect.defineMetadata(LOCKED_METHODS, [], heir);
-  return heir;
+  setInterceptors(target, others);
+  Reflect.defineMetadata(LOCKED_METHODS, [], target);
+  return target;
 }
 
 /** Copies own and inherited metadata. What `target` has of its own stays. */

@@ -100,6 +100,36 @@ it('a Proxy that only copies the metadata which it lacks keeps the guards on bot
   for (const id of ['high', 'low']) expect((await fetch(`${url}/${id}`)).status).toBe(403);
 });
 
+describe('metadata that a decorator above the lock deletes', () => {
+  const without =
+    (key: string): MethodDecorator =>
+    (_target, _key, { value }) =>
+      void Reflect.deleteMetadata(key, value as object);
+  const off = without('path');
+  const copying = (by: 'function' | 'Proxy'): MethodDecorator => wrapping((call, args) => call(args), by);
+
+  it.each<[string, MethodDecorator[]]>([
+    ['right above the lock', [off, lock()]],
+    ['above two locks', [off, lock('upper'), lock()]],
+    ['between two locks', [lock('upper'), off, lock()]],
+    ['below a Proxy', [proxied, off, lock()]],
+    ['below a function that copies', [copying('function'), off, lock()]],
+    ['below a Proxy that copies', [copying('Proxy'), off, lock()]],
+    ['above a function that copies', [off, copying('function'), lock()]],
+    ['above a Proxy that copies', [off, copying('Proxy'), lock()]],
+  ])('takes the route away if it is %s', async (_, above) => {
+    const { url } = await startHttpApp({ controllers: [accountsWith(...above, route)] });
+    expect((await fetch(`${url}/7`)).status).toBe(404);
+  });
+
+  it('does not come back when a decorator further up extends it', async () => {
+    const type = accountsWith(route, guard('high'), without('__guards__'), lock(), guard('low'));
+    const { url } = await startHttpApp({ controllers: [type] });
+    await fetch(`${url}/7`);
+    expect(seen).toEqual(['high']);
+  });
+});
+
 it('a list that is set above the Proxy replaces the one below it', async () => {
   const type = accountsWith(SetMetadata('roles', ['admin']), proxied, lock(), SetMetadata('roles', ['guest']));
   await startContext({ providers: [type] });
