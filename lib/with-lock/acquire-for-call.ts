@@ -5,10 +5,10 @@ import { lockLog } from '../events/redis-lock.logger.js';
 import type { LockKeyContext } from '../interfaces/with-lock-options.interface.js';
 import { optionsOf } from './call-options.js';
 import { applyFailurePolicy, type CallDecision } from './call-policy.js';
-import { unlessReadEarly } from './handler/without-arguments.js';
+import { keyUnlessReadEarly } from './handler/without-arguments.js';
 import type { LockedMethod } from './locked-method.js';
 import { warnOfReverseProxy } from './reverse-proxy.js';
-import type { ServiceAdapter } from './service-adapter.js';
+import type { Key, ServiceAdapter } from './service-adapter.js';
 
 /** Acquires the lock for one call. If that fails, the decorator's `onBusy` and `onBackendError` decide. */
 export async function acquireForCall(
@@ -36,10 +36,10 @@ export async function acquireForCall(
  * Makes the key of a call. If the very first call has no key, the key may be misspelt and reject all calls, so a
  * warning is logged once.
  */
-function keyOf(method: LockedMethod, context: LockKeyContext): string | readonly string[] {
+export function keyOf(method: LockedMethod, context: LockKeyContext): Key {
   const { keys, target } = method;
   try {
-    const key = unlessReadEarly(context.args, () => keys.keysOf(context));
+    const key = keyUnlessReadEarly(context.args, () => keys.keysOf(context));
     method.state.mayWarnOfKey = false;
     warnOfReverseProxy(context, key);
     return key;

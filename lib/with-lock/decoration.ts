@@ -61,6 +61,8 @@ export function describeLock(
     }),
     state: {
       mayWarnOfKey: true,
+      keyNeedsArguments: false,
+      provisionalWaits: new Set(),
       isInOutage: false,
       sender: undefined,
       mayWarnOfNoSubscriber: true,

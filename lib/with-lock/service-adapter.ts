@@ -9,7 +9,7 @@ import { isThenable } from '../nest/thenable.js';
 import type { RedisLockService } from '../service/redis-lock.service.js';
 import { decoratorOf, type LockedMethod } from './locked-method.js';
 
-type Key = string | readonly string[];
+export type Key = string | readonly string[];
 
 /** The lock service as `@WithLock()` uses it. All members exist, even if the service is a mock. */
 export interface ServiceAdapter {
@@ -64,6 +64,11 @@ function adapt(service: RedisLockService): ServiceAdapter {
 export function releaseAfterCall(lock: Lock): PromiseLike<void> | undefined {
   const handle = lock as Partial<LockHandle>;
   return handle.releaseAfterCall === undefined ? lock[Symbol.asyncDispose]() : handle.releaseAfterCall();
+}
+
+/** Lets the release free the key at once. The `Lock` of a mock has no `minHold`. */
+export function cancelMinHold(lock: Lock): void {
+  (lock as Partial<LockHandle>).cancelMinHold?.();
 }
 
 /** A mock or a spy may return anything. */

@@ -55,6 +55,10 @@ export class HoldTimer {
     this.#minHoldEndsAt = Math.max(this.#minHoldEndsAt, steadyNow(this.#clock) + minHold);
   }
 
+  cancelMinHold(): void {
+    this.#minHoldEndsAt = 0;
+  }
+
   get minHoldLeft(): number {
     if (this.#minHoldEndsAt === 0) return 0;
     return Math.max(0, Math.ceil(this.#minHoldEndsAt - steadyNow(this.#clock)));

@@ -5,20 +5,22 @@
  * A template shows whether it needs the arguments, but a function has to be called to find out. It must not go on with
  * made-up values, and only an exception can stop it. The function may catch that exception, so the read is recorded too.
  */
+import type { Key } from '../service-adapter.js';
 
 /** The lock has to be acquired after the pipes. */
-export interface Postponed {
-  readonly action: 'postpone';
-}
+export const POSTPONED = { action: 'postpone' } as const;
+export type Postponed = typeof POSTPONED;
 
 export class NoArgumentsYet extends Error {
   override readonly message = 'The arguments of the method exist after the pipes. This function is then called again.';
+  /** Set if a key function has caught this exception, and returned a key. See provisional-key.ts. */
+  provisionalKey: Key | undefined;
 }
 
 const earlyReads = new WeakMap<readonly unknown[], NoArgumentsYet>();
 
 /** Code may pass this list around, as a destructured parameter does, but reading from it throws. */
-function missingArguments(): readonly unknown[] {
+export function missingArguments(): readonly unknown[] {
   const onRead = (): never => {
     const error = new NoArgumentsYet();
     earlyReads.set(args, error);
@@ -28,10 +30,13 @@ function missingArguments(): readonly unknown[] {
   return args;
 }
 
-/** Settles like `acquire`, unless that reads the arguments which it gets. */
-export function tryWithoutArguments<T>(acquire: (args: readonly unknown[]) => Promise<T>): Promise<T | Postponed> {
+/** Settles like `acquire`, or like `onRead` if `acquire` reads the arguments which it gets. */
+export function tryWithoutArguments<T>(
+  acquire: (args: readonly unknown[]) => Promise<T>,
+  onRead: (read: NoArgumentsYet) => Postponed | Promise<T | Postponed> = () => POSTPONED,
+): Promise<T | Postponed> {
   return acquire(missingArguments()).catch((error: unknown) => {
-    if (error instanceof NoArgumentsYet) return { action: 'postpone' };
+    if (error instanceof NoArgumentsYet) return onRead(error);
     throw error;
   });
 }
@@ -51,6 +56,16 @@ export function unlessReadEarly<T>(args: readonly unknown[], callApp: () => T): 
   } finally {
     throwIfReadEarly(args);
   }
+}
+
+/** Like `unlessReadEarly()`, but the exception keeps a key that the function has returned in spite of its read. */
+export function keyUnlessReadEarly(args: readonly unknown[], makeKey: () => Key): Key {
+  return unlessReadEarly(args, () => {
+    const key = makeKey();
+    const read = earlyReads.get(args);
+    if (read !== undefined) read.provisionalKey = key;
+    return key;
+  });
 }
 
 function throwIfReadEarly(args: readonly unknown[]): void {

@@ -51,6 +51,13 @@ describe.each<[string, () => any]>([
   });
 });
 
+it('a key function that counts the arguments gets their real number', async () => {
+  const { get } = await serve(({ args }) => (args.length > 0 ? `page:${String(args[0])}` : 'page:all'));
+  const { get: getFirst } = await serve(({ args }) => `page:${String(args.at(0) ?? 'all')}`);
+  const { get: getKeys } = await serve(({ args }) => (Object.keys(args).includes('0') ? 'page:7' : 'page:all'));
+  for (const each of [get, getFirst, getKeys]) expect(await each('7')).toMatchObject({ key: 'page:7' });
+});
+
 describe('a function that does not choose the lock keeps the result of its catch', () => {
   /** As a logger does it. */
   function print({ args }: { readonly args: readonly unknown[] }): string {

@@ -1,0 +1,88 @@
+/*
+ * Beside the usual path: before the pipes, a key function reads the arguments, catches the exception, and returns a key.
+ *
+ * If it has only logged the arguments, that key is right, and the pipes have to run under its lock. If the key is the
+ * fallback of its `catch`, it must decide nothing. Only the real arguments show which is the case. So the key is locked
+ * before the pipes, and is checked after them.
+ */
+import { CancellationToken } from '../../engine/util/cancellation-token.js';
+import type { LockKeyContext } from '../../interfaces/with-lock-options.interface.js';
+import { toKeys } from '../../options/lock-keys.js';
+import { keyOf } from '../acquire-for-call.js';
+import { optionsOf } from '../call-options.js';
+import { applyFailurePolicy, type CallDecision } from '../call-policy.js';
+import type { LockedMethod } from '../locked-method.js';
+import type { Key, ServiceAdapter } from '../service-adapter.js';
+import { missingArguments, NoArgumentsYet } from './without-arguments.js';
+
+/** The provisional key of one request. */
+export class ProvisionalKey {
+  /** Why the lock was not acquired. */
+  #refusal: { readonly error: unknown } | undefined;
+
+  constructor(
+    private readonly method: LockedMethod,
+    private readonly service: ServiceAdapter,
+    private readonly key: Key,
+  ) {}
+
+  /** @throws {NoArgumentsYet} if the lock is refused. The request then runs its pipes, to learn whether that counts. */
+  async acquire(context: LockKeyContext, request: CancellationToken): Promise<CallDecision> {
+    const { method, service, key } = this;
+    const options = optionsOf(method, context);
+
+    const wait = new CancellationToken();
+    request.addEventListener('abort', () => wait.cancel(request.reason));
+    if (request.aborted) wait.cancel(request.reason);
+
+    method.state.provisionalWaits.add(wait);
+    try {
+      const lock = await service.acquire(method, key, options, wait);
+      method.state.isInOutage = false;
+      return { action: 'run', lock };
+    } catch (error) {
+      if (request.aborted || error instanceof NoArgumentsYet) throw error;
+
+      this.#refusal = { error };
+      throw new NoArgumentsYet();
+    } finally {
+      method.state.provisionalWaits.delete(wait);
+    }
+  }
+
+  /**
+   * Checks the key against the real arguments. Once it has been wrong, the requests of this method lock no provisional
+   * keys any more, because they would all take turns for one fallback.
+   */
+  tryConfirm(context: LockKeyContext): boolean {
+    const { method, service } = this;
+    try {
+      const key = keyOf(method, context);
+      // A key may also change with the time, or because a pipe has changed the request.
+      const keyWithoutArguments = (): Key => method.keys.keysOf({ ...context, args: missingArguments() });
+      if (isSameKey(key, this.key) || isSameKey(key, keyWithoutArguments())) {
+        service.keyChecker.checkCall(method, key);
+        return true;
+      }
+    } catch {
+      // The acquisition after the pipes calls the function again, and throws its error.
+      return false;
+    }
+
+    method.state.keyNeedsArguments = true;
+    for (const wait of method.state.provisionalWaits) wait.cancel(new NoArgumentsYet());
+    return false;
+  }
+
+  /** Applies `onBusy` and `onBackendError` if the key was refused, and is the right one. */
+  tryRefuse(context: LockKeyContext): CallDecision | Promise<CallDecision> | undefined {
+    const { method, service, key } = this;
+    if (this.#refusal === undefined || !this.tryConfirm(context)) return undefined;
+
+    return applyFailurePolicy({ method, service, context, key }, this.#refusal.error);
+  }
+}
+
+function isSameKey(one: Key, other: Key): boolean {
+  return JSON.stringify(toKeys(one)) === JSON.stringify(toKeys(other));
+}
