@@ -2,6 +2,7 @@ import { HttpException } from '@nestjs/common';
 import { isObservable, Observable } from 'rxjs';
 // Before 7.2, rxjs exports its operators only from this path.
 import { tap } from 'rxjs/operators';
+import type { Arrival } from '../../engine/scope/arrival.js';
 import { runWithMarker } from '../../engine/scope/async-scope.js';
 import { WaitObserver } from '../../engine/scope/wait-observer.js';
 import { lockErrorOf } from '../../errors/lock-error-of.js';
@@ -13,8 +14,9 @@ import { runToEnd } from './shared-events.js';
 import { logUnhandled } from './unhandled-log.js';
 
 /**
- * One message of a microservice on its way through one handler, outside of all interceptors. It guarantees two things:
+ * One message of a microservice on its way through one handler, outside of all interceptors. It guarantees three things:
  *
+ * - It asks for its locks after the messages that arrived before it.
  * - If a lock keeps the message from being handled, the log names the handler. Nest does not tell a handler whether a
  *   sender waits for its response, so that goes for requests too.
  * - While the handler waits for any lock, a Kafka consumer sends heartbeats.
@@ -31,6 +33,7 @@ export class Delivery extends WaitObserver {
 
   constructor(
     private readonly handler: MessageHandler,
+    private readonly arrival: Arrival,
     private readonly heartbeats: Heartbeats | undefined,
   ) {
     super();
@@ -70,7 +73,7 @@ export class Delivery extends WaitObserver {
 
   /** Performance: an async context slows down all promises, and only Kafka needs to know of the waits. */
   #inScope<T>(body: () => T): T {
-    return this.heartbeats === undefined ? body() : runWithMarker(this, body);
+    return this.arrival.run(this.heartbeats === undefined ? body : () => runWithMarker(this, body));
   }
 
   #watch(result: Observable<unknown>): Observable<unknown> {

@@ -1,5 +1,6 @@
 /*
- * Runs each message of a microservice as a `Delivery`.
+ * Runs each message of a microservice as a `Delivery`. The sender of a gRPC call or a WebSocket message always gets the
+ * error, so those only need their `Arrival`.
  *
  * An interceptor cannot do that. It only runs if Nest subscribes to it, the app's global interceptors come before it, and
  * it would make the handlers without a lock lazy too. So this file wraps the internal methods by which Nest applies
@@ -7,18 +8,29 @@
  */
 import type { ArgumentsHost } from '@nestjs/common';
 import { ExternalContextCreator, type ModulesContainer } from '@nestjs/core';
+import type { Arrival } from '../../engine/scope/arrival.js';
 import { afterPromises } from '../../engine/time/real-time.js';
 import { lockLog } from '../../events/redis-lock.logger.js';
 import type { AppLifecycle } from '../app-lifecycle.js';
 import { getCoreProvider, methodsOf } from '../discovery.js';
 import { isGrpcCall } from '../transports/grpc-call.js';
+import { transportsOf } from '../transports/transports.js';
+import { ws } from '../transports/ws.transport.js';
 import { Delivery } from './delivery.js';
 import { heartbeatsOf } from './kafka-heartbeats.js';
+import { arrivalOf, noteArrival, noteScopedArrivals, runInArrival } from './message-arrivals.js';
 import { describeHandler, handlesMessages, registerHandlers } from './message-handlers.js';
 import { flushUnhandledLog } from './unhandled-log.js';
 
 type Handler = { readonly name: string };
 type Call = [enhancers: unknown, args: unknown[], instance: object, handler: Handler];
+
+interface Invocation {
+  readonly type: unknown;
+  readonly args: readonly unknown[];
+  readonly instance: object;
+  readonly handler: Handler;
+}
 
 /** Nest creates several consumers of each kind, so the methods are replaced on their prototypes. */
 interface Consumers {
@@ -34,14 +46,17 @@ export function deliveryOf(host: ArgumentsHost): Delivery | undefined {
   return host.getType() === 'rpc' ? deliveriesByArgs.get(host.getArgs()) : undefined;
 }
 
-/** Does nothing in an app without a microservice. A further call finds the handlers that are new. */
+/** Does nothing in an app without a microservice or a gateway. A further call finds the handlers that are new. */
 export function installDeliveries(app: AppLifecycle, isLocked: (method: object) => boolean): void {
-  const handlers = [...methodsOf(app.modules)].filter(([, , method]) => handlesMessages(method));
-  if (handlers.length === 0) return;
+  const methods = [...methodsOf(app.modules)];
+  const handlers = methods.filter(([, , method]) => handlesMessages(method));
+  if (handlers.length > 0) {
+    registerHandlers(handlers, isLocked);
+    app.afterClose(logLastMessages);
+  }
 
-  registerHandlers(handlers, isLocked);
-  app.afterClose(logLastMessages);
-  if (!isNestWrapped) wrapNest(app.modules);
+  const getsMessages = handlers.length > 0 || methods.some(([, , method]) => transportsOf(method).includes(ws));
+  if (getsMessages && !isNestWrapped) wrapNest(app.modules);
 }
 
 /** The services have just rejected their last waiters, and Nest is about to kill the process. */
@@ -63,30 +78,44 @@ function wrapNest(modules: ModulesContainer): void {
   }
 
   isNestWrapped = true;
+  noteScopedArrivals();
   // A guard may call a locked method. The guards end before the interceptors begin, so each has its own delivery.
   guards.tryActivate = function (...call) {
     const [, args, instance, handler, type] = call;
-    const delivery = newDelivery(type, args, instance, handler);
-    return delivery === undefined ? tryActivate.apply(this, call) : delivery.run(() => tryActivate.apply(this, call));
+    if (!arrivesInBursts(type)) return tryActivate.apply(this, call);
+
+    const step = (): unknown => tryActivate.apply(this, call);
+    const arrival = noteArrival(args);
+    const delivery = newDelivery({ type, args, instance, handler }, arrival);
+    return delivery === undefined ? runInArrival(arrival, step) : delivery.run(step);
   };
   interceptors.intercept = function (...call) {
     const [, args, instance, handler, next, type] = call;
-    const delivery = newDelivery(type, args, instance, handler);
-    if (delivery === undefined) return intercept.apply(this, call);
+    if (!arrivesInBursts(type)) return intercept.apply(this, call);
+
+    const step = (): unknown => intercept.apply(this, call);
+    const arrival = arrivalOf(args);
+    const delivery = newDelivery({ type, args, instance, handler }, arrival);
+    if (delivery === undefined) return runInArrival(arrival, step);
 
     deliveriesByArgs.set(args, delivery);
     call[4] = () => delivery.runMethod(next);
-    return delivery.run(() => intercept.apply(this, call));
+    return delivery.run(step);
   };
+}
+
+/** Whether one read from a socket can start several calls. */
+function arrivesInBursts(type: unknown): boolean {
+  return type === 'rpc' || type === 'ws';
 }
 
 function prototypeOf<T extends object>(consumer: T | undefined): T {
   return Object.getPrototypeOf(consumer ?? {}) as T;
 }
 
-function newDelivery(type: unknown, args: unknown[], instance: object, method: Handler): Delivery | undefined {
-  const isMessage = type === 'rpc' && handlesMessages(method) && !args.some(isGrpcCall);
+function newDelivery({ type, args, instance, handler }: Invocation, arrival: Arrival): Delivery | undefined {
+  const isMessage = type === 'rpc' && handlesMessages(handler) && !args.some(isGrpcCall);
   if (!isMessage) return undefined;
 
-  return new Delivery(describeHandler(instance, method), heartbeatsOf(args[1]));
+  return new Delivery(describeHandler(instance, handler), arrival, heartbeatsOf(args[1]));
 }

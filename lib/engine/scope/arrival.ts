@@ -1,0 +1,103 @@
+/*
+ * Keeps the acquisitions of messages in the order in which those messages arrived.
+ *
+ * One read from a socket may bring several messages. Each reaches its lock after a number of promise jobs that depends
+ * on its handler, so a later one can get there first. Messages that arrive before the promise jobs have run out form a
+ * *burst*. Only its first message acquires at once. The acquisitions of the others are held back until the burst ends,
+ * and then start in the order of arrival. Nothing else is delayed, and a burst ends before the next I/O.
+ */
+import { AsyncResource } from 'node:async_hooks';
+import { afterPromises, inMicrotask, realNextTick } from '../time/real-time.js';
+import { findMarker, runWithMarker, type Scope, type ScopeMarker } from './async-scope.js';
+
+interface HeldBack {
+  readonly position: number;
+  readonly start: () => void;
+}
+
+class Burst {
+  isOver = false;
+
+  #size = 0;
+  readonly #heldBack: HeldBack[] = [];
+
+  constructor() {
+    this.#endWhenSettled();
+  }
+
+  /** Returns the position of a new message, from 0. */
+  add(): number {
+    return this.#size++;
+  }
+
+  holdBack(acquisition: HeldBack): void {
+    // Fake timers that were installed before this package was loaded never run the tick.
+    if (this.#heldBack.length === 0) afterPromises(() => this.#end());
+    this.#heldBack.push(acquisition);
+  }
+
+  /** Node runs a tick that a promise job has scheduled after all promise jobs. Another tick may add a message first. */
+  #endWhenSettled(): void {
+    inMicrotask(() => {
+      const size = this.#size;
+      realNextTick(() => (this.#size === size ? this.#end() : this.#endWhenSettled()));
+    });
+  }
+
+  #end(): void {
+    this.isOver = true;
+
+    const inOrder = this.#heldBack.splice(0).sort((one, other) => one.position - other.position);
+    for (const { start } of inOrder) start();
+  }
+}
+
+let latestBurst: Burst | undefined;
+
+/** The place of a message among those that arrive with it. Create it when the message arrives. */
+export class Arrival implements ScopeMarker {
+  readonly lock = undefined;
+  scope: Scope | undefined;
+
+  readonly #burst: Burst;
+  readonly #position: number;
+
+  constructor() {
+    if (latestBurst === undefined || latestBurst.isOver) latestBurst = new Burst();
+    this.#burst = latestBurst;
+    this.#position = latestBurst.add();
+  }
+
+  get isOver(): boolean {
+    return this.#burst.isOver;
+  }
+
+  /** Whether an earlier message may still be on its way to a lock. */
+  get isBehindOthers(): boolean {
+    return this.#position > 0 && !this.isOver;
+  }
+
+  /** Runs code of the message. Performance: an async context slows down all promises, so a lone message gets none. */
+  run<T>(body: () => T): T {
+    return this.isBehindOthers ? runWithMarker(this, body) : body();
+  }
+
+  /** Calls `acquire` when the burst ends, in the present async context. */
+  holdBack<T>(acquire: () => Promise<T>): Promise<T> {
+    const context = new AsyncResource('nestjs-redis-lock:arrival');
+
+    return new Promise((resolve) => {
+      const start = (): void => resolve(context.runInAsyncScope(async () => acquire()));
+      this.#burst.holdBack({ position: this.#position, start });
+    });
+  }
+}
+
+/** The arrival of the running code, if its acquisitions have to be held back. */
+export function arrivalBehindOthers(): Arrival | undefined {
+  return findMarker(isBehindOthers);
+}
+
+function isBehindOthers(marker: ScopeMarker): marker is Arrival {
+  return marker instanceof Arrival && marker.isBehindOthers;
+}
