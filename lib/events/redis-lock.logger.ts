@@ -261,7 +261,7 @@ const OUTLOOKS: Record<Outlook, string> = {
   stopped: 'Its lock was released by force, so it is not repeated.',
   'crashed twice': 'It has crashed twice, so it is not repeated. Find out why its process died or lost the lock.',
   'too late': 'It is not repeated, because catchUp is over. Let catchUp outlast the longest run plus ttl.',
-  'not owed': 'It is not repeated, because it was a manual call, or a later tick has come.',
+  'not owed': 'It is not repeated, because it was a manual call, a later tick has come, or the job was removed.',
 };
 
 const JOB_PROBLEMS = logAt('warn', {

@@ -33,6 +33,10 @@ export class AddedJob {
     this.#job = { ...init.job, lock: { ...init.job.lock, signal: this.#removed.signal, reentry: 'wait' } };
   }
 
+  get job(): Job {
+    return this.init.job;
+  }
+
   /** Never throws: a pattern that never occurs is logged, so that one tenant cannot keep the app from starting. */
   start(): void {
     const { cronJob, log } = this.init;

@@ -15,7 +15,7 @@ import type { RunOnceResult } from '../interfaces/job.interface.js';
 import { LockClosedError } from '../errors/lock-closed.error.js';
 import { AddedJob } from './added-job.js';
 import type { JobLog } from './core/job-log.interface.js';
-import { DATES, type Job, type JobOutcome, type ManualCall, type Tick } from './core/job.js';
+import { DATES, lifeOfTick, type Job, type JobOutcome, type ManualCall, type Tick } from './core/job.js';
 import { MAX_POLL_INTERVAL_MS, type Unwatch, type WatchTimes } from './core/plan-watch.js';
 import type { JobBody } from './core/run.js';
 import type { JobRunner } from './core/runner.js';
@@ -130,12 +130,14 @@ export class AppJobs {
     if (job !== undefined) this.#noteLeftoverWork(name, job);
     if (keepRecord) return;
 
+    const removeRecord = (): Promise<boolean> => this.records.remove(name, job && lifeOfTick(job.job));
+
     // The job may still write its record. This call cannot wait for that, because it may come from the job's run.
     void this.#leftoverWork
       .get(name)
       ?.wait()
-      .then(() => this.#removeRecordAgain(name));
-    await this.records.remove(name);
+      .then(() => this.#removeRecordAgain(name, removeRecord));
+    await removeRecord();
   }
 
   /** As `JobRunner.lookAfter()`, with the options of the module. */
@@ -172,8 +174,8 @@ export class AppJobs {
   }
 
   /** Never rejects. If this fails, the record expires by itself. */
-  async #removeRecordAgain(name: string): Promise<void> {
-    if (!this.#known.has(name)) await this.records.remove(name).catch(() => undefined);
+  async #removeRecordAgain(name: string, removeRecord: () => Promise<boolean>): Promise<void> {
+    if (!this.#known.has(name)) await removeRecord().catch(() => undefined);
   }
 
   #tickOf(name: string, due: Date | CronJobLike): Tick | undefined {

@@ -40,6 +40,7 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
       const write = (version: number, text: string, more = {}) =>
         store.records.write({ key, version, text, ttl: TTL, base: version, ...more });
       const read = async () => (await store.records.read(key)).record;
+      const remove = () => store.records.remove(key, TTL);
       /** As great as a fencing token, which Lua would print with an exponent. */
       const VERSION = 1_800_000_000_000_001;
 
@@ -52,11 +53,34 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
 
       it('removes a record, and says whether there was one', async () => {
         await write(VERSION, 'a');
-        expect([await store.records.remove(key), await read(), await store.records.remove(key)]).toEqual([
-          true,
-          null,
-          false,
-        ]);
+        expect([await remove(), await read(), await remove()]).toEqual([true, null, false]);
+      });
+
+      it('keeps a copy of a removed record, which is not listed, and refuses writers that have not seen it', async () => {
+        const text = JSON.stringify({ keepUntil: (await store.records.read(key)).now + TTL });
+        await write(VERSION, text);
+        expect([await remove(), await remove()]).toEqual([true, false]);
+        expect(await store.records.read(key)).toMatchObject({
+          record: { version: VERSION + 1, text },
+          isRemoved: true,
+        });
+        for await (const keys of store.records.scan()) expect(keys).not.toContain(key);
+
+        expect(await write(VERSION + 2, 'a', { base: VERSION })).toBe('outdated');
+        expect(await write(VERSION + 2, 'b', { base: VERSION + 1 })).toBe('written');
+        expect(await store.records.read(key)).toMatchObject({ record: { text: 'b' }, isRemoved: false });
+      });
+
+      it.each([
+        ['keepUntil has passed', { tick: 0, keepUntil: -TTL }, false],
+        ['it has no keepUntil, and its tick is recent', { tick: -1 }, true],
+        ['it has no keepUntil, and its tick is old', { tick: -2 * TTL }, false],
+      ])('decides on the copy of a removed record if %s', async (_, offsets, isKept) => {
+        const { now } = await store.records.read(key);
+        const times = Object.entries(offsets).map(([field, ms]) => [field, now + ms]);
+        await write(VERSION, JSON.stringify(Object.fromEntries(times)));
+        await remove();
+        expect((await read()) !== null).toBe(isKept);
       });
 
       it('accepts one of two writes that have read the same version, also if that one is sent again', async () => {

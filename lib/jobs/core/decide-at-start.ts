@@ -4,6 +4,7 @@ import { PREVIOUS_RUN_WAIT_MS, toleranceOf, type Job, type KnownSchedule, type T
 import {
   firstOwedTick,
   missTicks,
+  nextOpenTick,
   plannedTick,
   planNextTick,
   tickAfter,
@@ -62,7 +63,7 @@ export function decideAtStart(job: Job, view: View, { schedule, now, catchesUpAt
 /** What the record's `next` should be by the present schedule, if no tick is overdue. */
 function nextTickOf(job: Job, { record, redisNow }: View, schedule: KnownSchedule, now: number): number {
   const { mark = -Infinity, calledAt = mark, next = Infinity } = record;
-  if (schedule.kind === 'calendar') return schedule.nextAfter(Math.max(mark, Math.min(now, next - 1)));
+  if (schedule.kind === 'calendar') return nextOpenTick(record, schedule, Math.min(now, next - 1));
 
   // The period may have changed. The next tick is at least a period after the last one, and at most a period from now.
   const earliest = calledAt <= redisNow ? tickAfter(job, schedule, calledAt) : -Infinity;

@@ -5,9 +5,11 @@ import {
   dropPlannedTick,
   firstOwedTick,
   firstUnreportedTick,
+  isOpen,
   lastTickOfTimer,
   missOpenTicks,
   missTicks,
+  nextOpenTick,
   plannedTick,
   plannedTickHere,
   planNextTick,
@@ -94,16 +96,16 @@ function decideForCalendar(job: Job, view: View, state: PlanState): PlanStep {
 /** A tick that has passed may have run before Redis lost the record. It only counts if this replica has missed it. */
 function ownTickOfCalendar(job: Job, view: View, state: PlanState): number {
   const { schedule, now, firedAt } = state;
-  const { mark = -Infinity } = view.record;
+  const { record } = view;
 
   const missed = tickMissedHere(job, view, state);
-  const isStillOwed = missed !== undefined && missed > mark && schedule.nextAfter(missed - 1) === missed;
+  const isStillOwed = missed !== undefined && isOpen(record, missed) && schedule.nextAfter(missed - 1) === missed;
   if (isStillOwed) return missed;
 
   // Performance: a search from a new time takes `cron` milliseconds. So all polls between two ticks start from one time.
-  const afterLastCall = schedule.nextAfter(Math.max(firedAt, mark));
+  const afterLastCall = nextOpenTick(record, schedule, firedAt);
   const present = Math.max(now, view.redisNow);
-  return afterLastCall > present ? afterLastCall : schedule.nextAfter(present);
+  return afterLastCall > present ? afterLastCall : nextOpenTick(record, schedule, present);
 }
 
 /** A tick for which the job was not called here is left to the scheduler, or to `decideAtStart()`. */

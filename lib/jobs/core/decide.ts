@@ -150,7 +150,7 @@ function decideTickAtMark(job: Job, view: View, call: TickCall): Step {
  * between two `Date`s are unknown, and a replica with a wrong clock may have left the mark in the future.
  */
 function decideTickBeforeMark(job: Job, view: View, call: TickCall): Step {
-  const { mark = 0, begun = [] } = view.record;
+  const { begun = [], mark = Math.max(0, ...begun) } = view.record;
   const { due, schedule } = call.tick;
   if (begun.includes(due)) return leave(ELSEWHERE);
 

@@ -9,7 +9,7 @@ import type { Skip } from './job.js';
  * - `stopped`: an operator has released its lock.
  * - `crashed twice`: the tick has used up its repetition.
  * - `too late`: `catchUp` is over.
- * - `not owed`: the run was a manual call, or a later tick has come.
+ * - `not owed`: the run was a manual call, a later tick has come, or the job was removed.
  */
 export type Outlook = 'repeated' | 'not asked for' | 'stopped' | 'crashed twice' | 'too late' | 'not owed';
 

@@ -91,6 +91,11 @@ export function toleranceOf({ minHold }: Job): number {
   return Math.max(minHold, MIN_TOLERANCE_MS);
 }
 
+/** For how long after a tick some replica may still begin it, although its clock is behind that of Redis. */
+export function lifeOfTick(job: Job): number {
+  return Math.max(toleranceOf(job), job.catchUp) + toleranceOf(job);
+}
+
 export function isOneDate(schedule: Schedule | undefined): schedule is KnownSchedule & { isOneDate: true } {
   return schedule?.isOneDate === true;
 }

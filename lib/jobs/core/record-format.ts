@@ -62,6 +62,8 @@ export interface JobRecord {
   readonly next?: number | undefined;
   /** The last few ticks that have begun, the most recent first. They tell a tick that has run from a missed one. */
   readonly begun?: readonly number[] | undefined;
+  /** Until when one of those ticks could begin again if the record were gone. Absent if 0.6.0 or earlier wrote last. */
+  readonly keepUntil?: number | undefined;
   /** The last run, of a tick or of a manual call. `lastRun()` returns it. */
   readonly run?: JobRun | undefined;
   /** Absent if version 0.3.0 may have begun that run. */
@@ -71,6 +73,14 @@ export interface JobRecord {
 }
 
 export const NO_RECORD: JobRecord = { version: 0 };
+
+/**
+ * The *trace*: what still counts of a record that was removed. It says which ticks have begun, and owes none. A job that
+ * is added under the same name starts from it, and so inherits no mark, no plan and no last run.
+ */
+export function traceOf({ version, mark, calledAt = mark, begun, keepUntil }: JobRecord): JobRecord {
+  return { version, calledAt, begun, keepUntil };
+}
 
 export function idOf({ owner, startedAt }: Pick<JobRun, 'owner' | 'startedAt'>): string {
   return `${owner}@${startedAt}`;
@@ -97,6 +107,7 @@ export function decodeRecord({ version, text }: StoredRecord): JobRecord {
     progress: decodeProgress(fields.progress) ?? (isOldRunOfMark ? progressOfOldRun(run) : undefined),
     next: timeOf(fields.next),
     begun: listOf(begun).flatMap((due) => timeOf(due) ?? []),
+    keepUntil: timeOf(fields.keepUntil),
     run,
     runFormat,
     receipts: listOf(fields.receipts).filter((receipt) => typeof receipt === 'string'),

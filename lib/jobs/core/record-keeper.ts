@@ -8,9 +8,11 @@ import { toleranceOf, type Job } from './job.js';
 import {
   crashOf,
   endRun,
+  isRemovedSince,
   nextVersion,
   rememberSuccess,
   restoreStart,
+  withKeepUntil,
   type Entry,
   type Report,
   type RunEnd,
@@ -18,7 +20,7 @@ import {
 } from './record-rules.js';
 import { withoutTicksOfOldReplicas } from './old-replicas.js';
 import { hasReceipt, newReceipt, withReceipt } from './receipts.js';
-import { idOf, type JobRecord } from './record-format.js';
+import { idOf, NO_RECORD, type JobRecord } from './record-format.js';
 import type { JobReporter } from './reporter.js';
 import { retryUntil } from './retry.js';
 import type { StoredRecords } from './stored-records.js';
@@ -64,9 +66,9 @@ export class RecordKeeper {
     const { clock, records, reporter } = this.init;
 
     const sentAt = clock.epoch();
-    const { record, now } = await records.read(job.name);
+    const { record, isRemoved, now } = await records.read(job.name);
     const reportedHere = reporter.reportedWithoutRedis(job);
-    return { record: this.#withOwnEnding(record), redisNow: now, clockSkewMs: sentAt - now, reportedHere };
+    return { record: this.#withOwnEnding(record), isRemoved, redisNow: now, clockSkewMs: sentAt - now, reportedHere };
   }
 
   /**
@@ -76,20 +78,21 @@ export class RecordKeeper {
    */
   async tryWrite(job: Job, entry: Entry, lock?: Lock): Promise<JobRecord | undefined> {
     const { records, reporter, engine, clock } = this.init;
-    const rank = lock && this.#takeRank(lock, entry.record);
-    if (entry.reports.length === 0) return records.tryReplace(job.name, entry.record, rank);
+    const record = withKeepUntil(job, entry.record);
+    const rank = lock && this.#takeRank(lock, record);
+    if (entry.reports.length === 0) return records.tryReplace(job.name, record, rank);
 
     const reports = await withoutTicksOfOldReplicas(engine, job, entry.reports);
     const receipt = newReceipt();
 
     let written: JobRecord | undefined;
     try {
-      written = await records.tryReplace(job.name, withReceipt(entry.record, receipt), rank);
+      written = await records.tryReplace(job.name, withReceipt(record, receipt), rank);
       return written;
     } finally {
       // Even a refused write may have been accepted before: the connection resends a command whose reply it has lost.
       if (written !== undefined) reporter.reportAll(job, reports, clock.epoch());
-      else this.#checkLater(job, { receipt, base: entry.record.version, reports });
+      else this.#checkLater(job, { receipt, base: record.version, reports });
     }
   }
 
@@ -156,11 +159,25 @@ export class RecordKeeper {
     let written: JobRecord | undefined;
     while (written === undefined) {
       const view = await this.read(job);
+      if (isRemovedSince(view, started)) {
+        this.#reportWithoutEntry(job, end, started);
+        break;
+      }
+
       const record = rememberSuccess(restoreStart(view, started), end, lock.isHeld);
       written = await this.tryWrite(job, endRun(record, end), lock);
     }
 
     this.init.reporter.recordWritten(job);
+  }
+
+  /**
+   * An entry would bring the removed record back. No other replica can see the run any more, so none reports it or
+   * repeats it.
+   */
+  #reportWithoutEntry(job: Job, end: RunEnd, started = NO_RECORD): void {
+    const { reporter, clock } = this.init;
+    reporter.reportAll(job, endRun({ ...started, progress: undefined }, end).reports, clock.epoch());
   }
 
   /** One loop checks all unconfirmed writes of a job, because each retry during an outage may add one. */

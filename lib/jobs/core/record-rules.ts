@@ -5,6 +5,7 @@ import {
   DATES,
   isTimer,
   LATE,
+  lifeOfTick,
   toleranceOf,
   type Job,
   type ManualCall,
@@ -27,6 +28,8 @@ const NEVER_CALLED = 0;
 /** The record, as one replica has read it. */
 export interface View {
   readonly record: JobRecord;
+  /** Whether `record` is only the trace of a job that was removed. */
+  readonly isRemoved?: boolean;
   /** The time of Redis at that moment. */
   readonly redisNow: number;
   /** How far the clock of this replica is ahead of that of Redis. Negative if it is behind. */
@@ -72,19 +75,36 @@ export interface RunEnd {
 // Reading the record
 
 export function positionOf(job: Job, view: View, tick: Tick): 'after the mark' | 'at the mark' | 'before the mark' {
-  const { mark } = view.record;
-  if (mark === undefined) return 'after the mark';
+  const { mark, begun = [] } = view.record;
   if (mark === tick.due) return 'at the mark';
-  if (!isTimer(tick)) return tick.due > mark ? 'after the mark' : 'before the mark';
+  if (!isTimer(tick)) return isOpen(view.record, tick.due) ? 'after the mark' : 'before the mark';
+  if (mark === undefined && begun.length === 0) return 'after the mark';
 
   // The key of a tick may be left over from a longer period, and name a tick that has long been run.
-  if (view.record.begun?.includes(tick.due) === true) return 'before the mark';
+  if (begun.includes(tick.due)) return 'before the mark';
 
   // Timers have no tick in common, so the times of their calls are compared, by the clock of Redis.
-  const { calledAt: lastCall = mark } = view.record;
+  const { calledAt: lastCall = mark ?? -Infinity } = view.record;
   const isNewTick = tick.calledAt - view.clockSkewMs >= lastCall + job.minHold;
   const wasClockSetBack = lastCall > view.redisNow + job.minHold;
   return isNewTick || wasClockSetBack ? 'after the mark' : 'at the mark';
+}
+
+/** Whether a tick of a calendar may still begin. After a removal, ticks that have begun may be ahead of the mark. */
+export function isOpen(record: JobRecord, due: number): boolean {
+  return due > closedUpTo(record) && record.begun?.includes(due) !== true;
+}
+
+/** The first open tick of a calendar after `time`. */
+export function nextOpenTick(record: JobRecord, schedule: Schedule, time: number): number {
+  let next = schedule.nextAfter(Math.max(time, closedUpTo(record)));
+  while (record.begun?.includes(next) === true) next = schedule.nextAfter(next);
+  return next;
+}
+
+/** If `begun` is full, any tick before those in it may have begun too. */
+function closedUpTo({ mark = -Infinity, begun = [] }: JobRecord): number {
+  return begun.length < REMEMBERED_TICKS ? mark : Math.max(mark, Math.min(...begun));
 }
 
 /** The first tick that is owed, by this schedule and the clock of this replica. `Infinity` if none is known. */
@@ -92,14 +112,14 @@ export function firstOwedTick(job: Job, { record, clockSkewMs }: View, schedule:
   const { mark = -Infinity, calledAt = mark, next } = record;
   if (schedule.kind === 'timer') return Math.max(next ?? Infinity, tickAfter(job, schedule, calledAt)) + clockSkewMs;
   if (schedule === DATES) return plannedTick(record);
-  if (schedule.isOneDate === true) return schedule.nextAfter(mark);
+  if (schedule.isOneDate === true) return nextOpenTick(record, schedule, mark);
 
   const isNewJob = record.mark === undefined && next === undefined;
   if (isNewJob) return Infinity;
 
   // The schedule may have changed since `next` was planned. The new one only owes its ticks from `next` on.
   const justBeforeNext = next === undefined ? -Infinity : next - 1;
-  return schedule.nextAfter(Math.max(mark, justBeforeNext));
+  return nextOpenTick(record, schedule, justBeforeNext);
 }
 
 /** The last tick of a timer that has begun or was missed, by the clock of this replica. */
@@ -171,7 +191,7 @@ function crashesOf({ crashes, ending }: Progress): number {
 export function moveMark(job: Job, view: View, tick: Tick): Entry {
   const { due, schedule } = tick;
   const calledAt = tick.calledAt - view.clockSkewMs;
-  const next = tickAfter(job, schedule, isTimer(tick) ? calledAt : due);
+  const next = isTimer(tick) ? tickAfter(job, schedule, calledAt) : nextOpenTick(view.record, schedule, due);
   const record = { ...view.record, mark: due, calledAt, next, progress: undefined };
 
   // The timers of the replicas are out of step, so their tick may be up to a period late without being missed. An
@@ -279,6 +299,12 @@ function withBegun(record: JobRecord, { due }: Tick): JobRecord {
   return { ...record, begun: [due, ...(record.begun ?? [])].slice(0, REMEMBERED_TICKS) };
 }
 
+/** Whoever removes the record may not know the options of the job. So each write says how long its trace has to stay. */
+export function withKeepUntil(job: Job, record: JobRecord): JobRecord {
+  const { keepUntil = 0, begun = [] } = record;
+  return { ...record, keepUntil: Math.ceil(Math.max(keepUntil, Math.max(...begun) + lifeOfTick(job))) };
+}
+
 function withRun({ record, reports }: Entry, run: JobRun, progress: Progress | undefined): Entry & { run: JobRun } {
   return { record: { ...record, progress, run, runFormat: 4 }, reports, run };
 }
@@ -329,6 +355,15 @@ function undoStart(record: JobRecord, run: JobRun, previousRun: JobRun | undefin
   const begun = record.begun?.filter((due) => due !== run.due);
   const reports = [{ kind: 'missed', due: run.due, skip: LATE } as const];
   return { record: { ...record, run: previousRun, progress, begun }, reports };
+}
+
+/**
+ * Whether the record was removed since a run wrote `started`. A replica that has the job may have planned a tick since.
+ * Unlike a loss of data, a removal does not lower the version.
+ */
+export function isRemovedSince({ record, isRemoved = false }: View, started: JobRecord | undefined): boolean {
+  const isMadeAnew = record.mark === undefined && record.run === undefined;
+  return isRemoved || (isMadeAnew && record.version > (started?.version ?? Infinity));
 }
 
 /**

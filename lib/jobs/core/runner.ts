@@ -11,7 +11,8 @@
  * - **The lock of the job** keeps runs apart.
  * - **The record** says what is owed. Its *mark* only moves forward: each tick up to the mark has begun, or has been
  *   reported as missed. Each change, or *entry*, is a compare-and-set and carries what has to be reported. Only its
- *   writer reports that, so a miss or an interruption is counted once.
+ *   writer reports that, so a miss or an interruption is counted once. A record that is removed leaves a *trace*, which
+ *   keeps the ticks that have begun from beginning again.
  * - **The key of a tick** makes one call the *claimant*. Without `catchUp`, the other calls end there. With it, all
  *   calls compete, so that a tick outlives its claimant.
  *

@@ -5,13 +5,21 @@ import type { Clock } from '../../engine/time/clock.js';
 import { LockBackendError } from '../../errors/lock-backend.error.js';
 import type { JobRun } from '../../interfaces/job.interface.js';
 import { crashOf, missedTickOf, nextVersion, stopRun } from './record-rules.js';
-import { decodeRecord, encodeRecord, idOf, NO_RECORD, type JobRecord } from './record-format.js';
+import { decodeRecord, encodeRecord, idOf, NO_RECORD, traceOf, type JobRecord } from './record-format.js';
 
 /** A record expires this long after the next tick, so a job that was removed leaves nothing behind. */
 export const RECORD_RETENTION_MS = 7 * 24 * 3_600_000;
 
 /** How many records `list()` reads at once. */
 const LIST_BATCH = 100;
+
+export interface RecordRead {
+  readonly record: JobRecord;
+  /** Whether `record` is only the trace of a job that was removed. */
+  readonly isRemoved: boolean;
+  /** The time of Redis. */
+  readonly now: number;
+}
 
 /** A job as operators see it. */
 export interface JobInfo {
@@ -36,10 +44,10 @@ export class StoredRecords {
     private readonly clock: Clock,
   ) {}
 
-  /** Also returns the time of Redis. */
-  async read(name: string): Promise<{ readonly record: JobRecord; readonly now: number }> {
-    const { record, now } = await withBackendError(this.store.read(name), `read the record of job "${name}"`, name);
-    return { record: record === null ? NO_RECORD : decodeRecord(record), now };
+  async read(name: string): Promise<RecordRead> {
+    const reply = await withBackendError(this.store.read(name), `read the record of job "${name}"`, name);
+    const record = reply.record === null ? NO_RECORD : decodeRecord(reply.record);
+    return { ...reply, record: reply.isRemoved ? traceOf(record) : record };
   }
 
   /**
@@ -58,9 +66,13 @@ export class StoredRecords {
     return outcome === 'written' ? record : undefined;
   }
 
-  /** Resolves with whether there was a record. */
-  remove(name: string): Promise<boolean> {
-    return withBackendError(this.store.remove(name), `delete the record of job "${name}"`, name);
+  /**
+   * Leaves only the trace of the record, until none of its ticks can begin again. Resolves with whether there was a record.
+   *
+   * @param lifeOfTick - only counts for a record without `keepUntil`. The default is the longest `catchUp`.
+   */
+  remove(name: string, lifeOfTick = RECORD_RETENTION_MS): Promise<boolean> {
+    return withBackendError(this.store.remove(name, lifeOfTick), `delete the record of job "${name}"`, name);
   }
 
   /**
@@ -83,8 +95,8 @@ export class StoredRecords {
    * lock counts as interrupted.
    */
   async describe(name: string): Promise<JobInfo | undefined> {
-    const { record } = await this.read(name);
-    if (record === NO_RECORD) return undefined;
+    const { record, isRemoved } = await this.read(name);
+    if (record === NO_RECORD || isRemoved) return undefined;
 
     const { run } = record;
     if (run?.state !== 'running' || (await this.engine.inspect(name))?.owner === run.owner) return infoOf(name, record);

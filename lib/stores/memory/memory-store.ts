@@ -28,11 +28,11 @@ export class MemoryStore implements LockStore {
   readonly isShareable = true;
   readonly isInstant = true;
   readonly records: RecordStore = {
-    read: (key) =>
-      this.#execute(({ records, epoch }) => ({ record: records.read(this.prefix + key, epoch), now: epoch })),
+    read: (key) => this.#execute(({ records, epoch }) => records.read(this.prefix + key, epoch)),
     write: (write) =>
       this.#execute(({ records, epoch }) => records.write({ ...write, key: this.prefix + write.key }, epoch)),
-    remove: (key) => this.#execute(({ records, epoch }) => records.remove(this.prefix + key, epoch)),
+    remove: (key, defaultMs) =>
+      this.#execute(({ records, epoch }) => records.remove(this.prefix + key, defaultMs, epoch)),
     scan: () => this.#scanRecords(),
   };
 

@@ -2,9 +2,9 @@ import { lua } from './lua-template.js';
 import { refuseOnReplica } from './replica.lua.js';
 
 /**
- * Reads the record in the key `job` into `stored`.
+ * Reads the record in the key `job` into `stored`, or else the one in `removed`.
  *
- * @reads job
+ * @reads job, removed
  * @defines probeReply, record, stored
  */
 export const READ_RECORD_TEXT = lua`
@@ -12,5 +12,5 @@ export const READ_RECORD_TEXT = lua`
 
   ${refuseOnReplica('job', 'record')}
 
-  local stored = record or '' -- the version, a space and the text; empty if there is no record
+  local stored = record or redis.call('GET', removed) or '' -- the version, a space and the text
 `;

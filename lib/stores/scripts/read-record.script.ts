@@ -10,7 +10,8 @@ const VERSION_AND_TEXT = /^(\d+) (.*)$/su;
 /**
  * Reads the record of a job. Needs Redis 2.6.12. O(1).
  *
- * Replies `{ now, stored }`: the server's time in milliseconds, and the value of the key or an empty text.
+ * Replies `{ now, stored, isListed }`: the server's time in milliseconds, the record or an empty text, and 1 if that
+ * record has not been removed.
  */
 export const READ_RECORD: LockScript<RecordReply> = {
   ...defineScript('read-record', {
@@ -18,17 +19,20 @@ export const READ_RECORD: LockScript<RecordReply> = {
     lua: lua`
       -- Returns the server's time in ms, and the record of a job.
 
-      local job = KEYS[1] -- KEYS[2] gives the time if TIME is refused and somebody has removed the expiry of the record
+      -- KEYS[3] gives the time if TIME is refused and somebody has removed the expiry of the record.
+      local job, removed = KEYS[1], KEYS[2]
 
       ${READ_RECORD_TEXT}
       ${READ_CLOCK}
-      return { ${CLOCK_MS}, stored }
+      return { ${CLOCK_MS}, stored, record and 1 or 0 }
     `,
   }),
-  keys: ['job', 'fence'],
+  keys: ['job', 'removed', 'fence'],
   decode(reply) {
-    const [now, stored] = Array.isArray(reply) ? (reply as unknown[]) : [];
-    return { now: toInteger(now), record: decodeRecord(String(stored)) };
+    const [now, stored, isListed] = Array.isArray(reply) ? (reply as unknown[]) : [];
+    const time = toInteger(now);
+    const record = decodeRecord(String(stored));
+    return { now: time, record, isRemoved: record !== null && toInteger(isListed) === 0 };
   },
 };
 

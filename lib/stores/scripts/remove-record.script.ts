@@ -1,20 +1,41 @@
-import { defineScript, toInteger, type LockScript } from './define-script.js';
+import { defineLockScript, type ScriptArgs } from './define-script.js';
+import { CLOCK_MS, READ_CLOCK } from './fencing.lua.js';
 import { lua } from './lua-template.js';
 
 /**
- * Deletes the record of a job. Needs Redis 2.6. O(1).
+ * Removes the record of a job, as `RecordStore.remove()` describes. Needs Redis 2.6.12. O(1).
  *
  * Replies 1 if there was a record, and otherwise 0.
  */
-export const REMOVE_RECORD: LockScript<boolean> = {
-  ...defineScript('remove-record', {
-    skipsMasterCheck: false,
-    lua: lua`
-      -- Deletes the record of a job.
+export const REMOVE_RECORD = defineLockScript('remove-record', {
+  summary: 'Deletes the record of a job. A copy stays for as long as one of its ticks could begin again.',
+  keys: ['job', 'removed'],
+  args: { defaultMs: 'how long after its tick the copy stays, if the record does not say' },
+  skipsMasterCheck: false,
+  body: lua`
+    local record = redis.pcall('GET', job) -- data of another type is deleted too
+    local recordLeft = redis.call('PTTL', job)
 
-      return redis.call('DEL', KEYS[1])
-    `,
-  }),
-  keys: ['job'],
-  decode: (reply) => toInteger(reply) === 1,
-};
+    -- DEL comes first, because a server with full memory refuses a script that begins with SET.
+    local deleted = redis.call('DEL', job)
+    if type(record) ~= 'string' then return deleted end
+
+    local version, text = string.match(record, '^(%d+) (.*)')
+    if not version then return deleted end
+
+    ${READ_CLOCK}
+
+    local tick = string.match(text, '"tick":(%d+)')
+    local keepUntil = string.match(text, '"keepUntil":(%d+)') or (tick and tick + defaultMs) or 0
+    local ttl = math.min(keepUntil - (${CLOCK_MS}), recordLeft)
+    if ttl > 0 then
+      redis.call('SET', removed, string.format('%.0f', version + 1) .. ' ' .. text, 'PX', string.format('%.0f', ttl))
+    end
+    return deleted
+  `,
+  decode: (reply) => reply === 1,
+});
+
+export function encodeRemove(defaultMs: number): ScriptArgs {
+  return [String(Math.ceil(defaultMs))];
+}

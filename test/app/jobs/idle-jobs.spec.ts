@@ -114,7 +114,7 @@ describe('under fake timers,', () => {
 
     const readsPerRound = [];
     while (readsPerRound.length < 20) {
-      for (let job = 0; job < 300; job += 1) await control.store.records.remove(`tenant:${job}`);
+      for (let job = 0; job < 300; job += 1) await control.store.records.remove(`tenant:${job}`, 0);
       readsPerRound.push((await readsIn(5 * SECOND)).length);
     }
     // A poll that writes reads twice.

@@ -12,6 +12,7 @@ import { WARM_UP } from '../../support/timeouts.mjs';
 const HOUR = 3_600_000;
 const WEEK = 7 * 24 * HOUR;
 const RECORD = `{lock:${NAME}}lock:${NAME}\u001fjob`;
+const TRACE = `{lock:${NAME}}lock:${NAME}\u001fremoved`;
 
 async function start(count: number, init: FleetInit = {}) {
   const server = await startRedis();
@@ -32,6 +33,39 @@ it('the record of a job expires a week after its next tick', async () => {
 
   const ttl = await eventually(async () => Math.max(0, Number(await server.command('PTTL', RECORD))));
   expect((Date.now() + ttl - next) / WEEK).toBeCloseTo(1, 3);
+});
+
+it('only the trace of a removed job stays, until a replica whose clock is behind has passed catchUp', async () => {
+  const { server, fleet } = await start(1, { options: { catchUp: HOUR, minHold: 60_000 } });
+  const due = lastTick();
+  await fleet.fire(due);
+  await fleet.replicas[0]!.locks.internals.jobs.records.remove(NAME);
+
+  expect(await server.command('EXISTS', RECORD)).toBe(0);
+  expect((Date.now() + Number(await server.command('PTTL', TRACE)) - due - HOUR) / 60_000).toBeCloseTo(1, 0);
+});
+
+it.each([
+  ['format 3', (tick: number) => ({ tick })],
+  ['version 0.6.0', (tick: number) => ({ tick, calledAt: tick, begun: [tick] })],
+])('a tick in a record of %s does not run again after a removal', async (_, recordOf) => {
+  const { server, fleet } = await start(1, { options: { catchUp: WEEK } });
+  const due = lastTick() - 24 * HOUR;
+  await server.command('SET', RECORD, `5 ${JSON.stringify(recordOf(due))}`, 'PX', WEEK);
+
+  const { locks } = fleet.replicas[0]!;
+  await locks.internals.jobs.records.remove(NAME);
+  const outcome = await locks.runOnce(NAME, { due: new Date(due), catchUp: WEEK }, () => 1);
+  expect(outcome).toEqual({ ran: false, reason: 'elsewhere' });
+});
+
+it('a job is removed from a server whose memory is full, and leaves its trace', async () => {
+  const { server, fleet } = await start(1, { options: { catchUp: HOUR } });
+  await fleet.fire(lastTick());
+  await server.command('CONFIG', 'SET', 'maxmemory', '1');
+
+  expect(await fleet.replicas[0]!.locks.internals.jobs.records.remove(NAME)).toBe(true);
+  expect(await server.command('EXISTS', TRACE)).toBe(1);
 });
 
 it('a first deploy runs nothing, and a changed pattern owes no tick', async () => {

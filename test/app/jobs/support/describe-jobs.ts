@@ -51,6 +51,15 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       });
     });
 
+    it('does not run a tick again after its run has removed the job', async () => {
+      const fleet = await start(3);
+      const tick = { catchUp: options?.catchUp, minHold: options?.minHold, due: new Date(nextTick()) };
+      for (const { locks } of fleet.replicas) await locks.runOnce('mail', tick, () => locks.removeJob('mail'));
+
+      expect(fleet.outcomes).toEqual(ONE_OF_THREE);
+      expect(await fleet.replicas[0]!.locks.internals.jobs.records.describe('mail')).toBeUndefined();
+    });
+
     it('never repeats a run that throws', async () => {
       const fleet = await start(2, { options });
       fleet.work = () => Promise.reject(new Error('The database is down.'));

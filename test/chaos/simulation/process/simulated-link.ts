@@ -34,7 +34,7 @@ import { encodeLeaveQueue, encodeRelease, RELEASE } from '../../../../lib/stores
 import { encodeRenew, encodeRenewQuantum, RENEW, RENEW_QUANTUM } from '../../../../lib/stores/scripts/renew.script.js';
 import { encodeReplace, REPLACE } from '../../../../lib/stores/scripts/replace.script.js';
 import { decodeReserve, encodeReserve, RESERVE } from '../../../../lib/stores/scripts/reserve.script.js';
-import { REMOVE_RECORD } from '../../../../lib/stores/scripts/remove-record.script.js';
+import { encodeRemove, REMOVE_RECORD } from '../../../../lib/stores/scripts/remove-record.script.js';
 import { READ_RECORD } from '../../../../lib/stores/scripts/read-record.script.js';
 import { encodeWrite, WRITE_RECORD } from '../../../../lib/stores/scripts/write-record.script.js';
 import { SimulatedConnection, type ConnectionInit } from './simulated-connection.js';
@@ -76,7 +76,7 @@ export class SimulatedLink implements LockStore {
     return {
       read: (key) => this.#send(READ_RECORD, key, []),
       write: (write) => this.#send(WRITE_RECORD, write.key, encodeWrite(write)),
-      remove: (key) => this.#send(REMOVE_RECORD, key, []),
+      remove: (key, defaultMs) => this.#send(REMOVE_RECORD, key, encodeRemove(defaultMs)),
       scan: () => this.scan(),
     };
   }

@@ -70,6 +70,7 @@ function draw(values: readonly string[], marker: readonly string[], nowUs: numbe
   const [value, inbox, ttl] = [oneOf(values), oneOf(INBOXES), oneOf([500, 3_000, 100_000])];
   const floor = marker.map(() => nowUs + oneOf([-5_000, 5_000]));
   const offer = marker.length > 0 ? '' : oneOf([permitsPrefixOf(value) || '-', `2 ${value} 7.0.0`]);
+  const record = JSON.stringify({ [oneOf(['tick', 'keepUntil', 'next'])]: Math.floor(nowUs / 1_000) + 200 });
   const call = (script: LockScript<unknown>, ...args: Call['args']): Call => {
     return { script, keys: [...script.keys, ...marker], args };
   };
@@ -88,8 +89,8 @@ function draw(values: readonly string[], marker: readonly string[], nowUs: numbe
     call(FORCE_RELEASE, 'news', oneOf(['', value])),
     call(INSPECT),
     call(READ_RECORD),
-    call(REMOVE_RECORD),
-    call(WRITE_RECORD, oneOf([1, 2, nowUs]), '{}', ttl, oneOf([0, 1, nowUs])),
+    call(REMOVE_RECORD, ttl),
+    call(WRITE_RECORD, oneOf([1, 2, nowUs]), record, ttl, oneOf([0, 1, nowUs])),
     { script: IDENTIFY, keys: ['marker'], args: [oneOf(['', 'a']), 5_000, ttl] },
     { script: RESERVE, keys: ['key', 'other'], args: [oneOf(PLAIN)] },
     { script: CHECK_ACL, keys: ['rights'], args: [] },

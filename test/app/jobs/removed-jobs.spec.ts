@@ -1,0 +1,167 @@
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
+import { Interval } from '@nestjs/schedule';
+import { CronJob } from 'cron';
+import type { AddJobOptions } from 'nestjs-redis-lock';
+import { deferred } from '../../support/deferred.js';
+import { Fleet, NAME, testingModules, type FleetInit, type Replica } from './support/fleet.js';
+
+const SECOND = 1_000;
+const MINUTE = 60 * SECOND;
+const HOUR = 60 * MINUTE;
+const START = Date.parse('2030-01-01T02:00:00Z');
+const DATE = new Date(START + HOUR);
+const CATCH_UP = { catchUp: 6 * HOUR };
+const JOB = 'reminder';
+
+const pass = (ms: number): Promise<void> => jest.advanceTimersByTimeAsync(ms);
+
+/** Two replicas, an hour before `DATE`. `ticks` has the tick of each run of a job that `add()` has added. */
+async function start(init: FleetInit = {}) {
+  jest.useFakeTimers({ now: START });
+  const fleet = await new Fleet(testingModules(), init).start(2);
+  const [first, second] = fleet.replicas as [Replica, Replica];
+  const ticks: number[] = [];
+
+  const add = ({ locks }: Replica, time: Date | string, options: AddJobOptions, work = (): unknown => 'done'): void =>
+    locks.addJob(JOB, CronJob.from({ cronTime: time, timeZone: 'UTC', onTick: () => {} }), options, (_, { due }) => {
+      ticks.push(due.getTime());
+      return work();
+    });
+  const listed = async () => (await first.locks.internals.jobs.records.list(10)).filter(({ name }) => name === JOB);
+  return { fleet, first, second, ticks, add, listed };
+}
+
+afterEach(() => {
+  jest.useRealTimers();
+});
+
+describe('a reminder is sent once and stays out of the list', () => {
+  const REMOVALS: [when: string, run: (own: Replica, other: Replica) => Promise<unknown>][] = [
+    ['in its run', (own) => own.locks.removeJob(JOB)],
+    ['twice', (own) => own.locks.removeJob(JOB).then(() => own.locks.removeJob(JOB))],
+    ['after its run', async (own) => setTimeout(() => void own.locks.removeJob(JOB))],
+    ['by a replica that does not have it, during its run', (_, other) => other.locks.removeJob(JOB)],
+    ['in a run that fails', (own) => own.locks.removeJob(JOB).then(() => Promise.reject(new Error('No address.')))],
+  ];
+
+  it.each(REMOVALS)('if it is removed %s, and added again until the end of catchUp', async (_, run) => {
+    const { fleet, first, second, ticks, add, listed } = await start();
+    add(first, DATE, CATCH_UP, () => run(first, second));
+    await pass(HOUR + SECOND);
+
+    for (const ms of [10 * MINUTE, 5 * HOUR + 45 * MINUTE]) {
+      await pass(ms);
+      add(await fleet.add(), DATE, CATCH_UP);
+      await pass(MINUTE);
+      expect(await listed()).toEqual([]);
+    }
+    await pass(24 * HOUR);
+
+    expect({ ticks, listed: await listed() }).toEqual({ ticks: [DATE.getTime()], listed: [] });
+    expect(fleet.events.filter(({ outcome }) => outcome === 'missed')).toEqual([]);
+  });
+
+  it('if its run is interrupted after the removal, which is reported once', async () => {
+    const { fleet, first, second, ticks, add, listed } = await start();
+    const options = { ...CATCH_UP, onInterrupted: 'repeat' } as const;
+    add(second, DATE, options, () => deferred().promise);
+    await pass(HOUR + SECOND);
+
+    await first.locks.removeJob(JOB);
+    await second.app.close();
+    add(first, DATE, options);
+    await pass(HOUR);
+
+    expect({ ticks, listed: await listed() }).toEqual({ ticks: [DATE.getTime()], listed: [] });
+    expect(fleet.outcomes).toEqual(['interrupted']);
+  });
+});
+
+describe('a tick that has run before the removal does not run', () => {
+  it('for a caller of runOnce() that is more ticks behind than the record names', async () => {
+    const { first, second } = await start();
+    const work = jest.fn();
+    const dates = Array.from({ length: 12 }, (_, index) => new Date(START - (12 - index) * SECOND));
+
+    for (const due of dates) await first.locks.runOnce(JOB, { due, ...CATCH_UP }, work);
+    await first.locks.removeJob(JOB);
+    await pass(HOUR);
+    for (const due of dates) await second.locks.runOnce(JOB, { due, ...CATCH_UP }, work);
+
+    expect(work).toHaveBeenCalledTimes(dates.length);
+  });
+
+  it('for a late caller without catchUp, although the key of the tick has expired', async () => {
+    const { first, second } = await start();
+    const due = new Date();
+    await first.locks.runOnce(JOB, { due }, () => 1);
+    await first.locks.removeJob(JOB);
+    await pass(90 * SECOND);
+
+    expect(await second.locks.runOnce(JOB, { due }, () => 1)).toEqual({ ran: false, reason: 'elsewhere' });
+    expect(await second.locks.lastRun(JOB)).toBeNull();
+  });
+
+  it('on another replica whose interval fires within minHold', async () => {
+    const { fleet, first } = await start({ schedule: Interval(MINUTE), options: CATCH_UP });
+    await pass(20 * SECOND);
+    await fleet.add();
+    await pass(50 * SECOND);
+
+    await first.locks.internals.jobs.records.remove(NAME);
+    await pass(40 * SECOND);
+    expect(fleet.runs).toHaveLength(1);
+    await pass(20 * SECOND);
+    expect(fleet.runs).toHaveLength(2);
+  });
+});
+
+describe('a job that is added under the name of a removed one', () => {
+  async function startAfterFailure() {
+    const started = await start();
+    const { first, add } = started;
+    add(first, '0 * * * *', CATCH_UP, () => Promise.reject(new Error('No address.')));
+    await pass(HOUR + SECOND);
+    await first.locks.removeJob(JOB);
+    await pass(2.5 * HOUR);
+    return started;
+  }
+
+  it.each([
+    ['an earlier', -MINUTE],
+    ['a later', MINUTE],
+    ['a future', 3 * HOUR],
+  ])('runs for %s date', async (_, offset) => {
+    const { fleet, second, ticks, add } = await startAfterFailure();
+    const date = new Date(DATE.getTime() + offset);
+    add(second, date, CATCH_UP);
+    await pass(HOUR);
+
+    expect(ticks).toEqual([DATE.getTime(), date.getTime()]);
+    expect(fleet.outcomes).toEqual(['failed', 'succeeded']);
+  });
+
+  it('has no last run, and owes no tick from the time in between', async () => {
+    const { fleet, second, add, listed } = await startAfterFailure();
+    add(second, '0 * * * *', CATCH_UP);
+    await pass(MINUTE);
+    expect(await listed()).toEqual([{ name: JOB, nextTick: DATE.getTime() + 3 * HOUR, lastRun: null }]);
+
+    await pass(HOUR);
+    expect(fleet.outcomes).toEqual(['failed', 'succeeded']);
+  });
+
+  it('keeps its next tick if the run of the removed one has added it', async () => {
+    const { first, ticks, add, listed } = await start();
+    const next = new Date(DATE.getTime() + HOUR);
+    add(first, DATE, CATCH_UP, () => {
+      void first.locks.removeJob(JOB);
+      add(first, next, CATCH_UP);
+    });
+    await pass(HOUR + SECOND);
+    expect(await listed()).toMatchObject([{ nextTick: next.getTime() }]);
+
+    await pass(HOUR);
+    expect(ticks).toEqual([DATE.getTime(), next.getTime()]);
+  });
+});
