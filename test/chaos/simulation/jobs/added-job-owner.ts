@@ -18,16 +18,21 @@ export class AddedJobOwner {
   start(): void {
     const { stage, replica, method } = this;
     const { clock, life, jobs } = replica;
-    if (life.to !== Infinity) return;
+    const { plan } = stage;
+    const date = plan.date === undefined ? undefined : FIRST_TICK + plan.date;
+    // An app only adds a reminder that can still be sent.
+    const isOver = date !== undefined && clock.epoch() >= date + (plan.options.catchUp ?? 0);
+    if (life.to !== Infinity || isOver) return;
 
     const onTick = (time: number): void => {
       stage.log?.(life.name, `CALL ${time - FIRST_TICK}`);
       stage.history.calls.push({ life, due: time - FIRST_TICK, at: stage.now });
     };
-    const waitForCompletion = stage.plan.waitsForCompletion;
-    const cronJob = new SimulatedCronJob({ clock, period: life.period, waitForCompletion, onTick });
+    const waitForCompletion = plan.waitsForCompletion;
+    const cronJob = new SimulatedCronJob({ clock, period: life.period, date, waitForCompletion, onTick });
 
-    jobs.addJob(JOB, cronJob, stage.plan.options, (lock, run) => method.run(replica, lock, run));
+    const remove = (ms: number): void => this.remove(ms, false);
+    jobs.addJob(JOB, cronJob, plan.options, (lock, run) => method.run(replica, lock, run, remove));
     this.#hasJob = true;
   }
 

@@ -16,11 +16,15 @@ export class JobMethod {
     private readonly kill: (replica: Replica, ms: number) => void,
   ) {}
 
-  async run(replica: Replica, lock: Lock, running: RunningJob): Promise<void> {
+  /** @param remove - removes a job of `addJob()` from this replica for `ms`. */
+  async run(replica: Replica, lock: Lock, running: RunningJob, remove?: (ms: number) => void): Promise<void> {
     const { stage } = this;
     const work = this.#nextWork();
     const run = this.#begin(replica, lock, running);
     if (work !== QUICK) stage.staysBusyFor(work.ms);
+
+    const { removal } = work;
+    if (removal?.at === 'the start') remove?.(removal.ms);
 
     const stopped = new Promise<void>((resolve) => {
       const onLost = (): void => {
@@ -35,6 +39,9 @@ export class JobMethod {
     if (work.ends === 'blocks') replica.freeze(work.ms);
     if (work.ends === 'crashes') stage.time.setTimer(work.ms / 2, () => this.kill(replica, 2 * work.ms));
     await Promise.race([replica.process.sleep(work.ms), stopped]);
+
+    if (removal?.at === 'the end') remove?.(removal.ms);
+    if (removal?.at === 'the next turn') replica.clock.setTimer(0, () => remove?.(removal.ms), 'process');
 
     // Reading this makes a process that was frozen notice its loss.
     void lock.isHeld;

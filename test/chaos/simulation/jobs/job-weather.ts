@@ -234,7 +234,42 @@ function withAddedJob(ordinary: Plan, dice: Dice): Plan {
   const plan = withFaults(dice.chance(0.2) ? onQuorum(added, dice) : added, dice, 3, ['is called by hand']);
 
   const removed = withFaults(plan, dice, dice.pick(0, 0, 1, 2), ['removes the job', 'all remove the job']);
-  return withFaults(removed, dice, dice.pick(0, 1, 3), ['adds the job anew']);
+  const replaced = withFaults(removed, dice, dice.pick(0, 1, 3), ['adds the job anew']);
+  return dice.chance(0.4) ? replaced : withSelfRemoval(replaced, dice);
+}
+
+/**
+ * Runs remove their job, which is a reminder half of the time. The other replicas come to the tick afterwards: their
+ * clocks are behind, they are frozen, or they add the job later.
+ */
+function withSelfRemoval(plan: Plan, dice: Dice): Plan {
+  const { period } = plan;
+  const minHold = dice.pick(1_000, 5_000, 60_000);
+  const catchUp = dice.pick(0, period / 2, 3 * period, 3 * period);
+  const { onInterrupted: _needsCatchUp, ...withoutRepeat } = plan.options;
+  const options = { ...(catchUp > 0 ? plan.options : withoutRepeat), minHold, catchUp };
+
+  const range = Math.min(3 * period, dice.pick(0, 300, 0.8 * minHold));
+  const skews = dice.times(dice.pick(2, 3, 3), () => dice.below(range) - range / 2);
+
+  const works = dice.times(STORM_TICKS + 1, (index): Work => {
+    const work = dice.chance(0.7) ? QUICK : (plan.works[index] ?? QUICK);
+    const at = dice.pick('the start', 'the end', 'the next turn');
+    return { ...work, removal: { at, ms: randomSpan(plan, dice) } };
+  });
+
+  const date = dice.chance(0.5) ? period : undefined;
+  const latecomers = dice.times(dice.below(4), (): Fault => {
+    const tick = date ?? dice.below(STORM_TICKS) * period;
+    const kind = dice.pick<FaultKind>('freezes', 'shuts down', 'removes the job', 'the job is forgotten');
+    const at = tick + (kind === 'freezes' ? -range - 20 : dice.below(dice.pick(100, period)));
+    return { at, kind, slot: dice.below(skews.length), ms: randomSpan(plan, dice) };
+  });
+
+  // A manual call is for the nearest tick, and a reminder has only one.
+  const fits = ({ kind }: Pick<Fault, 'kind'>): boolean => date === undefined || kind !== 'is called by hand';
+  const faults = [...(dice.chance(0.5) ? plan.faults.filter(fits) : []), ...latecomers];
+  return { ...plan, date, options, skews, works, faults, traps: plan.traps.filter(fits) };
 }
 
 /** Replicas come and go, out of step with each other, and at least one is up all the time. */

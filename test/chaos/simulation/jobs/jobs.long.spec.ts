@@ -8,8 +8,8 @@ const WORLDS = 27;
 /**
  * These invariants judge the history of each world. The files in `invariants` quote the promises that they check.
  *
- * - once: no tick runs twice, except as 'repeat' allows. The ticks of a timer are `minHold` apart. "Run again" never
- *   repeats a tick that has succeeded.
+ * - once: no tick runs twice, except as 'repeat' allows. A removal of its job is no exception. The ticks of a timer
+ *   are `minHold` apart. "Run again" never repeats a tick that has succeeded.
  * - no overlap: a run begins with its lock and its entry in the record, and no other run holds the lock.
  * - only when owed: no run begins too early, too late, after a later tick, or within `catchUpDelay`.
  * - reported: each tick that does not run is reported, and so is the end of each run.
@@ -25,7 +25,7 @@ const WORLDS = 27;
  * - mark: the mark of the record only moves forward.
  * - knows itself: the `RunningJob` of a run has the tick and the attempt that are in the record.
  * - removed: after `removeJob()`, no tick begins on that replica, and it leaves no record without `keepRecord`. A job
- *   that was removed everywhere stays gone.
+ *   that was removed everywhere stays gone, and so does a reminder that was removed anywhere after it was sent.
  * - no crash: nothing throws or rejects except the job itself.
  */
 it(

@@ -20,6 +20,8 @@ export interface Work {
   readonly ms: number;
   readonly ends: 'returns' | 'throws' | 'hangs' | 'blocks' | 'crashes';
   readonly obeysSignal: boolean;
+  /** For a job of `addJob()`: the replica removes it, and adds it again after `ms`. */
+  readonly removal?: { readonly at: 'the start' | 'the end' | 'the next turn'; readonly ms: number };
 }
 
 export const QUICK: Work = { ms: 20, ends: 'returns', obeysSignal: true };
@@ -77,6 +79,8 @@ export interface Plan {
   readonly scheduler: Scheduler;
   /** Whether the cron job comes from `addJob()`. Calls by hand are then those of `runNow()`. */
   readonly isAdded: boolean;
+  /** Set if the job of `addJob()` is a reminder: this tick is its only one. */
+  readonly date?: number | undefined;
   /** The period of the first replicas. */
   readonly period: number;
   readonly release?: Release | undefined;

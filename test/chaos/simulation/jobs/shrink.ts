@@ -9,8 +9,9 @@ export async function shrink(plan: Plan, fails: (plan: Plan) => Promise<boolean>
 }
 
 export function describePlan({ works, faults, traps, release, options, ...settings }: Plan): string[] {
-  const describeWork = ({ ends, ms, obeysSignal }: Plan['works'][number]): string =>
-    `${ends} after ${ms} ms${obeysSignal ? '' : ', and ignores its signal'}`;
+  const describeWork = ({ ends, ms, obeysSignal, removal }: Plan['works'][number]): string =>
+    `${ends} after ${ms} ms${obeysSignal ? '' : ', and ignores its signal'}` +
+    (removal === undefined ? '' : `, and removes its job at ${removal.at} for ${removal.ms} ms`);
 
   return [
     Object.entries({ ...settings, ...options })

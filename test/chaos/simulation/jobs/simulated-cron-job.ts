@@ -5,6 +5,8 @@ export interface SimulatedCronJobInit {
   readonly clock: Clock;
   /** The ticks are its multiples. */
   readonly period: number;
+  /** The only tick, if the job has a `Date` in place of a pattern. */
+  readonly date?: number | undefined;
   readonly waitForCompletion: boolean;
   /** Called before the callbacks, with the tick. */
   readonly onTick: (due: number) => void;
@@ -13,7 +15,7 @@ export interface SimulatedCronJobInit {
 /** A `CronJob` on the clock of a simulated process. As in cron 4.4, each firing makes a new `lastDate()`. */
 export class SimulatedCronJob implements AddableCronJob {
   readonly waitForCompletion: boolean;
-  readonly cronTime = { getNextDateFrom: (start: Date) => ({ toMillis: () => this.#nextAfter(start.getTime()) }) };
+  readonly cronTime;
   isActive = false;
   readonly #callbacks: (() => Promise<void>)[] = [];
   #lastDate: Date | null = null;
@@ -21,6 +23,10 @@ export class SimulatedCronJob implements AddableCronJob {
 
   constructor(private readonly init: SimulatedCronJobInit) {
     this.waitForCompletion = init.waitForCompletion;
+    this.cronTime = {
+      getNextDateFrom: (start: Date) => ({ toMillis: () => this.#nextAfter(start.getTime()) }),
+      ...(init.date !== undefined && { realDate: true, source: init.date }),
+    };
   }
 
   lastDate(): Date | null {
@@ -32,7 +38,10 @@ export class SimulatedCronJob implements AddableCronJob {
   }
 
   start(): void {
+    const { clock, date = Infinity } = this.init;
     this.isActive = true;
+    if (date < clock.epoch()) throw new Error('The date has passed.');
+
     this.#planNext();
   }
 
@@ -42,20 +51,21 @@ export class SimulatedCronJob implements AddableCronJob {
   }
 
   #planNext(): void {
-    const { clock } = this.init;
-    clock.setTimer(this.#nextAfter(clock.epoch()) - clock.epoch(), () => void this.#fire(), 'process');
+    const { clock, date = this.#nextAfter(clock.epoch()) } = this.init;
+    clock.setTimer(date - clock.epoch(), () => void this.#fire(), 'process');
   }
 
   async #fire(): Promise<void> {
     if (!this.isActive) return;
 
-    const { clock, period, onTick } = this.init;
+    const { clock, period, date, onTick } = this.init;
     this.#lastDate = new Date(clock.epoch());
-    this.#planNext();
+    if (date === undefined) this.#planNext();
+    else this.stop();
     if (this.waitForCompletion && this.#isCalling) return;
 
     this.#isCalling = true;
-    onTick(this.#nextAfter(clock.epoch()) - period);
+    onTick(date ?? this.#nextAfter(clock.epoch()) - period);
     await Promise.all(this.#callbacks.map((callback) => callback()));
     this.#isCalling = false;
   }

@@ -1,4 +1,4 @@
-import type { History } from '../history.js';
+import type { History, Look } from '../history.js';
 import { hasTimer, type Plan } from '../plan.js';
 import { checkMadeUp, checkRepeated } from './catching-up.js';
 import { checkAlarm } from './false-alarms.js';
@@ -9,7 +9,7 @@ import { checkMark } from './mark.js';
 import { checkOnce } from './once.js';
 import { checkMissedTick, checkTickWithoutRun } from './operator-view.js';
 import { checkFollowingTick, checkWaitingTick, ticksOfInterval } from './owed-intervals.js';
-import { checkGone, checkRemoval } from './removal.js';
+import { checkGone, checkReminderGone, checkRemoval } from './removal.js';
 import { checkReportOfRun, checkReportsOfTick } from './reports.js';
 import { checkRefusal, checkRunAgain } from './run-again.js';
 import { checkKnowsItself, checkNoOverlap, checkOwed } from './runs.js';
@@ -23,12 +23,9 @@ export function checkInvariants(plan: Plan, history: History): JobViolation[] {
   for (const error of history.errors) inquiry.report('no crash', 'an unexpected error', error);
   for (const look of history.looks) {
     checkLastRun(inquiry, look);
-    checkMissedTick(inquiry, look);
-    checkAlarm(inquiry, look);
-    checkCalledTick(inquiry, look);
-    checkKnown(inquiry, look);
-    checkNextTick(inquiry, look);
     checkGone(inquiry, look);
+    if (plan.date === undefined) checkLookAtSchedule(inquiry, look);
+    else checkReminderGone(inquiry, look);
   }
   for (const click of history.clicks) checkRefusal(inquiry, click);
   for (const write of history.writes) checkMark(inquiry, write);
@@ -42,8 +39,18 @@ export function checkInvariants(plan: Plan, history: History): JobViolation[] {
   for (const life of history.lives) life.removals.forEach((removal) => checkRemoval(inquiry, life, removal));
 
   if (hasTimer(plan)) checkTimer(inquiry);
-  else checkCalendar(inquiry);
+  else if (plan.date === undefined) checkCalendar(inquiry);
+  else for (const run of history.runs) checkOwed(inquiry, run);
   return inquiry.violations;
+}
+
+/** These expect a tick in each period, which a reminder does not have. */
+function checkLookAtSchedule(inquiry: Inquiry, look: Look): void {
+  checkMissedTick(inquiry, look);
+  checkAlarm(inquiry, look);
+  checkCalledTick(inquiry, look);
+  checkKnown(inquiry, look);
+  checkNextTick(inquiry, look);
 }
 
 function checkTimer(inquiry: Inquiry): void {

@@ -61,7 +61,7 @@ export class Inquiry {
     return this.works(life, { from: at, to });
   }
 
-  /** "Deleting the record of a job that a replica still has is such a loss." */
+  /** Also if the record is removed. Only the ticks that have begun are known afterwards. */
   losesData(from: number, to: number): boolean {
     return this.losesLocks(from, to) || this.history.deletions.some((at) => from <= at && at <= to);
   }
@@ -79,8 +79,17 @@ export class Inquiry {
 
   /** Whether Redis loses its data in this time, or a record that was read before a loss is written back. */
   forgets(from: number, to: number): boolean {
+    return this.#reaches(from, to, (...span) => this.losesData(...span));
+  }
+
+  /** As `forgets()`, but a removal does not count: "A tick that has begun does not begin again because its job was removed." */
+  forgetsTicks(from: number, to: number): boolean {
+    return this.#reaches(from, to, (...span) => this.losesLocks(...span));
+  }
+
+  #reaches(from: number, to: number, hasLoss: (from: number, to: number) => boolean): boolean {
     const writes = this.history.writes.filter(({ at }) => from < at && at < to);
-    return this.losesData(from, to) || writes.some((write) => this.losesData(this.earliestReadFor(write), write.at));
+    return hasLoss(from, to) || writes.some((write) => hasLoss(this.earliestReadFor(write), write.at));
   }
 
   /** A write follows its read at once. But the process may be paused in between, and a command may be under way for a while. */

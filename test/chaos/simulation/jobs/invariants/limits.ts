@@ -34,10 +34,10 @@ export type Limit =
   | 'reportAfterDataLoss'
   /** Edge cases: On a quorum, a report may be doubled, lost or wrong if a write of the record reaches only a minority of the servers. */
   | 'reportOnQuorum'
-  /** Edge cases: On a quorum, a record that is deleted while a server does not respond can come back from that server, and replace a newer one. */
+  /** Edge cases: On a quorum, a record that is deleted while a server does not respond can come back from that server once the trace has expired, and replace a newer one. */
   | 'undeletedRecord'
-  /** Edge cases: If a process dies under @Timeout(), that is only reported when the job runs again. */
-  | 'reportOfTimeout'
+  /** Edge cases: If a process dies under @Timeout(), that is only reported when the job runs again. For a job with one date, that may take until a replica adds the job again. */
+  | 'reportOfOnlyTick'
   /** Edge cases: On a quorum, replicas that claim a tick together may split the servers while a server or one of those replicas does not respond. */
   | 'splitClaim'
   /** Jobs: A run whose end Redis has not recorded counts as interrupted. */

@@ -12,7 +12,7 @@ export function checkOnce(inquiry: Inquiry, again: Run): void {
 
   const report = (kind: string, excuses: Excuses = {}): void =>
     inquiry.report('once', kind, `${describeRun(last)}, and ${describeRun(again)}`, {
-      twiceAfterDataLoss: inquiry.forgets(Math.min(inquiry.lockedAt(first), inquiry.lockedAt(again)), again.from),
+      twiceAfterDataLoss: inquiry.forgetsTicks(Math.min(inquiry.lockedAt(first), inquiry.lockedAt(again)), again.from),
       twiceAfterEarlyRun:
         earlier.some(({ life }) => life.skew > inquiry.tolerance) && inquiry.isPassedEarly(first.due ?? 0),
       unnoticedLoss: inquiry.isRobbed(again, again.from),

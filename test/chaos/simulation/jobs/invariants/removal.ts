@@ -27,6 +27,23 @@ export function checkRemoval(inquiry: Inquiry, life: Life, removal: Removal): vo
   }
 }
 
+/** "A job for one date that is removed after its run has begun stays gone", although other replicas still have it or add it. */
+export function checkReminderGone(inquiry: Inquiry, look: Look): void {
+  const { plan, history, catchUp, tolerance, spread } = inquiry;
+  const [run] = history.runs;
+  if (run === undefined || !look.isKnown) return;
+
+  const removedAt = history.deletions.find((at) => at > run.from) ?? Infinity;
+  const from = removedAt + REACTION_MS;
+  const to = (plan.date ?? 0) + Math.max(catchUp, tolerance) - spread;
+  if (from < look.from && look.to < to) {
+    inquiry.report('removed', 'a reminder that was sent and removed is known', `at ${look.from.toFixed(0)}`, {
+      reportAfterDataLoss: inquiry.forgetsTicks(inquiry.lockedAt(run), look.to),
+      undeletedRecord: inquiry.hasUndeletedRecord(look.to),
+    });
+  }
+}
+
 /** A job that was removed from all replicas stays gone, whatever happens once they have deleted its record. */
 export function checkGone(inquiry: Inquiry, look: Look): void {
   const { lives, runs } = inquiry.history;

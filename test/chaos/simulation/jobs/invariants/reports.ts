@@ -62,7 +62,8 @@ export function checkReportOfRun(inquiry: Inquiry, run: Run): void {
       ...limits,
       ...(isLostBeforeReply(inquiry, end) && { reportAfterDataLoss: true }),
       reportLostWithProcess: truth === 'interrupted' && hasEndedBeforeReply(inquiry, end),
-      reportOfTimeout: plan.scheduler === 'timeout' && life.endedAt < Infinity && end === undefined,
+      reportOfOnlyTick:
+        (plan.scheduler === 'timeout' || plan.date !== undefined) && life.endedAt < Infinity && end === undefined,
     });
   }
   if (outcomes.filter((outcome) => outcome === truth).length > 1) {

@@ -36,7 +36,7 @@ export function checkTimerGaps(inquiry: Inquiry): void {
     if (run.from - earliest >= Math.min(minHoldOf(before), minHoldOf(run)) - inquiry.commandsMs) continue;
 
     inquiry.report('once', 'two ticks of a timer within minHold', `${describeRun(before)}, and ${describeRun(run)}`, {
-      twiceAfterDataLoss: inquiry.forgets(earliest, run.from),
+      twiceAfterDataLoss: inquiry.forgetsTicks(earliest, run.from),
       wrongClock: earliest <= history.setBackAt && history.setBackAt <= run.from,
     });
   }
