@@ -130,9 +130,9 @@ export type RenewOutcome = 'renewed' | 'resent' | 'longer' | 'expired' | 'stolen
 export interface IdentifyRequest {
   /** The ID for a server that has none yet. */
   readonly nodeId?: string;
-  /** For how many milliseconds a server that takes this ID grants nothing. */
+  /** For how many milliseconds a server grants nothing if it takes this ID, and at least if it is in quarantine. */
   readonly quarantineMs?: number;
-  /** The longest lease that this process uses, in milliseconds. */
+  /** The longest lease that this process uses, or that another server has noted, in milliseconds. */
   readonly longestTtl: number;
 }
 

@@ -1,3 +1,4 @@
+import { isForgettable } from '../../engine/store/forgettable.js';
 import {
   IGNORE_WAITERS,
   SILENT_RELEASE_MS,
@@ -9,6 +10,7 @@ import {
 } from '../../engine/store/lock-store.interface.js';
 import { steadyNow } from '../../engine/time/clock.js';
 import type { ReleaseOutcome } from '../../interfaces/lock.interface.js';
+import { DEFAULT_TTL_MS } from '../../redis-lock.constants.js';
 import { broadcast, majorityOf, type Votes } from './broadcast.js';
 import {
   countGrants,
@@ -40,6 +42,7 @@ import type { Quorum, QuorumNode } from './quorum-node.js';
  * Release
  *    The value is removed from all servers. If a server fails, or grants the key after the attempt or the lock has
  *    ended, the `Cleaner` of that server removes the value later.
+ *    If the key has to stay taken and only a minority still has it, the servers that have lost it stay in quarantine.
  *
  * The engine, not this file, subtracts the time of these rounds from the lease. `Membership` keeps a server that has
  * lost its data from voting.
@@ -163,7 +166,11 @@ export class QuorumLock {
     return broadcast<ReleaseOutcome, ReleaseOutcome>({
       ...quorum,
       send: (node) => node.send((store) => store.release(key, value, keepFor, heldFor)),
-      decide: decideReleased,
+      decide: (votes) => {
+        const outcome = decideReleased(votes);
+        if (outcome === 'released') this.#keepTakenOnMajority(votes, keepFor);
+        return outcome;
+      },
       onReply: (node, reply) => {
         const mayHaveValue = reply instanceof StoreFailure || node.cleaner.isInDoubt(value);
         if (mayHaveValue) this.#cleanUpOn(node, this.#keepUntil);
@@ -177,6 +184,19 @@ export class QuorumLock {
 
     if (this.#state === 'acquiring') this.#rollBack();
     return this.#state === 'held' ? 'was held' : 'was not held';
+  }
+
+  /**
+   * A release may keep the key for longer than any lease before it. If a server of a bare majority has lost its data by
+   * then, the key is kept on a minority, and the quarantine of that server would end too early.
+   */
+  #keepTakenOnMajority(votes: Votes<ReleaseOutcome>, keepFor: number): void {
+    const isOnMajority = votes.count((outcome) => outcome === 'released') >= votes.majority;
+    if (isOnMajority || keepFor <= SILENT_RELEASE_MS || isForgettable(this.value)) return;
+
+    for (const node of votes.nodes) {
+      if (!votes.replies.has(node)) node.prolongQuarantine(keepFor);
+    }
   }
 
   /** A majority has granted the key. The lock is held as soon as a majority also knows its fencing token. */
@@ -214,8 +234,9 @@ export class QuorumLock {
     if (quorum.nodes.filter(knowsToken).length >= majorityOf(quorum.nodes)) return true;
 
     const lastToken = fencingToken + tokens - 1;
-    const raise = (store: LockStore): Promise<RenewOutcome> =>
-      raiseToken(store, { key, value, ttl: this.#ttl }, lastToken);
+    // Performance: the attempt has set the lease already. A long `ttl` would make the servers read their markers again.
+    const ttl = Math.min(this.#ttl, DEFAULT_TTL_MS);
+    const raise = (store: LockStore): Promise<RenewOutcome> => raiseToken(store, { key, value, ttl }, lastToken);
 
     const outcome = await broadcast<RenewOutcome, RenewOutcome>({
       ...quorum,

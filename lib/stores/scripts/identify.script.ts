@@ -8,6 +8,8 @@ import { refuseOnReplica } from './replica.lua.js';
  * Reads the node ID of a server of a quorum, or assigns one. The server stores it in its marker, together with the time
  * by its own clock at which its quarantine ends, and the longest lease of all processes. Needs Redis 5. O(1).
  *
+ * A quarantine that is running may get longer, but never shorter. One that is over does not begin again.
+ *
  * Replies nil if the server has no node ID, otherwise `{ node ID, longest lease in ms }`.
  */
 export const IDENTIFY = defineScript('introduce', {
@@ -18,22 +20,24 @@ export const IDENTIFY = defineScript('introduce', {
     local marker = KEYS[1] -- never expires, and holds '<node ID> opens <end of the quarantine> ttl <longest lease>'
 
     local newNodeId = ARGV[1] -- the ID for a server that has none, or '' to assign none
-    local quarantineMs = ARGV[2] -- for how long a server that gets its ID here grants no locks
-    local callerTtl = ARGV[3] -- the longest lease of the calling process, in ms
+    local quarantineMs = ARGV[2] -- the least quarantine from now, if the server gets its ID here or is in quarantine
+    local callerTtl = ARGV[3] -- the longest lease that the calling process knows of, in ms
 
     local identity = redis.call('GET', marker)
 
     ${refuseOnReplica('marker', 'identity')}
 
-    local nodeId, opensAt, longestTtl
-    if identity then
-      nodeId, opensAt, longestTtl = string.match(identity, '^(%S+) opens (%d+) ttl (%d+)')
-    elseif newNodeId ~= '' then
+    if not identity and newNodeId == '' then return false end
+
+    local nodeId, opensAt, longestTtl = newNodeId, '0', '0'
+    if identity then nodeId, opensAt, longestTtl = string.match(identity, '^(%S+) opens (%d+) ttl (%d+)') end
+
+    if not identity or tonumber(quarantineMs) > 0 then
       ${READ_CLOCK_UNLESS_FULL}
       local now = ${CLOCK_MS}
-      nodeId, opensAt, longestTtl = newNodeId, string.format('%.0f', now + tonumber(quarantineMs)), '0'
-    else
-      return false
+      if not identity or tonumber(opensAt) > now then
+        opensAt = string.format('%.0f', math.max(tonumber(opensAt), now + tonumber(quarantineMs)))
+      end
     end
 
     if tonumber(longestTtl) < tonumber(callerTtl) then longestTtl = callerTtl end

@@ -1,5 +1,7 @@
+import { FORGETTABLE_MARK } from '../../engine/store/forgettable.js';
 import { StoreFailure } from '../../engine/store/lock-store.interface.js';
-import { CLOCK_MS, READ_CLOCK_UNLESS_FULL } from './fencing.lua.js';
+import { DEFAULT_TTL_MS } from '../../redis-lock.constants.js';
+import { CLOCK_MS, READ_CLOCK, READ_CLOCK_UNLESS_FULL } from './fencing.lua.js';
 import { lua, luaConstants } from './lua-template.js';
 
 /**
@@ -8,26 +10,95 @@ import { lua, luaConstants } from './lua-template.js';
  */
 export const NO_NODE_ID = -4_000_000_000_000_000;
 
+/*
+ * The marker of a server is a key without an expiry. It says that the server belongs to a quorum, from when it may
+ * grant locks, and how long the longest lease is. That length decides the quarantine of the other servers.
+ *
+ * A process reports its longest lease only once, and the server may have lost its data since. So each script that sets
+ * a lease also notes its length in the marker. It uses `pcall`, because a refused write must not fail the script.
+ */
+
 /**
- * Ends a script if the server may have forgotten who holds the lock. Its marker, a key without an expiry, tells a
- * server that it belongs to a quorum, and from when it may grant locks.
+ * Sets `newIdentity` to what the marker has to hold if this lease is the longest so far and not forgettable.
+ *
+ * @param ms A Lua expression for the length of the lease, as text.
+ * @reads identity, value
+ * @defines beforeTtl, isLongest, longestTtl, newIdentity
+ */
+function compareWithLongest(ms: string): string {
+  return lua`
+    local beforeTtl, longestTtl = string.match(identity or '', '^(%S+ opens %d+ ttl )(%d+)')
+    local isLongest = longestTtl and tonumber(${ms}) > tonumber(longestTtl)
+    local newIdentity = isLongest and not string.match(value, '^[^#]*#${FORGETTABLE_MARK}') and beforeTtl .. ${ms}
+  `;
+}
+
+/**
+ * @reads clock, identity
+ * @defines now, quarantineLeft, NO_NODE_ID
+ */
+const RETURN_IF_QUARANTINED = lua`
+  -- A server of a quorum that has lost its data may have forgotten locks. It refuses until its quarantine ends.
+  ${luaConstants({ NO_NODE_ID })}
+  if not identity then return NO_NODE_ID end
+
+  local now = ${CLOCK_MS}
+  local quarantineLeft = tonumber(string.match(identity, ' opens (%d+)')) - now
+  if quarantineLeft > 0 then return NO_NODE_ID - quarantineLeft end
+`;
+
+/**
+ * Begins an attempt on a server of a quorum: notes the length of its lease, and ends the script during a quarantine.
+ *
+ * @reads marker, ttl, value
+ */
+export const ADMIT_ATTEMPT = lua`
+  if marker then
+    local identity = redis.call('GET', marker)
+    ${READ_CLOCK_UNLESS_FULL}
+
+    -- A server of a quorum remembers the longest lease, which decides the quarantine of the other servers.
+    ${compareWithLongest('ttl')}
+    if newIdentity then redis.pcall('SET', marker, newIdentity) end
+
+    ${RETURN_IF_QUARANTINED}
+  end
+`;
+
+/**
+ * Notes the length of the lease that a holder is about to set, even on a server with full memory. No quarantine is
+ * shorter than the default `ttl`, so a lease up to that length costs no command.
+ *
+ * @param ms A Lua expression for the length of the lease, as text.
+ * @reads marker, queue, value
+ */
+export function noteLease(ms: string): string {
+  return lua`
+    -- A server of a quorum remembers the longest lease, which decides the quarantine of the other servers.
+    if marker and tonumber(${ms}) > ${DEFAULT_TTL_MS} then
+      local identity = redis.call('GET', marker)
+      ${compareWithLongest(ms)}
+      if newIdentity then
+        redis.pcall('ZREM', queue, '') -- changes nothing, but a server with full memory refuses SET as the first write
+        redis.pcall('SET', marker, newIdentity)
+      end
+    end
+  `;
+}
+
+/**
+ * Ends the script of a holder if the server may have forgotten who holds the lock.
  *
  * @param condition The Lua condition under which the marker is checked.
- * @param readClock The Lua that reads `clock`.
  * @reads marker
  */
-export function refuseIfQuarantined(condition = 'marker', readClock = READ_CLOCK_UNLESS_FULL): string {
+export function refuseIfQuarantined(condition: string): string {
   return lua`
-    -- A server of a quorum that has lost its data may have forgotten locks. It refuses until its quarantine ends.
     if ${condition} then
-      ${luaConstants({ NO_NODE_ID })}
       local identity = redis.call('GET', marker)
-      ${readClock}
-      if not identity then return NO_NODE_ID end
+      ${READ_CLOCK}
 
-      local now = ${CLOCK_MS}
-      local quarantineLeft = tonumber(string.match(identity, ' opens (%d+)')) - now
-      if quarantineLeft > 0 then return NO_NODE_ID - quarantineLeft end
+      ${RETURN_IF_QUARANTINED}
     end
   `;
 }

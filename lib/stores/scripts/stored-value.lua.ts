@@ -1,4 +1,3 @@
-import { READ_CLOCK } from './fencing.lua.js';
 import { lua, luaString } from './lua-template.js';
 import { refuseIfQuarantined } from './quorum.lua.js';
 
@@ -30,5 +29,5 @@ export const READ_STORED = lua`
 export const READ_STORED_FOR_HOLDER = lua`
   ${READ_STORED}
 
-  ${refuseIfQuarantined('marker and not stored', READ_CLOCK)}
+  ${refuseIfQuarantined('marker and not stored')}
 `;

@@ -8,13 +8,15 @@ const ANY = 'ARGV[1]';
 
 /** The arguments for each fragment that is a function. Where it has a choice, they select the text with all names. */
 const ARGUMENTS: Readonly<Record<string, readonly unknown[]>> = {
+  compareWithLongest: [ANY],
   failIfReadOnly: [ANY],
   fenceTtlFor: [ANY],
   issueTokens: [{ count: ANY, leaseMs: ANY, hasMinToken: true }],
   leaveQueue: [ANY],
+  noteLease: [ANY],
   publishGrant: [{ inbox: ANY, value: ANY, attempt: ANY }],
   readClock: [''],
-  refuseIfQuarantined: [],
+  refuseIfQuarantined: [ANY],
   refuseOnReplica: [ANY, ANY],
 };
 
