@@ -34,6 +34,13 @@ export class AppProcess {
     return this.#entries.filter(({ kind }) => kind === step).length;
   }
 
+  /** How many runs have begun at another place than their message has arrived. */
+  get outOfOrder(): number {
+    const routesOf = (step: Step) => this.#entries.filter(({ kind }) => kind === step).map(({ text = '' }) => text);
+    const arrived = routesOf('delivery');
+    return routesOf('run').filter((route, index) => route !== (arrived[index] ?? '')).length;
+  }
+
   async until(step: Step, count = 1): Promise<void> {
     await eventually(() => this.count(step) >= count || this.hasEnded, HANG_TIMEOUT_MS);
     assert.ok(this.count(step) >= count, `The app has ended before "${step}".`);

@@ -18,6 +18,7 @@ export interface Outcome {
   /** How often it reached the guards of the handler. Default: 1. The other numbers default to 0. */
   readonly deliveries?: number;
   readonly runs?: number;
+  readonly outOfOrder?: number;
   /** How many deliveries the log reports at each level, with the name of the handler. */
   readonly errors?: number;
   readonly warnings?: number;
@@ -34,13 +35,15 @@ export interface Setup extends Partial<Omit<Settings, 'server' | 'pattern' | 'ac
   readonly transport: TransportName;
   readonly verb: 'emit' | 'send';
   readonly controller: Settings['controller'];
+  /** The further patterns of a burst. */
+  readonly routes?: readonly string[];
   /** Options of the transport that only the app has. */
   readonly serverOptions?: object;
 }
 
 const REDIS_URL = process.env.REDIS_URL!;
 const DEFAULT_SETTINGS = { redisUrl: REDIS_URL, wait: HANG_TIMEOUT_MS, shutdownGrace: HANG_TIMEOUT_MS };
-const DEFAULT_OUTCOME = { deliveries: 1, runs: 0, errors: 0, warnings: 0, reply: undefined, kept: 0 };
+const DEFAULT_OUTCOME = { deliveries: 1, runs: 0, outOfOrder: 0, errors: 0, warnings: 0, reply: undefined, kept: 0 };
 
 const holderModule = RedisLockModule.forRoot({ ...LONG_TIMEOUTS, connection: REDIS_URL, shutdownGrace: 0 });
 export const holder = await NestFactory.createApplicationContext(holderModule, { logger: false });
@@ -61,7 +64,7 @@ export async function startScene(test: TestContext, setup: Setup) {
   const acknowledges = setup.transport === 'RabbitMQ, noAck: false';
 
   const app = new AppProcess({ ...DEFAULT_SETTINGS, ...setup, server, pattern: id, acknowledges });
-  const sender = new Sender(shared, setup.verb, id);
+  const sender = new Sender(shared, setup.verb, id, setup.routes);
   let hasPassed = false;
   test.after(async () => {
     if (!hasPassed) test.diagnostic(app.output);
@@ -74,6 +77,7 @@ export async function startScene(test: TestContext, setup: Setup) {
   const observe = (kept: number) => ({
     deliveries: app.count('delivery'),
     runs: app.count('run'),
+    outOfOrder: app.outOfOrder,
     errors: sum(app.logged('error')),
     warnings: sum(app.logged('warn')),
     reply: sender.reply,
@@ -85,6 +89,7 @@ export async function startScene(test: TestContext, setup: Setup) {
     sender,
     release: () => lock.release(),
     publish: (order: Order = { id }) => sender.publish(order),
+    publishTo: (route: string) => sender.publish({ id, route }),
 
     /** Publishes a message, and resolves when it waits for the lock. */
     async publishWaiter() {

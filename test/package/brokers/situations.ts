@@ -9,6 +9,13 @@ import { SESSION_TIMEOUT_MS, WIRINGS } from './wirings.js';
 
 const SHORT_WAIT_MS = 1_000;
 
+/** The controllers that take the place of the usual one in a burst, and their routes in the order of sending. */
+const BURSTS: Partial<Record<Setup['controller'], Required<Pick<Setup, 'controller' | 'routes'>>>> = {
+  Events: { controller: 'BurstOfEvents', routes: ['scoped', 'function', 'argument', 'provider', 'data'] },
+  Messages: { controller: 'BurstOfMessages', routes: ['function', 'argument', 'provider', 'data'] },
+  GrpcCalls: { controller: 'BurstOfGrpcCalls', routes: ['function', 'data'] },
+};
+
 export const SITUATIONS = {
   async released(test, setup) {
     const scene = await startScene(test, setup);
@@ -46,6 +53,16 @@ export const SITUATIONS = {
     const scene = await startScene(test, { ...setup, ...limit });
     await scene.publishWaiter();
     await scene.app.shutDown();
+    return scene;
+  },
+
+  async 'in a burst'(test, setup) {
+    const burst = BURSTS[setup.controller]!;
+    const scene = await startScene(test, { ...setup, ...burst });
+    await scene.release();
+    const first = scene.publish();
+    await scene.app.until('delivery');
+    await Promise.all([first, ...burst.routes.map(scene.publishTo)]);
     return scene;
   },
 

@@ -1,5 +1,5 @@
 // A message that would have been handled without `@WithLock()` is handled with it, or its sender gets the error, or the
-// log names the handler that did not run.
+// log names the handler that did not run. Messages with one key begin in the order in which they have arrived.
 import type { Expected, Outcome, Setup } from './scene.js';
 import type { TransportName } from './wirings.js';
 
@@ -10,7 +10,13 @@ export const CALLS = {
   'call of @GrpcMethod': { verb: 'send', controller: 'GrpcCalls' },
 } satisfies Record<string, Partial<Setup>>;
 
-type Situation = 'released' | 'stays taken' | 'Redis down' | 'shutdown, released' | 'shutdown, stays taken';
+type Situation =
+  | 'released'
+  | 'in a burst'
+  | 'stays taken'
+  | 'Redis down'
+  | 'shutdown, released'
+  | 'shutdown, stays taken';
 
 type Rows = Partial<Record<keyof typeof CALLS, Record<Situation, Expected>>>;
 
@@ -19,9 +25,12 @@ export const retried =
   (level: 'errors' | 'warnings', atLeast = 2) =>
   (deliveries: number): Outcome => ({ deliveries: Math.max(deliveries, atLeast), [level]: deliveries, kept: 1 });
 
+const inOrder = (messages: number): Outcome => ({ deliveries: messages, runs: messages, outOfOrder: 0 });
+
 const AT_MOST_ONCE = {
   'emit to @EventPattern': {
     released: { runs: 1 },
+    'in a burst': inOrder(6),
     'stays taken': { errors: 1 },
     'Redis down': { errors: 1 },
     'shutdown, released': { runs: 1 },
@@ -29,6 +38,7 @@ const AT_MOST_ONCE = {
   },
   'emit to @MessagePattern': {
     released: { runs: 1 },
+    'in a burst': inOrder(5),
     'stays taken': { warnings: 1 },
     'Redis down': { warnings: 1 },
     'shutdown, released': { warnings: 1 },
@@ -36,6 +46,7 @@ const AT_MOST_ONCE = {
   },
   'send to @MessagePattern': {
     released: { runs: 1, reply: 'result' },
+    'in a burst': { ...inOrder(5), reply: 'result' },
     'stays taken': { warnings: 1, reply: 'LOCK_NOT_ACQUIRED' },
     'Redis down': { warnings: 1, reply: 'LOCK_BACKEND' },
     'shutdown, released': { warnings: 1, reply: 'LOCK_CLOSED' },
@@ -54,6 +65,7 @@ export const TABLE: Record<TransportName, Rows> = {
   'RabbitMQ, noAck: false': {
     'emit to @EventPattern': {
       released: { runs: 1 },
+      'in a burst': inOrder(6),
       'stays taken': { errors: 1, kept: 1 },
       'Redis down': { errors: 1, kept: 1 },
       'shutdown, released': { runs: 1, kept: 1 },
@@ -61,6 +73,7 @@ export const TABLE: Record<TransportName, Rows> = {
     },
     'emit to @MessagePattern': {
       released: { runs: 1 },
+      'in a burst': inOrder(5),
       'stays taken': { warnings: 1, kept: 1 },
       'Redis down': { warnings: 1, kept: 1 },
       'shutdown, released': { warnings: 1, kept: 1 },
@@ -68,6 +81,7 @@ export const TABLE: Record<TransportName, Rows> = {
     },
     'send to @MessagePattern': {
       released: { runs: 1, reply: 'result' },
+      'in a burst': { ...inOrder(5), reply: 'result' },
       'stays taken': { warnings: 1, reply: 'LOCK_NOT_ACQUIRED', kept: 1 },
       'Redis down': { warnings: 1, reply: 'LOCK_BACKEND', kept: 1 },
       'shutdown, released': { warnings: 1, reply: 'LOCK_CLOSED', kept: 1 },
@@ -78,6 +92,7 @@ export const TABLE: Record<TransportName, Rows> = {
   Kafka: {
     'emit to @EventPattern': {
       released: { runs: 1 },
+      'in a burst': inOrder(6),
       'stays taken': retried('errors'),
       'Redis down': retried('errors'),
       'shutdown, released': { runs: 1 },
@@ -85,6 +100,7 @@ export const TABLE: Record<TransportName, Rows> = {
     },
     'emit to @MessagePattern': {
       released: { runs: 1 },
+      'in a burst': inOrder(5),
       'stays taken': retried('warnings'),
       'Redis down': retried('warnings'),
       // kafkajs may begin a retry before Nest stops the consumer.
@@ -97,6 +113,7 @@ export const TABLE: Record<TransportName, Rows> = {
   gRPC: {
     'call of @GrpcMethod': {
       released: { runs: 1, reply: 'result' },
+      'in a burst': { ...inOrder(3), reply: 'result' },
       'stays taken': { reply: 'ABORTED' },
       'Redis down': { reply: 'UNAVAILABLE' },
       'shutdown, released': { reply: 'UNAVAILABLE' },

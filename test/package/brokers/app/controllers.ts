@@ -1,4 +1,4 @@
-// An app has one of these controllers. The method under test is always called `handle`.
+// An app has one of these controllers, or one list of them. The method under test is always called `handle`.
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { applyDecorators, Controller, Scope, UseFilters, UseGuards, UseInterceptors } from '@nestjs/common';
@@ -9,6 +9,8 @@ import { EMPTY } from 'rxjs';
 import * as filters from './filters.js';
 import { report, settings } from './protocol.js';
 import { acknowledge, LockedProvider, work, type Order } from './work.js';
+
+export * from './bursts.js';
 
 const { pattern, filter, sibling, delay } = settings;
 

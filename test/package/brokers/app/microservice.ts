@@ -18,7 +18,7 @@ const { server, controller, redisUrl, wait, shutdownGrace } = settings;
       shutdownGrace,
     }),
   ],
-  controllers: [controllers[controller]],
+  controllers: [controllers[controller]].flat(),
   providers: [LockedProvider],
 })
 class AppModule {

@@ -5,6 +5,8 @@ import { report, settings } from './protocol.js';
 
 export interface Order {
   readonly id?: string;
+  /** Which handler of a burst gets the message. */
+  readonly route?: string;
 }
 
 export function acknowledge(context: unknown): void {
@@ -12,8 +14,8 @@ export function acknowledge(context: unknown): void {
 }
 
 /** The body of each locked method. */
-export function work(context?: unknown) {
-  report('run');
+export function work(context?: unknown, { route = '' }: Order = {}) {
+  report('run', { text: route });
   acknowledge(context);
   return 'result';
 }
@@ -21,7 +23,7 @@ export function work(context?: unknown) {
 @Injectable()
 export class LockedProvider {
   @WithLock('order:{0.id}')
-  async pay(_order: Order, context: unknown) {
-    return work(context);
+  async pay(order: Order, context: unknown) {
+    return work(context, order);
   }
 }
