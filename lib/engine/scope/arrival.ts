@@ -86,8 +86,14 @@ export class Arrival implements ScopeMarker {
   holdBack<T>(acquire: () => Promise<T>): Promise<T> {
     const context = new AsyncResource('nestjs-redis-lock:arrival');
 
-    return new Promise((resolve) => {
-      const start = (): void => resolve(context.runInAsyncScope(async () => acquire()));
+    return new Promise((resolve, reject: (error: unknown) => void) => {
+      const start = (): void => {
+        try {
+          context.runInAsyncScope(acquire).then(resolve, reject);
+        } catch (error) {
+          reject(error);
+        }
+      };
       this.#burst.holdBack({ position: this.#position, start });
     });
   }
