@@ -1,9 +1,6 @@
 import { mutations } from './mutation.js';
 
-/**
- * Mistakes in the quorum, whose worlds have their own checks. Locks that a server grants too soon after it has lost its
- * data show in too few worlds, so `test/app/service/quorum` tests that.
- */
+/** Mistakes in the quorum, whose worlds have their own checks. */
 export const QUORUM_MUTATIONS = mutations({
   'quorum: half of the servers are a majority': {
     invariant: 'exclusion',
@@ -45,6 +42,13 @@ export const QUORUM_MUTATIONS = mutations({
     replace: "'false'",
     weather: 'quorum: servers lose their data',
     firstSeed: 186,
+  },
+  'quorum: a quarantine ignores the leases of other processes': {
+    invariant: 'kept',
+    file: 'stores/quorum/membership.ts',
+    find: 'Math.max(this.#longestTtl, ...members.map((member) => member.longestTtl))',
+    replace: 'this.#longestTtl',
+    weather: 'quorum: rolling restarts',
   },
   'quorum: a tie counts as taken': {
     invariant: 'no false refusal',

@@ -25,7 +25,8 @@ const WORLDS = 40;
  *   finish.
  * - nothing left: at the end, there are no values, queues and timers. A process that was shut down leaves nothing behind.
  * - kept: no key becomes free before its `minHold` or the time of its ticket is over, unless it is taken away by force.
- *   No lease lasts much longer than its holder wants, even if the server's clock was set.
+ *   No lease lasts much longer than its holder wants, even if the server's clock was set. On a quorum, a `minHold`
+ *   whose release has succeeded outlasts a rolling restart.
  * - liveness: while callers wait, a free key or a free permit is taken within two seconds, whatever was lost, or within 25 s
  *   if all their waits are above 60 s. If a process is ready to lead, there is a new leader after one lease and that time,
  *   and 0.3 s more for each process that hangs in the queue. A caller whose ticket is still valid continues the lock.

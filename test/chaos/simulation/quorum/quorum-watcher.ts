@@ -18,6 +18,9 @@ const ROUGH_MS = 2_000;
 /** How long a value without a holder may stay on a server. */
 const ORPHAN_MS = 8_000;
 
+/** By which share a `minHold` may end early, because the clocks of a process and a server run at different speeds. */
+const CLOCK_ERROR = 0.01;
+
 /** Why a lock was lost, if the servers say so. */
 const GIVEN_UP = new Set<LockLostReason>(['expired', 'stolen', 'forced']);
 
@@ -44,6 +47,8 @@ export class QuorumWatcher extends BaseWatcher {
   readonly #since = new WeakMap<Holding, number>();
   /** Until when each holder believed in its lock. After a loss, `expiresAt` is the time of the loss. */
   readonly #deadlines = new WeakMap<Holding, number>();
+  /** By key, the last holder whose release has confirmed its `minHold`. */
+  readonly #kept = new Map<string, Holding>();
   /** The calls of `forceRelease()`, and when they ended. Without an answer, one may take effect at any time. */
   readonly #forced: { readonly key: string; until: number }[] = [];
 
@@ -69,6 +74,11 @@ export class QuorumWatcher extends BaseWatcher {
 
   refuses(waiting: Waiting, error: unknown): void {
     this.#refusals.onRefused(waiting, error);
+  }
+
+  /** The release has succeeded, so no caller may get the key before the `minHold` of this holder is over. */
+  expectKept(holding: Holding): void {
+    if (holding.terms.minHold > 0) this.#kept.set(holding.lock.key, holding);
   }
 
   override judge(): void {
@@ -144,6 +154,19 @@ export class QuorumWatcher extends BaseWatcher {
       return value === undefined ? -Infinity : nodes.map((node) => node.grantedAt(key, value));
     });
     this.#since.set(holding, Math.min(...firsts));
+    for (const key of lock.keys) this.#checkKept(holding, key);
+  }
+
+  #checkKept(holding: Holding, key: string): void {
+    const earlier = this.#kept.get(key);
+    if (earlier === undefined) return;
+
+    const early = earlier.grantedAt + earlier.terms.minHold * (1 - CLOCK_ERROR) - holding.grantedAt;
+    if (early > TOLERANCE_MS)
+      this.report(
+        'kept',
+        `${name(holding)} gets ${key} ${early.toFixed(0)} ms before the minHold of ${name(earlier)} ends`,
+      );
   }
 
   #isTakenAway(holding: Holding): boolean {

@@ -17,6 +17,8 @@ export interface QuorumWeather extends Weather {
   readonly everyNodeLoss?: number;
   /** The server does not come back. */
   readonly everyNodeGone?: number;
+  /** An operator restarts the servers one by one, while idle processes have leases of up to `extendsTo`. */
+  readonly hasRollingRestarts?: boolean;
   /** For a `crowd`: the callers of the nth process, from 1, and their longest pause between two locks in ms. */
   readonly crowds: (nth: number) => { readonly callers: number; readonly pauses: number };
 }
@@ -49,7 +51,7 @@ const AT_ONCE = {
   ttls: LONG_LEASES,
 };
 
-export const QUORUM_WEATHERS: readonly QuorumWeather[] = named({
+const STORMS: readonly QuorumWeather[] = named({
   'quorum: a calm day': CALM,
   'quorum: slow and frozen servers': {
     ...CALM,
@@ -133,6 +135,26 @@ export const QUORUM_WEATHERS: readonly QuorumWeather[] = named({
     ttls: [150, 300, 300, 1_200, 30_000],
   },
 });
+
+/** Lasts for several rounds of restarts. */
+const ROLLING_RESTARTS: QuorumWeather = {
+  ...CALM,
+  name: 'quorum: rolling restarts',
+  hasRollingRestarts: true,
+  isGentle: false,
+  resends: false,
+  processes: 4,
+  ttls: LONG_LEASES,
+  extendsTo: 150_000,
+  lasts: 1_200_000,
+};
+
+export const QUORUM_WEATHERS: readonly QuorumWeather[] = [...STORMS, ROLLING_RESTARTS];
+
+/** One world in five has rolling restarts, because they have more variants than a storm of a few seconds. */
+export function quorumWeatherOf(seed: number): QuorumWeather {
+  return seed % 5 === 3 ? ROLLING_RESTARTS : (STORMS[seed % STORMS.length] as QuorumWeather);
+}
 
 /** Whether no message is lost, and no server fails. */
 export function isQuiet(weather: QuorumWeather): boolean {

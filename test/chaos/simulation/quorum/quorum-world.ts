@@ -13,8 +13,10 @@ import type { SimulatedProcess } from '../process/simulated-process.js';
 import type { Log } from '../trace.js';
 import { longestWay } from '../world/weather.js';
 import { NodeFaults } from './node-faults.js';
+import { OccasionalCaller } from './occasional-caller.js';
 import { QuorumWatcher } from './quorum-watcher.js';
-import { isQuiet, QUORUM_WEATHERS, type QuorumWeather } from './quorum-weather.js';
+import { isQuiet, quorumWeatherOf, type QuorumWeather } from './quorum-weather.js';
+import { RollingRestart } from './rolling-restart.js';
 import { SimulatedNode } from './simulated-node.js';
 
 /** By which factor a clock may be too fast or too slow. Those of a process and a server add up to a little less than the engine allows. */
@@ -27,6 +29,9 @@ const CROWD_LIMIT_MS = 4_000;
 const QUARANTINE_MS = 35_000;
 /** The share of quiet worlds whose servers already have their names. In the other quiet worlds, all servers are new. */
 const KNOWN = 0.8;
+/** During rolling restarts, this many processes are busy, and the others idle. The longest pauses of each, in ms. */
+const BUSY = { processes: 2, pauses: 10_000 };
+const IDLE = { pauses: 150_000 };
 const GRACE_MS = 300;
 /** Longer than a process looks for late values on a server. */
 const SWEEPS_MS = 10_000;
@@ -39,7 +44,7 @@ export class QuorumWorld extends BaseWorld<QuorumWeather> {
   readonly #nodes: readonly SimulatedNode[];
 
   constructor(seed: number, logTo?: (time: FakeClock) => Log) {
-    super(seed, QUORUM_WEATHERS[seed % QUORUM_WEATHERS.length] as QuorumWeather, logTo);
+    super(seed, quorumWeatherOf(seed), logTo);
     const { weather, random } = this;
     const isKnown = random() < KNOWN || !isQuiet(weather);
     this.#nodes = Array.from({ length: random() < THREE ? 3 : 5 }, (_, index) => this.#newNode(index, isKnown));
@@ -130,6 +135,10 @@ export class QuorumWorld extends BaseWorld<QuorumWeather> {
   /** In a crowd, all callers want the same key again and again, and none may starve. */
   #participantsOf(app: App, nth: number): Participant[] {
     const { weather } = this;
+    if (weather.hasRollingRestarts === true) {
+      const habits = nth <= BUSY.processes ? { pauses: BUSY.pauses } : { ...IDLE, longestLease: this.maxTtl };
+      return [new OccasionalCaller({ ...this.callerInit(app), watcher: this.watcher, links: app.links, ...habits })];
+    }
     if (weather.participants === 'crowd')
       return this.steadyCallers(app, [{ ...weather.crowds(nth), limit: CROWD_LIMIT_MS }]);
     return Array.from({ length: weather.callers }, () => new Caller(this.callerInit(app)));
@@ -142,6 +151,8 @@ export class QuorumWorld extends BaseWorld<QuorumWeather> {
     for (const app of apps) faults.planForProcess(app, weather);
     for (const link of apps.flatMap(({ links }) => links)) faults.planForLink(link, weather);
     new NodeFaults({ ...common, nodes: this.#nodes }).plan(weather);
+    if (weather.hasRollingRestarts === true)
+      this.participants.push(new RollingRestart({ ...common, nodes: this.#nodes, watcher, longestLease: this.maxTtl }));
   }
 
   /** Shuts all processes down, even if some servers have left. */

@@ -20,7 +20,7 @@ export class SimulatedNode extends SimulatedRedis {
   readonly #init: NodeInit;
   #state: 'up' | 'frozen' | 'down' | 'gone' = 'up';
   #upSince = -Infinity;
-  #lostAt = -Infinity;
+  #opensAt = -Infinity;
   #lost: Life[] = [];
 
   constructor(init: NodeInit) {
@@ -41,13 +41,13 @@ export class SimulatedNode extends SimulatedRedis {
 
   /** Whether a lock that it lost may still be held. */
   get isInQuarantine(): boolean {
-    return this.#init.time.now() < this.#lostAt + this.#init.quarantine;
+    return this.#init.time.now() < this.#opensAt;
   }
 
   /** Since when it answers and grants locks. `Infinity` while it does not. */
   get goodSince(): number {
     if (!this.isAwake || this.isInQuarantine) return Infinity;
-    return Math.max(this.#upSince, this.#lostAt + this.#init.quarantine);
+    return Math.max(this.#upSince, this.#opensAt);
   }
 
   /** Until when the owner has the key on this server, or would have it if the server had kept its data. */
@@ -92,14 +92,19 @@ export class SimulatedNode extends SimulatedRedis {
     this.#state = 'gone';
   }
 
-  lose(keys: readonly string[]): void {
-    this.#lostAt = this.#init.time.now();
+  /** `quarantine`: how long it grants nothing, in ms. With `Infinity`, until `endQuarantine()`. */
+  lose(keys: readonly string[], quarantine = this.#init.quarantine): void {
+    this.#opensAt = this.#init.time.now() + quarantine;
     for (const key of keys) {
       const holder = this.holder(key);
       const life = holder === undefined ? undefined : this.ledger.life(key, holder);
       if (life !== undefined) this.#lost.push({ ...life });
     }
     super.flush(keys);
+  }
+
+  endQuarantine(): void {
+    this.#opensAt = this.#init.time.now();
   }
 
   #come(): void {

@@ -1,0 +1,106 @@
+import { DEFAULT_TTL_MS } from '../../../../lib/redis-lock.constants.js';
+import { TRIAL_RENEWAL } from '../../../../lib/stores/quorum/quarantine.js';
+import { keysOf, markerOf } from '../../../../lib/stores/redis/redis-keys.js';
+import { encodeIdentify, IDENTIFY, parseMarker } from '../../../../lib/stores/scripts/identify.script.js';
+import { NO_NODE_ID } from '../../../../lib/stores/scripts/quorum.lua.js';
+import { encodeRenew, RENEW } from '../../../../lib/stores/scripts/renew.script.js';
+import { SPACE } from '../redis/simulated-redis.js';
+import type { Participant } from '../world/base-world.js';
+import type { NodeFaultsInit } from './node-faults.js';
+import type { QuorumWatcher } from './quorum-watcher.js';
+import type { SimulatedNode } from './simulated-node.js';
+
+const MARKER = markerOf(SPACE);
+const CHECK_EVERY_MS = 1_000;
+const LONGEST_RESTART_MS = 8_000;
+/** Begins before the emptied server gets its ID, and ends during the shortest quarantine. */
+const LONGEST_OUTAGE_MS = 18_000;
+/** The share of worlds in which a process of version 0.6.0 is always the first to assign a node ID. */
+const OLDER_RELEASES = 0.35;
+/** In the other worlds, the share of restarts during which another server is down for a while, and keeps its data. */
+const OUTAGES = 0.5;
+
+export interface RollingRestartInit extends NodeFaultsInit {
+  readonly watcher: QuorumWatcher;
+  /** The longest lease of any caller, in ms. */
+  readonly longestLease: number;
+}
+
+/** An operator who follows the manual: restarts the servers empty, one by one, and waits for each quarantine. */
+export class RollingRestart implements Participant {
+  isOver = false;
+
+  constructor(private readonly init: RollingRestartInit) {}
+
+  async live(): Promise<void> {
+    const { nodes, time, until, random } = this.init;
+    const hasOlderRelease = random() < OLDER_RELEASES;
+    await this.#sleep(random() * 20_000);
+
+    for (let turn = 0; time.now() < until; turn += 1) {
+      const node = nodes[turn % nodes.length] as SimulatedNode;
+      await this.#restart(node, hasOlderRelease);
+      await this.#waitForQuarantine(node);
+      if (random() < 0.3) await this.#sleep(random() * 30_000);
+    }
+    this.isOver = true;
+  }
+
+  async #restart(node: SimulatedNode, hasOlderRelease: boolean): Promise<void> {
+    const { nodes, keys, random, log } = this.init;
+    log?.(node.name, 'restarts empty');
+    node.lose(keys, Infinity);
+    await this.#stopFor(node, random() * LONGEST_RESTART_MS);
+
+    const others = nodes.filter((other) => other !== node);
+    if (hasOlderRelease) {
+      await this.#sleep(random() * 1_000);
+      this.#identifyAsOlderRelease(node, others);
+    } else if (random() < OUTAGES) {
+      const other = others[Math.floor(random() * others.length)] as SimulatedNode;
+      await this.#stopFor(other, random() * LONGEST_OUTAGE_MS);
+    }
+  }
+
+  async #stopFor(node: SimulatedNode, ms: number): Promise<void> {
+    const { nodes, apps, log } = this.init;
+    log?.(node.name, 'goes down');
+    node.stop();
+    for (const { links } of apps) links[nodes.indexOf(node)]?.cutAll();
+
+    await this.#sleep(ms);
+    log?.(node.name, 'is up again');
+    node.start();
+  }
+
+  /** Up to version 0.6.0, the longest lease of the other servers decides the quarantine, but is not inherited. */
+  #identifyAsOlderRelease(node: SimulatedNode, others: readonly SimulatedNode[]): void {
+    const known = others.map((other) => parseMarker(other.holder(MARKER))?.longestTtl ?? 0);
+    const request = { nodeId: node.name, quarantineMs: Math.max(DEFAULT_TTL_MS, ...known), longestTtl: DEFAULT_TTL_MS };
+    this.init.log?.(node.name, `gets its ID from an older release, and a quarantine of ${request.quarantineMs} ms`);
+    node.run({ script: IDENTIFY, keys: [MARKER], args: encodeIdentify(request) });
+  }
+
+  /** Tests the server as `check --quorum` does. After the storm, no process may be left to begin a quarantine. */
+  async #waitForQuarantine(node: SimulatedNode): Promise<void> {
+    const { time, until, log, watcher, longestLease } = this.init;
+    const args = encodeRenew(TRIAL_RENEWAL.value, TRIAL_RENEWAL.ttl, false);
+    const trial = { script: RENEW, keys: keysOf(SPACE, 'check', RENEW.keys, MARKER), args };
+
+    while (time.now() < until) {
+      const reply = Number(node.run(trial));
+      if (reply > NO_NODE_ID) {
+        log?.(node.name, 'has ended its quarantine');
+        return node.endQuarantine();
+      }
+
+      const leftMs = NO_NODE_ID - reply;
+      if (leftMs > longestLease) watcher.report('liveness', `${node.name} is in quarantine for another ${leftMs} ms`);
+      await this.#sleep(CHECK_EVERY_MS);
+    }
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => this.init.time.setTimer(ms, resolve));
+  }
+}
