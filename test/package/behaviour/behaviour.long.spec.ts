@@ -2,8 +2,16 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { startRedis } from '../../support/redis-server.js';
 import { runCompiled } from '../../support/run-compiled.js';
-import { differencesFrom, explains, type Difference } from './compare.js';
-import { OF_BEHAVIOUR, OF_COST, REGRESSIONS_OF_0_5_0, V0_4_0, V0_5_0 } from './explanations.js';
+import { differencesFrom, explains, type Difference, type Explanation } from './compare.js';
+import {
+  OF_BEHAVIOUR,
+  OF_COST,
+  REGRESSIONS_OF_0_5_0,
+  REGRESSIONS_OF_0_6_0,
+  V0_4_0,
+  V0_5_0,
+  V0_6_0,
+} from './explanations.js';
 import { formatFacts, parseRecord } from './record-format.js';
 import { RECORDS } from './records.js';
 
@@ -12,6 +20,18 @@ const isUnexplained = (difference: Difference): boolean =>
 
 const compare = (release: string, record: string): Difference[] =>
   differencesFrom(release, RECORDS.get(release)!, record);
+
+const idOf = ({ fact, at }: Difference): string => [fact, ...at].join('|');
+
+/** The explanation, narrowed to each of its releases, each of its cases and each of its changes. */
+function partsOf(explanation: Explanation): Explanation[] {
+  const { releases, cases, changes } = explanation;
+  return [
+    ...releases.map((release) => ({ ...explanation, releases: [release] })),
+    ...cases.map((line) => ({ ...explanation, cases: [line] })),
+    ...(typeof changes === 'string' ? [] : changes.map((change) => ({ ...explanation, changes: [change] }))),
+  ];
+}
 
 describe("today's code", () => {
   let today: string;
@@ -34,9 +54,21 @@ describe("today's code", () => {
 
   it('still has each difference in behaviour that is explained', () => {
     const differences = [...RECORDS.keys()].flatMap((release) => compare(release, today));
-    const unused = OF_BEHAVIOUR.filter((explanation) => !differences.some((each) => explains(explanation, each)));
+    const unused = OF_BEHAVIOUR.flatMap(partsOf).filter((part) => !differences.some((each) => explains(part, each)));
 
-    expect(unused.map(({ reason }) => reason)).toEqual([]);
+    expect(unused).toEqual([]);
+  });
+
+  it('has a result that no release had only where an explanation states it, and never as a released break', () => {
+    const [first = [], ...others] = [...RECORDS.keys()].map((release) => compare(release, today));
+    const idsOfOthers = others.map((differences) => new Set(differences.map(idOf)));
+    const newIds = new Set(first.map(idOf).filter((id) => idsOfOthers.every((ids) => ids.has(id))));
+    const newResults = [first, ...others].flat().filter((each) => newIds.has(idOf(each)));
+
+    const mayBeNew = [...OF_BEHAVIOUR, ...OF_COST].filter(
+      ({ kind, changes }) => kind !== 'released break' && changes !== 'as in the other records',
+    );
+    expect(newResults.filter((each) => !mayBeNew.some((explanation) => explains(explanation, each)))).toEqual([]);
   });
 });
 
@@ -46,6 +78,11 @@ describe('the comparison', () => {
   it.each(REGRESSIONS_OF_0_5_0)('would have stopped 0.5.0: $reason', (regression) => {
     const failures = compare(V0_4_0, record).filter(isUnexplained);
     expect(failures.some((each) => explains({ ...regression, releases: [V0_4_0] }, each))).toBe(true);
+  });
+
+  it.each(REGRESSIONS_OF_0_6_0)('would have stopped 0.6.0: $reason', (regression) => {
+    const failures = compare(V0_5_0, RECORDS.get(V0_6_0)!).filter(isUnexplained);
+    expect(failures.some((each) => explains({ ...regression, releases: [V0_5_0] }, each))).toBe(true);
   });
 
   it('would have stopped 0.5.0 for the cost of many idle jobs', () => {

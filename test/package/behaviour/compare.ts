@@ -15,7 +15,8 @@ type Change = readonly [fact: string, was: string | RegExp, now: string | RegExp
 
 /** Allows some cases to differ from some releases. The records of all other releases still apply to them. */
 export interface Explanation {
-  readonly kind: 'corrected result' | 'conflict between releases';
+  /** The header of explanations.ts defines these. */
+  readonly kind: 'corrected result' | 'conflict between releases' | 'released break';
   readonly reason: string;
   readonly releases: readonly string[];
   /** Written as in a record. */

@@ -18,6 +18,7 @@ import {
   type Note,
   type Subject,
 } from './grid.js';
+import { nameOf } from './scenes.js';
 
 export const AXES = {
   method: Object.keys(METHODS),
@@ -123,8 +124,4 @@ class GridApp {
     const run = `work(${JSON.stringify(args).slice(1, -1)}) under ${key} as ${tenant.getStore()}`;
     note('runs', facts.has('runs') ? `${facts.get('runs')}; ${run}` : run);
   }
-}
-
-function nameOf(error: any): string {
-  return error.code ?? error.name;
 }

@@ -1,20 +1,15 @@
 // Apps that do not fit the grid. Each has one locked method, and returns what it observes.
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { Controller, Get, Param, type INestApplication, type PipeTransform, type Type } from '@nestjs/common';
-import { NestFactory } from '@nestjs/core';
+import { Get, Param, type INestApplication, type PipeTransform, type Type } from '@nestjs/common';
 import { EventEmitter2, EventEmitterModule, OnEvent } from '@nestjs/event-emitter';
-import { RedisLockModule, RedisLockService, WithLock, type LockKeyContext } from 'nestjs-redis-lock';
+import { RedisLockService, WithLock, type LockKeyContext } from 'nestjs-redis-lock';
 import { defer, lastValueFrom, Observable, of } from 'rxjs';
-import { applyDecorators } from '../../../support/apply-decorators.js';
 import { wrapping } from '../../../support/neighbours.js';
 import type { Observation } from '../record-format.js';
 import { tenant } from './grid.js';
+import { defineWorker, get, nameOf, observe, parameter, startHttpApp, type Scenes, type Worker } from './scenes.js';
 
-type Worker = Type<{ work(): any }>;
-
-const openApps: INestApplication[] = [];
-
-const SMALL_APPS: Record<string, () => Promise<unknown>> = {
+const SMALL_APPS: Scenes = {
   'the pipes if metadata catches its read of args': () => lockOfPipes(WithLock('key', { metadata: printArguments })),
 
   'the pipes if a key function catches its read of args': () =>
@@ -25,7 +20,7 @@ const SMALL_APPS: Record<string, () => Promise<unknown>> = {
     const onBusy = (context: LockKeyContext): number => calls.push(printArguments(context));
     const app = await start(defineWorker([Get(), WithLock('key', { wait: 0, onBusy })], () => 'done'));
 
-    await app.get(RedisLockService).withLock('key', () => request(app));
+    await app.get(RedisLockService).withLock('key', () => get(app));
     return calls.length;
   },
 
@@ -47,7 +42,7 @@ const SMALL_APPS: Record<string, () => Promise<unknown>> = {
     };
     const type = defineWorker([WithLock('key')], work, Observable);
     const worker = (await start(type)).get(type);
-    return tenant.run('caller', async () => lastValueFrom(await worker.work()));
+    return tenant.run('caller', async () => lastValueFrom(await worker.work())).catch(nameOf);
   },
 
   'a decorated method beside a class that is named like a database': async () => {
@@ -59,14 +54,8 @@ const SMALL_APPS: Record<string, () => Promise<unknown>> = {
   },
 };
 
-export async function observeSmallApps(): Promise<Observation[]> {
-  const observations: Observation[] = [];
-  for (const [name, play] of Object.entries(SMALL_APPS)) {
-    const value = await play().catch((error: any) => error.code ?? error.name);
-    observations.push({ fact: 'small apps', at: [name], value: String(value) });
-    for (const app of openApps.splice(0)) await app.close();
-  }
-  return observations;
+export function observeSmallApps(): Promise<Observation[]> {
+  return observe('small apps', SMALL_APPS);
 }
 
 /** As a logger does it. */
@@ -80,9 +69,8 @@ function printArguments({ args }: LockKeyContext): string {
 
 async function lockOfPipes(lock: unknown): Promise<string> {
   const pipe: PipeTransform = { transform: () => (app.get(RedisLockService).current() ? 'locked' : 'not locked') };
-  const piped: MethodDecorator = (target, name) => Param('id', pipe)(target, name, 0);
-  const app = await start(defineWorker([Get(), lock, piped], (value) => value));
-  return request(app);
+  const app = await start(defineWorker([Get(), lock, parameter(Param('id', pipe))], (value) => value));
+  return get(app);
 }
 
 async function runsOfListener(above: readonly MethodDecorator[]): Promise<number> {
@@ -95,27 +83,6 @@ async function runsOfListener(above: readonly MethodDecorator[]): Promise<number
   return app.get(RedisLockService).withLock('key', () => runs);
 }
 
-function defineWorker(decorators: unknown[], body: (value: unknown) => unknown, returnType: unknown = Promise): Worker {
-  class Subject {
-    work(value?: unknown): unknown {
-      return body(value);
-    }
-  }
-  Reflect.defineMetadata('design:returntype', returnType, Subject.prototype, 'work');
-  applyDecorators(Subject.prototype, 'work', decorators as MethodDecorator[]);
-  Controller()(Subject);
-  return Subject;
-}
-
-async function start(worker: Worker, ...providers: Type[]): Promise<INestApplication> {
-  const imports = [RedisLockModule.forRoot({ connection: 'memory:' }), EventEmitterModule.forRoot()];
-  const root = { module: class App {}, imports, controllers: [worker], providers };
-  const app = await NestFactory.create(root, { logger: false, abortOnError: false, forceCloseConnections: true });
-  openApps.push(app);
-  await app.listen(0, '127.0.0.1');
-  return app;
-}
-
-async function request(app: INestApplication): Promise<string> {
-  return (await fetch(await app.getUrl())).text();
+function start(worker: Worker, ...providers: Type[]): Promise<INestApplication> {
+  return startHttpApp({ imports: [EventEmitterModule.forRoot()], controllers: [worker], providers });
 }
