@@ -86,11 +86,12 @@ export class Arrival implements ScopeMarker {
   holdBack<T>(acquire: () => Promise<T>): Promise<T> {
     const context = new AsyncResource('nestjs-redis-lock:arrival');
 
-    return new Promise((resolve, reject: (error: unknown) => void) => {
+    return new Promise((resolve, reject) => {
       const start = (): void => {
         try {
           context.runInAsyncScope(acquire).then(resolve, reject);
         } catch (error) {
+          // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- thrown by our own checks
           reject(error);
         }
       };
