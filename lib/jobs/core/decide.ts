@@ -5,6 +5,7 @@ import type { JobRun } from '../../interfaces/job.interface.js';
 import {
   DATES,
   ELSEWHERE,
+  isOneDate,
   isTimer,
   LATE,
   toleranceOf,
@@ -146,8 +147,9 @@ function decideTickAtMark(job: Job, view: View, call: TickCall): Step {
 }
 
 /**
- * The mark has passed the tick. Normally, it has then run or was reported. That is not known in two cases: the ticks
- * between two `Date`s are unknown, and a replica with a wrong clock may have left the mark in the future.
+ * The mark has passed the tick. Normally, it has then run or was reported. That is not known in three cases: the ticks
+ * between two `Date`s are unknown, so is a date before all those in a trace, and a replica with a wrong clock may have
+ * left the mark in the future.
  */
 function decideTickBeforeMark(job: Job, view: View, call: TickCall): Step {
   const { begun = [], mark = Math.max(0, ...begun) } = view.record;
@@ -161,7 +163,8 @@ function decideTickBeforeMark(job: Job, view: View, call: TickCall): Step {
   const isNewByKey = call.isClaimant && now <= due + toleranceOf(job);
   if (mayRunOutOfOrder && isNewByKey) return runUnlessTaken(view, call);
 
-  return leave(schedule === DATES ? { ...LATE, overtakenBy: mark } : ELSEWHERE);
+  const isUnknown = schedule === DATES || (isOneDate(schedule) && due > (view.record.mark ?? -Infinity));
+  return leave(isUnknown ? { ...LATE, overtakenBy: mark } : ELSEWHERE);
 }
 
 // Steps

@@ -112,7 +112,11 @@ export function firstOwedTick(job: Job, { record, clockSkewMs }: View, schedule:
   const { mark = -Infinity, calledAt = mark, next } = record;
   if (schedule.kind === 'timer') return Math.max(next ?? Infinity, tickAfter(job, schedule, calledAt)) + clockSkewMs;
   if (schedule === DATES) return plannedTick(record);
-  if (schedule.isOneDate === true) return nextOpenTick(record, schedule, mark);
+  if (schedule.isOneDate === true) {
+    // A date that the trace does not name has to be called for, even if it is too old to begin. The call reports it.
+    const date = schedule.nextAfter(mark);
+    return record.begun?.includes(date) === true ? Infinity : date;
+  }
 
   const isNewJob = record.mark === undefined && next === undefined;
   if (isNewJob) return Infinity;

@@ -141,6 +141,18 @@ describe('a job that is added under the name of a removed one', () => {
     expect(fleet.outcomes).toEqual(['failed', 'succeeded']);
   });
 
+  it('is reported if its date is before all ticks that the trace names, because it may have run', async () => {
+    const { fleet, first, second, ticks, add } = await start();
+    add(first, '* * * * *', CATCH_UP);
+    await pass(10 * MINUTE + SECOND);
+    await first.locks.removeJob(JOB);
+
+    add(second, new Date(START + 30 * SECOND), CATCH_UP);
+    await pass(24 * HOUR);
+    expect(ticks).toHaveLength(10);
+    expect(fleet.events.filter(({ outcome }) => outcome === 'missed')).toMatchObject([{ reason: 'late' }]);
+  });
+
   it('has no last run, and owes no tick from the time in between', async () => {
     const { fleet, second, add, listed } = await startAfterFailure();
     add(second, '0 * * * *', CATCH_UP);
