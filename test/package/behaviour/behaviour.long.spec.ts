@@ -2,6 +2,7 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { startRedis } from '../../support/redis-server.js';
 import { runCompiled } from '../../support/run-compiled.js';
+import { HEAVY_WORK_LIMIT_MS } from '../../support/timeouts.mjs';
 import { differencesFrom, explains, type Difference, type Explanation } from './compare.js';
 import {
   OF_BEHAVIOUR,
@@ -42,7 +43,7 @@ describe("today's code", () => {
     const { code } = await program.exited;
     if (code !== 0) throw new Error(program.output());
     today = program.output();
-  });
+  }, HEAVY_WORK_LIMIT_MS);
 
   it.each([...RECORDS.keys()])('behaves as %s did, and sends no more commands', (release) => {
     const changes = compare(release, today)

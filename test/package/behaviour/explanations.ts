@@ -17,7 +17,7 @@ const ABOVE_THE_LOCK = 'NLM, NML, MNL';
 const UNSHARED_MESSAGES = 'request by constant, request by arguments, event by constant, event by arguments';
 const FIRST_HANDLERS = 'first handler by constant, first handler by arguments';
 const SECOND_HANDLERS = 'second handler by constant, second handler by arguments';
-const DELETIONS = 'deletes the route, deletes the schedule, deletes the listener';
+const DELETIONS = 'deletes the route, deletes the route below a Proxy, deletes the schedule, deletes the listener';
 
 const KEY_FUNCTION = 'a key function beside a pipe';
 

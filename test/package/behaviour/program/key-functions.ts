@@ -46,7 +46,8 @@ const QUESTIONS: Record<string, (key: KeyFunction) => Promise<unknown>> = {
     const { app, locks, pipes } = await startAccounts(key, {}, gate.promise);
     const responses = Promise.all([get(app, '7'), get(app, '8')]);
 
-    await until(async () => pipes.length === 2 || (await locks.inspect('fallback'))?.waiting === 1);
+    await until(() => pipes.length > 0);
+    await until(async () => pipes.length === 2 || (await locks.inspect(pipes[0]!))?.waiting === 1);
     const answer = pipes.length === 2 ? 'run together' : 'take turns';
     gate.resolve();
     await responses;

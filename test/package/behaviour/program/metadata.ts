@@ -16,6 +16,11 @@ const SCENES: Scenes = {
     return get(await start(worker));
   },
 
+  'deletes the route below a Proxy': async () => {
+    const decorators = [bareProxy, deleting(/^path$/u), WithLock('key'), Get()];
+    return get(await start(defineWorker(decorators, async () => 'the route responds')));
+  },
+
   'deletes the schedule': async () => {
     const worker = defineWorker([deleting(/^SCHEDULE/u), WithLock('key'), schedule('report')], async () => undefined);
     return `scheduled jobs: ${(await start(worker)).get(SchedulerRegistry).getCronJobs().size}`;

@@ -1,4 +1,4 @@
-// Two callers of one key reach the process together. The record says which of them gets the lock first.
+// Callers of one key reach the process together. The record says in which order they get the lock.
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { Get, Param } from '@nestjs/common';
@@ -14,6 +14,7 @@ import {
   startHttpApp,
   until,
   untilWaiters,
+  type Scenes,
   type Worker,
 } from './scenes.js';
 import { HybridApp } from './tcp.js';
@@ -36,18 +37,36 @@ interface Stage {
 type Begin = (call: Pick<Call, 'place'>) => void;
 
 const STAGES: Record<string, (begin: Begin) => Promise<Stage>> = {
-  'the order of two calls': stageOfCalls,
-  'the order of two HTTP requests': stageOfRoutes,
-  'the order of two messages': stageOfMessages,
+  calls: stageOfCalls,
+  'HTTP requests': stageOfRoutes,
+  messages: stageOfMessages,
 };
 
 export async function observeOrder(): Promise<Observation[]> {
   const observations: Observation[] = [];
-  for (const [fact, start] of Object.entries(STAGES)) {
+  const queues: Scenes = {};
+  for (const [callers, start] of Object.entries(STAGES)) {
+    queues[callers] = () => playQueue(start);
+
     // All pairs share one app, so they are one scene.
+    const fact = `the order of two ${callers}`;
     await observe(fact, { [fact]: async () => observations.push(...(await playPairs(fact, start))) });
   }
-  return observations;
+  return [...observations, ...(await observe('the order of five waiters', queues))];
+}
+
+/** The first waiter is a special case, so two callers do not show the order of a queue. */
+async function playQueue(start: (begin: Begin) => Promise<Stage>): Promise<string> {
+  const begun: string[] = [];
+  const { locks, kinds, callTogether } = await start(({ place }) => void begun.push(place));
+  const places = ['1', '2', '3', '4', '5'];
+
+  const rival = await locks.acquire(KEY);
+  const calls = callTogether(places.map((place) => [kinds[0]!, { id: 7, place }]));
+  await untilWaiters(locks, KEY, places.length);
+  await rival.release();
+  await calls;
+  return begun.join('; ');
 }
 
 async function playPairs(fact: string, start: (begin: Begin) => Promise<Stage>): Promise<Observation[]> {
