@@ -16,44 +16,52 @@ import { replacementOf, type ApplyTrap, type Method, type PrototypeTrap } from '
 import { WithLockInterceptor } from './handler/with-lock.interceptor.js';
 import { isLocked, LOCKED_METHODS, lockedMethodsOf, lockedMethodsOfClass, type LockedMethod } from './locked-method.js';
 
-/** The metadata key that a function owns if it is the lock's proxy, or has copied all metadata of that proxy. */
-const COMPLETE = Symbol('nestjs-redis-lock:complete-metadata');
+/**
+ * The metadata key that shows how a decorator has copied. A Proxy seems to have it already, so it only owns it after a
+ * copy without conditions. It is a string, because `LOCKED_METHODS` shows whether symbols were copied.
+ */
+const COPY_MARK = 'nestjs-redis-lock:copy-mark';
 
 /** The objects that the lock's proxies have as their prototypes while a class is being defined. */
 const parents = new WeakSet<object>();
 
 /** Creates the lock's proxy so that a Proxy around it shows the metadata below it. `owner` defines the method. */
 export function transparentReplacementOf(owner: object, method: LockedMethod, apply: ApplyTrap): Method {
-  const parent = Object.create(usualPrototypeOf(method.original)) as object;
+  const parent = copyWithoutLocks(method.original, Object.create(usualPrototypeOf(method.original)) as object);
   parents.add(parent);
   let isDefined = false;
 
-  // A decorator above may delete metadata from the proxy, which must not inherit it then. Each search comes here first.
+  // Metadata that a decorator above deletes from the proxy must not be inherited either. reflect-metadata does not
+  // report a deletion, but it asks for the prototype before it searches the parent.
   const keysAtStart = Reflect.getMetadataKeys(method.original) as unknown[];
-  const updatedParent = (): object => {
-    copyWithoutLocks(method.original, parent);
-    Reflect.defineMetadata(COMPLETE, false, parent);
-    for (const key of keysAtStart) {
-      if (!Reflect.hasOwnMetadata(key, replacement)) Reflect.deleteMetadata(key, parent);
-    }
-    return parent;
+  const removeDeleted = (): void => {
+    const deleted = keysAtStart.filter((key) => !Reflect.hasOwnMetadata(key, replacement));
+    for (const key of deleted) Reflect.deleteMetadata(key, parent);
   };
 
-  // A Proxy must report the true prototype of a frozen function.
-  const getPrototypeOf: PrototypeTrap = (original) =>
-    isDefined || !Object.isExtensible(original) ? Reflect.getPrototypeOf(original) : updatedParent();
+  const getPrototypeOf: PrototypeTrap = (original) => {
+    // A Proxy must report the true prototype of a frozen function.
+    if (isDefined || !Object.isExtensible(original)) return Reflect.getPrototypeOf(original);
+
+    removeDeleted();
+    return parent;
+  };
   const replacement = replacementOf(method.original as Method, { apply, getPrototypeOf });
-  Reflect.defineMetadata(COMPLETE, true, replacement);
+  for (const each of [replacement, parent]) Reflect.defineMetadata(COPY_MARK, true, each);
 
   // All decorators of a class run synchronously.
   inMicrotask(() => {
     const outermost = findMethod(owner, method.propertyKey);
     if (outermost !== undefined && Reflect.getPrototypeOf(outermost) === parent) {
+      // A decorator below the lock may have written on its method since.
+      copyWithoutLocks(method.original, parent);
+      removeDeleted();
+
       // A decorator that does copy the metadata may have left out what its Proxy seemed to have already. If it has
       // copied everything, then what is missing was deleted.
       const hasCopied = lockedMethodsOf(outermost).includes(method);
-      const isComplete = Reflect.getOwnMetadata(COMPLETE, outermost) === true;
-      if (!isComplete) copyMissingMetadata(hasCopied ? replacement : parent, outermost);
+      const hasCopiedAll = hasCopied && Reflect.hasOwnMetadata(COPY_MARK, outermost);
+      if (!hasCopiedAll) copyMissingMetadata(hasCopied ? replacement : parent, outermost);
       // A function that mimics the method has copied its prototype.
       Reflect.setPrototypeOf(outermost, Reflect.getPrototypeOf(method.original));
     }

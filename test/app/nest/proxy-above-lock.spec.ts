@@ -86,10 +86,16 @@ describe('a guard below the lock runs once, and the Proxy gets no hidden argumen
   });
 });
 
-it('a Proxy that only copies the metadata which it lacks keeps the guards on both sides of the lock', async () => {
+it.each<[string, (key: unknown, inner: object, outer: object) => boolean]>([
+  ['the metadata which it lacks', (key, _, outer) => !Reflect.hasMetadata(key, outer)],
+  ['the metadata without a value', (key, _, outer) => !Reflect.getMetadata(key, outer)],
+  ['other values', (key, inner, outer) => Reflect.getMetadata(key, inner) !== Reflect.getMetadata(key, outer)],
+  ['symbols', (key) => typeof key === 'symbol'],
+  ['strings', (key) => typeof key === 'string'],
+])('a Proxy that only copies %s keeps the guards on both sides of the lock', async (_, isCopied) => {
   const careful: MethodDecorator = (_target, _key, descriptor: PropertyDescriptor) => {
     const [inner, outer] = [descriptor.value, proxyOf(descriptor.value)];
-    const missing = Reflect.getMetadataKeys(inner).filter((key) => !Reflect.hasMetadata(key, outer));
+    const missing = Reflect.getMetadataKeys(inner).filter((key) => isCopied(key, inner, outer));
     for (const key of missing) Reflect.defineMetadata(key, Reflect.getMetadata(key, inner), outer);
     descriptor.value = outer;
   };
