@@ -50,37 +50,41 @@ export class ProvisionalKey {
     }
   }
 
-  /**
-   * Checks the key against the real arguments. Once it has been wrong, the requests of this method lock no provisional
-   * keys any more, because they would all take turns for one fallback.
-   */
+  /** Returns whether the real arguments make the same key. If they are why it differs, this ends all provisional keys of the method. */
   tryConfirm(context: LockKeyContext): boolean {
     const { method, service } = this;
     try {
       const key = keyOf(method, context);
-      // A key may also change with the time, or because a pipe has changed the request.
-      const keyWithoutArguments = (): Key => method.keys.keysOf({ ...context, args: missingArguments() });
-      if (isSameKey(key, this.key) || isSameKey(key, keyWithoutArguments())) {
+      if (isSameKey(key, this.key)) {
         service.keyChecker.checkCall(method, key);
         return true;
       }
+
+      // A key may also change with the time, or because a pipe has changed the request.
+      const keyWithoutArguments = method.keys.keysOf({ ...context, args: missingArguments() });
+      if (!isSameKey(key, keyWithoutArguments)) endProvisionalKeys(method);
     } catch {
       // The acquisition after the pipes calls the function again, and throws its error.
-      return false;
     }
-
-    method.state.keyNeedsArguments = true;
-    for (const wait of method.state.provisionalWaits) wait.cancel(new NoArgumentsYet());
     return false;
   }
 
-  /** Applies `onBusy` and `onBackendError` if the key was refused, and is the right one. */
+  /**
+   * Applies `onBusy` and `onBackendError` if the key was refused, and is the right one. A retry of the method is refused
+   * too, because its pipes have also run without the lock.
+   */
   tryRefuse(context: LockKeyContext): CallDecision | Promise<CallDecision> | undefined {
     const { method, service, key } = this;
     if (this.#refusal === undefined || !this.tryConfirm(context)) return undefined;
 
     return applyFailurePolicy({ method, service, context, key }, this.#refusal.error);
   }
+}
+
+/** All requests of a function with a fallback would take turns for that one key. So they wait for their pipes instead. */
+function endProvisionalKeys({ state }: LockedMethod): void {
+  state.keyNeedsArguments = true;
+  for (const wait of state.provisionalWaits) wait.cancel(new NoArgumentsYet());
 }
 
 function isSameKey(one: Key, other: Key): boolean {

@@ -1,6 +1,6 @@
 // Before the pipes, a key function reads `args`, catches the exception, and returns a key.
 import { describe, expect, it } from '@jest/globals';
-import { Controller, Get, Param, UseInterceptors, type NestInterceptor } from '@nestjs/common';
+import { BadRequestException, Controller, Get, Param, UseInterceptors, type NestInterceptor } from '@nestjs/common';
 import { CurrentLock, WithLock, type Lock, type LockKeyContext, type WithLockOptionsInput } from 'nestjs-redis-lock';
 import { retry } from 'rxjs';
 import { Checkpoint } from '../../support/checkpoint.js';
@@ -92,11 +92,17 @@ describe.each<[string, (args: readonly unknown[]) => unknown]>([
     expect([await get('7'), await get('7')]).toEqual(['account:7', 409]);
   });
 
-  it('keeps a key that would be another after the pipes', async () => {
+  it('runs under the key that it has after the pipes, and still locks before them next time', async () => {
     let day = 1;
-    const keyOfDay = (context: LockKeyContext): string => `${keyOfAccount(context)}:${day}`;
-    const { get } = await serve(keyOfDay, { pipe: () => (day += 1) });
-    expect([await get('7'), await get('7')]).toEqual(['account:7:1', 'account:7:2']);
+    const taken: string[][] = [];
+    const pipe = async (): Promise<void> => {
+      taken.push(await takenKeys());
+      day += 1;
+    };
+    const { get, takenKeys } = await serve((context) => `${keyOfAccount(context)}:${day}`, { pipe });
+
+    expect([await get('7'), await get('7')]).toEqual(['account:7:2', 'account:7:3']);
+    expect(taken).toEqual([['account:7:1'], ['account:7:2']]);
   });
 
   it('leaves the queue without running its pipes if the client disconnects', async () => {
@@ -141,6 +147,13 @@ describe('a key function with a fallback in its catch', () => {
     const { get, takenKeys } = await serve(keyOrFallback, { minHold: '1m' });
     await get('7');
     expect(await takenKeys()).toEqual(['account:7']);
+  });
+
+  it('leaves no minHold on the fallback if a pipe fails', async () => {
+    const pipe = (): Promise<never> => Promise.reject(new BadRequestException());
+    const { get, takenKeys } = await serve(keyOrFallback, { minHold: '1m', pipe });
+    expect(await get('7')).toBe(400);
+    expect(await takenKeys()).toEqual([]);
   });
 
   it('stops waiting for the fallback as soon as one request has had another key, and keeps the order', async () => {
