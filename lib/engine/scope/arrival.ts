@@ -31,20 +31,19 @@ class Burst {
   }
 
   holdBack(acquisition: HeldBack): void {
-    // Fake timers that were installed before this package was loaded never run the tick.
-    if (this.#heldBack.length === 0) afterPromises(() => this.#end());
     this.#heldBack.push(acquisition);
+    endBurstWithoutTick();
   }
 
   /** Node runs a tick that a promise job has scheduled after all promise jobs. Another tick may add a message first. */
   #endWhenSettled(): void {
     inMicrotask(() => {
       const size = this.#size;
-      realNextTick(() => (this.#size === size ? this.#end() : this.#endWhenSettled()));
+      realNextTick(() => (this.#size === size ? this.end() : this.#endWhenSettled()));
     });
   }
 
-  #end(): void {
+  end(): void {
     this.isOver = true;
 
     const inOrder = this.#heldBack.splice(0).sort((one, other) => one.position - other.position);
@@ -53,6 +52,18 @@ class Burst {
 }
 
 let latestBurst: Burst | undefined;
+let isEndScheduled = false;
+
+/** Fake timers that were installed before this package was loaded never run the tick. The burst then ends a bit later. */
+function endBurstWithoutTick(): void {
+  if (isEndScheduled) return;
+
+  isEndScheduled = true;
+  afterPromises(() => {
+    isEndScheduled = false;
+    latestBurst?.end();
+  });
+}
 
 /** The place of a message among those that arrive with it. Create it when the message arrives. */
 export class Arrival implements ScopeMarker {

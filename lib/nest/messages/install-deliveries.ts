@@ -18,7 +18,13 @@ import { transportsOf } from '../transports/transports.js';
 import { ws } from '../transports/ws.transport.js';
 import { Delivery } from './delivery.js';
 import { heartbeatsOf } from './kafka-heartbeats.js';
-import { arrivalOf, noteArrival, noteScopedArrivals, runInArrival } from './message-arrivals.js';
+import {
+  arrive,
+  noteArrival,
+  noteArrivalsBeforeHooks,
+  noteArrivalsBeforeScopes,
+  runInArrival,
+} from './message-arrivals.js';
 import { describeHandler, handlesMessages, registerHandlers } from './message-handlers.js';
 import { flushUnhandledLog } from './unhandled-log.js';
 
@@ -78,7 +84,9 @@ function wrapNest(modules: ModulesContainer): void {
   }
 
   isNestWrapped = true;
-  noteScopedArrivals();
+  noteArrivalsBeforeScopes();
+  noteArrivalsBeforeHooks();
+
   // A guard may call a locked method. The guards end before the interceptors begin, so each has its own delivery.
   guards.tryActivate = function (...call) {
     const [, args, instance, handler, type] = call;
@@ -94,7 +102,7 @@ function wrapNest(modules: ModulesContainer): void {
     if (!arrivesInBursts(type)) return intercept.apply(this, call);
 
     const step = (): unknown => intercept.apply(this, call);
-    const arrival = arrivalOf(args);
+    const arrival = arrive(args);
     const delivery = newDelivery({ type, args, instance, handler }, arrival);
     if (delivery === undefined) return runInArrival(arrival, step);
 

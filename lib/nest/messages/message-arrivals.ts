@@ -1,8 +1,12 @@
 /*
- * Finds the `Arrival` of a message. Nest calls the guards or the interceptors of a singleton as soon as a message has
- * arrived. A request-scoped controller has to be created first, which also delays the later handlers of its event.
+ * Finds the `Arrival` of a message. Usually, Nest calls the guards or the interceptors of a handler as soon as a message
+ * has arrived. In two cases it calls them later, so the arrival is noted at an earlier step:
+ *
+ * - A request-scoped controller has to be created first, which also delays the later handlers of its event.
+ * - Behind the pre-request hooks of Nest 12, a handler only starts when the transport subscribes to it.
  */
-import { ContextIdFactory } from '@nestjs/core';
+import type { ExecutionContext } from '@nestjs/common';
+import { ApplicationConfig, ContextIdFactory } from '@nestjs/core';
 import { isObservable, Observable } from 'rxjs';
 import { Arrival } from '../../engine/scope/arrival.js';
 
@@ -12,41 +16,60 @@ interface ScopedMessage {
   readonly getPattern?: unknown;
 }
 
-/** By the list of arguments that guards and interceptors share, or by the context of a request-scoped message. */
-const arrivals = new WeakMap<object, Arrival>();
+/** The steps of one handler share their list of arguments. */
+const arrivalsByArgs = new WeakMap<object, Arrival>();
+const arrivalsByContext = new WeakMap<object, Arrival>();
 
-/** For the guards. The interceptors of that call get the same arrival. */
+/** Like `arrive()`, for a step that others follow. They get the same arrival. */
 export function noteArrival(args: readonly unknown[]): Arrival {
-  const arrival = arrivalOf(args);
-  arrivals.set(args, arrival);
+  const arrival = arrive(args);
+  arrivalsByArgs.set(args, arrival);
   return arrival;
 }
 
-/** A message that has waited for I/O since it was noted arrives anew. */
-export function arrivalOf(args: readonly unknown[]): Arrival {
-  return currentArrivalBy(args) ?? currentArrivalBy(args[1]) ?? new Arrival();
+/** Returns the arrival that was noted for a call. Without one, or if the call has waited for I/O since, it arrives now. */
+export function arrive(args: readonly unknown[]): Arrival {
+  const [, context] = args;
+  return unlessOver(arrivalsByArgs.get(args)) ?? unlessOver(arrivalsByContext.get(context as object)) ?? new Arrival();
 }
 
-function currentArrivalBy(id: unknown): Arrival | undefined {
-  const arrival = arrivals.get(id as object);
+function unlessOver(arrival: Arrival | undefined): Arrival | undefined {
   return arrival?.isOver === false ? arrival : undefined;
 }
 
 /** Nest asks for the ID of a message's scope just before it creates a request-scoped controller. */
-export function noteScopedArrivals(): void {
+export function noteArrivalsBeforeScopes(): void {
   const getByRequest = Reflect.get(ContextIdFactory, 'getByRequest');
 
   ContextIdFactory.getByRequest = function (this: unknown, request, ...rest) {
     const { context } = isScopedMessage(request) ? request : {};
-    const isNew = typeof context === 'object' && context !== null && currentArrivalBy(context) === undefined;
-    if (isNew) arrivals.set(context, new Arrival());
-
+    if (typeof context === 'object' && context !== null) {
+      arrivalsByContext.set(context, unlessOver(arrivalsByContext.get(context)) ?? new Arrival());
+    }
     return getByRequest.call(this, request, ...rest);
   };
 }
 
 function isScopedMessage(request: ScopedMessage | undefined): request is ScopedMessage {
   return typeof request?.getPattern === 'function';
+}
+
+type PreRequestHook = (execution: ExecutionContext, next: () => unknown) => unknown;
+
+/** Only adds a hook if the app has one, because any hook makes all handlers wait for their subscription. */
+export function noteArrivalsBeforeHooks(): void {
+  const config = ApplicationConfig.prototype as { getGlobalPreRequestHooks?: () => PreRequestHook[] };
+  const { getGlobalPreRequestHooks } = config;
+  if (getGlobalPreRequestHooks === undefined) return;
+
+  const firstHook: PreRequestHook = (execution, next) => {
+    noteArrival(execution.getArgs());
+    return next();
+  };
+  config.getGlobalPreRequestHooks = function () {
+    const hooks = getGlobalPreRequestHooks.call(this);
+    return hooks.length === 0 ? hooks : [firstHook, ...hooks];
+  };
 }
 
 /** Runs the guards or the interceptors of a call that has no `Delivery`. Nest subscribes to an Observable later. */

@@ -42,6 +42,7 @@ interface Scenario {
   readonly messages: readonly { readonly to: number; readonly key: string; readonly wantsResponse: boolean }[];
   /** Whether the keys are taken until all messages have arrived. */
   readonly isTaken: boolean;
+  readonly hasPreRequestHook: boolean;
 }
 
 const handlerOf = (kinds: readonly Handler['kind'][]): fc.Arbitrary<Handler> =>
@@ -65,6 +66,7 @@ const scenarios: fc.Arbitrary<Scenario> = fc.record({
   patterns: fc.array(patterns, { minLength: 1, maxLength: 4 }),
   messages: fc.array(messages, { minLength: 2, maxLength: 20, size: 'max' }),
   isTaken: fc.boolean(),
+  hasPreRequestHook: fc.constantFrom(false, false, true),
 });
 
 const REDIS_URL = process.env.TEST_REDIS_URL ?? '';
@@ -100,6 +102,7 @@ async function play(scenario: Scenario, address: { transport: any; options: obje
     { module: RootModule, imports: [locks], providers: [Orders], controllers },
     { transport: address.transport, options: { ...address.options, deserializer }, logger: false, abortOnError: false },
   );
+  if (scenario.hasPreRequestHook) app.registerPreRequestHook((_execution, next) => next());
   const client = ClientProxyFactory.create(address);
 
   try {
