@@ -95,6 +95,10 @@ export class PlanWatch {
     return () => this.#remove(name, slot);
   }
 
+  has(name: string): boolean {
+    return this.#byName.has(name);
+  }
+
   onCallSettled({ name, lock }: Job, tick: Tick): void {
     for (const slot of this.#slotsOf(name)) {
       // If the caller has given up, its job may have been removed, and this one added since.

@@ -60,7 +60,7 @@ export interface JobRecord {
   readonly progress?: Progress | undefined;
   /** The first tick that is owed, by the schedule of the last writer. For a timer, by the clock of Redis. */
   readonly next?: number | undefined;
-  /** The last few ticks that have begun, the most recent first. They tell a tick that has run from a missed one. */
+  /** The last few ticks that have begun, the most recent one first. They tell a tick that has run from a missed one. */
   readonly begun?: readonly number[] | undefined;
   /** Until when one of those ticks could begin again if the record were gone. Absent if 0.6.0 or earlier wrote last. */
   readonly keepUntil?: number | undefined;

@@ -8,7 +8,6 @@ import { toleranceOf, type Job } from './job.js';
 import {
   crashOf,
   endRun,
-  isRemovedSince,
   nextVersion,
   rememberSuccess,
   restoreStart,
@@ -41,6 +40,8 @@ export interface RecordKeeperInit {
   readonly reporter: JobReporter;
   readonly engine: LockEngine;
   readonly clock: Clock;
+  /** Whether this replica has removed the job, and added another under its name. */
+  readonly isAddedAgain: (job: Job) => boolean;
 }
 
 /**
@@ -159,7 +160,7 @@ export class RecordKeeper {
     let written: JobRecord | undefined;
     while (written === undefined) {
       const view = await this.read(job);
-      if (isRemovedSince(view, started)) {
+      if (view.isRemoved === true && !this.init.isAddedAgain(job)) {
         this.#reportWithoutEntry(job, end, started);
         break;
       }

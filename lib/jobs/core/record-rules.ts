@@ -300,7 +300,9 @@ export function moveMarkToBegun(job: Job, view: View, tick: Tick): Entry {
 }
 
 function withBegun(record: JobRecord, { due }: Tick): JobRecord {
-  return { ...record, begun: [due, ...(record.begun ?? [])].slice(0, REMEMBERED_TICKS) };
+  // Dates may begin out of order. The earliest has to go first, because `closedUpTo()` only covers the earlier ones.
+  const others = [...(record.begun ?? [])].sort((one, other) => other - one);
+  return { ...record, begun: [due, ...others].slice(0, REMEMBERED_TICKS) };
 }
 
 /** Whoever removes the record may not know the options of the job. So each write says how long its trace has to stay. */
@@ -362,24 +364,20 @@ function undoStart(record: JobRecord, run: JobRun, previousRun: JobRun | undefin
 }
 
 /**
- * Whether the record was removed since a run wrote `started`. A replica that has the job may have planned a tick since.
- * Unlike a loss of data, a removal does not lower the version.
- */
-export function isRemovedSince({ record, isRemoved = false }: View, started: JobRecord | undefined): boolean {
-  const isMadeAnew = record.mark === undefined && record.run === undefined;
-  return isRemoved || (isMadeAnew && record.version > (started?.version ?? Infinity));
-}
-
-/**
  * Puts the start of a run back if Redis has lost it, so that its end can be entered. A later run stays. The mark only
  * comes back if no later tick has come, because that one may have been entered or reported already.
  *
  * @param started - the record that the run has written at its start.
  */
 export function restoreStart({ record, redisNow }: View, started: JobRecord | undefined): JobRecord {
-  if (started?.run === undefined || record.version >= started.version) return record;
+  if (started?.run === undefined) return record;
 
   const { run, runFormat, mark: startedMark = -Infinity, next = Infinity } = started;
+  if (record.version >= started.version) {
+    // Unlike a loss of data, a removal keeps the version. The new job shows how the run ends, but inherits no mark.
+    const isMadeAnew = record.mark === undefined && record.run === undefined;
+    return isMadeAnew ? { ...record, run, runFormat } : record;
+  }
   if ((record.run?.startedAt ?? -Infinity) >= run.startedAt) return record;
 
   const hasLaterTick = (record.mark ?? -Infinity) > startedMark || next <= redisNow;

@@ -91,6 +91,17 @@ describe('a tick that has run before the removal does not run', () => {
     expect(work).toHaveBeenCalledTimes(dates.length);
   });
 
+  it('for a date that has begun before eight earlier ones', async () => {
+    const { first, ticks, add } = await start();
+    const dates = [20, 0, 1, 2, 3, 4, 5, 6, 7].map((seconds) => START - MINUTE + seconds * SECOND);
+
+    for (const date of [...dates, dates[0]!]) {
+      add(first, new Date(date), CATCH_UP, () => first.locks.removeJob(JOB));
+      await pass(5 * MINUTE);
+    }
+    expect(ticks).toEqual(dates);
+  });
+
   it('for a late caller without catchUp, although the key of the tick has expired', async () => {
     const { first, second } = await start();
     const due = new Date();
@@ -161,6 +172,25 @@ describe('a job that is added under the name of a removed one', () => {
 
     await pass(HOUR);
     expect(fleet.outcomes).toEqual(['failed', 'succeeded']);
+  });
+
+  it.each([
+    ['at once', async () => undefined],
+    ['later', () => new Promise((resolve) => setTimeout(resolve, SECOND))],
+  ])('shows the failure of the run that has added it, if that fails %s', async (_, work) => {
+    const { first, ticks, add, listed } = await start();
+    const next = new Date(DATE.getTime() + HOUR);
+    add(first, DATE, CATCH_UP, async () => {
+      await first.locks.removeJob(JOB);
+      add(first, next, CATCH_UP);
+      await work();
+      throw new Error('No address.');
+    });
+    await pass(HOUR + MINUTE);
+    expect(await listed()).toMatchObject([{ nextTick: next.getTime(), lastRun: { state: 'failed' } }]);
+
+    await pass(HOUR);
+    expect(ticks).toEqual([DATE.getTime(), next.getTime()]);
   });
 
   it('keeps its next tick if the run of the removed one has added it', async () => {
