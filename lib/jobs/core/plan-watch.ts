@@ -95,8 +95,8 @@ export class PlanWatch {
     return () => this.#remove(name, slot);
   }
 
-  has(name: string): boolean {
-    return this.#byName.has(name);
+  hasNextTick(name: string): boolean {
+    return this.#slotsOf(name).some(({ job }) => job.hasNextTick);
   }
 
   onCallSettled({ name, lock }: Job, tick: Tick): void {

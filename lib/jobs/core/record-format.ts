@@ -64,6 +64,8 @@ export interface JobRecord {
   readonly begun?: readonly number[] | undefined;
   /** Until when one of those ticks could begin again if the record were gone. Absent if 0.6.0 or earlier wrote last. */
   readonly keepUntil?: number | undefined;
+  /** The `calledAt` of a removed record. It tells a timer's call for that tick from a new one, but plans no tick. */
+  readonly tracedCall?: number | undefined;
   /** The last run, of a tick or of a manual call. `lastRun()` returns it. */
   readonly run?: JobRun | undefined;
   /** Absent if version 0.3.0 may have begun that run. */
@@ -78,8 +80,14 @@ export const NO_RECORD: JobRecord = { version: 0 };
  * The *trace*: what still counts of a record that was removed. It says which ticks have begun, and owes none. A job that
  * is added under the same name starts from it, and so inherits no mark, no plan and no last run.
  */
-export function traceOf({ version, mark, calledAt = mark, begun, keepUntil }: JobRecord): JobRecord {
-  return { version, calledAt, begun, keepUntil };
+export function traceOf(record: JobRecord): JobRecord {
+  const { version, begun, keepUntil } = record;
+  return { version, begun, keepUntil, tracedCall: lastCallOf(record) };
+}
+
+/** When the job was last called for a tick, by the clock of Redis. That may have been before a removal. */
+export function lastCallOf({ mark, calledAt = mark, tracedCall }: JobRecord): number | undefined {
+  return mark === undefined ? tracedCall : calledAt;
 }
 
 export function idOf({ owner, startedAt }: Pick<JobRun, 'owner' | 'startedAt'>): string {
@@ -108,6 +116,7 @@ export function decodeRecord({ version, text }: StoredRecord): JobRecord {
     next: timeOf(fields.next),
     begun: listOf(begun).flatMap((due) => timeOf(due) ?? []),
     keepUntil: timeOf(fields.keepUntil),
+    tracedCall: timeOf(fields.tracedCall),
     run,
     runFormat,
     receipts: listOf(fields.receipts).filter((receipt) => typeof receipt === 'string'),

@@ -40,7 +40,7 @@ export interface RecordKeeperInit {
   readonly reporter: JobReporter;
   readonly engine: LockEngine;
   readonly clock: Clock;
-  /** Whether this replica has removed the job, and added another under its name. */
+  /** Whether this replica has removed the job, and added one under its name that is about to plan a tick. */
   readonly isAddedAgain: (job: Job) => boolean;
 }
 

@@ -14,7 +14,7 @@ import {
   type Tick,
 } from './job.js';
 import { hasReceipt, receiptOfSuccess, withReceipt } from './receipts.js';
-import { idOf, type Ending, type JobRecord, type Progress } from './record-format.js';
+import { idOf, lastCallOf, type Ending, type JobRecord, type Progress } from './record-format.js';
 
 /** A job that kills its process must not kill all replicas, one after the other. */
 const MAX_CRASHES = 2;
@@ -78,13 +78,14 @@ export function positionOf(job: Job, view: View, tick: Tick): 'after the mark' |
   const { mark, begun = [] } = view.record;
   if (mark === tick.due) return 'at the mark';
   if (!isTimer(tick)) return isOpen(view.record, tick.due) ? 'after the mark' : 'before the mark';
-  if (mark === undefined && begun.length === 0) return 'after the mark';
+
+  const lastCall = lastCallOf(view.record);
+  if (lastCall === undefined) return 'after the mark';
 
   // The key of a tick may be left over from a longer period, and name a tick that has long been run.
   if (begun.includes(tick.due)) return 'before the mark';
 
   // Timers have no tick in common, so the times of their calls are compared, by the clock of Redis.
-  const { calledAt: lastCall = mark ?? -Infinity } = view.record;
   const isNewTick = tick.calledAt - view.clockSkewMs >= lastCall + job.minHold;
   const wasClockSetBack = lastCall > view.redisNow + job.minHold;
   return isNewTick || wasClockSetBack ? 'after the mark' : 'at the mark';

@@ -82,7 +82,8 @@ export class JobRunner {
   constructor({ engine, store, clock, log, publish }: JobRunnerInit) {
     const records = new StoredRecords(store, engine, clock);
     const reporter = new JobReporter(log, publish);
-    const isAddedAgain = ({ name, lock }: Job): boolean => lock.signal?.aborted === true && this.#watch.has(name);
+    const isAddedAgain = ({ name, lock }: Job): boolean =>
+      lock.signal?.aborted === true && this.#watch.hasNextTick(name);
     const recordKeeper = new RecordKeeper({ records, reporter, engine, clock, isAddedAgain });
     const starts = new RunStarts(clock);
 

@@ -59,6 +59,11 @@ export class WatchedJob {
     this.#firedAt = this.#startedAt;
   }
 
+  get hasNextTick(): boolean {
+    const next = this.scheduled.activeSchedule()?.nextAfter(this.context.clock.epoch());
+    return (next ?? Infinity) < Infinity;
+  }
+
   /** A call of this replica for the tick is settled. */
   noteCall(tick: Tick): void {
     this.#phase = 'started';

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { decideOnPlan, type PlanState } from '../../../lib/jobs/core/decide-on-plan.js';
 import type { Job, KnownSchedule } from '../../../lib/jobs/core/job.js';
-import type { JobRecord } from '../../../lib/jobs/core/record-format.js';
+import { traceOf, type JobRecord } from '../../../lib/jobs/core/record-format.js';
 import type { View } from '../../../lib/jobs/core/record-rules.js';
 import { afterRun, CATCH_UP, HOUR, HOURLY, jobWith, MINUTE, T, TIMER, viewOf } from './sample-records.js';
 
@@ -100,6 +100,7 @@ describe('a replica with an interval', () => {
   it.each<Row>([
     ['looks again after the planned tick', {}, viewOf(OWED, T - MINUTE), {}, { wait: T + SECOND }],
     ['brings back a record that was lost', {}, viewOf(LOST), {}, plans(T - MINUTE + HOUR)],
+    ['does so after a removal too', {}, viewOf(traceOf(OWED)), {}, plans(T - MINUTE + HOUR)],
     ['plans the tick there that it has missed', {}, { ...viewOf(LOST), ...withoutRedis }, called, plans(T)],
     ['corrects the plan of a longer period', {}, viewOf(LATER, T - MINUTE), {}, plans(T)],
     ['does so after its own period too', {}, viewOf(LATER, T + MINUTE), {}, plans(T + MINUTE + HOUR)],
