@@ -50,7 +50,10 @@ export class ProvisionalKey {
     }
   }
 
-  /** Returns whether the real arguments make the same key. If they are why it differs, this ends all provisional keys of the method. */
+  /**
+   * Returns whether the real arguments make the same key. If the arguments have changed the key, the method stops using
+   * provisional keys.
+   */
   tryConfirm(context: LockKeyContext): boolean {
     const { method, service } = this;
     try {
