@@ -1,34 +1,12 @@
-import { Logger } from '@nestjs/common';
 import { hasInterrupted } from '../errors/interrupted-work.js';
 import { LockLostError } from '../errors/lock-lost.error.js';
-import { printable, printValue, quoted } from '../errors/print-value.js';
+import { printValue, quoted } from '../errors/print-value.js';
 import { RedisLockError } from '../errors/redis-lock.error.js';
-import { AVOID_EVICTION, IF_KEY_CHANGES, IF_LOCKS_MOVE } from '../errors/remedies.js';
+import { IF_KEY_CHANGES, IF_LOCKS_MOVE } from '../errors/remedies.js';
 import type { JobRun, JobSkipReason } from '../interfaces/job.interface.js';
 import type { Outlook } from '../jobs/core/job-log.interface.js';
 import type { Skip } from '../jobs/core/job.js';
-
-type Level = 'error' | 'warn' | 'log' | 'debug';
-type Texts = Readonly<Record<string, (...args: any[]) => string>>;
-type Methods<T extends Texts> = { readonly [Name in keyof T]: (...args: Parameters<T[Name]>) => void };
-
-const logger = new Logger('RedisLock');
-
-/** Makes a method for each text, which logs it. Errors are logged with the stack of the last argument. */
-function logAt<T extends Texts>(level: Level, texts: T): Methods<T> {
-  const methods = Object.entries(texts).map(([name, text]) => {
-    const log = (...args: unknown[]): void => {
-      try {
-        const stack = level === 'error' ? [(args.at(-1) as Partial<Error> | null | undefined)?.stack] : [];
-        logger[level](printable(text(...args)), ...stack);
-      } catch {
-        // The logger itself has failed. That must not disturb a lock, and there is no other place to report it.
-      }
-    };
-    return [name, log];
-  });
-  return Object.fromEntries(methods) as Methods<T>;
-}
+import { logAt } from './log-at.js';
 
 /** Apps can throw anything, even what cannot become a string. */
 function textOf(error: unknown): string {
@@ -37,17 +15,6 @@ function textOf(error: unknown): string {
   } catch {
     return printValue(error);
   }
-}
-
-/** How Redis refuses a user name or a password. */
-const REFUSED_LOGIN = /\b(?:NOAUTH|WRONGPASS|invalid password)\b/u;
-
-function describeOutage(error: Error): string {
-  return REFUSED_LOGIN.test(error.message)
-    ? `Redis refuses the login: ${quoted(error)}. ` +
-        'No lock can be acquired. ' +
-        'Check the user name and the password in the option "connection".'
-    : `The connection to Redis failed: ${quoted(error)}. Its locks cannot be acquired until it is back.`;
 }
 
 function wakeUpRemedyFor({ message }: Error): string {
@@ -184,11 +151,6 @@ const PROBLEMS = logAt('warn', {
   ignoredOption: (option: string, remedy: string, service: string | undefined) =>
     `${option} is ignored${service === undefined ? '' : ` by the lock module ${printValue(service)}`}. ${remedy}. ` +
     `${IF_LOCKS_MOVE}.`,
-  /** By its `maxmemory-policy`, the server may delete locks that are held. */
-  evicts: (policy: string) =>
-    `Redis evicts keys when its memory is full (maxmemory-policy ${policy}). ` +
-    'It may evict a lock that is held, and give it to another caller. ' +
-    `${AVOID_EVICTION}.`,
   /** Methods run without their locks in production. */
   passThrough: () =>
     'NOTHING IS LOCKED: RedisLockTestingModule runs with passThrough in production. Import RedisLockModule instead.',
@@ -197,15 +159,6 @@ const PROBLEMS = logAt('warn', {
     `A listener of the channel ${channel} failed: ${textOf(error)}. ` +
     'Locks are not affected. ' +
     'Further failures are not logged.',
-  outage: (error: Error, member?: string) =>
-    member === undefined
-      ? describeOutage(error)
-      : `The connection to server ${member} of the quorum failed: ${quoted(error)}. ` +
-        'Locks can be acquired as long as a majority of the servers works.',
-  /** One server of a quorum replies, but refuses locks. */
-  memberRefuses: (error: Error, member: string) =>
-    `Server ${member} of the quorum refuses locks (${error.message}). ` +
-    'Locks can be acquired as long as a majority of the servers works.',
 });
 
 const isoTime = (time: number): string => new Date(time).toISOString();
@@ -332,11 +285,6 @@ const NEWS = logAt('log', {
     `Job "${name}" was resumed on the dashboard, by ${operator}.`,
   jobCatchesUp: (name: string, due: number) => `Job "${name}" makes up for its tick of ${isoTime(due)}.`,
   jobRepeats: (name: string, due: number) => `Job "${name}" repeats its interrupted run for ${isoTime(due)}.`,
-  outageOver: (member?: string) =>
-    member === undefined
-      ? 'The connection to Redis is back. Locks can be acquired again.'
-      : `The connection to server ${member} of the quorum is back.`,
-  memberGrants: (member: string) => `Server ${member} of the quorum grants locks again.`,
 });
 
 /** For debugging. */

@@ -11,6 +11,7 @@ import { copyModuleOptions, type ResolvedOptions } from '../options/module-optio
 import { SingleTimerClock } from '../engine/time/single-timer-clock.js';
 import { BaseLockModule } from './redis-lock.module-base.js';
 import { lockLog } from '../events/redis-lock.logger.js';
+import { serverLog } from '../events/server-log.js';
 import { ClusterClientFactory } from '../stores/redis/cluster/cluster-client-factory.js';
 import { clientFactoryFor } from '../stores/connection/client-factory.js';
 import type { RedisEndpoint } from '../stores/connection/endpoint.js';
@@ -47,8 +48,8 @@ function createRedisStore(
   member?: string,
 ): RedisStore {
   const onOutage = (error: Error | undefined): void => {
-    if (error === undefined) lockLog.outageOver(member);
-    else lockLog.outage(error, member);
+    if (error === undefined) serverLog.outageOver(member);
+    else serverLog.outage(error, member);
     events.outage(error, member);
   };
 
@@ -60,14 +61,14 @@ function createRedisStore(
     isOfQuorum: member !== undefined,
     onOutage,
     onRefusal: member === undefined ? undefined : (error) => logRefusal(member, error),
-    onEviction: lockLog.evicts,
+    onEviction: serverLog.evicts,
   });
 }
 
 /** As long as the other servers of a quorum grant the locks, no caller gets an error. So only the log shows this. */
 function logRefusal(member: string, error: Error | undefined): void {
-  if (error === undefined) lockLog.memberGrants(member);
-  else lockLog.memberRefuses(error, member);
+  if (error === undefined) serverLog.memberGrants(member);
+  else serverLog.memberRefuses(error, member);
 }
 
 /**
