@@ -14,7 +14,7 @@ The server:
   --prefix TEXT         The keyPrefix of the module (default: lock:)
   --client-prefix TEXT  The keyPrefix of the module's connection, if it has one
   --sentinel NAME       The URLs are Sentinels, and NAME is their master
-  --cluster             The URLs are nodes of a Cluster
+  --cluster             The URLs are nodes of a Cluster (not needed for one URL)
   --quorum              The URLs are the independent servers of a quorum
   --tls-ca FILE         The certificate of a private CA
   --tls-cert FILE       A client certificate
@@ -44,5 +44,5 @@ Exit codes:
   0  Success
   1  The lock is free, the job is unknown or in trouble, or check found a problem
   2  Wrong arguments
-  3  Redis could not be reached, or rejected a command
+  3  Redis or a master of its Cluster could not be reached, or rejected a command
   4  Nothing was released, although the lock is taken`.split('\n');

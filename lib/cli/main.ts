@@ -1,11 +1,14 @@
 #!/usr/bin/env node
 // The command `nestjs-redis-lock`. Nothing that it imports may load NestJS.
 import { readFileSync } from 'node:fs';
+import { withBackendError } from '../engine/store/deadline.js';
 import { LockKeyError } from '../errors/lock-key.error.js';
 import { MAX_TIMER_MS } from '../redis-lock.constants.js';
 import { SERVERNAME_ADVICE } from '../stores/connection/socket.js';
 import { hintAtUrl, parseArguments, type Invocation } from './arguments.js';
 import { check } from './check/check.js';
+import { followingRedirection, wholeTarget } from './cluster/discovery.js';
+import { requireAllMasters } from './cluster/masters.js';
 import { describeSource, readEnvironment } from './environment.js';
 import { HELP } from './help.js';
 import { forgetJob, listJobs } from './list-jobs.js';
@@ -16,7 +19,11 @@ import { EXIT, UsageError, type Report } from './report.js';
 import { readTarget, withoutPasswords, type Target } from './target.js';
 import { toJson, toText } from './terminal-text.js';
 
-const SNI_ADVICE = "connect to the host name in the server's certificate, or pass that name as --sni";
+/** Errors of the stores advise options of the module. The command has flags for the same things. */
+const FLAG_ADVICE: readonly (readonly [string, string])[] = [
+  [SERVERNAME_ADVICE, "connect to the host name in the server's certificate, or pass that name as --sni"],
+  ['connect with { cluster: [...] }', 'pass --cluster'],
+];
 
 async function run(args: readonly string[]): Promise<Report> {
   let target: Target | undefined;
@@ -37,15 +44,34 @@ async function run(args: readonly string[]): Promise<Report> {
   } catch (error) {
     const isUsage = error instanceof UsageError || error instanceof LockKeyError;
     const text = error instanceof Error ? error.message : String(error);
-    const message = withoutPasswords(text.replaceAll(SERVERNAME_ADVICE, SNI_ADVICE), target);
+    const withFlags = FLAG_ADVICE.reduce((rest, [advice, flag]) => rest.replaceAll(advice, flag), text);
+    const message = withoutPasswords(withFlags, target);
     return { exitCode: isUsage ? EXIT.usage : EXIT.failed, json: { error: message }, lines: [], notes: [message] };
   }
 }
 
-function execute({ command, key, limit, flags }: Invocation, target: Target): Promise<Report> {
-  if (command === 'check') return check(target);
+async function execute({ command, ...rest }: Invocation, named: Target): Promise<Report> {
+  if (command === 'check') return check(named);
 
-  const store = new OperatorStore(target);
+  // A node redirects a command for a key that it lacks. But it replies to a scan with its own keys, as if it had all.
+  const scans = command === 'list' || (command === 'jobs' && rest.key === '');
+  const action = command === 'list' ? 'list locks' : 'list jobs';
+  const first = scans ? await withBackendError(wholeTarget(named, rest.key), action) : named;
+
+  return followingRedirection(first, async (target) => {
+    const { endpoint, keyPrefix } = target;
+    if (scans && endpoint.kind === 'cluster') {
+      await withBackendError(requireAllMasters(endpoint, keyPrefix + rest.key), action);
+    }
+    return executeOn(new OperatorStore(target), command, rest);
+  });
+}
+
+function executeOn(
+  store: OperatorStore,
+  command: Exclude<Invocation['command'], 'check'>,
+  { key, limit, flags }: Omit<Invocation, 'command'>,
+): Promise<Report> {
   switch (command) {
     case 'list':
       // Programs rely on the JSON to have all keys.

@@ -6,8 +6,8 @@ import { ClusterClientFactory } from '../stores/redis/cluster/cluster-client-fac
 import { clientFactoryFor } from '../stores/connection/client-factory.js';
 import type { RedisEndpoint } from '../stores/connection/endpoint.js';
 import type { MemberStore } from '../stores/quorum/membership.js';
-import { QuorumStore } from '../stores/quorum/quorum-store.js';
 import { RedisStore } from '../stores/redis/redis-store.js';
+import { OperatorQuorum } from './operator-quorum.js';
 import type { Target } from './target.js';
 
 /** Longer than the module's default, because an operator may be further from the server than the app is. */
@@ -22,7 +22,8 @@ export class OperatorStore {
   /** The servers of a quorum, or the only store. */
   readonly #nodes: readonly LockStore[];
 
-  constructor({ endpoint, keyPrefix }: Target) {
+  constructor(readonly target: Target) {
+    const { endpoint, keyPrefix } = target;
     const clock = new SingleTimerClock();
     const open = (node: RedisEndpoint): LockStore => {
       const clients = node.kind === 'cluster' ? new ClusterClientFactory(node) : clientFactoryFor(node);
@@ -36,7 +37,7 @@ export class OperatorStore {
 
     if (endpoint.kind === 'quorum') {
       this.#nodes = endpoint.nodes.map(open);
-      this.locks = new QuorumStore({ nodes: this.#nodes, clock, random: Math.random });
+      this.locks = new OperatorQuorum({ nodes: this.#nodes, clock, random: Math.random });
     } else {
       this.locks = open(endpoint);
       this.#nodes = [this.locks];

@@ -3,6 +3,7 @@ import { withBackendError } from '../engine/store/deadline.js';
 import { parseHolders } from '../engine/lease/value-generator.js';
 import type { StoredLock } from '../engine/store/lock-store.interface.js';
 import type { JobInfo } from '../jobs/core/stored-records.js';
+import { notifyHolderOnCluster } from './cluster/notify-holder.js';
 import { describeFree } from './list-locks.js';
 import { describeLock, viewOf, type LockView } from './lock-view.js';
 import type { OperatorStore } from './operator-store.js';
@@ -119,6 +120,7 @@ async function releaseShown(store: OperatorStore, key: string, shown: Snapshot):
 
     // Redis compares the value, so a process that acquires the lock at this moment keeps it.
     if (await withBackendError(store.locks.forceRelease(key, value), 'confirm the release')) {
+      await notifyHolderOnCluster(store.target, key, value);
       return 'released';
     }
     // Bytes that are not UTF-8 were read as this character, and never match.

@@ -7,7 +7,7 @@ import type { RedisLockModuleOptionsInput } from '../interfaces/module-options.i
 import { isIoredisOption } from '../options/connection/ioredis-text.js';
 import { resolveOptions } from '../options/module-options.js';
 import { readServer } from '../options/connection/redis-address.js';
-import type { QuorumEndpoint, RedisEndpoint } from '../stores/connection/endpoint.js';
+import type { ClusterEndpoint, QuorumEndpoint, RedisEndpoint } from '../stores/connection/endpoint.js';
 import type { Flags } from './arguments.js';
 import { readHostVariables } from './host-variables.js';
 import { UsageError } from './report.js';
@@ -15,6 +15,8 @@ import { UsageError } from './report.js';
 /** The servers that a command works on. */
 export interface Target {
   readonly endpoint: RedisEndpoint | QuorumEndpoint;
+  /** If no flag says what the server is: the Cluster that it may be a node of. */
+  readonly asCluster: ClusterEndpoint | undefined;
   readonly keyPrefix: string;
   /** Each server as it was named, without its login. */
   readonly addresses: readonly string[];
@@ -54,7 +56,9 @@ export function readTarget(flags: Flags, env: NodeJS.ProcessEnv): Target {
 
     const secrets = servers.flatMap(({ password, sentinelPassword }) => [password, sentinelPassword]);
     const passwords = [...secrets, env.REDIS_SENTINEL_PASSWORD].flatMap((password) => unlessEmpty(password) ?? []);
-    return { endpoint: endpoint as Target['endpoint'], keyPrefix, addresses: servers.map(addressOf), passwords };
+    const addresses = servers.map(addressOf);
+    const asCluster = endpoint.kind === 'server' && flags.sentinel === undefined ? clusterOf(flags, env) : undefined;
+    return { endpoint: endpoint as Target['endpoint'], asCluster, keyPrefix, addresses, passwords };
   } catch (error) {
     if (!(error instanceof RedisLockOptionsError || error instanceof UsageError)) throw error;
 
@@ -86,6 +90,13 @@ function readServers(flags: Flags, env: NodeJS.ProcessEnv): RedisOptions[] {
     const tls = tlsOf(server, tlsOfFlags, flags);
     return { ...server, ...(tls && { tls }), ...(keyPrefix !== undefined && { keyPrefix }) };
   });
+}
+
+/** The other nodes get all options of the server but its address, and the server name that its address implies. */
+function clusterOf(flags: Flags, env: NodeJS.ProcessEnv): ClusterEndpoint {
+  const [server = {}] = readServers({ ...flags, cluster: true }, env);
+  const { host: _host, port: _port, path: _path, ...shared } = server;
+  return { kind: 'cluster', isAppClient: false, startNodes: readServers(flags, env), read: () => shared };
 }
 
 function readUrls(flags: Flags, env: NodeJS.ProcessEnv): string[] | undefined {

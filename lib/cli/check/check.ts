@@ -1,12 +1,14 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { IF_LOCKS_MOVE } from '../../errors/remedies.js';
+import { wholeTarget } from '../cluster/discovery.js';
+import { Probe } from '../probe.js';
 import { EXIT, type Line, type Report } from '../report.js';
+import { readFacts } from '../server-facts.js';
 import { withoutPasswords, type Target } from '../target.js';
-import { findServers } from './checked-servers.js';
-import { explainFailure } from './explain-failure.js';
+import { findServers, nameOf, type CheckedServer, type CheckedServers } from './checked-servers.js';
+import { explainFailure, FORMER_MASTER, REPLICA } from './explain-failure.js';
 import { ok, problem, type Finding } from './finding.js';
 import { checkLocking, checkScripts, checkWakeUps } from './lock-checks.js';
-import { Probe, type CheckedServer } from './probe.js';
 import { checkQuarantine, readMember, UNKNOWN_MEMBER } from './quarantine-checks.js';
 import * as server from './server-checks.js';
 
@@ -29,22 +31,25 @@ class ServerCheck {
 
   /** Never rejects. */
   async run(timeUp: Promise<never>): Promise<Finding[]> {
-    try {
-      await Promise.race([this.#runSteps(new Probe(this.checked)), timeUp]);
-      return [...this.findings];
-    } catch (error) {
-      return [...this.findings, explainFailure(this.#step, error)];
-    }
+    const findings = await Promise.race([this.#runSteps(new Probe(this.checked)), timeUp]).then(
+      () => this.findings,
+      (error: unknown) => [...this.findings, explainFailure(this.#step, error)],
+    );
+
+    const { isOfCluster = false, clients } = this.checked;
+    const wasDiscovered = isOfCluster || clients.sentinelReports !== undefined;
+    return findings.map((finding) => (finding === REPLICA && wasDiscovered ? FORMER_MASTER : finding));
   }
 
   async #runSteps(probe: Probe): Promise<void> {
     const { findings } = this;
+    const isOfQuorum = this.target.endpoint.kind === 'quorum';
 
     // 1. Find out what is behind the address.
     await server.ping(probe);
     findings.push(ok('connection', 'The server replies, and accepts the login.'));
-    const facts = await server.readFacts(probe);
-    const role = server.checkRole(facts, probe);
+    const facts = await readFacts(probe);
+    const role = server.checkRole(facts, { isOfQuorum });
     findings.push(role);
     if (role.level === 'problem') return;
     findings.push(...server.checkSentinels(probe));
@@ -69,7 +74,7 @@ class ServerCheck {
     findings.push(await server.checkEviction(probe));
     this.#step = 'listing';
     findings.push(await server.checkListing(probe));
-    if (this.target.endpoint.kind === 'quorum') {
+    if (isOfQuorum) {
       this.member = await readMember(probe);
       this.identities = [this.member.nodeId, await server.readRunId(probe)].flatMap((id) => id ?? []);
     }
@@ -109,17 +114,22 @@ async function checkServers(target: Target): Promise<ServerFindings[]> {
     throw new Error(`the server replies too slowly to be checked within ${TIME_LIMIT_MS / 1_000} s`);
   });
 
-  let servers: CheckedServer[];
+  let found: CheckedServers;
+  let whole = target;
   try {
-    servers = await Promise.race([findServers(target), timeUp]);
+    whole = await Promise.race([wholeTarget(target), timeUp]);
+    found = await Promise.race([findServers(whole), timeUp]);
   } catch (error) {
-    return [{ name: target.endpoint.kind, findings: [explainFailure('connection', error)] }];
+    const { endpoint } = whole;
+    const name = endpoint.kind === 'server' ? nameOf(endpoint) : endpoint.kind;
+    return [{ name, findings: [explainFailure('connection', error)] }];
   }
 
+  const { servers, gap } = found;
   const checks = servers.map((each) => new ServerCheck(each, target));
   const findings = await Promise.all(checks.map((each) => each.run(timeUp)));
   const members = checks.map(({ member }) => member);
-  return checks.map((each, index) => ({
+  const ofServers = checks.map((each, index) => ({
     name: each.checked.name,
     findings: [
       ...(findings[index] ?? []),
@@ -127,6 +137,7 @@ async function checkServers(target: Target): Promise<ServerFindings[]> {
       ...checkQuarantine(each.member, members),
     ],
   }));
+  return gap === undefined ? ofServers : [...ofServers, { name: 'cluster', findings: [explainFailure('role', gap)] }];
 }
 
 /** Two addresses of a quorum may lead to one server, which would count twice towards the majority. */

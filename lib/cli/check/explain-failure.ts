@@ -1,26 +1,41 @@
 import { quoted } from '../../errors/print-value.js';
+import { remedyFor } from '../../stores/connection/refusals.js';
 import { SERVERNAME_ADVICE } from '../../stores/connection/socket.js';
 import { problem, type Finding } from './finding.js';
 
 export const REPLICA = problem(
   'role',
-  'The server is a replica, and locks need the master.',
-  'Use the address of the master (the primary endpoint), or name its Sentinels.',
+  'The server is a replica, which is read-only for locks: they need the master.',
+  remedyFor('READONLY') ?? '',
+);
+
+/** `REPLICA` for a server whose address comes from Sentinels or from a Cluster. */
+export const FORMER_MASTER = problem(
+  'role',
+  REPLICA.message,
+  'Check again when the failover is over. If there is none, find out why this replica is still named as the master.',
 );
 
 export const CLUSTER_NODE = problem(
   'role',
-  'The server is a node of a Cluster, but it was given as a single server.',
-  'Pass --cluster here, and connection: { cluster: [{ host, port }] } to the module.',
+  'The server is a node of a Cluster, but it was given as an independent server.',
+  'Pass --cluster here, and connect your app to it as a Cluster.',
 );
 
 export const SENTINEL = problem(
   'role',
   'The server is a Sentinel, which stores no keys.',
-  'Pass --sentinel NAME here, and connection: { sentinels, name } to the module.',
+  'Pass --sentinel NAME here, and connect your app through the Sentinels too.',
 );
 
-/** What to do about an error. The first match counts. */
+/** What to do about states of a server that `remedyFor()` does not know. */
+const STATE_REMEDIES: readonly (readonly [RegExp, string])[] = [
+  [/CLUSTERDOWN|no master (?:with|for)/u, 'Repair the Cluster, so that each slot has a master that the others reach.'],
+  [/\b(?:LOADING|BUSY)\b/u, 'Wait until the server has loaded its data or finished its script, and check again.'],
+  [/max number of clients/u, 'Raise maxclients on the server, or close connections that are not needed.'],
+];
+
+/** What to do about any other error. The first match counts. */
 const REMEDIES: readonly (readonly [RegExp, string])[] = [
   [
     /altnames/u,
@@ -30,7 +45,6 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
   ],
   [/cluster support disabled/iu, 'Leave out --cluster, because this server is not a node of a Cluster.'],
   [/NOPERM.*cluster/isu, 'Allow +cluster|slots to the user.'],
-  [/CLUSTERDOWN|no master with slots/u, 'Repair the Cluster, so that each slot has a master.'],
   [/\bsentinels?\b/iu, 'Check the URLs of the Sentinels, the name of the master, and REDIS_SENTINEL_PASSWORD.'],
   [
     /NOAUTH|WRONGPASS|invalid password/u,
@@ -45,24 +59,13 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
     'Use a URL with rediss:// if the server expects TLS, and redis:// if it does not. ' +
       'With redis://, the password is not encrypted.',
   ],
-  [/max number of clients/u, 'Raise maxclients on the server, or close connections that are not needed.'],
   [/\bDENIED\b/u, 'Set a password on the server, because it is in protected mode.'],
-  [
-    /\bOOM\b/u,
-    'Free some memory on the server, or raise maxmemory. ' +
-      'Do not flush it or let it evict keys: that deletes held locks.',
-  ],
-  [
-    /NOREPLICAS/u,
-    'Bring the replicas back, or lower min-replicas-to-write. With a lower value, a failover can lose more locks.',
-  ],
-  [/MISCONF/u, 'Repair the disk of the server, which refuses writes while it cannot save.'],
-  [/\b(?:LOADING|BUSY)\b/u, 'Wait until the server has loaded its data or finished its script, and check again.'],
-  [/ENOTFOUND|EAI_AGAIN/u, 'Check the host name.'],
-  [/ECONNREFUSED|ENOENT/u, 'Check the address, and that the server is running.'],
+  [/ENOTFOUND|EAI_AGAIN/u, 'Check the host name, because no connection can be made to it.'],
+  [/ECONNREFUSED|ENOENT/u, 'Check the address, and that the server is running and accepts connections.'],
 ];
 
-const DEFAULT_REMEDY = 'Check that the server is running and not overloaded, and that no firewall or proxy blocks it.';
+const DEFAULT_REMEDY =
+  'Check that the server is running and not overloaded, and that no firewall or proxy blocks the connection.';
 
 /** The finding for an error that ended a check. */
 export function explainFailure(check: Finding['check'], error: unknown): Finding {
@@ -70,9 +73,21 @@ export function explainFailure(check: Finding['check'], error: unknown): Finding
   if (/\b(?:READONLY|MASTERDOWN)\b/u.test(reason)) return REPLICA;
   if (/\b(?:MOVED|CROSSSLOT)\b/u.test(reason)) return CLUSTER_NODE;
 
-  const [, remedy = DEFAULT_REMEDY] = REMEDIES.find(([pattern]) => pattern.test(reason)) ?? [];
+  const remedy = remedyForState(reason) ?? lookUp(REMEDIES, reason) ?? DEFAULT_REMEDY;
   const what = check === 'connection' ? 'The server cannot be used' : 'The check failed';
   return problem(check, `${what}: ${reason}.`, remedy);
+}
+
+/**
+ * The remedy if the state of the server has caused an error, such as full memory. A server in such a state may refuse
+ * any command, so each check has to rule that out before it blames a permission or a proxy.
+ */
+export function remedyForState(reason: string): string | undefined {
+  return remedyFor(reason) ?? lookUp(STATE_REMEDIES, reason);
+}
+
+function lookUp(remedies: typeof REMEDIES, reason: string): string | undefined {
+  return remedies.find(([pattern]) => pattern.test(reason))?.[1];
 }
 
 export function reasonOf(error: unknown): string {

@@ -12,9 +12,10 @@ import { encodeRenew, RENEW } from '../../stores/scripts/renew.script.js';
 import { CHECK_ACL } from '../../stores/scripts/check-acl.script.js';
 import { PING_CHANNEL } from '../../stores/scripts/ping-channel.script.js';
 import { OPERATOR_TIMEOUT_MS } from '../operator-store.js';
-import { explainFailure, reasonOf } from './explain-failure.js';
+import { isRejection, type Probe } from '../probe.js';
+import { explainFailure, reasonOf, remedyForState } from './explain-failure.js';
 import { ok, problem, warning, type Finding } from './finding.js';
-import { isRejection, type Probe } from './probe.js';
+import { ping } from './server-checks.js';
 
 const TRIAL_TTL_MS = 10_000;
 
@@ -68,7 +69,7 @@ function explainRefusedScript({ server }: Probe, failure: unknown): Finding {
   }
 
   const isUnsupported = isRejection(failure) && /unknown|unsupported|not allowed|disabled/iu.test(reason);
-  if (!isUnsupported) return explainFailure('scripts', failure);
+  if (!isUnsupported || remedyForState(reason) !== undefined) return explainFailure('scripts', failure);
   const remedy = 'Enable EVAL and EVALSHA, or use another server.';
   return problem('scripts', `The server does not run the Lua scripts that locks need: ${reason}.`, remedy);
 }
@@ -78,13 +79,12 @@ function explainCommands(failed: readonly FailedCommand[]): Finding {
   const [first] = failed;
   if (first === undefined) return ok('scripts', 'The server runs Lua scripts.');
 
-  const error = new Error(first[1]);
-  const isCausedByServerState = /\b(?:READONLY|OOM|NOREPLICAS|MISCONF|CLUSTERDOWN)\b/u.test(error.message);
-  if (isCausedByServerState) return explainFailure('scripts', error);
+  const causedByState = failed.find(([, error]) => remedyForState(error) !== undefined);
+  if (causedByState !== undefined) return explainFailure('scripts', new Error(causedByState[1]));
 
   const names = failed.map(([name]) => name).join(', ');
   const remedy = `Let scripts call ${names}, or use another server. Locks do not work without that.`;
-  return problem('scripts', `Scripts may not call ${names}: ${reasonOf(error)}.`, remedy);
+  return problem('scripts', `Scripts may not call ${names}: ${reasonOf(first[1])}.`, remedy);
 }
 
 function explainPermissions(forbidden: readonly FailedCommand[]): Finding {
@@ -92,7 +92,7 @@ function explainPermissions(forbidden: readonly FailedCommand[]): Finding {
 
   const names = forbidden.map(([name]) => name);
   const remedy = `Allow ${names.map((name) => `+${name.toLowerCase()}`).join(' ')} to the user.`;
-  return problem('permissions', `The user may not run ${names.join(', ')}, so each lock is refused.`, remedy);
+  return problem('permissions', `The user may not run ${names.join(', ')} (NOPERM), so each lock is refused.`, remedy);
 }
 
 /**
@@ -123,7 +123,7 @@ export async function checkLocking(probe: Probe): Promise<Finding> {
 
 /** Subscribes to the same kinds of channels as a process, and sends a wake-up from a script. */
 export async function checkWakeUps(probe: Probe): Promise<Finding> {
-  const { clients, space, key, isOfCluster } = probe.server;
+  const { clients, space, key, isOfCluster = false } = probe.server;
   const channelPrefix = channelPrefixOf(space, isOfCluster ? undefined : clients.options.db);
   const channel = createInbox(channelPrefix, space, key);
 
@@ -154,8 +154,11 @@ export async function checkWakeUps(probe: Probe): Promise<Finding> {
     reason = reasonOf(toWakeUpFailure(failure)).split(';')[0] ?? '';
   }
 
+  // A server that has stopped replying must not pass for a proxy without SUBSCRIBE.
+  await ping(probe);
+
   const message = `Waiting callers have to poll, because wake-ups do not work: ${reason}.`;
-  return warning('wake-ups', message, wakeUpRemedyFor(probe, reason));
+  return warning('wake-ups', message, remedyForState(reason) ?? wakeUpRemedyFor(probe, reason));
 }
 
 function wakeUpRemedyFor({ server: { space } }: Probe, reason: string): string {

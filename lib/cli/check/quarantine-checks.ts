@@ -8,7 +8,7 @@ import { parseMarker } from '../../stores/scripts/identify.script.js';
 import { encodeRenew, RENEW } from '../../stores/scripts/renew.script.js';
 import { formatDuration, formatTime } from '../terminal-text.js';
 import { ok, problem, warning, type Finding } from './finding.js';
-import type { Probe } from './probe.js';
+import type { Probe } from '../probe.js';
 
 /** What one server says about its part in the quorum. */
 export interface MemberFacts {
@@ -40,15 +40,19 @@ export function checkQuarantine({ state, readAt }: MemberFacts, members: readonl
 
   const states = members.map((member) => member.state);
   const verdict = judgeQuorum(states, majorityOf(members));
-  if (verdict === 'new') return [ok('quarantine', 'The quorum is new for this prefix, and grants locks at once.')];
+  if (verdict === 'new') return [ok('quarantine', 'The quorum is new for this prefix, so it needs no quarantine.')];
+
+  // The quorum may be new. Only the servers that have failed know, and each of those has a finding with its cause.
+  if (states.every(({ status }) => status === 'no id' || status === 'unknown')) return [];
 
   const length = formatDuration(Math.max(DEFAULT_TTL_MS, ...members.map(({ longestTtl = 0 }) => longestTtl)));
   if (state.status === 'open') {
-    return [ok('quarantine', `The server grants locks. If it restarts empty, it grants none for at least ${length}.`)];
+    const outlook = `If it restarts empty, it grants no locks for at least ${length}.`;
+    return [ok('quarantine', `The server is not in quarantine. ${outlook}`)];
   }
 
   const report = verdict === 'open' ? warning : problem;
-  const effect = verdict === 'open' ? 'A majority still grants locks.' : 'No majority can grant a lock.';
+  const effect = verdict === 'open' ? 'A majority is not in quarantine.' : 'No majority can grant a lock.';
 
   if (state.status === 'no id') {
     const message = `The server is empty. When an app next uses it, a quarantine of at least ${length} begins.`;

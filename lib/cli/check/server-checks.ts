@@ -1,22 +1,15 @@
 // Checks of what a server is and how it is set up. They only read.
 import { evictionPolicyOf } from '../../stores/redis/server-monitor.js';
 import { AVOID_EVICTION } from '../../errors/remedies.js';
-import { CLUSTER_NODE, reasonOf, REPLICA, SENTINEL } from './explain-failure.js';
+import { isRejection, type Probe } from '../probe.js';
+import { fieldOf, type ServerFacts } from '../server-facts.js';
+import { CLUSTER_NODE, reasonOf, remedyForState, REPLICA, SENTINEL } from './explain-failure.js';
 import { ok, problem, warning, type Finding } from './finding.js';
-import { isRejection, type Probe } from './probe.js';
 
 const ROUND_TRIP_SAMPLES = 3;
 
 /** A lock takes two round trips, so beyond this it adds more than a tenth of a second to a call. */
 const SLOW_ROUND_TRIP_MS = 50;
-
-/** What a server says about itself. Proxies may say nothing. */
-export interface ServerFacts {
-  readonly product: string;
-  readonly version: string | undefined;
-  readonly mode: string | undefined;
-  readonly role: string | undefined;
-}
 
 /** Sends a command that locks need. An error reply also shows that the server can be reached. */
 export async function ping(probe: Probe): Promise<void> {
@@ -28,29 +21,16 @@ export async function ping(probe: Probe): Promise<void> {
   }
 }
 
-/** Every user may run `HELLO`, but servers before 6.2 only reply to `INFO`. */
-export async function readFacts(probe: Probe): Promise<ServerFacts> {
-  const hello = await probe.sendOptional((client) => client.call('HELLO'));
-  if (Array.isArray(hello)) {
-    const field = (name: string): string | undefined =>
-      hello.includes(name) ? String(hello[hello.indexOf(name) + 1]) : undefined;
-    return { product: field('server') ?? 'redis', version: field('version'), mode: field('mode'), role: field('role') };
-  }
-
-  const info = await probe.sendOptional((client) => client.info());
-  const [version, mode, role] = ['redis_version', 'redis_mode', 'role'].map((name) => fieldOf(info, name));
-  return { product: 'redis', version, mode, role };
-}
-
 /** The ID of the server's process, if the server tells it. */
 export async function readRunId(probe: Probe): Promise<string | undefined> {
   return fieldOf(await probe.sendOptional((client) => client.info('server')), 'run_id');
 }
 
-export function checkRole({ mode, role }: ServerFacts, { server }: Probe): Finding {
+export function checkRole({ mode, role }: ServerFacts, { isOfQuorum }: { readonly isOfQuorum: boolean }): Finding {
   if (mode === 'sentinel') return SENTINEL;
-  if (mode === 'cluster' && !server.isOfCluster) return CLUSTER_NODE;
+  if (mode === 'cluster' && isOfQuorum) return CLUSTER_NODE;
   if (role === 'replica' || role === 'slave') return REPLICA;
+  if (mode === 'cluster') return ok('role', 'The server is a master in a Cluster. Your app has to use it as one.');
   return ok('role', role === undefined ? 'The server does not say that it is a replica.' : 'The server is a master.');
 }
 
@@ -96,6 +76,8 @@ export async function checkRoundTrip(probe: Probe): Promise<Finding> {
 export async function checkEviction(probe: Probe): Promise<Finding> {
   const info = await probe.sendOptional((client) => client.info('memory'));
   if (typeof info !== 'string' || fieldOf(info, 'maxmemory_policy') === undefined) {
+    // A server that has stopped replying must not pass as one that only refuses an optional command.
+    await ping(probe);
     const remedy =
       'Allow +info to the user, or make sure yourself that maxmemory-policy is noeviction. ' +
       'Do not set that on a cache: it would refuse writes once it is full.';
@@ -116,16 +98,12 @@ export async function checkListing(probe: Probe): Promise<Finding> {
     await probe.send((client) => client.scan('0', 'COUNT', '1'));
     return ok('listing', 'The user may run SCAN.');
   } catch (failure) {
-    const message = `Locks work without SCAN, but list, jobs and the dashboard do not: ${reasonOf(failure)}.`;
-    return warning(
-      'listing',
-      message,
+    await ping(probe);
+    const reason = reasonOf(failure);
+    const remedy =
+      remedyForState(reason) ??
       'If you need them, allow +scan to the user, and use no proxy that blocks it. ' +
-        'SCAN shows the user the names of all keys in the database.',
-    );
+        'SCAN shows the user the names of all keys in the database.';
+    return warning('listing', `Locks work without SCAN, but list, jobs and the dashboard do not: ${reason}.`, remedy);
   }
-}
-
-function fieldOf(info: unknown, name: string): string | undefined {
-  return typeof info === 'string' ? new RegExp(`^${name}:(\\S+)`, 'mu').exec(info)?.[1] : undefined;
 }

@@ -6,7 +6,7 @@ import { checkWritable } from '../connection/check-writable.js';
 import { runCommand } from '../connection/script-command.js';
 import type { CreateClient } from '../connection/session.js';
 import { keyOf, NO_LOCK, type KeySearch, type KeySpace } from './redis-keys.js';
-import type { Topology } from './topology.js';
+import { SingleServerTopology, type Topology } from './topology.js';
 
 /** How many keys the server checks in one step. That takes a fraction of a millisecond. */
 const KEYS_PER_STEP = '1000';
@@ -74,12 +74,25 @@ export class KeyScanner {
 
     const connection = new Connection({
       createClient,
-      handshake: (client) => checkWritable(client, keyOf(this.keySpace, NO_LOCK, 'offers')),
+      handshake: (client) => this.#handshake(client),
       commandTimeout: this.topology.effectiveTimeout,
       isBackground: true,
     });
     this.#connections.add(connection);
     return connection;
+  }
+
+  async #handshake(client: Redis): ReturnType<typeof checkWritable> {
+    const key = keyOf(this.keySpace, NO_LOCK, 'offers');
+    const state = await checkWritable(client, key);
+
+    // A balancer may lead each connection to another node of a Cluster. One without the locks would just find none.
+    if (state === 'impaired' && this.topology instanceof SingleServerTopology) {
+      await client.eval('return 1', 1, key).catch((error: unknown) => {
+        if ((error as Error).message.startsWith('MOVED ')) throw error;
+      });
+    }
+    return state;
   }
 
   #disconnect(connection: Connection): void {

@@ -1,6 +1,5 @@
 import { expect, it } from '@jest/globals';
 import { freePort } from '../../../tools/redis-server/free-port.js';
-import { startBareCluster } from '../../support/bare-cluster.js';
 import { makeCertificates, tlsArgs } from '../../support/certificates.js';
 import { eventually } from '../../support/eventually.js';
 import { startFakeSentinel } from '../../support/fake-sentinel.js';
@@ -83,8 +82,7 @@ it.each(['yes', 'no'])('finds a replica with replica-read-only %s', async (isRea
   expect(await check(replica.url)).toMatch(/^code 1\nproblem role: The server is a replica/u);
 });
 
-it('finds a node of a Cluster that is given as one server, and the reverse', async () => {
-  expect(await check((await startBareCluster()).url)).toMatch(/^code 1\nproblem role: .*Pass --cluster/u);
+it('finds a single server that is given as a Cluster', async () => {
   expect(await check((await startRedis()).url, '--cluster')).toMatch(/^code 1\nproblem .*Leave out --cluster/u);
 });
 

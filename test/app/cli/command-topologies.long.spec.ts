@@ -95,6 +95,19 @@ it('the command lists and releases on a quorum of which one server hangs', async
   nodes[0]?.resume();
 });
 
+it('the command does not call a lock free whose majority includes a server that is down', async () => {
+  const { connection, nodes } = await STARTS.quorum();
+  await (await startLocks({ connection })).acquire('a', LONG);
+  const env = { REDIS_URL: connection.join(' ') };
+  await eventually(async () => (await Promise.all(nodes.map((node) => node.command('GET', 'lock:a')))).every(Boolean));
+  await nodes[0]?.command('DEL', 'lock:a');
+  await nodes[1]?.kill();
+
+  expect(await runJson(['list', '--quorum'], env)).toMatchObject({ code: 0, locks: [{ key: 'a' }] });
+  expect(await runJson(['inspect', 'a', '--quorum'], env)).toMatchObject({ code: 0 });
+  expect(await runJson(['inspect', 'b', '--quorum'], env)).toMatchObject({ code: 1 });
+});
+
 it('the command writes nothing to the servers of a quorum that no app has used with its prefix', async () => {
   const { connection, nodes } = await STARTS.quorum();
   const env = { REDIS_URL: connection.join(' ') };

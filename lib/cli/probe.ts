@@ -1,29 +1,28 @@
 import type { Redis } from 'ioredis';
-import type { ClientFactory } from '../../stores/connection/client-factory.js';
-import { Connection } from '../../stores/connection/connection.js';
-import { checkWritable } from '../../stores/connection/check-writable.js';
-import { isReply } from '../../stores/connection/redis-failure.js';
-import { runCommand, runScript } from '../../stores/connection/script-command.js';
-import type { Script } from '../../stores/connection/script.interface.js';
-import { keyOf, keysOf, type KeySpace } from '../../stores/redis/redis-keys.js';
-import type { LockPart, LockScript } from '../../stores/scripts/define-script.js';
-import { OPERATOR_TIMEOUT_MS } from '../operator-store.js';
+import type { ClientFactory } from '../stores/connection/client-factory.js';
+import { Connection } from '../stores/connection/connection.js';
+import { checkWritable } from '../stores/connection/check-writable.js';
+import { isReply } from '../stores/connection/redis-failure.js';
+import { runCommand, runScript } from '../stores/connection/script-command.js';
+import type { Script } from '../stores/connection/script.interface.js';
+import { keyOf, keysOf, type KeySpace } from '../stores/redis/redis-keys.js';
+import type { LockPart, LockScript } from '../stores/scripts/define-script.js';
+import { OPERATOR_TIMEOUT_MS } from './operator-store.js';
 
-/** One server that is checked. */
-export interface CheckedServer {
-  readonly name: string;
+/** One server, and the lock whose keys a probe uses there. */
+export interface ProbedServer {
   readonly clients: ClientFactory;
   readonly space: KeySpace;
-  /** A random key that no app uses. On a Cluster, this server has its slot. */
   readonly key: string;
-  readonly isOfCluster: boolean;
+  /** Whether it is used as one of the masters of a Cluster. Default: `false`. */
+  readonly isOfCluster?: boolean;
 }
 
-/** A connection to a server that is checked, made as the module makes its own. Methods reject with a `StoreFailure`. */
+/** A connection to one server, made as the module makes its own. Methods reject with a `StoreFailure`. */
 export class Probe {
   readonly #connection: Connection;
 
-  constructor(readonly server: CheckedServer) {
+  constructor(readonly server: ProbedServer) {
     this.#connection = new Connection({
       createClient: server.clients.createClient,
       isBackground: false,
@@ -43,6 +42,11 @@ export class Probe {
   /** Sends a command that a server or a proxy may refuse, even by closing the connection. Never rejects. */
   sendOptional(command: (client: Redis) => Promise<unknown>): Promise<unknown> {
     return runCommand(this.#connection, command, { isIdempotent: false }).catch(() => undefined);
+  }
+
+  /** Shows whether the server accepts a script with these keys. It does not touch them. */
+  runEmptyScript(keys: readonly string[]): Promise<unknown> {
+    return this.send((client) => client.eval('return 1', keys.length, ...keys));
   }
 
   run(script: Script, keys: readonly string[], args: readonly string[] = []): Promise<unknown> {

@@ -1,0 +1,86 @@
+// Decides whether a command uses the server in its URL alone, or the Cluster that this server belongs to.
+//
+// A server is used alone if it serves each slot that the command needs. That includes the only master of a Cluster,
+// which may announce an address that this machine cannot reach. An ACL or a proxy may deny the commands that describe a
+// Cluster, so the proof is an empty script with a key in the slot.
+import { clientFactoryFor } from '../../stores/connection/client-factory.js';
+import { isReply } from '../../stores/connection/redis-failure.js';
+import { NO_LOCK } from '../../stores/redis/redis-keys.js';
+import { isRejection, Probe } from '../probe.js';
+import { readFacts } from '../server-facts.js';
+import type { Target } from '../target.js';
+import { lockSlotsOf } from './lock-slots.js';
+
+/** The replies of a node that does not serve a key, or not all keys of its slot. */
+const REDIRECTION = /^(?:MOVED|ASK|TRYAGAIN|CLUSTERDOWN)\b/u;
+
+/** A node of several masters soon redirects a key, so the slots are not all tried at once. */
+const SLOTS_AT_ONCE = 512;
+
+/**
+ * The target that has all locks and jobs whose keys begin with `start`.
+ *
+ * @throws {StoreFailure} when the server does not reply.
+ */
+export async function wholeTarget(target: Target, start = ''): Promise<Target> {
+  const { endpoint, keyPrefix, asCluster } = target;
+  if (asCluster === undefined || endpoint.kind !== 'server') return target;
+
+  const clients = clientFactoryFor(endpoint);
+  const space = { clientPrefix: clients.options.keyPrefix, prefix: keyPrefix + start };
+  const probe = new Probe({ clients, space, key: NO_LOCK });
+  return (await servesAllSlots(probe)) ? target : { ...target, endpoint: asCluster };
+}
+
+/** Runs a command, and runs it again on the whole Cluster if a node that was used alone has redirected it. */
+export async function followingRedirection<T>(target: Target, run: (target: Target) => Promise<T>): Promise<T> {
+  try {
+    return await run(target);
+  } catch (error) {
+    const { endpoint, asCluster = endpoint } = target;
+    if (asCluster === endpoint || !isRedirection(error)) throw error;
+    return run({ ...target, endpoint: asCluster });
+  }
+}
+
+async function servesAllSlots(probe: Probe): Promise<boolean> {
+  const { slots, keyIn } = lockSlotsOf(probe.server.space);
+
+  // 1. A Cluster refuses keys of two slots in one script, so the usual server needs only this command.
+  try {
+    await probe.runEmptyScript(slots.slice(0, 2).map(keyIn));
+    return true;
+  } catch (failure) {
+    if (isRedirection(failure)) return false;
+    if ((failure as { readonly applied?: string }).applied === 'no') throw failure;
+  }
+
+  // 2. Proxies refuse such a script too, although they serve each slot.
+  const untried = await slotsToTry(probe, slots);
+  try {
+    while (untried.length > 0) {
+      await Promise.all(untried.splice(0, SLOTS_AT_ONCE).map((slot) => probe.runEmptyScript([keyIn(slot)])));
+    }
+    return true;
+  } catch (failure) {
+    if (isRedirection(failure)) return false;
+    if (!isRejection(failure)) throw failure;
+  }
+
+  // 3. The server refuses the script for another reason, such as an ACL. A node of a Cluster has then proven nothing.
+  return (await readFacts(probe)).mode !== 'cluster';
+}
+
+/** The first slot of each range that has one master or none. All slots, if the server does not name its ranges. */
+async function slotsToTry(probe: Probe, slots: readonly number[]): Promise<number[]> {
+  const ranges = await probe.sendOptional((client) => client.cluster('SLOTS'));
+  if (!Array.isArray(ranges) || ranges.length === 0) return [...slots];
+
+  const starts = new Set((ranges as [from: number, to: number][]).flatMap(([from, to]) => [from, to + 1]));
+  return slots.filter((slot, index) => index === 0 || starts.has(slot));
+}
+
+function isRedirection(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  return isReply(error) ? REDIRECTION.test(error.message) : isRedirection(error.cause);
+}
