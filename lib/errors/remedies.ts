@@ -17,3 +17,28 @@ export const LOCALHOST_IS_LOCAL = 'Locks on localhost do not exclude processes o
 export const AVOID_EVICTION =
   'Set maxmemory-policy noeviction, unless this Redis is also a cache: it would refuse writes once it is full. ' +
   `In that case, use a separate Redis for the locks, and ${STOP_FIRST}`;
+
+/** Why a server that replies may refuse each lock, and what an operator can do about it. */
+const REFUSALS: readonly (readonly [RegExp, string])[] = [
+  [
+    /\bOOM\b/u,
+    'Free some memory on the server, or raise maxmemory. ' +
+      'Do not flush it or let it evict keys: that deletes held locks.',
+  ],
+  [
+    /\bNOREPLICAS\b/u,
+    'Bring the replicas back, or lower min-replicas-to-write. With a lower value, a failover can lose more locks.',
+  ],
+  [
+    /\bminReplicas asks for\b/u,
+    'Bring the replicas back, or lower minReplicas. With a lower value, a failover can lose more locks.',
+  ],
+  [/\bMISCONF\b/u, 'Repair the disk of the server, which refuses writes while it cannot save.'],
+  [/\bREADONLY\b/u, 'Use the address of the master (the primary endpoint), or name its Sentinels.'],
+  [/\bCLUSTERDOWN\b/u, 'Repair the Cluster, so that each slot has a master.'],
+];
+
+/** The remedy for an error of a server, as whole sentences. Undefined if the error has none, or names its own. */
+export function remedyFor(message: string): string | undefined {
+  return REFUSALS.find(([pattern]) => pattern.test(message))?.[1];
+}

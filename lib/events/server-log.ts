@@ -1,28 +1,55 @@
 import { quoted } from '../errors/print-value.js';
-import { AVOID_EVICTION } from '../errors/remedies.js';
+import { AVOID_EVICTION, remedyFor } from '../errors/remedies.js';
 import { logAt } from './log-at.js';
+
+/** One server of a quorum. */
+export interface Member {
+  /** Such as `1 of 3`. */
+  readonly name: string;
+  /** Whether a majority of the servers still works, as far as this process knows. */
+  readonly hasMajority: () => boolean;
+}
 
 /** How Redis refuses a user name or a password. */
 const REFUSED_LOGIN = /\b(?:NOAUTH|WRONGPASS|invalid password)\b/u;
 
-function describeOutage(error: Error): string {
-  return REFUSED_LOGIN.test(error.message)
-    ? `Redis refuses the login: ${quoted(error)}. ` +
-        'No lock can be acquired. ' +
-        'Check the user name and the password in the option "connection".'
-    : `The connection to Redis failed: ${quoted(error)}. Its locks cannot be acquired until it is back.`;
+const CHECK_LOGIN = 'Check the user name and the password in the option "connection".';
+const CHECK_SERVER = 'Check that the server is running, and that the option "connection" leads to it.';
+
+function effectOnQuorum({ hasMajority }: Member): string {
+  return hasMajority()
+    ? 'Locks can be acquired as long as a majority of the servers works.'
+    : 'No lock can be acquired until a majority of the servers works.';
+}
+
+const sentences = (...all: (string | undefined)[]): string => all.filter((each) => each !== undefined).join(' ');
+
+function describeOutage(error: Error, member: Member | undefined): string {
+  const isLogin = REFUSED_LOGIN.test(error.message);
+  const advice = isLogin ? CHECK_LOGIN : (remedyFor(error.message) ?? CHECK_SERVER);
+
+  if (member !== undefined) {
+    const failure = `The connection to server ${member.name} of the quorum failed: ${quoted(error)}.`;
+    return sentences(failure, effectOnQuorum(member), advice);
+  }
+  return isLogin
+    ? `Redis refuses the login: ${quoted(error)}. No lock can be acquired. ${advice}`
+    : `The connection to Redis failed: ${quoted(error)}. Its locks cannot be acquired until it is back. ${advice}`;
+}
+
+/** The server replies, but refuses locks. An error such as that of a missing permission has its own remedy. */
+function describeRefusal({ message }: Error, member: Member | undefined): string {
+  const remedy = remedyFor(message);
+  if (member === undefined) return sentences(`Redis refuses locks (${message}).`, remedy);
+
+  return sentences(`Server ${member.name} of the quorum refuses locks (${message}).`, effectOnQuorum(member), remedy);
 }
 
 const PROBLEMS = logAt('warn', {
-  outage: (error: Error, member?: string) =>
-    member === undefined
-      ? describeOutage(error)
-      : `The connection to server ${member} of the quorum failed: ${quoted(error)}. ` +
-        'Locks can be acquired as long as a majority of the servers works.',
-  /** One server of a quorum replies, but refuses locks. */
-  memberRefuses: (error: Error, member: string) =>
-    `Server ${member} of the quorum refuses locks (${error.message}). ` +
-    'Locks can be acquired as long as a majority of the servers works.',
+  outage: describeOutage,
+  refuses: describeRefusal,
+  /** The key of a lock has other data. Logged once for each server. */
+  collides: (key: string, error: Error) => `Lock "${key}" cannot be acquired: ${quoted(error)}.`,
   /** By its `maxmemory-policy`, the server may delete locks that are held. */
   evicts: (policy: string) =>
     `Redis evicts keys when its memory is full (maxmemory-policy ${policy}). ` +
@@ -31,11 +58,12 @@ const PROBLEMS = logAt('warn', {
 });
 
 const NEWS = logAt('log', {
-  outageOver: (member?: string) =>
+  outageOver: (member: Member | undefined, isRefusing: boolean) =>
     member === undefined
-      ? 'The connection to Redis is back. Locks can be acquired again.'
-      : `The connection to server ${member} of the quorum is back.`,
-  memberGrants: (member: string) => `Server ${member} of the quorum grants locks again.`,
+      ? sentences('The connection to Redis is back.', isRefusing ? undefined : 'Locks can be acquired again.')
+      : `The connection to server ${member.name} of the quorum is back.`,
+  grants: (member: Member | undefined) =>
+    `${member === undefined ? 'Redis' : `Server ${member.name} of the quorum`} grants locks again.`,
 });
 
 /** Logs the state of the servers. No line has a token or a password. */

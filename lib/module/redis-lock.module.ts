@@ -11,12 +11,13 @@ import { copyModuleOptions, type ResolvedOptions } from '../options/module-optio
 import { SingleTimerClock } from '../engine/time/single-timer-clock.js';
 import { BaseLockModule } from './redis-lock.module-base.js';
 import { lockLog } from '../events/redis-lock.logger.js';
-import { serverLog } from '../events/server-log.js';
+import { serverLog, type Member } from '../events/server-log.js';
 import { ClusterClientFactory } from '../stores/redis/cluster/cluster-client-factory.js';
 import { clientFactoryFor } from '../stores/connection/client-factory.js';
 import type { RedisEndpoint } from '../stores/connection/endpoint.js';
 import { MemoryServer } from '../stores/memory/memory-server.js';
 import { MemoryStore } from '../stores/memory/memory-store.js';
+import { majorityOf } from '../stores/quorum/broadcast.js';
 import { QuorumStore } from '../stores/quorum/quorum-store.js';
 import { RedisStore } from '../stores/redis/redis-store.js';
 import { assertOptions, withLockService, type BackendFactory } from './redis-lock.providers.js';
@@ -34,41 +35,39 @@ const backend: BackendFactory = (options, events) => {
   }
   if (endpoint.kind !== 'quorum') return { store: createRedisStore(endpoint, options, events), clock };
 
+  const hasMajority = (): boolean => nodes.filter(({ trouble }) => trouble === undefined).length >= majorityOf(nodes);
   const nodes = endpoint.nodes.map((node, index, { length }) =>
-    createRedisStore(node, options, events, `${index + 1} of ${length}`),
+    createRedisStore(node, options, events, { name: `${index + 1} of ${length}`, hasMajority }),
   );
   return { store: new QuorumStore({ nodes, clock, random: Math.random }), clock };
 };
 
-/** @param member - for a server of a quorum, its name in the log, such as `1 of 3`. */
+/** @param member - only given for a server of a quorum. */
 function createRedisStore(
   endpoint: RedisEndpoint,
   { keyPrefix, commandTimeout, minReplicas }: ResolvedOptions,
   events: EventPublisher,
-  member?: string,
+  member?: Member,
 ): RedisStore {
-  const onOutage = (error: Error | undefined): void => {
-    if (error === undefined) serverLog.outageOver(member);
-    else serverLog.outage(error, member);
-    events.outage(error, member);
-  };
-
-  return new RedisStore({
+  const store: RedisStore = new RedisStore({
     clients: endpoint.kind === 'cluster' ? new ClusterClientFactory(endpoint) : clientFactoryFor(endpoint),
     keyPrefix,
     commandTimeout,
     minReplicas,
     isOfQuorum: member !== undefined,
-    onOutage,
-    onRefusal: member === undefined ? undefined : (error) => logRefusal(member, error),
+    onOutage: (error) => {
+      if (error === undefined) serverLog.outageOver(member, store.trouble !== undefined);
+      else serverLog.outage(error, member);
+      events.outage(error, member?.name);
+    },
+    onRefusal: (error) => {
+      if (error === undefined) serverLog.grants(member);
+      else serverLog.refuses(error, member);
+    },
+    onCollision: serverLog.collides,
     onEviction: serverLog.evicts,
   });
-}
-
-/** As long as the other servers of a quorum grant the locks, no caller gets an error. So only the log shows this. */
-function logRefusal(member: string, error: Error | undefined): void {
-  if (error === undefined) serverLog.memberGrants(member);
-  else serverLog.memberRefuses(error, member);
+  return store;
 }
 
 /**

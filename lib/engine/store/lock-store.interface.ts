@@ -169,6 +169,12 @@ export interface LockStore {
    */
   checkQuarantine?(): Promise<void>;
 
+  /**
+   * Rejects if the store has seen that locks fail, and they still do: a server refuses them, or cannot be reached. It
+   * only sends a command to a server that has refused. A quorum only rejects if no majority is left.
+   */
+  checkGrants?(): Promise<void>;
+
   /** Reads several keys; `null` for those that are free or hold data that is not a lock. */
   inspectAll(keys: readonly string[]): Promise<readonly (StoredLock | null)[]>;
 

@@ -16,7 +16,7 @@ const JITTER = 0.2;
 /** A probe key outlasts the slowest dial. It only expires if that dial fails. */
 const PROBE_TTL_MS = 60_000;
 
-export interface EndpointWatcherInit extends Pick<TopologyInit, 'keySpace' | 'monitor'> {
+export interface EndpointWatcherInit extends Pick<TopologyInit, 'keySpace' | 'evictionCheck'> {
   readonly topology: Topology;
   /** The longest time between two checks, in ms. Default: 25 s. */
   readonly interval?: number | undefined;
@@ -76,11 +76,13 @@ export class EndpointWatcher {
 
   /** Also runs if the new connection took so long that `hedgedQuery()` has rejected. */
   async #compare(current: Redis, fresh: Redis, probe: string): Promise<void> {
-    const { topology, monitor } = this.init;
-    const [deleted] = await Promise.all([fresh.del(probe), monitor.checkEvictionPolicy(fresh)]);
+    const { topology, evictionCheck } = this.init;
+    const deleted = await fresh.del(probe);
 
     const isSameServer = deleted === 1;
     const isSameUser = fresh.options.username === current.options.username;
     if (!isSameServer || !isSameUser) topology.reconnect();
+
+    await evictionCheck.askOverSpare(fresh);
   }
 }

@@ -3,6 +3,7 @@ import { StoreFailure } from '../../engine/store/lock-store.interface.js';
 import type { OpenSession } from '../connection/command.interface.js';
 import { runCommand } from '../connection/script-command.js';
 import { toStoreFailure } from '../connection/redis-failure.js';
+import { Refusal } from '../connection/refusals.js';
 
 /** The share of the command timeout for which `WAIT` may block the connection. Renewals behind it must not be late. */
 const WAIT_SHARE = 1 / 4;
@@ -78,5 +79,6 @@ export class ReplicaWait {
 
 /** The failure of a lock that Redis has stored, but that too few replicas may have. */
 function replicationFailure(message: string, cause?: StoreFailure): StoreFailure {
-  return new StoreFailure(message, { transient: cause?.transient ?? true, applied: 'unknown', cause });
+  const Failure = cause === undefined || cause instanceof Refusal ? Refusal : StoreFailure;
+  return new Failure(message, { transient: cause?.transient ?? true, applied: 'unknown', cause });
 }

@@ -5,6 +5,7 @@ import { Connection } from '../connection/connection.js';
 import type { ConnectionInit } from '../connection/connection.interface.js';
 import { checkWritable } from '../connection/check-writable.js';
 import type { ClientOverrides, Session } from '../connection/session.js';
+import type { EvictionCheck } from './eviction-check.js';
 import { keyOf, NO_LOCK, type KeySpace } from './redis-keys.js';
 import { WHOLE_STORE, type ServerMonitor } from './server-monitor.js';
 
@@ -18,6 +19,8 @@ export interface Topology extends Pick<
 > {
   /** Calls `send` with the connection to the server of this lock. On a Cluster, a redirection calls it again. */
   runOn<T>(key: string, send: (connection: Connection) => Promise<T>): Promise<T>;
+  /** The address of the master that has this lock, or `WHOLE_STORE` if there is only one or it is unknown. */
+  addressOf(key: string): string;
   /** A factory for each server that may have locks. */
   clientFactories(): Promise<readonly ClientFactory[]>;
   /** Creates a client for the server of this lock. */
@@ -33,6 +36,7 @@ export interface Topology extends Pick<
 export interface TopologyInit extends Pick<ConnectionInit, 'commandTimeout'> {
   readonly keySpace: KeySpace;
   readonly monitor: ServerMonitor;
+  readonly evictionCheck: EvictionCheck;
   /** Called for each new session, because it may lead to another server than the last one. */
   readonly onOpen: () => void;
 }
@@ -62,6 +66,10 @@ export class SingleServerTopology implements Topology {
 
   runOn<T>(_key: string, send: (connection: Connection) => Promise<T>): Promise<T> {
     return send(this.#connection);
+  }
+
+  addressOf(): string {
+    return WHOLE_STORE;
   }
 
   clientFactories(): Promise<readonly ClientFactory[]> {
@@ -100,7 +108,7 @@ export class SingleServerTopology implements Topology {
  * @param address - only given for a master of a Cluster.
  */
 export function createCommandConnection(
-  { commandTimeout, monitor, onOpen }: TopologyInit,
+  { commandTimeout, monitor, evictionCheck, onOpen }: TopologyInit,
   { createClient, isBackground }: ClientFactory,
   missingKey: string,
   address = WHOLE_STORE,
@@ -111,7 +119,7 @@ export function createCommandConnection(
     commandTimeout,
     handshake: async (client) => {
       await checkWritable(client, missingKey);
-      void monitor.checkEvictionPolicy(client);
+      void evictionCheck.askBeside(client, createClient);
     },
     onOpen: (isNewSession) => {
       monitor.markAvailable(address);

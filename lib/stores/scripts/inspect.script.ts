@@ -17,14 +17,15 @@ type LockReply = readonly [value: string, ttl: Integer, processes: Integer, last
 /**
  * Reads a lock. Needs Redis 2.6.12. O(1).
  *
- * Replies nil if the lock is free, `WRONG_TYPE` if its key holds data of another type, and otherwise a `LockReply`.
+ * Replies nil if the lock is free, `WRONG_TYPE` if its key holds data of another type, and otherwise a `LockReply`. If
+ * the lock is free but the server refuses writes, the reply is the text of that error.
  */
 export const INSPECT: LockScript<StoredLock | null> = {
   ...defineScript('inspect', {
     // The reply gives nobody a lock.
     skipsMasterCheck: true,
     lua: lua`
-      -- Returns what Redis stores for a lock, or nil if the lock is free.
+      -- Returns what Redis stores for a lock, or nil if the lock is free. A server that refuses writes says why.
 
       local key, queue, fence = KEYS[1], KEYS[2], KEYS[3]
       ${luaConstants({ WRONG_TYPE })}
@@ -33,7 +34,7 @@ export const INSPECT: LockScript<StoredLock | null> = {
 
       ${refuseOnReplica('key', 'stored')}
 
-      if not stored then return false end
+      if not stored then return probeReply and probeReply.err or false end
       if stored == OTHER_DATA then return WRONG_TYPE end
 
       local leaseLeft = redis.call('PTTL', key)

@@ -45,8 +45,6 @@ describe('a server that evicts keys', () => {
   it.each<[string, object, command: Parameters<RedisServer['command']>]>([
     ['its policy is noeviction', {}, ['CONFIG', 'SET', 'maxmemory-policy', 'noeviction']],
     ['its memory has no limit', {}, ['CONFIG', 'SET', 'maxmemory', 0]],
-    // Such a server may not answer INFO.
-    ['the app has set enableReadyCheck: false', { enableReadyCheck: false }, ['PING']],
     [
       'it refuses INFO, and locks work',
       { username: 'quiet', password: 'secret' },
@@ -57,6 +55,17 @@ describe('a server that evicts keys', () => {
     await server.command(...command);
     expect(await warnings(await start({ ...options(), ...more }))).toEqual([]);
     await server.command('CONFIG', 'SET', 'maxmemory', '100mb');
+  });
+
+  it('causes a warning if the app has set enableReadyCheck: false, also on a Cluster', async () => {
+    await setPolicy('allkeys-lru');
+    const { port } = await startBareCluster([...LIMITED, '--maxmemory-policy', 'allkeys-lru']);
+    const cluster = { cluster: [{ host: '127.0.0.1', port }], options: { redisOptions: { enableReadyCheck: false } } };
+
+    for (const connection of [{ ...options(), enableReadyCheck: false }, cluster]) {
+      const { log } = await start(connection);
+      await eventually(() => log.at('warn').some((text) => text.includes('allkeys-lru')));
+    }
   });
 
   it('is checked as soon as it is up, if it was down when the app started', async () => {

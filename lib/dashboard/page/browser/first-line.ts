@@ -33,6 +33,11 @@ function findOutages(): Line[] {
   return seen?.jobs.problem === undefined ? [] : [['The app cannot read the jobs from Redis.']];
 }
 
+/** The lists may look fine while Redis refuses new locks. */
+function findRefusal(): Line[] {
+  return seen?.lockingProblem === undefined ? [] : [[seen.lockingProblem]];
+}
+
 function findJobsInTrouble(): Line[] {
   if (seen?.jobs.list === undefined) return [];
 
@@ -83,7 +88,7 @@ function describeChecks({ jobs, process }: Seen): Line {
 
 function judge(): Verdict {
   const outages = findOutages();
-  const troubles = [...findJobsInTrouble(), ...findIncidents()];
+  const troubles = [...findRefusal(), ...findJobsInTrouble(), ...findIncidents()];
   if (outages.length > 0) return { tone: 'trouble', lines: [...outages, describeLastRead(), ...troubles] };
   if (seen === undefined) return { tone: 'loading', lines: [['Loading…']] };
 

@@ -53,7 +53,7 @@ export function notePoll(result: PollResult): void {
 function remember(snapshot: Snapshot): void {
   const { problem } = snapshot.redis;
   const redis = problem === undefined ? { list: snapshot.redis } : { ...seen?.redis, problem };
-  seen = { ...seen, ...snapshot, redis, jobs: latestJobs(snapshot) };
+  seen = { ...seen, ...snapshot, lockingProblem: snapshot.lockingProblem, redis, jobs: latestJobs(snapshot) };
   if (problem === undefined && seen.jobs.problem === undefined) lastReadAt = Date.now();
 
   processes.set(nameOf(snapshot.process), { process: snapshot.process, at: Date.now() });

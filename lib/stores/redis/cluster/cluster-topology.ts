@@ -43,6 +43,8 @@ export class ClusterTopology implements Topology {
   #slotMap: SlotMap;
   #intervals = 0;
   #hasFailedSinceRefresh = false;
+  /** A slot for which no master was found. The outage lasts until one is, even if no lock needs that slot again. */
+  #slotWithoutMaster: number | undefined;
   /** The disconnects of the connections that were dropped, so that the total never decreases. */
   #formerDisconnects = 0;
   #isClosed = false;
@@ -97,6 +99,10 @@ export class ClusterTopology implements Topology {
         await sleep(REDIRECT_DELAY_MS);
       }
     }
+  }
+
+  addressOf(key: string): string {
+    return this.#slotMap.masterOf(this.#slotOf(key)) ?? WHOLE_STORE;
   }
 
   async clientFactories(): Promise<readonly ClientFactory[]> {
@@ -192,10 +198,12 @@ export class ClusterTopology implements Topology {
       const master = this.#connectionFor(slot);
       if (master === undefined) throw notSentFailure('no node of the Cluster has the slot of this key');
 
+      this.#slotWithoutMaster = undefined;
       monitor.markAvailable(WHOLE_STORE);
       master.open();
       return master;
     } catch (failure) {
+      this.#slotWithoutMaster = slot;
       if (!this.#isClosed) monitor.markUnavailable(WHOLE_STORE, failure as Error);
       throw failure;
     }
@@ -215,6 +223,10 @@ export class ClusterTopology implements Topology {
 
   #refreshIfDue(): void {
     this.#intervals += 1;
+
+    const slot = this.#slotWithoutMaster;
+    const hasMasterAgain = slot !== undefined && this.#slotMap.masterOf(slot) !== undefined;
+    if (hasMasterAgain) this.#discoverMaster(slot).catch(() => undefined);
 
     const isIdleRefreshDue = this.#intervals % INTERVALS_PER_IDLE_REFRESH === 0;
     const mayBeOutdated = this.#hasFailedSinceRefresh || this.#masters.some(({ isHealthy }) => !isHealthy);

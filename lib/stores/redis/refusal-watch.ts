@@ -1,0 +1,128 @@
+import { StoreFailure } from '../../engine/store/lock-store.interface.js';
+import { KeyCollision, Refusal } from '../connection/refusals.js';
+import { RefusalReports, type RefusalListener } from './refusal-reports.js';
+import { atNode } from './server-monitor.js';
+
+/** How often a server that refuses locks gets a trial. An idle process notices the repair this late. */
+const TRIAL_INTERVAL_MS = 2_000;
+
+/**
+ * The end of a quarantine is calculated from each reply, so it varies with the delay of that reply. If it moves by more
+ * than this, the server has lost its data again, or an operator has shortened the quarantine.
+ */
+const QUARANTINE_TOLERANCE_MS = 5_000;
+
+export interface RefusalWatchInit {
+  readonly listener: RefusalListener;
+  /** The address of the server that has this lock. */
+  readonly addressOf: (key: string) => string;
+  /** Asks whether the server would grant this lock if it were free. Rejects with a `StoreFailure` if not. */
+  readonly sendTrial: (key: string) => Promise<unknown>;
+}
+
+interface RefusingServer {
+  /** The last lock that it has refused. */
+  key: string;
+  reason: Error;
+  /** The trial in flight. Never rejects. */
+  trial?: Promise<void> | undefined;
+}
+
+/**
+ * Knows which servers of a store reply, but refuse locks: because their memory is full, for example.
+ *
+ * A refusal begins when a command is refused, so healthy servers get no further commands. It ends when the server
+ * grants a lock or passes a trial. The trials go on until then, because the process may need no more locks.
+ */
+export class RefusalWatch {
+  /** By address. */
+  readonly #refusing = new Map<string, RefusingServer>();
+  readonly #reports: RefusalReports;
+  #trialTimer: NodeJS.Timeout | undefined;
+  /** In milliseconds since 1970, by the clock of this process. */
+  #quarantineEndsAt = 0;
+  #isStopped = false;
+
+  constructor(private readonly init: RefusalWatchInit) {
+    this.#reports = new RefusalReports(init.listener);
+  }
+
+  /** Why one of the servers refuses locks, if any does. */
+  get reason(): Error | undefined {
+    const [first] = this.#refusing.values();
+    return first?.reason;
+  }
+
+  /** Watches a command that may acquire a lock. */
+  watchAttempt(key: string, attempt: Promise<{ readonly status: string }>): void {
+    attempt.then(
+      ({ status }) => {
+        if (this.#refusing.size > 0 && status === 'acquired') this.#end(this.init.addressOf(key));
+      },
+      (failure: unknown) => this.noteFailure(key, failure),
+    );
+  }
+
+  /** Takes the failure of any command that a lock needs. Those that are not refusals are outages, or callers' errors. */
+  noteFailure(key: string, failure: unknown): void {
+    if (this.#isStopped || !(failure instanceof StoreFailure)) return;
+
+    const { quarantineLeftMs } = failure;
+    if (failure instanceof KeyCollision) this.#reports.noteCollision(key, failure);
+    else if (failure instanceof Refusal) this.#begin(key, failure);
+    else if (quarantineLeftMs !== undefined) this.#begin(key, this.#describeQuarantine(quarantineLeftMs));
+  }
+
+  /** Sends a trial to each server that refuses locks, unless one is in flight. Never rejects. */
+  async retry(): Promise<void> {
+    const trials = [...this.#refusing].map(([address, server]) => (server.trial ??= this.#runTrial(address, server)));
+    await Promise.all(trials);
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#refusing.clear();
+    clearInterval(this.#trialTimer);
+    this.#reports.stop();
+  }
+
+  /** After a failover, the trial reaches the successor of the server. Its refusal then replaces the old one. */
+  async #runTrial(address: string, server: RefusingServer): Promise<void> {
+    const { key } = server;
+    const hasPassed = await this.init.sendTrial(key).then(
+      () => true,
+      (failure: unknown) => {
+        this.noteFailure(key, failure);
+        return false;
+      },
+    );
+
+    server.trial = undefined;
+    const successor = this.init.addressOf(key);
+    if (hasPassed || (successor !== address && this.#refusing.has(successor))) this.#end(address);
+  }
+
+  #begin(key: string, cause: Error): void {
+    const address = this.init.addressOf(key);
+    const reason = atNode(address, cause);
+    this.#refusing.set(address, Object.assign(this.#refusing.get(address) ?? {}, { key, reason }));
+
+    this.#trialTimer ??= setInterval(() => void this.retry(), TRIAL_INTERVAL_MS).unref();
+    this.#reports.noteRefusal(reason);
+  }
+
+  #end(address: string): void {
+    if (!this.#refusing.delete(address) || this.#refusing.size > 0) return;
+
+    clearInterval(this.#trialTimer);
+    this.#trialTimer = undefined;
+    this.#reports.noteEnd();
+  }
+
+  #describeQuarantine(leftMs: number): Error {
+    const endsAt = Date.now() + leftMs;
+    if (Math.abs(endsAt - this.#quarantineEndsAt) > QUARANTINE_TOLERANCE_MS) this.#quarantineEndsAt = endsAt;
+
+    return new Error(`it has lost its data, and is in quarantine until ${new Date(this.#quarantineEndsAt).toJSON()}`);
+  }
+}

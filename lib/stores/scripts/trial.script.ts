@@ -1,0 +1,25 @@
+import { defineLockScript } from './define-script.js';
+import { lua } from './lua-template.js';
+import { refuseIfQuarantined } from './quorum.lua.js';
+
+/**
+ * Fails if the server would refuse a free lock, and leaves nothing behind. It gets the keys of a real lock, so that the
+ * server checks their slot and their ACL patterns. Its write is real, so that `WAIT` has something to wait for.
+ * Needs Redis 6.2. O(1).
+ */
+export const TRIAL = defineLockScript('trial', {
+  summary: 'Fails if the server would refuse this lock. Changes nothing.',
+  keys: ['key', 'fence', 'queue', 'offers', 'trial'],
+  usesMarker: true,
+  args: {},
+  skipsMasterCheck: false,
+  body: lua`
+    -- A server with full memory only refuses SET as the first write of a script.
+    redis.call('SET', trial, '', 'PX', '1000')
+    redis.call('DEL', trial)
+
+    ${refuseIfQuarantined('marker')}
+    return 1
+  `,
+  decode: () => ({ status: 'acquired' }) as const,
+});

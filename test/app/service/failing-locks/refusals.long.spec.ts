@@ -1,0 +1,182 @@
+// `causes-and-topologies.browser.spec.ts` has the whole table. These are the cases that do not fit into it.
+import { describe, expect, it } from '@jest/globals';
+import type { RedisLockModuleOptions } from 'nestjs-redis-lock';
+import { RedisLockHealthIndicator } from 'nestjs-redis-lock/terminus';
+import { freePort } from '../../../../tools/redis-server/free-port.js';
+import { startIndependentServers } from '../../../chaos/harness/servers/independent-servers.js';
+import { startCluster } from '../../../chaos/harness/servers/redis-cluster.js';
+import { startBareCluster } from '../../../support/bare-cluster.js';
+import { commandCounts, resetCommandCounts } from '../../../support/command-stats.js';
+import { eventually } from '../../../support/eventually.js';
+import { startFaultProxy } from '../../../support/fault-proxy.js';
+import { startContext } from '../../../support/nest-context.js';
+import { startRedis } from '../../../support/redis-server.js';
+import { TROUBLES } from '../../../support/server-troubles.js';
+import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
+
+const fillMemory = TROUBLES['full memory'].begin;
+
+async function startApp(lock: RedisLockModuleOptions) {
+  const providers = [RedisLockHealthIndicator];
+  const { app, locks, log } = await startContext({ lock: { keyPrefix: 'lock:', ...lock }, providers });
+  const report = async () => (await app.get(RedisLockHealthIndicator).check('locks', { slow: HANG_TIMEOUT_MS })).locks;
+
+  return {
+    locks,
+    report,
+    health: async () => (await report()).status,
+    tryLock: (key = 'a') => locks.withLock(key, { backendWait: 0 }, () => true).catch(() => false),
+    warnings: () => log.at('warn', 'error'),
+    ends: () => log.at('log').filter((line) => /grants locks again|is back/u.test(line)),
+  };
+}
+
+describe('one server', () => {
+  it.each(['full memory', 'too few replicas', 'a failed disk'] as const)(
+    'with %s makes a process degraded that needs no lock, and up with the first check after the repair',
+    async (name) => {
+      const server = await startRedis();
+      const { health, report } = await startApp({ connection: server.url });
+      expect(await health()).toBe('up');
+
+      const repair = await TROUBLES[name].begin(server);
+      expect(await report()).toMatchObject({ status: 'degraded', reasons: ['roundTrip'], code: 'LOCK_BACKEND' });
+
+      await repair();
+      expect(await health()).toBe('up');
+      expect(await server.command('KEYS', '*trial*')).toEqual([]);
+    },
+  );
+
+  it('that is healthy gets one script for each health check, and no write', async () => {
+    const server = await startRedis();
+    const { health } = await startApp({ connection: server.url });
+    await health();
+
+    await resetCommandCounts(server.url);
+    expect([await health(), await health()]).toEqual(['up', 'up']);
+    expect(await commandCounts(server.url)).toMatchObject({ evalsha: 2, get: 2 });
+    expect(await server.command('INFO', 'persistence')).toContain('rdb_changes_since_last_save:0');
+  });
+
+  it('causes no alarm in a process that may only read, and does not lock', async () => {
+    const server = await startRedis();
+    await server.command('ACL', 'SETUSER', 'reader', 'on', '>secret', '~*', '+@read', '+@scripting');
+    const { health, warnings } = await startApp({ connection: server.url.replace('//', '//reader:secret@') });
+
+    expect([await health(), await health(), warnings()]).toEqual(['up', 'up', []]);
+  });
+
+  it('that refuses and grants locks by turns gets few lines', async () => {
+    const server = await startRedis();
+    const { tryLock, warnings, ends } = await startApp({ connection: server.url });
+
+    for (let turn = 0; turn < 10; turn += 1) {
+      const repair = await fillMemory(server);
+      expect(await tryLock()).toBe(false);
+      await repair();
+      await eventually(() => tryLock());
+    }
+    expect(warnings()).toEqual([expect.stringContaining('OOM'), expect.stringContaining('OOM')]);
+    expect(ends()).toHaveLength(1);
+  });
+
+  it('gets another line if its cause changes', async () => {
+    const server = await startRedis();
+    const { tryLock, warnings, ends } = await startApp({ connection: server.url });
+    const freeMemory = await fillMemory(server);
+    await tryLock();
+
+    await TROUBLES['too few replicas'].begin(server);
+    await freeMemory();
+    await eventually(() => warnings().length > 1);
+    expect([warnings(), ends()]).toEqual([[expect.stringContaining('OOM'), expect.stringContaining('NOREPL')], []]);
+  });
+
+  it('with fewer replicas than minReplicas is degraded until one is back', async () => {
+    const server = await startRedis({ settings: ['repl-diskless-sync-delay 0'] });
+    const { tryLock, health, warnings, ends } = await startApp({ connection: server.url, minReplicas: 1 });
+
+    expect([await tryLock(), await tryLock(), await health()]).toEqual([false, false, 'degraded']);
+    expect(warnings()).toEqual([expect.stringContaining('lower minReplicas')]);
+
+    await startRedis({ settings: [`replicaof 127.0.0.1 ${server.port}`] });
+    await eventually(() => ends().length === 1);
+    await eventually(async () => (await health()) === 'up');
+  });
+
+  it('that denies a right which only renewals need is degraded until it is granted', async () => {
+    const server = await startRedis();
+    await server.command('ACL', 'SETUSER', 'default', '-pexpire');
+    const { tryLock, health, warnings } = await startApp({ connection: server.url });
+
+    expect([await tryLock(), await health(), await health()]).toEqual([false, 'degraded', 'degraded']);
+    expect(warnings()).toEqual([expect.stringContaining('+pexpire')]);
+
+    await server.command('ACL', 'SETUSER', 'default', '+pexpire');
+    expect(await health()).toBe('up');
+  });
+
+  it('with other data in the key of a lock gets one line, and stays up', async () => {
+    const server = await startRedis();
+    await server.command('HSET', 'lock:cart', 'a', 'b');
+    const { tryLock, health, warnings } = await startApp({ connection: server.url });
+
+    expect([await tryLock('cart'), await tryLock('cart'), await health()]).toEqual([false, false, 'up']);
+    expect(warnings()).toEqual([expect.stringMatching(/"cart".*WRONGTYPE/u)]);
+  });
+});
+
+describe('a Cluster', () => {
+  it('that was down when the app started is reported as back, although the app is idle', async () => {
+    const node = await startBareCluster();
+    const proxy = await startFaultProxy(node.port);
+    proxy.leadTo(await freePort());
+    const { health, warnings, ends } = await startApp({
+      connection: { cluster: [{ host: '127.0.0.1', port: Number(new URL(proxy.url).port) }] },
+    });
+    await eventually(() => warnings().length === 1);
+
+    proxy.leadTo(undefined);
+    await eventually(() => ends().length === 1);
+    expect(await health()).toBe('up');
+  });
+
+  it('is up again when a replica has replaced the master that refused', async () => {
+    const cluster = await startCluster();
+    const { tryLock, health, warnings } = await startApp({ connection: cluster.connection });
+    const master = await cluster.ownerOf('lock:a');
+    await TROUBLES['too few replicas'].begin(master);
+    expect([await tryLock(), await health()]).toEqual([false, 'degraded']);
+    expect(warnings()).toEqual([expect.stringContaining(`:${master.port}`)]);
+
+    await cluster.replace(master);
+    await eventually(async () => (await health()) === 'up');
+  });
+});
+
+describe('a quorum', () => {
+  it('that is full before its first lock names the cause for each server', async () => {
+    const { nodes, connection } = await startIndependentServers();
+    const repairs = await Promise.all(nodes.map(fillMemory));
+    const { tryLock, warnings, ends } = await startApp({ connection });
+
+    expect(await tryLock()).toBe(false);
+    await eventually(() => warnings().filter((line) => line.includes('OOM')).length === 3);
+
+    await Promise.all(repairs.map((repair) => repair()));
+    await eventually(() => tryLock());
+    await eventually(() => ends().length === 3);
+  });
+
+  it('is degraded if one server is full and another is in quarantine', async () => {
+    const { nodes, connection } = await startIndependentServers();
+    const { tryLock, health } = await startApp({ connection });
+    await eventually(async () => (await tryLock()) && (await nodes[0]?.command('EXISTS', 'lock:\u001fquorum')) === 1);
+
+    await nodes[0]?.command('SET', 'lock:\u001fquorum', `id opens ${Date.now() + 3_600_000} ttl 30000`);
+    await nodes[1]?.command('CONFIG', 'SET', 'maxmemory', 1);
+    expect(await tryLock()).toBe(false);
+    await eventually(async () => (await health()) === 'degraded');
+  });
+});
