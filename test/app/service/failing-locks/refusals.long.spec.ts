@@ -117,6 +117,28 @@ describe('one server', () => {
     expect(await health()).toBe('up');
   });
 
+  it('that has refused SUBSCRIBE too gets the subscription after the repair, although the app is idle', async () => {
+    const server = await startRedis();
+    const proxy = await startFaultProxy(server.port);
+    const { locks, tryLock, report } = await startApp({ connection: proxy.url });
+    await server.command('SET', 'lock:taken', 'a stranger');
+
+    let subscriptions = 0;
+    proxy.onCommand('subscribe', () => (subscriptions += 1));
+    proxy.refuse('ERR no subscriptions for now', 'subscribe');
+    await locks.acquire('taken', { wait: 100 }).catch(() => undefined);
+    // After this many refusals, only a process that uses Redis would try again.
+    await eventually(() => subscriptions >= 8);
+
+    await server.command('ACL', 'SETUSER', 'default', '-set');
+    expect(await tryLock()).toBe(false);
+    proxy.refuse(undefined);
+    await server.command('ACL', 'SETUSER', 'default', '+set');
+
+    await eventually(async () => ((await server.command('PUBSUB', 'CHANNELS')) as string[]).length > 0);
+    await eventually(async () => (await report()).status === 'up');
+  });
+
   it('with other data in the key of a lock gets one line, and stays up', async () => {
     const server = await startRedis();
     await server.command('HSET', 'lock:cart', 'a', 'b');
