@@ -10,6 +10,7 @@ import { withTimeout } from './store/deadline.js';
 import { IGNORE_WAITERS } from './store/lock-store.interface.js';
 import { backendError, StoreFailure } from './store/store-failure.js';
 import { steadyNow } from './time/clock.js';
+import { notableBlock, Stopwatch } from './time/stopwatch.js';
 import { unlessAborted } from './util/abort-listeners.js';
 
 /**
@@ -36,6 +37,8 @@ interface MultiKeyRequest {
   readonly options: WaitOptions & HoldOptions;
   /** When the call began, by `steadyNow()`. */
   readonly requestedAt: number;
+  /** Runs since then. */
+  readonly stopwatch: Stopwatch;
   readonly isFirstRound: boolean;
 }
 
@@ -65,16 +68,24 @@ export class MultiKeyAcquirer {
 
   /** Acquires all `keys`, which are sorted and distinct, or none. */
   async acquire(keys: MultiKeyRequest['keys'], options: MultiKeyRequest['options']): Promise<LockHandle> {
-    const requestedAt = steadyNow(this.context.clock);
+    const { clock, store } = this.context;
+    const requestedAt = steadyNow(clock);
+    const limitMs = store.isInstant === true ? Infinity : Math.max(options.wait, store.commandTimeout);
+    const stopwatch = new Stopwatch(clock, limitMs);
     const optimisticRounds = options.wait === 0 ? MAX_OPTIMISTIC_ROUNDS_WITHOUT_WAIT : MAX_OPTIMISTIC_ROUNDS;
 
     let blockingKey: string | undefined;
-    for (let round = 1; ; round += 1) {
-      const request = { keys, options, requestedAt, isFirstRound: round === 1 };
-      const outcome = await this.#runRound(request, round <= optimisticRounds ? 'optimistic' : 'in order', blockingKey);
-      if (outcome instanceof LockHandle) return outcome;
+    try {
+      for (let round = 1; ; round += 1) {
+        const request = { keys, options, requestedAt, stopwatch, isFirstRound: round === 1 };
+        const strategy = round <= optimisticRounds ? 'optimistic' : 'in order';
+        const outcome = await this.#runRound(request, strategy, blockingKey);
+        if (outcome instanceof LockHandle) return outcome;
 
-      blockingKey = outcome;
+        blockingKey = outcome;
+      }
+    } finally {
+      stopwatch.stop();
     }
   }
 
@@ -164,7 +175,7 @@ export class MultiKeyAcquirer {
     key: string,
     mode: Pick<WaitRequest, 'triesOnce' | 'foundTaken' | 'value'>,
   ): Promise<AcquiredKey> {
-    const { options, requestedAt } = request;
+    const { options, requestedAt, stopwatch } = request;
     const isReserved = mode.value !== undefined;
     const tokens = isReserved ? TOKENS_PER_RESERVED_KEY : 1;
     const redeem: WaitRequest['redeem'] = (value) =>
@@ -175,6 +186,7 @@ export class MultiKeyAcquirer {
       // The lease has to last while the caller waits for the other keys, even if it wants no renewal afterwards.
       options: { ...options, renew: true },
       requestedAt,
+      stopwatch,
       isRetry: this.#hasHadFirstTry(request),
       isTransferable: false,
       hold: (lease, fencingToken) => ({ lease, fencingToken, lastToken: fencingToken + tokens - 1 }),
@@ -187,9 +199,8 @@ export class MultiKeyAcquirer {
    * Until a caller has had its first try, commands get their full time, even beyond `wait`. Otherwise a short `wait`
    * would do worse than `wait: 0`. That try may take several rounds, if they are quick.
    */
-  #hasHadFirstTry({ requestedAt, isFirstRound }: MultiKeyRequest): boolean {
-    const { clock, store } = this.context;
-    return !isFirstRound && steadyNow(clock) - requestedAt >= store.commandTimeout;
+  #hasHadFirstTry({ stopwatch, isFirstRound }: MultiKeyRequest): boolean {
+    return !isFirstRound && stopwatch.elapsedMs >= this.context.store.commandTimeout;
   }
 
   /** Settles like `reply`, or rejects when the command or the caller has no time left, or its signal aborts. */
@@ -232,7 +243,13 @@ export class MultiKeyAcquirer {
 
       const now = steadyNow(clock);
       if (options.wait > 0 && now >= requestedAt + options.wait) {
-        throw new LockNotAcquiredError({ key, waitedMs: Math.round(now - requestedAt), retryAfterMs: undefined });
+        const block = notableBlock(request.stopwatch.blockedMs);
+        throw new LockNotAcquiredError({
+          key,
+          waitedMs: Math.round(now - requestedAt),
+          retryAfterMs: undefined,
+          block,
+        });
       }
       return false;
     }

@@ -1,6 +1,7 @@
 import { DRIFT_FACTOR, DRIFT_FIXED_MS } from '../../redis-lock.constants.js';
 import type { RenewOutcome } from '../store/lock-store.interface.js';
 import type { StoreFailure } from '../store/store-failure.js';
+import type { Stopwatch } from '../time/stopwatch.js';
 import type { LeaseInit, Loss } from './lease.interface.js';
 
 /** Renewing after a third of the `ttl` leaves two thirds for retries. */
@@ -9,8 +10,8 @@ const RENEWALS_PER_TTL = 3;
 const RETRIES_PER_TTL = 12;
 const MIN_RETRY_MS = 10;
 
-/** A process that notices a deadline this much too late was blocked or suspended. */
-const STALL_MS = 50;
+/** If a block leaves Redis less than this share of the `ttl` for a renewal, the loss says nothing about Redis. */
+const FAIR_SHARE_OF_TTL = 1 / 6;
 
 /** Whether a renewal only ever extends the lease, or also shortens a lease that is longer. */
 export type RenewalMode = 'at least' | 'exactly';
@@ -74,6 +75,10 @@ export class RenewalTracker {
 
   get isConfirmed(): boolean {
     return this.#initialTtl === undefined;
+  }
+
+  get hasUnconfirmedRenewal(): boolean {
+    return this.#lastSentSequence > this.#lastConfirmedSequence;
   }
 
   nextRenewalAt(now: number): number {
@@ -157,19 +162,25 @@ export class RenewalTracker {
     return true;
   }
 
-  /** Explains why the deadline has passed, which the process has noticed at `now`. */
-  lossAt(now: number, autoRenews: boolean): Loss {
+  /**
+   * Explains why the deadline has passed.
+   *
+   * @param sinceDue Has run since a renewal was due, if that renewal was sent and is not confirmed.
+   */
+  explainLoss(autoRenews: boolean, sinceDue: Pick<Stopwatch, 'elapsedMs' | 'blockedMs'> | undefined): Loss {
     const failure = this.#lastFailure;
     const cause = failure?.cause ?? failure;
     if (!autoRenews) return { reason: 'expired', detail: 'not renewed', cause };
 
     // If every renewal was confirmed, the process did not get to send the next one.
-    const hasUnconfirmedRenewal = this.#lastSentSequence > this.#lastConfirmedSequence;
-    if (!hasUnconfirmedRenewal) return { reason: 'expired', detail: 'stood still', cause };
+    const stoodStill: Loss = { reason: 'expired', detail: 'stood still', cause };
+    if (sinceDue === undefined) return stoodStill;
 
-    // If the event loop was blocked, the reply may have arrived in time without being read.
-    const mayHaveStalled = now - this.validUntil > STALL_MS && failure === undefined;
-    const detail = mayHaveStalled ? 'unreachable or stood still' : undefined;
+    const fairMs = this.#effectiveTtl * FAIR_SHARE_OF_TTL;
+    const wasBlocked = failure === undefined && sinceDue.blockedMs >= fairMs;
+    if (wasBlocked && sinceDue.elapsedMs < fairMs) return stoodStill;
+
+    const detail = wasBlocked ? 'unreachable or stood still' : undefined;
     return { reason: 'unreachable', detail, cause, failure: failure?.message };
   }
 

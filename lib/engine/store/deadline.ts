@@ -1,17 +1,16 @@
 import { backendError, StoreFailure } from './store-failure.js';
 import type { Clock } from '../time/clock.js';
+import { Stopwatch, withBlock } from '../time/stopwatch.js';
 
-/**
- * Settles like `work`, or rejects with an unknown outcome after `ms` milliseconds. A result that has arrived by then
- * counts, even if the event loop was too busy to read it.
- */
+/** Settles like `work`, or rejects with an unknown outcome after `ms` milliseconds on a `Stopwatch`. */
 export function withTimeout<T>(clock: Clock, ms: number, work: Promise<T>): Promise<T> {
   return new Promise<T>((resolve, reject) => {
-    const giveUp = (): void => reject(timeoutFailure(`Redis did not answer within ${ms} ms`));
-    const timer = clock.setTimer(ms, () => clock.afterReads(giveUp), 'process', 'steady');
-    const clearTimer = (): void => clock.clearTimer(timer);
+    const onLimit = (): void =>
+      reject(timeoutFailure(withBlock(`Redis did not answer within ${ms} ms`, stopwatch.blockedMs)));
+    const stopwatch = new Stopwatch(clock, ms, { keepAlive: 'process', onLimit });
+    const stop = (): void => stopwatch.stop();
 
-    work.then(clearTimer, clearTimer);
+    work.then(stop, stop);
     work.then(resolve, (error: unknown) => reject(asStoreFailure(error)));
   });
 }

@@ -33,6 +33,18 @@ export class StoreFailure extends Error {
   }
 }
 
+/** The store works, but this process was blocked for too long to use its reply. */
+export class BlockFailure extends StoreFailure {
+  constructor(message: string) {
+    super(message, { transient: true, applied: 'unknown' });
+  }
+}
+
+/** Whether a caller has got this error because of a block, so that it says nothing about Redis. */
+export function isDueToBlock(error: unknown): boolean {
+  return error instanceof LockBackendError && error.cause instanceof BlockFailure;
+}
+
 /** The error for a caller. Its message is the `summary`, followed by that of the failure. */
 export function backendError(summary: string, failure: StoreFailure, key?: string): LockBackendError {
   return new LockBackendError(`${summary}: ${quoted(failure)}.`, { key, cause: failure.cause ?? failure });

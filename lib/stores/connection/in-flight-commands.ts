@@ -1,14 +1,22 @@
+import { nativeClock, type Clock } from '../../engine/time/clock.js';
 import { realSetImmediate } from '../../engine/time/real-time.js';
+import { Stopwatch } from '../../engine/time/stopwatch.js';
 import type { Command } from './command.interface.js';
 
-/** A command times out after this many ticks, so a tick lasts a tenth of the command timeout. */
-const TIMEOUT_TICKS = 10;
+/** A server that is silent for this share of the timeout is suspect. `WAIT` may block it for a quarter. */
+const SUSPECT_AFTER = 1 / 2;
 
-/** A server that is silent for half of the timeout is suspect. `WAIT` may block it for a quarter. */
-const SUSPECT_TICKS = TIMEOUT_TICKS / 2;
+/** The next look of the stopwatch is never further away than this share of the timeout. */
+const MAX_LOOK = 1 / 10;
 
-/** A late timer counts as more than one tick, but as no more than this, because the process may have stalled. */
-const MAX_TICKS_PER_TIMER = 2;
+/**
+ * Each look may end a command, so it waits until the sockets were read. It waits for a real turn of the event loop, so a
+ * test that advances its fake timers does not use up the time of a real server.
+ */
+const readingClock: Clock = {
+  ...nativeClock,
+  setTimer: (delay, callback, keepAlive) => nativeClock.setTimer(delay, () => realSetImmediate(callback), keepAlive),
+};
 
 export interface InFlightCommandsInit {
   /** How long the server may take for one command, in ms. */
@@ -22,15 +30,15 @@ export interface InFlightCommandsInit {
 /**
  * The commands of one session that have no reply yet, and their timeouts.
  *
- * Time is counted in ticks of one shared timer, not in milliseconds. So a stall of this process, however long, cannot
- * use up the time that the server has for a reply.
+ * Performance: all commands share one stopwatch, and are timed by its looks. It runs until a look finds no command.
  */
 export class InFlightCommands {
   /** The oldest first. Performance: a `Map` is slower than an array here, because it would become empty so often. */
   readonly #commands: Command[] = [];
-  #ticks = 0;
-  #lastReceivedAtTick = 0;
-  #timer: NodeJS.Timeout | undefined;
+  /** What the stopwatches have counted up to the last look. */
+  #nowMs = 0;
+  #lastReceivedAtMs = 0;
+  #stopwatch: Stopwatch | undefined;
 
   constructor(private readonly init: InFlightCommandsInit) {}
 
@@ -45,9 +53,9 @@ export class InFlightCommands {
 
   /** To be called before the command is sent. */
   add(command: Command): void {
-    command.sentAtTick = this.#ticks;
+    command.sentAtMs = this.#nowMs;
     this.#commands.push(command);
-    if (this.#timer === undefined) this.#scheduleTick();
+    if (this.#stopwatch === undefined) this.#startStopwatch();
   }
 
   /** Returns false if the command has already timed out, or was returned by `close()`. */
@@ -60,43 +68,46 @@ export class InFlightCommands {
     return true;
   }
 
-  /** An upper bound on the command's round trip in ms, without stalls of this process. Unknown after a timeout. */
-  maxRoundTripOf({ sentAtTick = 0 }: Command): number {
-    const ticks = this.#ticks - sentAtTick;
-    return ticks < TIMEOUT_TICKS ? ((ticks + 1) * this.init.commandTimeout()) / TIMEOUT_TICKS : Infinity;
+  /** An upper bound on the command's round trip in ms, without blocks of this process. Unknown after a timeout. */
+  maxRoundTripOf({ sentAtMs = 0 }: Command): number {
+    const timeout = this.init.commandTimeout();
+    const age = this.#nowMs - sentAtMs;
+    return age < timeout ? age + timeout * MAX_LOOK : Infinity;
   }
 
   /** A reply or a message has arrived, so the server is alive. */
   onReceived(): void {
-    this.#lastReceivedAtTick = this.#ticks;
+    this.#lastReceivedAtMs = this.#nowMs;
   }
 
-  /** Stops the timer, and returns the unanswered commands. */
+  /** Stops the stopwatch, and returns the unanswered commands. */
   close(): readonly Command[] {
-    clearTimeout(this.#timer);
+    this.#stopwatch?.stop();
     return this.#commands.splice(0);
   }
 
-  #scheduleTick(): void {
-    const tickMs = this.init.commandTimeout() / TIMEOUT_TICKS;
-    const scheduledAt = performance.now();
-    const tick = (): void => {
-      const elapsedTicks = (performance.now() - scheduledAt) / tickMs;
-      this.#advance(Math.min(Math.max(1, elapsedTicks), MAX_TICKS_PER_TIMER));
-    };
+  #startStopwatch(): void {
+    const startMs = this.#nowMs;
+    const limitMs = this.init.commandTimeout();
 
-    // Timers run before the event loop reads its sockets. The tick waits for that, because a reply may be there.
-    this.#timer = setTimeout(() => realSetImmediate(tick), tickMs).unref();
+    const onLook = (elapsedMs: number): void => {
+      this.#nowMs = startMs + elapsedMs;
+      if (this.#commands.length === 0) {
+        this.#stopwatch?.stop();
+        this.#stopwatch = undefined;
+        return;
+      }
+
+      if (elapsedMs >= limitMs) this.#startStopwatch();
+      this.#checkCommands();
+    };
+    this.#stopwatch = new Stopwatch(readingClock, limitMs, { onLook });
   }
 
-  #advance(ticks: number): void {
-    this.#timer = undefined;
-    if (this.#commands.length === 0) return;
+  #checkCommands(): void {
+    const timeout = this.init.commandTimeout();
 
-    this.#scheduleTick();
-    this.#ticks += ticks;
-
-    const timedOut = this.#commands.filter(({ sentAtTick = 0 }) => this.#ticks - sentAtTick >= TIMEOUT_TICKS);
+    const timedOut = this.#commands.filter(({ sentAtMs = 0 }) => this.#nowMs >= sentAtMs + timeout);
     if (timedOut.length > 0) {
       this.#commands.splice(0, timedOut.length);
       this.init.onTimeout(timedOut);
@@ -104,7 +115,7 @@ export class InFlightCommands {
     }
 
     // A server that has replied to another command in the meantime is slow, but alive.
-    const silentSince = Math.max(this.#commands[0]?.sentAtTick ?? Infinity, this.#lastReceivedAtTick);
-    if (this.#ticks - silentSince >= SUSPECT_TICKS) this.init.onSlow();
+    const silentSince = Math.max(this.#commands[0]?.sentAtMs ?? Infinity, this.#lastReceivedAtMs);
+    if (this.#nowMs - silentSince >= timeout * SUSPECT_AFTER) this.init.onSlow();
   }
 }

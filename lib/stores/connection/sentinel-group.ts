@@ -1,10 +1,11 @@
+import { nativeClock } from '../../engine/time/clock.js';
+import { Stopwatch } from '../../engine/time/stopwatch.js';
 import { formatAddress, parseAddress } from './address.js';
 import type { ServerOptions } from './endpoint.js';
 import { mostInformative } from './hedged-query.js';
 import { mastersOf, reportsOf, sentinelsToAsk, type SentinelReport } from './sentinel-report.js';
 import { Sentinel, type SentinelInit } from './sentinel.js';
 import type { CreateClient } from './session.js';
-import { startStallTolerantTimer } from './stall-tolerant-timer.js';
 
 /** How long a poll waits for its first report. */
 const FIRST_REPORT_TIMEOUT_MS = 1_500;
@@ -123,9 +124,9 @@ function seedsOf({ sentinels }: ServerOptions): readonly string[] {
 /** Resolves when the promise settles, or when the time is up. */
 function waitAtMost(ms: number, promise: Promise<unknown>): Promise<void> {
   return new Promise((resolve) => {
-    const cancelTimer = startStallTolerantTimer(ms, resolve, { keepsAlive: false });
+    const stopwatch = new Stopwatch(nativeClock, ms, { onLimit: resolve });
     const end = (): void => {
-      cancelTimer();
+      stopwatch.stop();
       resolve();
     };
     promise.then(end, end);

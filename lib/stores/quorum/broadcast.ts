@@ -1,6 +1,7 @@
 import { asStoreFailure, timeoutFailure } from '../../engine/store/deadline.js';
 import { StoreFailure } from '../../engine/store/lock-store.interface.js';
-import type { Clock, Timer } from '../../engine/time/clock.js';
+import type { Clock } from '../../engine/time/clock.js';
+import { Stopwatch, withBlock } from '../../engine/time/stopwatch.js';
 import type { QuorumNode } from './quorum-node.js';
 
 /*
@@ -14,7 +15,8 @@ import type { QuorumNode } from './quorum-node.js';
  * 3. All servers have replied or failed, or the deadline has passed. `decide()` is called with `pending === 0`. If it
  *    still has no result, the broadcast rejects.
  *
- * The deadline is the longest command timeout of the servers, unless `decide()` shortens it.
+ * The deadline is the longest command timeout of the servers, unless `decide()` shortens it. Time for which this
+ * process was blocked does not count.
  *
  * A command cannot be cancelled, so it may take effect on a slow server after the decision. `onReply()` also receives
  * those late replies, so that the caller can undo what the majority has decided against.
@@ -81,9 +83,7 @@ export class Votes<Reply> {
 
   readonly #replies = new Map<QuorumNode, Reply>();
   readonly #failures = new Map<QuorumNode, StoreFailure>();
-  readonly #startedAt: number;
-  readonly #timeout: number;
-  #timer: Timer;
+  #stopwatch: Stopwatch;
   #state: 'open' | 'shortened' | 'closed' = 'open';
 
   constructor(
@@ -93,9 +93,7 @@ export class Votes<Reply> {
   ) {
     this.size = nodes.length;
     this.majority = majorityOf(nodes);
-    this.#startedAt = clock.now();
-    this.#timeout = timeoutOf(nodes);
-    this.#closeIn(this.#timeout);
+    this.#stopwatch = this.#closeIn(timeoutOf(nodes));
   }
 
   /** The replies by server, in the order in which they arrived. */
@@ -139,23 +137,23 @@ export class Votes<Reply> {
   shortenDeadline(prospect: 'may win' | 'cannot win'): void {
     if (this.#state !== 'open' || this.#replies.size < this.majority) return;
 
-    const elapsed = this.clock.now() - this.#startedAt;
-    const extraTime = STRAGGLER_GRACE_MS + (prospect === 'may win' ? elapsed : 0);
+    const { elapsedMs, limitMs } = this.#stopwatch;
+    const extraTime = STRAGGLER_GRACE_MS + (prospect === 'may win' ? elapsedMs : 0);
     this.#state = 'shortened';
-    this.clock.clearTimer(this.#timer);
-    this.#closeIn(Math.min(extraTime, this.#timeout - elapsed));
+    this.#stopwatch.stop();
+    this.#stopwatch = this.#closeIn(Math.min(extraTime, limitMs - elapsedMs));
   }
 
   /** Stops waiting: no server counts as pending from now on. */
   close(): void {
     this.#state = 'closed';
-    this.clock.clearTimer(this.#timer);
+    this.#stopwatch.stop();
   }
 
   /** Explains why the votes have led to no result. */
   toFailure(): StoreFailure {
     const failures = [...this.#failures.values()];
-    const first = failures[0] ?? timeoutFailure('they did not answer in time');
+    const first = failures[0] ?? timeoutFailure(withBlock('they did not answer in time', this.#stopwatch.blockedMs));
     const notApplied = failures.filter(({ applied }) => applied === 'no').length;
     const permanent = failures.filter(({ transient }) => !transient).length;
 
@@ -172,16 +170,12 @@ export class Votes<Reply> {
     });
   }
 
-  #closeIn(ms: number): void {
-    const onTimeout = (): void => {
-      if (this.#state === 'closed') return;
-
+  #closeIn(ms: number): Stopwatch {
+    const onLimit = (): void => {
       this.close();
       this.onDeadline();
     };
-
-    // After a blocked event loop, replies that came in time may still be unread. They count, so sockets are read first.
-    this.#timer = this.clock.setTimer(ms, () => this.clock.afterReads(onTimeout), 'process');
+    return new Stopwatch(this.clock, ms, { keepAlive: 'process', onLimit });
   }
 }
 

@@ -11,7 +11,7 @@ export const LOCK_MUTATIONS = mutations({
   'isHeld ignores the deadline': {
     invariant: 'notified in time',
     file: 'engine/lease/lease.ts',
-    find: "if (this.#state === 'held' && now >= this.validUntil) this.markLost(this.#tracker.lossAt(now, this.#autoRenews));",
+    find: "if (this.#state === 'held' && now >= this.validUntil) this.markLost(this.#explainLoss());",
     replace: '',
   },
   'a value with an unknown outcome is not removed': {

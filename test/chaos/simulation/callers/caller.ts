@@ -76,7 +76,7 @@ export class Caller extends BaseCaller<CallerInit> {
       watcher.refuses(waiting, error);
       arrives();
       log?.(process.name, `rejected: ${String(error)}`);
-      if (isBackendError(error) && mayJudge(terms, keys)) watcher.isAlarmed(waiting);
+      if (isBackendError(error) && mayJudge(terms, keys)) watcher.isAlarmed(waiting, error);
       if (error instanceof RedisLockError && error.code === 'LOCK_CLOSED') return false;
       const isExpected =
         error instanceof RedisLockError ? EXPECTED.has(error.code) : error === controller.signal.reason;
@@ -166,7 +166,7 @@ export class Caller extends BaseCaller<CallerInit> {
 
   #expectBackendError(waiting: Waiting, error: unknown): undefined {
     const { process, watcher } = this.init;
-    if (isBackendError(error)) watcher.isAlarmed(waiting);
+    if (isBackendError(error)) watcher.isAlarmed(waiting, error);
     const isExpected = error instanceof RedisLockError && ['LOCK_BACKEND', 'LOCK_LOST'].includes(error.code);
     if (!isExpected) watcher.report('no crash', `${process.name} ${waiting.what} rejects with ${String(error)}`);
   }

@@ -1,3 +1,4 @@
+import { isDueToBlock } from '../../../../lib/engine/store/store-failure.js';
 import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
 import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
 import { LockLostError } from '../../../../lib/errors/lock-lost.error.js';
@@ -70,12 +71,13 @@ export abstract class BaseWatcher {
   /** The caller does not get the lock. */
   abstract refuses(waiting: Waiting, error: unknown): void;
 
-  /** The caller got an error that says that Redis failed. A lease that ended before its reply was read also counts as a failure. */
-  isAlarmed({ process, what, begin }: Waiting): void {
+  /** The caller got an error that says that Redis failed. A pause is no excuse, unless the error is one about that pause. */
+  isAlarmed({ process, what, begin }: Waiting, error: unknown): void {
+    if (isDueToBlock(error) && process.lastPauseAt + MEMORY_MS >= begin) return;
+
     const { weather, longestWay: way = longestWay(weather) } = this.#init;
     const roundTrip = 2 * way + TOLERANCE_MS;
-    const isLeaseTooShort =
-      what.startsWith('acquire') && (process.lastPauseAt + MEMORY_MS >= begin || roundTrip > Math.min(...weather.ttls));
+    const isLeaseTooShort = what.startsWith('acquire') && roundTrip > Math.min(...weather.ttls);
     if (!isLeaseTooShort && this.goodSince(process, what) + MEMORY_MS < begin)
       this.report('no false alarm', `${process.name} ${what} gets an error about Redis, which did not fail`);
   }

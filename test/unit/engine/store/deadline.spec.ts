@@ -2,33 +2,46 @@ import { describe, expect, it } from '@jest/globals';
 import { withTimeout } from '../../../../lib/engine/store/deadline.js';
 import { deferred } from '../../../support/deferred.js';
 import { FakeClock } from '../../../support/fake-clock.js';
+import { watch } from '../../../support/watch.js';
 
 const LIMIT_MS = 1_000;
 
-/** Blocks the event loop past the limit, and fires the timer. Node fires timers before it reads its sockets. */
-async function overrun(): Promise<{ result: Promise<string>; readReply: () => void }> {
-  const clock = new FakeClock();
-  const reply = deferred();
-  const work = reply.promise.then(() => 'the reply');
-  const result = withTimeout(clock, LIMIT_MS, work);
-  await clock.settle();
+describe('a time limit for Redis', () => {
+  const start = () => {
+    const clock = new FakeClock();
+    const reply = deferred();
+    return { clock, reply, result: watch(withTimeout(clock, LIMIT_MS, reply.promise)) };
+  };
 
-  clock.block(2 * LIMIT_MS);
-  expect(clock.ring(clock.now())).toBe(true);
-  return { result, readReply: reply.resolve };
-}
+  it('accepts a reply that is unread when it ends', async () => {
+    const { clock, reply, result } = start();
+    await clock.advance(LIMIT_MS - 1);
 
-describe('a time limit that passes while the event loop is blocked', () => {
-  it('accepts a reply that has arrived meanwhile', async () => {
-    const { result, readReply } = await overrun();
-    readReply();
-
-    await expect(result).resolves.toBe('the reply');
+    // Node fires timers before it reads its sockets.
+    expect(clock.ring(clock.now() + 1)).toBe(true);
+    reply.resolve();
+    await clock.settle();
+    expect(result.state).toBe('fulfilled');
   });
 
-  it('fails with an unknown outcome if no reply has arrived', async () => {
-    const { result } = await overrun();
+  it('leaves Redis most of its time after a block, and then fails with an unknown outcome', async () => {
+    const { clock, result } = start();
+    clock.block(100 * LIMIT_MS);
 
-    await expect(result).rejects.toMatchObject({ transient: true, applied: 'unknown' });
+    await clock.advance(0.9 * LIMIT_MS);
+    expect(result.state).toBe('pending');
+    await clock.advance(0.1 * LIMIT_MS);
+    expect(result.error).toMatchObject({ transient: true, applied: 'unknown' });
+  });
+
+  it('ends although the process is blocked in every turn, and names the blocks', async () => {
+    const { clock, result } = start();
+
+    for (let turn = 1; turn <= 16; turn += 1) {
+      expect(result.state).toBe('pending');
+      clock.block(100 * LIMIT_MS);
+      await clock.advance(0);
+    }
+    expect(result.error).toMatchObject({ message: expect.stringContaining('blocked') });
   });
 });

@@ -1,0 +1,119 @@
+import { beforeAll, describe, expect, it } from '@jest/globals';
+import { WithLock, type RedisLockModuleOptions, type RedisLockService } from 'nestjs-redis-lock';
+import { STARTS, TOPOLOGIES } from '../../chaos/harness/servers/start-topology.js';
+import type { Topology } from '../../chaos/harness/servers/topology.js';
+import { blockEventLoop } from '../../support/block-event-loop.js';
+import { cleanUp } from '../../support/clean-up.js';
+import { startContext } from '../../support/nest-context.js';
+import { watch } from '../../support/watch.js';
+
+const LIMIT_MS = 300;
+/** Longer than each limit, even where a quorum that still connects has four times as long. */
+const BLOCK_MS = 5 * LIMIT_MS;
+/** Longer than the limits for opening a connection, and for the replies of Sentinels. */
+const LONG_BLOCK_MS = 2_200;
+/** The servers of this test never fail over. */
+const DOWN_AFTER_MS = 60_000;
+
+const LIMITS = { commandTimeout: LIMIT_MS, defaults: { wait: LIMIT_MS, backendWait: LIMIT_MS } };
+const SHORT = { ttl: 2 * LIMIT_MS };
+
+class Methods {
+  @WithLock('run', { ...SHORT, onBackendError: 'run' })
+  async run(): Promise<void> {}
+
+  @WithLock('skip', { ...SHORT, onBackendError: 'skip' })
+  async skip(): Promise<void> {}
+}
+
+const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
+async function blockInTurns(turns: number, ms: number): Promise<void> {
+  for (let turn = 0; turn < turns; turn += 1) {
+    await nextTurn();
+    blockEventLoop(ms);
+  }
+}
+
+/** Resolves with what is wrong with the outcomes of all kinds of calls. */
+async function callAll(locks: RedisLockService, methods: Methods): Promise<string[]> {
+  const hold = (key: string | string[], options = {}) => locks.withLock(key, options, () => undefined);
+  const list = async (): Promise<void> => {
+    for await (const lock of locks.list()) void lock;
+  };
+  const calls = {
+    'a long lease': hold('a'),
+    'a shared attempt': hold('a'),
+    'a short lease': hold('b', SHORT),
+    'a single try': hold('c', { ...SHORT, wait: 0 }),
+    'several keys': hold(['e', 'f']),
+    'several keys with a single try': hold(['g', 'h'], { wait: 0 }),
+    'extend and release': locks.acquire('i').then((lock) => lock.extend().then(() => lock.release())),
+    inspect: locks.inspect('j'),
+    list: list(),
+    'the record of a job': locks.lastRun('k'),
+    'a job': locks
+      .runOnce('l', { due: new Date(), catchUp: '1m' }, () => undefined)
+      .then(({ ran }) => expect(ran).toBe(true)),
+    run: methods.run(),
+    skip: methods.skip(),
+  };
+
+  const failures = Object.entries(calls).map(([name, call]) =>
+    call.then(
+      () => [],
+      // Behind another caller, the wait may end during a block.
+      (error: Error & { code: string }) =>
+        name === 'a shared attempt' && error.code === 'LOCK_NOT_ACQUIRED' ? [] : `${name}: ${error.message}`,
+    ),
+  );
+  return (await Promise.all(failures)).flat();
+}
+
+describe.each(TOPOLOGIES)('an app whose event loop is blocked, on the topology %s', (name) => {
+  let topology: Topology;
+
+  beforeAll(async () => {
+    topology = await STARTS[name](DOWN_AFTER_MS);
+  });
+
+  const start = async (limits: RedisLockModuleOptions = LIMITS) => {
+    const lock = { ...limits, connection: topology.connection, shutdownGrace: 0 };
+    const context = await startContext({ lock, providers: [Methods] });
+    return { ...context, methods: context.app.get(Methods) };
+  };
+
+  it.each<[string, 'connecting' | 'connected', () => unknown]>([
+    ['right after the calls', 'connecting', () => blockEventLoop(LONG_BLOCK_MS)],
+    ['in three turns', 'connecting', () => blockInTurns(3, BLOCK_MS)],
+    ['briefly in each turn', 'connecting', () => blockInTurns(12, LIMIT_MS / 2)],
+    ['before the commands are written', 'connected', () => blockEventLoop(BLOCK_MS)],
+    [
+      'before the replies are read',
+      'connected',
+      () => Promise.resolve().then(() => process.nextTick(blockEventLoop, BLOCK_MS)),
+    ],
+  ])('gets its results after a block %s, while it is %s', async (_, state, block) => {
+    const { locks, methods, log } = await start();
+    if (state === 'connected') await locks.withLock('connect', () => undefined);
+
+    const failures = callAll(locks, methods);
+    await block();
+
+    expect(await failures).toEqual([]);
+    expect(log.at('warn', 'error').filter((line) => !line.includes('event loop'))).toEqual([]);
+  });
+
+  it('still notices frozen servers if it is blocked in every turn', async () => {
+    const { locks } = await start({ commandTimeout: LIMIT_MS, defaults: { wait: Infinity, backendWait: LIMIT_MS } });
+    await locks.withLock('connect', () => undefined);
+    for (const server of await topology.masters()) {
+      server.freeze();
+      cleanUp(() => server.resume());
+    }
+
+    const call = watch(locks.acquire('a'));
+    for (let turn = 0; turn < 60 && call.state === 'pending'; turn += 1) await blockInTurns(1, LIMIT_MS / 3);
+    expect(call.error).toMatchObject({ code: 'LOCK_BACKEND' });
+  });
+});
