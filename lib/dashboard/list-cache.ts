@@ -1,8 +1,14 @@
+import { nativeClock } from '../engine/time/clock.js';
+import { Stopwatch } from '../engine/time/stopwatch.js';
+
 /** The shortest time for which a list is cached. */
 const MIN_CACHE_MS = 2_000;
 
 /** Scanning a large database is work for Redis. So a list is cached for ten times as long as its scan took. */
 const CACHE_TIME_PER_SCAN_TIME = 10;
+
+/** The page calls a scan slow from this time on. A block of this process must not get it there. */
+const SLOW_SCAN_MS = 3_000;
 
 export interface ListReport {
   /** Why the scan failed. */
@@ -37,20 +43,21 @@ export abstract class ListCache<Found extends object> {
   protected abstract find(): Promise<Found>;
 
   async #scan(): Promise<Found & ListReport> {
-    const startedAt = performance.now();
+    const stopwatch = new Stopwatch(nativeClock, SLOW_SCAN_MS);
     let result: Found & ListReport;
 
     try {
       const found = await this.find();
       result = {
         ...found,
-        restMs: Math.ceil(Math.max(MIN_CACHE_MS, (performance.now() - startedAt) * CACHE_TIME_PER_SCAN_TIME)),
+        restMs: Math.ceil(Math.max(MIN_CACHE_MS, stopwatch.elapsedMs * CACHE_TIME_PER_SCAN_TIME)),
       };
     } catch (error) {
       // Operators want to see at once when Redis is back, so a failure is only cached for the shortest time.
       result = { ...this.nothing, problem: (error as Error).message, restMs: MIN_CACHE_MS };
     }
 
+    stopwatch.stop();
     this.#cachedUntil = performance.now() + result.restMs;
     return result;
   }

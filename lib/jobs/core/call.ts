@@ -1,4 +1,6 @@
 import type { LockHandle } from '../../engine/lock/lock-handle.js';
+import { isDueToBlock } from '../../engine/store/store-failure.js';
+import { Stopwatch } from '../../engine/time/stopwatch.js';
 import type { CancellationToken } from '../../engine/util/cancellation-token.js';
 import { LockBackendError } from '../../errors/lock-backend.error.js';
 import { LockClosedError } from '../../errors/lock-closed.error.js';
@@ -23,7 +25,6 @@ import { overtakenBy } from './pending-calls.js';
 import { idOf } from './record-format.js';
 import { retryUntil, sleep, type Waiting } from './retry.js';
 import { Run } from './run.js';
-import { StallWatch } from './stall-watch.js';
 import { claimTick, type TickClaim } from './tick-key.js';
 
 /** How a call was settled. */
@@ -38,6 +39,10 @@ export type CallResult =
   | { readonly kind: 'left'; readonly skip: Skip; readonly tick: Tick | undefined };
 
 const MISSED_LATE: CallResult = { kind: 'missed', skip: LATE };
+
+/** How long the retries of one step are timed, and how long a block has to be to excuse their failure. */
+const TIMED_MS = 10_000;
+const EXCUSING_BLOCK_MS = 400;
 
 export interface CallInit {
   readonly job: Job;
@@ -335,8 +340,8 @@ export class Call {
   /**
    * Repeats a step while Redis does not work, for as long as `backendWait` and `catchUp` allow.
    *
-   * While the process stalls, leases and timeouts run out although Redis works. So a failure after a stall does not
-   * count. That ends with the tolerance, or a process that keeps stalling would never report an outage.
+   * A failure after a block of the process does not count, because Redis may have recovered meanwhile. That ends with
+   * the tolerance, or a process that keeps blocking would never report an outage.
    */
   async #retry<T>(step: () => Promise<T>): Promise<T> {
     const { clock } = this.#context;
@@ -345,15 +350,15 @@ export class Call {
 
     for (;;) {
       this.#throwIfCallerAborted();
-      const excusesStall = this.#now <= Math.max(until, this.#calledAt + toleranceOf(this.#job));
-      const watch = new StallWatch(clock);
+      const excusesBlock = this.#now <= Math.max(until, this.#calledAt + toleranceOf(this.#job));
+      const stopwatch = new Stopwatch(clock, TIMED_MS);
       try {
         return await retryUntil(until + this.#jumpedMs, waiting, step);
       } catch (error) {
-        const isExcused = error instanceof LockBackendError && excusesStall && watch.hasStalled;
+        const isExcused = error instanceof LockBackendError && excusesBlock && stopwatch.blockedMs >= EXCUSING_BLOCK_MS;
         if (!isExcused) throw error;
       } finally {
-        watch.stop();
+        stopwatch.stop();
       }
     }
   }
@@ -365,6 +370,7 @@ export class Call {
     if (!(error instanceof LockBackendError)) throw error;
 
     if (this.#isElsewhere) return ELSEWHERE;
+    if (isDueToBlock(error) && this.#tick !== undefined) return LATE;
     return this.#context.calls.isClosing ? closedSkip(this.#job) : { ran: false, reason: 'backend', error };
   }
 

@@ -5,6 +5,7 @@ import { Test } from '@nestjs/testing';
 import { RedisLockModule } from 'nestjs-redis-lock';
 import { RedisLockHealthIndicator, type RedisLockHealth } from 'nestjs-redis-lock/terminus';
 import { LockTestControl, RedisLockTestingModule, useLocksInMemory } from 'nestjs-redis-lock/testing';
+import { blockEventLoop } from '../../support/block-event-loop.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { eventually } from '../../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../../support/fault-proxy.js';
@@ -115,6 +116,15 @@ describe('nestjs-redis-lock/terminus', () => {
     options.given = { slow: 20, degradedAs: 'down' };
     expect(await report()).toMatchObject({ http: 503, status: 'error', locks: { ...slow, status: 'down' } });
     proxy.delay(0);
+  });
+
+  it('does not blame Redis for a block of this process', async () => {
+    app = await start(redis.url);
+    await report();
+
+    const checking = app.app.get(RedisLockHealthIndicator).check();
+    blockEventLoop(1_000);
+    expect((await checking).locks).toMatchObject(up);
   });
 
   it('is degraded if the server refuses wake-ups', async () => {

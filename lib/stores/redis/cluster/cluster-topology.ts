@@ -3,6 +3,8 @@ import type { Redis } from 'ioredis';
 import { StoreFailure, type ExitBatch } from '../../../engine/store/lock-store.interface.js';
 import { printValue } from '../../../errors/print-value.js';
 import { RedisLockOptionsError } from '../../../errors/redis-lock-options.error.js';
+import { nativeClock } from '../../../engine/time/clock.js';
+import { Stopwatch } from '../../../engine/time/stopwatch.js';
 import { COMMAND_TIMEOUT_MS } from '../../../redis-lock.constants.js';
 import type { Connection } from '../../connection/connection.js';
 import { closedFailure, notSentFailure } from '../../connection/redis-failure.js';
@@ -79,7 +81,7 @@ export class ClusterTopology implements Topology {
    */
   async runOn<T>(key: string, send: (master: Connection) => Promise<T>): Promise<T> {
     const slot = this.#slotOf(key);
-    const retryDeadline = performance.now() + this.effectiveTimeout / 2;
+    let retrying: Stopwatch | undefined;
 
     while (true) {
       const master = this.#connectionFor(slot) ?? (await this.#discoverMaster(slot));
@@ -95,7 +97,10 @@ export class ClusterTopology implements Topology {
 
         const wasMasterDropped = failure.applied === 'no' && !this.#masters.includes(master);
         const canRetry = redirection !== undefined || wasMasterDropped;
-        if (!canRetry || performance.now() >= retryDeadline) throw failure;
+        if (!canRetry) throw failure;
+
+        retrying ??= new Stopwatch(nativeClock, this.effectiveTimeout / 2);
+        if (retrying.leftMs <= 0) throw failure;
         await sleep(REDIRECT_DELAY_MS);
       }
     }

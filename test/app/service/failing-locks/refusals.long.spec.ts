@@ -120,20 +120,22 @@ describe('one server', () => {
   it('that has refused SUBSCRIBE too gets the subscription after the repair, although the app is idle', async () => {
     const server = await startRedis();
     const proxy = await startFaultProxy(server.port);
-    const { locks, tryLock, report } = await startApp({ connection: proxy.url });
+    const { locks, report } = await startApp({ connection: proxy.url });
     await server.command('SET', 'lock:taken', 'a stranger');
 
     let subscriptions = 0;
     proxy.onCommand('subscribe', () => (subscriptions += 1));
-    proxy.refuse('ERR no subscriptions for now', 'subscribe');
+    proxy.refuse('OOM command not allowed', 'subscribe');
     await locks.acquire('taken', { wait: 100 }).catch(() => undefined);
     // After this many refusals, only a process that uses Redis would try again.
     await eventually(() => subscriptions >= 8);
 
-    await server.command('ACL', 'SETUSER', 'default', '-set');
-    expect(await tryLock()).toBe(false);
+    const repair = await fillMemory(server);
+    expect((await report()).code).toBe('LOCK_BACKEND');
+    // The trial of that check has made the process reconnect, which is one more reason to try.
+    await eventually(() => subscriptions >= 9);
     proxy.refuse(undefined);
-    await server.command('ACL', 'SETUSER', 'default', '+set');
+    await repair();
 
     await eventually(async () => ((await server.command('PUBSUB', 'CHANNELS')) as string[]).length > 0);
     await eventually(async () => (await report()).status === 'up');
