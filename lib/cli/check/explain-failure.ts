@@ -1,5 +1,5 @@
 import { quoted } from '../../errors/print-value.js';
-import { remedyFor } from '../../stores/connection/refusals.js';
+import { remedyFor } from '../../errors/remedies.js';
 import { SERVERNAME_ADVICE } from '../../stores/connection/socket.js';
 import { problem, type Finding } from './finding.js';
 
@@ -30,7 +30,7 @@ export const SENTINEL = problem(
 
 /** What to do about states of a server that `remedyFor()` does not know. */
 const STATE_REMEDIES: readonly (readonly [RegExp, string])[] = [
-  [/CLUSTERDOWN|no master (?:with|for)/u, 'Repair the Cluster, so that each slot has a master that the others reach.'],
+  [/no master (?:with|for)/u, remedyFor('CLUSTERDOWN') ?? ''],
   [/\b(?:LOADING|BUSY)\b/u, 'Wait until the server has loaded its data or finished its script, and check again.'],
   [/max number of clients/u, 'Raise maxclients on the server, or close connections that are not needed.'],
 ];

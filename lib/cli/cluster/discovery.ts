@@ -14,8 +14,8 @@ import { lockSlotsOf } from './lock-slots.js';
 /** The replies of a node that does not serve a key, or not all keys of its slot. */
 const REDIRECTION = /^(?:MOVED|ASK|TRYAGAIN|CLUSTERDOWN)\b/u;
 
-/** A node of several masters soon redirects a key, so the slots are not all tried at once. */
-const SLOTS_AT_ONCE = 512;
+/** About 150 kB of commands, which a slow network still sends within one timeout. */
+const SLOTS_AT_ONCE = 2_048;
 
 /**
  * The target that has all locks and jobs whose keys begin with `start`.
@@ -55,20 +55,25 @@ async function servesAllSlots(probe: Probe): Promise<boolean> {
     if ((failure as { readonly applied?: string }).applied === 'no') throw failure;
   }
 
-  // 2. Proxies refuse such a script too, although they serve each slot.
+  // 2. A proxy that shards by itself refuses such a script too. It serves each slot, and scans all its shards.
+  const { mode } = await readFacts(probe);
+  if (mode === 'standalone') return true;
+
+  // 3. Try the slots one by one.
   const untried = await slotsToTry(probe, slots);
   try {
     while (untried.length > 0) {
-      await Promise.all(untried.splice(0, SLOTS_AT_ONCE).map((slot) => probe.runEmptyScript([keyIn(slot)])));
+      const keys = untried.splice(0, SLOTS_AT_ONCE).map(keyIn);
+      await probe.send((client) => Promise.all(keys.map((key) => client.eval('return 1', 1, key))));
     }
     return true;
   } catch (failure) {
     if (isRedirection(failure)) return false;
     if (!isRejection(failure)) throw failure;
-  }
 
-  // 3. The server refuses the script for another reason, such as an ACL. A node of a Cluster has then proven nothing.
-  return (await readFacts(probe)).mode !== 'cluster';
+    // The script is refused for another reason, such as an ACL. A known node of a Cluster has then proven nothing.
+    return mode !== 'cluster';
+  }
 }
 
 /** The first slot of each range that has one master or none. All slots, if the server does not name its ranges. */

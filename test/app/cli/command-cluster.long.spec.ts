@@ -89,11 +89,12 @@ describe('the command with one node of a Cluster, and without --cluster', () => 
 });
 
 it('the command fails for a dead master, and for slots without one, with and without --cluster', async () => {
-  const { nodes, connection } = await startCluster({ replicas: 0 });
+  const cluster = await startCluster({ replicas: 0 });
+  const { nodes } = cluster;
   const [first, second, dead] = nodes as [RedisServer, RedisServer, RedisServer];
   const env = { REDIS_URL: first.url };
   const id = String(await dead.command('CLUSTER', 'MYID'));
-  await holdAll(await startLocks({ connection }));
+  for (const key of KEYS) await (await cluster.ownerOf(`lock:${key}`)).command('SET', `lock:${key}`, 'holder');
   for (const node of nodes) await node.command('CONFIG', 'SET', 'cluster-require-full-coverage', 'no');
 
   // The other masters would fill a list with this limit.
