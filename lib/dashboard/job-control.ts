@@ -51,8 +51,8 @@ export type PauseOutcome = 'paused' | 'changed' | 'running' | 'unknown';
 export type ResumeOutcome = 'resumed' | 'free' | 'running' | 'unknown';
 
 /**
- * Runs, pauses and resumes jobs for an operator, and logs who did that. It keeps no state: a run is a call of
- * `runNow()`, and a pause is the lock of the job, released but kept taken by `minHold`.
+ * Runs, pauses and resumes jobs for an operator, and logs who did that. It keeps no state: a run is a manual
+ * call, and a pause is the lock of the job, released but kept taken by `minHold`.
  *
  * Each method throws a `LockKeyError` if no job can have the name. `operator` is the operator's name, for the log.
  */
@@ -73,7 +73,7 @@ export class JobControl {
     const request = { name, due: due ?? requestedAt, isAgain: due !== undefined, requestedAt };
     const call = this.#runNow(request, operator);
 
-    // `runNow()` settles with the end of the run, so only the record shows its start. That also holds for a call
+    // The call settles with the end of the run, so only the record shows its start. That also holds for a call
     // that is over, because a decorator above `@OnOneReplica()` may have returned or thrown without calling the job.
     do {
       const state = await Promise.race([call, sleep(START_POLL_MS, 'pending' as const)]);
@@ -116,12 +116,12 @@ export class JobControl {
   /** Never rejects. The operator may have a response by the time the call ends, so problems go to the log. */
   async #runNow({ name, due, isAgain }: RunRequest, operator: string): Promise<RunOutcome | 'over'> {
     try {
-      const outcome = isAgain
-        ? await this.locks.internals.jobs.runAgain(toStoredKey(name), due)
-        : await this.locks.runNow(name, { due: new Date(due), wait: 0 });
+      const { jobs } = this.locks.internals;
+      const key = toStoredKey(name);
+      const outcome = await (isAgain ? jobs.runAgain(key, due) : jobs.runForOperator(key, due));
       if (outcome.ran) return 'over';
 
-      lockLog.jobRunOnDashboardRefused(name, outcome.reason, operator);
+      lockLog.jobRunOnDashboardRefused(name, outcome, operator);
       return outcome.reason === 'elsewhere' ? 'changed' : outcome.reason;
     } catch (error) {
       lockLog.jobFailed(name, error);

@@ -4,7 +4,7 @@ import { printValue, quoted } from '../errors/print-value.js';
 import { RedisLockError } from '../errors/redis-lock.error.js';
 import { IF_KEY_CHANGES, IF_LOCKS_MOVE } from '../errors/remedies.js';
 import type { JobRun, JobSkipReason } from '../interfaces/job.interface.js';
-import type { Outlook } from '../jobs/core/job-log.interface.js';
+import type { LoggedJob, Outlook } from '../jobs/core/job-log.interface.js';
 import type { Skip } from '../jobs/core/job.js';
 import { logAt } from './log-at.js';
 
@@ -27,6 +27,9 @@ function wakeUpRemedyFor({ message }: Error): string {
 
 // oxlint-disable-next-line no-template-curly-in-string -- the text shows code
 const USE_LOCK_KEY = 'Build the key with the tag lockKey, as in lockKey`order:${id}`.';
+
+const BEFORE_COMMIT = 'before its transaction commits, so the next caller may read old data and lose an update.';
+const UNLESS_UNRELATED = 'Ignore this if the lock protects nothing that this transaction writes.';
 
 /** `count` is above 1 for a line that sums up a flood. */
 function describeUnhandled(kind: 'event' | 'message', target: string, count: number, error: unknown): string {
@@ -89,10 +92,16 @@ const PROBLEMS = logAt('warn', {
     'Use @OnOneReplica() instead to run it once, with the key as its name. ' +
     'Set onBusy only if several replicas may run the same tick.',
   /** The transaction is still open when the lock is released. Logged once for each method. */
-  transactionAboveLock: (target: string) =>
-    `${target} releases its lock before its transaction commits, ` +
-    'so the next caller may read old data and lose an update. ' +
-    'Put @WithLock() above @Transactional(), together with all other decorators below it: it may hide a guard too.',
+  transactionAroundMethod: (target: string, decorator: string) =>
+    `${target} releases its lock ${BEFORE_COMMIT} ` +
+    `Put ${decorator} above @Transactional(), together with all other decorators below it: it may hide a guard too. ` +
+    'If a caller or an interceptor opens the transaction, acquire the lock before that transaction begins. ' +
+    UNLESS_UNRELATED,
+  /** The same for a call of the service. Logged once for each service. */
+  transactionAroundLock: (key: string) =>
+    `Lock ${printValue(key)} is released ${BEFORE_COMMIT} ` +
+    'Acquire the lock before the outermost transaction begins, and release it after the commit. ' +
+    `${UNLESS_UNRELATED} Further calls of this lock service are not logged.`,
   /** The Observable of a locked method has got no subscriber. Logged once for each method. */
   neverSubscribed: (target: string) =>
     `A call of ${target} has not run, because nobody subscribed to its Observable. ` +
@@ -166,85 +175,140 @@ const isoTime = (time: number): string => new Date(time).toISOString();
 /** `host:pid` of an owner token. */
 const replicaOf = ({ owner }: JobRun): string => owner.split(':', 2).join(':');
 
+/** The sentence that advises more `catchUp`, with a space before it. It is empty if the job can have no more. */
+function adviseCatchUp({ catchUp }: LoggedJob, purpose: string): string {
+  if (catchUp === 'refused' || catchUp === 'longest') return '';
+  return ` ${catchUp === 'unset' ? 'Set' : 'Raise'} catchUp to ${purpose}.`;
+}
+
+const NEVER_MADE_UP =
+  "A job with onBackendError: 'run' makes up for nothing. If that work cannot wait, run the job manually.";
+
 /** Why a tick was missed, and what to do about it. */
-function explainMiss({ reason, error, lastRun, overtakenBy }: Skip): string {
+function explainMiss(job: LoggedJob, { reason, error, lastRun, overtakenBy }: Skip): string {
   switch (reason) {
     case 'backend':
       return (
         `Redis does not work (${error === undefined ? 'no reply' : quoted(error)}). ` +
-        'Unless another replica can reach it, no tick runs until it is back. ' +
-        'Set catchUp, or raise it, to run the latest tick then.'
+        'Unless another replica can reach it, no tick runs until it is back.' +
+        adviseCatchUp(job, 'run the latest tick then')
       );
     case 'late':
-      return overtakenBy === undefined
-        ? 'The job was called later than minHold and catchUp allow. ' +
-            'Raise catchUp, or find out what has held up the process.'
-        : `The later tick of ${isoTime(overtakenBy)} came first, and the record does not show a run of this one. ` +
-            'Pass the ticks in their order.';
+      return overtakenBy === undefined ? explainLateCall(job) : explainOrder(job, overtakenBy);
     case 'clock':
       return (
         'That time, or the clock of this machine, is ahead of the clock of Redis by more than minHold. ' +
-        'Synchronise the clocks of this machine and of Redis, and pass no tick before it is due.'
+        'Synchronise the clocks of this machine and of Redis.' +
+        (job.isRunOnce ? ' Pass no tick before it is due.' : '')
       );
     case 'closed':
     case 'overlap':
-    case 'elsewhere': {
-      if (lastRun?.state !== 'running') {
-        return (
-          'The job is paused, or an earlier run or other code has not released the lock of the job. ' +
-          'Ticks are dropped until the lock is free. With catchUp, the latest tick runs afterwards.'
-        );
-      }
-      return (
-        `The run that began at ${isoTime(lastRun.startedAt)} on ${replicaOf(lastRun)} ` +
-        'has not released the lock of the job. Ticks are dropped until it does. ' +
-        'If its process has died, check whether the job is paused. ' +
-        'With catchUp, the latest tick runs afterwards. ' +
-        'If the job may hang, set maxHold, and make the job stop when its signal aborts, or two runs can overlap.'
-      );
-    }
+    case 'elsewhere':
+      return explainOverlap(job, lastRun) + adviseCatchUp(job, 'run the latest tick when the lock is free');
   }
 }
 
-const OUTLOOKS: Record<Outlook, string> = {
-  repeated: 'It begins again within catchUp, unless a later tick is due.',
-  'not asked for':
-    "Set catchUp and onInterrupted: 'repeat' to run it again, but only if the job is safe to run twice. " +
-    'If a deploy cut it off, raise shutdownGrace.',
-  stopped: 'Its lock was released by force, so it is not repeated.',
-  'crashed twice': 'It has crashed twice, so it is not repeated. Find out why its process died or lost the lock.',
-  'too late': 'It is not repeated, because catchUp is over. Let catchUp outlast the longest run plus ttl.',
-  'not owed': 'It is not repeated, because it was a manual call, a later tick has come, or the job was removed.',
-};
+function explainLateCall(job: LoggedJob): string {
+  const cause =
+    job.catchUp === 'refused'
+      ? 'The job was called later than minHold allows.'
+      : 'The job was called later than minHold and catchUp allow.';
+  return `${cause} Find out what has held up the process.${adviseCatchUp(job, 'run such a tick anyway')}`;
+}
+
+/** Apart from `runOnce()`, only a job for one date can be overtaken: by an earlier job with its name. */
+function explainOrder({ isRunOnce }: LoggedJob, overtakenBy: number): string {
+  return (
+    `The later tick of ${isoTime(overtakenBy)} came first, and the record does not show a run of this one. ` +
+    (isRunOnce ? 'Pass the ticks in their order.' : 'Give the job for each date a name of its own.')
+  );
+}
+
+function explainOverlap({ hasMaxHold }: LoggedJob, lastRun: JobRun | undefined): string {
+  if (lastRun?.state !== 'running') {
+    return (
+      'The job is paused, or an earlier run or another holder has not released the lock of the job. ' +
+      'Ticks are dropped until the lock is free.'
+    );
+  }
+  return (
+    `The run that began at ${isoTime(lastRun.startedAt)} on ${replicaOf(lastRun)} ` +
+    'has not released the lock of the job. Ticks are dropped until it does. ' +
+    'If its process has died, check whether the job is paused. ' +
+    `If the job may hang, ${hasMaxHold ? '' : 'set maxHold, and '}` +
+    'make the job stop when its signal aborts, or two runs can overlap.'
+  );
+}
+
+/** What to do about ticks for which no replica was up. */
+function adviseOnDowntime({ catchUp, isRunOnce }: LoggedJob): string {
+  if (isRunOnce) return 'runOnce() does not look for missed ticks. To make up for them, use addJob() with catchUp.';
+  if (catchUp === 'refused') return NEVER_MADE_UP;
+
+  return catchUp === 'unset'
+    ? 'Set catchUp to run the latest missed tick when a replica is back.'
+    : 'Only the latest tick within catchUp is made up for.';
+}
+
+/** A run that had not called the job yet begins again without `'repeat'`, and so perhaps without `catchUp`. */
+function explainOutlook(job: LoggedJob, outlook: Outlook): string {
+  switch (outlook) {
+    case 'repeated':
+      return job.repeatsInterrupted
+        ? 'It begins again within catchUp, unless a later tick is due.'
+        : 'It begins again if there is still time.';
+    case 'too late':
+      return job.repeatsInterrupted
+        ? `It is not repeated, because catchUp is over.${adviseCatchUp(job, 'outlast the longest run plus ttl')}`
+        : 'It is too late to begin it again.';
+    case 'not asked for':
+      return `${adviseRepeat(job)} If a deploy cut it off, raise shutdownGrace.`;
+    case 'stopped':
+      return 'Its lock was released by force, so it is not repeated.';
+    case 'crashed twice':
+      return 'It has crashed twice, so it is not repeated. Find out why its process died or lost the lock.';
+    case 'not owed':
+      return 'It is not repeated, because it was a manual call, a later tick has come, or the job was removed.';
+  }
+}
+
+function adviseRepeat({ catchUp }: LoggedJob): string {
+  if (catchUp === 'refused') return NEVER_MADE_UP;
+
+  const options = `${catchUp === 'unset' ? 'catchUp and ' : ''}onInterrupted: 'repeat'`;
+  return `Set ${options} to run it again, but only if the job is safe to run twice.`;
+}
+
+/** Why a manual call has not run. */
+function explainRefusal(reason: JobSkipReason, error: Error | undefined): string {
+  const isTaken = reason === 'overlap' || error === undefined;
+  return isTaken ? 'the job is running or paused, or its lock is taken' : quoted(error);
+}
 
 const JOB_PROBLEMS = logAt('warn', {
   /** Logged once for each cause. */
-  jobMissed: (name: string, due: number, cause: Skip) =>
-    `Job "${name}" has missed its tick of ${isoTime(due)}. ${explainMiss(cause)}`,
-  jobFoundMissed: (name: string, due: number, hasCatchUp: boolean) =>
-    `Job "${name}" has missed its tick of ${isoTime(due)}, and perhaps later ones: no replica has run it in time. ` +
-    (hasCatchUp
-      ? 'Only the latest tick within catchUp is made up for.'
-      : 'Set catchUp to run the latest missed tick when a replica is back.'),
+  jobMissed: (job: LoggedJob, due: number, cause: Skip) =>
+    `Job "${job.name}" has missed its tick of ${isoTime(due)}. ${explainMiss(job, cause)}`,
+  jobFoundMissed: (job: LoggedJob, due: number) =>
+    `Job "${job.name}" has missed its tick of ${isoTime(due)}, and perhaps later ones: ` +
+    `no replica has run it in time. ${adviseOnDowntime(job)}`,
   jobTickDropped: (name: string, due: number) =>
     `Job "${name}" has a new schedule, and drops the tick of ${isoTime(due)} that the old one had planned. ` +
     'If that work cannot wait for the next tick, run the job manually.',
   /** The scheduler logs the error too, but knows neither the job nor its tick. */
   jobRunFailed: (name: string, { due, error = 'Error' }: JobRun) =>
     `The run of job "${name}" for ${isoTime(due)} has failed: ${error}`,
-  jobInterrupted: (name: string, run: JobRun, outlook: Outlook) =>
-    `The run of job "${name}" for ${isoTime(run.due)} on ${replicaOf(run)} was interrupted, and may be unfinished. ` +
-    OUTLOOKS[outlook],
+  jobInterrupted: (job: LoggedJob, run: JobRun, outlook: Outlook) =>
+    `The run of job "${job.name}" for ${isoTime(run.due)} on ${replicaOf(run)} ` +
+    `was interrupted, and may be unfinished. ${explainOutlook(job, outlook)}`,
   jobCallSkipped: (name: string, reason: JobSkipReason, error: Error | undefined) =>
-    `A call of job "${name}" by your code has not run: ` +
-    (reason === 'overlap' || error === undefined
-      ? 'the job is running or paused, or its lock is taken'
-      : quoted(error)) +
-    '. Call it again later.',
+    `A call of job "${name}" by your code has not run: ${explainRefusal(reason, error)}. Call it again later.`,
   /** The operator may not have seen the reason, because the request does not wait for long. */
-  jobRunOnDashboardRefused: (name: string, reason: JobSkipReason, operator: string) =>
+  jobRunOnDashboardRefused: (name: string, { reason, error }: Skip, operator: string) =>
     `Job "${name}" has not begun the run that ${operator} requested on the dashboard. ` +
-    (reason === 'elsewhere' ? 'That tick has succeeded already.' : `The reason is "${reason}".`),
+    (reason === 'elsewhere'
+      ? 'That tick has succeeded already.'
+      : `The reason is "${reason}": ${explainRefusal(reason, error)}.`),
   /** Logged once until a write succeeds. */
   jobRecordFailed: (name: string, error: unknown) =>
     `The end of a run of job "${name}" is not recorded yet. This process keeps trying, ` +

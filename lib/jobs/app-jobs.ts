@@ -91,16 +91,22 @@ export class AppJobs {
 
   async runOnce<T>(name: string, given: RunOnceOptionsInput, body: JobBody<T>): Promise<RunOnceResult<T>> {
     const { due, ...options } = withCallContext('runOnce()', checkRunOnceOptions, given);
-    return resultOf(await this.runner.run(this.define(name, options), this.#tickOf(name, due), body));
+    const job = { ...this.define(name, options), isRunOnce: true };
+    return resultOf(await this.runner.run(job, this.#tickOf(name, due), body));
   }
 
   async runNow(name: string, given: RunNowOptions): Promise<RunOnceResult<unknown>> {
-    return this.#runManually(name, withCallContext('runNow()', checkRunNowOptions, given));
+    return resultOf(await this.#runManually(name, withCallContext('runNow()', checkRunNowOptions, given)));
   }
 
-  /** "Run again" on the dashboard. It does not wait for the lock. The reason is `elsewhere` if the tick has succeeded. */
-  runAgain(name: string, due: number): Promise<RunOnceResult<unknown>> {
-    return this.#runManually(name, { due, wait: 0, isAgain: true });
+  /** "Run now" on the dashboard. It does not wait for the lock. */
+  runForOperator(name: string, due: number): Promise<JobOutcome<unknown>> {
+    return this.#runManually(name, { due, wait: 0, isOfOperator: true });
+  }
+
+  /** "Run again" on the dashboard. As `runForOperator()`, but the reason is `elsewhere` if the tick has succeeded. */
+  runAgain(name: string, due: number): Promise<JobOutcome<unknown>> {
+    return this.#runManually(name, { due, wait: 0, isOfOperator: true, isAgain: true });
   }
 
   addJob(name: string, cronJob: AddableCronJob, given: AddJobOptions, body: JobBody<unknown>): void {
@@ -108,7 +114,10 @@ export class AppJobs {
     const options = withCallContext('addJob()', () => checkAddedJob(cronJob, given, clock.epoch()));
     if (this.#isClosing) throw new LockClosedError(name);
     if (this.#known.has(name)) {
-      const remedy = 'this app has such a job already; to change it, first call removeJob(name, { keepRecord: true })';
+      const remedy =
+        this.#known.get(name) instanceof AddedJob
+          ? 'this app has such a job already; to change it, first call removeJob(name, { keepRecord: true })'
+          : 'this app has such a job already, as a method under @OnOneReplica(); pass another name';
       throw nameError(name, remedy);
     }
 
@@ -156,11 +165,11 @@ export class AppJobs {
     }
   }
 
-  async #runManually(name: string, call: ManualCall): Promise<RunOnceResult<unknown>> {
+  async #runManually(name: string, call: ManualCall): Promise<JobOutcome<unknown>> {
     const job = this.#known.get(name);
     if (job === undefined) throw this.#unknownJobError(name);
 
-    return resultOf(await job.runManually(call));
+    return job.runManually(call);
   }
 
   /** A job may be added and removed again while a run of the earlier one is still going. */

@@ -94,7 +94,8 @@ export function checkAddedJob(cronJob: unknown, given: AddJobOptions, now: numbe
   const date = onlyTickOf(cronJob);
   if (date !== undefined && date < now && (options.catchUp ?? 0) === 0) {
     const value = `a CronJob for ${new Date(date).toISOString()}`;
-    const remedy = 'pass a date in the future, or set catchUp to make up for one that has passed';
+    const canCatchUp = now - date < RECORD_RETENTION_MS;
+    const remedy = `pass a date in the future${canCatchUp ? ', or set catchUp to make up for one that has passed' : ''}`;
     throw new RedisLockOptionsError({ option: 'cronJob', value, remedy });
   }
   return options;

@@ -14,7 +14,6 @@ import { wrapInheritedCallbacks } from '../with-lock/plain/observable-callbacks.
 import { completeMethodsOfInstances } from '../with-lock/proxy-above.js';
 import { completeMethods, shareLateMetadata } from '../with-lock/startup/decorated-methods.js';
 import { checkMethods } from '../with-lock/startup/method-check.js';
-import { watchTransactions } from '../with-lock/startup/transaction-watch.js';
 import { markRequests } from '../nest/http-server-hooks.js';
 import { exportsOfModules } from '../nest/discovery.js';
 
@@ -69,7 +68,6 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
         checkMethods(app);
         startJobs(app);
       });
-      watchTransactions(app);
       markRequests(this.modules);
       // Apps that read their topics from the configuration decorate their handlers after they are created.
       installDeliveries(app, isLocked);

@@ -26,6 +26,7 @@ import { AppLifecycle } from '../nest/app-lifecycle.js';
 import { installErrorMapping } from '../nest/install-error-mapping.js';
 import { KeyWarnings } from '../with-lock/key-warnings.js';
 import { isLocked } from '../with-lock/locked-method.js';
+import { TransactionWatch } from '../with-lock/transactions/transaction-watch.js';
 
 /** Where a lock service keeps its locks, and the clock by which it measures leases. */
 export interface Backend {
@@ -182,6 +183,7 @@ export function createLocks(
     modules,
     onLead,
     keyChecker: new KeyWarnings(modules, name),
+    transactionChecker: TransactionWatch.attach(modules, engine),
   });
 }
 

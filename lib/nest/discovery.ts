@@ -30,11 +30,6 @@ export function providerNamesByModule(modules: ModulesContainer): string[][] {
   );
 }
 
-/** The tokens of all providers. They are known before any instance exists. Nest accepts any object as a token. */
-export function tokensOf(modules: ModulesContainer): unknown[] {
-  return [...modules.values()].flatMap(({ providers }) => [...providers.keys()]);
-}
-
 function controllersAndProvidersOf(modules: ModulesContainer): InstanceWrapper[] {
   return [...modules.values()].flatMap(({ controllers, providers }) => [
     ...controllers.values(),
@@ -69,6 +64,15 @@ export function singletonsOf(modules: ModulesContainer): ReadonlySet<object> {
   return new Set(singletons.map(({ instance }): unknown => instance).filter(isObject));
 }
 
+/**
+ * As `singletonsOf()`, but may be called while Nest still creates providers. Nest would remember a premature answer to
+ * whether a provider is request-scoped. So the result also has the empty objects that stand for missing instances.
+ */
+export function instancesOf(modules: ModulesContainer): ReadonlySet<object> {
+  const instances = controllersAndProvidersOf(modules).map(({ instance }): unknown => instance);
+  return new Set(instances.filter(isObject));
+}
+
 /** The instances of the providers whose class has all these methods. Names of classes do not survive bundlers. */
 export function providersWithMethods(modules: ModulesContainer, names: readonly string[]): unknown[] {
   const hasMethods = (prototype: Readonly<Record<string, unknown>> | undefined): boolean =>
@@ -79,14 +83,7 @@ export function providersWithMethods(modules: ModulesContainer, names: readonly 
     .map(({ instance }): unknown => instance);
 }
 
-/**
- * The providers whose instance inherits all these members, also those from a factory. No member is read, because an
- * instance may be a Proxy that throws, or a mock that has every property.
- */
-export function instancesWithMembers(modules: ModulesContainer, names: readonly string[]): object[] {
-  return [...singletonsOf(modules)].filter((instance) => inheritsMembers(instance, names));
-}
-
+/** Reads no member, because the value may be a Proxy that throws, or a mock that has every property. */
 export function inheritsMembers(value: unknown, names: readonly string[]): boolean {
   const prototype = isObject(value) ? Reflect.getPrototypeOf(value) : null;
   return prototype !== null && names.every((name) => name in prototype);

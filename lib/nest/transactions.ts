@@ -3,11 +3,19 @@
  * providers are recognised by their public methods. Checked against typeorm-transactional 0.5,
  * `@nestjs-cls/transactional` 3.3 and MikroORM 6.6, which `test/package` runs, and against MikroORM 7.2.
  */
+import { AsyncResource } from 'node:async_hooks';
+import { types } from 'node:util';
 import type { ModulesContainer } from '@nestjs/core';
-import { inheritsMembers, instancesWithMembers, singletonsOf, tokensOf } from './discovery.js';
+import { findMethod, inheritsMembers, instancesOf } from './discovery.js';
+import { replacementOf, type Method } from './replacement.js';
 
-/** Returns an object that stands for the open transaction, or `undefined` if there is none. */
-export type TransactionReader = () => object | undefined;
+export interface Transaction {
+  /** May be called later, in any async context. Never throws. */
+  isOpen(): boolean;
+}
+
+/** Returns the open transaction of the current async context, if there is one. Never throws. */
+export type TransactionReader = () => Transaction | undefined;
 
 /** Of `@nestjs-cls/transactional`. */
 interface TransactionHost {
@@ -29,58 +37,109 @@ interface EntityManager {
   getEventManager(): object;
 }
 
+/** The members by which the transactions of database drivers show that they have ended. */
+interface DriverTransaction {
+  /** TypeORM */
+  readonly queryRunner?: { readonly isTransactionActive?: unknown };
+  /** Knex, below MikroORM 6 */
+  isCompleted?(): unknown;
+  /** Kysely, below MikroORM 7 */
+  readonly isCommitted?: unknown;
+  readonly isRolledBack?: unknown;
+  /** MongoDB */
+  inTransaction?(): unknown;
+}
+
 const TRANSACTION_HOST_MEMBERS = ['withTransaction', 'isTransactionActive', 'tx'];
 const DATA_SOURCE_MEMBERS = ['createQueryRunner', 'createEntityManager'];
 const ENTITY_MANAGER_MEMBERS = ['transactional', 'isInTransaction', 'getTransactionContext'];
 
-/** Matches the strings and symbols that the libraries use as tokens for named connections. */
-const DATABASE_TOKEN = /transaction_?host|data_?source|mikro_?orm|entity_?manager/iu;
-
-/** Guesses whether the app will have readers, before its providers exist. */
-export function mayHaveTransactions(modules: ModulesContainer): boolean {
-  return tokensOf(modules).some(isDatabaseToken);
-}
-
-/** The name of a class proves nothing, because many apps have their own, such as `UsersDataSource`. */
-function isDatabaseToken(token: unknown): boolean {
-  if (typeof token === 'string' || typeof token === 'symbol') return DATABASE_TOKEN.test(String(token));
-  if (typeof token !== 'function') return false;
-
-  const hasAll = (members: readonly string[]): boolean => members.every((name) => name in Object(token.prototype));
-  return [TRANSACTION_HOST_MEMBERS, DATA_SOURCE_MEMBERS, ENTITY_MANAGER_MEMBERS].some(hasAll);
-}
-
-/** The readers for all database connections that the app provides. */
+/** The readers for all database connections that the app provides so far. */
 export function transactionReadersOf(modules: ModulesContainer): TransactionReader[] {
-  const hosts = instancesWithMembers(modules, TRANSACTION_HOST_MEMBERS) as TransactionHost[];
-  const dataSources = instancesWithMembers(modules, DATA_SOURCE_MEMBERS) as DataSource[];
-  const managers = entityManagersOf(modules);
+  const instances = [...instancesOf(modules)];
+  const having = (members: readonly string[]): object[] =>
+    instances.filter((instance) => tryRead(() => inheritsMembers(instance, members)));
+  const managers = new Set(instances.flatMap((instance) => tryRead(() => entityManagerOf(instance)) ?? []));
 
   const readers = [
-    ...hosts.map((host) => () => (host.isTransactionActive() ? (Object(host.tx) as object) : undefined)),
-    ...dataSources.map((dataSource) => () => {
-      const runner = dataSource.manager?.queryRunner;
-      return runner?.isTransactionActive === true ? runner : undefined;
-    }),
-    ...managers.map((manager) => () => {
-      const transaction = manager.getTransactionContext();
-      return transaction ? (Object(transaction) as object) : undefined;
-    }),
-    ...managers.map((manager) => () => pendingFlushOf(manager)),
+    ...(having(TRANSACTION_HOST_MEMBERS) as TransactionHost[]).map(readerOfHost),
+    ...(having(DATA_SOURCE_MEMBERS) as DataSource[]).map(readerOfDataSource),
+    ...[...managers].map(readerOfEntityManager),
   ];
   return readers.map((read) => () => tryRead(read));
 }
 
-/** The provider of the manager may be request-scoped or missing. `MikroORM` and repositories have one as `em`. */
-function entityManagersOf(modules: ModulesContainer): EntityManager[] {
-  const managerOf = (instance: object): EntityManager | undefined => {
-    // Reading the property could call a getter.
-    const em: unknown = Reflect.getOwnPropertyDescriptor(instance, 'em')?.value;
-    return [instance, em].find((each): each is EntityManager => inheritsMembers(each, ENTITY_MANAGER_MEMBERS));
-  };
+// typeorm-transactional
 
-  const managers = [...singletonsOf(modules)].flatMap((instance) => tryRead(() => managerOf(instance)) ?? []);
-  return [...new Set(managers)];
+/** The library removes the manager from the async context before the commit, so only the runner shows the end. */
+function readerOfDataSource(dataSource: DataSource): TransactionReader {
+  return () => {
+    const runner = dataSource.manager?.queryRunner;
+    return runner?.isTransactionActive === true ? { isOpen: () => runner.isTransactionActive } : undefined;
+  };
+}
+
+// @nestjs-cls/transactional
+
+const endedInHosts = new WeakSet<object>();
+
+function readerOfHost(host: TransactionHost): TransactionReader {
+  noteEndsOf(host);
+  return readerOf(() => transactionOf(host));
+}
+
+function transactionOf(host: TransactionHost): object | undefined {
+  return host.isTransactionActive() ? (Object(host.tx) as object) : undefined;
+}
+
+/**
+ * A call that joins a transaction gets a copy of the async store, which has the transaction for ever. Clients such as
+ * Prisma do not show its end either. Only the call of `withTransaction()` that has begun it does.
+ */
+function noteEndsOf(host: TransactionHost): void {
+  const withTransaction = findMethod(host, 'withTransaction');
+  // An own property is the mock of a test, or was set by an earlier call of this function.
+  if (withTransaction === undefined || Object.hasOwn(host, 'withTransaction')) return;
+
+  const value = replacementOf(withTransaction, { apply: (_method, self, args) => callAndNoteEnd(host, self, args) });
+  Reflect.defineProperty(host, 'withTransaction', { value, writable: true, configurable: true });
+}
+
+function callAndNoteEnd(host: TransactionHost, self: unknown, args: readonly unknown[]): unknown {
+  const ofCaller = tryRead(() => transactionOf(host));
+  let begun: object | undefined;
+
+  const apply = (work: Method, selfOfWork: unknown, argsOfWork: unknown[]): unknown => {
+    const transaction = tryRead(() => transactionOf(host));
+    if (transaction !== undefined && transaction !== ofCaller) {
+      begun = transaction;
+      // Some adapters use one object for all their transactions.
+      endedInHosts.delete(transaction);
+    }
+    return Reflect.apply(work, selfOfWork, argsOfWork);
+  };
+  const observed = args.map((each) => (typeof each === 'function' ? new Proxy(each as Method, { apply }) : each));
+
+  // The method is looked up anew, so that a spy on the prototype sees the call.
+  const withTransaction = Reflect.get(Object.getPrototypeOf(host) as object, 'withTransaction') as Method;
+  const result: unknown = Reflect.apply(withTransaction, self, observed);
+  return types.isPromise(result) ? result.finally(() => begun && endedInHosts.add(begun)) : result;
+}
+
+// MikroORM
+
+/** The provider of the manager may be request-scoped or missing. `MikroORM` and repositories have one as `em`. */
+function entityManagerOf(instance: object): EntityManager | undefined {
+  // Reading the property could call a getter.
+  const em: unknown = Reflect.getOwnPropertyDescriptor(instance, 'em')?.value;
+  return [instance, em].find((each): each is EntityManager => inheritsMembers(each, ENTITY_MANAGER_MEMBERS));
+}
+
+function readerOfEntityManager(manager: EntityManager): TransactionReader {
+  return readerOf(() => {
+    const transaction = manager.getTransactionContext();
+    return transaction ? (Object(transaction) as object) : pendingFlushOf(manager);
+  });
 }
 
 /**
@@ -94,6 +153,31 @@ function pendingFlushOf(manager: EntityManager): object | undefined {
 
   const events = fork.getEventManager();
   return events === manager.getEventManager() ? undefined : events;
+}
+
+// For several libraries
+
+/** @param find - returns the transaction of the current async context, which may have ended. */
+function readerOf(find: () => object | undefined): TransactionReader {
+  return () => {
+    const found = find();
+    if (found === undefined || hasEnded(found)) return undefined;
+
+    const context = new AsyncResource('nestjs-redis-lock:transaction');
+    return { isOpen: () => context.runInAsyncScope(() => tryRead(find)) === found && !hasEnded(found) };
+  };
+}
+
+/** Work that outlasts a transaction may still find it in its async context. */
+function hasEnded(transaction: DriverTransaction): boolean {
+  const showsEnd = (): boolean =>
+    transaction.queryRunner?.isTransactionActive === false ||
+    transaction.isCommitted === true ||
+    transaction.isRolledBack === true ||
+    transaction.isCompleted?.() === true ||
+    transaction.inTransaction?.() === false;
+
+  return endedInHosts.has(transaction) || tryRead(showsEnd) === true;
 }
 
 /** A provider may be a Proxy that throws, or have the same members with another meaning. That must not fail the app. */

@@ -87,9 +87,11 @@ export class DecoratedJob {
     // 1. Find out what the call is for. Without a tick, it comes from `runNow()` or directly from the app's own code.
     const moduleCall = ModuleCall.of(this.name);
     const tick = await this.#findTick(service, moduleCall);
-    const manual = tick === undefined ? moduleCall?.manual : undefined;
-
     const { runner } = service.internals.jobs;
+    // If a job calls its own method, that call has the async context of `moduleCall`, but comes from the app's code.
+    const isFromRun = moduleCall?.hasBegun === true && runner.currentRun?.name === this.name;
+    const manual = tick === undefined && !isFromRun ? moduleCall?.manual : undefined;
+
     const facts = this.#factsOf(tick, manual);
     if (service.internals.isPassThrough) return runner.runUnrecorded(facts, undefined, () => callLocked(call));
 
@@ -97,7 +99,10 @@ export class DecoratedJob {
     this.#assertScheduled(service);
     const context = callContext(method.target, args);
     const job = this.jobIn(service, optionsOf(method, context).metadata);
-    const body = (lock: Lock): Promise<Returned> => this.#callMethod(call, service, lock, tick);
+    const body = (lock: Lock): Promise<Returned> => {
+      if (moduleCall !== undefined) moduleCall.hasBegun = true;
+      return this.#callMethod(call, service, lock, tick);
+    };
     const outcome = await (manual ? runner.runManually(job, manual, body) : runner.run(job, tick, body));
     if (outcome.ran) return resultUnlessLost(method, outcome.result);
 

@@ -15,6 +15,8 @@ export class ModuleCall implements ScopeMarker {
   readonly manual: ManualCall | undefined;
   scope: Scope | undefined;
   isOver = false;
+  /** Set by the decorator when the job begins. */
+  hasBegun = false;
   /** Set by the decorator if the job has not run. */
   skip: Skip | undefined;
   #tick: Tick | undefined;

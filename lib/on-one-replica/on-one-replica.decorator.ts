@@ -82,11 +82,14 @@ function checkName(name: unknown): void {
 
 function readJobOptions(given: OnOneReplicaOptionsInput): OnOneReplicaOptions {
   const options = readOptions<OnOneReplicaOptions>(given, RULES);
-  checkRepeat(options);
-
-  if (options.onBackendError === 'run' && (options.catchUp ?? 0) > 0) {
-    const remedy = 'leave it out with catchUp, which would run the tick once more when Redis is back';
+  const makesUpForTicks = (options.catchUp ?? 0) > 0 || options.onInterrupted === 'repeat';
+  if (options.onBackendError === 'run' && makesUpForTicks) {
+    const option =
+      options.onInterrupted === 'repeat' ? "onInterrupted: 'repeat' and the catchUp that it needs" : 'catchUp';
+    const remedy = `leave it out with ${option}, which would run the tick once more when Redis is back`;
     throw new RedisLockOptionsError({ option: 'onBackendError', value: printValue('run'), remedy });
   }
+
+  checkRepeat(options);
   return options;
 }

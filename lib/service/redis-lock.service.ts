@@ -108,7 +108,7 @@ export class RedisLockService {
       RedisLockService.#assertBound(this, 'acquire');
       if (isFromDecorator(options)) return this.#acquireForDecorator(key, options, cancellation);
 
-      return this.#engine.acquire(this.#toKeys(key), this.#resolveForManualRelease('acquire', options));
+      return this.#acquireManually(this.#toKeys(key), this.#resolveForManualRelease('acquire', options));
     } catch (error) {
       // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- thrown by our own checks
       return Promise.reject(error);
@@ -144,7 +144,7 @@ export class RedisLockService {
     try {
       const keys = this.#toKeys(key);
       const resolved = this.#resolveForManualRelease('tryAcquire', options);
-      return await this.#engine.acquire(keys, { ...resolved, wait: options?.wait === undefined ? 0 : resolved.wait });
+      return await this.#acquireManually(keys, { ...resolved, wait: options?.wait === undefined ? 0 : resolved.wait });
     } catch (error) {
       if (error instanceof LockNotAcquiredError) return null;
       throw error;
@@ -170,7 +170,8 @@ export class RedisLockService {
       if (typeof fn !== 'function') {
         throw new TypeError('withLock() needs a function to run under the lock as its last argument.');
       }
-      return this.#engine.hold(this.#engine.acquire(this.#toKeys(key), this.#resolve('withLock', options)), fn);
+      const acquiring = this.#engine.acquire(this.#toKeys(key), this.#resolve('withLock', options));
+      return this.#engine.hold(acquiring, this.#checkingTransactions(fn));
     } catch (error) {
       // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- thrown by our own checks
       return Promise.reject(error);
@@ -233,7 +234,7 @@ export class RedisLockService {
     if (typeof fn !== 'function') {
       throw new TypeError('runOnce() takes a name, the options, and then a function to run.');
     }
-    return this.internals.jobs.runOnce(this.#toKey(name), options, fn);
+    return this.internals.jobs.runOnce(this.#toKey(name), options, this.#checkingTransactions(fn));
   }
 
   /**
@@ -369,9 +370,7 @@ export class RedisLockService {
   async forceRelease(key: string): Promise<boolean> {
     RedisLockService.#assertBound(this, 'forceRelease');
     const storedKey = toStoredKey(key);
-
-    await this.internals.jobs.records.stopRun(storedKey);
-    const wasHeld = await this.#engine.forceRelease(storedKey);
+    const wasHeld = await this.internals.forceRelease(storedKey);
 
     if (!wasHeld) this.internals.keyChecker?.check(storedKey);
     return wasHeld;
@@ -381,6 +380,29 @@ export class RedisLockService {
   onModuleInit(): void {
     this.internals.store.open();
     this.internals.keyChecker?.readTemplates();
+    this.internals.transactionChecker?.findLibraries();
+  }
+
+  #acquireManually(keys: readonly [string, ...string[]], options: AcquireOptions): Promise<Lock> {
+    const acquiring = this.#engine.acquire(keys, options);
+    const checker = this.internals.transactionChecker;
+    if (checker?.isNeeded !== true) return acquiring;
+
+    return acquiring.then((lock) => {
+      checker.onManualLock(lock);
+      return lock;
+    });
+  }
+
+  /** Like `body`, but warns if its lock is released while the caller's transaction is open. */
+  #checkingTransactions<Args extends [Lock, ...unknown[]], T>(body: (...args: Args) => T): (...args: Args) => T {
+    const checker = this.internals.transactionChecker;
+    if (checker?.isNeeded !== true) return body;
+
+    return (...args) => {
+      checker.onWork(args[0]);
+      return body(...args);
+    };
   }
 
   /** As `toKeys()`, and warns about a key that is valid but probably a mistake. */

@@ -1,8 +1,10 @@
 import type { ModulesContainer } from '@nestjs/core';
 import type { LeaderElection } from '../engine/leader-election.js';
 import type { AcquireOptions, LockEngine } from '../engine/lock-engine.js';
+import type { LockHandle } from '../engine/lock/lock-handle.js';
 import type { LockStore } from '../engine/store/lock-store.interface.js';
 import type { EventPublisher } from '../events/event-publisher.js';
+import type { Lock } from '../interfaces/lock.interface.js';
 import type { AppJobs } from '../jobs/app-jobs.js';
 
 /** What the module passes to the lock service. The internal types do not appear in the published declarations. */
@@ -27,6 +29,8 @@ export interface RedisLockServiceInit {
   readonly onLead?: (key: string) => (() => void) | undefined;
   /** @internal */
   readonly keyChecker?: KeyChecker;
+  /** @internal */
+  readonly transactionChecker?: TransactionChecker;
 }
 
 /** @internal Compares the keys of a service with the templates of its app, and logs what is probably a mistake. */
@@ -35,6 +39,18 @@ export interface KeyChecker {
   readTemplates(): void;
   /** @param key - a valid key. */
   check(key: string): void;
+}
+
+/** @internal Logs a lock that is released before the transaction around it has ended. */
+export interface TransactionChecker {
+  /** Whether the app has a library for transactions. If not, the locks need not be passed. */
+  readonly isNeeded: boolean;
+  /** Looks for those libraries among the providers of the app. May be called more than once. */
+  findLibraries(): void;
+  /** The running code begins its work under the lock. */
+  onWork(lock: Lock): void;
+  /** The running code has got a lock that it has to release itself. */
+  onManualLock(lock: LockHandle): void;
 }
 
 /**
@@ -46,11 +62,25 @@ export interface KeyChecker {
 export interface ServiceInternals extends RedisLockServiceInit {
   readonly isPassThrough: boolean;
   readonly shutdown: ServiceShutdown;
+  /**
+   * As `RedisLockService.forceRelease()`, for a valid key.
+   *
+   * @param logRelease - replaces the line that says that the app has called that method.
+   */
+  forceRelease(key: string, logRelease?: () => void): Promise<boolean>;
 }
 
 /** @internal */
 export function createInternals(init: RedisLockServiceInit): ServiceInternals {
-  return { ...init, isPassThrough: init.isPassThrough ?? false, shutdown: new ServiceShutdown(init) };
+  return {
+    ...init,
+    isPassThrough: init.isPassThrough ?? false,
+    shutdown: new ServiceShutdown(init),
+    async forceRelease(key, logRelease) {
+      await init.jobs.records.stopRun(key);
+      return init.engine.forceRelease(key, logRelease);
+    },
+  };
 }
 
 /** The references are weak, because some apps are dropped without being closed. */

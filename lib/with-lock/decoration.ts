@@ -11,7 +11,7 @@ import { getRedisLockToken } from '../service/redis-lock.tokens.js';
 import { lockFiller } from './current-lock.decorator.js';
 import { WithLockInterceptor } from './handler/with-lock.interceptor.js';
 import type { KeySource } from './key/key-template.js';
-import { addLockedMethod, isLocked, type LockedMethod } from './locked-method.js';
+import { addLockedMethod, isLocked, lockedMethodsOfClass, type LockedMethod } from './locked-method.js';
 import { lockProxy, type ProxyHooks } from './lock-proxy.js';
 
 const DEFAULT_POLICY = { onBusy: 'throw', onBackendError: 'throw', onLost: 'continue', until: 'complete' } as const;
@@ -46,6 +46,7 @@ export function describeLock(
   return {
     target: name,
     propertyKey,
+    site: lockedMethodsOfClass(prototype).find((other) => other.propertyKey === propertyKey)?.site ?? {},
     original: descriptor.value as object,
     parameterCount: parameterCountOf(prototype, declaredAs, descriptor.value as () => unknown),
     serviceProperty,
@@ -67,7 +68,6 @@ export function describeLock(
       sender: undefined,
       mayWarnOfNoSubscriber: true,
       subscriptions: 0,
-      transactionWatch: undefined,
     },
   };
 }

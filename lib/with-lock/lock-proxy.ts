@@ -10,6 +10,7 @@ import {
 } from './handler/other-decorators.js';
 import type { LockedMethod, PlainCall, RunOriginal } from './locked-method.js';
 import { transparentReplacementOf } from './proxy-above.js';
+import { TransactionWatch } from './transactions/transaction-watch.js';
 
 /** Calls the original method, once a call has its lock. */
 export type Invoke = (original: Method, self: unknown, args: readonly unknown[], lock: Lock | undefined) => unknown;
@@ -34,9 +35,8 @@ export function lockProxy(
   const { onPlainCall, invoke = invokeDirectly } = hooks;
 
   const apply: ApplyTrap = (original, self, given) => {
-    const onAcquired = method.state.transactionWatch?.onLock();
     const runOriginal: RunOriginal = (args, lock) => {
-      if (lock !== undefined) onAcquired?.(lock);
+      if (lock !== undefined) TransactionWatch.of(lock)?.onWork(lock, method);
       return invoke(original, self, fillCurrentLock(args, lock), lock);
     };
 

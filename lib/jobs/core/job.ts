@@ -18,6 +18,8 @@ export interface Job {
   /** Whether the decorator runs the job without its lock if Redis does not work. */
   readonly runsWithoutRedis: boolean;
   readonly recordsErrorMessage: boolean;
+  /** Set for a call of `runOnce()`. The module does not know such a job between its calls. */
+  readonly isRunOnce?: boolean;
   /** How long the key of a tick stays taken, and so also the tolerance for clocks. The lock of the job has none. */
   readonly minHold: number;
 }
@@ -66,6 +68,8 @@ export interface ManualCall {
   readonly wait: number | undefined;
   /** Set for "Run again" on the dashboard, which does not run a tick that has succeeded. */
   readonly isAgain?: boolean;
+  /** Set for a call from the dashboard, which logs a refusal itself. */
+  readonly isOfOperator?: boolean;
 }
 
 /** Why a call did not run its job. */

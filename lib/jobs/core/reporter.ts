@@ -1,10 +1,11 @@
 import type { JobSkipReason } from '../../interfaces/job.interface.js';
 import type { LockJobMessage } from '../../interfaces/lock-events.interface.js';
 import type { RunFacts } from './active-runs.js';
-import type { JobLog, Outlook } from './job-log.interface.js';
-import { isTimer, type Job, type Skip, type Tick } from './job.js';
+import type { JobLog, LoggedJob, Outlook } from './job-log.interface.js';
+import { isTimer, type Job, type ManualCall, type Skip, type Tick } from './job.js';
 import { mayRunAgain, timeToRunAgain, type Report, type RunEnd, type TickRange } from './record-rules.js';
 import type { Progress } from './record-format.js';
+import { RECORD_RETENTION_MS } from './stored-records.js';
 
 /** Names may be made at run time. Beyond this many jobs with problems, the oldest ones may be warned of again. */
 const MAX_REMEMBERED_JOBS = 20_000;
@@ -41,14 +42,14 @@ export class JobReporter {
           this.#missed(job, report.due, report.skip);
           break;
         case 'down':
-          this.log.jobFoundMissed(job.name, report.due, job.catchUp > 0);
+          this.log.jobFoundMissed(forLog(job), report.due);
           this.#publish(job, { outcome: 'missed', due: report.due, reason: 'down' });
           break;
         case 'dropped':
           this.log.jobTickDropped(job.name, report.due);
           break;
         case 'interrupted':
-          this.log.jobInterrupted(job.name, report.end.run, outlookOf(job, report.end, report.progress, now));
+          this.log.jobInterrupted(forLog(job), report.end.run, outlookOf(job, report.end, report.progress, now));
           this.#publishEnd(job, report.end);
           break;
       }
@@ -84,10 +85,11 @@ export class JobReporter {
   }
 
   /** A manual call has not run. That is one cause each time, so it is a warning unless its work is done already. */
-  leftManualCall(job: Job, due: number, skip: Skip): void {
+  leftManualCall(job: Job, due: number, skip: Skip, manual: ManualCall | undefined): void {
     if (runsAnyway(job, skip)) return;
 
-    if (skip.reason !== 'elsewhere') this.log.jobCallSkipped(job.name, skip.reason, skip.error);
+    const needsWarning = skip.reason !== 'elsewhere' && manual?.isOfOperator !== true;
+    if (needsWarning) this.log.jobCallSkipped(job.name, skip.reason, skip.error);
     this.#publish(job, { outcome: 'skipped', due, reason: skip.reason, error: skip.error });
   }
 
@@ -112,7 +114,7 @@ export class JobReporter {
 
   #missed(job: Job, due: number, skip: Skip): void {
     const cause = skip.lastRun?.startedAt ?? skip.overtakenBy ?? 0;
-    if (this.#tryNoteCause(job, skip.reason, cause)) this.log.jobMissed(job.name, due, skip);
+    if (this.#tryNoteCause(job, skip.reason, cause)) this.log.jobMissed(forLog(job), due, skip);
     else this.log.jobMissedAgain(job.name, due);
 
     this.#publish(job, { outcome: 'missed', due, reason: skip.reason, error: skip.error });
@@ -163,6 +165,17 @@ export class JobReporter {
   #publish({ name, lock }: Job, fields: Omit<JobEvent, 'job' | 'label'>): void {
     this.publish({ job: name, label: lock.label ?? name, ...fields });
   }
+}
+
+function forLog(job: Job): LoggedJob {
+  const { name, repeatsInterrupted, isRunOnce = false } = job;
+  return { name, catchUp: catchUpOf(job), repeatsInterrupted, hasMaxHold: job.lock.maxHold !== undefined, isRunOnce };
+}
+
+function catchUpOf({ runsWithoutRedis, catchUp }: Job): LoggedJob['catchUp'] {
+  if (runsWithoutRedis) return 'refused';
+  if (catchUp === 0) return 'unset';
+  return catchUp < RECORD_RETENTION_MS ? 'set' : 'longest';
 }
 
 /** The decorator logs that it runs the job without its lock. */

@@ -180,7 +180,7 @@ export class JobRunner {
         case 'missed':
           return call.skip;
         case 'left':
-          if (call.tick === undefined) reporter.leftManualCall(job, due, call.skip);
+          if (call.tick === undefined) reporter.leftManualCall(job, due, call.skip, init.manual);
           else reporter.leftTick(job, call.tick, call.skip);
           return call.skip;
       }

@@ -1,7 +1,7 @@
 // Deposits into an account in PostgreSQL with MikroORM, whose decorators copy no metadata. Version 7 needs Node 22.
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { CreateRequestContext, Transactional } from '@mikro-orm/core';
+import { CreateRequestContext, RequestContext, Transactional } from '@mikro-orm/core';
 import { getMikroORMToken, MikroOrmModule } from '@mikro-orm/nestjs';
 import { EntityManager, EntitySchema, MikroORM, PostgreSqlDriver, TransactionPropagation } from '@mikro-orm/postgresql';
 import {
@@ -18,6 +18,7 @@ import { Interval, ScheduleModule } from '@nestjs/schedule';
 import { OnOneReplica, WithLock } from 'nestjs-redis-lock';
 import { Checkpoint } from '../../support/checkpoint.js';
 import { eventually } from '../../support/eventually.js';
+import { testCallers } from './callers-in-transactions.js';
 import { startApp } from './start-app.js';
 
 const Account = new EntitySchema<{ id: number; balance: number }>({
@@ -140,12 +141,34 @@ for (const scope of [Scope.DEFAULT, Scope.REQUEST]) {
   }
 }
 
-test('the right order causes no warning if the first call comes from a transaction', async (t) => {
-  const Accounts = defineAccounts(CreateRequestContext(), lock(), Transactional());
+test('the right order causes a warning if the call comes from a transaction', async (t) => {
+  const Accounts = defineAccounts(lock(), Transactional());
   const bank = await startBank(t, { providers: [Accounts] });
 
-  await bank.em.transactional(() => bank.app.get(Accounts).deposit());
-  assert.deepEqual(bank.warnings, []);
+  assert.equal(await depositTwice(bank, () => bank.em.transactional(() => bank.app.get(Accounts).deposit())), 1);
+  assert.equal(bank.transactionWarnings(), 1);
+});
+
+testCallers(async (t, parts) => {
+  const bank = await startBank(t, parts);
+  return { ...bank, inTransaction: (work) => bank.em.transactional(work) };
+});
+
+test('a transaction of begin() counts until its commit()', async (t) => {
+  const { em, locks, warnings } = await startBank(t, {});
+
+  await RequestContext.create(em, async () => {
+    await em.begin();
+    const lock = await locks.acquire('account:7');
+    await em.commit();
+    await lock.release();
+    assert.deepEqual(warnings, []);
+
+    await em.begin();
+    await locks.withLock('account:7', () => {});
+    await em.commit();
+    assert.equal(warnings.length, 1);
+  });
 });
 
 test('the transaction hides a guard below it, also without a lock', async (t) => {

@@ -11,6 +11,7 @@ import { Column, DataSource, Entity, PrimaryColumn } from 'typeorm';
 import * as typeormTransactional from 'typeorm-transactional';
 import { Checkpoint } from '../../support/checkpoint.js';
 import { eventually } from '../../support/eventually.js';
+import { testCallers, type InTransaction } from './callers-in-transactions.js';
 import { startApp, type App } from './start-app.js';
 
 @Entity()
@@ -38,6 +39,7 @@ const LIBRARIES = {
       Transactional: typeormTransactional.Transactional,
       imports: [typeOrmModule],
       manager: () => database.manager,
+      inTransaction: ((work) => typeormTransactional.runInTransaction(work)) as InTransaction,
     };
   },
   '@nestjs-cls/transactional': () => {
@@ -47,10 +49,11 @@ const LIBRARIES = {
       Transactional: (): MethodDecorator => cls.Transactional(),
       imports: [typeOrmModule, ClsModule.forRoot({ plugins })],
       manager: () => cls.TransactionHost.getInstance<TransactionalAdapterTypeOrm>().tx,
+      inTransaction: ((work) => cls.TransactionHost.getInstance().withTransaction(work)) as InTransaction,
     };
   },
 };
-const { Transactional, imports, manager } = LIBRARIES[process.argv[2] as keyof typeof LIBRARIES]();
+const { Transactional, imports, manager, inTransaction } = LIBRARIES[process.argv[2] as keyof typeof LIBRARIES]();
 
 /** Stands for any decorator that wraps a method, such as that of a tracer. */
 const Traced = () => (_target: object, _name: string, descriptor: PropertyDescriptor) => {
@@ -183,3 +186,13 @@ test("with until: 'return', a handler releases a lock below the transaction too 
   assert.equal(bank.warnings.length, 1, `The warnings are: ${bank.warnings.join('\n')}`);
   assert.match(bank.warnings[0], /AccountController\.depositUntilReturn.*@Transactional\(\)/u);
 });
+
+test('a lock in the transaction of its caller is free before the commit, and the log warns once', async (t) => {
+  const bank = await startApp(t, { imports });
+  const deposit = () => inTransaction(() => bank.locks.withLock('account:7', () => addToBalance(7, 1)));
+
+  assert.deepEqual(await depositTwice(t, bank, deposit), { isLockedAtCommit: false, openTransactions: 2, balance: 1 });
+  assert.equal(bank.warnings.length, 1, `The warnings are: ${bank.warnings.join('\n')}`);
+});
+
+testCallers(async (t, parts) => ({ ...(await startApp(t, { ...parts, imports })), inTransaction }));
