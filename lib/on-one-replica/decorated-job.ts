@@ -1,3 +1,4 @@
+import { isDueToBlock } from '../engine/store/store-failure.js';
 import type { LockBackendError } from '../errors/lock-backend.error.js';
 import { LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
@@ -204,7 +205,7 @@ export class DecoratedJob {
       case 'clock':
         return { action: 'skip', fallback: undefined };
       case 'backend':
-        if (onBackendError === 'throw') throw error as LockBackendError;
+        if (onBackendError === 'throw' || isDueToBlock(error)) throw error as LockBackendError;
         return onBackendError === 'run' ? runUnprotected(call, error as LockBackendError) : skipCall(call, 'backend');
       case 'closed':
         if (onBusy === 'skip') return skipCall(call, 'closed');

@@ -25,6 +25,7 @@ const QUICK_TESTS = [
   'test/stores/redis-without-time.long.spec.ts',
   'test/app/service/eviction-policy.spec.ts',
   'test/app/service/exclusion.spec.ts',
+  'test/app/service/failing-locks/refusals.long.spec.ts',
   'test/app/service/inspect-shared-locks.spec.ts',
   'test/app/service/service-on-redis.spec.ts',
   'test/app/service/whole-life.spec.ts',

@@ -5,5 +5,3 @@ export class Refusal extends StoreFailure {}
 
 /** The key of a lock has other data of the app. Other locks are not affected. */
 export class KeyCollision extends StoreFailure {}
-
-export { remedyFor } from '../../errors/remedies.js';
