@@ -2,6 +2,7 @@ import { mkdir, rm, rmdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { eventually } from './eventually.js';
 import type { RedisServer } from './redis-server.js';
+import { sendCommand } from './send-command.js';
 
 /** Why a running server grants no locks. */
 export interface Trouble {
@@ -83,3 +84,8 @@ export const TROUBLES = {
     allowsReads: false,
   },
 } satisfies Record<string, Trouble>;
+
+const isRedis6 = String(await sendCommand(process.env.TEST_REDIS_URL ?? '', 'INFO')).includes('redis_version:6.');
+
+/** Whether the trouble keeps this version of the server from granting locks. Redis 6.2 does not count replicas in scripts. */
+export const stopsLocks = (trouble: Trouble): boolean => !isRedis6 || trouble !== TROUBLES['too few replicas'];

@@ -1,5 +1,5 @@
 // Checks of what a server is and how it is set up. They only read.
-import { evictionPolicyOf } from '../../stores/redis/server-monitor.js';
+import { evictionPolicyOf } from '../../stores/redis/eviction-check.js';
 import { AVOID_EVICTION } from '../../errors/remedies.js';
 import { isRejection, type Probe } from '../probe.js';
 import { fieldOf, type ServerFacts } from '../server-facts.js';

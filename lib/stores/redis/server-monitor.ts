@@ -35,5 +35,3 @@ export class ServerMonitor {
     if (wasUnavailable && this.#unavailable.size === 0) this.listener.onOutage?.(undefined);
   }
 }
-
-export { evictionPolicyOf } from './eviction-check.js';

@@ -10,7 +10,7 @@ import { eventually } from '../../../support/eventually.js';
 import { startHttpApp } from '../../../support/http-app.js';
 import { openBrowser } from '../../../support/open-browser.js';
 import type { RedisServer } from '../../../support/redis-server.js';
-import { TROUBLES, type Trouble } from '../../../support/server-troubles.js';
+import { stopsLocks, TROUBLES, type Trouble } from '../../../support/server-troubles.js';
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 import { runJson } from '../../cli/run-command.js';
 
@@ -115,7 +115,7 @@ describe.each(Object.entries(SETUPS))('%s', (_, { topology: name, struck, left }
 
   // A master of a Cluster only becomes a replica by a failover, after which locks work on its successor.
   const troubles = Object.entries<Trouble>(TROUBLES).filter(
-    ([, trouble]) => name !== 'cluster' || trouble !== TROUBLES['a read-only server'],
+    ([, trouble]) => stopsLocks(trouble) && (name !== 'cluster' || trouble !== TROUBLES['a read-only server']),
   );
 
   it.each(troubles)('with %s', async (_, { begin, cause, remedy, allowsReads }) => {

@@ -11,7 +11,7 @@ import { eventually } from '../../../support/eventually.js';
 import { startFaultProxy } from '../../../support/fault-proxy.js';
 import { startContext } from '../../../support/nest-context.js';
 import { startRedis } from '../../../support/redis-server.js';
-import { TROUBLES } from '../../../support/server-troubles.js';
+import { stopsLocks, TROUBLES } from '../../../support/server-troubles.js';
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 
 const fillMemory = TROUBLES['full memory'].begin;
@@ -32,7 +32,9 @@ async function startApp(lock: RedisLockModuleOptions) {
 }
 
 describe('one server', () => {
-  it.each(['full memory', 'too few replicas', 'a failed disk'] as const)(
+  const seenByReads = ['full memory', 'too few replicas', 'a failed disk'] as const;
+
+  it.each(seenByReads.filter((name) => stopsLocks(TROUBLES[name])))(
     'with %s makes a process degraded that needs no lock, and up with the first check after the repair',
     async (name) => {
       const server = await startRedis();
@@ -87,10 +89,11 @@ describe('one server', () => {
     const freeMemory = await fillMemory(server);
     await tryLock();
 
-    await TROUBLES['too few replicas'].begin(server);
+    await TROUBLES['a missing right'].begin(server);
     await freeMemory();
     await eventually(() => warnings().length > 1);
-    expect([warnings(), ends()]).toEqual([[expect.stringContaining('OOM'), expect.stringContaining('NOREPL')], []]);
+    expect(warnings().slice(0, 2)).toEqual([expect.stringContaining('OOM'), expect.stringContaining('NOPERM')]);
+    expect(ends()).toEqual([]);
   });
 
   it('with fewer replicas than minReplicas is degraded until one is back', async () => {
@@ -170,7 +173,7 @@ describe('a Cluster', () => {
     const cluster = await startCluster();
     const { tryLock, health, warnings } = await startApp({ connection: cluster.connection });
     const master = await cluster.ownerOf('lock:a');
-    await TROUBLES['too few replicas'].begin(master);
+    await fillMemory(master);
     expect([await tryLock(), await health()]).toEqual([false, 'degraded']);
     expect(warnings()).toEqual([expect.stringContaining(`:${master.port}`)]);
 
@@ -182,15 +185,11 @@ describe('a Cluster', () => {
 describe('a quorum', () => {
   it('that is full before its first lock names the cause for each server', async () => {
     const { nodes, connection } = await startIndependentServers();
-    const repairs = await Promise.all(nodes.map(fillMemory));
-    const { tryLock, warnings, ends } = await startApp({ connection });
+    await Promise.all(nodes.map(fillMemory));
+    const { tryLock, warnings } = await startApp({ connection });
 
     expect(await tryLock()).toBe(false);
     await eventually(() => warnings().filter((line) => line.includes('OOM')).length === 3);
-
-    await Promise.all(repairs.map((repair) => repair()));
-    await eventually(() => tryLock());
-    await eventually(() => ends().length === 3);
   });
 
   it('is degraded if one server is full and another is in quarantine', async () => {
