@@ -34,7 +34,10 @@ const REFUSALS: readonly (readonly [RegExp, string])[] = [
     'Bring the replicas back, or lower minReplicas. With a lower value, a failover can lose more locks.',
   ],
   [/\bMISCONF\b/u, 'Repair the disk of the server, which refuses writes while it cannot save.'],
-  [/\bREADONLY\b/u, 'Use the address of the master (the primary endpoint), or name its Sentinels.'],
+  [
+    /\bREADONLY\b/u,
+    'Unless a failover is under way, make the address or the Sentinels lead to the master (the primary endpoint).',
+  ],
   [/\bCLUSTERDOWN\b/u, 'Repair the Cluster, so that each slot has a master.'],
 ];
 

@@ -71,7 +71,7 @@ export const TROUBLES = {
       return () => server.command('REPLICAOF', 'NO', 'ONE');
     },
     cause: /READONLY|replica/u,
-    remedy: /address of the master/u,
+    remedy: /failover/u,
     allowsReads: false,
   },
   'an unreachable server': {
