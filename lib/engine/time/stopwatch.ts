@@ -34,7 +34,8 @@ export interface StopwatchInit {
  * It looks until `stop()`, or until its limit. After that, all time counts.
  */
 export class Stopwatch {
-  readonly #intervalMs: number;
+  /** The time between two looks. */
+  readonly intervalMs: number;
   #countedMs = 0;
   #blockedMs = 0;
   #lookedAt: number;
@@ -47,7 +48,7 @@ export class Stopwatch {
     readonly limitMs: number,
     private readonly init: StopwatchInit = {},
   ) {
-    this.#intervalMs = Math.max(limitMs / LOOKS_PER_LIMIT, MIN_INTERVAL_MS);
+    this.intervalMs = Math.max(limitMs / LOOKS_PER_LIMIT, MIN_INTERVAL_MS);
     this.#lookedAt = init.since ?? clock.now();
     if (limitMs < Infinity) this.#scheduleLook();
   }
@@ -80,13 +81,13 @@ export class Stopwatch {
   #blockIn(gap: number): number {
     if (this.#state !== 'looking') return 0;
 
-    const tolerance = Math.max(this.#intervalMs * TOLERANCE, MIN_TOLERANCE_MS);
-    return Math.max(0, gap - this.#intervalMs - tolerance);
+    const tolerance = Math.max(this.intervalMs * TOLERANCE, MIN_TOLERANCE_MS);
+    return Math.max(0, gap - this.intervalMs - tolerance);
   }
 
   #scheduleLook(): void {
     const { keepAlive = 'background' } = this.init;
-    const dueMs = Math.min(this.#countedMs + this.#intervalMs, this.limitMs);
+    const dueMs = Math.min(this.#countedMs + this.intervalMs, this.limitMs);
     this.#timer = this.clock.setTimerAt(this.#lookedAt + (dueMs - this.#countedMs), () => this.#look(dueMs), keepAlive);
   }
 

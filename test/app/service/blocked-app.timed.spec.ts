@@ -4,6 +4,7 @@ import { STARTS, TOPOLOGIES } from '../../chaos/harness/servers/start-topology.j
 import type { Topology } from '../../chaos/harness/servers/topology.js';
 import { blockEventLoop } from '../../support/block-event-loop.js';
 import { cleanUp } from '../../support/clean-up.js';
+import { eventually } from '../../support/eventually.js';
 import { startContext } from '../../support/nest-context.js';
 import { watch } from '../../support/watch.js';
 
@@ -69,6 +70,24 @@ async function callAll(locks: RedisLockService, methods: Methods): Promise<strin
   );
   return (await Promise.all(failures)).flat();
 }
+
+it.each(['run', 'skip'] as const)(
+  "throws despite onBackendError: '%s' if blocks outlast each lease",
+  async (method) => {
+    const { app, locks } = await startContext({ lock: { defaults: { wait: 0 } }, providers: [Methods] });
+    await locks.withLock('connect', () => undefined);
+
+    const call = watch(app.get(Methods)[method]());
+    const block = (): void => {
+      if (call.state !== 'pending') return;
+      blockEventLoop(SHORT.ttl);
+      setImmediate(block);
+    };
+    await Promise.resolve().then(block);
+    await eventually(() => call.state !== 'pending');
+    expect(call.error).toMatchObject({ code: 'LOCK_BACKEND', message: expect.stringContaining('blocked') });
+  },
+);
 
 describe.each(TOPOLOGIES)('an app whose event loop is blocked, on the topology %s', (name) => {
   let topology: Topology;

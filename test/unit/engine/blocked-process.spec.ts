@@ -63,6 +63,17 @@ describe('a process that is blocked', () => {
     });
   });
 
+  it('notices a block during an attempt that outlasts an earlier one', async () => {
+    const first = watch(world.acquire('a', { ttl: TTL, wait: 0 }));
+    await world.clock.advance(ROUND_TRIP_MS / 2);
+    const second = watch(world.acquire('b', { ttl: TTL, wait: 0 }));
+    await world.clock.advance(ROUND_TRIP_MS / 2);
+    await block();
+    await world.clock.advance(ROUND_TRIP_MS);
+
+    expect([first.state, second.state]).toEqual(['fulfilled', 'fulfilled']);
+  });
+
   it('blames a Redis that is slower than the lease, also after a block', async () => {
     world.store.intercept('acquire', replyAfter(3 * TTL));
     const call = watch(world.acquire('a', { ttl: TTL, wait: 0 }));

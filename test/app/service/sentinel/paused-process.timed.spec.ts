@@ -57,6 +57,19 @@ describe('a process behind Sentinel that is paused', () => {
     await other.value?.release();
   });
 
+  it('connects to the master that a Sentinel has named before a long pause', async () => {
+    const silent = await startFakeSentinel(master.port);
+    silent.vanish();
+    const connection = { name: 'main', sentinels: [{ port: sentinel.port }, { port: silent.port }] };
+    const { locks } = await startContext({ lock: { connection, keyPrefix, shutdownGrace: 0 } });
+    const call = locks.withLock('a', { wait: 0 }, () => 'held');
+
+    // One Sentinel has replied by then, and the process still waits for the other one.
+    await sleep(200);
+    blockEventLoop(5 * PAUSE_MS);
+    expect(await call).toBe('held');
+  });
+
   it('gets a lock although it is paused again and again', async () => {
     const locks = await start();
     const held = watch(locks.withLock('a', { wait: Infinity, ttl: 60_000 }, () => 'held'));
