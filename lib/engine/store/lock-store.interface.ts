@@ -68,8 +68,8 @@ export interface ExitBatch {
  * Stores the locks: on one Redis, a Cluster, a quorum of servers, or in memory. Every store guarantees:
  *
  * - If it does not work, its methods reject with a `StoreFailure`, and never with another error.
- * - Each method settles at most `commandTimeout` after its command was sent. After a stall of the process behind
- *   Sentinel, a reply may also be held back until the master has been checked.
+ * - Each method settles at most `commandTimeout` after its command was sent, as a `Stopwatch` counts. After a stall of
+ *   the process behind Sentinel, a reply may also be held back until the master has been checked.
  * - A command only waits to be sent while the store connects, or behind a backlog that the server is working off.
  * - As long as the connection lasts, commands for one key take effect in the order of the calls. But a renewal
  *   may pass a backlog, and a command that a Cluster redirects may be passed by later ones.
