@@ -1,6 +1,7 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
 import type { RedisLockModuleOptions } from 'nestjs-redis-lock';
+import { RedisLockHealthIndicator } from 'nestjs-redis-lock/terminus';
 import { startBareCluster } from '../../support/bare-cluster.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { liveThrough } from '../../support/life-of-locks.js';
@@ -98,6 +99,11 @@ async function live(connection: RedisLockModuleOptions['connection'] & {}, serve
   await (await two.acquire('moved', { ticket })).release();
   const pairs = Array.from({ length: 16 }, () => one.withLock('pairs', { permits: 2 }, (pair) => pair.extend()));
   await Promise.all(pairs.map((pair) => pair.catch(() => undefined)));
+  // After a refusal, the health check sends a trial.
+  await server.command('ACL', 'SETUSER', 'default', '-set');
+  await one.withLock('refused', () => undefined).catch(() => undefined);
+  await server.command('ACL', 'SETUSER', 'default', '+set');
+  await new RedisLockHealthIndicator(one).check();
   await Promise.all(processes.map(({ app }) => app.close()));
 }
 
