@@ -95,16 +95,20 @@ export class AppJobs {
     return resultOf(await this.runner.run(job, this.#tickOf(name, due), body));
   }
 
-  async runNow(name: string, given: RunNowOptions): Promise<RunOnceResult<unknown>> {
-    return resultOf(await this.#runManually(name, withCallContext('runNow()', checkRunNowOptions, given)));
+  /** @param ofOperator - set for "Run now" on the dashboard, which logs a refusal itself. It receives the cause. */
+  async runNow(
+    name: string,
+    given: RunNowOptions,
+    ofOperator?: { cause: Error | undefined },
+  ): Promise<RunOnceResult<unknown>> {
+    const call = withCallContext('runNow()', checkRunNowOptions, given);
+    const outcome = await this.#runManually(name, { ...call, isOfOperator: ofOperator !== undefined });
+
+    if (ofOperator !== undefined && !outcome.ran) ofOperator.cause = outcome.error;
+    return resultOf(outcome);
   }
 
-  /** "Run now" on the dashboard. It does not wait for the lock. */
-  runForOperator(name: string, due: number): Promise<JobOutcome<unknown>> {
-    return this.#runManually(name, { due, wait: 0, isOfOperator: true });
-  }
-
-  /** "Run again" on the dashboard. As `runForOperator()`, but the reason is `elsewhere` if the tick has succeeded. */
+  /** "Run again" on the dashboard. It does not wait for the lock. The reason is `elsewhere` if the tick has succeeded. */
   runAgain(name: string, due: number): Promise<JobOutcome<unknown>> {
     return this.#runManually(name, { due, wait: 0, isOfOperator: true, isAgain: true });
   }

@@ -6,8 +6,8 @@
 import { AsyncResource } from 'node:async_hooks';
 import { types } from 'node:util';
 import type { ModulesContainer } from '@nestjs/core';
-import { findMethod, inheritsMembers, instancesOf } from './discovery.js';
-import { replacementOf, type Method } from './replacement.js';
+import { findMethod, inheritsMembers, instancesOf, prototypesOf, replaceMethod } from './discovery.js';
+import { isReplacement, type Method } from './replacement.js';
 
 export interface Transaction {
   /** May be called later, in any async context. Never throws. */
@@ -95,35 +95,36 @@ function transactionOf(host: TransactionHost): object | undefined {
 /**
  * A call that joins a transaction gets a copy of the async store, which has the transaction for ever. Clients such as
  * Prisma do not show its end either. Only the call of `withTransaction()` that has begun it does.
+ *
+ * The method is replaced in its class, so that a test's spy on the class or on the host ends up above the replacement.
  */
 function noteEndsOf(host: TransactionHost): void {
-  const withTransaction = findMethod(host, 'withTransaction');
-  // An own property is the mock of a test, or was set by an earlier call of this function.
-  if (withTransaction === undefined || Object.hasOwn(host, 'withTransaction')) return;
+  const owner = prototypesOf(host).find((each) => Object.hasOwn(each, 'withTransaction'));
+  const method = owner && findMethod(owner, 'withTransaction');
+  if (owner === undefined || method === undefined || isReplacement(method)) return;
 
-  const value = replacementOf(withTransaction, { apply: (_method, self, args) => callAndNoteEnd(host, self, args) });
-  Reflect.defineProperty(host, 'withTransaction', { value, writable: true, configurable: true });
+  replaceMethod([owner, 'withTransaction', method], callAndNoteEnd);
 }
 
-function callAndNoteEnd(host: TransactionHost, self: unknown, args: readonly unknown[]): unknown {
-  const ofCaller = tryRead(() => transactionOf(host));
-  let begun: object | undefined;
+function callAndNoteEnd(withTransaction: Method, host: unknown, args: readonly unknown[]): unknown {
+  const current = (): object | undefined => tryRead(() => transactionOf(host as TransactionHost));
+  const ofCaller = current();
+  let begun = 'unknown' as object | 'unknown' | 'none';
 
   const apply = (work: Method, selfOfWork: unknown, argsOfWork: unknown[]): unknown => {
-    const transaction = tryRead(() => transactionOf(host));
-    if (transaction !== undefined && transaction !== ofCaller) {
-      begun = transaction;
-      // Some adapters use one object for all their transactions.
-      endedInHosts.delete(transaction);
-    }
+    const transaction = current();
+    begun = transaction === undefined || transaction === ofCaller ? 'none' : transaction;
+    // Some adapters use one object for all their transactions.
+    if (typeof begun === 'object') endedInHosts.delete(begun);
     return Reflect.apply(work, selfOfWork, argsOfWork);
   };
   const observed = args.map((each) => (typeof each === 'function' ? new Proxy(each as Method, { apply }) : each));
 
-  // The method is looked up anew, so that a spy on the prototype sees the call.
-  const withTransaction = Reflect.get(Object.getPrototypeOf(host) as object, 'withTransaction') as Method;
-  const result: unknown = Reflect.apply(withTransaction, self, observed);
-  return types.isPromise(result) ? result.finally(() => begun && endedInHosts.add(begun)) : result;
+  const result: unknown = Reflect.apply(withTransaction, host, observed);
+  // A call that joins returns the promise of the app's own work, whose rejection the app may have handled already.
+  if (begun === 'none' || !types.isPromise(result)) return result;
+
+  return result.finally(() => typeof begun === 'object' && endedInHosts.add(begun));
 }
 
 // MikroORM

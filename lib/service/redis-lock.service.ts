@@ -30,6 +30,7 @@ import { toLeadOptions } from '../options/lead-options.js';
 import { toListQuery } from '../options/list-options.js';
 import { toKey, toKeys, toStoredKey } from '../options/lock-keys.js';
 import { checkLockOptions, mergeOptions } from '../options/lock-options.js';
+import { OperatorCall } from './operator-call.js';
 import { addCopy } from './package-copies.js';
 import { createInternals, type RedisLockServiceInit, type ServiceInternals } from './service-internals.js';
 
@@ -247,7 +248,8 @@ export class RedisLockService {
    */
   async runNow(name: string, options: RunNowOptions = {}): Promise<RunOnceResult<unknown>> {
     RedisLockService.#assertBound(this, 'runNow');
-    return this.internals.jobs.runNow(toStoredKey(typeof name === 'string' ? fitKey(name) : name), options);
+    const key = toStoredKey(typeof name === 'string' ? fitKey(name) : name);
+    return this.internals.jobs.runNow(key, options, OperatorCall.tryTake('runNow', key));
   }
 
   /**
@@ -270,7 +272,7 @@ export class RedisLockService {
     if (typeof fn !== 'function') {
       throw new TypeError('addJob() takes a name, a CronJob, the options, and then a function to run.');
     }
-    this.internals.jobs.addJob(this.#toKey(name), cronJob, options, fn);
+    this.internals.jobs.addJob(this.#toKey(name), cronJob, options, this.#checkingTransactions(fn));
   }
 
   /**
@@ -370,8 +372,12 @@ export class RedisLockService {
   async forceRelease(key: string): Promise<boolean> {
     RedisLockService.#assertBound(this, 'forceRelease');
     const storedKey = toStoredKey(key);
-    const wasHeld = await this.internals.forceRelease(storedKey);
+    const isOfOperator = OperatorCall.tryTake('forceRelease', storedKey) !== undefined;
 
+    await this.internals.jobs.records.stopRun(storedKey);
+    if (isOfOperator) return this.#engine.forceRelease(storedKey, () => undefined);
+
+    const wasHeld = await this.#engine.forceRelease(storedKey);
     if (!wasHeld) this.internals.keyChecker?.check(storedKey);
     return wasHeld;
   }

@@ -1,6 +1,7 @@
 import type { LockHandle } from '../../engine/lock/lock-handle.js';
 import { currentScope } from '../../engine/scope/async-scope.js';
 import { currentRequest, type RequestMarker } from '../../engine/scope/client-request.js';
+import { checkAtRelease } from './release-checks.js';
 
 interface ManualHold {
   /** A strong reference would hide that the app has dropped the lock. */
@@ -22,32 +23,45 @@ export class OuterLocks {
   readonly #collected = new FinalizationRegistry<ManualHold>((hold) => this.#manualHolds.delete(hold));
   #lastSerial = 0;
 
-  /** The running code has got `lock` from `acquire()`. Returns a function to call at its release. */
-  addManual(lock: LockHandle): () => void {
+  /** The running code has got `lock` from `acquire()`. */
+  addManual(lock: LockHandle): void {
     this.#lastSerial += 1;
     const hold = { lock: new WeakRef(lock), request: currentRequest(), serial: this.#lastSerial };
 
     this.#manualHolds.add(hold);
     this.#collected.register(lock, hold);
-    return () => this.#manualHolds.delete(hold);
+    checkAtRelease(lock, this, () => this.#manualHolds.delete(hold));
   }
 
-  /** Returns a function that lists those locks of the present callers that are still held, in any async context. */
-  capture(): () => LockHandle[] {
-    const inScope = locksInScope();
-    const request = currentRequest();
-    const lastSerial = this.#lastSerial;
+  /**
+   * The locks of the present callers, for later use in any async context. Each step finds one that is still held.
+   *
+   * Performance: the first lock is usually enough, and an app may hold many thousands.
+   */
+  ofCallers(): Iterator<LockHandle, void> {
+    return this.#stillHeld(locksInScope(), currentRequest(), this.#lastSerial);
+  }
 
-    const isOfCaller = (hold: ManualHold): boolean => {
+  *#stillHeld(
+    inScope: LockHandle[],
+    request: RequestMarker | undefined,
+    lastSerial: number,
+  ): Iterator<LockHandle, void> {
+    for (const lock of inScope) {
+      if (lock.isHeld) yield lock;
+    }
+
+    for (const hold of this.#manualHolds) {
+      if (hold.serial > lastSerial) return;
+
       // Work that goes on after its response has no request any more.
-      const isDetached = hold.request?.isOver === true && request === undefined;
-      return hold.serial <= lastSerial && (hold.request === request || isDetached);
-    };
+      const isDetached = request === undefined && hold.request?.isOver === true;
+      if (hold.request !== request && !isDetached) continue;
 
-    return () => {
-      const manual = [...this.#manualHolds].filter(isOfCaller).flatMap(({ lock }) => lock.deref() ?? []);
-      return [...inScope, ...manual].filter(({ isHeld }) => isHeld);
-    };
+      const lock = hold.lock.deref();
+      if (lock?.isHeld === true) yield lock;
+      else this.#manualHolds.delete(hold);
+    }
   }
 }
 

@@ -2,32 +2,30 @@ import type { ModulesContainer } from '@nestjs/core';
 import type { LockHandle } from '../../engine/lock/lock-handle.js';
 import { lockLog } from '../../events/redis-lock.logger.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
-import { transactionReadersOf, type Transaction, type TransactionReader } from '../../nest/transactions.js';
+import { transactionReadersOf, type TransactionReader } from '../../nest/transactions.js';
 import type { TransactionChecker } from '../../service/service-internals.js';
 import { decoratorOf, type LockedMethod } from '../locked-method.js';
 import { OuterLocks } from './outer-locks.js';
+import { checkAtRelease } from './release-checks.js';
 
 /** The watch of each app, by its modules and by the `engineId` of each of its lock services. */
 const watches = new WeakMap<object, TransactionWatch>();
-
-interface Acquisition {
-  /** The transactions that were open when the lock was acquired. */
-  readonly transactions: readonly Transaction[];
-  readonly method: LockedMethod | undefined;
-}
 
 /**
  * Warns if a lock is released while the transaction around its work is still open. The next holder would not see what
  * that work has written. It makes no difference whether a caller, an interceptor or a decorator has opened the
  * transaction.
  *
- * The transactions are read where the work begins, and are judged at the release. One watch serves all lock services of
- * an app. It warns once for each locked method, and once for the other calls of each service.
+ * The transactions are read where the work begins, and are judged at the release. If a caller still holds a lock then,
+ * they are judged at the release of that lock instead.
+ *
+ * One watch serves all lock services of an app. It warns once for each locked method, and once for the other calls of
+ * each service.
  */
 export class TransactionWatch implements TransactionChecker {
   #readers: readonly TransactionReader[] | undefined;
   readonly #outerLocks = new OuterLocks();
-  readonly #acquisitions = new WeakMap<LockHandle, Acquisition>();
+  readonly #methods = new WeakMap<LockHandle, LockedMethod>();
   /** The `engineId` of each service, and the `site` of each method, that has had its warning. */
   readonly #warned = new WeakSet<object>();
 
@@ -56,64 +54,49 @@ export class TransactionWatch implements TransactionChecker {
     return this.#readers.length > 0;
   }
 
-  /** For a request, which may get its lock before a transaction begins, and reach its method after that. */
-  onAcquired(lock: Lock, method: LockedMethod): void {
-    this.#acquisitions.set(lock as LockHandle, { transactions: this.#openTransactions(), method });
-  }
-
   /** Call this in the async context in which the work under the lock begins. */
   onWork(given: Lock, method?: LockedMethod): void {
     const lock = given as LockHandle;
-    const transactions = this.#openTransactions();
-    if (!this.#acquisitions.has(lock)) this.#acquisitions.set(lock, { transactions, method });
+    if (method !== undefined) this.#methods.set(lock, method);
 
     const subject = method?.site ?? lock.engineId;
-    if (transactions.length === 0 || this.#warned.has(subject)) return;
+    if (this.#warned.has(subject)) return;
+    const transactions = (this.#readers ?? []).flatMap((read) => read() ?? []);
+    if (transactions.length === 0) return;
 
-    const outerLocks = this.#outerLocks.capture();
-    const isTooEarly = (): boolean =>
-      transactions.some(isOpen) && !outerLocks().some((outer) => this.#standsInFor(outer, lock));
+    const outerLocks = this.#outerLocks.ofCallers();
+    const check = (): void => {
+      if (this.#warned.has(subject) || !transactions.some((transaction) => transaction.isOpen())) return;
 
-    lock.onRelease = () => {
-      if (this.#warned.has(subject) || !isTooEarly()) return;
+      for (let outer = outerLocks.next().value; outer !== undefined; outer = outerLocks.next().value) {
+        if (outer === lock) continue;
+        // A shared lock stays held. If its caller releases it too early, the warning is about that caller.
+        if (isSameLock(outer, lock)) return;
+        if (this.#isSibling(outer, method)) continue;
+
+        checkAtRelease(outer, subject, check);
+        return;
+      }
 
       this.#warned.add(subject);
       if (method === undefined) lockLog.transactionAroundLock(lock.key);
       else lockLog.transactionAroundMethod(method.target, decoratorOf(method));
     };
+    checkAtRelease(lock, lock, check);
   }
 
   onManualLock(lock: LockHandle): void {
     this.onWork(lock);
-    const check = lock.onRelease;
-    const forget = this.#outerLocks.addManual(lock);
-
-    lock.onRelease = () => {
-      forget();
-      check?.();
-    };
+    this.#outerLocks.addManual(lock);
   }
 
-  /**
-   * Whether `outer`, which is still held, makes up for the release of `lock`. It does if it has the same keys, or was
-   * acquired before the open transactions began.
-   */
-  #standsInFor(outer: LockHandle, lock: LockHandle): boolean {
-    if (outer === lock) return false;
-    if (outer.engineId === lock.engineId && lock.keys.every((key) => outer.keys.includes(key))) return true;
-
-    const { transactions = [], method } = this.#acquisitions.get(outer) ?? {};
-    const own = this.#acquisitions.get(lock)?.method;
-    // Another decorator of the same method is not a caller. Its key does not replace that of `lock`.
-    const isSibling = method !== own && method?.site === own?.site;
-    return !isSibling && !transactions.some(isOpen);
-  }
-
-  #openTransactions(): Transaction[] {
-    return (this.#readers ?? []).flatMap((read) => read() ?? []);
+  /** Another decorator of the same method is not a caller. Its key does not replace that of `method`. */
+  #isSibling(outer: LockHandle, method: LockedMethod | undefined): boolean {
+    const other = this.#methods.get(outer);
+    return other !== method && other?.site === method?.site;
   }
 }
 
-function isOpen(transaction: Transaction): boolean {
-  return transaction.isOpen();
+function isSameLock(outer: LockHandle, lock: LockHandle): boolean {
+  return outer.engineId === lock.engineId && lock.keys.every((key) => outer.keys.includes(key));
 }

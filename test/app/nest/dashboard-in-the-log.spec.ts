@@ -84,6 +84,19 @@ it("a refused call within an operator's run is logged for the code", async () =>
   expect(log.at('warn')).toEqual([OF_CODE]);
 });
 
+it('a wrapper around runNow() sees "Run now", and only its own calls are logged for the code', async () => {
+  const { press, locks, log } = await start();
+  await locks.withLock(['method', 'added'], { minHold: HOUR_MS }, () => undefined);
+  const runNow = locks.runNow.bind(locks);
+  locks.runNow = async (name, options) => {
+    await runNow('added', { wait: 0 });
+    return runNow(name, { ...options });
+  };
+
+  expect(await press('run', { name: 'method' })).toBe('overlap');
+  expect(log.at('warn')).toEqual([OF_CODE, OF_OPERATOR]);
+});
+
 it('a forced release is logged once, for the operator or for the code', async () => {
   const { press, url, locks, log, takeAsStranger } = await start();
   const releases = (): string[] => log.at('log').filter((line) => line.includes('"invoice"'));

@@ -14,6 +14,7 @@ import {
 import { MessagePattern } from '@nestjs/microservices';
 import { Cron, ScheduleModule } from '@nestjs/schedule';
 import { Test } from '@nestjs/testing';
+import { CronJob } from 'cron';
 import { getRedisLockToken, OnOneReplica, RedisLockService, WithLock } from 'nestjs-redis-lock';
 import { RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { from, lastValueFrom, Observable, of } from 'rxjs';
@@ -126,7 +127,7 @@ describe.each(LIBRARIES)('with $name', (library) => {
       const { locks, pay, warnings } = await start();
 
       await inTransaction(() => locks.withLock('account', pay));
-      expect(warnings()).toEqual([OF_METHOD, OF_SERVICE]);
+      expect(warnings()).toEqual([OF_SERVICE, OF_METHOD]);
     });
 
     it('warns if its Observable ends in the transaction, and not if it is subscribed afterwards', async () => {
@@ -189,6 +190,23 @@ describe.each(LIBRARIES)('with $name', (library) => {
         (locks) => inTransaction(() => locks.runOnce('account', { due: new Date(), minHold: 0, catchUp: '1h' }, work)),
       ],
       [
+        'runNow() for an added job',
+        (locks) => {
+          locks.addJob('account', new CronJob(DISTANT_PATTERN, work), {}, work);
+          return inTransaction(() => locks.runNow('account'));
+        },
+      ],
+      [
+        'an outer lock that is released second, but before the commit',
+        (locks) =>
+          locks.withLock('bank', (outer) =>
+            inTransaction(async () => {
+              await locks.withLock('account', work);
+              await outer.release();
+            }),
+          ),
+      ],
+      [
         'a transaction that joins',
         (locks) => inTransaction(() => locks.withLock('account', () => inTransaction(work))),
       ],
@@ -245,6 +263,17 @@ describe.each(LIBRARIES)('with $name', (library) => {
         async (locks) => {
           const outer = await locks.acquire('bank');
           await inTransaction(() => locks.withLock('account', work));
+          await outer.release();
+        },
+      ],
+      [
+        "a caller's lock that is acquired in the transaction, and released after the commit",
+        async (locks) => {
+          const outer = await inTransaction(async () => {
+            const lock = await locks.acquire('bank');
+            await locks.withLock('account', work);
+            return lock;
+          });
           await outer.release();
         },
       ],
@@ -364,20 +393,20 @@ it('a lock of acquire() does not excuse the transaction of a request that has no
   await unrelated.release();
 });
 
-it('a handler that holds its lock around the transaction excuses the locks inside it', async () => {
+it.each(['bank', 'bank:{0}'])('a handler that holds %s until the commit excuses the locks inside it', async (key) => {
   @Controller()
   class Bank {
     constructor(@Inject(RedisLockService) private readonly locks: RedisLockService) {}
 
-    async pay(): Promise<void> {
+    async pay(@Param('id') _id: string): Promise<void> {
       await this.locks.withLock('account', work);
     }
   }
   const transaction = wrapping((call, args) => inTransaction(() => call(args)));
-  applyDecorators(Bank.prototype, 'pay', [Post(), transaction, WithLock('bank')]);
+  applyDecorators(Bank.prototype, 'pay', [Post(':id'), transaction, WithLock(key)]);
   const { url, log } = await startHttpApp({ controllers: [Bank], providers: [EntityManager] });
 
-  expect((await fetch(url, { method: 'POST' })).status).toBe(201);
+  expect((await fetch(`${url}/7`, { method: 'POST' })).status).toBe(201);
   expect(log.at('warn')).toEqual([]);
 });
 
@@ -484,14 +513,40 @@ it.each([
   expect(Wallet.prototype.pay).toBe(pay);
 });
 
-it('a test can still spy on withTransaction(), on the host and on its prototype', async () => {
-  class Host extends TransactionHost {}
-  const { app } = await startContext({ providers: [Host] });
-  const host = app.get(Host);
-  const spies = [jest.spyOn(Host.prototype, 'withTransaction'), jest.spyOn(host, 'withTransaction')];
+it('a release in a transaction does not look at each lock that the app holds', async () => {
+  const { locks, log } = await startContext({ providers: [EntityManager] });
+  const held = await Promise.all(Array.from({ length: 50 }, (_, index) => locks.acquire(`bank-${index}`)));
+  const isHeld = jest.fn(() => true);
+  Object.defineProperty(held.at(-1), 'isHeld', { get: isHeld });
 
-  expect(await host.withTransaction(() => 'paid')).toBe('paid');
-  for (const spy of spies) expect(spy).toHaveBeenCalledTimes(1);
+  await inTransaction(() => locks.withLock('account', work));
+  expect(isHeld).not.toHaveBeenCalled();
+  expect(log.at('warn')).toEqual([]);
+  await Promise.all(held.map((lock) => lock.release()));
+});
+
+it.each(['host', 'prototype'])('a test can still spy on withTransaction() of the %s', async (owner) => {
+  const { app } = await startContext({ providers: [TransactionHost] });
+  const host = app.get(TransactionHost);
+  const spy = jest.spyOn(owner === 'host' ? host : TransactionHost.prototype, 'withTransaction');
+  cleanUp(() => spy.mockRestore());
+  const pay = (): string => 'paid';
+
+  expect(await host.withTransaction(pay)).toBe('paid');
+  expect(host.withTransaction).toHaveBeenCalledTimes(1);
+  expect(spy).toHaveBeenCalledWith(pay);
+});
+
+it('a call that joins a transaction returns the promise of its work, whose rejection may be handled', async () => {
+  class Host extends TransactionHost {
+    override withTransaction<T>(body: () => T | PromiseLike<T>): Promise<T> {
+      return this.isTransactionActive() ? (body() as Promise<T>) : super.withTransaction(body);
+    }
+  }
+  const host = (await startContext({ providers: [Host] })).app.get(Host);
+  const result = Promise.resolve('paid');
+
+  expect(await host.withTransaction(() => host.withTransaction(() => result) === result)).toBe(true);
 });
 
 it('a class of the app that only looks like a TransactionHost does not disturb a call', async () => {
