@@ -45,8 +45,9 @@ export class KeyScanner {
     for (const connection of this.#connections) this.#disconnect(connection);
   }
 
-  async *#scanServer(createClient: CreateClient, { pattern, userKeyOf }: KeySearch): ReturnType<LockStore['scan']> {
-    let connection = this.#connect(createClient);
+  async *#scanServer(createClient: CreateClient, search: KeySearch): ReturnType<LockStore['scan']> {
+    const { pattern, userKeyOf } = search;
+    let connection = this.#connect(createClient, search);
     let idleTimer: NodeJS.Timeout | undefined;
     let cursor = START;
     const step = (client: Redis): Promise<unknown> => client.scan(cursor, 'MATCH', pattern, 'COUNT', KEYS_PER_STEP);
@@ -54,7 +55,7 @@ export class KeyScanner {
 
     try {
       do {
-        if (!this.#connections.has(connection)) connection = this.#connect(createClient);
+        if (!this.#connections.has(connection)) connection = this.#connect(createClient, search);
         const [next, names] = (await runCommand(connection, step)) as [string, string[]];
         cursor = next;
         if (names.length === 0) continue;
@@ -69,12 +70,12 @@ export class KeyScanner {
     }
   }
 
-  #connect(createClient: CreateClient): Connection {
+  #connect(createClient: CreateClient, search: KeySearch): Connection {
     if (this.#isClosed) throw closedFailure();
 
     const connection = new Connection({
       createClient,
-      handshake: (client) => this.#handshake(client),
+      handshake: (client) => this.#handshake(client, search),
       commandTimeout: this.topology.effectiveTimeout,
       isBackground: true,
     });
@@ -82,13 +83,13 @@ export class KeyScanner {
     return connection;
   }
 
-  async #handshake(client: Redis): ReturnType<typeof checkWritable> {
-    const key = keyOf(this.keySpace, NO_LOCK, 'offers');
-    const state = await checkWritable(client, key);
+  async #handshake(client: Redis, { slotKey }: KeySearch): ReturnType<typeof checkWritable> {
+    const state = await checkWritable(client, slotKey ?? keyOf(this.keySpace, NO_LOCK, 'offers'));
 
     // A balancer may lead each connection to another node of a Cluster. One without the locks would just find none.
-    if (state === 'impaired' && this.topology instanceof SingleServerTopology) {
-      await client.eval('return 1', 1, key).catch((error: unknown) => {
+    const mayLackSlot = state === 'impaired' && this.topology instanceof SingleServerTopology;
+    if (mayLackSlot && slotKey !== undefined) {
+      await client.eval('return 1', 1, slotKey).catch((error: unknown) => {
         if ((error as Error).message.startsWith('MOVED ')) throw error;
       });
     }

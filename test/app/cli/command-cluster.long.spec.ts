@@ -86,6 +86,20 @@ describe('the command with one node of a Cluster, and without --cluster', () => 
 
     expect(await runJson(['list', '--prefix', '{one}:', '--url', url])).toMatchObject(ALL_LOCKS);
   });
+
+  it.each(['{a}', '{b}', '{c}'])('lists the keys with the hash tag %s on their node alone', async (tag) => {
+    const node = await cluster.ownerOf(tag);
+    const single = await startLocks({ connection: node.url });
+    const lock = await single.acquire(`${tag}x`, LONG);
+
+    const listed = [];
+    for await (const { key } of single.list()) listed.push(key);
+    const report = await runJson(['list', tag, '--url', urlFor(node)]);
+    await lock.release();
+
+    expect(listed).toContain(lock.key);
+    expect(report).toMatchObject({ code: 0, locks: [{ key: lock.key }] });
+  });
 });
 
 it('the command fails for a dead master, and for slots without one, with and without --cluster', async () => {
