@@ -18,12 +18,15 @@ export interface RefusalWatchInit {
   readonly addressOf: (key: string) => string;
   /** Asks whether the server would grant this lock if it were free. Rejects with a `StoreFailure` if not. */
   readonly sendTrial: (key: string) => Promise<unknown>;
+  /** The trial for a quarantined server. It writes nothing, so a user who may only read sees the end too. */
+  readonly checkQuarantine: () => Promise<unknown>;
 }
 
 interface RefusingServer {
-  /** The last lock that it has refused. */
+  /** The lock for the next trial: the last one that it has refused or granted. */
   key: string;
   reason: Error;
+  isQuarantined: boolean;
   /** The trial in flight. Never rejects. */
   trial?: Promise<void> | undefined;
 }
@@ -32,7 +35,7 @@ interface RefusingServer {
  * Knows which servers of a store reply, but refuse locks: because their memory is full, for example.
  *
  * A refusal begins when a command is refused, so healthy servers get no further commands. It ends when the server
- * grants a lock or passes a trial. The trials go on until then, because the process may need no more locks.
+ * passes a trial. The trials go on until then, because the process may need no more locks.
  */
 export class RefusalWatch {
   /** By address. */
@@ -57,7 +60,7 @@ export class RefusalWatch {
   watchAttempt(key: string, attempt: Promise<{ readonly status: string }>): void {
     attempt.then(
       ({ status }) => {
-        if (this.#refusing.size > 0 && status === 'acquired') this.#end(this.init.addressOf(key));
+        if (this.#refusing.size > 0 && status === 'acquired') this.#noteGrant(key);
       },
       (failure: unknown) => this.noteFailure(key, failure),
     );
@@ -86,10 +89,21 @@ export class RefusalWatch {
     this.#reports.stop();
   }
 
+  /** A grant is only a reason for a trial, because a server whose memory is full still passes locks on to waiters. */
+  #noteGrant(key: string): void {
+    const address = this.init.addressOf(key);
+    const server = this.#refusing.get(address);
+    if (server === undefined) return;
+
+    server.key = key;
+    server.trial ??= this.#runTrial(address, server);
+  }
+
   /** After a failover, the trial reaches the successor of the server. Its refusal then replaces the old one. */
   async #runTrial(address: string, server: RefusingServer): Promise<void> {
-    const { key } = server;
-    const hasPassed = await this.init.sendTrial(key).then(
+    const { key, isQuarantined } = server;
+    const trial = isQuarantined ? this.init.checkQuarantine() : this.init.sendTrial(key);
+    const hasPassed = await trial.then(
       () => true,
       (failure: unknown) => {
         this.noteFailure(key, failure);
@@ -105,7 +119,8 @@ export class RefusalWatch {
   #begin(key: string, cause: Error): void {
     const address = this.init.addressOf(key);
     const reason = atNode(address, cause);
-    this.#refusing.set(address, Object.assign(this.#refusing.get(address) ?? {}, { key, reason }));
+    const isQuarantined = !(cause instanceof Refusal);
+    this.#refusing.set(address, Object.assign(this.#refusing.get(address) ?? {}, { key, reason, isQuarantined }));
 
     this.#trialTimer ??= setInterval(() => void this.retry(), TRIAL_INTERVAL_MS).unref();
     this.#reports.noteRefusal(reason);

@@ -22,6 +22,7 @@ async function startApp(lock: RedisLockModuleOptions) {
   const report = async () => (await app.get(RedisLockHealthIndicator).check('locks', { slow: HANG_TIMEOUT_MS })).locks;
 
   return {
+    app,
     locks,
     report,
     health: async () => (await report()).status,
@@ -81,6 +82,32 @@ describe('one server', () => {
     }
     expect(warnings()).toEqual([expect.stringContaining('OOM'), expect.stringContaining('OOM')]);
     expect(ends()).toHaveLength(1);
+  });
+
+  it('that is full is not reported as repaired because it passes a lock on to a waiter', async () => {
+    const server = await startRedis();
+    // A waiter that polls gets its lock in the reply to an attempt.
+    await server.command('ACL', 'SETUSER', 'default', '-subscribe');
+    const other = await startApp({ connection: server.url });
+    const { locks, tryLock, report, ends } = await startApp({ connection: server.url });
+    const held = await other.locks.acquire('b');
+    const waiting = locks.withLock('b', { wait: HANG_TIMEOUT_MS }, () => true);
+    await eventually(async () => (await other.locks.inspect('b'))?.waitingProcesses === 1);
+    await fillMemory(server);
+    expect(await tryLock()).toBe(false);
+
+    await held.release();
+    await waiting;
+    expect([(await report()).code, ends()]).toEqual(['LOCK_BACKEND', []]);
+  });
+
+  it('that has refused one key is up again when it grants another', async () => {
+    const server = await startRedis();
+    await server.command('ACL', 'SETUSER', 'default', 'resetkeys', '~*lock:[^x]*');
+    const { tryLock, health } = await startApp({ connection: server.url });
+
+    expect([await tryLock('x'), await health()]).toEqual([false, 'degraded']);
+    await eventually(async () => (await tryLock('a')) && (await health()) === 'up');
   });
 
   it('gets another line if its cause changes', async () => {
@@ -180,6 +207,24 @@ describe('a Cluster', () => {
     await cluster.replace(master);
     await eventually(async () => (await health()) === 'up');
   });
+
+  it('does not delay the health check while a trial waits for a slot that moves', async () => {
+    const cluster = await startCluster({ replicas: 0 });
+    const { app, tryLock, health } = await startApp({ connection: cluster.connection, commandTimeout: 3_600_000 });
+    const master = await cluster.ownerOf('lock:a');
+    const slot = Number(await master.command('CLUSTER', 'KEYSLOT', 'lock:a'));
+    const target = await cluster.nodes.find((node) => node !== master)?.command('CLUSTER', 'MYID');
+
+    const repair = await fillMemory(master);
+    expect(await tryLock()).toBe(false);
+    await master.command('CLUSTER', 'SETSLOT', slot, 'MIGRATING', String(target));
+    await repair();
+    const { locks } = await app.get(RedisLockHealthIndicator).check('locks', { slow: 50 });
+    expect(locks).toMatchObject({ status: 'degraded', code: 'LOCK_BACKEND' });
+
+    await master.command('CLUSTER', 'SETSLOT', slot, 'STABLE');
+    await eventually(async () => (await health()) === 'up');
+  });
 });
 
 describe('a quorum', () => {
@@ -190,6 +235,22 @@ describe('a quorum', () => {
 
     expect(await tryLock()).toBe(false);
     await eventually(() => warnings().filter((line) => line.includes('OOM')).length === 3);
+  });
+
+  it('reports the end of a quarantine to a process that may only read', async () => {
+    const { nodes, connection } = await startIndependentServers();
+    for (const [index, node] of nodes.entries()) {
+      await node.command('ACL', 'SETUSER', 'reader', 'on', '>secret', '~*', '+@read', '+@scripting', '+time');
+      await node.command('SET', 'lock:\u001fquorum', `id${index} opens 0 ttl 30000`);
+    }
+    await nodes[0]?.command('SET', 'lock:\u001fquorum', `id0 opens ${Date.now() + 3_600_000} ttl 30000`);
+    const asReader = connection.map((url) => url.replace('//', '//reader:secret@'));
+    const { health, warnings, ends } = await startApp({ connection: asReader });
+    await eventually(async () => (await health()) === 'up' && warnings().length > 0);
+
+    await nodes[0]?.command('SET', 'lock:\u001fquorum', 'id0 opens 0 ttl 30000');
+    await eventually(async () => (await health()) === 'up' && warnings().length + ends().length > 1);
+    expect(warnings()).toEqual([expect.stringContaining('quarantine')]);
   });
 
   it('is degraded if one server is full and another is in quarantine', async () => {
