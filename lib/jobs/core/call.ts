@@ -370,8 +370,8 @@ export class Call {
     if (!(error instanceof LockBackendError)) throw error;
 
     if (this.#isElsewhere) return ELSEWHERE;
-    if (isDueToBlock(error) && this.#tick !== undefined) return LATE;
-    return this.#context.calls.isClosing ? closedSkip(this.#job) : { ran: false, reason: 'backend', error };
+    if (this.#context.calls.isClosing) return closedSkip(this.#job);
+    return isDueToBlock(error) && this.#tick !== undefined ? LATE : { ran: false, reason: 'backend', error };
   }
 
   #throwIfCallerAborted(): void {

@@ -1,12 +1,15 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
-import { WithLock, type RedisLockModuleOptions, type RedisLockService } from 'nestjs-redis-lock';
+import { Cron, ScheduleModule } from '@nestjs/schedule';
+import { OnOneReplica, WithLock, type RedisLockModuleOptions, type RedisLockService } from 'nestjs-redis-lock';
+import { startCluster } from '../../chaos/harness/servers/redis-cluster.js';
 import { STARTS, TOPOLOGIES } from '../../chaos/harness/servers/start-topology.js';
 import type { Topology } from '../../chaos/harness/servers/topology.js';
 import { blockEventLoop } from '../../support/block-event-loop.js';
 import { cleanUp } from '../../support/clean-up.js';
+import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 import { eventually } from '../../support/eventually.js';
 import { startContext } from '../../support/nest-context.js';
-import { watch } from '../../support/watch.js';
+import { watch, type Watched } from '../../support/watch.js';
 
 const LIMIT_MS = 300;
 /** Longer than each limit, even where a quorum that still connects has four times as long. */
@@ -24,6 +27,18 @@ class Methods {
   async run(): Promise<void> {}
 
   @WithLock('skip', { ...SHORT, onBackendError: 'skip' })
+  async skip(): Promise<void> {}
+}
+
+const JOB = { ttl: 100, backendWait: 0 };
+
+class Jobs {
+  @Cron(DISTANT_PATTERN)
+  @OnOneReplica('run', { ...JOB, onBackendError: 'run' })
+  async run(): Promise<void> {}
+
+  @Cron(DISTANT_PATTERN)
+  @OnOneReplica('skip', { ...JOB, onBackendError: 'skip' })
   async skip(): Promise<void> {}
 }
 
@@ -71,23 +86,78 @@ async function callAll(locks: RedisLockService, methods: Methods): Promise<strin
   return (await Promise.all(failures)).flat();
 }
 
-it.each(['run', 'skip'] as const)(
-  "throws despite onBackendError: '%s' if blocks outlast each lease",
-  async (method) => {
-    const { app, locks } = await startContext({ lock: { defaults: { wait: 0 } }, providers: [Methods] });
-    await locks.withLock('connect', () => undefined);
+/** Blocks each turn of the event loop for `ms`, until the promise has settled. */
+async function blockUntilSettled<T>(promise: Promise<T>, ms: number): Promise<Watched<T>> {
+  const call = watch(promise);
+  while (call.state === 'pending') await blockInTurns(1, ms);
+  return call;
+}
 
-    const call = watch(app.get(Methods)[method]());
-    const block = (): void => {
-      if (call.state !== 'pending') return;
-      blockEventLoop(SHORT.ttl);
-      setImmediate(block);
-    };
-    await Promise.resolve().then(block);
-    await eventually(() => call.state !== 'pending');
-    expect(call.error).toMatchObject({ code: 'LOCK_BACKEND', message: expect.stringContaining('blocked') });
-  },
-);
+describe('if blocks outlast each lease', () => {
+  const BLOCK_ERROR = { code: 'LOCK_BACKEND', message: expect.stringContaining('blocked') };
+
+  const start = async () => {
+    const imports = [ScheduleModule.forRoot()];
+    const context = await startContext({ lock: { defaults: { wait: 0 } }, imports, providers: [Methods, Jobs] });
+    await context.locks.withLock('connect', () => undefined);
+    return context;
+  };
+
+  it.each(['run', 'skip'] as const)("a method throws despite onBackendError: '%s'", async (method) => {
+    const { app } = await start();
+    expect((await blockUntilSettled(app.get(Methods)[method](), SHORT.ttl)).error).toMatchObject(BLOCK_ERROR);
+  });
+
+  it.each(['run', 'skip'] as const)("a manual call of a job throws despite onBackendError: '%s'", async (method) => {
+    const { app } = await start();
+    expect((await blockUntilSettled(app.get(Jobs)[method](), JOB.ttl)).error).toMatchObject(BLOCK_ERROR);
+  });
+
+  it('a tick is reported as late, and not as an outage', async () => {
+    const { locks, log } = await start();
+    const tick = locks.runOnce('report', { ...JOB, due: new Date() }, () => undefined);
+
+    expect((await blockUntilSettled(tick, JOB.ttl)).value).toEqual({ ran: false, reason: 'late' });
+    expect(log.at('warn')).toContainEqual(expect.stringContaining('missed'));
+  });
+
+  it('a shutdown still leaves a tick to other replicas', async () => {
+    const { app, locks } = await start();
+    const tick = locks.runOnce('report', { ...JOB, due: new Date(), catchUp: '1m' }, () => undefined);
+    const closed = blockInTurns(4, JOB.ttl).then(() => app.close());
+
+    expect((await blockUntilSettled(tick, JOB.ttl)).value).toEqual({ ran: false, reason: 'closed' });
+    await closed;
+  });
+});
+
+it('a block does not use up the time for which a Cluster may redirect a command', async () => {
+  const cluster = await startCluster({ replicas: 0 });
+  const { locks } = await startContext({ lock: { connection: cluster.connection, commandTimeout: 1_000 } });
+  const key = '{moving}';
+  await locks.withLock(key, () => undefined);
+
+  const source = await cluster.ownerOf(key);
+  const move = await cluster.reshard(
+    await cluster.slotOf(key),
+    cluster.nodes.find((node) => node !== source)!,
+  );
+  const call = watch(locks.withLock(key, { wait: 0 }, () => 'done'));
+  const redirections = async (): Promise<number> =>
+    Number(/(?:ASK|TRYAGAIN):count=(\d+)/u.exec(String(await source.command('INFO', 'errorstats')))?.[1] ?? 0);
+  const untilRetried = async (): Promise<void> => {
+    const before = await redirections();
+    await eventually(async () => call.state !== 'pending' || (await redirections()) >= before + 2);
+  };
+
+  await untilRetried();
+  blockEventLoop(BLOCK_MS);
+  await untilRetried();
+  await move.finish();
+
+  await eventually(() => call.state !== 'pending');
+  expect(call).toMatchObject({ error: undefined, value: 'done' });
+});
 
 describe.each(TOPOLOGIES)('an app whose event loop is blocked, on the topology %s', (name) => {
   let topology: Topology;

@@ -84,6 +84,18 @@ describe('a process that is blocked', () => {
     expect(isDueToBlock(call.error)).toBe(false);
   });
 
+  it('sends an attempt again after a block, however many replies of Redis were too slow before', async () => {
+    let attempts = 0;
+    const slowFourTimes: Rule = (call, run) => replyAfter(++attempts <= 4 ? TTL : ROUND_TRIP_MS)(call, run);
+    world.store.intercept('acquire', slowFourTimes);
+    const call = watch(world.acquire('a', { ttl: TTL, wait: Infinity, backendWait: Infinity }));
+    while (attempts < 5) await world.clock.advance(ROUND_TRIP_MS / 2);
+    await block();
+    await world.clock.advance(ROUND_TRIP_MS);
+
+    expect(call.value?.isHeld).toBe(true);
+  });
+
   it.each([0, 50])('waits for an attempt that another caller has sent, with a wait of %d ms', async (wait) => {
     // The command only leaves the process after the block.
     world.store.intercept('acquire', async (call, run) => {
