@@ -62,25 +62,11 @@ export interface TransactionChecker {
 export interface ServiceInternals extends RedisLockServiceInit {
   readonly isPassThrough: boolean;
   readonly shutdown: ServiceShutdown;
-  /**
-   * As `RedisLockService.forceRelease()`, for a valid key.
-   *
-   * @param logRelease - replaces the line that says that the app has called that method.
-   */
-  forceRelease(key: string, logRelease?: () => void): Promise<boolean>;
 }
 
 /** @internal */
 export function createInternals(init: RedisLockServiceInit): ServiceInternals {
-  return {
-    ...init,
-    isPassThrough: init.isPassThrough ?? false,
-    shutdown: new ServiceShutdown(init),
-    async forceRelease(key, logRelease) {
-      await init.jobs.records.stopRun(key);
-      return init.engine.forceRelease(key, logRelease);
-    },
-  };
+  return { ...init, isPassThrough: init.isPassThrough ?? false, shutdown: new ServiceShutdown(init) };
 }
 
 /** The references are weak, because some apps are dropped without being closed. */

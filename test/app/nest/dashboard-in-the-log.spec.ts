@@ -112,6 +112,17 @@ it('a forced release is logged once, for the operator or for the code', async ()
   expect(releases()).toEqual([OF_OPERATOR, OF_CODE]);
 });
 
+it('a wrapper around forceRelease() can refuse the release of an operator', async () => {
+  const { press, url, locks, takeAsStranger } = await start();
+  locks.forceRelease = async () => false;
+
+  await takeAsStranger('invoice');
+  const { redis } = (await (await fetch(`${url}/locks/data`)).json()) as DashboardData;
+  const row = redis.locks.find(({ key }) => key === 'invoice')!;
+  expect(await press('release', row)).not.toBe('released');
+  expect(await locks.inspect('invoice')).not.toBeNull();
+});
+
 it.each(['order:a b', 'order:{id}'])('the key %s of a click is not taken for a mistake in the code', async (key) => {
   const { press, log } = await start();
 
