@@ -1,7 +1,7 @@
 import type { EngineContext } from '../context/engine-context.interface.js';
 import { Stopwatch } from '../time/stopwatch.js';
 
-/** An attempt is timed for its `ttl`, but for this long at most. With a longer limit, blocks would go unnoticed. */
+/** An attempt is timed for this long at most. With a longer limit, blocks would go unnoticed. */
 const MAX_TIMED_MS = 5_000;
 
 /** A stopwatch, and how many of its attempts have no reply yet. */
@@ -22,10 +22,10 @@ export class AttemptTimer {
 
   constructor(private readonly context: Pick<EngineContext, 'clock' | 'store'>) {}
 
-  start(ttl: number, sentAt: number): Timing {
+  start(ms: number, sentAt: number): Timing {
     const { clock, store } = this.context;
     // An instant store takes no time, so its attempts need no timer.
-    const limitMs = store.isInstant === true ? Infinity : Math.min(ttl, MAX_TIMED_MS);
+    const limitMs = store.isInstant === true ? Infinity : Math.min(ms, MAX_TIMED_MS);
 
     const last = this.#last;
     const isRunning = last !== undefined && last.pending > 0;
@@ -41,7 +41,7 @@ export class AttemptTimer {
   }
 
   /** To be called once for each attempt, when its reply or failure is read. */
-  stop(timing: Timing, now: number): void {
+  stop(timing: Timing, now?: number): void {
     timing.pending -= 1;
     if (timing.pending === 0) timing.stopwatch.stop(now);
   }
