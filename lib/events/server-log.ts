@@ -48,6 +48,7 @@ function describeRefusal({ message }: Error, member: Member | undefined): string
 const PROBLEMS = logAt('warn', {
   outage: describeOutage,
   refuses: describeRefusal,
+  hasDuplicate: (error: Error) => `The quorum grants no locks: ${quoted(error)}.`,
   /** The key of a lock has other data. Logged once for each server. */
   collides: (key: string, error: Error) => `Lock "${key}" cannot be acquired: ${quoted(error)}.`,
   /** By its `maxmemory-policy`, the server may delete locks that are held. */

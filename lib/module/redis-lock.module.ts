@@ -39,7 +39,7 @@ const backend: BackendFactory = (options, events) => {
   const nodes = endpoint.nodes.map((node, index, { length }) =>
     createRedisStore(node, options, events, { name: `${index + 1} of ${length}`, hasMajority }),
   );
-  return { store: new QuorumStore({ nodes, clock, random: Math.random }), clock };
+  return { store: new QuorumStore({ nodes, clock, random: Math.random, onDuplicate: serverLog.hasDuplicate }), clock };
 };
 
 /** @param member - only given for a server of a quorum. */

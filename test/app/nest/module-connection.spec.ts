@@ -107,11 +107,12 @@ describe('RedisLockModule on three independent servers', () => {
   it('refuses locks if two addresses lead to the same server, with the reason', async () => {
     const [first, second] = servers;
     const proxy = await startFaultProxy(first.port);
-    const { locks } = await start([first.url, proxy.url, second.url]);
+    const { locks, log } = await start([first.url, proxy.url, second.url]);
     // The first locks may succeed on two servers, until the third connection has identified its server.
     const error = await eventually(() => rejection(locks.withLock(uniqueKey(), () => undefined)));
     expect(error).toMatchObject({ code: 'LOCK_BACKEND' });
     expect(error.message).toContain('two connections lead to the same server');
+    expect(log.at('warn').filter((line) => line.includes('the same server'))).toHaveLength(1);
   });
 });
 

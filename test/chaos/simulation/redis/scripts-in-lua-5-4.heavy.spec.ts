@@ -16,6 +16,7 @@ import { RESERVE } from '../../../../lib/stores/scripts/reserve.script.js';
 import { CHECK_ACL } from '../../../../lib/stores/scripts/check-acl.script.js';
 import { PING_CHANNEL } from '../../../../lib/stores/scripts/ping-channel.script.js';
 import { REMOVE_RECORD } from '../../../../lib/stores/scripts/remove-record.script.js';
+import { TRIAL } from '../../../../lib/stores/scripts/trial.script.js';
 import { WRITE_RECORD } from '../../../../lib/stores/scripts/write-record.script.js';
 import { LUA_PROGRAM } from '../../../support/lua-program.js';
 import { randomFrom } from '../../../support/random.mjs';
@@ -88,6 +89,7 @@ function draw(values: readonly string[], marker: readonly string[], nowUs: numbe
     call(REPLACE, value, oneOf(PLAIN), oneOf([ttl, -200]), 1),
     call(FORCE_RELEASE, 'news', oneOf(['', value])),
     call(INSPECT),
+    call(TRIAL),
     call(READ_RECORD),
     call(REMOVE_RECORD, ttl),
     call(WRITE_RECORD, oneOf([1, 2, nowUs]), record, ttl, oneOf([0, 1, nowUs])),
