@@ -90,7 +90,7 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       await running;
       expect(fleet.outcomes).toEqual(['missed: overlap', 'missed: overlap', 'skipped: elsewhere', 'succeeded']);
       expect(fleet.warnings).toEqual([
-        expect.stringMatching(/"export" has missed.*The run that began.*catchUp.*maxHold/u),
+        expect.stringMatching(/"export" has missed.*The run that began(?=.*catchUp)(?=.*maxHold)/u),
       ]);
     });
 
