@@ -6,11 +6,13 @@ import { freePort } from '../../../../tools/redis-server/free-port.js';
 import { startIndependentServers } from '../../../chaos/harness/servers/independent-servers.js';
 import { startCluster } from '../../../chaos/harness/servers/redis-cluster.js';
 import { startBareCluster } from '../../../support/bare-cluster.js';
+import { clientsLike } from '../../../support/clients-like.js';
 import { commandCounts, resetCommandCounts } from '../../../support/command-stats.js';
 import { eventually } from '../../../support/eventually.js';
 import { startFaultProxy } from '../../../support/fault-proxy.js';
 import { startContext } from '../../../support/nest-context.js';
 import { startRedis } from '../../../support/redis-server.js';
+import { makeRedisStore } from '../../../support/redis-store.js';
 import { stopsLocks, TROUBLES } from '../../../support/server-troubles.js';
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 
@@ -84,21 +86,24 @@ describe('one server', () => {
     expect(ends()).toHaveLength(1);
   });
 
-  it('that is full is not reported as repaired because it passes a lock on to a waiter', async () => {
+  it('that is full is not reported as repaired because it confirms a lock that a caller has already', async () => {
     const server = await startRedis();
-    // A waiter that polls gets its lock in the reply to an attempt.
-    await server.command('ACL', 'SETUSER', 'default', '-subscribe');
-    const other = await startApp({ connection: server.url });
-    const { locks, tryLock, report, ends } = await startApp({ connection: server.url });
-    const held = await other.locks.acquire('b');
-    const waiting = locks.withLock('b', { wait: HANG_TIMEOUT_MS }, () => true);
-    await eventually(async () => (await other.locks.inspect('b'))?.waitingProcesses === 1);
-    await fillMemory(server);
-    expect(await tryLock()).toBe(false);
+    const reports: unknown[] = [];
+    const store = makeRedisStore({
+      clients: clientsLike(server.url),
+      commandTimeout: HANG_TIMEOUT_MS,
+      onRefusal: (reason) => reports.push(reason),
+    });
+    // A waiter with a reservation or a grant sends such an attempt.
+    const own = { key: 'a', value: 'host:1:a#1', ttl: HANG_TIMEOUT_MS, tokens: 1 };
+    await eventually(() => store.acquire(own));
 
-    await held.release();
-    await waiting;
-    expect([(await report()).code, ends()]).toEqual(['LOCK_BACKEND', []]);
+    await fillMemory(server);
+    await expect(store.acquire({ ...own, key: 'b' })).rejects.toThrow('OOM');
+    expect(await store.acquire(own)).toMatchObject({ status: 'acquired' });
+
+    await expect(store.checkGrants()).rejects.toThrow('OOM');
+    expect(reports).toEqual([expect.any(Error)]);
   });
 
   it('that has refused one key is up again when it grants another', async () => {

@@ -69,6 +69,8 @@ describe('toStoreFailure', () => {
       'ERR Error running script (call to f_a0b1): @user_script:12: WRONGTYPE Operation against a key holding the wrong kind of value ',
       /another type.*choose another key/,
     ],
+    // Valkey 9.1. The line differs between scripts, and would make each of them a reason of its own in the log.
+    ['OOM command not allowed. script: on @user_script:98.', /^OOM command not allowed\.$/],
     ['NOPERM No permissions to access database', /^NOPERM No permissions to access database$/],
     // The address may lead to the master of this key by the next attempt.
     ['MOVED 6035 10.0.0.7:6379', /node of a Cluster.*connect with \{ cluster: \[\.\.\.\] \}/],
