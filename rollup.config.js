@@ -1,10 +1,35 @@
 // Makes the package from what `nest build` has compiled into dist/lib: ES modules in dist/esm, and CommonJS in dist/cjs.
-import { isAbsolute, posix } from 'node:path';
+import { isAbsolute, posix, relative, sep } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { dts } from 'rollup-plugin-dts';
 
 const ENTRIES = ['index', 'dashboard/index', 'opentelemetry/index', 'terminus/index', 'testing/index'];
 const entries = (extension) => Object.fromEntries(ENTRIES.map((entry) => [entry, `dist/lib/${entry}${extension}`]));
+
+/**
+ * The package has a file for each layer of lib, so a stack trace says where a frame belongs. The entries and the command
+ * share those files. The first row that has the path of a module decides, and any other module goes into its entry.
+ */
+const LAYER_FILES = Object.entries({
+  errors: ['errors/', 'redis-lock.constants.js'],
+  engine: ['engine/'],
+  // The testing module needs this store without the others, which load ioredis.
+  'memory-store': ['stores/memory/', 'stores/scripts/lock-format.js'],
+  stores: ['stores/'],
+  options: ['options/'],
+  events: ['events/'],
+  jobs: ['jobs/'],
+  service: ['service/'],
+  nest: ['nest/'],
+  'with-lock': ['with-lock/'],
+  'on-one-replica': ['on-one-replica/'],
+  module: ['module/redis-lock.module-base.js', 'module/redis-lock.providers.js'],
+});
+
+function layerFileOf(id) {
+  const path = relative('dist/lib', id).replaceAll(sep, '/');
+  return LAYER_FILES.find(([, beginnings]) => beginnings.some((each) => path.startsWith(each)))?.[0];
+}
 
 /** The dashboard's script and styles become strings, so the package needs neither their files nor esbuild. */
 const inlineAssets = {
@@ -21,6 +46,9 @@ const inlineAssets = {
  * would then demand the optional package.
  */
 const requireInPlace = { name: 'require-in-place', renderDynamicImport: () => ({ left: 'require(', right: ')' }) };
+
+/** The command only runs as an ES module. */
+const withoutCommand = { name: 'without-command', generateBundle: (_options, files) => void delete files['cli.js'] };
 
 /** Both formats share the declarations in dist/cjs. With two copies, each class would be two types. */
 const shareDeclarations = {
@@ -42,20 +70,23 @@ const common = {
     if (warning.code !== 'THIS_IS_UNDEFINED') throw new Error(warning.message);
   },
 };
-const chunks = { chunkFileNames: 'shared-[hash].js', hoistTransitiveImports: false, minifyInternalExports: false };
+const chunks = {
+  manualChunks: layerFileOf,
+  chunkFileNames: '[name].js',
+  hoistTransitiveImports: false,
+  minifyInternalExports: false,
+};
 
 export default [
   {
     ...common,
-    input: entries('.js'),
+    input: { ...entries('.js'), cli: 'dist/lib/cli/main.js' },
     plugins: [inlineAssets],
     output: [
       { ...chunks, dir: 'dist/esm', format: 'es' },
-      { ...chunks, dir: 'dist/cjs', format: 'cjs', interop: 'auto', plugins: [requireInPlace] },
+      { ...chunks, dir: 'dist/cjs', format: 'cjs', interop: 'auto', plugins: [requireInPlace, withoutCommand] },
     ],
   },
-  // The command is bundled by itself, so that it loads no chunk that needs Nest.
-  { ...common, input: 'dist/lib/cli/main.js', output: { file: 'dist/esm/cli.js', format: 'es' } },
   {
     ...common,
     input: entries('.d.ts'),

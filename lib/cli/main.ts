@@ -121,4 +121,4 @@ process.stderr.on('error', () => undefined);
 setInterval(() => undefined, MAX_TIMER_MS);
 
 // No lock is held by now. Closing the connections one by one would wait for servers that hang.
-process.exit(await main(process.argv.slice(2)));
+void main(process.argv.slice(2)).then((exitCode) => process.exit(exitCode));

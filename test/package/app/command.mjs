@@ -2,6 +2,7 @@
 import assert from 'node:assert';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
+import { posix } from 'node:path';
 
 const run = (...args) => execFileSync('node_modules/.bin/nestjs-redis-lock', args, { encoding: 'utf8' });
 const read = (file) => readFileSync(`node_modules/nestjs-redis-lock/${file}`, 'utf8');
@@ -18,6 +19,18 @@ for (const mistake of [['lsit'], ['list', '--unknown']]) {
   assert.strictEqual(npx(advice).stdout, run('--help'));
 }
 
-// The command starts without Nest.
-const imports = [...read(bin['nestjs-redis-lock']).matchAll(/^import [^']*'([^']+)';$/gmu)].map(([, name]) => name);
-assert.deepStrictEqual(imports.filter((name) => !name.startsWith('node:')).sort(), ['dotenv', 'ioredis']);
+/** The other packages that a file of the package loads, also through further files. */
+function packagesOf(entry) {
+  const files = new Set([entry]);
+  const packages = new Set();
+  for (const file of files)
+    for (const [, name] of read(file).matchAll(/^import [^']*'([^']+)';$/gmu)) {
+      if (name.startsWith('.')) files.add(posix.join(file, '..', name));
+      else if (!name.startsWith('node:')) packages.add(name);
+    }
+  return [...packages].sort();
+}
+
+// The command shares its files with the entries, and still starts without Nest.
+assert.deepStrictEqual(packagesOf(bin['nestjs-redis-lock']), ['dotenv', 'ioredis']);
+assert.ok(!packagesOf('dist/esm/testing/index.js').includes('ioredis'), 'the testing module loads ioredis');
