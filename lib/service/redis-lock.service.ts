@@ -442,7 +442,7 @@ export class RedisLockService {
     // The default `{}` makes `#resolve()` return a copy, which this call may change.
     const resolved = this.#resolve(method, options);
     const lastsUntilReleased = resolved.renew && resolved.maxHold === undefined;
-    if (lastsUntilReleased) resolved.origin = CallSite.of(this[method]);
+    if (lastsUntilReleased) resolved.origin = CallSite.sample(this[method]);
     return resolved;
   }
 

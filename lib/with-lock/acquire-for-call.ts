@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { CancellationToken } from '../engine/util/cancellation-token.js';
-import { LockKeyError } from '../errors/lock-key.error.js';
+import { isBug, LockKeyError } from '../errors/lock-key.error.js';
+import { addDecoratorFrame } from '../errors/mistake-stack.js';
 import { lockLog } from '../events/redis-lock.logger.js';
 import type { LockKeyContext } from '../interfaces/with-lock-options.interface.js';
 import { optionsOf } from './call-options.js';
@@ -28,6 +29,7 @@ export async function acquireForCall(
     method.state.isInOutage = false;
     return { action: 'run', lock };
   } catch (error) {
+    addDecoratorFrame(error, method.writtenAt);
     return applyFailurePolicy({ method, service, context, key }, error);
   }
 }
@@ -44,15 +46,24 @@ export function keyOf(method: LockedMethod, context: LockKeyContext): Key {
     warnOfReverseProxy(context, key);
     return key;
   } catch (error) {
+    // Nest calls a handler, so the decorator may be the only line of the app that the stack can show.
+    addDecoratorFrame(error, method.writtenAt);
+
     const isKeyError = error instanceof LockKeyError || error instanceof TypeError;
     if (isKeyError && method.state.mayWarnOfKey) {
       method.state.mayWarnOfKey = false;
-      // A template's error names the part, never what the client sent. A key function's error may contain anything.
-      const why = keys.text === undefined ? 'its key function failed.' : error.message;
-      lockLog.keyNeverMade(target, why, mayNeedUpload(method, context));
+      lockLog.keyNeverMade(target, whyNoKey(method, context, error), mayNeedUpload(method, context));
     }
     throw error;
   }
+}
+
+function whyNoKey({ keys }: LockedMethod, { execution }: LockKeyContext, error: Error): string {
+  const isLoggedAsBug = execution !== undefined && isBug(error);
+  if (isLoggedAsBug) return 'see the error.';
+
+  // A template's error names the part, never what the client sent. A key function's error may contain anything.
+  return keys.text === undefined ? 'its key function failed.' : error.message;
 }
 
 /** An interceptor reads the fields of an upload. Above `@WithLock()`, it runs too late for a key that uses them. */

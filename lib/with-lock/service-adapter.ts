@@ -89,8 +89,6 @@ function mockedServiceError(method: LockedMethod): RedisLockOptionsError {
   const message =
     `${decoratorOf(method)} on ${method.target} got a lock service that returns no lock. ` +
     'Do not mock RedisLockService: use RedisLockTestingModule or useLocksInMemory() from nestjs-redis-lock/testing, ' +
-    'with passThrough if locks do not matter. With Suites, write: ' +
-    'const locks = await Test.createTestingModule({ imports: [RedisLockTestingModule.forRoot()] }).compile(); ' +
-    'await TestBed.solitary(YourClass).mock(RedisLockService).final(locks.get(RedisLockService)).compile();';
+    'with passThrough if locks do not matter. If a tool mocks every dependency, see docs/testing.md.';
   return new RedisLockOptionsError({ option: 'RedisLockService', message });
 }

@@ -3,7 +3,7 @@ import { CallSite } from '../../lib/service/call-site.js';
 import { eventually } from '../support/eventually.js';
 
 function acquire(): CallSite {
-  return CallSite.of(acquire);
+  return CallSite.sample(acquire);
 }
 
 /** test/app/service/no-crash.timed.spec.ts shows that the warning names the right function. */

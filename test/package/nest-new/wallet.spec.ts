@@ -30,8 +30,8 @@ it('Suites runs a method under its lock, and mocks the other dependencies', asyn
   expect(book).toHaveBeenCalledTimes(1);
 });
 
-it('without those lines, the error shows them', async () => {
+it('without those lines, the error names the testing module', async () => {
   const { unit } = await TestBed.solitary(Wallet).compile();
 
-  await expect(unit.pay(7)).rejects.toThrow('.mock(RedisLockService).final(');
+  await expect(unit.pay(7)).rejects.toThrow('RedisLockTestingModule');
 });
