@@ -8,11 +8,12 @@ import { startJobs } from '../on-one-replica/start-jobs.js';
 import { foreignServices } from '../service/package-copies.js';
 import { putFilterFirst } from '../nest/redis-lock-exception.filter.js';
 import { AppLifecycle } from '../nest/app-lifecycle.js';
+import { checkInternals } from '../nest/check-internals.js';
 import { installDeliveries } from '../nest/messages/install-deliveries.js';
 import { isLocked } from '../with-lock/locked-method.js';
 import { wrapInheritedCallbacks } from '../with-lock/plain/observable-callbacks.js';
 import { completeMethodsOfInstances } from '../with-lock/proxy-above.js';
-import { completeMethods, shareLateMetadata } from '../with-lock/startup/decorated-methods.js';
+import { completeMethods, shareLateMetadata, usesFeature } from '../with-lock/startup/decorated-methods.js';
 import { checkMethods } from '../with-lock/startup/method-check.js';
 import { markRequests } from '../nest/http-server-hooks.js';
 import { exportsOfModules } from '../nest/discovery.js';
@@ -35,11 +36,14 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
   /**
    * Nest calls this before it creates its routes, even in contexts whose lifecycle hooks it never calls.
    *
-   * @throws {RedisLockOptionsError} when two modules have one name.
+   * @throws {RedisLockOptionsError} when two modules have one name, or Nest has changed an internal that the app needs.
    */
   constructor(@Inject(ModulesContainer) private readonly modules: ModulesContainer) {
     super();
-    AppLifecycle.of(modules).closeOnError(() => assertUniqueNames(modules));
+    AppLifecycle.of(modules).closeOnError(() => {
+      checkNest(modules);
+      assertUniqueNames(modules);
+    });
     completeMethods(modules);
     wrapInheritedCallbacks(modules);
     installDeliveries(AppLifecycle.of(modules), isLocked);
@@ -64,6 +68,8 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
       putFilterFirst(this.modules);
       completeMethodsOfInstances(this.modules);
       app.closeOnError(() => {
+        // Some changes only show in providers that were not created yet when the constructor ran.
+        checkNest(this.modules);
         assertSingletons(this.modules);
         checkMethods(app);
         startJobs(app);
@@ -74,6 +80,10 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
       app.start.whenStarted(() => shareLateMetadata(this.modules));
     });
   }
+}
+
+function checkNest(modules: ModulesContainer): void {
+  checkInternals(modules, (feature) => usesFeature(modules, feature));
 }
 
 /** With two services under one token, the order of imports would decide which of them a class gets. */

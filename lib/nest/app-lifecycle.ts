@@ -4,7 +4,8 @@ import { WaitGroup } from '../engine/util/wait-group.js';
 import { RedisLockService } from '../service/redis-lock.service.js';
 import { getRedisLockToken } from '../service/redis-lock.tokens.js';
 import type { ServiceInternals } from '../service/service-internals.js';
-import { exportedInstanceOf, providersOf } from './discovery.js';
+import { assertInternals } from './check-internals.js';
+import { coreModuleOf, exportedInstanceOf, providersOf } from './discovery.js';
 import { finishWithServers, isServing } from './http-server-hooks.js';
 import { drainAndRespond } from './pending-responses.js';
 import { StartupWatch } from './startup-watch.js';
@@ -30,7 +31,7 @@ const appRefs = new Set<WeakRef<AppLifecycle>>();
  * 4. The last `onApplicationShutdown`: all remaining holders finish, and the services close.
  *
  * Nest has no API for the order of hooks, so this class relies on `Module.distance`, `Module.addProvider()` and
- * `InstanceWrapper.hierarchyLevel`. Checked against Nest 10.0, 10.4, 11.2 and 12.7, which `test/package` runs.
+ * `InstanceWrapper.hierarchyLevel` (internals.ts).
  */
 export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShutdown {
   /** The calls of locked handlers, from before they wait for their lock until they have released it. */
@@ -50,11 +51,16 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
     this.#registerFirstHooks();
   }
 
-  /** Returns the app that has these modules, and registers it if it is new. */
+  /**
+   * Returns the app that has these modules, and registers it if it is new.
+   *
+   * @throws {RedisLockOptionsError} when Nest has changed an internal that all locks need.
+   */
   static of(modules: ModulesContainer): AppLifecycle {
     const registered = apps.get(modules);
     if (registered !== undefined) return registered;
 
+    assertInternals(modules);
     const app = new AppLifecycle(modules);
     apps.set(modules, app);
     appRefs.add(new WeakRef(app));
@@ -190,7 +196,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
    * core module last. Nest 10 goes by descending distance from the root module, so the core module gets the lowest.
    */
   #registerLastHooks(): void {
-    const [core] = this.modules.values();
+    const core = coreModuleOf(this.modules);
     if (core === undefined) return;
 
     core.addProvider({ provide: LAST_HOOKS, useValue: this });

@@ -1,8 +1,7 @@
 /*
  * The methods that Nest calls outside of a request. It never subscribes to what they return.
  *
- * The keys of the metadata are not part of any API. They were checked against version 12 of `@nestjs/event-emitter`,
- * `@nestjs/cqrs`, `@nestjs/bullmq` and `@nestjs/bull`.
+ * The keys of the metadata are not part of any API (internals.ts).
  */
 import { GATEWAY } from './nest-metadata.js';
 import { scheduleOf } from './schedule-metadata.js';
@@ -13,9 +12,15 @@ import { scheduleOf } from './schedule-metadata.js';
  */
 export type ResultUse = 'ignores' | 'awaits' | 'needs the outcome';
 
-const EVENT_LISTENER = 'EVENT_LISTENER_METADATA';
-const BULL_PROCESSOR = 'bull:module_queue_process';
-const QUEUE_LISTENERS = ['bull:module_on_queue_event', 'bullmq:worker_events_metadata', 'bullmq:queue_events_metadata'];
+export const EVENT_LISTENER = 'EVENT_LISTENER_METADATA';
+export const EVENTS_HANDLER = '__eventsHandler__';
+export const BULL_PROCESSOR = 'bull:module_queue_process';
+export const BULL_LISTENER = 'bull:module_on_queue_event';
+export const BULLMQ_PROCESSOR = 'bullmq:processor_metadata';
+export const BULLMQ_WORKER_LISTENER = 'bullmq:worker_events_metadata';
+export const BULLMQ_QUEUE_LISTENER = 'bullmq:queue_events_metadata';
+
+const QUEUE_LISTENERS = [BULL_LISTENER, BULLMQ_WORKER_LISTENER, BULLMQ_QUEUE_LISTENER];
 
 /** Some names only count in a class that has the metadata `classKey`. */
 const BY_NAME = new Map<string | symbol, { readonly use: ResultUse; readonly classKey?: string }>([
@@ -24,8 +29,8 @@ const BY_NAME = new Map<string | symbol, { readonly use: ResultUse; readonly cla
   ['onModuleDestroy', { use: 'needs the outcome' }],
   ['beforeApplicationShutdown', { use: 'needs the outcome' }],
   ['onApplicationShutdown', { use: 'needs the outcome' }],
-  ['process', { use: 'needs the outcome', classKey: 'bullmq:processor_metadata' }],
-  ['handle', { use: 'awaits', classKey: '__eventsHandler__' }],
+  ['process', { use: 'needs the outcome', classKey: BULLMQ_PROCESSOR }],
+  ['handle', { use: 'awaits', classKey: EVENTS_HANDLER }],
   ['afterInit', { use: 'ignores', classKey: GATEWAY }],
   ['handleConnection', { use: 'ignores', classKey: GATEWAY }],
   ['handleDisconnect', { use: 'ignores', classKey: GATEWAY }],

@@ -1,11 +1,10 @@
 /*
  * Finds the classes, instances and methods of an app, and replaces methods.
  *
- * `ModulesContainer` is exported by Nest, but its `Module` and `InstanceWrapper` objects are internal. Checked against
- * Nest 10.0, 10.4, 11.2 and 12.7, which `test/package` runs.
+ * `ModulesContainer` is exported by Nest, but its `Module` and `InstanceWrapper` objects are internal (internals.ts).
  */
 import type { InjectionToken, Type } from '@nestjs/common';
-import type { ModulesContainer } from '@nestjs/core';
+import { ApplicationConfig, ModulesContainer } from '@nestjs/core';
 import { replacementOf, type ApplyTrap, type Method } from './replacement.js';
 
 export type Module = NonNullable<ReturnType<ModulesContainer['get']>>;
@@ -13,10 +12,18 @@ export type Module = NonNullable<ReturnType<ModulesContainer['get']>>;
 /** Nest's record of a provider or controller. It has `isNotMetatype` if a value or a factory provides the instance. */
 type InstanceWrapper = NonNullable<ReturnType<Module['providers']['get']>>;
 
+export function coreModuleOf(modules: ModulesContainer): Module | undefined {
+  return [...modules.values()].find(({ providers }) => providers.has(ModulesContainer));
+}
+
 /** Returns a provider of Nest's core module, such as `ApplicationConfig`, or `undefined` if it does not exist yet. */
 export function getCoreProvider<T>(modules: ModulesContainer, type: Type<T>): T | undefined {
-  const [module] = modules.values();
-  return (module?.providers.get(type)?.instance as T | null | undefined) ?? undefined;
+  return (coreModuleOf(modules)?.providers.get(type)?.instance as T | null | undefined) ?? undefined;
+}
+
+/** The app can do without any of its methods. check-internals.ts logs those that are missing. */
+export function configOf(modules: ModulesContainer): Partial<ApplicationConfig> {
+  return getCoreProvider(modules, ApplicationConfig) ?? {};
 }
 
 export function providersOf(modules: ModulesContainer): InstanceWrapper[] {

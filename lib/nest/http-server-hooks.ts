@@ -1,13 +1,11 @@
 /*
  * Hooks into the servers of an app where Nest offers none, by wrapping `close()` and `emit()` of the HTTP server, and
  * `close()` of the WebSocket adapter.
- *
- * Checked against Nest 10.0, 10.4, 11.2 and 12.7, which `test/package` runs. WebSockets are only tested with Nest 12.
  */
 import type { EventEmitter } from 'node:events';
-import { ApplicationConfig, HttpAdapterHost, type ModulesContainer } from '@nestjs/core';
+import { HttpAdapterHost, type ModulesContainer } from '@nestjs/core';
 import { runForRequest } from '../engine/scope/client-request.js';
-import { getCoreProvider } from './discovery.js';
+import { configOf, getCoreProvider } from './discovery.js';
 
 type WebSocketAdapter = { close(...server: unknown[]): unknown };
 
@@ -36,7 +34,7 @@ export function finishWithServers(modules: ModulesContainer, finish: () => Promi
     });
   };
 
-  const adapter = getCoreProvider(modules, ApplicationConfig)?.getIoAdapter() as WebSocketAdapter | null | undefined;
+  const adapter = configOf(modules).getIoAdapter?.() as WebSocketAdapter | null | undefined;
   if (!adapter) return;
 
   // WebSockets close at once, so their handlers have to respond first.

@@ -1,9 +1,6 @@
 /*
  * The metadata that Nest's decorators write on classes and methods. Its keys are not part of Nest's API, so all of them
- * are in this file.
- *
- * Checked against Nest 10.0, 10.4, 11.2 and 12.7, which `test/package` runs. `test/app/transports` runs microservices and
- * WebSockets 12.1, and `@nestjs/graphql` 14. `nest-metadata.spec.ts` compares the keys with the installed Nest.
+ * are in this file, and have a row in internals.ts.
  */
 
 export const PATH = 'path';
@@ -39,8 +36,8 @@ export const SOCKET_MESSAGE = 'websockets:message_mapping';
 
 /** Says whether a resolver is a query, a mutation or a subscription. */
 export const RESOLVER_TYPE = 'graphql:resolver_type';
-/** Resolvers of fields have the first key, and resolvers of references the second. */
-export const FIELD_MARKS: readonly string[] = ['graphql:resolve_property', 'graphql:resolve_reference'];
+export const FIELD_RESOLVER = 'graphql:resolve_property';
+export const REFERENCE_RESOLVER = 'graphql:resolve_reference';
 
 /** Reads metadata that is a list. The list is empty if no decorator wrote it. */
 export function getMetadataList(target: object, key: unknown): readonly unknown[] {

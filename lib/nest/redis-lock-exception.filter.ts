@@ -1,7 +1,7 @@
 import { Catch, Injectable, type ArgumentsHost, type ExceptionFilter } from '@nestjs/common';
-import { ApplicationConfig, HttpAdapterHost, ModulesContainer } from '@nestjs/core';
+import { HttpAdapterHost, ModulesContainer } from '@nestjs/core';
 import type { RedisLockError } from '../errors/redis-lock.error.js';
-import { getCoreProvider } from './discovery.js';
+import { configOf } from './discovery.js';
 import { handlesDeliberately, catches } from './nest-metadata.js';
 import { logErrorResponse, unhandledLockErrorIn } from './transports/error-responses.js';
 import { transportOf } from './transports/transports.js';
@@ -70,14 +70,14 @@ export function putFilterFirst(
   filter = filtersOf(modules).find((each) => each instanceof RedisLockExceptionFilter),
 ): void {
   if (filter !== undefined && filter !== filtersOf(modules)[0]) {
-    getCoreProvider(modules, ApplicationConfig)?.useGlobalFilters(filter);
+    configOf(modules).useGlobalFilters?.(filter);
   }
 }
 
 /**
  * The global filters in the order in which Nest tries them: the last one registered comes first. Request-scoped
- * filters, which Nest tries even earlier, are not listed. Checked against Nest 10.0, 10.4, 11.2 and 12.7.
+ * filters, which Nest tries even earlier, are not listed.
  */
 function filtersOf(modules: ModulesContainer): readonly ExceptionFilter[] {
-  return (getCoreProvider(modules, ApplicationConfig)?.getGlobalFilters() ?? []).toReversed();
+  return (configOf(modules).getGlobalFilters?.() ?? []).toReversed();
 }

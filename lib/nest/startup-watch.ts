@@ -1,4 +1,5 @@
 import type { OnApplicationBootstrap } from '@nestjs/common';
+import { nativeClock as clock } from '../engine/time/clock.js';
 import type { Module } from './discovery.js';
 
 /** How long an app may take to start after a call of `lead()`, before a warning is logged. */
@@ -6,7 +7,7 @@ const SLOW_START_MS = 10_000;
 
 /**
  * Detects the moment at which an app has started. Nest has no hook for it, so this class wraps the last hook that Nest
- * calls: `onApplicationBootstrap` of the last module's own class. Checked against Nest 10.0, 10.4, 11.2 and 12.7.
+ * calls: `onApplicationBootstrap` of the last module's own class.
  */
 export class StartupWatch {
   #isStarted = false;
@@ -25,11 +26,11 @@ export class StartupWatch {
   watch(warn: () => void): () => void {
     if (this.#isStarted) return () => undefined;
 
-    const timer = setTimeout(() => {
+    const warnUnlessStarted = (): void => {
       if (!this.#isStarted) warn();
-    }, SLOW_START_MS);
-    timer.unref();
-    return () => clearTimeout(timer);
+    };
+    const timer = clock.setTimer(SLOW_START_MS, warnUnlessStarted, 'background');
+    return () => clock.clearTimer(timer);
   }
 
   /** Call this when Nest begins to bootstrap its last module. The hook of the module's own class is still to come. */

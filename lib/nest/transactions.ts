@@ -1,7 +1,6 @@
 /*
  * Finds the database transactions that are open in the current async context. The libraries are not imported: their
- * providers are recognised by their public methods. Checked against typeorm-transactional 0.5,
- * `@nestjs-cls/transactional` 3.3 and MikroORM 6.6, which `test/package` runs, and against MikroORM 7.2.
+ * providers are recognised by their public methods. internals.ts has their versions.
  */
 import { AsyncResource } from 'node:async_hooks';
 import { types } from 'node:util';
@@ -50,9 +49,9 @@ interface DriverTransaction {
   inTransaction?(): unknown;
 }
 
-const TRANSACTION_HOST_MEMBERS = ['withTransaction', 'isTransactionActive', 'tx'];
+export const TRANSACTION_HOST_MEMBERS = ['withTransaction', 'isTransactionActive', 'tx'];
 const DATA_SOURCE_MEMBERS = ['createQueryRunner', 'createEntityManager'];
-const ENTITY_MANAGER_MEMBERS = ['transactional', 'isInTransaction', 'getTransactionContext'];
+export const ENTITY_MANAGER_MEMBERS = ['transactional', 'isInTransaction', 'getTransactionContext'];
 
 /** The readers for all database connections that the app provides so far. */
 export function transactionReadersOf(modules: ModulesContainer): TransactionReader[] {

@@ -1,3 +1,4 @@
+import { nativeClock } from '../engine/time/clock.js';
 import { printValue } from '../errors/print-value.js';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import { lockLog } from '../events/redis-lock.logger.js';
@@ -5,7 +6,7 @@ import { RedisLockService } from '../service/redis-lock.service.js';
 import { lockedMethodsOfClass, type LockedMethod } from '../with-lock/locked-method.js';
 import type { AppLifecycle } from '../nest/app-lifecycle.js';
 import { isOverridden, providersWithMethods, singletonsOf } from '../nest/discovery.js';
-import { isSwitchedOff, scheduleOf, SWITCHES, type MethodSchedule } from '../nest/schedule-metadata.js';
+import { isSwitchedOff, REGISTRY_LISTS, scheduleOf, SWITCHES, type MethodSchedule } from '../nest/schedule-metadata.js';
 import { decoratedMethods } from '../with-lock/startup/decorated-methods.js';
 import type { JobOutcome } from '../jobs/core/job.js';
 import { DecoratedJob, noSchedule } from './decorated-job.js';
@@ -115,7 +116,7 @@ function warnOfSharedNames(jobs: readonly ScheduledJob[]): void {
 }
 
 function registriesOf(app: AppLifecycle): readonly SchedulerRegistry[] {
-  return providersWithMethods(app.modules, ['getCronJobs', 'getIntervals', 'getTimeouts']) as SchedulerRegistry[];
+  return providersWithMethods(app.modules, REGISTRY_LISTS) as SchedulerRegistry[];
 }
 
 function tickSourceOf({ schedule, method }: ScheduledJob, registries: readonly SchedulerRegistry[]): TickSource {
@@ -144,7 +145,7 @@ function attach(app: AppLifecycle, scheduled: ScheduledJob, source: TickSource):
 
   const begin = (): void => lookAfter(scheduled, source);
   const initialDelay = schedule.decorator === '@Cron()' ? (schedule.options.initialDelay ?? 0) : 0;
-  if (initialDelay > 0) setTimeout(begin, initialDelay).unref();
+  if (initialDelay > 0) nativeClock.setTimer(initialDelay, begin, 'background');
   else begin();
 }
 

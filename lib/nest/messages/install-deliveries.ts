@@ -4,18 +4,17 @@
  *
  * An interceptor cannot do that. It only runs if Nest subscribes to it, the app's global interceptors come before it, and
  * it would make the handlers without a lock lazy too. So this file wraps the internal methods by which Nest applies
- * guards and interceptors. Checked against Nest 10.4, 11.1 and 12.7, which `test/package` runs.
+ * guards and interceptors (../internals.ts).
  */
 import type { ArgumentsHost } from '@nestjs/common';
-import { ExternalContextCreator, type ModulesContainer } from '@nestjs/core';
+import type { ModulesContainer } from '@nestjs/core';
 import type { Arrival } from '../../engine/scope/arrival.js';
 import { afterPromises } from '../../engine/time/real-time.js';
-import { lockLog } from '../../events/redis-lock.logger.js';
 import type { AppLifecycle } from '../app-lifecycle.js';
-import { getCoreProvider, methodsOf } from '../discovery.js';
+import { methodsOf } from '../discovery.js';
+import { warnOfChange, type InternalName } from '../internals.js';
 import { isGrpcCall } from '../transports/grpc-call.js';
-import { transportsOf } from '../transports/transports.js';
-import { ws } from '../transports/ws.transport.js';
+import { consumersOf, type Handler } from './consumers.js';
 import { Delivery } from './delivery.js';
 import { heartbeatsOf } from './kafka-heartbeats.js';
 import {
@@ -25,23 +24,14 @@ import {
   noteArrivalsBeforeScopes,
   runInArrival,
 } from './message-arrivals.js';
-import { describeHandler, handlesMessages, registerHandlers } from './message-handlers.js';
+import { describeHandler, getsMessages, handlesMessages, registerHandlers } from './message-handlers.js';
 import { flushUnhandledLog } from './unhandled-log.js';
-
-type Handler = { readonly name: string };
-type Call = [enhancers: unknown, args: unknown[], instance: object, handler: Handler];
 
 interface Invocation {
   readonly type: unknown;
   readonly args: readonly unknown[];
   readonly instance: object;
   readonly handler: Handler;
-}
-
-/** Nest creates several consumers of each kind, so the methods are replaced on their prototypes. */
-interface Consumers {
-  guardsConsumer?: { tryActivate?: (...call: [...Call, type?: string]) => unknown };
-  interceptorsConsumer?: { intercept?: (...call: [...Call, next: () => unknown, type?: string]) => unknown };
 }
 
 const deliveriesByArgs = new WeakMap<readonly unknown[], Delivery>();
@@ -61,8 +51,7 @@ export function installDeliveries(app: AppLifecycle, isLocked: (method: object) 
     app.afterClose(logLastMessages);
   }
 
-  const getsMessages = handlers.length > 0 || methods.some(([, , method]) => transportsOf(method).includes(ws));
-  if (getsMessages && !isNestWrapped) wrapNest(app.modules);
+  if (!isNestWrapped && getsMessages(methods.map(([, , method]) => method))) wrapNest(app.modules);
 }
 
 /** The services have just rejected their last waiters, and Nest is about to kill the process. */
@@ -72,16 +61,11 @@ async function logLastMessages(): Promise<void> {
 }
 
 function wrapNest(modules: ModulesContainer): void {
-  const consumers = getCoreProvider(modules, ExternalContextCreator) as Consumers | undefined;
-  const guards = prototypeOf(consumers?.guardsConsumer);
-  const interceptors = prototypeOf(consumers?.interceptorsConsumer);
-
+  const { guardsConsumer: guards = {}, interceptorsConsumer: interceptors = {} } = consumersOf(modules);
   const { tryActivate } = guards;
   const { intercept } = interceptors;
-  if (tryActivate === undefined || intercept === undefined) {
-    lockLog.messagesNotWatched();
-    return;
-  }
+  // ../check-internals.ts logs this.
+  if (tryActivate === undefined || intercept === undefined) return;
 
   isNestWrapped = true;
   noteArrivalsBeforeScopes();
@@ -90,7 +74,7 @@ function wrapNest(modules: ModulesContainer): void {
   // A guard may call a locked method. The guards end before the interceptors begin, so each has its own delivery.
   guards.tryActivate = function (...call) {
     const [, args, instance, handler, type] = call;
-    if (!arrivesInBursts(type)) return tryActivate.apply(this, call);
+    if (!tryRecognise(call, type, 'GuardsConsumer.tryActivate()')) return tryActivate.apply(this, call);
 
     const step = (): unknown => tryActivate.apply(this, call);
     const arrival = noteArrival(args);
@@ -99,7 +83,7 @@ function wrapNest(modules: ModulesContainer): void {
   };
   interceptors.intercept = function (...call) {
     const [, args, instance, handler, next, type] = call;
-    if (!arrivesInBursts(type)) return intercept.apply(this, call);
+    if (!tryRecognise(call, type, 'InterceptorsConsumer.intercept()')) return intercept.apply(this, call);
 
     const step = (): unknown => intercept.apply(this, call);
     const arrival = arrive(args);
@@ -112,13 +96,19 @@ function wrapNest(modules: ModulesContainer): void {
   };
 }
 
+/** Returns whether the call is for a message. If Nest has moved the arguments, that is logged, and the call is left alone. */
+function tryRecognise(call: readonly unknown[], type: unknown, method: InternalName): boolean {
+  if (!call.some(arrivesInBursts)) return false;
+
+  const [, args, , handler] = call;
+  const isAsExpected = arrivesInBursts(type) && Array.isArray(args) && typeof handler === 'function';
+  if (!isAsExpected) warnOfChange(method);
+  return isAsExpected;
+}
+
 /** Whether one read from a socket can start several calls. */
 function arrivesInBursts(type: unknown): boolean {
   return type === 'rpc' || type === 'ws';
-}
-
-function prototypeOf<T extends object>(consumer: T | undefined): T {
-  return Object.getPrototypeOf(consumer ?? {}) as T;
 }
 
 function newDelivery({ type, args, instance, handler }: Invocation, arrival: Arrival): Delivery | undefined {

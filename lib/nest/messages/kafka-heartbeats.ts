@@ -1,8 +1,9 @@
 /*
  * kafkajs sends no heartbeat while a handler runs. A consumer that is silent for `sessionTimeout` is removed from its
- * group and cannot commit, so its message is delivered again. Checked against `consumer/runner.js` of kafkajs 2.2.4.
+ * group and cannot commit, so its message is delivered again. Source: `consumer/runner.js` of kafkajs.
  */
 import { nativeClock as clock, type Timer } from '../../engine/time/clock.js';
+import { warnOfChange } from '../internals.js';
 
 /** Brokers accept no `sessionTimeout` below 6 s by default. kafkajs drops heartbeats within its `heartbeatInterval`. */
 const HEARTBEAT_INTERVAL_MS = 1_000;
@@ -10,17 +11,30 @@ const HEARTBEAT_INTERVAL_MS = 1_000;
 /** The part of Nest's `KafkaContext` that is used here. */
 interface KafkaContext {
   getHeartbeat?(): (() => unknown) | undefined;
+  getProducer?(): unknown;
+  getConsumer?(): { readonly describeGroup?: unknown } | undefined;
 }
 
 /** Returns `undefined` if the message did not arrive by Kafka. */
 export function heartbeatsOf(context: unknown): Heartbeats | undefined {
   try {
-    const send = (context as KafkaContext | undefined)?.getHeartbeat?.();
-    return typeof send === 'function' ? new Heartbeats(send) : undefined;
+    const kafka = context as KafkaContext | undefined;
+    const send = kafka?.getHeartbeat?.();
+    if (typeof send === 'function') return new Heartbeats(send);
+
+    if (kafka !== undefined && isFromKafkaTransport(kafka)) {
+      warnOfChange(kafka.getHeartbeat === undefined ? 'KafkaContext.getHeartbeat()' : 'the heartbeat() of eachMessage');
+    }
+    return undefined;
   } catch {
     // A test of the app may pass an incomplete context.
     return undefined;
   }
+}
+
+/** The context of a test or of a custom transport may have no heartbeat. It then lacks one of these too. */
+function isFromKafkaTransport(context: KafkaContext): boolean {
+  return typeof context.getConsumer?.()?.describeGroup === 'function' && context.getProducer?.() !== undefined;
 }
 
 /** Keeps the consumer of one message in its group, from `start()` until `stop()`. */

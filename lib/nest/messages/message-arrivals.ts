@@ -39,7 +39,8 @@ function unlessOver(arrival: Arrival | undefined): Arrival | undefined {
 
 /** Nest asks for the ID of a message's scope just before it creates a request-scoped controller. */
 export function noteArrivalsBeforeScopes(): void {
-  const getByRequest = Reflect.get(ContextIdFactory, 'getByRequest');
+  const { getByRequest } = ContextIdFactory as Partial<typeof ContextIdFactory>;
+  if (getByRequest === undefined) return;
 
   ContextIdFactory.getByRequest = function (this: unknown, request, ...rest) {
     const { context } = isScopedMessage(request) ? request : {};

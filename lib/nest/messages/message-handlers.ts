@@ -2,6 +2,8 @@ import { inspect } from 'node:util';
 import type { ClassMethod } from '../discovery.js';
 import { MESSAGE_PATTERN } from '../nest-metadata.js';
 import { handlesEvents } from '../transports/rpc.transport.js';
+import { transportsOf } from '../transports/transports.js';
+import { ws } from '../transports/ws.transport.js';
 
 export interface MessageHandler {
   /** `Class.method` */
@@ -24,6 +26,11 @@ function patternsOf(method: object): Patterns {
 
 export function handlesMessages(method: object): boolean {
   return Array.isArray(patternsOf(method));
+}
+
+/** Whether any of the methods is a handler of a microservice or a gateway. */
+export function getsMessages(methods: readonly object[]): boolean {
+  return methods.some((method) => handlesMessages(method) || transportsOf(method).includes(ws));
 }
 
 /** Takes note of all handlers of one app. */

@@ -2,7 +2,7 @@ import type { ExecutionContext, HttpException } from '@nestjs/common';
 import type { ModulesContainer } from '@nestjs/core';
 import type { RedisLockError } from '../../errors/redis-lock.error.js';
 import { methodsOf, replaceMethod } from '../discovery.js';
-import { FIELD_MARKS, PAYLOAD, RESOLVER_TYPE } from '../nest-metadata.js';
+import { FIELD_RESOLVER, PAYLOAD, REFERENCE_RESOLVER, RESOLVER_TYPE } from '../nest-metadata.js';
 import { isThenable } from '../thenable.js';
 import { responseFor, logErrorResponse, unhandledLockErrorIn } from './error-responses.js';
 import { httpExceptionOf, nodeResponse, type HttpResponse } from './http.transport.js';
@@ -63,7 +63,7 @@ export function isSubscription(method: object): boolean {
 
 /** Whether the method resolves a field or a reference. Interceptors run for it only with `fieldResolverEnhancers`. */
 export function isFieldResolver(method: object): boolean {
-  return FIELD_MARKS.some((key) => Reflect.hasMetadata(key, method));
+  return Reflect.hasMetadata(FIELD_RESOLVER, method) || Reflect.hasMetadata(REFERENCE_RESOLVER, method);
 }
 
 /** The replacements that map errors. Apps of one process may share a class, whose resolvers are replaced only once. */

@@ -3,6 +3,7 @@ import { defer, isObservable, of, throwError } from 'rxjs';
 // Before 7.2, rxjs exports its operators only from this path.
 import { mergeMap } from 'rxjs/operators';
 import type { RedisLockError } from '../../errors/redis-lock.error.js';
+import { warnOfChange } from '../internals.js';
 import { EVENT_HANDLER, MESSAGE_KIND, MESSAGE_PATTERN, PAYLOAD } from '../nest-metadata.js';
 import { messageResponse, tagAsLockError, type MessageResponse } from './error-responses.js';
 import { connectionOfCall, grpcResponse, grpcCallOf, rawCallOf, type GrpcResponse } from './grpc-call.js';
@@ -75,7 +76,13 @@ function rpcResponse(error: RedisLockError, host: ArgumentsHost): MessageRespons
 
 /** The socket of Nest's TCP transport. With a broker, there is no connection to the client. */
 function socketOf(execution: ExecutionContext): Closable | undefined {
-  const context = execution.switchToRpc().getContext<{ getSocketRef?: () => { netSocket?: Closable } } | undefined>();
-  const socket = context?.getSocketRef?.().netSocket;
-  return typeof socket?.once === 'function' ? socket : undefined;
+  const tcp = execution.switchToRpc().getContext<{ getSocketRef?: () => TcpSocket } | undefined>()?.getSocketRef?.();
+  if (typeof tcp?.netSocket?.once === 'function') return tcp.netSocket;
+
+  // A custom transport, or a test, may pass something else.
+  const isOfNest = tcp?.handleData !== undefined && !('netSocket' in tcp);
+  if (isOfNest) warnOfChange('TcpSocket.netSocket');
+  return undefined;
 }
+
+type TcpSocket = { readonly netSocket?: Closable; readonly handleData?: unknown };

@@ -1,5 +1,6 @@
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import type { CronJobLike } from '../../interfaces/job-options.interface.js';
+import { describeChange } from '../../nest/internals.js';
 import type { CronOptions } from '../../nest/schedule-metadata.js';
 import type { Tick } from '../../jobs/core/job.js';
 import { CronFirings } from '../../jobs/schedules/cron-firings.js';
@@ -51,7 +52,8 @@ export class CronTicks implements TickSource {
     if (isAmbiguous || !this.#cronJobs.every(isCronJob)) {
       const message =
         `@OnOneReplica() on ${this.target} cannot read the schedule of its job. ` +
-        'Update @nestjs/schedule to version 4 or later.';
+        'Update @nestjs/schedule to version 4 or later. If you have done that: ' +
+        describeChange('the context and the schedule of a CronJob');
       throw new RedisLockOptionsError({ option: '@OnOneReplica()', message });
     }
     return this.#cronJobs.length > 0;

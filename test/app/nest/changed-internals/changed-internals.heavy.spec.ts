@@ -1,0 +1,70 @@
+// Each case runs program.ts in a process of its own, in which one internal of lib/nest/internals.ts is gone.
+import { describe, expect, it } from '@jest/globals';
+import { INTERNALS, type Internal, type InternalName } from '../../../../lib/nest/internals.js';
+import { compileOnce } from '../../../support/run-compiled.js';
+import { startProgram } from '../../../support/run-program.js';
+import { CHANGES, type Change } from './changes.js';
+import type { PartName } from './parts.js';
+import type { Outcome } from './program.js';
+
+const PROGRAM = 'app/nest/changed-internals/program.ts';
+
+async function runApp({ edits, parts = [] }: Change): Promise<Outcome> {
+  const program = startProgram(
+    PROGRAM,
+    ['--import', new URL('edit-on-load.mjs', import.meta.url).href, await compileOnce(PROGRAM)],
+    {
+      EDITS: JSON.stringify(edits),
+      PARTS: ['http', ...parts].join(' '),
+      STAND_INS: new URL('stand-ins.mjs', import.meta.url).href,
+    },
+  );
+  return JSON.parse(await program.printed(/(?<=^OUTCOME ).*\n/mu)) as Outcome;
+}
+
+function expectExclusion({ error, tally }: Outcome, parts: readonly PartName[] = []): void {
+  expect(error).toBeUndefined();
+  expect(tally).toMatchObject({ runs: tally.calls, overlaps: 0, unlocked: 0, jobRuns: parts.includes('jobs') ? 1 : 0 });
+}
+
+async function expectOneLine(name: InternalName, change: Change): Promise<void> {
+  const outcome = await runApp(change);
+  expectExclusion(outcome, change.parts);
+  expect(outcome.lines).toEqual([expect.stringContaining(name)]);
+}
+
+async function expectNoStart(name: InternalName, change: Change): Promise<void> {
+  const { error, tally, lines } = await runApp(change);
+  expect(error).toEqual({ name: 'RedisLockOptionsError', message: expect.stringContaining(name) });
+  // The change is one that a release could make: without this package, the app works.
+  expect({ runs: tally.runs, lines }).toEqual({ runs: tally.calls, lines: [] });
+}
+
+it('logs nothing if nothing has changed', async () => {
+  const parts: PartName[] = ['messages', 'kafka', 'sockets', 'graphql', 'jobs', 'observables'];
+  parts.push('events', 'cqrs', 'bullmq', 'otherLibraries');
+  const outcome = await runApp({ edits: [], parts });
+
+  expectExclusion(outcome, parts);
+  expect(outcome.lines).toEqual([]);
+});
+
+describe.each(Object.entries(INTERNALS) as [InternalName, Internal][])('without %s', (name, { neededBy = [] }) => {
+  it('has a case', () => {
+    expect(CHANGES[name]).toBeDefined();
+  });
+
+  describe.each((CHANGES as Partial<typeof CHANGES>)[name] ?? [{ edits: [] }])('by change %#', (change: Change) => {
+    const { parts = [] } = change;
+
+    for (const feature of neededBy)
+      it(`an app with ${feature} does not start, and the error names it`, async () => {
+        // The part `jobs` is the scheduler with jobs on it.
+        const others = parts.filter((part) => feature !== 'jobs' || (part !== 'scheduler' && part !== 'jobs'));
+        await expectNoStart(name, { ...change, parts: feature === 'locks' ? parts : [...others, feature] });
+      });
+
+    const isNeeded = neededBy.some((feature) => feature === 'locks' || parts.includes(feature));
+    if (!isNeeded) it('locks still exclude, and one line names it', () => expectOneLine(name, change));
+  });
+});
