@@ -16,7 +16,7 @@ jobs:
       fail-fast: false
       matrix:
         node: [24]
-        part: [heavy, timed, faults, browser, sample, package, torture, older, simulation, mutations]
+        part: [heavy, timed, faults, browser, sample, package, newest, torture, older, simulation, mutations]
         include:
           - { node: 20, part: package }
           - { node: 22, part: package }
