@@ -1,4 +1,4 @@
-import { createHash } from 'node:crypto';
+import { digest } from '../engine/util/crypto.js';
 import { isWellFormed } from '../errors/print-value.js';
 import { MAX_KEY_BYTES } from '../redis-lock.constants.js';
 import { trustKey } from './lock-keys.js';
@@ -30,5 +30,5 @@ export function beginningOf(text: string): string {
 }
 
 export function hash(text: string): string {
-  return createHash('sha256').update(text).digest('hex');
+  return digest('sha256', text, 'hex');
 }

@@ -1,6 +1,6 @@
-import { randomBytes } from 'node:crypto';
-import { hostname } from 'node:os';
 import { unescape } from 'node:querystring';
+import { hostName } from '../util/host-name.js';
+import { uniqueBytes } from '../util/crypto.js';
 import { FORGETTABLE_MARK } from '../store/forgettable.js';
 import { EXCLUSIVE, permitsOf, permitsPrefixFor, permitsPrefixOf } from '../store/permits.js';
 
@@ -44,9 +44,9 @@ export class ValueGenerator {
   #counter = 0;
 
   constructor() {
-    const safeHostname = hostname().replace(/[^A-Za-z0-9._-]/gu, '-');
-    const host = safeHostname.slice(0, MAX_HOST_LENGTH) || 'localhost';
-    const instance = randomBytes(8).readBigUInt64BE().toString(36);
+    const safeHostName = hostName().replace(/[^A-Za-z0-9._-]/gu, '-');
+    const host = safeHostName.slice(0, MAX_HOST_LENGTH);
+    const instance = uniqueBytes(8).readBigUInt64BE().toString(36);
     this.#prefix = `${host}:${process.pid}:${instance}#`;
   }
 

@@ -1,4 +1,5 @@
 import { MAX_TIMER_MS } from '../../redis-lock.constants.js';
+import { clearNativeTimer, setNativeTimer, type NativeTimer } from './native-timer.js';
 
 /** Returned by `setTimer()`. Clearing a timer that has fired, or `undefined`, does nothing. */
 export type Timer = unknown;
@@ -39,7 +40,7 @@ export const nativeClock: Clock = {
   jumpedMs: 0,
   epoch: () => Date.now(),
   setTimer(delay, callback, keepAlive) {
-    const timer = setTimeout(callback, Math.min(delay, MAX_TIMER_MS));
+    const timer = setNativeTimer(callback, Math.min(delay, MAX_TIMER_MS));
     if (keepAlive === 'background') timer.unref();
     return timer;
   },
@@ -47,7 +48,7 @@ export const nativeClock: Clock = {
     return this.setTimer(Math.max(0, at - this.now()), callback, keepAlive);
   },
   clearTimer(timer) {
-    clearTimeout(timer as NodeJS.Timeout);
+    clearNativeTimer(timer as NativeTimer | undefined);
   },
   afterReads(callback) {
     setImmediate(callback);

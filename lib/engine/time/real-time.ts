@@ -2,7 +2,10 @@
  * The ways past the fake timers of an app's tests. Leases and waits follow the `Clock`, so a test can advance them. But
  * no test advances its timers to flush a socket or to deliver a result, so such steps are scheduled here.
  */
-import { MessageChannel } from 'node:worker_threads';
+import * as workerThreads from 'node:worker_threads';
+import { unmocked } from '../util/builtin.js';
+
+const { MessageChannel } = unmocked('node:worker_threads', workerThreads);
 
 // These three are only real if the package is loaded before the fake timers are installed.
 export const realNextTick = process.nextTick.bind(process);

@@ -1,4 +1,5 @@
 import { IntrusiveList, type ListLinks } from '../util/intrusive-list.js';
+import { clearNativeTimer, setNativeTimer, type NativeTimer } from './native-timer.js';
 import { SuspendAwareTime } from './suspend-aware-time.js';
 import type { Clock } from './clock.js';
 
@@ -41,7 +42,7 @@ export class SingleTimerClock implements Clock {
   readonly #entries = new IntrusiveList<TimerEntry>();
   /** How many entries keep the process alive. */
   #keepAliveCount = 0;
-  #nativeTimer: NodeJS.Timeout | undefined;
+  #nativeTimer: NativeTimer | undefined;
   #nativeTimerAt = Infinity;
   readonly #time = new SuspendAwareTime();
 
@@ -92,7 +93,7 @@ export class SingleTimerClock implements Clock {
   }
 
   #setNativeTimer(at: number): void {
-    clearTimeout(this.#nativeTimer);
+    clearNativeTimer(this.#nativeTimer);
     this.#nativeTimerAt = at;
 
     // Searching many entries takes longer, so it is done less often.
@@ -100,7 +101,7 @@ export class SingleTimerClock implements Clock {
     // A timer may have become due while others fired. Node warns of a negative delay.
     const delay = Math.max(0, Math.min(wait, MAX_SLEEP_MS));
 
-    this.#nativeTimer = setTimeout(() => this.#fireDue(), delay);
+    this.#nativeTimer = setNativeTimer(() => this.#fireDue(), delay);
     if (this.#keepAliveCount === 0) this.#nativeTimer.unref();
   }
 

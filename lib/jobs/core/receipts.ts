@@ -1,6 +1,6 @@
 // A receipt stays in the record for a while, and proves that Redis has accepted an entry. Each version of format 4 passes
 // on the receipts that it finds, whatever their text is.
-import { randomBytes } from 'node:crypto';
+import { uniqueBytes } from '../../engine/util/crypto.js';
 import type { JobRecord } from './record-format.js';
 
 /** Each kind has its own limit, so that the missed ticks of a pause do not push out a success. */
@@ -12,7 +12,7 @@ const SUCCESS = 'done ';
 
 /** For an entry with reports. Only its writer looks for it. */
 export function newReceipt(): string {
-  return randomBytes(6).toString('base64url');
+  return uniqueBytes(6).toString('base64url');
 }
 
 /** For the entry that this tick has succeeded. Any replica can look for it. */

@@ -65,6 +65,9 @@ const WHAT_TO_PASS =
   'pass a redis:// URL, ioredis options, { cluster: [...] }, a client of ioredis or node-redis, ' +
   'or an array of them for a quorum';
 
+/** For an object that may be a mock of a client, such as one of ioredis-mock. */
+const INSTEAD_OF_MOCK = `${WHAT_TO_PASS}. In a test, import RedisLockTestingModule instead of passing a mock`;
+
 const MEMORY_ALONE =
   "pass connection: 'memory:' without anything else; " +
   'the memory of this process has no address, database or replicas';
@@ -174,7 +177,7 @@ function toAppEndpoint(client: object): RedisEndpoint | undefined {
 /** Reads options of ioredis, or `{ cluster, options }`. */
 function readOptionsObject(connection: object): RedisEndpoint {
   if (!isPlainObject(connection)) {
-    throw wrongOption('connection', 'an object that is not a client of ioredis or node-redis', WHAT_TO_PASS);
+    throw wrongOption('connection', 'an object that is not a client of ioredis or node-redis', INSTEAD_OF_MOCK);
   }
   if ('cluster' in connection) return toCluster(connection);
 
@@ -185,7 +188,7 @@ function readOptionsObject(connection: object): RedisEndpoint {
 
   const options = readServer(connection, 'connection');
   if (!IDENTIFYING_OPTIONS.some((name) => isSet(connection, name))) {
-    throw wrongOption('connection', `an object with none of ${IDENTIFYING_OPTIONS.join(', ')}`, WHAT_TO_PASS);
+    throw wrongOption('connection', `an object with none of ${IDENTIFYING_OPTIONS.join(', ')}`, INSTEAD_OF_MOCK);
   }
   return toServer(options);
 }

@@ -1,11 +1,10 @@
-import { Redis } from 'ioredis';
 import { databaseOfNodeRedis, rejectAfterTimeout } from './client-database.js';
 import { loginOf } from './credentials.js';
 import type { ServerEndpoint, ServerOptions } from './endpoint.js';
+import { assertIoredis, completeOptions, newClient } from './ioredis.js';
 import type { SentinelReport } from './sentinel-report.js';
 import { SentinelResolver } from './sentinel-resolver.js';
 import type { CreateClient } from './session.js';
-import { SocketConnector } from './socket-connector.js';
 
 /** Creates the ioredis clients for one server, from the user's options or from those of the app's client. */
 export interface ClientFactory {
@@ -65,8 +64,8 @@ export function clientFactoryFor(endpoint: ServerEndpoint): ClientFactory {
   const { client, isAppClient, read } = endpoint;
   if (isAppClient) return clientFactoryWith(endpoint, client && databaseOfNodeRedis(client));
 
-  // ioredis throws on some invalid options. Creating a client here makes the app fail at startup.
-  const { options } = new Redis({ ...read(), lazyConnect: true } as object);
+  // Reading the options here makes an app with invalid ones fail at startup.
+  const options = completeOptions(read());
   return clientFactoryWith({ ...endpoint, read: () => options });
 }
 
@@ -80,6 +79,7 @@ export function clientFactoryWith(
   { read, isAppClient }: ServerEndpoint,
   database?: Promise<number | undefined>,
 ): ClientFactory {
+  assertIoredis();
   const { keyPrefix, enableReadyCheck, sentinels, Connector, db } = read();
   const fixed = { keyPrefix: keyPrefix ?? '', db: db ?? 0, enableReadyCheck: enableReadyCheck ?? true };
 
@@ -88,10 +88,9 @@ export function clientFactoryWith(
       fixed.db = (await Promise.race([database, rejectAfterTimeout()])) ?? fixed.db;
 
       const options = { ...read(), db: fixed.db, ...readExtraOptions() };
-      const { credentialsProvider, socket } = options;
+      const { credentialsProvider } = options;
       const login = credentialsProvider && (await loginOf(credentialsProvider));
-      const connector = socket && { Connector: SocketConnector };
-      return new Redis({ ...options, ...connector, ...login, ...FORCED_OPTIONS, ...overrides } as object);
+      return newClient({ ...options, ...login, ...FORCED_OPTIONS, ...overrides });
     };
   }
 

@@ -1,4 +1,4 @@
-import { readSync } from 'node:fs';
+import * as fs from 'node:fs';
 import type { Socket } from 'node:net';
 import { realNow } from '../../engine/time/real-time.js';
 import type { ExitBatch } from '../../engine/store/lock-store.interface.js';
@@ -95,7 +95,7 @@ function descriptorOf(socket: Socket): number | undefined {
 /** Reads what has arrived, without waiting. Only the end of the stream matters, so TLS need not be decrypted. */
 function discardReplies(descriptor: number, buffer: Buffer): 'discarded' | 'empty' | 'closed' {
   try {
-    return readSync(descriptor, buffer) > 0 ? 'discarded' : 'closed';
+    return fs.readSync(descriptor, buffer) > 0 ? 'discarded' : 'closed';
   } catch (error) {
     return (error as NodeJS.ErrnoException).code === 'EAGAIN' ? 'empty' : 'closed';
   }

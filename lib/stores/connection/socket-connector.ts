@@ -1,22 +1,27 @@
-import { connect, type Socket, type TcpNetConnectOpts } from 'node:net';
-import { AbstractConnector, type RedisOptions } from 'ioredis';
+import * as net from 'node:net';
+import type { AbstractConnector, RedisOptions } from 'ioredis';
 import type { ServerOptions } from './endpoint.js';
 
-/** Connects without TLS, and passes on the `socket` options that ioredis drops, such as `lookup` and `localAddress`. */
-export class SocketConnector extends AbstractConnector {
-  readonly #options: TcpNetConnectOpts;
+/**
+ * Returns a connector that connects without TLS, and passes on the `socket` options that ioredis drops, such as `lookup`
+ * and `localAddress`.
+ */
+export function socketConnectorOf(Base: typeof AbstractConnector): new (options: object) => AbstractConnector {
+  return class SocketConnector extends Base {
+    readonly #options: net.TcpNetConnectOpts;
 
-  constructor(options: object) {
-    const { disconnectTimeout, host, port, path, family, socket } = options as RedisOptions & ServerOptions;
-    super(disconnectTimeout as number);
+    constructor(options: object) {
+      const { disconnectTimeout, host, port, path, family, socket } = options as RedisOptions & ServerOptions;
+      super(disconnectTimeout as number);
 
-    const target = path ? { path } : { host, port, family };
-    this.#options = { ...socket, ...target } as TcpNetConnectOpts;
-  }
+      const target = path ? { path } : { host, port, family };
+      this.#options = { ...socket, ...target } as net.TcpNetConnectOpts;
+    }
 
-  connect(): Promise<Socket> {
-    const socket = connect(this.#options);
-    this.stream = socket;
-    return Promise.resolve(socket);
-  }
+    connect(): Promise<net.Socket> {
+      const socket = net.connect(this.#options);
+      this.stream = socket;
+      return Promise.resolve(socket);
+    }
+  };
 }

@@ -1,4 +1,4 @@
-import { randomBytes } from 'node:crypto';
+import { uniqueBytes } from '../../engine/util/crypto.js';
 import { StoreFailure } from '../../engine/store/lock-store.interface.js';
 import { toStoreFailure } from '../connection/redis-failure.js';
 import { CLUSTER_INBOX } from '../scripts/queue.lua.js';
@@ -38,7 +38,7 @@ export function createInbox(channelPrefix: string, keySpace: KeySpace, pingKey: 
 }
 
 export function randomName(): string {
-  return randomBytes(9).toString('base64url');
+  return uniqueBytes(9).toString('base64url');
 }
 
 /** Whether this error says that a server has refused SUBSCRIBE or PUBLISH because of the slot of a channel. */

@@ -1,5 +1,5 @@
-import { randomBytes } from 'node:crypto';
 import type { Redis } from 'ioredis';
+import { uniqueBytes } from '../../engine/util/crypto.js';
 import { StoreFailure } from '../../engine/store/lock-store.interface.js';
 import { hedgedQuery } from '../connection/hedged-query.js';
 import { runCommand } from '../connection/script-command.js';
@@ -49,7 +49,7 @@ export class EndpointWatcher {
     const { topology, keySpace } = this.init;
 
     // Other versions share the keys that end with `-turn` and `-turn-note`. The random part avoids both.
-    const probe = `${keyOf(keySpace, NO_LOCK, 'offers')}-turn${randomBytes(9).toString('base64url')}`;
+    const probe = `${keyOf(keySpace, NO_LOCK, 'offers')}-turn${uniqueBytes(9).toString('base64url')}`;
     let current: Redis;
     try {
       current = await this.#writeProbe(probe);

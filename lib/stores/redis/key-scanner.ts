@@ -1,4 +1,5 @@
 import type { Redis } from 'ioredis';
+import { nativeClock, type Timer } from '../../engine/time/clock.js';
 import type { LockStore } from '../../engine/store/lock-store.interface.js';
 import { Connection } from '../connection/connection.js';
 import { closedFailure } from '../connection/redis-failure.js';
@@ -48,7 +49,7 @@ export class KeyScanner {
   async *#scanServer(createClient: CreateClient, search: KeySearch): ReturnType<LockStore['scan']> {
     const { pattern, userKeyOf } = search;
     let connection = this.#connect(createClient, search);
-    let idleTimer: NodeJS.Timeout | undefined;
+    let idleTimer: Timer;
     let cursor = START;
     const step = (client: Redis): Promise<unknown> => client.scan(cursor, 'MATCH', pattern, 'COUNT', KEYS_PER_STEP);
     const disconnect = (): void => this.#disconnect(connection);
@@ -60,12 +61,12 @@ export class KeyScanner {
         cursor = next;
         if (names.length === 0) continue;
 
-        idleTimer = setTimeout(disconnect, IDLE_MS).unref();
+        idleTimer = nativeClock.setTimer(IDLE_MS, disconnect, 'background');
         yield names.flatMap((name) => userKeyOf(name) ?? []);
-        clearTimeout(idleTimer);
+        nativeClock.clearTimer(idleTimer);
       } while (cursor !== START);
     } finally {
-      clearTimeout(idleTimer);
+      nativeClock.clearTimer(idleTimer);
       disconnect();
     }
   }

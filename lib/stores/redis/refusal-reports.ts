@@ -1,3 +1,5 @@
+import { nativeClock, type Timer } from '../../engine/time/clock.js';
+
 /** The most reasons that are reported for one refusal. A proxy may word each of its errors differently. */
 const MAX_REASONS = 5;
 
@@ -24,13 +26,13 @@ export class RefusalReports {
   readonly #recent = new Set<string>();
   #lastEndAt = -Infinity;
   #hasReturned = false;
-  #endTimer: NodeJS.Timeout | undefined;
+  #endTimer: Timer;
   #hasReportedCollision = false;
 
   constructor(private readonly listener: RefusalListener) {}
 
   noteRefusal(reason: Error): void {
-    clearTimeout(this.#endTimer);
+    nativeClock.clearTimer(this.#endTimer);
 
     const { message } = reason;
     if (this.#current.has(message) || this.#current.size >= MAX_REASONS) return;
@@ -45,7 +47,7 @@ export class RefusalReports {
   }
 
   noteEnd(): void {
-    if (this.#hasReturned) this.#endTimer = setTimeout(() => this.#reportEnd(), CALM_MS).unref();
+    if (this.#hasReturned) this.#endTimer = nativeClock.setTimer(CALM_MS, () => this.#reportEnd(), 'background');
     else this.#reportEnd();
   }
 
@@ -57,7 +59,7 @@ export class RefusalReports {
   }
 
   stop(): void {
-    clearTimeout(this.#endTimer);
+    nativeClock.clearTimer(this.#endTimer);
   }
 
   #reportEnd(): void {

@@ -6,6 +6,7 @@ import { deferred } from '../../support/deferred.js';
 import { eventually } from '../../support/eventually.js';
 import { startFaultProxy } from '../../support/fault-proxy.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
+import { shaOf } from '../../support/sha-of.js';
 import { Fleet, lastTick, modulesOn, NAME, type FleetInit } from './support/fleet.js';
 import { WARM_UP } from '../../support/timeouts.mjs';
 
@@ -173,7 +174,7 @@ it.each<[string, FleetInit['options']]>([
 ])('a run that ends during a short outage %s', async (_, options) => {
   const { proxy, fleet } = await start(2, { options });
   let refused = 0;
-  fleet.work = () => proxy.refuse('ERR unavailable', WRITE_RECORD.sha);
+  fleet.work = () => proxy.refuse('ERR unavailable', shaOf(WRITE_RECORD));
   proxy.onCommand('"state":"succeeded"', () => {
     refused += 1;
     if (refused === 3) proxy.refuse(undefined);

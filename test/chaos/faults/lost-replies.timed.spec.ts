@@ -13,6 +13,7 @@ import { startFaultProxy, type FaultProxy } from '../../support/fault-proxy.js';
 import { startContext, type NestContext } from '../../support/nest-context.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
+import { shaOf } from '../../support/sha-of.js';
 import { warmUp } from '../../support/warm-up.js';
 import { rejection } from '../../support/watch.js';
 
@@ -28,7 +29,8 @@ describe('a command whose reply was lost with its connection', () => {
 
   const valueOf = (key = 'a'): Promise<unknown> => server.command('GET', `lock:${key}`);
   /** Breaks the connection after the next command of this script, before the reply. Resolves when the command was sent. */
-  const loseReply = ({ sha }: Script): Promise<void> => {
+  const loseReply = (script: Script): Promise<void> => {
+    const sha = shaOf(script);
     proxy.loseReplies(1, sha);
     return proxy.passed(sha);
   };
@@ -52,9 +54,9 @@ describe('a command whose reply was lost with its connection', () => {
     const ttl = 1_200;
     const key = 'kept';
     let renewals = 0;
-    const calmDown = proxy.onCommand(RENEW.sha, () => {
+    const calmDown = proxy.onCommand(shaOf(RENEW), () => {
       renewals += 1;
-      if (renewals % 2 === 0) proxy.loseReplies(1, RENEW.sha);
+      if (renewals % 2 === 0) proxy.loseReplies(1, shaOf(RENEW));
     });
     const lock = await one.locks.acquire(key, { ttl });
     try {
@@ -119,7 +121,7 @@ describe('a command whose reply was lost with its connection', () => {
       'executed, disconnected and aborted',
       (abort) => {
         const replies = new Checkpoint();
-        proxy.loseReplies(1, ACQUIRE.sha);
+        proxy.loseReplies(1, shaOf(ACQUIRE));
         // The client connects again at once. It must not get the reply before the signal aborts.
         proxy.holdReplies(replies);
         void replies.arrived().finally(() => {
@@ -132,7 +134,7 @@ describe('a command whose reply was lost with its connection', () => {
     // A new key, because nobody has waited for it. Otherwise the command would not be an acquire.
     const key = what.replaceAll(/[^a-z]+/gu, '-');
     const abort = new AbortController();
-    const stop = proxy.onCommand(ACQUIRE.sha, () => {
+    const stop = proxy.onCommand(shaOf(ACQUIRE), () => {
       stop();
       act(abort);
     });
@@ -147,11 +149,11 @@ describe('a command whose reply was lost with its connection', () => {
   it.each<[string, Script, [string, ...string[]]]>([
     ['one key', ACQUIRE, ['late']],
     ['several keys', ACQUIRE, ['late-1', 'late-2']],
-  ])('an acquire that arrives again after the release leaves no key: %s', async (_, { sha }, keys) => {
+  ])('an acquire that arrives again after the release leaves no key: %s', async (_, script, keys) => {
     // The connection has to know the script already.
     await one.locks.withLock(keys, () => undefined);
     let bytes = '';
-    const stop = proxy.onCommand(sha, (command) => {
+    const stop = proxy.onCommand(shaOf(script), (command) => {
       stop();
       bytes = command;
       proxy.cut();

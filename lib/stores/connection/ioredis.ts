@@ -1,0 +1,45 @@
+/*
+ * The package's only use of ioredis's exports. The tests of an app may mock ioredis for the app's own client. That mock
+ * applies here too, so nothing is read from the module before a lock module needs a connection.
+ */
+import * as ioredis from 'ioredis';
+import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import type { ServerOptions } from './endpoint.js';
+import { socketConnectorOf } from './socket-connector.js';
+
+/** @throws {RedisLockOptionsError} when a mock lacks the exports of ioredis. */
+export function assertIoredis(): void {
+  // A mock of Vitest throws when a missing export is read.
+  const has = (name: keyof typeof ioredis): boolean => name in ioredis && typeof ioredis[name] === 'function';
+  if (!has('Redis') || !has('AbstractConnector')) throw mockError();
+}
+
+/**
+ * Returns the options as ioredis reads them, with its defaults. ioredis throws on some invalid ones.
+ *
+ * @throws {RedisLockOptionsError} when ioredis is mocked.
+ */
+export function completeOptions(given: ServerOptions): ServerOptions {
+  assertIoredis();
+  const { options } = new ioredis.Redis({ ...given, lazyConnect: true } as object) as Partial<ioredis.Redis>;
+  if (options === undefined) throw mockError();
+  return options;
+}
+
+/** @throws {RedisLockOptionsError} when only the class of the client is mocked, which the start of an app tolerates. */
+export function newClient(options: ServerOptions): ioredis.Redis {
+  const connector = options.socket && { Connector: socketConnectorOf(ioredis.AbstractConnector) };
+  const client = new ioredis.Redis({ ...options, ...connector } as object);
+
+  // A real client has both, also if it is subclassed, spied on or instrumented.
+  const { status, sendCommand } = client as Partial<ioredis.Redis>;
+  if (typeof status !== 'string' || typeof sendCommand !== 'function') throw mockError();
+  return client;
+}
+
+function mockError(): RedisLockOptionsError {
+  const message =
+    'RedisLockModule needs the real ioredis, but that package is mocked. ' +
+    'In a test, import RedisLockTestingModule from nestjs-redis-lock/testing instead, or call useLocksInMemory(builder).';
+  return new RedisLockOptionsError({ option: 'RedisLockModule', message });
+}
