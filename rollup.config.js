@@ -7,23 +7,21 @@ const ENTRIES = ['index', 'dashboard/index', 'opentelemetry/index', 'terminus/in
 const entries = (extension) => Object.fromEntries(ENTRIES.map((entry) => [entry, `dist/lib/${entry}${extension}`]));
 
 /**
- * The package has a file for each layer of lib, so a stack trace says where a frame belongs. The entries and the command
- * share those files. The first row that has the path of a module decides, and any other module goes into its entry.
+ * The files of the package are named after the layers of lib, so a stack trace says where a frame belongs. The entries
+ * and the command share them. The first row that has the path of a module decides. Other modules go into their entry.
+ *
+ * Performance: each file adds about a millisecond to the import, so small layers join a neighbour.
  */
 const LAYER_FILES = Object.entries({
-  errors: ['errors/', 'redis-lock.constants.js'],
-  engine: ['engine/'],
+  engine: ['engine/', 'errors/', 'redis-lock.constants.js'],
   // The testing module needs this store without the others, which load ioredis.
   'memory-store': ['stores/memory/', 'stores/scripts/lock-format.js'],
   stores: ['stores/'],
   options: ['options/'],
-  events: ['events/'],
   jobs: ['jobs/'],
-  service: ['service/'],
-  nest: ['nest/'],
-  'with-lock': ['with-lock/'],
-  'on-one-replica': ['on-one-replica/'],
-  module: ['module/redis-lock.module-base.js', 'module/redis-lock.providers.js'],
+  // These two load Nest, which the command must not do.
+  nest: ['nest/', 'service/', 'events/'],
+  'with-lock': ['with-lock/', 'on-one-replica/', 'module/redis-lock.module-base.js', 'module/redis-lock.providers.js'],
 });
 
 function layerFileOf(id) {

@@ -12,8 +12,8 @@ const MAX_HIDDEN_FRAMES = 60;
 /** Frames of Node and of RxJS, which needs three for each subscription. */
 const RUNTIME_FRAME = /[ (]node:\S+$|\(<anonymous>\)$|node_modules[\\/]rxjs[\\/]/u;
 
-/** This file is `errors.js` in the package, and in the folder `errors` in the source. */
-const OWN_FOLDER = /^ +at \S+ \((.+[\\/](?:esm|cjs|lib)[\\/])errors(?:\.js|[\\/]mistake-stack\.)/mu;
+/** Matches a frame of this file, in the package or in the source. */
+const OWN_FOLDER = /^ +at \S+ \((.+[\\/](?:esm|cjs|lib)[\\/])(?:engine\.js|errors[\\/]mistake-stack\.)/mu;
 
 /** The errors that the package has created itself. The app may create some of the same classes. */
 const ownMistakes = new WeakSet<object>();
