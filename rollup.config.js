@@ -61,6 +61,12 @@ const shareDeclarations = {
   },
 };
 
+/**
+ * For a namespace, the helper of `'auto'` would read each export during the import, also of a module that an app's test
+ * has mocked. These modules need no helper, because lib only reads their named exports.
+ */
+const interop = (id) => (/^(?:ioredis|node:(?!dns$).+)$/u.test(id) ? 'esModule' : 'auto');
+
 const common = {
   external: (id) => !id.startsWith('.') && !isAbsolute(id),
   onwarn(warning) {
@@ -82,7 +88,7 @@ export default [
     plugins: [inlineAssets],
     output: [
       { ...chunks, dir: 'dist/esm', format: 'es' },
-      { ...chunks, dir: 'dist/cjs', format: 'cjs', interop: 'auto', plugins: [requireInPlace, withoutCommand] },
+      { ...chunks, dir: 'dist/cjs', format: 'cjs', interop, plugins: [requireInPlace, withoutCommand] },
     ],
   },
   {

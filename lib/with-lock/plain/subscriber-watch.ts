@@ -1,4 +1,5 @@
 import type { Observable, Subscriber, TeardownLogic } from 'rxjs';
+import { nativeClock, type Timer } from '../../engine/time/clock.js';
 import { inMicrotask } from '../../engine/time/real-time.js';
 import { lockLog } from '../../events/redis-lock.logger.js';
 import type { LockedMethod } from '../locked-method.js';
@@ -22,7 +23,7 @@ const batches = new Map<LockedMethod, object>();
 export class SubscriberWatch implements ObservableListener {
   readonly #batch: object;
   #hasSubscriber = false;
-  #timer: NodeJS.Timeout | undefined;
+  #timer: Timer;
 
   constructor(
     private readonly method: LockedMethod,
@@ -34,13 +35,14 @@ export class SubscriberWatch implements ObservableListener {
 
   onAwait(): void {
     if (this.#hasSubscriber || !this.method.state.mayWarnOfNoSubscriber) return;
-    this.#timer ??= setTimeout(warnOnce, SUBSCRIBER_TIMEOUT_MS, this.method).unref();
+    const { method } = this;
+    this.#timer ??= nativeClock.setTimer(SUBSCRIBER_TIMEOUT_MS, () => warnOnce(method), 'background');
   }
 
   onSubscribe(subscriber: Subscriber<unknown>): TeardownLogic {
     this.#hasSubscriber = true;
     this.method.state.subscriptions += 1;
-    clearTimeout(this.#timer);
+    nativeClock.clearTimer(this.#timer);
     // Calls that were made together may be the steps of a `concat()`, which need not reach all of them.
     dropped.unregister(this.#batch);
     return this.runs.subscribe(subscriber);

@@ -1,4 +1,5 @@
 import { readdirSync } from 'node:fs';
+import { shaOf } from '../../support/sha-of.js';
 
 export interface LuaScript {
   readonly name: string;
@@ -20,9 +21,11 @@ export async function readLuaScripts(): Promise<readonly LuaScript[]> {
   );
 
   const scripts = modules.flatMap((module) => Object.values(module)).filter(isScript);
-  return scripts.sort((one, other) => (one.name < other.name ? -1 : 1));
+  return scripts
+    .map((script) => ({ ...script, sha: shaOf(script) }))
+    .sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
-function isScript(value: unknown): value is LuaScript {
-  return typeof (value as { readonly sha?: unknown } | null | undefined)?.sha === 'string';
+function isScript(value: unknown): value is Omit<LuaScript, 'sha'> {
+  return typeof (value as { readonly lua?: unknown } | null | undefined)?.lua === 'string';
 }
