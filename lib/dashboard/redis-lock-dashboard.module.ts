@@ -94,8 +94,8 @@ const RULES: OptionRules = {
 };
 
 /**
- * `@ApiExcludeController()` writes `[true]` under this key, and `@nestjs/swagger` then skips the controller. Checked
- * against its versions 7.0, 8.1, 11.4 and 12.1. No test runs that package. If the key changes, the routes are listed.
+ * `@ApiExcludeController()` writes `[true]` under this key, and `@nestjs/swagger` then skips the controller. If the key
+ * changes, the routes are listed (../nest/internals.ts).
  */
 const EXCLUDED_FROM_SWAGGER = 'swagger/apiExcludeController';
 

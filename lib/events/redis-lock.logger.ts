@@ -44,10 +44,6 @@ const PROBLEMS = logAt('warn', {
   /** Only a warning, because the sender may have got the error, or the broker delivers the message again. */
   messageNotHandled: (target: string, count: number, error: unknown) =>
     describeUnhandled('message', target, count, error),
-  /** The internals of Nest have changed. */
-  messagesNotWatched: () =>
-    'The messages of microservices cannot be watched in this version of Nest. ' +
-    'Locks work, but a refused message may not be logged, and one that waits may run twice. Update nestjs-redis-lock.',
   lost: (error: LockLostError) => error.message,
   releaseUnconfirmed: (_key: string, cause: unknown) => textOf(cause),
   dropped: (key: string, callSite: string | undefined) =>
