@@ -23,7 +23,7 @@ import {
 } from '@nestjs/common';
 import { ApplicationConfig, ContextIdFactory, type ModulesContainer } from '@nestjs/core';
 import * as callbacks from './callbacks.js';
-import { classesOf, getCoreProvider, methodsOf } from './discovery.js';
+import { classesOf, getCoreProvider, methodsOf, type ClassMethod } from './discovery.js';
 import { changeError, INTERNALS, warnOfChange, type Feature, type Internal, type InternalName } from './internals.js';
 import { consumersOf } from './messages/consumers.js';
 import { getsMessages } from './messages/message-handlers.js';
@@ -38,7 +38,7 @@ import { ENTITY_MANAGER_MEMBERS, TRANSACTION_HOST_MEMBERS } from './transactions
  * @throws {RedisLockOptionsError} when an internal has changed that all locks need.
  */
 export function assertInternals(modules: ModulesContainer): void {
-  const app = new Traces(modules);
+  const app = Traces.of(modules);
   const changed = NAMES.find((name) => neededBy(name).includes('locks') && hasChanged(name, app));
   if (changed !== undefined) throw changeError(changed);
 }
@@ -49,7 +49,7 @@ export function assertInternals(modules: ModulesContainer): void {
  * @throws {RedisLockOptionsError} when an internal has changed that a feature of the app needs.
  */
 export function checkInternals(modules: ModulesContainer, isUsed: (feature: Feature) => boolean): void {
-  const app = new Traces(modules);
+  const app = Traces.of(modules);
   const changed = NAMES.filter((name) => !neededBy(name).includes('locks') && hasChanged(name, app));
 
   const needed = changed.find((name) => neededBy(name).some(isUsed));
@@ -72,42 +72,63 @@ function hasChanged(name: InternalName, app: Traces): boolean {
   }
 }
 
-/** What the signs read of an app. Performance: each list is made once, and only if a sign needs it. */
+/** What the signs read of an app. Performance: a large app has thousands of methods, so each list is made only once. */
 class Traces {
-  #methods: readonly DecoratedMethod[] | undefined;
-  #tokens: readonly object[] | undefined;
-  #getsMessages: boolean | undefined;
+  static readonly #ofApps = new WeakMap<ModulesContainer, Traces>();
 
-  constructor(readonly modules: ModulesContainer) {}
+  #classes: readonly object[] | undefined;
+  #methodsByKey: ReadonlyMap<unknown, readonly DecoratedMethod[]> | undefined;
+  #tokens: readonly object[] | undefined;
+
+  private constructor(readonly modules: ModulesContainer) {}
+
+  static of(modules: ModulesContainer): Traces {
+    const traces = Traces.#ofApps.get(modules) ?? new Traces(modules);
+    Traces.#ofApps.set(modules, traces);
+    return traces;
+  }
+
+  classesWith(key: string): readonly object[] {
+    return this.classes.filter((type) => Reflect.hasMetadata(key, type));
+  }
 
   get classes(): readonly object[] {
-    return [...classesOf(this.modules)];
+    return (this.#classes ??= [...classesOf(this.modules)]);
   }
 
-  /** The methods that have any metadata. */
-  get methods(): readonly DecoratedMethod[] {
-    return (this.#methods ??= [...methodsOf(this.modules)]
-      .map(([owner, name, method]) => ({ type: owner.constructor, name, method, keys: ownKeysOf(method) }))
-      .filter(({ name, keys }) => name !== 'constructor' && keys.length > 0));
+  methodsWith(key: unknown): readonly DecoratedMethod[] {
+    return this.methodsByKey.get(key) ?? [];
   }
 
-  methodsWith(key: string): readonly DecoratedMethod[] {
-    return this.methods.filter(({ keys }) => keys.includes(key));
+  get methodsByKey(): ReadonlyMap<unknown, readonly DecoratedMethod[]> {
+    return (this.#methodsByKey ??= groupByKey(methodsOf(this.modules)));
   }
 
   /** The prototypes of the classes that are tokens and have these members. A test's override leaves the token alone. */
   providersWith(...members: readonly string[]): readonly object[] {
-    this.#tokens ??= [...this.modules.values()].flatMap(({ providers }) =>
-      [...providers.keys()].flatMap((token) =>
-        typeof token === 'function' ? [Object(token.prototype) as object] : [],
-      ),
+    this.#tokens ??= [...new Set([...this.modules.values()].flatMap(({ providers }) => [...providers.keys()]))].flatMap(
+      (token) => (typeof token === 'function' ? [Object(token.prototype) as object] : []),
     );
     return this.#tokens.filter((prototype) => members.every((member) => member in prototype));
   }
 
-  get getsMessages(): boolean {
-    return (this.#getsMessages ??= getsMessages(this.methods.map(({ method }) => method)));
+  /** This reads all methods anew, because an app may decorate its handlers late. So a sign asks it last. */
+  getsMessages(): boolean {
+    return getsMessages([...methodsOf(this.modules)].map(([, , method]) => method));
   }
+}
+
+function groupByKey(methods: Iterable<ClassMethod>): ReadonlyMap<unknown, readonly DecoratedMethod[]> {
+  const groups = new Map<unknown, DecoratedMethod[]>();
+  for (const [owner, name, method] of methods) {
+    const keys = name === 'constructor' ? [] : ownKeysOf(method);
+    for (const key of keys) {
+      const group = groups.get(key) ?? [];
+      group.push({ type: owner.constructor, name, method, keys });
+      groups.set(key, group);
+    }
+  }
+  return groups;
 }
 
 interface DecoratedMethod {
@@ -153,10 +174,9 @@ function hasPreRequestHooks(): boolean {
 
 function consumersLack(consumer: 'guardsConsumer' | 'interceptorsConsumer', method?: string): Sign {
   return (app) => {
-    if (!app.getsMessages) return false;
-
     const found = consumersOf(app.modules)[consumer];
-    return method === undefined ? found === undefined : found !== undefined && !(method in found);
+    const isMissing = method === undefined ? found === undefined : found !== undefined && !(method in found);
+    return isMissing && app.getsMessages();
   };
 }
 
@@ -222,6 +242,10 @@ function lacksBeside(witness: string, key: string): Sign {
   return (app) => app.methodsWith(witness).length > 0 && app.methodsWith(key).length === 0;
 }
 
+function classLacksBeside(witness: string, key: string): Sign {
+  return (app) => app.classesWith(witness).length > 0 && app.classesWith(key).length === 0;
+}
+
 const PATTERN_EXTRAS = 'microservices:pattern_extras';
 const GATEWAY_OPTIONS = 'websockets:gateway_options';
 const RESOLVER_NAME = 'graphql:resolver_name';
@@ -240,14 +264,15 @@ function hasUnknownPayload(handlerMark: string): Sign {
 
 /** `@ResolveReference()` writes a single flag, on a method that usually has its name. */
 function hasUnknownReferenceMark(app: Traces): boolean {
-  const mayResolveReferences = ({ type, name, method, keys }: DecoratedMethod): boolean =>
-    Reflect.hasMetadata(RESOLVER_NAME, type) &&
-    !keys.includes(RESOLVER_NAME) &&
-    keys.some(
-      (key) => Reflect.getMetadata(key, method) === true && /resolve.?reference/iu.test(String(name) + String(key)),
-    );
+  const resolvers = app.classesWith(RESOLVER_NAME);
+  if (resolvers.length === 0 || app.methodsWith(metadata.REFERENCE_RESOLVER).length > 0) return false;
 
-  return app.methodsWith(metadata.REFERENCE_RESOLVER).length === 0 && app.methods.some(mayResolveReferences);
+  const isFlagOfReferences = (key: unknown, { type, name, method, keys }: DecoratedMethod): boolean =>
+    /resolve.?reference/iu.test(`${String(name)} ${String(key)}`) &&
+    resolvers.includes(type) &&
+    !keys.includes(RESOLVER_NAME) &&
+    Reflect.getMetadata(key, method) === true;
+  return [...app.methodsByKey].some(([key, methods]) => methods.some((each) => isFlagOfReferences(key, each)));
 }
 
 /** `@EventsHandler()` writes the list of its events, and marks each of them. */
@@ -348,11 +373,11 @@ const SIGNS: Readonly<Record<InternalName, Sign>> = {
   'ExternalContextCreator.interceptorsConsumer': consumersLack('interceptorsConsumer'),
   'GuardsConsumer.tryActivate()': consumersLack('guardsConsumer', 'tryActivate'),
   'InterceptorsConsumer.intercept()': consumersLack('interceptorsConsumer', 'intercept'),
-  'ContextIdFactory.getByRequest()': (app) => app.getsMessages && !('getByRequest' in ContextIdFactory),
+  'ContextIdFactory.getByRequest()': (app) => !('getByRequest' in ContextIdFactory) && app.getsMessages(),
   'ApplicationConfig.getGlobalPreRequestHooks()': (app) =>
-    app.getsMessages && hasPreRequestHooks() && configLacks('getGlobalPreRequestHooks')(app),
+    hasPreRequestHooks() && configLacks('getGlobalPreRequestHooks')(app) && app.getsMessages(),
   'IntrinsicException as the parent of HttpException': (app) =>
-    app.getsMessages && hasPreRequestHooks() && Reflect.getPrototypeOf(HttpException) === Error,
+    hasPreRequestHooks() && Reflect.getPrototypeOf(HttpException) === Error && app.getsMessages(),
   'KafkaContext.getHeartbeat()': SHOWS_IN_USE,
   'the heartbeat() of eachMessage': SHOWS_IN_USE,
 
@@ -391,7 +416,9 @@ const SIGNS: Readonly<Record<InternalName, Sign>> = {
   ),
   "the metadata 'microservices:pattern'": (app) =>
     app.methodsWith(PATTERN_EXTRAS).length > 0 &&
-    !app.methods.some(({ method }) => Array.isArray(Reflect.getMetadata(metadata.MESSAGE_PATTERN, method))),
+    !app
+      .methodsWith(metadata.MESSAGE_PATTERN)
+      .some(({ method }) => Array.isArray(Reflect.getMetadata(metadata.MESSAGE_PATTERN, method))),
   "the metadata 'microservices:handler_type'": (app) => {
     const known: readonly unknown[] = [REQUEST_HANDLER, metadata.EVENT_HANDLER];
     const isUnknown = ({ method }: DecoratedMethod): boolean =>
@@ -401,16 +428,12 @@ const SIGNS: Readonly<Record<InternalName, Sign>> = {
     );
   },
   RpcParamtype: hasUnknownPayload(metadata.MESSAGE_PATTERN),
-  "the metadata 'websockets:is_gateway'": ({ classes }) =>
-    classes.some((type) => Reflect.hasMetadata(GATEWAY_OPTIONS, type)) &&
-    !classes.some((type) => Reflect.hasMetadata(metadata.GATEWAY, type)),
+  "the metadata 'websockets:is_gateway'": classLacksBeside(GATEWAY_OPTIONS, metadata.GATEWAY),
   "the metadata 'websockets:message_mapping'": (app) =>
     app.methodsWith('message').some(({ type }) => Reflect.hasMetadata(GATEWAY_OPTIONS, type)) &&
     app.methodsWith(metadata.SOCKET_MESSAGE).length === 0,
   WsParamtype: hasUnknownPayload(metadata.SOCKET_MESSAGE),
-  "the metadata 'graphql:resolver_type'": ({ classes }) =>
-    classes.some((type) => Reflect.hasMetadata(RESOLVER_NAME, type)) &&
-    !classes.some((type) => Reflect.hasMetadata(metadata.RESOLVER_TYPE, type)),
+  "the metadata 'graphql:resolver_type'": classLacksBeside(RESOLVER_NAME, metadata.RESOLVER_TYPE),
   "the metadata 'graphql:resolve_property'": lacksBeside('graphql:field_resolver_middleware', metadata.FIELD_RESOLVER),
   "the metadata 'graphql:resolve_reference'": hasUnknownReferenceMark,
   GqlParamtype: hasUnknownPayload(RESOLVER_NAME),
