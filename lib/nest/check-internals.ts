@@ -23,7 +23,7 @@ import {
 } from '@nestjs/common';
 import { ApplicationConfig, ContextIdFactory, type ModulesContainer } from '@nestjs/core';
 import * as callbacks from './callbacks.js';
-import { classesOf, getCoreProvider, methodsOf, type ClassMethod } from './discovery.js';
+import { classesOf, coreModuleOf, methodsOf, type ClassMethod } from './discovery.js';
 import { changeError, INTERNALS, warnOfChange, type Feature, type Internal, type InternalName } from './internals.js';
 import { consumersOf } from './messages/consumers.js';
 import { getsMessages } from './messages/message-handlers.js';
@@ -364,7 +364,8 @@ const SIGNS: Readonly<Record<InternalName, Sign>> = {
   'Module.distance': moduleLacks('distance'),
   'InstanceWrapper.hierarchyLevel': (app) => hasPreRequestHooks() && wrapperLacks('hierarchyLevel')(app),
 
-  'the provider ApplicationConfig': ({ modules }) => getCoreProvider(modules, ApplicationConfig) === undefined,
+  // In a standalone context of Nest 10.0, the provider exists, but has no instance.
+  'the provider ApplicationConfig': ({ modules }) => coreModuleOf(modules)?.providers.has(ApplicationConfig) === false,
   'ApplicationConfig.useGlobalFilters()': configLacks('useGlobalFilters'),
   'ApplicationConfig.getGlobalFilters()': configLacks('getGlobalFilters'),
   'ApplicationConfig.getIoAdapter()': configLacks('getIoAdapter'),
