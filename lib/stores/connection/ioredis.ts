@@ -9,8 +9,8 @@ import { socketConnectorOf } from './socket-connector.js';
 
 /** @throws {RedisLockOptionsError} when a mock lacks the exports of ioredis. */
 export function assertIoredis(): void {
-  // A mock of Vitest throws when a missing export is read.
-  const has = (name: keyof typeof ioredis): boolean => name in ioredis && typeof ioredis[name] === 'function';
+  // A mock of Vitest throws when a missing export is read, and one of Jest may be `undefined`.
+  const has = (name: keyof typeof ioredis): boolean => name in Object(ioredis) && typeof ioredis[name] === 'function';
   if (!has('Redis') || !has('AbstractConnector')) throw mockError();
 }
 

@@ -15,6 +15,7 @@ describe('mocks of CommonJS', () => {
   test.each([
     ['automocks', undefined],
     ['factories that return a function', () => tool.fn()],
+    ['factories that return nothing', () => undefined],
   ])('%s', async (_, factory) => {
     tool.resetModules();
     for (const name of ['ioredis', 'crypto', 'os']) tool.doMock(name, factory);
