@@ -53,7 +53,7 @@ class InstalledFleet {
   }
 
   async start(): Promise<void> {
-    const options = { logger: ['error' as const], abortOnError: false };
+    const options = { logger: ['error' as const, 'warn' as const], abortOnError: false };
     const start = (): Promise<INestApplicationContext> => NestFactory.createApplicationContext(this.#root(), options);
     this.#apps = await Promise.all(Array.from({ length: REPLICAS }, start));
   }

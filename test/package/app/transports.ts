@@ -73,7 +73,7 @@ async function serve(connection: string, exceptionFilter: boolean, handler: stri
   const dashboard = RedisLockDashboardModule.forRoot({ guards: [OperatorGuard] });
   class AppModule {}
   Module({ imports: [locks, dashboard], controllers: [Orders], providers: [Orders] })(AppModule);
-  const app = await NestFactory.create(AppModule, { logger: ['error'], abortOnError: false });
+  const app = await NestFactory.create(AppModule, { logger: ['error', 'warn'], abortOnError: false });
   app.useWebSocketAdapter(new WsAdapter(app));
   const tcp = app.connectMicroservice(
     { transport: Transport.TCP, options: { host, port: 0 } },
