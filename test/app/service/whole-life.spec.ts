@@ -2,6 +2,7 @@ import { beforeAll, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
 import type { RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { RedisLockHealthIndicator } from 'nestjs-redis-lock/terminus';
+import { shaOf } from '../../support/sha-of.js';
 import { startBareCluster } from '../../support/bare-cluster.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { liveThrough } from '../../support/life-of-locks.js';
@@ -46,7 +47,7 @@ describe('the whole life of locks', () => {
   it('runs every script', async () => {
     const calls = seen.filter(({ name }) => name === 'eval' || name === 'evalsha');
     const ran = new Set(calls.map(({ args: [script = ''] }) => unescaped(script)));
-    const missing = (await readLuaScripts()).filter(({ lua, sha }) => !ran.has(lua) && !ran.has(sha));
+    const missing = (await readLuaScripts()).filter(({ lua }) => !ran.has(lua) && !ran.has(shaOf({ lua })));
     expect(missing.map(({ name }) => name)).toEqual([]);
   });
 

@@ -1,11 +1,9 @@
 import { readdirSync } from 'node:fs';
-import { shaOf } from '../../support/sha-of.js';
 
 export interface LuaScript {
   readonly name: string;
   /** The whole text, as Redis gets it. */
   readonly lua: string;
-  readonly sha: string;
 }
 
 const FOLDER = new URL('../../../lib/stores/scripts/', import.meta.url);
@@ -21,11 +19,9 @@ export async function readLuaScripts(): Promise<readonly LuaScript[]> {
   );
 
   const scripts = modules.flatMap((module) => Object.values(module)).filter(isScript);
-  return scripts
-    .map((script) => ({ ...script, sha: shaOf(script) }))
-    .sort((one, other) => (one.name < other.name ? -1 : 1));
+  return scripts.sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 
-function isScript(value: unknown): value is Omit<LuaScript, 'sha'> {
+function isScript(value: unknown): value is LuaScript {
   return typeof (value as { readonly lua?: unknown } | null | undefined)?.lua === 'string';
 }
