@@ -1,11 +1,11 @@
 /*
- * The package's only use of `setTimeout()`. The tests of an app replace that function in two ways:
+ * The package's only use of `setTimeout()`. The tests of an app replace that function in three ways:
  *
  * - Fake timers call back when the test advances them. The package follows them, so that a test can let a lease expire.
- * - A stub calls back at once, to skip the app's own delays, or it never calls back. Under it, a lease would renew in an
- *   endless loop, and a waiter would give up at once or never. So the package ignores a stub, and uses a timer of Node.
- *
- * The time of the callback cannot tell them apart, because some fake timers leave `performance.now()` alone.
+ * - A stub calls back before it returns, or returns no timer. Under it, a lease would renew in an endless loop, and a
+ *   waiter would give up at once or never. So the package ignores a stub, and uses a timer of Node.
+ * - Anything else may shorten the delay, to skip the app's own delays. The package follows it, but holds an early callback
+ *   back. That leaves a holder time to finish, and keeps a timer that is set again from blocking the event loop.
  */
 import * as imported from 'node:timers';
 import { unmocked } from '../util/builtin.js';
@@ -15,58 +15,89 @@ export interface NativeTimer {
   unref(): unknown;
 }
 
+/** How long an early callback is held back at most. Jest and Vitest give a test 5 s. */
+const MAX_HOLD_BACK_MS = 1_000;
+
 const timers = unmocked('node:timers', imported);
-
-/** A timer of Node that takes the place of a stub's. It is an interval, because a stub may be in `node:timers` too. */
-class StandIn implements NativeTimer {
-  readonly #interval: NodeJS.Timeout;
-
-  constructor(callback: () => void, delay: number) {
-    this.#interval = timers.setInterval(() => {
-      this.clear();
-      callback();
-    }, delay);
-  }
-
-  ref(): void {
-    this.#interval.ref();
-  }
-
-  unref(): void {
-    this.#interval.unref();
-  }
-
-  clear(): void {
-    timers.clearInterval(this.#interval);
-  }
-}
 
 /** Like `setTimeout()`. It reads that global at each call, so fake timers take effect whenever they are installed. */
 export function setNativeTimer(callback: () => void, delay: number): NativeTimer {
-  if (setTimeout === timers.setTimeout) return setTimeout(callback, delay);
-
-  const trial = { isFollowed: false, hasFired: false };
-  const timer = setTimeout(() => {
-    trial.hasFired = true;
-    if (trial.isFollowed) callback();
-  }, delay);
-
-  trial.isFollowed = !trial.hasFired && isFakeTimer(timer);
-  if (trial.isFollowed) return timer;
-
-  clearTimeout(timer);
-  return new StandIn(callback, delay);
+  return setTimeout === timers.setTimeout ? setTimeout(callback, delay) : new ReplacedTimer(callback, delay);
 }
 
 export function clearNativeTimer(timer: NativeTimer | undefined): void {
-  if (timer instanceof StandIn) timer.clear();
+  if (timer instanceof ReplacedTimer) timer.clear();
   else clearTimeout(timer as NodeJS.Timeout | undefined);
 }
 
+/** A timer that was set while `setTimeout()` was not Node's own. */
+class ReplacedTimer implements NativeTimer {
+  /** `'following'` lasts until the replacement calls back. `'standing in'` means that a timer of Node has taken over. */
+  #state: 'new' | 'following' | 'standing in' | 'over' = 'new';
+  #timer: Partial<NodeJS.Timeout> | undefined;
+  #keepsAlive = true;
+
+  constructor(
+    private readonly callback: () => void,
+    delay: number,
+  ) {
+    const dueAt = performance.now() + delay;
+    let hasCalledBack = false as boolean;
+    const timer = setTimeout(() => {
+      hasCalledBack = true;
+      if (this.#state === 'following') this.#onCallback(dueAt - performance.now());
+    }, delay) as NodeJS.Timeout | undefined;
+
+    if (hasCalledBack || typeof timer?.unref !== 'function') {
+      clearTimeout(timer);
+      this.#standIn(delay);
+    } else {
+      this.#state = 'following';
+      this.#timer = timer;
+    }
+  }
+
+  ref(): void {
+    this.#keepsAlive = true;
+    this.#timer?.ref?.();
+  }
+
+  unref(): void {
+    this.#keepsAlive = false;
+    this.#timer?.unref?.();
+  }
+
+  clear(): void {
+    if (this.#state === 'following') clearTimeout(this.#timer as NodeJS.Timeout);
+    if (this.#state === 'standing in') timers.clearInterval(this.#timer as NodeJS.Timeout);
+    this.#state = 'over';
+  }
+
+  #onCallback(earlyMs: number): void {
+    // Node's own timers may be up to a millisecond early.
+    if (earlyMs > 1 && !isFakeTimer(this.#timer)) {
+      this.#standIn(Math.min(earlyMs, MAX_HOLD_BACK_MS));
+    } else {
+      this.#state = 'over';
+      this.callback();
+    }
+  }
+
+  /** Uses an interval, because a stub of `setTimeout()` may be in `node:timers` too. */
+  #standIn(delay: number): void {
+    this.#state = 'standing in';
+    this.#timer = timers.setInterval(() => {
+      this.clear();
+      this.callback();
+    }, delay);
+    if (!this.#keepsAlive) this.unref();
+  }
+}
+
 /**
- * Recognises a fake timer by its fields, which a spy passes on and Node's own timers lack. Those of sinon, and so of Jest
- * and Vitest, have `refed`. Jest's legacy timers and those of `node:test` have an `id`.
+ * Some fake timers leave `performance.now()` alone, so their callbacks seem early. Their fields give them away: those of
+ * sinon, and so of Jest and Vitest, have `refed`. Jest's legacy timers and those of `node:test` have an `id`.
  */
-function isFakeTimer(timer: unknown): boolean {
-  return typeof timer === 'object' && timer !== null && 'unref' in timer && ('refed' in timer || 'id' in timer);
+function isFakeTimer(timer: object | undefined): boolean {
+  return timer !== undefined && ('refed' in timer || 'id' in timer);
 }

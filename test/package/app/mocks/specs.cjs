@@ -35,6 +35,10 @@ const realSetTimeout = setTimeout;
 const STUBS = {
   'calls back at once': (callback) => (callback(), 0),
   'calls back in a microtask': (callback) => void Promise.resolve().then(callback),
+  'calls back in a microtask, and returns an object': (callback) => {
+    void Promise.resolve().then(callback);
+    return { ref() {}, unref() {} };
+  },
   'calls back in an immediate': (callback) => setImmediate(() => callback()),
   'calls back at once, and returns a timer': (callback, ms) => (callback(), realSetTimeout(() => {}, ms)),
   'drops the delay': (callback) => realSetTimeout(callback, 0),
@@ -147,6 +151,18 @@ module.exports = function defineSpecs({ describe, test, afterEach, tool, load, m
       });
       await useLocks(all, replicas);
     });
+  });
+
+  test('a setTimeout() that drops the delay ends a wait of an hour', async () => {
+    const all = await loadPlain();
+    const replicas = await startReplicas(all);
+    const [{ app, locks }] = replicas;
+    app.get(all.LockTestControl).busy('taken');
+
+    tool.spyOn(globalThis, 'setTimeout').mockImplementation(STUBS['drops the delay']);
+    await assert.rejects(locks.acquire('taken', { wait: 3_600_000 }), all.LockNotAcquiredError);
+
+    for (const each of replicas) await each.app.close();
   });
 
   describe.each(Object.keys(fakeTimers))('fake timers: %s', (name) => {
