@@ -242,10 +242,6 @@ function lacksBeside(witness: string, key: string): Sign {
   return (app) => app.methodsWith(witness).length > 0 && app.methodsWith(key).length === 0;
 }
 
-function classLacksBeside(witness: string, key: string): Sign {
-  return (app) => app.classesWith(witness).length > 0 && app.classesWith(key).length === 0;
-}
-
 const PATTERN_EXTRAS = 'microservices:pattern_extras';
 const GATEWAY_OPTIONS = 'websockets:gateway_options';
 const RESOLVER_NAME = 'graphql:resolver_name';
@@ -262,14 +258,18 @@ function hasUnknownPayload(handlerMark: string): Sign {
   };
 }
 
+/** Whether a class or a method has a name that comes with a type. Some versions leave `@Resolver()` without a name unmarked. */
+function hasResolvers(app: Traces): boolean {
+  const isOperation = ({ keys }: DecoratedMethod): boolean => !keys.includes(metadata.FIELD_RESOLVER);
+  return app.methodsWith(RESOLVER_NAME).some(isOperation) || app.classesWith(RESOLVER_NAME).length > 0;
+}
+
 /** `@ResolveReference()` writes a single flag, on a method that usually has its name. */
 function hasUnknownReferenceMark(app: Traces): boolean {
-  const resolvers = app.classesWith(RESOLVER_NAME);
-  if (resolvers.length === 0 || app.methodsWith(metadata.REFERENCE_RESOLVER).length > 0) return false;
+  if (!hasResolvers(app) || app.methodsWith(metadata.REFERENCE_RESOLVER).length > 0) return false;
 
-  const isFlagOfReferences = (key: unknown, { type, name, method, keys }: DecoratedMethod): boolean =>
+  const isFlagOfReferences = (key: unknown, { name, method, keys }: DecoratedMethod): boolean =>
     /resolve.?reference/iu.test(`${String(name)} ${String(key)}`) &&
-    resolvers.includes(type) &&
     !keys.includes(RESOLVER_NAME) &&
     Reflect.getMetadata(key, method) === true;
   return [...app.methodsByKey].some(([key, methods]) => methods.some((each) => isFlagOfReferences(key, each)));
@@ -429,12 +429,16 @@ const SIGNS: Readonly<Record<InternalName, Sign>> = {
     );
   },
   RpcParamtype: hasUnknownPayload(metadata.MESSAGE_PATTERN),
-  "the metadata 'websockets:is_gateway'": classLacksBeside(GATEWAY_OPTIONS, metadata.GATEWAY),
+  "the metadata 'websockets:is_gateway'": (app) =>
+    app.classesWith(GATEWAY_OPTIONS).length > 0 && app.classesWith(metadata.GATEWAY).length === 0,
   "the metadata 'websockets:message_mapping'": (app) =>
     app.methodsWith('message').some(({ type }) => Reflect.hasMetadata(GATEWAY_OPTIONS, type)) &&
     app.methodsWith(metadata.SOCKET_MESSAGE).length === 0,
   WsParamtype: hasUnknownPayload(metadata.SOCKET_MESSAGE),
-  "the metadata 'graphql:resolver_type'": classLacksBeside(RESOLVER_NAME, metadata.RESOLVER_TYPE),
+  "the metadata 'graphql:resolver_type'": (app) =>
+    hasResolvers(app) &&
+    app.methodsWith(metadata.RESOLVER_TYPE).length === 0 &&
+    app.classesWith(metadata.RESOLVER_TYPE).length === 0,
   "the metadata 'graphql:resolve_property'": lacksBeside('graphql:field_resolver_middleware', metadata.FIELD_RESOLVER),
   "the metadata 'graphql:resolve_reference'": hasUnknownReferenceMark,
   GqlParamtype: hasUnknownPayload(RESOLVER_NAME),
