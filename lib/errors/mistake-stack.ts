@@ -5,6 +5,7 @@
  * keep the frame that created them, and leave out the other frames of the package, of Node and of RxJS. In a bundle
  * without a source map, the frames cannot be told apart, and the stack stays as it is.
  */
+import { RedisLockError } from './redis-lock.error.js';
 
 /** The longest path through the package, that of an Observable with tracing, has about 40. */
 const MAX_HIDDEN_FRAMES = 60;
@@ -26,6 +27,9 @@ let ownFolder: string | null | undefined;
  * @param constructor - `new.target` of the constructor that is running.
  */
 export function showAppFrames(error: Error, constructor: object): void {
+  // Reading a stack fixes its first line, and the app's subclass has yet to set its name and message.
+  if (Object.getPrototypeOf(constructor) !== RedisLockError) return;
+
   const limit = Error.stackTraceLimit;
   const folder = limit > 0 ? findOwnFolder() : null;
   if (folder === null) return;
@@ -52,8 +56,8 @@ export function addDecoratorFrame(error: unknown, site: { readonly location: str
 
 /** Does nothing if the app formats its stacks differently, with `Error.prepareStackTrace`. */
 function editFrames(error: Error, edit: (frames: readonly [string, ...string[]]) => readonly string[]): void {
-  const { stack, message } = error;
-  if (typeof stack !== 'string') return;
+  const { message } = error;
+  const stack = stackOf(error);
 
   // The message may have lines that look like frames.
   const end = stack.indexOf('\n    at ', stack.indexOf(message) + message.length);
@@ -67,10 +71,19 @@ function editFrames(error: Error, edit: (frames: readonly [string, ...string[]])
 function findOwnFolder(): string | null {
   if (ownFolder !== undefined) return ownFolder;
 
-  const probe: { stack?: unknown } = {};
+  const probe = {};
   captureStack(probe, 1);
-  ownFolder = (typeof probe.stack === 'string' ? OWN_FOLDER.exec(probe.stack)?.[1] : undefined) ?? null;
+  ownFolder = OWN_FOLDER.exec(stackOf(probe))?.[1] ?? null;
   return ownFolder;
+}
+
+/** Returns `''` if there is no text. Reading a stack runs the app's `Error.prepareStackTrace`, which may throw. */
+export function stackOf(target: { readonly stack?: unknown }): string {
+  try {
+    return typeof target.stack === 'string' ? target.stack : '';
+  } catch {
+    return '';
+  }
 }
 
 /** Sets `target.stack` to at most `limit` frames, which begin with the caller of `below`. */

@@ -1,4 +1,4 @@
-import { captureStack } from '../errors/mistake-stack.js';
+import { captureStack, stackOf } from '../errors/mistake-stack.js';
 
 /** Performance: capturing a stack costs more than acquiring a free lock. So at most one is captured per interval. */
 const MIN_INTERVAL_MS = 1;
@@ -29,6 +29,6 @@ export class CallSite {
 
   /** The line of code, such as `Jobs.run (/app/jobs.js:7:20)`; `undefined` if it was not recorded. */
   get location(): string | undefined {
-    return /^ +at (?:async )?(.+)$/mu.exec(this.stack ?? '')?.[1];
+    return /^ +at (?:async )?(.+)$/mu.exec(stackOf(this))?.[1];
   }
 }

@@ -162,3 +162,23 @@ it('an app can turn stacks off', async () => {
 
   expect((await rejection(orders.pay())).stack).not.toContain('    at ');
 });
+
+it("the stack of an app's subclass begins with its own name and message", () => {
+  class TenantKeyError extends LockKeyError {
+    override name = 'TenantKeyError';
+    override message = 'There is no tenant.';
+  }
+
+  expect(new TenantKeyError('').stack).toMatch(/^TenantKeyError: There is no tenant\./u);
+});
+
+it("the app's formatter of stacks cannot replace the error", async () => {
+  const { prepareStackTrace } = Error as { prepareStackTrace?: unknown };
+  Error.prepareStackTrace = () => {
+    throw new TypeError('The formatter has a bug.');
+  };
+
+  const error = await rejection(orders.pay()).finally(() => Object.assign(Error, { prepareStackTrace }));
+
+  expect(error).toBeInstanceOf(LockKeyError);
+});
