@@ -8,6 +8,7 @@
  *   back. That leaves a holder time to finish, and keeps a timer that is set again from blocking the event loop.
  */
 import * as imported from 'node:timers';
+import { promisify } from 'node:util';
 import { unmocked } from '../util/builtin.js';
 
 export interface NativeTimer {
@@ -22,7 +23,9 @@ const timers = unmocked('node:timers', imported);
 
 /** Like `setTimeout()`. It reads that global at each call, so fake timers take effect whenever they are installed. */
 export function setNativeTimer(callback: () => void, delay: number): NativeTimer {
-  return setTimeout === timers.setTimeout ? setTimeout(callback, delay) : new ReplacedTimer(callback, delay);
+  // A stub may be in `node:timers` too, but it lacks the version for promises.
+  const isOfNode = setTimeout === timers.setTimeout && promisify.custom in setTimeout;
+  return isOfNode ? setTimeout(callback, delay) : new ReplacedTimer(callback, delay);
 }
 
 export function clearNativeTimer(timer: NativeTimer | undefined): void {

@@ -138,6 +138,17 @@ module.exports = function defineSpecs({ describe, test, afterEach, tool, load, m
       await useReplicas(all, { url: REDIS_URL });
     });
 
+    test('that is also the one of node:timers', async () => {
+      const all = await loadPlain();
+      const realOfModule = timers.setTimeout;
+      timers.setTimeout = stub();
+      try {
+        await useReplicas(all);
+      } finally {
+        timers.setTimeout = realOfModule;
+      }
+    });
+
     test.each([undefined, REDIS_URL])('from the middle of a test on, on %s', async (url) => {
       const all = await loadPlain();
       const replicas = await startReplicas(all, { url });
