@@ -43,14 +43,18 @@ export function showAppFrames(error: Error, constructor: object): void {
 }
 
 /**
- * Adds the line of a `@WithLock()`, which may be to blame although it is not on the stack. Only changes the errors that
- * the package has created for a mistake.
+ * Adds the line of a `@WithLock()` or a `forRoot()`, which may be to blame although it is not on the stack. Only changes
+ * the errors that the package has created for a mistake.
  */
-export function addDecoratorFrame(error: unknown, site: { readonly location: string | undefined } | undefined): void {
+export function addAppFrame(
+  error: unknown,
+  name: string,
+  site: { readonly location: string | undefined } | undefined,
+): void {
   const location = ownMistakes.delete(error as object) ? site?.location : undefined;
   if (location === undefined) return;
 
-  const frame = `    at @WithLock (${location.replace(/^.*? \((.+)\)$/u, '$1')})`;
+  const frame = `    at ${name} (${location.replace(/^.*? \((.+)\)$/u, '$1')})`;
   editFrames(error as Error, ([creator, ...callers]) => [creator, frame, ...callers].slice(0, Error.stackTraceLimit));
 }
 

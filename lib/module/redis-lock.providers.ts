@@ -4,6 +4,7 @@ import { LeaderElection } from '../engine/leader-election.js';
 import { LockEngine } from '../engine/lock-engine.js';
 import type { LockStore } from '../engine/store/lock-store.interface.js';
 import type { Clock } from '../engine/time/clock.js';
+import { addAppFrame } from '../errors/mistake-stack.js';
 import { printValue } from '../errors/print-value.js';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import { EventPublisher } from '../events/event-publisher.js';
@@ -16,6 +17,7 @@ import { findIgnoredAsyncOptions, findIgnoredConnectionOptions } from '../option
 import { hasMissingValue } from '../options/lock-keys.js';
 import { nameRule, resolveOptions, type ResolvedOptions } from '../options/module-options.js';
 import { findEmptyTlsOptions } from '../options/connection/tls-option.js';
+import { CallSite } from '../service/call-site.js';
 import { describeCopies, foreignServices, noteModule } from '../service/package-copies.js';
 import { lockLog } from '../events/redis-lock.logger.js';
 import { MODULE_OPTIONS_TOKEN } from './redis-lock.module-base.js';
@@ -62,6 +64,7 @@ export function withLockService(
   const isAsync = method === 'forRootAsync()';
   const ignored = isAsync ? findIgnoredAsyncOptions(options) : [];
   const callSite = isAsync ? `${method} by its factory` : method;
+  const writtenAt = CallSite.of(Reflect.get(definition.module, isAsync ? 'forRootAsync' : 'forRoot') as object);
 
   noteModule(RedisLockService);
   const token = getRedisLockToken(name);
@@ -71,7 +74,13 @@ export function withLockService(
     useFactory: (given: RedisLockModuleOptionsInput, modules: ModulesContainer) => {
       // `forRootAsync()` itself runs before the app has set its logger.
       for (const { option, remedy } of ignored) lockLog.ignoredOption(option, remedy, name);
-      return createLocks(given, { name, callSite }, createBackend, modules);
+      try {
+        return createLocks(given, { name, callSite }, createBackend, modules);
+      } catch (error) {
+        // Nest calls this factory, so no line of the app is on the stack.
+        addAppFrame(error, 'RedisLockModule', writtenAt);
+        throw error;
+      }
     },
   };
   const providers = [...(definition.providers ?? []), service, RedisLockExceptionFilter, GlobalFilter];

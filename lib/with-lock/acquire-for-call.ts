@@ -1,7 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { CancellationToken } from '../engine/util/cancellation-token.js';
 import { isBug, LockKeyError } from '../errors/lock-key.error.js';
-import { addDecoratorFrame } from '../errors/mistake-stack.js';
+import { addAppFrame } from '../errors/mistake-stack.js';
 import { lockLog } from '../events/redis-lock.logger.js';
 import type { LockKeyContext } from '../interfaces/with-lock-options.interface.js';
 import { optionsOf } from './call-options.js';
@@ -29,7 +29,7 @@ export async function acquireForCall(
     method.state.isInOutage = false;
     return { action: 'run', lock };
   } catch (error) {
-    addDecoratorFrame(error, method.writtenAt);
+    addAppFrame(error, '@WithLock', method.writtenAt);
     return applyFailurePolicy({ method, service, context, key }, error);
   }
 }
@@ -47,7 +47,7 @@ export function keyOf(method: LockedMethod, context: LockKeyContext): Key {
     return key;
   } catch (error) {
     // Nest calls a handler, so the decorator may be the only line of the app that the stack can show.
-    addDecoratorFrame(error, method.writtenAt);
+    addAppFrame(error, '@WithLock', method.writtenAt);
 
     const isKeyError = error instanceof LockKeyError || error instanceof TypeError;
     if (isKeyError && method.state.mayWarnOfKey) {

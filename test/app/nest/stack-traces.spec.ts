@@ -2,7 +2,15 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { Catch, Controller, Get, Injectable, type ArgumentsHost, type ExceptionFilter } from '@nestjs/common';
+import {
+  Catch,
+  Controller,
+  Get,
+  Injectable,
+  type ArgumentsHost,
+  type DynamicModule,
+  type ExceptionFilter,
+} from '@nestjs/common';
 import { APP_FILTER } from '@nestjs/core';
 import { lockKey, LockKeyError, RedisLockError, RedisLockModule, RedisLockService, WithLock } from 'nestjs-redis-lock';
 import { RedisLockTestingModule } from 'nestjs-redis-lock/testing';
@@ -75,6 +83,9 @@ beforeEach(async () => {
   orders = module.get(Orders);
 });
 
+const start = (module: DynamicModule): Promise<unknown> => startModule({ imports: [module] });
+const WRONG = { defaults: { ttl: -1 } };
+const useFactory = () => ({ ...WRONG, connection: 'memory:' });
 const nothing = (): void => undefined;
 const holding = (work: () => unknown): Promise<unknown> => locks.withLock('order:7', work);
 
@@ -99,6 +110,9 @@ const MISTAKES: Readonly<Record<string, () => unknown>> = {
   'a wrong result of a function among the options': () => orders.note(),
   'a wrong option of the decorator': () => applyDecorators(Orders.prototype, 'pay', [WithLock('a', { ttl: -1 })]),
   'wrong options of the module': () => RedisLockModule.forRoot([] as never),
+  'a wrong value for forRoot()': () => start(RedisLockModule.forRoot(useFactory())),
+  'a wrong value for forRootAsync()': () => start(RedisLockModule.forRootAsync({ useFactory })),
+  'a wrong value for the testing module': () => start(RedisLockTestingModule.forRoot(WRONG)),
   'a missing lock': () => locks.assertLocked('order:7'),
 };
 
