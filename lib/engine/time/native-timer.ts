@@ -1,11 +1,10 @@
 /*
- * The package's only use of `setTimeout()`. The tests of an app replace that function in three ways:
+ * The package's only use of `setTimeout()`. The tests of an app replace that function in two ways:
  *
  * - Fake timers call back when the test advances them. The package follows them, so that a test can let a lease expire.
- * - A stub calls back before it returns, or returns no timer. Under it, a lease would renew in an endless loop, and a
- *   waiter would give up at once or never. So the package ignores a stub, and uses a timer of Node.
- * - Anything else may shorten the delay, to skip the app's own delays. The package follows it, but holds an early callback
- *   back. That leaves a holder time to finish, and keeps a timer that is set again from blocking the event loop.
+ * - A stub skips the app's delays: it calls back too early, even before it returns, or it returns no timer. Under it, a
+ *   lease would renew in an endless loop, and a waiter would give up before the holder could finish. So a timer of Node
+ *   stands in, which shortens a long delay but lets the event loop turn.
  */
 import * as imported from 'node:timers';
 import { promisify } from 'node:util';
@@ -16,8 +15,8 @@ export interface NativeTimer {
   unref(): unknown;
 }
 
-/** How long an early callback is held back at most. Jest and Vitest give a test 5 s. */
-const MAX_HOLD_BACK_MS = 1_000;
+/** The longest delay under a stub. Jest and Vitest give a test 5 s. */
+const MAX_STUBBED_DELAY_MS = 1_000;
 
 const timers = unmocked('node:timers', imported);
 
@@ -79,7 +78,7 @@ class ReplacedTimer implements NativeTimer {
   #onCallback(earlyMs: number): void {
     // Node's own timers may be up to a millisecond early.
     if (earlyMs > 1 && !isFakeTimer(this.#timer)) {
-      this.#standIn(Math.min(earlyMs, MAX_HOLD_BACK_MS));
+      this.#standIn(earlyMs);
     } else {
       this.#state = 'over';
       this.callback();
@@ -89,10 +88,11 @@ class ReplacedTimer implements NativeTimer {
   /** Uses an interval, because a stub of `setTimeout()` may be in `node:timers` too. */
   #standIn(delay: number): void {
     this.#state = 'standing in';
-    this.#timer = timers.setInterval(() => {
+    const fire = (): void => {
       this.clear();
       this.callback();
-    }, delay);
+    };
+    this.#timer = timers.setInterval(fire, Math.min(delay, MAX_STUBBED_DELAY_MS));
     if (!this.#keepsAlive) this.unref();
   }
 }

@@ -164,13 +164,13 @@ module.exports = function defineSpecs({ describe, test, afterEach, tool, load, m
     });
   });
 
-  test('a setTimeout() that drops the delay ends a wait of an hour', async () => {
+  test.each(['calls back at once', 'drops the delay'])('a setTimeout() that %s ends a long wait', async (name) => {
     const all = await loadPlain();
     const replicas = await startReplicas(all);
     const [{ app, locks }] = replicas;
     app.get(all.LockTestControl).busy('taken');
 
-    tool.spyOn(globalThis, 'setTimeout').mockImplementation(STUBS['drops the delay']);
+    tool.spyOn(globalThis, 'setTimeout').mockImplementation(STUBS[name]);
     await assert.rejects(locks.acquire('taken', { wait: 3_600_000 }), all.LockNotAcquiredError);
 
     for (const each of replicas) await each.app.close();
