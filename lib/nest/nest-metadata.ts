@@ -19,6 +19,8 @@ export const PAYLOAD = '3';
 export const QUERY = '4';
 export const ROUTE_PARAMS = '5';
 export const HEADERS = '6';
+/** The highest number of any kind, in all transports. */
+export const LAST_KIND = 15;
 
 export const PIPES = '__pipes__';
 export const INTERCEPTORS = '__interceptors__';

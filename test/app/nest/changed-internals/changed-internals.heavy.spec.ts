@@ -49,6 +49,15 @@ it('logs nothing if nothing has changed', async () => {
   expect(outcome.lines).toEqual([]);
 });
 
+it('logs nothing if a tracer adds its interceptor to each @UseInterceptors()', async () => {
+  const from = String.raw`(?<=function UseInterceptors\(\.\.\.interceptors\) \{)`;
+  const to = 'interceptors.unshift({ intercept: (_, next) => next.handle() });';
+  const outcome = await runApp({ edits: [{ files: '/@nestjs/common/', from, to }] });
+
+  expectExclusion(outcome);
+  expect(outcome.lines).toEqual([]);
+});
+
 describe.each(Object.entries(INTERNALS) as [InternalName, Internal][])('without %s', (name, { neededBy = [] }) => {
   it('has a case', () => {
     expect(CHANGES[name]).toBeDefined();

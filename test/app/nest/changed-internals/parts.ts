@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import type { AddressInfo, Server as NetServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Body, Controller, Inject, Injectable, Optional, Param, Post, Scope, UseGuards } from '@nestjs/common';
+import { Body, Controller, Inject, Injectable, Module, Optional, Param, Post, Scope, UseGuards } from '@nestjs/common';
 import type { INestApplication, INestMicroservice, ModuleMetadata, Type } from '@nestjs/common';
 import { defer, lastValueFrom, Observable } from 'rxjs';
 import { OnOneReplica, RedisLockService, WithLock } from '../../../../lib/index.js';
@@ -202,14 +202,26 @@ const sockets: CreatePart = async (hasLocks) => {
     pay(@MessageBody() _order: object): Promise<string> {
       return this.work.run();
     }
+
+    @SubscribeMessage('refund')
+    @locked(hasLocks, 'order:{0.id}')
+    refund(@MessageBody() _order: object): Promise<string> {
+      return this.work.run();
+    }
   }
 
-  const send = async (app: INestApplication): Promise<void> => {
-    const socket = new WebSocket((await app.getUrl()).replace('http', 'ws'));
-    await once(socket, 'open');
-    socket.send(JSON.stringify({ event: 'pay', data: { id: 7 } }));
+  const send =
+    (event: string) =>
+    async (app: INestApplication): Promise<void> => {
+      const socket = new WebSocket((await app.getUrl()).replace('http', 'ws'));
+      await once(socket, 'open');
+      socket.send(JSON.stringify({ event, data: { id: 7 } }));
+    };
+  return {
+    providers: [Gateway],
+    beforeStart: (app) => app.useWebSocketAdapter(new WsAdapter(app)),
+    callers: [send('pay'), send('refund')],
   };
-  return { providers: [Gateway], beforeStart: (app) => app.useWebSocketAdapter(new WsAdapter(app)), callers: [send] };
 };
 
 const graphql: CreatePart = async (hasLocks) => {
@@ -221,6 +233,12 @@ const graphql: CreatePart = async (hasLocks) => {
     @Query('pay')
     @locked(hasLocks, 'order:{args.id}')
     pay(@Args('id') _id: number): Promise<string> {
+      return this.work.run();
+    }
+
+    @Query('refund')
+    @locked(hasLocks, 'order:{0}')
+    refund(@Args('id') _id: number): Promise<string> {
       return this.work.run();
     }
 
@@ -243,11 +261,14 @@ const graphql: CreatePart = async (hasLocks) => {
     resolveReference(): void {}
   }
 
-  const typeDefs = 'type Order { receipt: String } type Query { pay(id: Int): String, order: Order }';
+  const typeDefs =
+    'type Order { receipt: String } type Query { pay(id: Int): String, refund(id: Int): String, order: Order }';
   return {
     imports: [GraphQLModule.forRoot({ driver: ApolloDriver, typeDefs })],
     providers: [Orders, References],
-    callers: ['{ pay(id: 7) }', '{ order { receipt } }'].map((query) => (app) => post(app, 'graphql', { query })),
+    callers: ['{ pay(id: 7) }', '{ refund(id: 7) }', '{ order { receipt } }'].map(
+      (query) => (app) => post(app, 'graphql', { query }),
+    ),
   };
 };
 
@@ -353,7 +374,11 @@ const bullmq: CreatePart = async (hasLocks) => {
 
 const otherLibraries: CreatePart = async () => {
   const { BullMetadataAccessor, EntityManager, TransactionHost } = await standIns();
-  return { providers: [BullMetadataAccessor, EntityManager, TransactionHost] as Type[] };
+
+  @Module({ providers: [BullMetadataAccessor] })
+  class BullModule {}
+
+  return { imports: [BullModule], providers: [EntityManager, TransactionHost] as Type[] };
 };
 
 export const PARTS = {
