@@ -99,6 +99,16 @@ export function parametersOf(type: object, name: string | symbol): readonly (rea
   return Object.entries(metadata).map(([key, parameter]) => [key.split(':')[0] ?? '', parameter]);
 }
 
+/** The name of a method in its class. A decorator may have replaced the method by a function of another name. */
+export function keyOfMethod(prototype: object | null, method: { readonly name: string }): string | symbol {
+  if (prototype === null) return method.name;
+
+  // Reading the properties could call getters.
+  const isMethod = (key: string | symbol): boolean =>
+    Reflect.getOwnPropertyDescriptor(prototype, key)?.value === method;
+  return Reflect.ownKeys(prototype).find(isMethod) ?? keyOfMethod(Reflect.getPrototypeOf(prototype), method);
+}
+
 /** How many parameters a method declares. `length` misses those with a default, and all those behind a wrapper. */
 export function parameterCountOf(
   prototype: object,

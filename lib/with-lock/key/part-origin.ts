@@ -4,7 +4,7 @@
  */
 import type { LockKeyContext } from '../../interfaces/with-lock-options.interface.js';
 import { ignoreFailure } from '../../nest/thenable.js';
-import { isPiped, parametersOf, PAYLOAD, REQUEST } from '../../nest/nest-metadata.js';
+import { isPiped, keyOfMethod, parametersOf, PAYLOAD, REQUEST } from '../../nest/nest-metadata.js';
 import type { KeyRoot } from '../../nest/transports/transport.interface.js';
 import { transportNamed } from '../../nest/transports/transports.js';
 import { withRequest } from './key-context.js';
@@ -44,7 +44,8 @@ export function originOf({ root, fields }: PartPath, context: LockKeyContext): O
 
   const type = execution.getClass();
   const handler = execution.getHandler();
-  const [decoratedKind, parameter] = parametersOf(type, handler.name).find(([, { index }]) => index === root) ?? [];
+  const [decoratedKind, parameter] =
+    parametersOf(type, keyOfMethod(type.prototype as object, handler)).find(([, { index }]) => index === root) ?? [];
   // Without decorators, a handler of messages receives the whole message.
   const isWholeMessage = parameter === undefined && context.data !== undefined && args[root] === context.data;
   const kind = isWholeMessage ? PAYLOAD : decoratedKind;
