@@ -1,4 +1,4 @@
-# Publishes a tag such as v1.2.3 to npm, with provenance. CONTRIBUTING.md describes a release.
+# Publishes a tag such as v1.2.3 to npm, with provenance. MAINTAINING.md describes a release.
 name: publish
 on:
   push: { tags: ['v*'] }

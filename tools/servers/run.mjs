@@ -1,13 +1,12 @@
 // Runs the specs that use a server on several versions of Redis and Valkey. `--help` lists the options.
 import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync } from 'node:fs';
-import { availableParallelism, tmpdir } from 'node:os';
+import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
+import { table } from '../../test/support/markdown.mjs';
 import { readOptions } from '../../test/support/options.mjs';
 import { installServer, SERVERS } from './install-server.mjs';
-import { save } from './save.mjs';
 import { testOn } from './suite.mjs';
-import { table } from './table.mjs';
 
 const ALL_TESTS = ['test/stores', 'test/app/service'];
 
@@ -36,7 +35,6 @@ const CONDA_TITLES = SERVERS.map(titleOf).join(', ');
 const options = readOptions({
   only: { takes: 'REGEX', help: `only the servers that match, of ${CONDA_TITLES}` },
   quick: { help: 'runs only the specs of what can differ between servers' },
-  save: { help: 'writes tools/servers/results.json and the table in docs/how-it-is-tested.md' },
   cache: {
     takes: 'FOLDER',
     default: join(tmpdir(), 'nestjs-redis-lock-servers'),
@@ -53,21 +51,18 @@ process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(1));
 
 const tests = options.quick ? QUICK_TESTS : ALL_TESTS;
-const machine = `${availableParallelism()} cores (${process.platform} ${process.arch}, Node ${process.versions.node})`;
-const results = { machine, tests, servers: [] };
+const rows = [];
 
 for (const binary of binaries) {
-  const server = identify(binary);
-  console.log(`\n=== ${titleOf(server)}`);
-  const begin = performance.now();
-  const outcome = await testOn(binary, tests, scratch);
-  results.servers.push({ ...server, ...outcome, seconds: Math.round((performance.now() - begin) / 1_000) });
-  for (const title of outcome.failed) console.log(`FAILED: ${title}`);
+  const server = titleOf(identify(binary));
+  console.log(`\n=== ${server}`);
+  const { passed, failed } = await testOn(binary, tests, scratch);
+  rows.push([server, passed, failed.length]);
+  for (const title of failed) console.log(`FAILED: ${title}`);
+  if (failed.length > 0) process.exitCode = 1;
 }
 
-console.log(`\n${table(results)}`);
-if (options.save) save({ command: describeCommand(), ...results });
-if (results.servers.some(({ failed }) => failed.length > 0)) process.exitCode = 1;
+console.log(`\n${table('lrr', ['Server', 'Tests passed', 'Failed'], rows)}`);
 
 function titleOf({ name, version }) {
   return `${name} ${version}`;
@@ -77,10 +72,4 @@ function titleOf({ name, version }) {
 function identify(binary) {
   const [, name, version] = /^(\w+) server v=(\S+)/u.exec(execFileSync(binary, ['--version'], { encoding: 'utf8' }));
   return { name, version };
-}
-
-/** The command that repeats this run, without paths of this machine. */
-function describeCommand() {
-  const flags = [options.only && `--only '${options.only}'`, options.quick && '--quick', '--save'];
-  return `npm run test:servers -- ${flags.filter(Boolean).join(' ')}`;
 }

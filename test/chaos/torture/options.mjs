@@ -27,7 +27,6 @@ export function readTortureOptions() {
     keys: { takes: 'NUMBER', help: 'different keys, a few of them hot; default: 200, or 60 with several servers' },
     permits: { takes: 'NUMBER', help: 'up to this many callers hold a lock at once; not on a quorum' },
     seed: { takes: 'NUMBER', help: 'repeats the choices of a run, not its timing' },
-    json: { takes: 'FILE', help: 'also writes the figures to this file' },
     history: { takes: 'FOLDER', help: 'where a failing run saves its history; default: the temporary folder' },
     package: { takes: 'VERSION', help: 'the workers use this commit, or the package that was built in this folder' },
     other: {

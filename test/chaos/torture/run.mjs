@@ -1,5 +1,4 @@
 // Runs real processes and real faults, then checks every critical section. `npm run test:torture -- --help` lists the options.
-import { writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { check } from '../harness/checker/check.ts';
 import { measureFailOvers } from '../harness/checker/fail-overs.ts';
@@ -131,8 +130,8 @@ const figures = summarize(found, { longestFree, longestFreeForLongWaits, waits, 
 const { topology, permits, seed, processes } = options;
 const outcomes = Object.fromEntries(Object.entries(history.counts).sort(([, one], [, other]) => other - one));
 const results = {
-  ...(topology !== 'single' && { topology }),
-  ...(isShared && { permits }),
+  topology,
+  permits,
   seed,
   seconds,
   processes,
@@ -147,7 +146,6 @@ const results = {
   wrong: judge(figures, { ...options, missing: faults.missing }),
 };
 console.log(toMarkdown(results));
-if (options.json) writeFileSync(options.json, `${JSON.stringify(results, undefined, 2)}\n`);
 // `notifiedLate` is not judged if no callers share their locks.
 const judged = isShared ? found : { ...found, notifiedLate: [] };
 for (const text of explain(judged, { longestFree, longestFreeForLongWaits, waits, left }, history)) console.error(text);

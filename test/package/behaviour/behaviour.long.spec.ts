@@ -1,4 +1,4 @@
-// Compares what an app can observe today with the record of each release. CONTRIBUTING.md says what to do if it fails.
+// Compares what an app can observe today with the record of each release. MAINTAINING.md says what to do if it fails.
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { startRedis } from '../../support/redis-server.js';
 import { runCompiled } from '../../support/run-compiled.js';

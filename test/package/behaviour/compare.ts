@@ -28,7 +28,7 @@ export interface Explanation {
 export function differencesFrom(release: string, record: string, today: string): Difference[] {
   const [before, after] = [parseRecord(record), parseRecord(today)];
   if (!isDeepStrictEqual(before.axes, after.axes)) {
-    throw new Error(`The grid has changed. Take the record of ${release} again, as CONTRIBUTING.md says.`);
+    throw new Error(`The grid has changed. Take the record of ${release} again, as MAINTAINING.md says.`);
   }
 
   const [old, current] = [byCase(before.observations), byCase(after.observations)];

@@ -1,4 +1,4 @@
-// Uses the exported functions and classes as programs could in the releases that the table "Versions" in CONTRIBUTING.md
+// Uses the exported functions and classes as programs could in the releases that the table "Versions" in MAINTAINING.md
 // lists. A function may accept more than it did, and a class may gain members. Only add to this file. Nothing runs it.
 import type { DynamicModule, ExceptionFilter, InjectionToken, NestInterceptor, Type } from '@nestjs/common';
 import type { ClusterNode, ClusterOptions, RedisOptions } from 'ioredis';

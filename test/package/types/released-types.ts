@@ -1,4 +1,4 @@
-// The exported types as they were released, without their comments. The table "Versions" in CONTRIBUTING.md lists the
+// The exported types as they were released, without their comments. The table "Versions" in MAINTAINING.md lists the
 // releases. Programs were compiled against these types, so only add to them: after a release, its new types and members.
 import type { ConnectionOptions as TlsOptions } from 'node:tls';
 import type { CanActivate, ExecutionContext, ModuleMetadata, Type } from '@nestjs/common';

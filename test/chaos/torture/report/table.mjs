@@ -21,7 +21,7 @@ const ROWS = [
 const line = (title, value) => `| ${title} | ${value} |`;
 
 export function toMarkdown({
-  topology = 'single',
+  topology,
   permits,
   seed,
   seconds,
