@@ -375,7 +375,7 @@ describe('the reference', () => {
 
   it('quotes the log as it is written', () => {
     const logger = readExample('lib/events/redis-lock.logger.ts');
-    const quotes = firstCells('docs/troubleshooting.md', 'The log says').flatMap((line) =>
+    const quotes = firstCells('docs/jobs-reference.md', 'The log says').flatMap((line) =>
       line.split('…').map((part) => part.trim()),
     );
 

@@ -20,7 +20,7 @@ function setVariables(variables: Readonly<Record<string, string>>): void {
   });
 }
 
-it('docs/monitoring.md: the guard names the operator in the log', async () => {
+it('docs/dashboard.md: the guard names the operator in the log', async () => {
   setVariables({ DASHBOARD_PASSWORD: 'hunter2' });
   const imports = [RedisLockDashboardModule.forRoot({ guards: [OperatorGuard], allowJobControl: true })];
   const app = await startHttpApp({ imports, lock: { keyPrefix: `${uniqueKey('app')}:` } });
@@ -34,7 +34,7 @@ it('docs/monitoring.md: the guard names the operator in the log', async () => {
 describe.each([
   { platform: 'Express', adapter: () => new ExpressAdapter() },
   { platform: 'Fastify', adapter: () => new FastifyAdapter() },
-])('docs/monitoring.md: the guard with HTTP authentication, on $platform', ({ adapter }) => {
+])('docs/dashboard.md: the guard with HTTP authentication, on $platform', ({ adapter }) => {
   /** Adds examples to an app that has its lock module, and returns a function that requests a path with a login. */
   async function start(...examples: Type[]): Promise<(path: string, login?: string) => Promise<Response>> {
     const imports = [RedisLockModule.forRoot({ connection: process.env.TEST_REDIS_URL }), ...examples];

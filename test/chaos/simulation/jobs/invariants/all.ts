@@ -16,7 +16,10 @@ import { checkKnowsItself, checkNoOverlap, checkOwed } from './runs.js';
 import { checkIntervalRhythm, checkIntervalRuns, checkTickRuns, checkTimerGaps } from './rhythm.js';
 import { checkCalledTick, checkIdleInterval } from './true-alarms.js';
 
-/** Judges a history by the promises under "Jobs" in docs/guarantees.md. jobs.long.spec.ts lists the invariants. */
+/**
+ * Judges a history by the promises under "Guarantees" in docs/jobs-reference.md.
+ * jobs.long.spec.ts lists the invariants.
+ */
 export function checkInvariants(plan: Plan, history: History): JobViolation[] {
   const inquiry = new Inquiry(plan, history);
 

@@ -1,14 +1,14 @@
 /**
  * The documented limits of the promises for jobs. An invariant can only excuse a violation by naming one.
  *
- * Each comment begins with the section that allows it. "Jobs" and "Limits of jobs" are in docs/guarantees.md, and
- * "Edge cases" is "Edge cases of jobs" in docs/design.md.
+ * Each comment begins with the section that allows it. "Edge cases" is "Edge cases of jobs" in docs/design.md, and
+ * the others are in docs/jobs-reference.md.
  */
 export type Limit =
   // A tick runs twice, or beside another
-  /** Limits of jobs: With 'repeat', a run that did its work but could not record its end is repeated. */
+  /** Limits: With 'repeat', a run that did its work but could not record its end is repeated. */
   | 'twiceWithoutEnd'
-  /** Limits of jobs: If Redis loses its data, a tick can run twice. */
+  /** Limits: If Redis loses its data, a tick can run twice. */
   | 'twiceAfterDataLoss'
   /** Edge cases: A replica whose clock is wrong runs its ticks early. Replicas with the right clock may run those ticks again. */
   | 'twiceAfterEarlyRun'
@@ -18,7 +18,7 @@ export type Limit =
   | 'unnoticedLoss'
   /** Edge cases: Until it notices the loss, the former holder may also record the next run as interrupted. */
   | 'closedByFormerHolder'
-  /** Jobs: The exception is a Date without catchUp, which may begin after a later one. */
+  /** Guarantees: The exception is a Date without catchUp, which may begin after a later one. */
   | 'dateOutOfOrder'
 
   // Reports
@@ -40,11 +40,11 @@ export type Limit =
   | 'reportOfOnlyTick'
   /** Edge cases: On a quorum, replicas that claim a tick together may split the servers while a server or one of those replicas does not respond. */
   | 'splitClaim'
-  /** Jobs: A run whose end Redis has not recorded counts as interrupted. */
+  /** Guarantees: A run whose end Redis has not recorded counts as interrupted. */
   | 'unrecordedEnd'
-  /** Jobs: On a quorum, a run in progress may also count as interrupted while a server does not respond. */
+  /** Guarantees: On a quorum, a run in progress may also count as interrupted while a server does not respond. */
   | 'lockOutOfSight'
-  /** Jobs: The ticks between two Dates are unknown, and so are those before a job has its record. */
+  /** Guarantees: The ticks between two Dates are unknown, and so are those before a job has its record. */
   | 'unknownTicks'
   /** Edge cases: A process may die, pause, or lose Redis or its lock just as Redis records the start of a run. The tick then counts as interrupted although the job never began. */
   | 'startWithoutRun'
@@ -52,15 +52,15 @@ export type Limit =
   | 'deletedWhileWaiting'
 
   // Making up for a tick
-  /** Limits of jobs: If Redis loses its data, a missed tick may not be caught up. docs/jobs-reference.md, "Ticks that are not caught up": A new job has no record yet. */
+  /** Limits: If Redis loses its data, a missed tick may not be caught up. Ticks that are not caught up: A new job has no record yet. */
   | 'noRecord'
   /** Edge cases: Without catchUp, a call only waits backendWait for Redis. */
   | 'outageWithoutCatchUp'
-  /** docs/options.md, "A job": backendWait is how long a tick keeps trying while Redis does not work. catchUp extends this time. */
+  /** Options: backendWait is how long a tick keeps trying while Redis does not work. catchUp extends this time. */
   | 'outageBeyondCatchUp'
-  /** Jobs: A shutdown counts as a crash if the replica cannot record it in Redis. */
+  /** Guarantees: A shutdown counts as a crash if the replica cannot record it in Redis. */
   | 'unheardShutdown'
-  /** Jobs: An interrupted tick does not begin again after a forced release. */
+  /** Guarantees: An interrupted tick does not begin again after a forced release. */
   | 'releasedByForce'
   /** Edge cases: If a process dies just as it claims the tick of an interval, the key of that tick stays for the job's ttl. The runs in that time and the next one may be late. */
   | 'abandonedClaim'
@@ -68,7 +68,7 @@ export type Limit =
   | 'claimOnMinority'
 
   // Fleets that do not agree
-  /** Limits of jobs: If the clocks of the replicas and of Redis differ by more than minHold, a tick can run early, twice or not at all, and reports can be wrong. */
+  /** Limits: If the clocks of the replicas and of Redis differ by more than minHold, a tick can run early, twice or not at all, and reports can be wrong. */
   | 'wrongClock'
   /** Edge cases: If the clock of Redis falls behind by more than minHold, the job misses its ticks for up to two periods plus twice minHold. This happens again after a tick that begins so late that it agrees with Redis. */
   | 'redisFallsBehind'
