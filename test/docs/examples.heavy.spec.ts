@@ -85,9 +85,11 @@ it('quick start: starts the app, which charges an order once', async () => {
   create.mockRestore();
   const address = `http://localhost:${process.env.PORT}`;
   await eventually(() => fetch(address));
-  const pay = async (): Promise<unknown> => (await fetch(`${address}/orders/7/payment`, { method: 'POST' })).json();
+  const order = Date.now();
+  const pay = async (): Promise<unknown> =>
+    (await fetch(`${address}/orders/${order}/payment`, { method: 'POST' })).json();
   const answers = await Promise.all([pay(), pay()]);
-  expect(answers).toEqual(expect.arrayContaining([true, false].map((charged) => ({ order: 7, charged }))));
+  expect(answers).toEqual(expect.arrayContaining([true, false].map((charged) => ({ order, charged }))));
 });
 
 it('in a service: saves the file under the lock', async () => {

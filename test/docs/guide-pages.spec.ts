@@ -1,4 +1,5 @@
 import 'reflect-metadata';
+import { randomInt } from 'node:crypto';
 import { describe, expect, it, jest } from '@jest/globals';
 import { Controller, Get, Param, type INestApplication } from '@nestjs/common';
 import { Test } from '@nestjs/testing';
@@ -44,6 +45,9 @@ async function startApp(): Promise<INestApplication> {
   return app.init();
 }
 
+/** The example keeps its payments in files, which other test runs see too. */
+const newOrder = (): number => randomInt(2 ** 40);
+
 /** Collects the keys in the order in which they are acquired. */
 function watchKeys(app: INestApplication): readonly string[] {
   const keys: string[] = [];
@@ -56,11 +60,12 @@ function watchKeys(app: INestApplication): readonly string[] {
 it('docs/getting-started.md: a shipment waits for the payment of its order', async () => {
   const app = await startApp();
   const shipments = app.get(ShipmentController);
+  const [paid, unpaid] = [newOrder(), newOrder()];
 
-  const payment = app.get(OrderController).pay(8);
+  const payment = app.get(OrderController).pay(paid);
 
-  expect(await shipments.ship(9)).toEqual({ order: 9, shipped: false });
-  expect(await shipments.ship(8)).toEqual({ order: 8, shipped: true });
+  expect(await shipments.ship(unpaid)).toEqual({ order: unpaid, shipped: false });
+  expect(await shipments.ship(paid)).toEqual({ order: paid, shipped: true });
   await payment;
 });
 

@@ -78,12 +78,14 @@ export async function checkNestNew(report, { dir, tarball, env }) {
     const url = await check('starts', () => app.printed(/(?<=^listens on )\S+(?=\n)/mu));
     if (!url) return;
 
-    await check('two concurrent payments charge once', () => payTwice(url));
+    // The example keeps its payments in files, which outlast this check.
+    const newOrder = Date.now();
+    await check('two concurrent payments charge once', () => payTwice(url, newOrder));
     await check('the job runs', () => app.printed(/sends the reminders/u));
     await check('the collector of Observe receives traces', async () => {
       await request('GET', url);
       const received = (text) => eventually(() => collector.batches.join().includes(text), HANG_TIMEOUT_MS);
-      await received('/orders/7/payment');
+      await received(`/orders/${newOrder}/payment`);
       // Observe only traces the calls of providers if the app has kept its `instrument`.
       await received('AppService');
     });
@@ -190,10 +192,10 @@ async function request(method, url, signal = AbortSignal.timeout(HANG_TIMEOUT_MS
   return body;
 }
 
-async function payTwice(url) {
-  const pay = () => request('POST', `${url}/orders/7/payment`);
+async function payTwice(url, order) {
+  const pay = () => request('POST', `${url}/orders/${order}/payment`);
   const bodies = await Promise.all([pay(), pay()]);
-  assert.deepStrictEqual(bodies.sort(), ['{"order":7,"charged":false}', '{"order":7,"charged":true}']);
+  assert.deepStrictEqual(bodies.sort(), [`{"order":${order},"charged":false}`, `{"order":${order},"charged":true}`]);
 }
 
 /** Starts a second replica, and waits until Observe has more completed ticks than the job has had runs. */

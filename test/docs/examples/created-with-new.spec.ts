@@ -8,8 +8,9 @@ beforeAll(() => locks);
 
 it('charges an order once', async () => {
   const orders = new OrderController();
+  const id = Date.now();
 
-  const [first, second] = await Promise.all([orders.pay(8), orders.pay(8)]);
+  const [first, second] = await Promise.all([orders.pay(id), orders.pay(id)]);
 
   expect([first.charged, second.charged]).toEqual([true, false]);
 });

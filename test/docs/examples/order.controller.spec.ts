@@ -9,8 +9,9 @@ it('charges an order once, although it is paid twice at the same time', async ()
     controllers: [OrderController],
   }).compile();
   const orders = module.get(OrderController);
+  const id = Date.now(); // a new order in each run
 
-  const [first, second] = await Promise.all([orders.pay(8), orders.pay(8)]);
+  const [first, second] = await Promise.all([orders.pay(id), orders.pay(id)]);
 
   expect(first.charged).toBe(true);
   expect(second.charged).toBe(false);

@@ -1,3 +1,5 @@
+import { existsSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Controller, Param, ParseIntPipe, Post } from '@nestjs/common';
 import { WithLock } from 'nestjs-redis-lock';
@@ -11,11 +13,13 @@ export class OrderController {
   }
 }
 
-export const paid = new Set<number>(); // stands in for a column in your database
-
 async function chargeUnlessPaid(order: number) {
-  if (paid.has(order)) return { order, charged: false };
+  if (isPaid(order)) return { order, charged: false };
   await sleep(1_000); // the payment provider takes its time
-  paid.add(order);
+  markAsPaid(order);
   return { order, charged: true };
 }
+
+// Temporary files stand in for your database, which all processes share.
+export const isPaid = (order: number) => existsSync(`${tmpdir()}/paid-order-${order}`);
+const markAsPaid = (order: number) => writeFileSync(`${tmpdir()}/paid-order-${order}`, '');

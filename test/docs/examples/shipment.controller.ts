@@ -1,6 +1,6 @@
 import { Controller, Param, ParseIntPipe, Post } from '@nestjs/common';
 import { lockKey, RedisLockService } from 'nestjs-redis-lock';
-import { paid } from './order.controller.js';
+import { isPaid } from './order.controller.js';
 
 @Controller('orders')
 export class ShipmentController {
@@ -14,5 +14,5 @@ export class ShipmentController {
 }
 
 async function shipIfPaid(order: number) {
-  return paid.has(order); // a real app would order a parcel here
+  return isPaid(order); // a real app would order a parcel here
 }
