@@ -1,4 +1,4 @@
-// The exceptions to the properties. Each one names the heading in docs/decorator.md, docs/decorator-reference.md or
+// The exceptions to the properties. Each one names the heading in docs/decorator-reference.md or
 // docs/other-libraries.md that states it.
 import {
   is,
@@ -79,7 +79,7 @@ export function mayDeadlock({ host, stack }: Scenario): boolean {
   );
 }
 
-/** "A locked method that calls another": a queue can start a job in the async context of another caller. */
+/** "Queues and pools": a queue can start a job in the async context of another caller. */
 export function queueHidesLock({ stack }: Scenario, index: number): boolean {
   // Decorators run from the top down. Interceptors run before them, from the bottom up.
   const inner = isInterceptor(stack[index] ?? {})
