@@ -1,4 +1,3 @@
-import { readFileSync } from 'node:fs';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import type { Browser, BrowserContext, Locator, Page } from 'playwright-core';
 import type { NewsItem } from '../../sample/demo/stage/news.js';
@@ -112,22 +111,6 @@ describe('the page', () => {
       .filter((button) => getComputedStyle(button).backgroundColor !== 'rgba(0, 0, 0, 0)')
       .map((button) => button.textContent)`);
     expect(filled).toEqual(['Sell without a lock', 'Sell with a lock']);
-  });
-
-  it('links to the manual, whose pages link to each other', async () => {
-    const reader = await open();
-    await reader.getByRole('link', { name: 'Manual', exact: true }).click();
-    await reader.locator('main a[href="jobs.md"]').first().click();
-    await reader.waitForURL('**/manual/jobs.md');
-
-    const source = readFileSync(new URL('../../docs/jobs.md', import.meta.url), 'utf8');
-    const [code = 'a block of code'] = /```ts.*?```/s.exec(source) ?? [];
-    expect(await reader.locator('main').innerText()).toContain(code);
-    await reader.close();
-
-    for (const path of ['missing.md', '..%2FREADME.md']) {
-      expect((await fetch(`${sample.url}/manual/${path}`)).status).toBe(404);
-    }
   });
 
   it('fits all screen sizes, with both buttons and their results in view', async () => {

@@ -7,7 +7,6 @@ import { CrowdService } from './crowd.service.js';
 import { FaultService } from './fault.service.js';
 import { JobController } from './job.controller.js';
 import { JobService } from './job.service.js';
-import { ManualController } from './manual.controller.js';
 import { NewsController } from './news.controller.js';
 import { News } from './news.js';
 import { Parts } from './parts.js';
@@ -16,7 +15,7 @@ import { StageController } from './stage.controller.js';
 
 /** The page and its buttons, the buyers, the stock and the events. A shop runs without any of it. */
 @Module({
-  controllers: [StageController, BooksController, NewsController, JobController, ManualController],
+  controllers: [StageController, BooksController, NewsController, JobController],
   providers: [SaleService, CrowdService, FaultService, JobService, Books, { provide: APP_GUARD, useClass: LocalGuard }],
 })
 export class StageModule {
