@@ -26,46 +26,44 @@ import { Dashboard } from './dashboard.js';
  */
 export interface RedisLockDashboardOptions extends Pick<ModuleMetadata, 'imports'> {
   /**
-   * Guards that decide who may see keys and metadata, and use the actions that the options allow. Pass at least one, as
-   * a class or an instance, as for `@UseGuards()`. All of them have to agree. Their dependencies come from global
-   * modules and from `imports`.
+   * The guards that decide who may open the page and use its actions, as for `@UseGuards()`. Pass at least one. Their
+   * dependencies come from global modules, and from the modules that you pass as `imports`.
    */
   guards: readonly (Type<CanActivate> | CanActivate)[];
 
   /**
-   * Decorators for the controller, such as the `@Roles('admin')` that a guard looks for. Many role guards admit
-   * everybody if no role is set.
+   * Metadata for the guards, such as `[Roles('admin')]` or `[SkipThrottle()]`. Many role guards admit everybody if no
+   * role is set.
    *
    * @default none
    */
   decorators?: readonly ClassDecorator[];
 
   /**
-   * Path of the page, below the global prefix of the app. It has no version.
+   * The path of the page. It is below the app's global prefix, and has no version.
    *
    * @default 'locks'
    */
   path?: string;
 
   /**
-   * Whether operators can force-release locks on the page. With `false`, such requests are refused.
+   * Whether operators can release a lock by force.
    *
    * @default false
    */
   allowForceRelease?: boolean;
 
   /**
-   * Whether operators can run, pause and resume jobs on the page. With `false`, such requests are refused. It does not
-   * depend on `allowForceRelease`.
+   * Whether operators can run, pause and resume jobs. This does not depend on `allowForceRelease`.
    *
    * @default false
    */
   allowJobControl?: boolean;
 
   /**
-   * Which lock service to show, if the app has several: the `name` of its module.
+   * Which lock service to show, if the app has several.
    *
-   * @default none: the service without a name
+   * @default the service without a name
    */
   name?: string;
 }

@@ -9,8 +9,7 @@ import type { WithLockOptions } from './with-lock-options.interface.js';
  */
 export interface JobOptions {
   /**
-   * How late a tick may still run, after all replicas were down, Redis was unreachable, or the previous run was still
-   * going. Only the latest missed tick runs.
+   * How late a missed tick may still run. Only the latest missed tick runs.
    *
    * Milliseconds, at most a week
    * @default 0
@@ -18,9 +17,10 @@ export interface JobOptions {
   catchUp?: number;
 
   /**
-   * What to do with a run whose process died or was shut down. With `'repeat'`, it begins again within `catchUp`,
-   * which is required then: after each shutdown, and after one crash. A run that throws before the shutdown is not
-   * repeated, and neither is one whose lock an operator has released.
+   * What happens to a run whose process died or was shut down:
+   *
+   * - `'skip'`: the job waits for its next tick.
+   * - `'repeat'`: the tick begins again, after each shutdown and after one crash. This requires `catchUp`.
    *
    * A frozen run and its repetition can both finish. So the job has to be idempotent, or use its fencing token.
    *
@@ -29,8 +29,9 @@ export interface JobOptions {
   onInterrupted?: 'skip' | 'repeat';
 
   /**
-   * How long a tick stays claimed. That is how far the clocks of the replicas may differ, and how late the scheduler
-   * may call the job. For a tick with a due time, less than a second counts as a second.
+   * How long a tick stays claimed. That is how far the clocks may differ, and how late the scheduler may call the job.
+   *
+   * For a cron job or a `Date`, less than a second counts as a second.
    *
    * Milliseconds
    * @default 60_000; under `@Interval()`, 90 % of the period
@@ -38,15 +39,17 @@ export interface JobOptions {
   minHold?: number;
 
   /**
-   * The lease of the job's lock, which is renewed while the job runs. After a crash, the job cannot run for this long.
+   * The lease of the job's lock. After a crash, the job cannot run for this long. A job that blocks the event loop for
+   * this long loses its lock.
    *
    * Milliseconds, minimum: 100
-   * @default 5_000, or 30_000 with `'repeat'`; the `ttl` in the module's `defaults` if the app has set a longer one
+   * @default 5_000, or 30_000 with `'repeat'`; a longer `ttl` in the module's `defaults` wins
    */
   ttl?: number;
 
   /**
    * Whether the record of a failed run has the messages of its error and of that error's causes, and not only the name.
+   *
    * Everybody who can read Redis or the dashboard sees them, so leave this off if messages may contain secrets.
    *
    * @default false

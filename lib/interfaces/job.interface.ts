@@ -1,13 +1,7 @@
 /**
- * Why a call did not run its job:
+ * Why a call did not run its job. `elsewhere` is the normal case on all replicas but one.
  *
- * - `elsewhere`: another replica has the tick, has run it, or has reported it as missed.
- * - `overlap`: the job is paused, or an earlier run or other code holds its lock.
- * - `backend`: Redis did not work.
- * - `late`: the job could only have begun later than `minHold` and `catchUp` allow, or a later `Date` came first.
- * - `clock`: the clock of this replica, or the `Date` of the tick, is ahead by more than `minHold`.
- * - `closed`: the app shuts down.
- *
+ * @see docs/jobs-reference.md#reasons
  * @publicApi
  */
 export type JobSkipReason = 'elsewhere' | 'overlap' | 'backend' | 'late' | 'clock' | 'closed';

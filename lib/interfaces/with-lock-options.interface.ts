@@ -74,56 +74,60 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
   'metadata' | 'ticket'
 > {
   /**
-   * A text for operators, as in `LockOptions`, or a function that makes it. The function gets the same context as a key
-   * function. If it reads `args` in a handler, the lock is taken after the pipes.
+   * The `metadata` of the lock, or a function that returns it.
+   *
+   * The function gets the same context as a key function. If it reads `args` in a handler, the lock is acquired after
+   * the pipes.
    *
    * @default none
    */
   metadata?: string | ((ctx: LockKeyContext<Args>) => string | undefined);
 
   /**
-   * The ticket of a lock that was handed off to this call, as in `LockOptions`, or a function that finds it. The
-   * function gets the same context as a key function, and returns `undefined` if there is none.
+   * The `ticket` of the lock, or a function that returns it.
+   *
+   * The function gets the same context as a key function, and returns `undefined` if there is no ticket.
    *
    * @default none
    */
   ticket?: string | ((ctx: LockKeyContext<Args>) => string | undefined);
 
   /**
-   * Which lock service to use, if the app has several: the `name` of its module. The app does not start if there is
-   * none with this name.
+   * Which lock service to use, if the app has several.
    *
-   * @default none: the service without a name
+   * The app does not start if no module has this `name`.
+   *
+   * @default the service without a name
    */
   name?: string;
 
   /**
-   * What to do when others hold the lock for all of `wait`:
+   * What happens if the lock is still taken after `wait`. The method does not run.
    *
-   * - `'throw'`: throw `LockNotAcquiredError`. HTTP clients get a 409.
-   * - `'skip'`: do not run the method, and return `undefined`. This also applies while the app shuts down.
-   * - a function: do not run the method, and return the function's result.
+   * - `'throw'`: throw a `LockNotAcquiredError`. HTTP clients get a 409.
+   * - `'skip'`: return `undefined`. This also replaces the `LockClosedError` of a shutdown.
+   * - a function: return its result. The function gets a `LockBusyContext`.
    *
    * @default 'throw'
    */
   onBusy?: 'throw' | 'skip' | ((ctx: LockBusyContext<Args>) => unknown);
 
   /**
-   * What to do when Redis does not work for `backendWait`:
+   * What happens if Redis does not work for `backendWait`:
    *
-   * - `'throw'`: throw `LockBackendError`. HTTP clients get a 503.
-   * - `'skip'`: do not run the method, and return `undefined`. A warning is logged once per outage.
-   * - `'run'`: run the method WITHOUT a lock. A warning is logged.
+   * - `'throw'`: throw a `LockBackendError`. HTTP clients get a 503.
+   * - `'skip'`: return `undefined` without running the method. A warning is logged once per outage.
+   * - `'run'`: run the method **without the lock**. A warning is logged.
    *
    * @default 'throw'
    */
   onBackendError?: 'throw' | 'skip' | 'run';
 
   /**
-   * What to do when the lock was lost while the method ran:
+   * What happens if the lock was lost while the method ran:
    *
    * - `'continue'`: return the result anyway. `lock.signal` aborts, and a warning is logged.
-   * - `'reject'`: throw `LockLostError` instead of the result. HTTP clients get a 424. An error of the method is
+   * - `'reject'`: throw a `LockLostError` instead of the result. HTTP clients get a 424. An error of the method is
    *   thrown unchanged.
    *
    * @default 'continue'
@@ -131,15 +135,13 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
   onLost?: 'continue' | 'reject';
 
   /**
-   * How long the lock of a handler is held:
+   * How long a handler holds its lock:
    *
-   * - `'complete'`: until the Observable or stream that it returned has ended, and a response that it sends by `@Res()`
-   *   is sent.
-   * - `'return'`: until the method has returned, or its promise has resolved. After a failure, interceptors may still
-   *   retry the method under the lock.
+   * - `'complete'`: until the Observable or stream that it returned has ended, and a response that it writes with
+   *   `@Res()` is sent.
+   * - `'return'`: until the method has returned, or its promise has resolved.
    *
-   * The lock of a plain call is always held until its promise has settled, or the iteration of its async generator has
-   * ended.
+   * After a failure, interceptors may still retry the method under the lock. The option has no effect on a plain call.
    *
    * @default 'complete'
    */

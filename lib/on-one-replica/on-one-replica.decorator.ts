@@ -33,14 +33,12 @@ type RefusesOtherMethods = <Method extends (...args: any[]) => unknown>(
 ) => { readonly 'a method under @OnOneReplica() must be async and return a promise, not': ReturnType<Method> };
 
 /**
- * Runs a method under `@Cron()`, `@Interval()` or `@Timeout()` on one replica, while the others skip it. Each tick runs
- * once, however short the job is. Runs do not overlap unless one loses its lock. If a tick does not run, the log says
- * why. With `catchUp` and `onInterrupted`, a missed tick or an interrupted run is made up for.
+ * Runs a method under `@Cron()`, `@Interval()` or `@Timeout()` on one replica, while the others skip it. Put it below
+ * the decorator of the schedule. Each tick runs once, however short the job is. If a tick does not run, the log says
+ * why.
  *
- * Put it below the decorator of the schedule, as in `@OnOneReplica('export', { catchUp: '6h' })`.
- *
- * To run the job manually, call `locks.runNow(name)`. A direct call of the method runs too, unless the job is running.
- * But under `@Interval()`, a direct call counts as a tick, unless the caller holds the lock `name`.
+ * To run the job manually, call `locks.runNow(name)`. Under `@Interval()`, a direct call of the method counts as a
+ * tick, unless the caller holds the lock `name`.
  *
  * @param name - the name of the job, and the key of its lock. It is plain text, not a template. Each job needs its own.
  * @param options - see `OnOneReplicaOptions` for the defaults.

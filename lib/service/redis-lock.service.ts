@@ -79,8 +79,8 @@ export class RedisLockService {
   }
 
   /**
-   * Acquires a lock. Waits while others hold it. The caller has to release it: if your code drops the returned object
-   * without that, a warning says where it was acquired, and the lock ends by itself.
+   * Acquires a lock, and waits while others hold it. The caller has to release it. A forgotten lock is renewed until
+   * the returned object is garbage-collected, which can take long. Only then does it expire, with a warning.
    *
    * @param key - 1 to 512 bytes of UTF-8 without control characters. Up to 100 keys are acquired at once, all or none.
    * @param options - override the module's `defaults`.

@@ -26,7 +26,7 @@
  * - If a replica is far ahead of Redis, the record shows which of the two clocks the other replicas agree with.
  * - A process may be frozen at any moment, for any time.
  *
- * docs/guarantees.md has the exact promises and their limits.
+ * docs/jobs-reference.md has the exact promises and their limits.
  *
  * ## The path of a tick
  *

@@ -1,8 +1,16 @@
 import ts from 'typescript';
-import { API_INTRODUCTION, API_SECTIONS, CLIENT_TYPES, INPUT_TYPES, type ApiSection } from './api-sections.js';
-import { ExportReader, isOfLib, isPublic, nameOf, print } from './exports.js';
-
-export const API_PAGE = new URL('../../../docs/api.md', import.meta.url);
+import {
+  API_INTRODUCTION,
+  API_SECTIONS,
+  INPUT_TYPES,
+  OPAQUE_TYPES,
+  OPTION_TABLES,
+  type ApiSection,
+} from './api-sections.js';
+import { commentOf, defaultOf, seeAlsoOf, tagsOf, textOf } from './docstring.js';
+import { ENTRY_POINTS, isOfLib, isPublic, nameOf, print, type ExportReader } from './exports.js';
+import { anchorOf, codeBlock, table } from './markdown.js';
+import { optionsOf } from './options.js';
 
 /** Longer signatures and unions are printed with one part on each line. */
 const LINE_LENGTH = 110;
@@ -16,6 +24,7 @@ const HEADINGS: Readonly<Record<string, string>> = {
   WithLock: '`@WithLock()`',
   OnOneReplica: '`@OnOneReplica()`',
   CurrentLock: '`@CurrentLock()`',
+  CurrentRun: '`@CurrentRun()`',
   InjectRedisLock: '`@InjectRedisLock()`',
   lockKey: 'The tag `lockKey`',
 };
@@ -27,11 +36,8 @@ const isInputType = (name: string): boolean => name.endsWith('Input');
 const EXPORTED = new Set(API_SECTIONS.flatMap(namesOf));
 
 /** Returns docs/api.md as the types and docstrings of lib describe it. */
-export function renderApiPage(): string {
-  const entries = [...new Set(API_SECTIONS.map(entryOf))];
-  const reader = new ExportReader(entries);
-
-  const missing = entries.flatMap((entry) => reader.symbolsOf(entry)).filter(({ name }) => !EXPORTED.has(name));
+export function renderApiPage(reader: ExportReader): string {
+  const missing = ENTRY_POINTS.flatMap((entry) => reader.symbolsOf(entry)).filter(({ name }) => !EXPORTED.has(name));
   if (missing.length > 0) throw new Error(`Add ${missing.map(({ name }) => name).join(', ')} to api-sections.ts.`);
 
   const sections = API_SECTIONS.flatMap((section) => renderSection(section, reader));
@@ -65,12 +71,24 @@ function renderExport(symbol: ts.Symbol, checker: ts.TypeChecker): string[] {
   const declaration = symbol.declarations![0]!;
   if (ts.isFunctionDeclaration(declaration)) return renderFunction(symbol);
 
-  const description = [textOf(declaration), ...tagsOf(declaration)];
-  if (CLIENT_TYPES.has(symbol.name)) return description;
+  const description = [textOf(declaration), ...renderTags(declaration)];
+  if (OPAQUE_TYPES.has(symbol.name)) return description;
+  if (symbol.name in OPTION_TABLES) return [...description, ...renderOptionTypes(symbol, checker)];
   if (ts.isTypeAliasDeclaration(declaration)) return [...description, ...renderAlias(symbol, declaration, checker)];
   if (ts.isClassDeclaration(declaration) || ts.isInterfaceDeclaration(declaration))
     return [...description, ...renderMembers(symbol, declaration, checker)];
   throw new Error(`The page has no layout for the kind of export that ${symbol.name} is.`);
+}
+
+/** These options are described in a table on another page, so this one only has their types. */
+function renderOptionTypes(owner: ts.Symbol, checker: ts.TypeChecker): string[] {
+  const head = headOf(owner.declarations![0] as ts.InterfaceDeclaration);
+  const types = optionsOf(owner).map((option) => `  ${print(option)}`);
+  return [
+    codeBlock([`${head} {`, ...types, '}']),
+    ...renderInherited(owner, checker),
+    `[The table of these options](${OPTION_TABLES[owner.name]}) has their defaults and meanings.`,
+  ];
 }
 
 function renderAlias(owner: ts.Symbol, declaration: ts.TypeAliasDeclaration, checker: ts.TypeChecker): string[] {
@@ -83,7 +101,7 @@ function renderAlias(owner: ts.Symbol, declaration: ts.TypeAliasDeclaration, che
   // An intersection of option types is hard to read, so the page lists the options that it results in.
   const options = checker.getPropertiesOfType(checker.getDeclaredTypeOfSymbol(owner));
   const own = options.filter((option) => option.declarations?.some((each) => each.parent.parent === type));
-  return [codeBlock(code), renderProperties(own, checker), ...renderInherited(owner, checker)];
+  return [renderProperties(own, checker), ...renderInherited(owner, checker)];
 }
 
 function renderMembers(
@@ -105,14 +123,17 @@ function renderMembers(
     .filter((member) => isMethod(member) && isForUsers(member.declarations![0]!))
     .flatMap((method) => [`#### \`${owner.name}.${nameOf(method)}()\``.replace('.[', '['), ...renderFunction(method)]);
 
+  const signatures = [...constructors, ...calls].map(signatureOf);
+  const hasOnlyName = signatures.length === 0 && declaration.typeParameters === undefined;
+
   return [
-    codeBlock([headOf(declaration), ...[...constructors, ...calls].map(signatureOf)]),
+    hasOnlyName ? '' : codeBlock([headOf(declaration), ...signatures]),
     ...constructors.flatMap((constructor) => renderInitTypes(constructor, checker)),
     renderProperties(
-      members.filter((member) => !isMethod(member)),
+      members.filter((member) => !isMethod(member) && !isCodeOfError(member)),
       checker,
     ),
-    ...renderInherited(owner, checker),
+    ...(ts.isInterfaceDeclaration(declaration) ? renderInherited(owner, checker) : []),
     ...methods,
   ];
 }
@@ -142,20 +163,20 @@ function renderProperties(properties: readonly ts.Symbol[], checker: ts.TypeChec
     const declaration = property.declarations![0] as ts.PropertySignature;
     const type = declaration.type ? print(declaration.type) : checker.typeToString(checker.getTypeOfSymbol(property));
     const defaults = hasDefaults ? [defaultOf(declaration) ?? (isOptional(property) ? 'none' : 'required')] : [];
-    const text = [textOf(declaration) || describeCode(property), ...tagsOf(declaration)].join('\n\n');
+    if (textOf(declaration) === '') throw new Error(`The public member ${property.name} has no docstring.`);
+    const text = [textOf(declaration), ...renderTags(declaration)].join('\n\n');
     return [labelOf(property), linkToType(type), ...defaults, text];
   });
   return table(['Member', 'Type', ...(hasDefaults ? ['Default'] : []), 'Description'], rows);
 }
 
-/** The error classes document their `code` only in the base class. */
-function describeCode(property: ts.Symbol): string {
-  if (property.name !== 'code') throw new Error(`The public member ${property.name} has no docstring.`);
-  return 'Identifies this kind of error.';
-}
-
-/** Names the members that another type of this package declares, with a link to that type. */
+/** Links to the types whose members an interface has in full, or else names the members that it takes from each type. */
 function renderInherited(owner: ts.Symbol, checker: ts.TypeChecker): string[] {
+  const { heritageClauses = [] } = owner.declarations![0] as Partial<ts.InterfaceDeclaration>;
+  const bases = heritageClauses.flatMap(({ types }) => types.map(({ expression }) => print(expression)));
+  if (bases.length > 0 && bases.every((base) => EXPORTED.has(base)))
+    return [`Extends ${bases.map(linkToExport).join(' and ')}.`];
+
   const byType = new Map<string, string[]>();
   for (const member of checker.getPropertiesOfType(checker.getDeclaredTypeOfSymbol(owner))) {
     // In an intersection, the last type has the specific description.
@@ -176,7 +197,12 @@ function renderFunction(symbol: ts.Symbol): string[] {
   const withNumbers = signatures.map((signature) => signature.replaceAll('OptionsInput', 'Options'));
   const distinct = signatures.filter((_, index) => withNumbers.indexOf(withNumbers[index]!) === index);
 
-  return [codeBlock(distinct), textOf(all[0]!), ...tagsOf(all[0]!)];
+  return [codeBlock(distinct), textOf(all[0]!), ...renderTags(all[0]!)];
+}
+
+/** Only the base class of the errors documents `code`. errors.md has the code of each class. */
+function isCodeOfError(member: ts.Symbol): boolean {
+  return member.name === 'code' && textOf(member.declarations![0]!) === '';
 }
 
 function isMethod(symbol: ts.Symbol): boolean {
@@ -190,9 +216,7 @@ function isForUsers(declaration: ts.Declaration): boolean {
 
 function headOf(declaration: ts.ClassDeclaration | ts.InterfaceDeclaration): string {
   const kind = ts.isClassDeclaration(declaration) ? 'class' : 'interface';
-  // The base class of the modules is not exported.
-  const clauses = (declaration.heritageClauses ?? []).map((clause) => ` ${print(clause).trim()}`);
-  const heritage = clauses.filter((clause) => clause !== ' extends LockModule').join('');
+  const heritage = (declaration.heritageClauses ?? []).map((clause) => ` ${print(clause).trim()}`).join('');
   return `${kind} ${declaration.name?.text}${typeParametersOf(declaration)}${heritage}`;
 }
 
@@ -221,36 +245,10 @@ function typeParametersOf({ typeParameters }: ts.DeclarationWithTypeParameterChi
   return typeParameters === undefined ? '' : `<${typeParameters.map(print).join(', ')}>`;
 }
 
-function docOf(node: ts.Node): ts.JSDoc | undefined {
-  return ts.getJSDocCommentsAndTags(node).findLast((each) => ts.isJSDoc(each));
-}
-
-function textOf(node: ts.Node): string {
-  return unwrap(ts.getTextOfJSDocComment(docOf(node)?.comment));
-}
-
-/** Joins the lines of each paragraph and list item. Code keeps its lines, and is marked as the signatures are. */
-function unwrap(text = ''): string {
-  const unwrapParagraph = (paragraph: string): string =>
-    paragraph.startsWith('```')
-      ? paragraph.replace(/^```ts\b/u, '```typescript')
-      : paragraph.replaceAll(/\n(?!- ) */gu, ' ');
-  return text.split('\n\n').map(unwrapParagraph).join('\n\n');
-}
-
-function defaultOf(node: ts.Node): string | undefined {
-  const tag = docOf(node)?.tags?.find(({ tagName }) => tagName.text === 'default');
-  if (tag === undefined) return undefined;
-  return unwrap(ts.getTextOfJSDocComment(tag.comment)).replace(
-    /^(?:'[^']*'|[\d_]+|true|false|Infinity|\{.*\})(?=$|;)/u,
-    '`$&`',
-  );
-}
-
-/** The parameters, result and errors of a docstring as one list, or nothing. */
-function tagsOf(node: ts.Node): string[] {
-  const items = (docOf(node)?.tags ?? []).flatMap((tag) => {
-    const text = unwrap(ts.getTextOfJSDocComment(tag.comment)).replace(/^- /u, '');
+/** The parameters, result and errors of a docstring as one list, and its links to the manual. */
+function renderTags(node: ts.Node): string[] {
+  const items = tagsOf(node).flatMap((tag) => {
+    const text = commentOf(tag).replace(/^- /u, '');
     if (ts.isJSDocParameterTag(tag)) return [`- \`${tag.name.getText()}\`: ${text}`];
     if (ts.isJSDocReturnTag(tag)) return [`- **Returns** ${text}`];
     if (ts.isJSDocThrowsTag(tag)) {
@@ -263,7 +261,7 @@ function tagsOf(node: ts.Node): string[] {
     // The compiler reads a decorator at the start of a line as a tag, even in a code block, and cuts the text off there.
     throw new Error(`A docstring in ${node.getSourceFile().fileName} has the unknown tag @${tag.tagName.text}.`);
   });
-  return items.length === 0 ? [] : [items.join('\n')];
+  return [...(items.length === 0 ? [] : [items.join('\n')]), ...seeAlsoOf(node)];
 }
 
 function headingOf(name: string): string {
@@ -272,11 +270,7 @@ function headingOf(name: string): string {
 }
 
 function link(text: string, heading = text): string {
-  const anchor = heading
-    .toLowerCase()
-    .replaceAll(/[^\w -]/gu, '')
-    .replaceAll(' ', '-');
-  return `[${text}](#${anchor})`;
+  return `[${text}](#${anchorOf(heading)})`;
 }
 
 function linkToExport(name: string): string {
@@ -287,16 +281,4 @@ function linkToExport(name: string): string {
 function linkToType(type: string): string {
   const name = type.match(/\w+/gu)?.find((word) => EXPORTED.has(word));
   return name === undefined ? `\`${type}\`` : link(`\`${type}\``, headingOf(name));
-}
-
-/** Marked `typescript`, because the blocks marked `ts` in the manual are programs that test/docs runs. */
-function codeBlock(lines: readonly string[]): string {
-  return ['```typescript', ...lines, '```'].join('\n');
-}
-
-function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
-  const cell = (text: string): string =>
-    text.trim().replaceAll('|', '\\|').replaceAll(/^- /gmu, '• ').replaceAll(/\n+/gu, '<br>');
-  const row = (cells: readonly string[]): string => `| ${cells.map(cell).join(' | ')} |`;
-  return [row(head), `|${'---|'.repeat(head.length)}`, ...rows.map(row)].join('\n');
 }

@@ -11,7 +11,7 @@ export interface ApiSection {
 
 export const API_INTRODUCTION = `# API reference
 
-This page lists every export of the package with its types, defaults and errors. It is generated from the source, so your editor shows the same text.
+This page lists every export of the package with its types and errors. It is generated from the source, so your editor shows the same text.
 
 * **Times** are milliseconds. Options also accept [durations](options.md#durations) such as \`'30s'\`.
 * **\`InputOf<T>\`** widens any type as [the \`…Input\` types](#the-input-types) do. \`DurationSetting\` and \`DurationArgument\` stand for a \`Duration\` that the compiler checks.
@@ -29,8 +29,27 @@ export const INPUT_TYPES = {
 If one literal in the options of the module is wrong, the compiler reports the plain strings beside it too, so fix the literal first.`,
 } as const;
 
-/** Users pass the client of another package for these types, so the page leaves out their members. */
-export const CLIENT_TYPES: ReadonlySet<string> = new Set(['RedisClient', 'NodeRedisClient']);
+/** The page leaves out the definitions of these types. They stand for objects of other packages, or help the compiler. */
+export const OPAQUE_TYPES: ReadonlySet<string> = new Set([
+  'RedisClient',
+  'NodeRedisClient',
+  'CronJobLike',
+  'AddableCronJob',
+  'ProviderOverrides',
+  'WithLockDecorator',
+  'WithLockDecoratorFor',
+  'OnOneReplicaDecorator',
+]);
+
+/** Where in `docs` the options of these types are described. options.ts writes the tables. */
+export const OPTION_TABLES: Readonly<Record<string, string>> = {
+  RedisLockModuleOptions: 'options.md#the-module',
+  RedisLockModuleExtras: 'options.md#the-module',
+  LockOptions: 'options.md#a-lock',
+  WithLockOptions: 'options.md#the-decorator',
+  JobOptions: 'jobs-reference.md#options',
+  RedisLockDashboardOptions: 'dashboard.md#options',
+};
 
 /** Each export belongs to one section. The page cannot be generated while one is missing. */
 export const API_SECTIONS: readonly ApiSection[] = [
@@ -56,15 +75,14 @@ export const API_SECTIONS: readonly ApiSection[] = [
   {
     title: 'Scheduled jobs',
     path: '',
-    guide:
-      '[scheduled jobs](jobs.md), whose [table of options](options.md#a-job) has the defaults that differ from those of a lock',
+    guide: '[scheduled jobs](jobs.md)',
     names: `OnOneReplica CurrentRun RunningJob JobOptions OnOneReplicaOptions AddJobOptions RemoveJobOptions RunNowOptions RunOnceOptions
       RunOnceResult JobSkipReason JobRun CronJobLike AddableCronJob OnOneReplicaDecorator`,
   },
   {
     title: 'Errors',
     path: '',
-    guide: '[errors](errors.md) for the response on each transport',
+    guide: '[errors](errors.md) for the `code` of each class, and for the response on each transport',
     names: `RedisLockError LockNotAcquiredError LockBackendError LockQueueFullError LockClosedError LockLostError
       LockLostReason LockKeyError LockReentryError LockNotHeldError RedisLockOptionsError RedisLockErrorCode`,
   },
@@ -78,7 +96,7 @@ export const API_SECTIONS: readonly ApiSection[] = [
   {
     title: 'Dashboard',
     path: '/dashboard',
-    guide: '[monitoring](monitoring.md#dashboard)',
+    guide: '[the dashboard](dashboard.md)',
     names: 'RedisLockDashboardModule RedisLockDashboardOptions',
   },
   {
@@ -110,7 +128,7 @@ export const API_SECTIONS: readonly ApiSection[] = [
   {
     title: 'Durations and text',
     path: '',
-    guide: '[configuration](options.md#durations)',
+    guide: '[durations](options.md#durations)',
     names: `Duration LockOptionsInput LeadOptionsInput ListOptionsInput WithLockOptionsInput OnOneReplicaOptionsInput
       RunOnceOptionsInput RedisLockModuleOptionsInput RedisLockModuleAsyncOptionsInput ConnectionInput`,
   },

@@ -4,7 +4,16 @@ import ts from 'typescript';
 /** Describes one export: its kind, then a line for each signature or member. */
 export type ExportedSymbol = readonly [kind: string, ...lines: string[]];
 
-const ROOT = resolve(import.meta.dirname, '../../..');
+export const ROOT = resolve(import.meta.dirname, '../../..');
+/** Paths in lib. */
+export const ENTRY_POINTS: readonly string[] = [
+  'index.ts',
+  'dashboard/index.ts',
+  'opentelemetry/index.ts',
+  'terminus/index.ts',
+  'testing/index.ts',
+];
+
 const LIB = join(ROOT, 'lib');
 const { NoTruncation, UseSingleQuotesForStringLiteralType } = ts.TypeFormatFlags;
 const FORMAT = (NoTruncation | UseSingleQuotesForStringLiteralType) as ts.TypeFormatFlags;
@@ -17,12 +26,11 @@ export class ExportReader {
   readonly #program: ts.Program;
   readonly #checker: ts.TypeChecker;
 
-  /** @param entries - paths in lib. */
-  constructor(entries: readonly string[]) {
+  constructor() {
     const read = ts.readConfigFile(join(ROOT, 'tsconfig.json'), (path) => ts.sys.readFile(path));
     const { compilerOptions } = read.config as { readonly compilerOptions: object };
     const { options } = ts.convertCompilerOptionsFromJson(compilerOptions, ROOT);
-    const files = entries.map((entry) => join(LIB, entry));
+    const files = ENTRY_POINTS.map((entry) => join(LIB, entry));
     this.#program = ts.createProgram(files, options);
     this.#checker = this.#program.getTypeChecker();
   }
@@ -36,6 +44,13 @@ export class ExportReader {
     const module = file && this.#checker.getSymbolAtLocation(file);
     if (module === undefined) throw new Error(`lib/${entry} is no module`);
     return this.#checker.getExportsOfModule(module).map((each) => this.#target(each));
+  }
+
+  /** The export with this name, from any entry point. */
+  find(name: string): ts.Symbol {
+    const symbol = ENTRY_POINTS.flatMap((entry) => this.symbolsOf(entry)).find((each) => each.name === name);
+    if (symbol === undefined) throw new Error(`lib does not export ${name}.`);
+    return symbol;
   }
 
   read(entry: string): Record<string, ExportedSymbol> {

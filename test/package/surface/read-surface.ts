@@ -8,13 +8,7 @@ import { readSurfaceInRedis } from './in-redis.js';
 
 /** Returns everything that a release must not change by accident, as text. */
 export async function readSurface(): Promise<string> {
-  const exports = new ExportReader([
-    'index.ts',
-    'dashboard/index.ts',
-    'opentelemetry/index.ts',
-    'terminus/index.ts',
-    'testing/index.ts',
-  ]);
+  const exports = new ExportReader();
   const surface = {
     'nestjs-redis-lock': exports.read('index.ts'),
     'nestjs-redis-lock/dashboard': exports.read('dashboard/index.ts'),

@@ -1,8 +1,10 @@
 import { writeFile } from 'node:fs/promises';
-import { API_PAGE, renderApiPage } from './api-page.js';
+import { join } from 'node:path';
+import { ROOT } from './exports.js';
+import { renderPages } from './generated-pages.js';
 import { readSurface } from './read-surface.js';
 
 await writeFile(new URL('./surface.json', import.meta.url), await readSurface());
-await writeFile(API_PAGE, renderApiPage());
+for (const [path, text] of renderPages()) await writeFile(join(ROOT, path), text);
 // Its apps still hold locks.
 process.exit();

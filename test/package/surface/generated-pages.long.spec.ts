@@ -1,0 +1,24 @@
+import { expect, it } from '@jest/globals';
+import { OPTION_TABLES } from './api-sections.js';
+import { readPage, renderPages } from './generated-pages.js';
+import { anchorOf, headingsOf } from './markdown.js';
+
+it.each([...renderPages()])('%s says what the docstrings say. After a change: npm run surface', (path, text) => {
+  expect(readPage(path)).toBe(text);
+});
+
+it.each(Object.entries(OPTION_TABLES))('the table of %s is where docs/api.md links to', (type, target) => {
+  const [page, anchor] = target.split('#');
+  const [beforeTable, afterTable] = readPage(`docs/${page}`).split(new RegExp(`<!-- options of .*\\b${type}\\b`, 'u'));
+
+  expect(afterTable).toBeDefined();
+  expect(headingsOf(beforeTable!).map(anchorOf).at(-1)).toBe(anchor);
+});
+
+it('docs/api.md covers each entry point of the package', () => {
+  const page = readPage('docs/api.md');
+  const paths = Object.keys((JSON.parse(readPage('package.json')) as { readonly exports: object }).exports);
+  const entryPoints = paths.filter((path) => path !== './package.json').map((path) => path.slice(1));
+
+  expect(entryPoints.filter((path) => !page.includes(`from \`nestjs-redis-lock${path}\``))).toEqual([]);
+});
