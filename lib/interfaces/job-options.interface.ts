@@ -20,11 +20,13 @@ export interface JobOptions {
    * What happens to a run whose process died or was shut down:
    *
    * - `'skip'`: the job waits for its next tick.
-   * - `'repeat'`: the tick begins again, after each shutdown and after one crash. This requires `catchUp`.
+   * - `'repeat'`: the tick begins again within `catchUp`, which is required. That happens after each shutdown and after
+   *   one crash. A run that throws is only repeated if it threw during a shutdown.
    *
    * A frozen run and its repetition can both finish. So the job has to be idempotent, or use its fencing token.
    *
    * @default 'skip'
+   * @see `docs/jobs-reference.md#which-runs-are-repeated`
    */
   onInterrupted?: 'skip' | 'repeat';
 
@@ -39,11 +41,11 @@ export interface JobOptions {
   minHold?: number;
 
   /**
-   * The lease of the job's lock. After a crash, the job cannot run for this long. A job that blocks the event loop for
-   * this long loses its lock.
+   * The lease of the job's lock, which is renewed while the job runs. After a crash, the job cannot run for this long.
+   * A job that blocks the event loop for this long loses its lock.
    *
    * Milliseconds, minimum: 100
-   * @default 5_000, or 30_000 with `'repeat'`; a longer `ttl` in the module's `defaults` wins
+   * @default 5_000, or `30_000` with `'repeat'`; a longer `ttl` in the module's `defaults` wins
    */
   ttl?: number;
 
@@ -59,8 +61,9 @@ export interface JobOptions {
 
 /**
  * Options of `@OnOneReplica()`: those of a job, and those of `@WithLock()` without the ones that would let a second
- * replica run it. `onBusy` is `'skip'` by default, and so is `onBackendError` for a tick.
+ * replica run it. Some have other defaults than for a lock.
  *
+ * @see `docs/jobs-reference.md#options`
  * @publicApi
  */
 export type OnOneReplicaOptions = Omit<WithLockOptions, 'wait' | 'permits' | 'shared' | 'ticket'> & JobOptions;
@@ -83,6 +86,7 @@ export interface CronJobLike {
 /**
  * Options of `runOnce()`.
  *
+ * @see `docs/jobs-reference.md#options`
  * @publicApi
  */
 export interface RunOnceOptions
@@ -111,6 +115,7 @@ export interface AddableCronJob extends CronJobLike {
 /**
  * Options of `addJob()`. Times may be durations such as `'6h'`.
  *
+ * @see `docs/jobs-reference.md#options`
  * @publicApi
  */
 export type AddJobOptions = InputOf<Omit<RunOnceOptions, 'due' | 'signal'>>;

@@ -1,7 +1,7 @@
 /**
  * Why a call did not run its job. `elsewhere` is the normal case on all replicas but one.
  *
- * @see docs/jobs-reference.md#reasons
+ * @see `docs/jobs-reference.md#reasons`
  * @publicApi
  */
 export type JobSkipReason = 'elsewhere' | 'overlap' | 'backend' | 'late' | 'clock' | 'closed';

@@ -62,8 +62,8 @@ export interface Lock extends AsyncDisposable {
    *   `ttl` of the lock.
    * @returns when Redis has confirmed it.
    * @throws {LockLostError} when the lock is no longer held.
-   * @throws {LockBackendError} when Redis did not reply. The lock is still held until `expiresAt`. It keeps its
-   *   previous `ttl`, unless Redis has confirmed the first command for a shorter one.
+   * @throws {LockBackendError} when Redis did not reply. The lock is still held until `expiresAt`, and keeps its
+   *   previous `ttl`.
    * @throws {RedisLockOptionsError} when `ttl` is out of range.
    */
   extend<Text extends string = never>(ttl?: number | DurationArgument<Text>): Promise<void>;

@@ -2,8 +2,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import ts from 'typescript';
-import { ROOT } from './exports.js';
+import { LEADING_LITERAL, ROOT } from './exports.js';
 import { anchorOf, headingsOf } from './markdown.js';
+
+const KNOWN_TAGS = new Set(['param', 'typeParam', 'returns', 'throws', 'default', 'see', 'publicApi']);
 
 /** The text before the first tag. */
 export function textOf(node: ts.Node): string {
@@ -11,7 +13,18 @@ export function textOf(node: ts.Node): string {
 }
 
 export function tagsOf(node: ts.Node): readonly ts.JSDocTag[] {
-  return docOf(node)?.tags ?? [];
+  const tags = docOf(node)?.tags ?? [];
+  // The compiler reads a decorator at the start of a line as a tag, even in a code block, and cuts the text off there.
+  const unknown = tags.find(({ tagName }) => !KNOWN_TAGS.has(tagName.text));
+  if (unknown === undefined) return tags;
+  throw new Error(`A docstring in ${node.getSourceFile().fileName} has the unknown tag @${unknown.tagName.text}.`);
+}
+
+/** The text of a property for a table, with its links to the manual. */
+export function meaningOf(property: ts.PropertySignature): string {
+  const text = textOf(property);
+  if (text === '') throw new Error(`The public member ${property.name.getText()} has no docstring.`);
+  return [text, ...seeAlsoOf(property)].join('\n\n');
 }
 
 /** Joins the lines of each paragraph and list item. Code keeps its lines, and is marked as the signatures are. */
@@ -23,14 +36,23 @@ export function commentOf(part: ts.JSDoc | ts.JSDocTag | undefined): string {
   return (ts.getTextOfJSDocComment(part?.comment) ?? '').split('\n\n').map(unwrap).join('\n\n');
 }
 
-export function defaultOf(node: ts.Node): string | undefined {
-  const tag = tagsOf(node).find(({ tagName }) => tagName.text === 'default');
-  return tag && commentOf(tag).replace(/^(?:'[^']*'|[\d_]+|true|false|Infinity|\{.*\})(?=$|[;,])/u, '`$&`');
+export function hasDefault(property: ts.PropertySignature): boolean {
+  return defaultTagOf(property) !== undefined;
 }
 
-/** One sentence that links to the pages that the docstring names with `@see docs/…`, or nothing. */
+export function defaultOf(property: ts.PropertySignature): string {
+  const tag = defaultTagOf(property);
+  if (tag === undefined) return property.questionToken ? 'none' : 'required';
+  return commentOf(tag).replace(LEADING_LITERAL, '`$&`');
+}
+
+function defaultTagOf(node: ts.Node): ts.JSDocTag | undefined {
+  return tagsOf(node).find(({ tagName }) => tagName.text === 'default');
+}
+
+/** One sentence that links to the pages in `docs` that the docstring's `see` tags name, or nothing. */
 export function seeAlsoOf(node: ts.Node): string[] {
-  const targets = tagsOf(node).flatMap((tag) => /(?<=^@see docs\/)\S+/u.exec(tag.getText()) ?? []);
+  const targets = tagsOf(node).flatMap((tag) => /(?<=^@see `docs\/)[^`]+/u.exec(tag.getText()) ?? []);
   return targets.length === 0 ? [] : [`See ${targets.map(linkToPage).join(' and ')}.`];
 }
 

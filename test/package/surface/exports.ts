@@ -17,7 +17,7 @@ export const ENTRY_POINTS: readonly string[] = [
 const LIB = join(ROOT, 'lib');
 const { NoTruncation, UseSingleQuotesForStringLiteralType } = ts.TypeFormatFlags;
 const FORMAT = (NoTruncation | UseSingleQuotesForStringLiteralType) as ts.TypeFormatFlags;
-const LEADING_LITERAL = /^(?:'[^']*'|[\d_]+|true|false|Infinity|\{.*\})/u;
+export const LEADING_LITERAL = /^(?:'[^']*'|[\d_]+|true|false|Infinity|\{.*\})/u;
 
 const printer = ts.createPrinter({ removeComments: true });
 

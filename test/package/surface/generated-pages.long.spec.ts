@@ -1,7 +1,9 @@
 import { expect, it } from '@jest/globals';
 import { OPTION_TABLES } from './api-sections.js';
+import type { ExportReader } from './exports.js';
 import { readPage, renderPages } from './generated-pages.js';
 import { anchorOf, headingsOf } from './markdown.js';
+import { asTable, fillInOptions } from './options.js';
 
 it.each([...renderPages()])('%s says what the docstrings say. After a change: npm run surface', (path, text) => {
   expect(readPage(path)).toBe(text);
@@ -13,6 +15,16 @@ it.each(Object.entries(OPTION_TABLES))('the table of %s is where docs/api.md lin
 
   expect(afterTable).toBeDefined();
   expect(headingsOf(beforeTable!).map(anchorOf).at(-1)).toBe(anchor);
+});
+
+it.each([
+  [
+    'its end is mistyped',
+    '<!-- options of A -->\n<!-- end of option -->\nText\n<!-- options of B -->\n<!-- end of options -->',
+  ],
+  ['its start is mistyped', '<!-- options of A --> \n<!-- end of options -->'],
+])('a table is neither skipped nor written over other text if %s', (_, page) => {
+  expect(() => fillInOptions(page, asTable, {} as ExportReader)).toThrow('mistyped');
 });
 
 it('docs/api.md covers each entry point of the package', () => {

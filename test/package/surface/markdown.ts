@@ -7,7 +7,8 @@ export function anchorOf(heading: string): string {
 }
 
 export function headingsOf(page: string): string[] {
-  return [...page.matchAll(/^#+ (.*)$/gmu)].map(([, heading = '']) => heading);
+  const text = page.replaceAll(/^```[\s\S]*?^```/gmu, '');
+  return [...text.matchAll(/^#+ (.*)$/gmu)].map(([, heading = '']) => heading);
 }
 
 /** Marked `typescript`, because the blocks marked `ts` in the manual are programs that test/docs runs. */

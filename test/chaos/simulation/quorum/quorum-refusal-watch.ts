@@ -3,7 +3,7 @@ import { TOLERANCE_MS, type Waiting, type WatchInit } from '../watchers/watched.
 import { isQuiet, type QuorumWeather } from './quorum-weather.js';
 import type { SimulatedNode } from './simulated-node.js';
 
-/** While a server does not reply, a value that stays this long on another one counts as a holder, as the manual says. */
+/** While a server does not reply, a value that stays this long on another one counts as a holder. See docs/design.md. */
 const STAYS_MS = 100;
 
 interface QuorumRefusalWatchInit extends Pick<WatchInit, 'now' | 'holdings' | 'waitings' | 'report'> {
