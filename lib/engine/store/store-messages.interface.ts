@@ -9,6 +9,11 @@ export interface AcquireRequest {
   readonly tokens: number;
   /** Every new token is at least this, which is about the time in microseconds. */
   readonly minToken?: number;
+  /**
+   * Whether the attempt may wait for the end of the event loop's turn, to share its write with those of other requests.
+   * The app may block until then. So an attempt must not linger if it claims something that expires, such as a ticket.
+   */
+  readonly mayLinger?: boolean;
 }
 
 /** The value that Redis may put into the key for a process that waits, and its fencing tokens. */

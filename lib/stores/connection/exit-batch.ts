@@ -68,6 +68,9 @@ export class SessionExitBatch implements ExitBatch {
  * chunk for each command, and Node writes only 2,048 chunks (twice `IOV_MAX`) before it waits for the event loop.
  */
 function collectWrites(socket: Socket): () => void {
+  // The session may be holding back earlier commands. They must not leave in a write of their own.
+  socket.cork();
+
   const chunks: Uint8Array[] = [];
   const write = socket.write.bind(socket);
   socket.write = (chunk: Uint8Array | string): boolean => {

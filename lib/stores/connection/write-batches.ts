@@ -1,38 +1,58 @@
 import type { Writable } from 'node:stream';
-import { realNextTick } from '../../engine/time/real-time.js';
+import { realNextTick, realSetImmediate } from '../../engine/time/real-time.js';
 
 /** A write costs about as much CPU time as a command, so smaller batches would not pay. */
 const MIN_BATCH = 4;
 
 /**
- * Decides which commands of a session share a write to its socket.
+ * Decides which commands of a session share a write to its socket. Their order never changes.
  *
  * Performance: a write for each command costs CPU time. But with one write for all, the app and Redis would take turns
  * instead of working at the same time. So a lone command is written at once, and those that follow it are held back
  * until they are half of the commands in flight, or until the next tick. `npm run bench` shows the effect.
  *
- * A command must not wait beyond that tick. The app's next callback may block the event loop while the command's
- * timeout runs, or the lease that it renews.
+ * Each HTTP request arrives in a tick of its own. So a command that may linger stays until the end of the event loop's
+ * turn, unless another command takes it along. `npm run bench:overhead` shows that effect. No other command may wait
+ * beyond its tick: the app's next callback may block the event loop while a lease runs out.
  */
 export class WriteBatches {
+  #corked: Writable | undefined;
   #heldBack = 0;
+  #flushAt: 'next tick' | 'end of turn' | undefined;
 
   /** @param inFlight - how many earlier commands have no reply yet, including those that are held back. */
-  beforeWrite(socket: Writable, inFlight: number): void {
+  beforeWrite(socket: Writable, inFlight: number, mayLinger = false): void {
     if (inFlight === 0) return;
 
-    if (socket.writableCorked === 0) {
-      this.#beginBatch(socket);
-      realNextTick(() => socket.uncork());
-    } else if (this.#heldBack >= Math.max(MIN_BATCH, inFlight / 2)) {
-      socket.uncork();
-      this.#beginBatch(socket);
+    if (this.#heldBack >= Math.max(MIN_BATCH, inFlight / 2)) this.#flush();
+    if (this.#corked === undefined) {
+      socket.cork();
+      this.#corked = socket;
     }
     this.#heldBack += 1;
+
+    if (!mayLinger && this.#flushAt !== 'next tick') {
+      this.#flushAt = 'next tick';
+      realNextTick(this.#flush);
+    } else if (this.#flushAt === undefined) {
+      this.#flushAt = 'end of turn';
+      realSetImmediate(this.#flush);
+    }
   }
 
-  #beginBatch(socket: Writable): void {
-    socket.cork();
-    this.#heldBack = 0;
+  /**
+   * The server may have nothing left to do, so no command lingers on. A command only lingers behind one that was
+   * written, so this also ends its wait if fake timers have replaced `setImmediate()`.
+   */
+  onReply(): void {
+    if (this.#flushAt === 'end of turn') this.#flush();
   }
+
+  readonly #flush = (): void => {
+    const socket = this.#corked;
+    this.#corked = undefined;
+    this.#heldBack = 0;
+    this.#flushAt = undefined;
+    socket?.uncork();
+  };
 }

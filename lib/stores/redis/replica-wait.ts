@@ -34,7 +34,7 @@ export class ReplicaWait {
 
   /**
    * Schedules one `WAIT` for all commands that the session is sending now. The session writes the first of them at once
-   * and the others in the next tick, so `WAIT` follows one tick after that.
+   * and collects the others at least until the next tick, so `WAIT` follows one tick after that.
    */
   readonly sendWait = (session: OpenSession): void => {
     if (this.#scheduledFor === session) return;

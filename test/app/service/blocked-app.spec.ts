@@ -1,25 +1,109 @@
 import { execFileSync } from 'node:child_process';
-import { expect, it } from '@jest/globals';
+import { describe, expect, it } from '@jest/globals';
+import { eventually } from '../../support/eventually.js';
 import { startContext } from '../../support/nest-context.js';
-import { startRedis } from '../../support/redis-server.js';
+import { startRedis, type RedisServer } from '../../support/redis-server.js';
 
-const TAKE_KEY = `
-  const [url, key] = process.argv.slice(1);
+const SEND_COMMAND = `
+  const [url, ...command] = process.argv.slice(1);
   const redis = new (require('ioredis'))(url);
-  redis.set(key, 'later', 'NX').finally(() => redis.disconnect());
+  redis.call(...command).then((reply) => console.log(JSON.stringify(reply))).finally(() => redis.disconnect());
 `;
 
-it('keeps a caller ahead of another process that asks while a later callback blocks the app', async () => {
-  const { url } = await startRedis();
-  const { locks } = await startContext({ lock: { connection: url, keyPrefix: 'lock:' } });
-  await locks.withLock('connected', () => undefined);
-
-  // A lone command is always written at once, so the second one is at risk.
-  const calls = ['a', 'b'].map((key) => locks.withLock(key, { wait: 0 }, () => key));
+/** Blocks this process in its next callback, until another process has got the reply to this command. */
+async function sendDuringBlock({ url }: RedisServer, ...command: string[]): Promise<unknown> {
   await new Promise((resolve) => {
     process.nextTick(resolve);
   });
-  execFileSync(process.execPath, ['--input-type=commonjs', '--eval', TAKE_KEY, url, 'lock:b']);
+  const args = ['--input-type=commonjs', '--eval', SEND_COMMAND, url, ...command];
+  return JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }));
+}
 
-  expect(await Promise.all(calls)).toEqual(['a', 'b']);
+async function start(connection: string | string[]) {
+  const { locks } = await startContext({ lock: { connection, keyPrefix: 'lock:' } });
+  await locks.withLock('connected', () => undefined);
+
+  const tryOnce = (key: string) => locks.withLock(key, { wait: 0 }, () => key);
+  return { locks, tryOnce };
+}
+
+describe('while a later callback blocks the app', () => {
+  it('Redis has the attempt of a quiet process', async () => {
+    const server = await startRedis();
+    const { tryOnce } = await start(server.url);
+
+    const call = tryOnce('a');
+
+    expect(await sendDuringBlock(server, 'EXISTS', 'lock:a')).toBe(1);
+    await call;
+  });
+
+  it('another process can take the key of a busy one, whose caller finds it taken', async () => {
+    const server = await startRedis();
+    const { tryOnce } = await start(server.url);
+
+    const calls = Promise.allSettled([tryOnce('a'), tryOnce('b')]);
+
+    expect(await sendDuringBlock(server, 'SET', 'lock:b', 'other', 'NX')).toBe('OK');
+    expect(await calls).toMatchObject([{ value: 'a' }, { reason: { code: 'LOCK_NOT_ACQUIRED' } }]);
+  });
+
+  it('the callers of one process keep their order', async () => {
+    const server = await startRedis();
+    const { locks, tryOnce } = await start(server.url);
+    const begun: string[] = [];
+
+    const calls = [tryOnce('a'), locks.withLock('b', () => begun.push('before'))];
+    await sendDuringBlock(server, 'PING');
+    await Promise.all([...calls, locks.withLock('b', () => begun.push('after'))]);
+
+    expect(begun).toEqual(['before', 'after']);
+  });
+
+  it('Redis has a release that follows attempts', async () => {
+    const server = await startRedis();
+    const { locks, tryOnce } = await start(server.url);
+    const lock = await locks.acquire('held');
+
+    const calls = [tryOnce('a'), tryOnce('b'), lock.release()];
+
+    expect(await sendDuringBlock(server, 'EXISTS', 'lock:held')).toBe(0);
+    await Promise.all(calls);
+  });
+
+  it('Redis has a renewal that follows attempts', async () => {
+    const server = await startRedis();
+    const { locks, tryOnce } = await start(server.url);
+    await using lock = await locks.acquire('held', { ttl: '1h' });
+
+    const calls = [tryOnce('a'), tryOnce('b'), lock.extend('3h')];
+
+    expect(await sendDuringBlock(server, 'TTL', 'lock:held')).toBeGreaterThan(2 * 3_600);
+    await Promise.all(calls);
+  });
+
+  it('Redis has the ticket of a caller that follows attempts', async () => {
+    const server = await startRedis();
+    const { locks, tryOnce } = await start(server.url);
+    const ticket = await (await locks.acquire('held')).handOff('1h');
+    const handedOff = await server.command('GET', 'lock:held');
+
+    const calls = [tryOnce('a'), tryOnce('b'), locks.withLock('held', { ticket }, () => undefined)];
+
+    expect(await sendDuringBlock(server, 'GET', 'lock:held')).not.toBe(handedOff);
+    await Promise.all(calls);
+  });
+
+  it('the servers of a quorum have all attempts', async () => {
+    const servers = await Promise.all([startRedis(), startRedis(), startRedis()]);
+    const { locks, tryOnce } = await start(servers.map(({ url }) => url));
+    // A majority grants a lock, so one server may not be in use yet.
+    const [server] = servers;
+    await eventually(() => locks.withLock('used', async () => (await server.command('EXISTS', 'lock:used')) === 1));
+
+    const calls = [tryOnce('a'), tryOnce('b')];
+
+    expect(await sendDuringBlock(server, 'EXISTS', 'lock:a', 'lock:b')).toBe(2);
+    await Promise.all(calls);
+  });
 });

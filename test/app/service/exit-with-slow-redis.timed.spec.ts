@@ -50,9 +50,13 @@ const BACKENDS = {
   },
 } satisfies Record<string, () => Promise<Backend>>;
 
-async function startHolder({ connection }: Backend, commandTimeout: number, locks = LOCKS): Promise<RunningProgram> {
+async function startHolder({ connection }: Backend, commandTimeout: number, env = {}): Promise<RunningProgram> {
   const OPTIONS = JSON.stringify({ connection, commandTimeout, defaults: WARM_UP });
-  const program = await runCompiled('app/service/programs/exit-on-signal.ts', { OPTIONS, LOCKS: String(locks) });
+  const program = await runCompiled('app/service/programs/exit-on-signal.ts', {
+    OPTIONS,
+    LOCKS: String(LOCKS),
+    ...env,
+  });
   await program.printed(/ready/u);
   return program;
 }
@@ -75,9 +79,13 @@ async function expectExit(program: RunningProgram): Promise<void> {
 }
 
 describe('process.exit() while Redis does not reply', () => {
-  it.each(Object.entries(BACKENDS))('releases all locks as soon as Redis resumes, with %s', async (_, start) => {
+  it.each<[string, () => Promise<Backend>, object]>([
+    ...Object.entries(BACKENDS).map(([name, start]): [string, typeof start, object] => [name, start, {}]),
+    ['attempts under way on one server', BACKENDS['one server'], { IS_BUSY: 'yes' }],
+    ['attempts under way on an encrypted connection', BACKENDS['an encrypted connection'], { IS_BUSY: 'yes' }],
+  ])('releases all locks as soon as Redis resumes, with %s', async (_, start, env) => {
     const backend = await start();
-    const program = await startHolder(backend, TEST_LIMIT_MS);
+    const program = await startHolder(backend, TEST_LIMIT_MS, env);
     expect(await countLocks(backend)).toBe(LOCKS * backend.servers.length);
 
     await exitWhileFrozen(program, backend);
@@ -91,7 +99,7 @@ describe('process.exit() while Redis does not reply', () => {
 
   it('gives up after commandTimeout if Redis stays frozen', async () => {
     const backend = await BACKENDS['one server']();
-    const program = await startHolder(backend, 3_000, 1);
+    const program = await startHolder(backend, 3_000, { LOCKS: '1' });
 
     await exitWhileFrozen(program, backend);
 
@@ -100,7 +108,7 @@ describe('process.exit() while Redis does not reply', () => {
 
   it('does not wait for Redis if the process holds no lock', async () => {
     const backend = await BACKENDS['one server']();
-    const program = await startHolder(backend, TEST_LIMIT_MS, 0);
+    const program = await startHolder(backend, TEST_LIMIT_MS, { LOCKS: '0' });
 
     await exitWhileFrozen(program, backend);
 

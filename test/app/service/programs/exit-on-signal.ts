@@ -3,9 +3,9 @@ import { NestFactory } from '@nestjs/core';
 import { RedisLockModule, RedisLockService, type Lock, type RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { eventually } from '../../../support/eventually.js';
 
-// Holds `LOCKS` locks, and calls `process.exit()` when it gets SIGUSR2.
+// Holds `LOCKS` locks, and calls `process.exit()` when it gets SIGUSR2. With `IS_BUSY`, it asks for two more before that.
 
-const { OPTIONS = '', LOCKS = '' } = process.env;
+const { OPTIONS = '', LOCKS = '', IS_BUSY } = process.env;
 
 const options = JSON.parse(OPTIONS) as RedisLockModuleOptions;
 const root = { module: class RootModule {}, imports: [RedisLockModule.forRoot(options)] };
@@ -15,11 +15,20 @@ const locks = (await NestFactory.createApplicationContext(root, { logger: false 
 const acquiring = Array.from({ length: Number(LOCKS) }, (_, index) => locks.acquire(`key ${index}`, { ttl: '1h' }));
 const held: Lock[] = await Promise.all(acquiring);
 
-// Over TLS, no command may be in flight at the exit. An app opens its inbox once it holds a lock, and then renews all.
+// Over TLS, no write may be pending at the exit. An app opens its inbox once it holds a lock, and then renews all.
 await locks.withLock('warm-up', () => eventually(() => locks.internals.engine.health.wakeUps === 'open'));
 await Promise.all(held.map(({ key }) => locks.inspect(key)));
 
-process.on('SIGUSR2', () => process.exit(0));
+/** The first attempt is in flight at the exit, and the second one is not written yet. */
+function exitWhileBusy(): void {
+  void locks.acquire('written');
+  setImmediate(() => {
+    void locks.acquire('held back');
+    process.exit(0);
+  });
+}
+
+process.on('SIGUSR2', IS_BUSY === undefined ? () => process.exit(0) : exitWhileBusy);
 process.prependListener('exit', () => console.log(`exiting with ${held.length} locks`));
 setInterval(() => undefined, 60_000);
 console.log('ready');
