@@ -10,7 +10,16 @@ import { publish } from '../publish.mjs';
 import { mean, median, playInTurns, spreadOf } from '../statistics.mjs';
 import { describeSpread } from '../table.mjs';
 import { Worker } from '../worker-process.mjs';
-import { cheapestDecorator, CONNECTIONS, DECORATORS, KINDS, NODE_22_FLAG, NODES, ROUTES } from './scenes.mjs';
+import {
+  cheapestDecorator,
+  COLD_REQUESTS,
+  CONNECTIONS,
+  DECORATORS,
+  KINDS,
+  NODE_22_FLAG,
+  NODES,
+  ROUTES,
+} from './scenes.mjs';
 import { toMarkdown } from './table.mjs';
 
 const options = readOptions({
@@ -89,8 +98,8 @@ async function playRounds(apps, route) {
   return Object.fromEntries(contestants.map((name) => [name, roundsOf(turns[name])]));
 }
 
-/** Resolves with the CPU times of all rounds, by route and contestant. */
-async function play(runtime, kind) {
+/** Starts an app for each contestant, and ends them after `use`. */
+async function withApps(runtime, kind, use) {
   const apps = new Map();
   try {
     for (const name of contestants) {
@@ -98,14 +107,45 @@ async function play(runtime, kind) {
       apps.set(name, app);
       await app.ready;
     }
-    for (const [name, app] of apps) await warmUp(name, app);
-
-    const played = {};
-    for (const route of Object.keys(ROUTES)) played[route] = await playRounds(apps, route);
-    return played;
+    return await use(apps);
   } finally {
     for (const app of apps.values()) app.kill();
   }
+}
+
+/** Resolves with the CPU times of all rounds, by route and contestant. */
+async function playWarm(apps) {
+  for (const [name, app] of apps) await warmUp(name, app);
+  return { locked: await playRounds(apps, 'locked'), unlocked: await playRounds(apps, 'unlocked') };
+}
+
+/**
+ * Lets new apps serve both routes in turns, and resolves with the CPU time for one locked request, by contestant. V8 goes on
+ * compiling after a turn. So all CPU time since the start counts, except that during the turns of the other route.
+ */
+async function playCold(apps) {
+  const requestsPerTurn = CONNECTIONS * REQUESTS;
+  const turns = Math.ceil(COLD_REQUESTS / requestsPerTurn);
+
+  const notCounted = {};
+  for (const [name, app] of apps) notCounted[name] = await app.ask('cpu');
+  // This plays one more turn than it is asked for.
+  await playInTurns(contestants, turns - 1, async (name) => {
+    const unlocked = await measure(apps.get(name), 'unlocked', REQUESTS);
+    notCounted[name] += unlocked * requestsPerTurn;
+    await measure(apps.get(name), 'locked', REQUESTS);
+  });
+
+  const times = {};
+  for (const [name, app] of apps) times[name] = ((await app.ask('cpu')) - notCounted[name]) / (turns * requestsPerTurn);
+  return times;
+}
+
+/** Like `playRounds()`, but each round has new apps. */
+async function playColdRounds(runtime, kind) {
+  const played = [];
+  for (let round = 0; round < rounds; round += 1) played.push(await withApps(runtime, kind, playCold));
+  return Object.fromEntries(contestants.map((name) => [name, played.map((times) => times[name])]));
 }
 
 /** Compares round by round, because a busy machine slows down every app in a round. */
@@ -116,19 +156,27 @@ function summarize(times) {
   return { cpu, ratio: ratioOf(times.ours, times[cheapestDecorator(cpu)]) };
 }
 
+/** Returns a row of the table, and prints how it compares with each clone. */
+function toScene(route, runtime, kind, times) {
+  for (const { folder, name } of clones) {
+    const ratio = describeSpread(ratioOf(times.ours, times[name]));
+    console.error(`  ${ROUTES[route]}: ${ratio} times as much as ${folder}`);
+  }
+  return { route, node: runtime.title, kind, ...summarize(times) };
+}
+
 const scenes = [];
 try {
   for (const runtime of runtimes)
     for (const kind of Object.keys(KINDS)) {
       console.error(`Node ${runtime.title}, ${kind}`);
-      for (const [route, times] of Object.entries(await play(runtime, kind))) {
-        scenes.push({ route, node: runtime.title, kind, ...summarize(times) });
-        for (const { folder, name } of clones) {
-          const ratio = describeSpread(ratioOf(times.ours, times[name]));
-          console.error(`  ${ROUTES[route]}: ${ratio} times as much as ${folder}`);
-        }
-      }
+      const played = await withApps(runtime, kind, playWarm);
+      for (const [route, times] of Object.entries(played)) scenes.push(toScene(route, runtime, kind, times));
     }
+
+  const [runtime] = runtimes;
+  console.error(`Node ${runtime.title}, new apps`);
+  scenes.push(toScene('cold', runtime, 'plain', await playColdRounds(runtime, 'plain')));
 } finally {
   agent.destroy();
   await redis.stop();

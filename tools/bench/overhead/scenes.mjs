@@ -16,7 +16,15 @@ export const CONNECTIONS = 32;
 /** How often the route without a lock awaits. */
 export const AWAITS = 200;
 
-export const ROUTES = { locked: 'Locked', unlocked: `No lock, ${AWAITS} awaits` };
+/** How many locked requests of a new app count for the row `cold`. */
+export const COLD_REQUESTS = 30_000;
+
+/** The first cell of each row, in the order of the table. */
+export const ROUTES = {
+  locked: 'Locked',
+  cold: `Locked, the first ${COLD_REQUESTS.toLocaleString('en')} requests`,
+  unlocked: `No lock, ${AWAITS} awaits`,
+};
 
 /** Each contestant has one process for each kind of app. */
 export const KINDS = { plain: 'no', intercepted: 'yes' };
