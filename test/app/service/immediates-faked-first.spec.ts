@@ -11,7 +11,8 @@ it.each([
   ['has lost the scripts', ['SCRIPT', 'FLUSH']],
 ])('concurrent callers get their locks although setImmediate() never calls back, if Redis %s', async (_, command) => {
   const server = await startRedis();
-  const { locks } = await startContext({ lock: { connection: server.url } });
+  // After half of this timeout, a new session would resend the commands that were never written.
+  const { locks } = await startContext({ lock: { connection: server.url, commandTimeout: '1h' } });
   await locks.withLock('connected', () => undefined);
   await server.command(...(command as [string]));
 
