@@ -6,6 +6,9 @@ import { LockBackendError } from '../../errors/lock-backend.error.js';
 export const FIRST_RETRY_MS = 100;
 const LONGEST_RETRY_MS = 2_000;
 
+/** The time that is left for the last attempt. A tick may not begin after `catchUp`, and needs a few commands first. */
+const LAST_ATTEMPT_MS = 100;
+
 export interface Waiting {
   readonly clock: Clock;
   /** Ends the wait early. */
@@ -14,17 +17,22 @@ export interface Waiting {
 }
 
 /**
- * Repeats `work` while Redis does not work. Rethrows the last `LockBackendError` if the next attempt would come after
- * `until`, in milliseconds since 1970, or if `stop` aborts.
+ * Repeats `work` while Redis does not work. The last attempt begins shortly before `until`, in milliseconds since 1970.
+ * Rethrows the last `LockBackendError` after that attempt, or if `stop` aborts.
  */
 export async function retryUntil<T>(until: number, waiting: Waiting, work: () => Promise<T>): Promise<T> {
+  // The wall clock may be set back or mocked, so it cannot show that the last attempt is over.
+  let isLastAttempt = false;
+
   for (let delay = FIRST_RETRY_MS; ; delay = nextRetryDelay(delay)) {
     try {
       return await work();
     } catch (error) {
-      if (!(error instanceof LockBackendError) || waiting.clock.epoch() + delay >= until) throw error;
+      const timeLeft = until - LAST_ATTEMPT_MS - waiting.clock.epoch();
+      if (!(error instanceof LockBackendError) || isLastAttempt || timeLeft <= 0) throw error;
 
-      await sleep(delay, waiting);
+      isLastAttempt = timeLeft <= delay;
+      await sleep(Math.min(delay, timeLeft), waiting);
       if (waiting.stop?.aborted === true) throw error;
     }
   }

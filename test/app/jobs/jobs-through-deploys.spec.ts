@@ -205,6 +205,21 @@ describe("a run with 'repeat'", () => {
   });
 });
 
+it.each([
+  ['backendWait', { backendWait: 3_000 }, 3_000],
+  ['catchUp', { catchUp: 10_000 }, 10_000],
+])('a tick runs if Redis is back shortly before the end of %s', async (_, options, limit) => {
+  const fleet = await startAtNight({ schedule: nightly(), options });
+  const control = fleet.replicas[0]!.app.get(LockTestControl);
+  await pass(HOUR - 1_000);
+  control.fail();
+  await pass(1_000 + limit - 200);
+
+  control.recover();
+  await pass(1_000);
+  expect(fleet.outcomes).toEqual(['succeeded']);
+});
+
 it('the retries for the end of a run do not pile up during a long outage', async () => {
   const fleet = await startAtNight({ schedule: nightly() });
   fleet.blockNextRun();
