@@ -165,7 +165,8 @@ export class RecordKeeper {
         break;
       }
 
-      const record = rememberSuccess(restoreStart(view, started), end, lock.isHeld);
+      const repeats = job.repeatsInterrupted && end.ending === 'shut down';
+      const record = rememberSuccess(restoreStart(view, started, repeats), end, lock.isHeld);
       written = await this.tryWrite(job, endRun(record, end), lock);
     }
 

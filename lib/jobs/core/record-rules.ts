@@ -369,15 +369,23 @@ function undoStart(record: JobRecord, run: JobRun, previousRun: JobRun | undefin
  * comes back if no later tick has come, because that one may have been entered or reported already.
  *
  * @param started - the record that the run has written at its start.
+ * @param repeats - whether a shutdown has cut off that run, and its job has `'repeat'`. A run whose lease has ended does
+ *   not count, because another replica may have repeated it before the record was removed.
  */
-export function restoreStart({ record, redisNow }: View, started: JobRecord | undefined): JobRecord {
+export function restoreStart({ record, redisNow }: View, started: JobRecord | undefined, repeats = false): JobRecord {
   if (started?.run === undefined) return record;
 
   const { run, runFormat, mark: startedMark = -Infinity, next = Infinity } = started;
   if (record.version >= started.version) {
-    // Unlike a loss of data, a removal keeps the version. The new job shows how the run ends, but inherits no mark.
+    // Unlike a loss of data, a removal keeps the version.
     const isMadeAnew = record.mark === undefined && record.run === undefined;
-    return isMadeAnew ? { ...record, run, runFormat } : record;
+    if (!isMadeAnew) return record;
+
+    // The new job shows how the run ends, and keeps its own plan. It only inherits the mark to repeat that run.
+    const { mark, calledAt, progress } = started;
+    const inheritsMark = repeats && progress?.runId === idOf(run) && (record.next ?? next) > redisNow;
+    const inherited = inheritsMark ? { mark, calledAt, progress, next: record.next ?? started.next } : {};
+    return { ...record, ...inherited, run, runFormat };
   }
   if ((record.run?.startedAt ?? -Infinity) >= run.startedAt) return record;
 

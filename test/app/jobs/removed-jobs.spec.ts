@@ -193,6 +193,25 @@ describe('a job that is added under the name of a removed one', () => {
     expect(ticks).toEqual([DATE.getTime(), next.getTime()]);
   });
 
+  it("repeats the run of the removed one with 'repeat', if a shutdown interrupts that run", async () => {
+    const { fleet, first, second, ticks, add, listed } = await start();
+    const options = { ...CATCH_UP, onInterrupted: 'repeat' } as const;
+    const later = '0 3,5 * * *';
+    add(second, '0 3 * * *', options, () => deferred().promise);
+    await pass(HOUR + SECOND);
+
+    await second.locks.removeJob(JOB);
+    add(second, later, options);
+    await pass(MINUTE);
+    await second.app.close();
+    add(first, later, options);
+    await pass(MINUTE);
+
+    expect(ticks).toEqual([DATE.getTime(), DATE.getTime()]);
+    expect(fleet.outcomes).toEqual(['interrupted', 'succeeded']);
+    expect(await listed()).toMatchObject([{ nextTick: DATE.getTime() + 2 * HOUR }]);
+  });
+
   it('keeps its next tick if the run of the removed one has added it', async () => {
     const { first, ticks, add, listed } = await start();
     const next = new Date(DATE.getTime() + HOUR);
