@@ -1,6 +1,6 @@
-import { nativeClock } from '../engine/time/clock.js';
 import { rule } from '../options/option-rules.js';
 import { MemoryServer } from '../stores/memory/memory-server.js';
+import { testClock } from './test-clock.js';
 
 /**
  * Stands in for one Redis that several apps of a test share, as replicas do. Pass the same server to each of them, as
@@ -10,7 +10,7 @@ import { MemoryServer } from '../stores/memory/memory-server.js';
  */
 export class LockTestServer {
   /** @internal */
-  readonly memory = new MemoryServer(nativeClock);
+  readonly memory = new MemoryServer(testClock);
 }
 
 /** @internal */

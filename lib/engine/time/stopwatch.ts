@@ -48,7 +48,7 @@ export class Stopwatch {
     readonly limitMs: number,
     private readonly init: StopwatchInit = {},
   ) {
-    this.intervalMs = Math.max(limitMs / LOOKS_PER_LIMIT, MIN_INTERVAL_MS);
+    this.intervalMs = Math.max(limitMs / (clock.looksPerLimit ?? LOOKS_PER_LIMIT), MIN_INTERVAL_MS);
     this.#lookedAt = init.since ?? clock.now();
     if (limitMs < Infinity) this.#scheduleLook();
   }

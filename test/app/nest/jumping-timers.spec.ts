@@ -1,3 +1,4 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { Injectable } from '@nestjs/common';
 import {
@@ -11,6 +12,7 @@ import {
 import { LockTestControl, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { startModule } from '../../support/start-module.js';
 import { uniqueKey } from '../../support/unique-key.js';
+import { watch } from '../../support/watch.js';
 
 const HOUR = 3_600_000;
 const DAY = 24 * HOUR;
@@ -153,6 +155,18 @@ describe.each(TIMERS)('a test that fakes %s, and advances them in one step', (_,
       jest.advanceTimersByTime(DAY);
       await expect(acquiring).rejects.toThrow(LockBackendError);
       await expect(acquiring).rejects.toThrow('because the test said so');
+    });
+
+    it('ends backendWait in one step that only runs the pending timers', async () => {
+      control.fail();
+      const acquiring = watch(locks.acquire('a', { wait: Infinity, backendWait: HOUR }));
+      await jest.advanceTimersByTimeAsync(0);
+
+      jest.runOnlyPendingTimers();
+      await jest.advanceTimersByTimeAsync(1);
+      await nextTurn();
+
+      expect(acquiring.state).toBe('rejected');
     });
 
     it('wakes a waiter when the lock is free, while the timers stand still', async () => {
