@@ -20,6 +20,7 @@ import {
 import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 
 const VERSIONS = [
+  { version: '0.6.0', commit: 'a28a094d', hasNoRecords: false },
   { version: '0.5.0', commit: '3328d1e4', hasNoRecords: false },
   // It has format 4.
   { version: '9d14f57b', commit: '9d14f57b', hasNoRecords: false },
