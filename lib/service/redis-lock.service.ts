@@ -4,6 +4,7 @@ import type { CancellationToken } from '../engine/util/cancellation-token.js';
 import { cancelWith } from '../engine/util/abort-listeners.js';
 import type { AcquireOptions, LockEngine } from '../engine/lock-engine.js';
 import type { LockHandle } from '../engine/lock/lock-handle.js';
+import { bindToContext } from '../engine/scope/async-scope.js';
 import { LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
 import { LockNotHeldError } from '../errors/lock-not-held.error.js';
 import { unboundMethodError, notMadeByModule } from '../errors/misuse.js';
@@ -390,14 +391,12 @@ export class RedisLockService {
   }
 
   #acquireManually(keys: readonly [string, ...string[]], options: AcquireOptions): Promise<Lock> {
-    const acquiring = this.#engine.acquire(keys, options);
     const checker = this.internals.transactionChecker;
-    if (checker?.isNeeded !== true) return acquiring;
+    if (checker?.isNeeded !== true) return this.#engine.acquire(keys, options);
 
-    return acquiring.then((lock) => {
-      checker.onManualLock(lock);
-      return lock;
-    });
+    // With a `then()`, this caller would begin after later ones that get their locks at the same time.
+    const onHeld = bindToContext((lock: Lock) => checker.onManualLock(lock as LockHandle));
+    return this.#engine.acquire(keys, { ...options, onHeld });
   }
 
   /** Like `body`, but warns if its lock is released while the caller's transaction is open. */

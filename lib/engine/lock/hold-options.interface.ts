@@ -1,3 +1,5 @@
+import type { Lock } from '../../interfaces/lock.interface.js';
+
 /** The options of a caller that apply while it holds the lock. */
 export interface HoldOptions {
   /** The length of the lease, in milliseconds. */
@@ -17,4 +19,6 @@ export interface HoldOptions {
    * forgotten release can be logged. `location` is a getter for the file and line, because few calls ever need them.
    */
   origin?: { readonly location: string | undefined } | undefined;
+  /** Called with the lock before the caller gets it, in any async context. It must not throw. */
+  readonly onHeld?: ((lock: Lock) => void) | undefined;
 }

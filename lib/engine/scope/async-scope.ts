@@ -1,4 +1,4 @@
-import { AsyncLocalStorage } from 'node:async_hooks';
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import type { LockHandle } from '../lock/lock-handle.js';
 
@@ -87,6 +87,16 @@ export function currentScope(): Scope | undefined {
 /** Runs `body` in exactly this scope. In `undefined`, it holds no lock. */
 export function runInScope<T>(scope: Scope | undefined, body: () => T): T {
   return scopes.run(scope, body);
+}
+
+/**
+ * Like `callback`, but runs in the present context of all async storages, also those of the app.
+ *
+ * Performance: `AsyncResource.bind()` does the same, but defines properties on each function that it returns.
+ */
+export function bindToContext<T>(callback: (value: T) => void): (value: T) => void {
+  const context = new AsyncResource('nestjs-redis-lock:callback');
+  return (value) => context.runInAsyncScope(callback, undefined, value);
 }
 
 /**

@@ -410,6 +410,21 @@ it.each(['bank', 'bank:{0}'])('a handler that holds %s until the commit excuses 
   expect(log.at('warn')).toEqual([]);
 });
 
+it('the check does not let a later reader begin before the caller of acquire()', async () => {
+  const { locks } = await startContext({ providers: [EntityManager] });
+  const writer = await locks.acquire('account');
+  const begun: string[] = [];
+
+  const first = locks.acquire('account', { shared: true }).then(async (lock) => {
+    begun.push('first');
+    await lock.release();
+  });
+  const second = locks.withLock('account', { shared: true }, () => begun.push('second'));
+  await Promise.all([first, second, writer.release()]);
+
+  expect(begun).toEqual(['first', 'second']);
+});
+
 it('the check keeps no lock in memory that the app has dropped', async () => {
   const { locks } = await startContext({ providers: [EntityManager] });
   const dropped = await inTransaction(async () => new WeakRef(await locks.acquire('account', { renew: false })));
