@@ -1,6 +1,9 @@
 /*
  * The package's only use of ioredis's exports. The tests of an app may mock ioredis for the app's own client. That mock
  * applies here too, so nothing is read from the module before a lock module needs a connection.
+ *
+ * Each export has to be read by its name. If `ioredis` itself is used as a value, webpack builds a namespace object. In
+ * the webpack of Nest's CLI 10, that object lacks the named exports, because ioredis exports a class.
  */
 import * as ioredis from 'ioredis';
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
@@ -9,9 +12,7 @@ import { socketConnectorOf } from './socket-connector.js';
 
 /** @throws {RedisLockOptionsError} when a mock lacks the exports of ioredis. */
 export function assertIoredis(): void {
-  // A mock of Vitest throws when a missing export is read, and one of Jest may be `undefined`.
-  const has = (name: keyof typeof ioredis): boolean => name in Object(ioredis) && typeof ioredis[name] === 'function';
-  if (!has('Redis') || !has('AbstractConnector')) throw mockError();
+  if (!hasExports()) throw mockError();
 }
 
 /**
@@ -35,6 +36,15 @@ export function newClient(options: ServerOptions): ioredis.Redis {
   const { status, sendCommand } = client as Partial<ioredis.Redis>;
   if (typeof status !== 'string' || typeof sendCommand !== 'function') throw mockError();
   return client;
+}
+
+function hasExports(): boolean {
+  try {
+    return typeof ioredis.Redis === 'function' && typeof ioredis.AbstractConnector === 'function';
+  } catch {
+    // A mock of Vitest throws when a missing export is read, and one of Jest may be `undefined`.
+    return false;
+  }
 }
 
 function mockError(): RedisLockOptionsError {

@@ -1,6 +1,7 @@
-// Bundles the app into one file, and runs it: node bundle.mjs BUNDLER [CommonJS | minified]
+// Bundles the app into one file, and runs it: node bundle.mjs BUNDLER [CommonJS | minified | older]
 // Bundlers use the ES modules of the package. With CommonJS, esbuild uses dist/cjs instead.
 // With minified, it renames all classes, also those of the scheduler.
+// With older, webpack is that of Nest's CLI 10, which builds other namespace objects for CommonJS modules.
 import { resolve } from 'node:path';
 import { createRequire } from 'node:module';
 
@@ -37,7 +38,7 @@ const BUNDLERS = {
 
   webpack: () =>
     new Promise((done, fail) =>
-      load('webpack')(
+      load(variant === 'older' ? 'webpack-of-nest-10' : 'webpack')(
         {
           mode: 'production',
           target: 'node20',
