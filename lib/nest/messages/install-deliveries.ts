@@ -79,7 +79,7 @@ function wrapNest(modules: ModulesContainer): void {
     const step = (): unknown => tryActivate.apply(this, call);
     const arrival = noteArrival(args);
     const delivery = newDelivery({ type, args, instance, handler }, arrival);
-    return delivery === undefined ? runInArrival(arrival, step) : delivery.run(step);
+    return delivery === undefined ? arrival.run(step) : delivery.run(step);
   };
   interceptors.intercept = function (...call) {
     const [, args, instance, handler, next, type] = call;

@@ -73,11 +73,21 @@ export function noteArrivalsBeforeHooks(): void {
   };
 }
 
-/** Runs the guards or the interceptors of a call that has no `Delivery`. Nest subscribes to an Observable later. */
+/**
+ * Runs the interceptors of a call that has no `Delivery`. Nest subscribes to an Observable later.
+ *
+ * A derived promise would delay the response by a promise job, and a later response could overtake it. Nest returns the
+ * result from an async function, which adopts a thenable as fast as the original promise.
+ */
 export function runInArrival(arrival: Arrival, step: () => unknown): unknown {
   if (!arrival.isBehindOthers) return step();
 
-  return Promise.resolve(arrival.run(step)).then((result) =>
-    isObservable(result) ? new Observable((subscriber) => arrival.run(() => result.subscribe(subscriber))) : result,
-  );
+  const pending = Promise.resolve(arrival.run(step));
+  const inArrival = (result: unknown): unknown =>
+    isObservable(result) ? new Observable((subscriber) => arrival.run(() => result.subscribe(subscriber))) : result;
+
+  return {
+    then: (resolve: (result: unknown) => unknown, reject: (error: unknown) => unknown) =>
+      pending.then((result) => resolve(inArrival(result)), reject),
+  };
 }

@@ -1,5 +1,7 @@
 // One read from a WebSocket may bring several messages too. This app has no microservice.
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
+import { UseGuards, type WebSocketAdapter } from '@nestjs/common';
 import { MessageBody, SubscribeMessage, WebSocketGateway } from '@nestjs/websockets';
 import { cleanUp } from '../../../support/clean-up.js';
 import { eventually } from '../../../support/eventually.js';
@@ -26,4 +28,48 @@ it.each([
   const { begun } = app.get(Orders);
   await eventually(() => begun.length === events.length);
   expect(begun.map(({ id }) => id)).toEqual([...events.keys()]);
+});
+
+// With one more promise job, a later message could overtake it.
+it('a handler without a lock begins and responds as early behind another message as alone', async () => {
+  let jobs = 0;
+  const steps: string[] = [];
+  const note = (step: unknown): void => void steps.push(`${String(step)} after ${jobs} promise jobs`);
+
+  @WebSocketGateway()
+  class Chat {
+    @SubscribeMessage('other')
+    other(): void {}
+
+    @SubscribeMessage('count')
+    @UseGuards({ canActivate: () => true })
+    async count(): Promise<string> {
+      note('start');
+      return 'response';
+    }
+  }
+
+  // The adapter lets the test decide which messages arrive together.
+  const handlers = new Map<string, (data: unknown) => unknown>();
+  const adapter: WebSocketAdapter & { dispose(): void } = {
+    create: () => ({}),
+    bindClientConnect: (_server, connect) => void setImmediate(() => connect({})),
+    bindMessageHandlers(_client, given, transform) {
+      for (const { message, callback } of given) {
+        handlers.set(message, (data) => transform(callback(data)).subscribe((response) => response && note(response)));
+      }
+    },
+    close: () => undefined,
+    dispose: () => undefined,
+  };
+  await startHttpApp({ providers: [Chat], configure: (created) => void created.useWebSocketAdapter(adapter) });
+  await eventually(() => handlers.size > 0);
+
+  for (const events of [['count'], ['other', 'count']]) {
+    await nextTurn();
+    for (const event of events) handlers.get(event)!({});
+    for (jobs = 0; jobs < 100; jobs += 1) await Promise.resolve();
+  }
+  expect(steps).toHaveLength(4);
+  expect(steps.slice(2)).toEqual(steps.slice(0, 2));
 });
