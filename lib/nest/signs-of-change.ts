@@ -206,19 +206,33 @@ function readsOtherKey(accessor: Provider, method: string, key: string, witness 
   };
 }
 
-/** The type of a method has to name one of the schedules that it has. */
+function scheduleTypeOf({ method }: MarkedMethod): unknown {
+  return Reflect.getMetadata(schedule.SCHEDULER_TYPE, method);
+}
+
+/** The methods with these options of a schedule. An app may switch a schedule off by clearing its type. */
+function scheduledWith(app: Traces, key: string): readonly MarkedMethod[] {
+  return app.methodsWith(key).filter((each) => (scheduleTypeOf(each) ?? false) !== false);
+}
+
+/**
+ * The type of a method has to name one of the schedules that it has. An app may overwrite it on some methods, so one
+ * method with the known type is proof enough for its decorator.
+ */
 function hasUnknownScheduleType(app: Traces): boolean {
-  const optionKeys = [...schedule.DECORATORS.values()].map(([, key]) => key);
-  return app.methodsWith(schedule.SCHEDULER_TYPE).some(({ method, keys }) => {
-    const [, expected] = schedule.DECORATORS.get(Reflect.getMetadata(schedule.SCHEDULER_TYPE, method)) ?? [];
-    return optionKeys.some((key) => keys.includes(key)) && !keys.includes(expected);
+  const hasUnknownType = (each: MarkedMethod): boolean =>
+    !each.keys.includes(schedule.DECORATORS.get(scheduleTypeOf(each))?.[1]);
+
+  return [...schedule.DECORATORS].some(([type, [, key]]) => {
+    const methods = scheduledWith(app, key);
+    return methods.some(hasUnknownType) && !methods.some((each) => scheduleTypeOf(each) === type);
   });
 }
 
 function misreadsSchedule(reader: string, key: string, field: string): Sign {
   const lacksField = ({ method }: MarkedMethod): boolean => !(field in Object(Reflect.getMetadata(key, method)));
   return (app) => {
-    const methods = app.methodsWith(key);
+    const methods = scheduledWith(app, key);
     return readsOtherKey(SCHEDULE_ACCESSOR, reader, key)(app) || (methods.length > 0 && methods.every(lacksField));
   };
 }

@@ -3,6 +3,7 @@ import { describe, expect, it, jest } from '@jest/globals';
 import { assignMetadata, Controller, Get, SetMetadata, type ModuleMetadata } from '@nestjs/common';
 import { CqrsModule, EventsHandler } from '@nestjs/cqrs';
 import { Query, Resolver } from '@nestjs/graphql';
+import { Cron, Interval, ScheduleModule } from '@nestjs/schedule';
 import { WebSocketGateway } from '@nestjs/websockets';
 import { WithLock } from 'nestjs-redis-lock';
 import { RedisLockTestingModule } from 'nestjs-redis-lock/testing';
@@ -93,6 +94,32 @@ const APPS: Readonly<Record<string, () => ModuleMetadata>> = {
       async notify(): Promise<void> {}
     }
     return { providers: [Notifications] };
+  },
+
+  'a decorator that switches a schedule off'() {
+    class Reports {
+      @SetMetadata('SCHEDULER_TYPE', undefined)
+      @Cron('0 0 1 1 *')
+      send(): void {}
+
+      @SetMetadata('SCHEDULER_TYPE', null)
+      @SetMetadata('SCHEDULE_INTERVAL_OPTIONS', null)
+      @Interval(60_000)
+      poll(): void {}
+    }
+    return { imports: [ScheduleModule.forRoot()], providers: [Reports] };
+  },
+
+  "a decorator that hands one schedule to the app's own scheduler"() {
+    class Reports {
+      @SetMetadata('SCHEDULER_TYPE', 'queue')
+      @Cron('0 0 1 1 *')
+      send(): void {}
+
+      @Cron('0 0 1 1 *')
+      clean(): void {}
+    }
+    return { imports: [ScheduleModule.forRoot()], providers: [Reports] };
   },
 
   'a kind of parameter from a later release, which no key uses'() {
