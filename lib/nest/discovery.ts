@@ -72,6 +72,35 @@ export function singletonsOf(modules: ModulesContainer): ReadonlySet<object> {
 }
 
 /**
+ * Calls `listener` with the instances of request-scoped classes, before Nest uses them. It may get an instance several
+ * times, and also gets the empty objects that stand for missing instances.
+ *
+ * @param isWatched - gets the prototype of each such class.
+ */
+export function watchScopedInstances(
+  modules: ModulesContainer,
+  isWatched: (prototype: object) => boolean,
+  listener: (instance: object) => void,
+): void {
+  for (const wrapper of controllersAndProvidersOf(modules)) {
+    const prototype: unknown = wrapper.metatype?.prototype;
+    if (wrapper.isDependencyTreeStatic() || !isObject(prototype) || !isWatched(prototype)) continue;
+
+    const { getInstanceByContextId } = wrapper as Partial<InstanceWrapper>;
+    if (getInstanceByContextId === undefined || watchedWrappers.has(wrapper)) continue;
+
+    watchedWrappers.add(wrapper);
+    wrapper.getInstanceByContextId = (...context) => {
+      const host = getInstanceByContextId.apply(wrapper, context);
+      if (isObject(host.instance)) listener(host.instance);
+      return host;
+    };
+  }
+}
+
+const watchedWrappers = new WeakSet<InstanceWrapper>();
+
+/**
  * As `singletonsOf()`, but may be called while Nest still creates providers. Nest would remember a premature answer to
  * whether a provider is request-scoped. So the result also has the empty objects that stand for missing instances.
  */

@@ -77,6 +77,10 @@ export const INTERNALS = {
     of: '@nestjs/core',
     purpose: 'check the locked methods of instances from useValue and useFactory',
   },
+  'InstanceWrapper.getInstanceByContextId()': {
+    of: '@nestjs/core',
+    purpose: 'keep the guards of a locked handler that the constructor of a request-scoped controller binds',
+  },
 
   // app-lifecycle.ts and startup-watch.ts
   'Module.addProvider()': { of: '@nestjs/core', purpose: 'hook into the start and the shutdown', neededBy: LOCKS },

@@ -265,6 +265,7 @@ export const SIGNS: Readonly<Record<InternalName, Sign>> = {
   'InstanceWrapper.metatype': wrapperLacks('metatype'),
   'InstanceWrapper.isDependencyTreeStatic()': wrapperLacks('isDependencyTreeStatic'),
   'InstanceWrapper.isNotMetatype': wrapperLacks('isNotMetatype'),
+  'InstanceWrapper.getInstanceByContextId()': wrapperLacks('getInstanceByContextId'),
 
   'Module.addProvider()': moduleLacks('addProvider'),
   'Module.distance': moduleLacks('distance'),

@@ -10,7 +10,7 @@
 import { types } from 'node:util';
 import type { ModulesContainer } from '@nestjs/core';
 import { inMicrotask } from '../engine/time/real-time.js';
-import { findMethod, prototypesOf, singletonsOf } from '../nest/discovery.js';
+import { findMethod, prototypesOf, singletonsOf, watchScopedInstances } from '../nest/discovery.js';
 import { interceptorsOf, setInterceptors } from '../nest/nest-metadata.js';
 import { replacementOf, type ApplyTrap, type Method, type PrototypeTrap } from '../nest/replacement.js';
 import { WithLockInterceptor } from './handler/with-lock.interceptor.js';
@@ -78,19 +78,28 @@ function usualPrototypeOf(method: object): object | null {
 
 /**
  * A constructor may bind the method, or wrap it in a Proxy. Nest then takes the route from the class, but the guards
- * from the instance. Call this when the instances exist.
+ * from the instance. Call this when the singletons exist.
  */
 export function completeMethodsOfInstances(modules: ModulesContainer): void {
-  for (const instance of singletonsOf(modules)) {
-    for (const { propertyKey } of prototypesOf(instance).flatMap(lockedMethodsOfClass)) {
-      const own: unknown = Reflect.getOwnPropertyDescriptor(instance, propertyKey)?.value;
-      const ofClass = findMethod(Reflect.getPrototypeOf(instance) as object, propertyKey);
-      if (ofClass === undefined || !isProxyOrBound(own, ofClass)) continue;
+  for (const instance of singletonsOf(modules)) completeMethodsOf(instance);
+  watchScopedInstances(modules, hasLockedMethods, completeMethodsOf);
+}
 
-      // A tracer hands out a wrapper of the property, which may have copied the metadata already.
-      const called = Reflect.get(instance, propertyKey) as Method;
-      for (const each of [own, called]) copyMissingMetadata(copyWithoutLocks(ofClass, {}), each);
-    }
+function hasLockedMethods(prototype: object): boolean {
+  return [prototype, ...prototypesOf(prototype)].some((each) => lockedMethodsOfClass(each).length > 0);
+}
+
+function completeMethodsOf(instance: object): void {
+  for (const { propertyKey } of prototypesOf(instance).flatMap(lockedMethodsOfClass)) {
+    const own: unknown = Reflect.getOwnPropertyDescriptor(instance, propertyKey)?.value;
+    if (own === undefined) continue;
+
+    const ofClass = findMethod(Reflect.getPrototypeOf(instance) as object, propertyKey);
+    if (ofClass === undefined || !isProxyOrBound(own, ofClass)) continue;
+
+    // A tracer hands out a wrapper of the property, which may have copied the metadata already.
+    const called = Reflect.get(instance, propertyKey) as Method;
+    for (const each of [own, called]) copyMissingMetadata(copyWithoutLocks(ofClass, {}), each);
   }
 }
 

@@ -1,6 +1,6 @@
 // A decorator above the lock wraps the method in a Proxy, and copies no metadata.
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { Controller, Get, Injectable, Param, SetMetadata, UseGuards, type Type } from '@nestjs/common';
+import { Controller, Get, Injectable, Param, Scope, SetMetadata, UseGuards, type Type } from '@nestjs/common';
 import { EventEmitter2, EventEmitterModule, OnEvent } from '@nestjs/event-emitter';
 import { WithLock } from 'nestjs-redis-lock';
 import { applyDecorators } from '../../support/apply-decorators.js';
@@ -70,19 +70,24 @@ describe('a guard below the lock runs once, and the Proxy gets no hidden argumen
     await expectGuarded(Heir, ['low', ['7']]);
   });
 
-  it.each<[string, (method: any, self: object) => any, unknown[]]>([
-    ['wraps the method', proxyOf, [['7']]],
-    ['binds the method', (method, self) => method.bind(self), []],
-    ['binds the method twice', (method, self) => method.bind(self).bind(self), []],
-  ])('if the constructor %s', async (_, wrap, steps) => {
-    @Controller()
-    class Heir extends accountsWith(route, lock(), guard('low')) {
-      constructor() {
-        super();
-        this.remove = wrap(this.remove, this);
+  describe.each([
+    ['a singleton', Scope.DEFAULT],
+    ['a request-scoped controller', Scope.REQUEST],
+  ])('in %s', (_scope, scope) => {
+    it.each<[string, (method: any, self: object) => any, unknown[]]>([
+      ['wraps the method', proxyOf, [['7']]],
+      ['binds the method', (method, self) => method.bind(self), []],
+      ['binds the method twice', (method, self) => method.bind(self).bind(self), []],
+    ])('if the constructor %s', async (_, wrap, steps) => {
+      @Controller({ scope })
+      class Heir extends accountsWith(route, lock(), guard('low')) {
+        constructor() {
+          super();
+          this.remove = wrap(this.remove, this);
+        }
       }
-    }
-    await expectGuarded(Heir, ['low', ...steps]);
+      await expectGuarded(Heir, ['low', ...steps]);
+    });
   });
 });
 

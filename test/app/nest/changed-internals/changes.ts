@@ -76,6 +76,7 @@ export const CHANGES: Readonly<Record<InternalName, readonly [Change, ...Change[
   ],
   'InstanceWrapper.isDependencyTreeStatic()': [renamed('isDependencyTreeStatic')],
   'InstanceWrapper.isNotMetatype': [renamed('isNotMetatype', ['jobs'])],
+  'InstanceWrapper.getInstanceByContextId()': [renamed('getInstanceByContextId')],
 
   'Module.addProvider()': [renamed('addProvider')],
   'Module.distance': [renamed('distance', ['scheduler'])],
