@@ -29,7 +29,8 @@ export const REMOVE_RECORD = defineLockScript('remove-record', {
     local keepUntil = string.match(text, '"keepUntil":(%d+)') or (tick and tick + defaultMs) or 0
     local ttl = math.min(keepUntil - (${CLOCK_MS}), recordLeft)
     if ttl > 0 then
-      redis.call('SET', removed, string.format('%.0f', version + 1) .. ' ' .. text, 'PX', string.format('%.0f', ttl))
+      -- An operator may have the right to delete keys, but not to set them. The record is gone either way.
+      redis.pcall('SET', removed, string.format('%.0f', version + 1) .. ' ' .. text, 'PX', string.format('%.0f', ttl))
     end
     return deleted
   `,

@@ -98,6 +98,14 @@ it('inspect takes the name of a job, and forget deletes its record', async () =>
   expect(await locks.lastRun('export')).toBeNull();
 });
 
+it('forget works for a user who may delete keys, but not set them', async () => {
+  await locks.runOnce('export', { due: new Date(), minHold: HOUR }, () => undefined);
+  await grant(server, ['on', `>${PASSWORD}`, '~*', '+@read', '+eval', '+evalsha', '+time', '+del']);
+
+  expect(await runJson(['forget', 'export'], { REDIS_URL: urlFor(server) })).toEqual({ code: 0, outcome: 'forgotten' });
+  expect(await locks.lastRun('export')).toBeNull();
+});
+
 it('list hides the keys of ticks unless they are asked for, and its JSON has them all', async () => {
   for (const name of ['a', 'b', 'c']) await locks.runOnce(name, { due: new Date(), minHold: HOUR }, () => 1);
   await locks.acquire('seat@2030-01-01T00:00:00.000Z');
