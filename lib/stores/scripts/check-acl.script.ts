@@ -8,6 +8,7 @@ import { lua } from './lua-template.js';
  */
 export const CHECK_ACL = defineScript('try-rights', {
   skipsMasterCheck: false,
+  expectsErrors: true,
   lua: lua`
     -- Runs each command that the other scripts need, except PUBLISH, and fails if the Redis user may not run one.
 

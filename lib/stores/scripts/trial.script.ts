@@ -13,6 +13,7 @@ export const TRIAL = defineLockScript('trial', {
   usesMarker: true,
   args: {},
   skipsMasterCheck: false,
+  expectsErrors: true,
   body: lua`
     -- A server with full memory only refuses SET as the first write of a script.
     redis.call('SET', trial, '', 'PX', '1000')

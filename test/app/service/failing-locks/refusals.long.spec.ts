@@ -1,5 +1,5 @@
 // `causes-and-topologies.browser.spec.ts` has the whole table. These are the cases that do not fit into it.
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import type { RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { RedisLockHealthIndicator } from 'nestjs-redis-lock/terminus';
 import { freePort } from '../../../../tools/redis-server/free-port.js';
@@ -106,6 +106,35 @@ describe('one server', () => {
     expect(reports).toEqual([expect.any(Error)]);
   });
 
+  // After each reconnect, a process renews all its leases, wakes all its waiters and reads the records of its jobs.
+  it.each(seenByReads.filter((name) => stopsLocks(TROUBLES[name])))(
+    'with %s keeps its connection through the trials of an idle process',
+    async (name) => {
+      const server = await startRedis();
+      const onReconnect = jest.fn();
+      const store = makeRedisStore({
+        clients: clientsLike(server.url),
+        commandTimeout: HANG_TIMEOUT_MS,
+        recheckAfter: 3_600_000,
+        onRefusal: () => undefined,
+      });
+      await store.inspect('a');
+      store.onReconnect(onReconnect);
+
+      await TROUBLES[name].begin(server);
+      await store.inspect('a');
+      await resetCommandCounts(server.url);
+      // Each trial has one script for itself, and two that check the permissions until those have passed.
+      await eventually(async () => {
+        const { eval: texts = 0, evalsha: hashes = 0 } = await commandCounts(server.url);
+        return texts + hashes > 3;
+      });
+
+      await expect(store.checkGrants()).rejects.toThrow();
+      expect(onReconnect).not.toHaveBeenCalled();
+    },
+  );
+
   it('that has refused one key is up again when it grants another', async () => {
     const server = await startRedis();
     await server.command('ACL', 'SETUSER', 'default', 'resetkeys', '~*lock:[^x]*');
@@ -167,8 +196,6 @@ describe('one server', () => {
 
     const repair = await fillMemory(server);
     expect((await report()).code).toBe('LOCK_BACKEND');
-    // The trial of that check has made the process reconnect, which is one more reason to try.
-    await eventually(() => subscriptions >= 9);
     proxy.refuse(undefined);
     await repair();
 
