@@ -1,10 +1,11 @@
 /*
- * The package's only use of `setTimeout()`. The tests of an app replace that function in two ways:
+ * The package's only use of `setTimeout()`. The tests of an app replace that function in three ways:
  *
  * - Fake timers call back when the test advances them. The package follows them, so that a test can let a lease expire.
- * - A stub skips the app's delays: it calls back too early, even before it returns, or it returns no timer. Under it, a
- *   lease would renew in an endless loop, and a waiter would give up before the holder could finish. So a timer of Node
- *   stands in, which shortens a long delay but lets the event loop turn.
+ * - A wrapper sets a timer of Node with a shorter delay. The package follows it too, so that a `wait` or a `maxHold`
+ *   shrinks with the app's own delays.
+ * - A stub calls back before the event loop has turned, or it returns no timer. Under it, a lease would renew in an
+ *   endless loop. So a timer of Node stands in, which shortens a long delay but lets the event loop turn.
  */
 import * as imported from 'node:timers';
 import { promisify } from 'node:util';
@@ -77,7 +78,7 @@ class ReplacedTimer implements NativeTimer {
 
   #onCallback(earlyMs: number): void {
     // Node's own timers may be up to a millisecond early.
-    if (earlyMs > 1 && !isFakeTimer(this.#timer)) {
+    if (earlyMs > 1 && !isTimer(this.#timer)) {
       this.#standIn(earlyMs);
     } else {
       this.#state = 'over';
@@ -98,9 +99,9 @@ class ReplacedTimer implements NativeTimer {
 }
 
 /**
- * Some fake timers leave `performance.now()` alone, so their callbacks seem early. Their fields give them away: those of
- * sinon, and so of Jest and Vitest, have `refed`. Jest's legacy timers and those of `node:test` have an `id`.
+ * Tells a timer from the object that a stub makes up. The timers and immediates of Node have `hasRef()`, as do those of
+ * sinon, and so of Jest and Vitest. Jest's legacy timers and those of `node:test` have an `id`.
  */
-function isFakeTimer(timer: object | undefined): boolean {
-  return timer !== undefined && ('refed' in timer || 'id' in timer);
+function isTimer(timer: object | undefined): boolean {
+  return timer !== undefined && ('hasRef' in timer || 'id' in timer);
 }

@@ -39,10 +39,15 @@ const STUBS = {
     void Promise.resolve().then(callback);
     return { ref() {}, unref() {} };
   },
-  'calls back in an immediate': (callback) => setImmediate(() => callback()),
   'calls back at once, and returns a timer': (callback, ms) => (callback(), realSetTimeout(() => {}, ms)),
-  'drops the delay': (callback) => realSetTimeout(callback, 0),
   'never calls back': () => undefined,
+};
+
+/** Under these, the package's timers shrink with those of the app. */
+const WRAPPERS = {
+  'calls back in an immediate': (callback) => setImmediate(() => callback()),
+  'drops the delay': (callback) => realSetTimeout(callback, 0),
+  'shortens the delay': (callback, ms) => realSetTimeout(callback, ms / 100_000),
 };
 
 /**
@@ -164,17 +169,33 @@ module.exports = function defineSpecs({ describe, test, afterEach, tool, load, m
     });
   });
 
-  test.each(['calls back at once', 'drops the delay'])('a setTimeout() that %s ends a long wait', async (name) => {
-    const all = await loadPlain();
-    const replicas = await startReplicas(all);
-    const [{ app, locks }] = replicas;
-    app.get(all.LockTestControl).busy('taken');
+  test.each(Object.keys(WRAPPERS))('a setTimeout() that %s ends maxHold before a longer delay', async (name) => {
+    const replicas = await startReplicas(await loadPlain());
+    const work = async ({ signal }) => {
+      await new Promise((resolve) => setTimeout(resolve, 3_600_000));
+      return signal.reason?.reason;
+    };
 
-    tool.spyOn(globalThis, 'setTimeout').mockImplementation(STUBS[name]);
-    await assert.rejects(locks.acquire('taken', { wait: 3_600_000 }), all.LockNotAcquiredError);
+    tool.spyOn(globalThis, 'setTimeout').mockImplementation(WRAPPERS[name]);
+    assert.strictEqual(await replicas[0].locks.withLock('slow', { maxHold: 60_000 }, work), 'maxHold');
 
     for (const each of replicas) await each.app.close();
   });
+
+  test.each(['calls back at once', ...Object.keys(WRAPPERS)])(
+    'a setTimeout() that %s ends a long wait',
+    async (name) => {
+      const all = await loadPlain();
+      const replicas = await startReplicas(all);
+      const [{ app, locks }] = replicas;
+      app.get(all.LockTestControl).busy('taken');
+
+      tool.spyOn(globalThis, 'setTimeout').mockImplementation(STUBS[name] ?? WRAPPERS[name]);
+      await assert.rejects(locks.acquire('taken', { wait: 3_600_000 }), all.LockNotAcquiredError);
+
+      for (const each of replicas) await each.app.close();
+    },
+  );
 
   describe.each(Object.keys(fakeTimers))('fake timers: %s', (name) => {
     test.each(['alone', 'behind a spy'])('end a wait of an hour, %s', async (kind) => {
