@@ -11,7 +11,7 @@ jobs:
     runs-on: ubuntu-latest
     # As root on Debian, .ci/full installs the programs that a part needs.
     container: node:${{ matrix.node }}-bookworm
-    timeout-minutes: 60
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:

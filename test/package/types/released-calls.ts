@@ -160,6 +160,9 @@ export const RELEASED_CALLS = {
 
     const times = some<{ waitedMs: number; retryAfterMs: number | undefined }>();
     const notAcquired = new Today.LockNotAcquiredError({ ...init, ...times });
+    is<Today.LockNotAcquiredError>(
+      new Today.LockNotAcquiredError({ ...init, ...times, block: some<string | undefined>() }),
+    );
     is<{ code: 'LOCK_NOT_ACQUIRED' }[]>([Today.LockNotAcquiredError, notAcquired]);
     is<typeof times>(notAcquired);
 
