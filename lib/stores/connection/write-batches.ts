@@ -31,7 +31,10 @@ export class WriteBatches {
     }
     this.#heldBack += 1;
 
-    if (!mayLinger && this.#flushAt !== 'next tick') {
+    // After a write, a TLS socket holds back further ones until the event loop next begins to run its immediates. So a
+    // write at the end of this turn would hold back a release, a renewal or an exit in the next one.
+    const lingers = mayLinger && !('encrypted' in socket);
+    if (!lingers && this.#flushAt !== 'next tick') {
       this.#flushAt = 'next tick';
       realNextTick(this.#flush);
     } else if (this.#flushAt === undefined) {

@@ -1,5 +1,10 @@
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { setImmediate } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
+import type { RedisLockModuleOptions } from 'nestjs-redis-lock';
+import { freePort } from '../../../tools/redis-server/free-port.js';
+import { makeCertificates, tlsArgs } from '../../support/certificates.js';
 import { eventually } from '../../support/eventually.js';
 import { startContext } from '../../support/nest-context.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
@@ -19,7 +24,7 @@ async function sendDuringBlock({ url }: RedisServer, ...command: string[]): Prom
   return JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' }));
 }
 
-async function start(connection: string | string[]) {
+async function start(connection: NonNullable<RedisLockModuleOptions['connection']>) {
   const { locks } = await startContext({ lock: { connection, keyPrefix: 'lock:' } });
   await locks.withLock('connected', () => undefined);
 
@@ -66,6 +71,30 @@ describe('while a later callback blocks the app', () => {
     const lock = await locks.acquire('held');
 
     const calls = [tryOnce('a'), tryOnce('b'), lock.release()];
+
+    expect(await sendDuringBlock(server, 'EXISTS', 'lock:held')).toBe(0);
+    await Promise.all(calls);
+  });
+
+  it('Redis has a release over TLS that follows an attempt of the last turn', async () => {
+    const certificates = makeCertificates();
+    const port = await freePort();
+    const server = await startRedis({ args: [...tlsArgs(port, certificates), '--tls-auth-clients', 'no'] });
+    const tls = { ca: readFileSync(certificates.ca.cert, 'utf8') };
+    const { locks, tryOnce } = await start({ host: '127.0.0.1', port, tls });
+    const lock = await locks.acquire('held');
+    // An app opens its inbox once it holds a lock, and then renews all. That write must not be pending.
+    await eventually(() => locks.internals.engine.health.wakeUps === 'open');
+    await locks.inspect('held');
+
+    server.freeze();
+    const calls: Promise<unknown>[] = [];
+    for (const key of ['a', 'b']) {
+      calls.push(tryOnce(key));
+      await setImmediate();
+    }
+    server.resume();
+    calls.push(lock.release());
 
     expect(await sendDuringBlock(server, 'EXISTS', 'lock:held')).toBe(0);
     await Promise.all(calls);
