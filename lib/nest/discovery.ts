@@ -72,22 +72,22 @@ export function singletonsOf(modules: ModulesContainer): ReadonlySet<object> {
 }
 
 /**
- * Calls `listener` with the instances of request-scoped classes, before Nest uses them. It may get an instance several
+ * Passes the instances of request-scoped classes to a listener, before Nest uses them. It may get an instance several
  * times, and also gets the empty objects that stand for missing instances.
  *
- * @param isWatched - gets the prototype of each such class.
+ * @param listenerFor - gets the prototype of each such class, and returns `undefined` if the class is of no interest.
  */
 export function watchScopedInstances(
   modules: ModulesContainer,
-  isWatched: (prototype: object) => boolean,
-  listener: (instance: object) => void,
+  listenerFor: (prototype: object) => ((instance: object) => void) | undefined,
 ): void {
   for (const wrapper of controllersAndProvidersOf(modules)) {
     const prototype: unknown = wrapper.metatype?.prototype;
-    if (wrapper.isDependencyTreeStatic() || !isObject(prototype) || !isWatched(prototype)) continue;
+    if (wrapper.isDependencyTreeStatic() || !isObject(prototype) || watchedWrappers.has(wrapper)) continue;
 
+    const listener = listenerFor(prototype);
     const { getInstanceByContextId } = wrapper as Partial<InstanceWrapper>;
-    if (getInstanceByContextId === undefined || watchedWrappers.has(wrapper)) continue;
+    if (listener === undefined || getInstanceByContextId === undefined) continue;
 
     watchedWrappers.add(wrapper);
     wrapper.getInstanceByContextId = (...context) => {

@@ -123,6 +123,7 @@ function callAndNoteEnd(withTransaction: Method, host: unknown, args: readonly u
   // A call that joins returns the promise of the app's own work, whose rejection the app may have handled already.
   if (begun === 'none' || !types.isPromise(result)) return result;
 
+  // The caller has to get the derived promise. Merely watching the original would hide an unhandled rejection.
   return result.finally(() => typeof begun === 'object' && endedInHosts.add(begun));
 }
 

@@ -81,16 +81,21 @@ function usualPrototypeOf(method: object): object | null {
  * from the instance. Call this when the singletons exist.
  */
 export function completeMethodsOfInstances(modules: ModulesContainer): void {
-  for (const instance of singletonsOf(modules)) completeMethodsOf(instance);
-  watchScopedInstances(modules, hasLockedMethods, completeMethodsOf);
+  for (const instance of singletonsOf(modules)) completeMethodsOf(instance, lockedKeysOf(prototypesOf(instance)));
+
+  watchScopedInstances(modules, (prototype) => {
+    // Performance: each request has a new instance, so the methods are looked up once for the class.
+    const keys = lockedKeysOf([prototype, ...prototypesOf(prototype)]);
+    return keys.length === 0 ? undefined : (instance) => completeMethodsOf(instance, keys);
+  });
 }
 
-function hasLockedMethods(prototype: object): boolean {
-  return [prototype, ...prototypesOf(prototype)].some((each) => lockedMethodsOfClass(each).length > 0);
+function lockedKeysOf(prototypes: readonly object[]): readonly (string | symbol)[] {
+  return prototypes.flatMap(lockedMethodsOfClass).map(({ propertyKey }) => propertyKey);
 }
 
-function completeMethodsOf(instance: object): void {
-  for (const { propertyKey } of prototypesOf(instance).flatMap(lockedMethodsOfClass)) {
+function completeMethodsOf(instance: object, propertyKeys: readonly (string | symbol)[]): void {
+  for (const propertyKey of propertyKeys) {
     const own: unknown = Reflect.getOwnPropertyDescriptor(instance, propertyKey)?.value;
     if (own === undefined) continue;
 
@@ -99,7 +104,7 @@ function completeMethodsOf(instance: object): void {
 
     // A tracer hands out a wrapper of the property, which may have copied the metadata already.
     const called = Reflect.get(instance, propertyKey) as Method;
-    for (const each of [own, called]) copyMissingMetadata(copyWithoutLocks(ofClass, {}), each);
+    for (const each of new Set([own, called])) copyMissingMetadata(copyWithoutLocks(ofClass, {}), each);
   }
 }
 

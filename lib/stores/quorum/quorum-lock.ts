@@ -100,6 +100,7 @@ export class QuorumLock {
     command: (store: LockStore, request: AcquireRequest) => Promise<AcquireOutcome>,
   ): Promise<AcquireOutcome> {
     const { quorum, key, value } = this;
+    // It never lingers. During a block, an attempt that has only reached some servers would split the votes.
     const request: AcquireRequest = { key, value, ttl, tokens, minToken: Math.max(minToken, quorum.floor.next()) };
     this.#ttl = Math.max(this.#ttl, ttl);
 
