@@ -23,15 +23,20 @@ export const REMOVE_RECORD = defineLockScript('remove-record', {
     local version, text = string.match(record, '^(%d+) (.*)')
     if not version then return deleted end
 
-    ${READ_CLOCK}
+    local function leaveTrace()
+      ${READ_CLOCK}
 
-    local tick = string.match(text, '"tick":(%d+)')
-    local keepUntil = string.match(text, '"keepUntil":(%d+)') or (tick and tick + defaultMs) or 0
-    local ttl = math.min(keepUntil - (${CLOCK_MS}), recordLeft)
-    if ttl > 0 then
-      -- An operator may have the right to delete keys, but not to set them. The record is gone either way.
-      redis.pcall('SET', removed, string.format('%.0f', version + 1) .. ' ' .. text, 'PX', string.format('%.0f', ttl))
+      local tick = string.match(text, '"tick":(%d+)')
+      local keepUntil = string.match(text, '"keepUntil":(%d+)') or (tick and tick + defaultMs) or 0
+      local ttl = math.min(keepUntil - (${CLOCK_MS}), recordLeft)
+      if ttl > 0 then
+        redis.call('SET', removed, string.format('%.0f', version + 1) .. ' ' .. text, 'PX', string.format('%.0f', ttl))
+      end
     end
+
+    -- An operator may have the right to delete keys, but not to set them. Without TIME, even the clock needs SET.
+    -- The record is gone either way.
+    pcall(leaveTrace)
     return deleted
   `,
   decode: (reply) => reply === 1,

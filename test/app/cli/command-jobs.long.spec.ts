@@ -98,9 +98,9 @@ it('inspect takes the name of a job, and forget deletes its record', async () =>
   expect(await locks.lastRun('export')).toBeNull();
 });
 
-it('forget works for a user who may delete keys, but not set them', async () => {
+it.each(['+time', '-time'])('forget works for a user who may delete keys, but not set them, with %s', async (time) => {
   await locks.runOnce('export', { due: new Date(), minHold: HOUR }, () => undefined);
-  await grant(server, ['on', `>${PASSWORD}`, '~*', '+@read', '+eval', '+evalsha', '+time', '+del']);
+  await grant(server, ['on', `>${PASSWORD}`, '~*', '+@read', '+eval', '+evalsha', time, '+del']);
 
   expect(await runJson(['forget', 'export'], { REDIS_URL: urlFor(server) })).toEqual({ code: 0, outcome: 'forgotten' });
   expect(await locks.lastRun('export')).toBeNull();
