@@ -4,8 +4,8 @@
  * - Fake timers call back when the test advances them. The package follows them, so that a test can let a lease expire.
  * - A wrapper sets a timer of Node with a shorter delay. The package follows it too, so that a `wait` or a `maxHold`
  *   shrinks with the app's own delays.
- * - A stub calls back before the event loop has turned, or it returns no timer. Under it, a lease would renew in an
- *   endless loop. So a timer of Node stands in, which shortens a long delay but lets the event loop turn.
+ * - A stub calls back before it returns, or what it returns is not a timer. Under it, a lease would renew in an endless
+ *   loop. So a timer of Node stands in, which shortens a long delay but lets the event loop turn.
  */
 import * as imported from 'node:timers';
 import { promisify } from 'node:util';
