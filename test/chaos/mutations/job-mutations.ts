@@ -127,12 +127,11 @@ export const JOB_MUTATIONS = mutations({
     replace: 'manual?.isAgain === false',
   },
   'jobs: a holder sends one version twice': {
-    invariant: 'once',
+    spec: 'unit/jobs/record-keeper.spec.ts',
+    finding: 'toBeGreaterThan',
     file: 'jobs/core/record-keeper.ts',
     find: '(this.#sentVersions.get(lock) ?? 0) + 1',
     replace: '0',
-    weather: 'jobs on a quorum',
-    firstSeed: 104_953,
   },
   'jobs: the end of a run writes the record of its start': {
     invariant: 'mark',

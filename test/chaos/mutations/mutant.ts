@@ -8,8 +8,8 @@ import { simulate } from '../simulation/simulate.js';
 
 export const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const PARTS = ['lib', 'test/chaos/simulation', 'test/support', 'package.json', 'tsconfig.json'];
-/** What jest also needs, to start its servers. */
-const FOR_SPECS = ['jest.config.js', 'test/all.config.js', 'tools/redis-server'];
+/** What jest also needs: its servers, and the specs outside the simulation. */
+const FOR_SPECS = ['jest.config.js', 'test/all.config.js', 'tools/redis-server', 'test/unit'];
 
 const DEFAULT_SEEDS = 900;
 

@@ -25,7 +25,7 @@ interface FoundBySimulation extends Mistake {
 }
 
 interface FoundBySpec extends Mistake {
-  /** A model that runs in Jest. Relative to `test`. */
+  /** A model that runs in Jest, or a unit spec if hardly any world shows the mistake. Relative to `test`. */
   readonly spec: string;
   /** The spec has to fail with this text. Another failure does not count. */
   readonly finding: string;

@@ -112,13 +112,17 @@ export class Inquiry {
     return servers.size > this.plan.servers / 2;
   }
 
+  /** When a majority had the write. A writer that was cut off may complete it much later. */
+  majorityAt({ servers }: Write): number {
+    return [...servers.values()][Math.floor(this.plan.servers / 2)] ?? Infinity;
+  }
+
   /** Whether a write that has only reached a minority of a quorum could be read in this time. */
   hasMinorityWrite(span: Span, except?: Write): boolean {
     const { writes } = this.history;
 
     return writes.some((write) => {
-      // A writer that was cut off may complete the same write much later.
-      const majorityAt = [...write.servers.values()][Math.floor(this.plan.servers / 2)] ?? Infinity;
+      const majorityAt = this.majorityAt(write);
       if (write === except || majorityAt <= write.at + COMMAND_TIMEOUT_MS) return false;
 
       const replacement = writes.find((later) => later.version > write.version && this.hasMajority(later));

@@ -11,6 +11,9 @@ export function checkMark(inquiry: Inquiry, write: Write): void {
   const known = history.writes.findLast((each) => each.at < knownUntil && inquiry.hasMajority(each));
   if (known === undefined || (write.mark ?? -Infinity) >= (known.mark ?? -Infinity)) return;
 
+  // A read may miss a write that is still on its way to a majority. No later read prefers the outranked write.
+  if (inquiry.majorityAt(known) >= knownUntil && write.version < known.version) return;
+
   // The ticks of a timer are by the clocks of different replicas. So a mark only counts as earlier if it comes back.
   if (hasTimer(plan) && !history.writes.some(({ at, mark }) => at < known.at && mark === write.mark)) return;
 
