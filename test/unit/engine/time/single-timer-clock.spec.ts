@@ -2,7 +2,7 @@ import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals
 import { MessageChannel } from 'node:worker_threads';
 import fc from 'fast-check';
 import { SingleTimerClock } from '../../../../lib/engine/time/single-timer-clock.js';
-import { nativeClock } from '../../../../lib/engine/time/clock.js';
+import { nativeClock, type Clock } from '../../../../lib/engine/time/clock.js';
 import { startProgram } from '../../../support/run-program.js';
 import { WITH_TYPESCRIPT } from '../../../support/with-typescript.js';
 import { SEED } from '../../../support/seed.js';
@@ -163,7 +163,7 @@ it('a cleared timer does not keep its caller in memory until the next full garba
   expect(Number(await printed(/(?<=kept )\d+(?= bytes)/u))).toBeLessThan(50);
 });
 
-describe.each([
+describe.each<[string, () => Clock]>([
   ['SingleTimerClock', () => new SingleTimerClock()],
   ['plainClock', () => nativeClock],
 ])('%s', (_, open) => {
