@@ -108,11 +108,15 @@ describe('RedisLockModule on three independent servers', () => {
     const [first, second] = servers;
     const proxy = await startFaultProxy(first.port);
     const { locks, log } = await start([first.url, proxy.url, second.url]);
+    const key = uniqueKey();
     // The first locks may succeed on two servers, until the third connection has identified its server.
-    const error = await eventually(() => rejection(locks.withLock(uniqueKey(), () => undefined)));
+    const error = await eventually(() => rejection(locks.withLock(key, () => undefined)));
     expect(error).toMatchObject({ code: 'LOCK_BACKEND' });
     expect(error.message).toContain('two connections lead to the same server');
-    expect(log.at('warn').filter((line) => line.includes('the same server'))).toHaveLength(1);
+
+    // A lock that is held at that moment cannot be released, and gets a warning of its own, which names its key.
+    const aboutQuorum = log.at('warn').filter((line) => !line.includes(key));
+    expect(aboutQuorum.filter((line) => line.includes('the same server'))).toHaveLength(1);
   });
 });
 
