@@ -170,6 +170,7 @@ function hasUnknownReferenceMark(app: Traces): boolean {
 type Provider = readonly [name: string, moduleName: string];
 
 const SCHEDULE_ACCESSOR: Provider = ['SchedulerMetadataAccessor', 'ScheduleModule'];
+const SCHEDULE_EXPLORER: Provider = ['ScheduleExplorer', 'ScheduleModule'];
 const SCHEDULE_REGISTRY: Provider = ['SchedulerRegistry', 'ScheduleModule'];
 const EVENTS_ACCESSOR: Provider = ['EventsMetadataAccessor', 'EventEmitterModule'];
 const EVENT_BUS: Provider = ['EventBus', 'CqrsModule'];
@@ -215,17 +216,35 @@ function scheduledWith(app: Traces, key: string): readonly MarkedMethod[] {
   return app.methodsWith(key).filter((each) => (scheduleTypeOf(each) ?? false) !== false);
 }
 
+/** The explorer warns about a request-scoped method only if it knows its type. Asking for that warning schedules nothing. */
+function isTypeOfScheduler(app: Traces, type: unknown): boolean {
+  const warnings: unknown[] = [];
+  const dependencies = {
+    moduleOptions: Object.fromEntries(Object.values(schedule.SWITCHES).map((name) => [name, true])),
+    metadataAccessor: { getSchedulerType: () => type },
+    logger: { warn: (line: unknown) => void warnings.push(line) },
+  };
+
+  for (const { prototype } of app.providersNamed(...SCHEDULE_EXPLORER)) {
+    (prototype as Record<string, Method>).warnForNonStaticProviders?.call(dependencies, {}, {}, PROBED);
+  }
+  return warnings.length > 0;
+}
+
 /**
- * The type of a method has to name one of the schedules that it has. An app may overwrite it on some methods, so one
- * method with the known type is proof enough for its decorator.
+ * The type of a method has to name one of the schedules that it has. An app may overwrite it, so another type only
+ * counts if the scheduler knows it, and no method has the usual type of its decorator.
  */
 function hasUnknownScheduleType(app: Traces): boolean {
-  const hasUnknownType = (each: MarkedMethod): boolean =>
-    !each.keys.includes(schedule.DECORATORS.get(scheduleTypeOf(each))?.[1]);
+  const hasNewType = (each: MarkedMethod): boolean => {
+    const type = scheduleTypeOf(each);
+    // The app may have added a schedule since `each.keys` was read.
+    return !ownKeysOf(each.method).includes(schedule.DECORATORS.get(type)?.[1]) && isTypeOfScheduler(app, type);
+  };
 
   return [...schedule.DECORATORS].some(([type, [, key]]) => {
     const methods = scheduledWith(app, key);
-    return methods.some(hasUnknownType) && !methods.some((each) => scheduleTypeOf(each) === type);
+    return !methods.some((each) => scheduleTypeOf(each) === type) && methods.some(hasNewType);
   });
 }
 

@@ -1,4 +1,5 @@
 // Healthy apps with code that resembles a changed package. Each has a locked Observable, so most alarms would stop it.
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it, jest } from '@jest/globals';
 import { assignMetadata, Controller, Get, SetMetadata, type ModuleMetadata } from '@nestjs/common';
 import { CqrsModule, EventsHandler } from '@nestjs/cqrs';
@@ -120,6 +121,31 @@ const APPS: Readonly<Record<string, () => ModuleMetadata>> = {
       clean(): void {}
     }
     return { imports: [ScheduleModule.forRoot()], providers: [Reports] };
+  },
+
+  "a decorator that hands all schedules to the app's own scheduler"() {
+    class Reports {
+      @SetMetadata('SCHEDULER_TYPE', 'queue')
+      @Cron('0 0 1 1 *')
+      send(): void {}
+
+      @SetMetadata('SCHEDULER_TYPE', 99)
+      @Interval(60_000)
+      poll(): void {}
+    }
+    return { imports: [ScheduleModule.forRoot()], providers: [Reports] };
+  },
+
+  'a configuration that replaces a schedule while the app starts'() {
+    class Reports {
+      @Cron('0 0 1 1 *')
+      send(): void {}
+    }
+    const configure = (): void => {
+      Interval(60_000)(Reports.prototype, 'send', Object.getOwnPropertyDescriptor(Reports.prototype, 'send')!);
+    };
+    const configuration = { provide: 'configuration', useFactory: () => nextTurn().then(configure) };
+    return { imports: [ScheduleModule.forRoot()], providers: [Reports, configuration] };
   },
 
   'a kind of parameter from a later release, which no key uses'() {
