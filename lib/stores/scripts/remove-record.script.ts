@@ -14,7 +14,7 @@ export const REMOVE_RECORD = defineLockScript('remove-record', {
   skipsMasterCheck: false,
   body: lua`
     local record = redis.pcall('GET', job) -- data of another type is deleted too
-    local recordLeft = redis.call('PTTL', job)
+    local recordLeft = redis.pcall('PTTL', job)
 
     -- DEL comes first, because a server with full memory refuses a script that begins with SET.
     local deleted = redis.call('DEL', job)
@@ -34,7 +34,7 @@ export const REMOVE_RECORD = defineLockScript('remove-record', {
       end
     end
 
-    -- An operator may have the right to delete keys, but not to set them. Without TIME, even the clock needs SET.
+    -- An operator may have the right to delete keys, but not to run PTTL or SET. Without TIME, even the clock needs SET.
     -- The record is gone either way.
     pcall(leaveTrace)
     return deleted

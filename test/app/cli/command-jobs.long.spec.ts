@@ -98,13 +98,19 @@ it('inspect takes the name of a job, and forget deletes its record', async () =>
   expect(await locks.lastRun('export')).toBeNull();
 });
 
-it.each(['+time', '-time'])('forget works for a user who may delete keys, but not set them, with %s', async (time) => {
-  await locks.runOnce('export', { due: new Date(), minHold: HOUR }, () => undefined);
-  await grant(server, ['on', `>${PASSWORD}`, '~*', '+@read', '+eval', '+evalsha', time, '+del']);
+it.each(['+del', '+del +get +set +time', '+del +@read', '+del +@read +time'])(
+  'forget works with %s',
+  async (rights) => {
+    await locks.runOnce('export', { due: new Date(), minHold: HOUR }, () => undefined);
+    await grant(server, ['on', `>${PASSWORD}`, '~*', '+eval', '+evalsha', ...rights.split(' ')]);
 
-  expect(await runJson(['forget', 'export'], { REDIS_URL: urlFor(server) })).toEqual({ code: 0, outcome: 'forgotten' });
-  expect(await locks.lastRun('export')).toBeNull();
-});
+    expect(await runJson(['forget', 'export'], { REDIS_URL: urlFor(server) })).toEqual({
+      code: 0,
+      outcome: 'forgotten',
+    });
+    expect(await locks.lastRun('export')).toBeNull();
+  },
+);
 
 it('list hides the keys of ticks unless they are asked for, and its JSON has them all', async () => {
   for (const name of ['a', 'b', 'c']) await locks.runOnce(name, { due: new Date(), minHold: HOUR }, () => 1);
