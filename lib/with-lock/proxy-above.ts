@@ -81,31 +81,37 @@ function usualPrototypeOf(method: object): object | null {
  * from the instance. Call this when the singletons exist.
  */
 export function completeMethodsOfInstances(modules: ModulesContainer): void {
-  for (const instance of singletonsOf(modules)) completeMethodsOf(instance, lockedKeysOf(prototypesOf(instance)));
-
-  watchScopedInstances(modules, (prototype) => {
-    // Performance: each request has a new instance, so the methods are looked up once for the class.
-    const keys = lockedKeysOf([prototype, ...prototypesOf(prototype)]);
-    return keys.length === 0 ? undefined : (instance) => completeMethodsOf(instance, keys);
-  });
+  for (const instance of singletonsOf(modules)) completerFor(prototypesOf(instance))?.(instance);
+  watchScopedInstances(modules, (prototype) => completerFor([prototype, ...prototypesOf(prototype)]));
 }
 
-function lockedKeysOf(prototypes: readonly object[]): readonly (string | symbol)[] {
-  return prototypes.flatMap(lockedMethodsOfClass).map(({ propertyKey }) => propertyKey);
-}
+/**
+ * Returns the function that completes the instances of a class, or `undefined` if the class has no locks.
+ *
+ * Performance: each request has a new instance, and Nest looks it up several times for each provider that injects it.
+ * So the locked methods are listed once, and each function gets its copy once.
+ */
+function completerFor(prototypes: readonly object[]): ((instance: object) => void) | undefined {
+  const propertyKeys = prototypes.flatMap(lockedMethodsOfClass).map(({ propertyKey }) => propertyKey);
+  if (propertyKeys.length === 0) return undefined;
 
-function completeMethodsOf(instance: object, propertyKeys: readonly (string | symbol)[]): void {
-  for (const propertyKey of propertyKeys) {
-    const own: unknown = Reflect.getOwnPropertyDescriptor(instance, propertyKey)?.value;
-    if (own === undefined) continue;
+  const completed = new WeakSet<Method>();
+  return (instance) => {
+    for (const propertyKey of propertyKeys) {
+      const own: unknown = Reflect.getOwnPropertyDescriptor(instance, propertyKey)?.value;
+      if (own === undefined) continue;
 
-    const ofClass = findMethod(Reflect.getPrototypeOf(instance) as object, propertyKey);
-    if (ofClass === undefined || !isProxyOrBound(own, ofClass)) continue;
+      // A tracer hands out a wrapper of the property, which may have copied the metadata already.
+      const called = Reflect.get(instance, propertyKey) as Method;
+      if (completed.has(called)) continue;
 
-    // A tracer hands out a wrapper of the property, which may have copied the metadata already.
-    const called = Reflect.get(instance, propertyKey) as Method;
-    for (const each of new Set([own, called])) copyMissingMetadata(copyWithoutLocks(ofClass, {}), each);
-  }
+      const ofClass = findMethod(Reflect.getPrototypeOf(instance) as object, propertyKey);
+      if (ofClass === undefined || !isProxyOrBound(own, ofClass)) continue;
+
+      for (const each of new Set([own, called])) copyMissingMetadata(copyWithoutLocks(ofClass, {}), each);
+      completed.add(called);
+    }
+  };
 }
 
 function isProxyOrBound(value: unknown, method: Method): value is Method {

@@ -91,6 +91,22 @@ describe('a guard below the lock runs once, and the Proxy gets no hidden argumen
   });
 });
 
+it('a bound handler of a request-scoped controller gets a guard that is added after its first request', async () => {
+  const Accounts = accountsWith(route, lock());
+  @Controller({ scope: Scope.REQUEST })
+  class Heir extends Accounts {
+    constructor() {
+      super();
+      this.remove = this.remove.bind(this);
+    }
+  }
+  const { url } = await startHttpApp({ controllers: [Heir] });
+  expect((await fetch(`${url}/7`)).status).toBe(200);
+
+  applyDecorators(Accounts.prototype, 'remove', [UseGuards({ canActivate: () => false })]);
+  expect((await fetch(`${url}/7`)).status).toBe(403);
+});
+
 it.each<[string, (key: unknown, inner: object, outer: object) => boolean]>([
   ['the metadata which it lacks', (key, _, outer) => !Reflect.hasMetadata(key, outer)],
   ['the metadata without a value', (key, _, outer) => !Reflect.getMetadata(key, outer)],
