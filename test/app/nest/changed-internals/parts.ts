@@ -254,8 +254,8 @@ const graphql: CreatePart = async (hasLocks) => {
     }
   }
 
-  // Only a subgraph has the type that this resolves.
-  @Resolver()
+  // Only a subgraph would call this.
+  @Resolver('Order')
   class References {
     @ResolveReference()
     resolveReference(): void {}
