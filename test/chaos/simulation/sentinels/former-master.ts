@@ -6,6 +6,9 @@ export const FORMER_MASTER = 'a former master has granted a lock';
 
 const MAX_AGE_MS = 1_000;
 
+/** How long a process relies on what a new process would not know. */
+export const MEMORY_MS = 30_000;
+
 /** By then, a process has dialed a Sentinel that has come back. Its longest backoff is 1.25 s. */
 const REDIAL_MS = 2_000;
 
@@ -13,11 +16,24 @@ const REDIAL_MS = 2_000;
 export function findWitness(world: World, process: string, server: Server): Sentinel | undefined {
   if (!world.showsEpochs) return undefined;
 
+  const epoch = epochOf(world, process, server);
   return world.upSentinels.find((sentinel) => {
-    const hasNamedSuccessor = sentinel.opinion.epoch > server.promotedIn;
+    const hasNamedSuccessor = sentinel.opinion.epoch > epoch;
     const knownFor = performance.now() - sentinel.switchedAt;
     return hasNamedSuccessor && knownFor > MAX_AGE_MS && isReachable(world, process, sentinel);
   });
+}
+
+/**
+ * The epoch that a successor has to exceed. It only differs from `promotedIn` after all Sentinels were replaced, because
+ * the new ones count from 0. While a process remembers the old ones, a new one looks like a Sentinel that has missed
+ * failovers, and such a Sentinel must not move the process.
+ */
+function epochOf({ sentinels }: World, process: string, server: Server): number {
+  const remembered = sentinels
+    .flatMap(({ told }) => told.get(process) ?? [])
+    .filter(({ master, at }) => master === server && performance.now() - at <= MEMORY_MS + MAX_AGE_MS);
+  return Math.max(server.promotedIn, ...remembered.map(({ epoch }) => epoch));
 }
 
 /** A process can find a Sentinel that its options list, or that has replied to it before. */

@@ -3,7 +3,7 @@ import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals
 import { SEED } from '../../../support/seed.js';
 import { watch } from '../../../support/watch.js';
 import { EVENTS, sleep } from './events.js';
-import { findWitness, FORMER_MASTER } from './former-master.js';
+import { findWitness, FORMER_MASTER, MEMORY_MS } from './former-master.js';
 import type { Server } from './hosts.js';
 import { Process } from './process.js';
 import { World } from './world.js';
@@ -11,8 +11,6 @@ import { World } from './world.js';
 const WORLDS = Number(process.env.WORLDS ?? 30);
 const EVENTS_PER_WORLD = 5;
 
-/** How long a process relies on what a new process would not know. */
-const MEMORY_MS = 30_000;
 /** By then, all Sentinels that are up have heard from each other. */
 const GOSSIP_MS = 4_000;
 /** How long a process may take to give up a master that does not work. */
@@ -256,6 +254,28 @@ describe('in cases that random worlds seldom have, a process', () => {
       jest.spyOn(world, 'sayHello').mockImplementation(() => undefined);
       seed?.become('up');
       await sleep(GIVE_UP_MS);
+      expect(await running.lock()).toBe(master.address);
+    });
+  });
+
+  it('stays with the master of stopped Sentinels against one with a lower epoch, but not for ever', async () => {
+    const world = new World(1, { hasPoorNetwork: false, listing: 'addresses', showsEpochs: true });
+    const old = world.truth.master;
+    for (const sentinel of world.upSentinels) sentinel.switchTo({ master: old, epoch: 7 });
+
+    await run(world, async (running) => {
+      await running.lock();
+      for (const sentinel of world.upSentinels) sentinel.become('dead');
+      const master = world.startServer();
+      master.isWritable = true;
+      world.startSentinel({ master, epoch: 2 }, world.seeds[0]);
+
+      await sleep(GIVE_UP_MS);
+      expect(await running.lock()).toBe(old.address);
+
+      await sleep(MEMORY_MS - GIVE_UP_MS);
+      expect(await running.lock()).not.toBe(old.address);
+      await sleep(MAX_DELAY_MS);
       expect(await running.lock()).toBe(master.address);
     });
   });
