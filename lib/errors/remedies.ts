@@ -7,7 +7,14 @@ const STOP_FIRST = 'stop all processes first: old and new ones would not exclude
 
 export const IF_LOCKS_MOVE = `If that moves the locks to another server, database or prefix, ${STOP_FIRST}`;
 
-export const IF_KEY_CHANGES = `If that changes a key that is in use, ${STOP_FIRST}`;
+export const IF_KEY_CHANGES = 'If the key is already deployed, read docs/keys.md#change-a-key first';
+
+export const IF_FROM_CLIENT =
+  'If a client has sent the value, validate it with a pipe, such as ParseIntPipe for a number';
+
+export const IF_FIELD_RESOLVER =
+  "The key of a GraphQL field can only use the query if GraphQLModule has fieldResolverEnhancers: ['interceptors'], " +
+  'and the resolver does not come from useFactory or useValue';
 
 /** Follows an example of a connection that has little more than an address. */
 export const KEEP_SETTINGS = 'Keep the login, the database and TLS';

@@ -26,7 +26,7 @@ function wakeUpRemedyFor({ message }: Error): string {
 }
 
 // oxlint-disable-next-line no-template-curly-in-string -- the text shows code
-const USE_LOCK_KEY = 'Build the key with the tag lockKey, as in lockKey`order:${id}`.';
+const USE_LOCK_KEY = 'build it with the tag lockKey, as in lockKey`order:${id}`.';
 
 const BEFORE_COMMIT = 'before its transaction commits, so the next caller may read old data and lose an update.';
 const UNLESS_UNRELATED = 'Ignore this if the lock protects nothing that this transaction writes.';
@@ -75,11 +75,25 @@ const PROBLEMS = logAt('warn', {
     `Another decorator hides the ${decorator} on ${target} from Nest. ` +
     `Move ${decorator} above it, together with all other decorators below it: it would hide a guard too. ` +
     'Until then, the lock is released when the method returns, even if it returned a stream.',
+  /** Nest does not run the interceptor for a resolver that it has not created. */
+  resolverFromFactory: (target: string, decorator: string) =>
+    `${target} is in a resolver from useFactory or useValue: list its class in "providers" instead. ` +
+    `Until then, Nest skips the interceptor of ${decorator}. So the key cannot use {args.x}, ` +
+    'and an Observable that an async method returns is not locked.',
+  /** Nest leaves the response to a handler that has not run. Logged once for each decorator. */
+  fallbackNotSent: (target: string) =>
+    `A request that onBusy has kept from ${target} got no response: ` +
+    'use @Res({ passthrough: true }) and return the body, or respond in the onBusy function. ' +
+    'Nest does not send the result of that function if the handler has a plain @Res() or @Next().',
+  /** A cache of the app shares its database with the locks. */
+  cacheClearsLocks: (prefix: string) =>
+    `Clearing the cache would delete the locks under ${printValue(prefix)}: ` +
+    "give the cache a namespace of its own, as in createKeyv(url, { namespace: 'cache' }). " +
+    'Until then, its clear() can give a lock two holders, and make a job run twice.',
   /** A key is made of what the client sent, but the handler itself gets the value through a pipe. */
   rawPart: (target: string, raw: string, piped: string) =>
-    `@WithLock() on ${target} uses {${raw}} as the client sent it, so two spellings of one value, ` +
-    'such as /1 and /01, are two locks. ' +
-    `Use {${piped}}, the argument after the pipes. ` +
+    `@WithLock() on ${target} uses {${raw}} as the client sent it: use {${piped}}, the argument after the pipes. ` +
+    'Otherwise two spellings of one value, such as /1 and /01, are two locks. ' +
     'If you need the lock before the pipes, use a key function that gives each value one spelling. ' +
     `${IF_KEY_CHANGES}.`,
   /** The replicas wait for each other, and then all do the same work. */
@@ -114,21 +128,19 @@ const PROBLEMS = logAt('warn', {
   /** A key has the text of a template, but its values are not escaped. Logged once for each template. */
   misspeltKey: (key: string, template: string, target: string) =>
     `The key ${printValue(key)} fits the template ${printValue(template)} of ${target}, ` +
-    'but has characters that the template escapes. ' +
-    'So the two lock different keys, and do NOT exclude each other. ' +
-    `${USE_LOCK_KEY} ${IF_KEY_CHANGES}.`,
+    `but has characters that the template escapes: ${USE_LOCK_KEY} ` +
+    `Until then, the two lock different keys, and do NOT exclude each other. ${IF_KEY_CHANGES}.`,
   /** A key for the service, or from a key function, is written like a template. Logged once for each placeholder. */
   unfilledPlaceholder: (key: string, placeholder: string) =>
-    `The key ${printValue(key)} is locked as it is: ${printValue(placeholder)} is not replaced by a value. ` +
-    'Only the templates of @WithLock() have placeholders. ' +
-    `${USE_LOCK_KEY} ${IF_KEY_CHANGES}.`,
+    `The key ${printValue(key)} is locked as it is, without a value for ${printValue(placeholder)}: ${USE_LOCK_KEY} ` +
+    `Only the templates of @WithLock() have placeholders. ${IF_KEY_CHANGES}.`,
   /** A template has the syntax of a route or of JavaScript. Logged once for each template. */
   foreignPlaceholder: (target: string, template: string, placeholder: string) =>
-    `@WithLock() on ${target} has ${printValue(placeholder)} in its template ${printValue(template)}. ` +
+    `@WithLock() on ${target} has ${printValue(placeholder)} in its template ${printValue(template)}: ` +
     (placeholder.startsWith('$')
-      ? 'The "$" becomes part of the key, which then differs from the key that lockKey makes. Remove the "$".'
-      : 'That is not a placeholder, so calls with different values share one lock. ' +
-        'Write {0} for the first argument of the method, or use a key function with lockKey.') +
+      ? 'remove the "$". It becomes part of the key, which then differs from the key that lockKey makes.'
+      : 'write {0} for the first argument of the method, or use a key function with lockKey. ' +
+        'Until then, calls with different values share one lock.') +
     ` ${IF_KEY_CHANGES}.`,
   /** All clients behind a proxy have one key. Logged once for each app. */
   proxyAsClient: (target: string, remedy: string) =>
@@ -368,7 +380,7 @@ const FAULTS = logAt('error', {
     `The leader of "${key}" threw an error. This process will try to lead again in 1 s: ${textOf(error)}`,
   /** A run that the module has started itself threw an error, which no scheduler gets. */
   jobFailed: (name: string, error: unknown) => `Job "${name}" threw an error: ${textOf(error)}`,
-  /** Nest has called a method that returns an Observable, and does not subscribe to it. */
+  /** No caller gets this error, for example because Nest does not subscribe to the method's Observable. */
   callbackFailed: (target: string, error: unknown) => `A call of ${target} has failed: ${textOf(error)}`,
   /** The caller of a method without a return type has looked for `subscribe()`, and has not awaited the promise. */
   takenForObservable: (target: string, error: unknown) =>

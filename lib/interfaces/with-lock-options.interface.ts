@@ -67,6 +67,8 @@ export type LockKey<Args extends readonly unknown[] = readonly any[]> =
  * Options of `@WithLock()`: those of a lock, and what to do when the lock is taken, Redis does not work, or the lock is
  * lost. An unknown option or a value out of range throws `RedisLockOptionsError` at decoration.
  *
+ * Use `WithLockOptionsInput` instead if a value is a string, as in `ttl: '30s'`.
+ *
  * @publicApi
  */
 export interface WithLockOptions<Args extends readonly unknown[] = readonly any[]> extends Omit<

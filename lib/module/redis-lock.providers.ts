@@ -25,6 +25,7 @@ import { RedisLockService } from '../service/redis-lock.service.js';
 import { getRedisLockToken } from '../service/redis-lock.tokens.js';
 import { RedisLockExceptionFilter } from '../nest/redis-lock-exception.filter.js';
 import { AppLifecycle } from '../nest/app-lifecycle.js';
+import { checkCaches } from '../nest/cache-check.js';
 import { installErrorMapping } from '../nest/install-error-mapping.js';
 import { KeyWarnings } from '../with-lock/key-warnings.js';
 import { isLocked } from '../with-lock/locked-method.js';
@@ -36,7 +37,7 @@ export interface Backend {
   readonly clock: Clock;
   /** Whether methods under `@WithLock()` run without their locks, as some unit tests want. */
   readonly isPassThrough?: boolean;
-  /** Whether fake timers may move the clock by months. A regular timer would make such a test slow. */
+  /** In a test, `connection` is not used. Fake timers may move the clock by months, so a regular timer would be slow. */
   readonly isForTests?: boolean;
 }
 
@@ -180,6 +181,7 @@ export function createLocks(
   const jobs = new AppJobs({ runner, clock, log: lockLog, defaults: jobDefaults, ...jobTimes });
 
   const app = AppLifecycle.of(modules);
+  if (!isForTests) app.start.whenStarted(() => checkCaches(modules, options));
   const onLead = (key: string): (() => void) | undefined => app.start.watch(() => lockLog.startAwaitsLeader(key));
   return new RedisLockService({
     engine,

@@ -44,7 +44,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
   #callsFinished: Promise<unknown> | undefined;
   /** Those of `calls` that began before the shutdown, and that a microservice has to respond to. */
   readonly #rpcRequests = new WaitGroup();
-  readonly #lastSteps = new Set<() => Promise<void>>();
+  readonly #lastSteps = new Set<() => unknown>();
 
   private constructor(readonly modules: ModulesContainer) {
     this.#registerLastHooks();
@@ -96,7 +96,7 @@ export class AppLifecycle implements BeforeApplicationShutdown, OnApplicationShu
   }
 
   /** Runs `step` when all services have closed. The shutdown waits for it. */
-  afterClose(step: () => Promise<void>): void {
+  afterClose(step: () => unknown): void {
     this.#lastSteps.add(step);
   }
 

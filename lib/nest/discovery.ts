@@ -50,6 +50,16 @@ export function exportedInstanceOf(modules: ModulesContainer, token: InjectionTo
   return owner?.providers.get(token)?.instance ?? undefined;
 }
 
+/** Whether Nest has an interceptor of this class for the handlers of a provider. If in doubt, it has. */
+export function canIntercept(modules: ModulesContainer, provider: object, interceptor: Type): boolean {
+  const globals = configOf(modules).getGlobalInterceptors?.() ?? [];
+  if (globals.some((each) => each instanceof interceptor)) return true;
+
+  return [...modules.values()]
+    .filter(({ injectables }: Partial<Module>) => injectables?.has(interceptor) !== false)
+    .some(({ providers }) => [...providers.values()].some(({ instance }) => instance === provider));
+}
+
 export interface ExportedProvider {
   readonly token: InjectionToken;
   /** Whether the provider, or something that it injects, is request-scoped. */

@@ -36,6 +36,13 @@ const CHECKED_VERSIONS = {
  * | typeorm-transactional | `DataSource.manager` is the manager of the open transaction    | transactions.ts        | 0.5.0     |
  * | @ts-rest/nest         | the names of generated handlers, and that they return the work | with-lock              | 3.52.1    |
  * | @orpc/nest            | the names of generated handlers, and the marks of a procedure  | with-lock              | 1.15.2    |
+ * | @nestjs/cache-manager | the token `CACHE_MANAGER`, and its `stores`                    | cache-check.ts         | 12.0.5    |
+ * | @keyv/redis           | the options of a store, and which keys its `clear()` deletes   | cache-check.ts         | 5.1.6     |
+ *
+ * No lock depends on these internals of Nest, so only the specs check them:
+ *
+ * - `Module.injectables` and `ApplicationConfig.getGlobalInterceptors()`, to warn about a resolver from a factory.
+ * - The metadata of `@Render()`, `@Redirect()` and `@Next()`, to know whether Nest responds to a skipped request.
  */
 
 /**

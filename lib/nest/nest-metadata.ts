@@ -7,6 +7,8 @@ export const PATH = 'path';
 export const METHOD = 'method';
 export const PASSTHROUGH = '__responsePassthrough__';
 export const EVENT_STREAM = '__sse__';
+const RENDER = '__renderTemplate__';
+const REDIRECT = '__redirect__';
 
 /** The decorated parameters of a handler, in all transports including `@nestjs/graphql`. */
 export const PARAMETERS = '__routeArguments__';
@@ -14,6 +16,7 @@ export const PARAMETERS = '__routeArguments__';
 // The kinds of parameters. Source: RouteParamtypes of @nestjs/common.
 export const REQUEST = '0';
 export const RESPONSE = '1';
+const NEXT = '2';
 /** The body of a request. The other transports use this number for the message, and for the arguments of a query. */
 export const PAYLOAD = '3';
 export const QUERY = '4';
@@ -65,6 +68,23 @@ export function isEventStream(handler: object): boolean {
 export function sendsOwnResponse(controller: object, name: string | symbol): boolean {
   const hasResponse = parametersOf(controller, name).some(([kind]) => kind === RESPONSE);
   return hasResponse && Reflect.getMetadata(PASSTHROUGH, controller, name) !== true;
+}
+
+/** Whether Nest sends nothing when the handler has returned. Source: RouterExecutionContext of @nestjs/core. */
+export function isResultIgnored(controller: object, name: string | symbol, handler: object): boolean {
+  if ([RENDER, REDIRECT, EVENT_STREAM].some((key) => Reflect.hasMetadata(key, handler))) return false;
+
+  const canRespond = parametersOf(controller, name).some(([kind]) => kind === RESPONSE || kind === NEXT);
+  return canRespond && Reflect.getMetadata(PASSTHROUGH, controller, name) !== true;
+}
+
+/** The names of the parameters in the paths of a controller and its handler. */
+export function routeParametersOf(controller: object, handler: object): readonly string[] {
+  return parameterNamesIn([controller, handler].map((each): unknown => Reflect.getMetadata(PATH, each)).join());
+}
+
+export function parameterNamesIn(path: string): readonly string[] {
+  return Array.from(path.matchAll(/[:*](\w+)/gu), ([, name = '']) => name);
 }
 
 /** Whether a filter, or its class, catches the exception. */

@@ -145,8 +145,12 @@ function attach(app: AppLifecycle, scheduled: ScheduledJob, source: TickSource):
 
   const begin = (): void => lookAfter(scheduled, source);
   const initialDelay = schedule.decorator === '@Cron()' ? (schedule.options.initialDelay ?? 0) : 0;
-  if (initialDelay > 0) nativeClock.setTimer(initialDelay, begin, 'background');
-  else begin();
+  if (initialDelay > 0) {
+    const timer = nativeClock.setTimer(initialDelay, begin, 'background');
+    app.afterClose(() => nativeClock.clearTimer(timer));
+  } else {
+    begin();
+  }
 }
 
 function lookAfter(scheduled: ScheduledJob, source: TickSource): void {

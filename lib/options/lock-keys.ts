@@ -1,5 +1,6 @@
 import { LockKeyError, APP_FAULT } from '../errors/lock-key.error.js';
 import { hasControlCharacters, isWellFormed, printValue } from '../errors/print-value.js';
+import { IF_FROM_CLIENT } from '../errors/remedies.js';
 import { MAX_KEY_BYTES, MAX_KEYS } from '../redis-lock.constants.js';
 
 /** A UTF-16 code unit takes at most three bytes, so the bytes of a key up to this length need not be counted. */
@@ -84,7 +85,7 @@ export function assertNoMissingValue(key: string, subject = 'The key'): string {
 
   throw keyError(
     `${subject} is ${printValue(key)}, in which "${text}" comes from a missing value or an object. ` +
-      'Check what the key is made of, or make it with the tag lockKey, which checks each part.',
+      `Check what the key is made of, or make it with the tag lockKey, which checks each part. ${IF_FROM_CLIENT}.`,
   );
 }
 

@@ -2,6 +2,7 @@ import { durationHint, parseDuration } from '../engine/time/duration.js';
 import { hasControlCharacters, printValue } from '../errors/print-value.js';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import { MAX_TIMER_MS } from '../redis-lock.constants.js';
+import { findSimilarName } from './similar-name.js';
 import { IS_IT_SET, parseCount, parseFlag, parseWord } from './text-values.js';
 
 /*
@@ -28,7 +29,7 @@ export type OptionRules = Readonly<Record<string, OptionRule>>;
  */
 // oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the rules decide the type of the result
 export function readOptions<Options extends object>(options: unknown, rules: OptionRules, path = ''): Options {
-  assertObject(options, path);
+  assertObject(options, rules, path);
 
   const copy = withInherited(options, rules) as Record<string, unknown>;
   for (const [name, value] of Object.entries(copy)) {
@@ -43,7 +44,7 @@ export function readOptions<Options extends object>(options: unknown, rules: Opt
  * @throws {RedisLockOptionsError} when an option is unknown or out of range.
  */
 export function checkOptions(options: unknown, rules: OptionRules, path = ''): void {
-  assertObject(options, path);
+  assertObject(options, rules, path);
 
   for (const [name, value] of Object.entries(withInherited(options, rules))) {
     if (value === undefined) continue;
@@ -62,12 +63,21 @@ export function readOption(name: string, given: unknown, rule: OptionRule, path:
   const isText = typeof given === 'string' && rule.parse !== undefined;
   const value = isText ? rule.parse(given) : given;
 
-  const remedy = rule(value);
-  if (remedy === undefined) return value;
+  const range = rule(value);
+  if (range === undefined) return value;
+
+  const remedy = fitsAsSeconds(given, rule) ? `write '${given}s' if you mean seconds, or ${range}` : range;
   if (!isText) throw wrongValue(name, given, remedy, path);
 
   const hint = parseWord(given) === '' ? IS_IT_SET : rule.hint?.(given);
   throw wrongValue(name, given, hint === undefined ? remedy : `${remedy}; ${hint}`, path);
+}
+
+/** Whether a number without a unit would be a valid duration in seconds, as in `ttl: 30`. */
+function fitsAsSeconds(given: unknown, rule: OptionRule): given is number | string {
+  const isBare = typeof given === 'number' || (typeof given === 'string' && /^\d{1,7}$/u.test(given));
+  const ms = isBare ? rule.parse?.(`${given}s`) : undefined;
+  return typeof ms === 'number' && rule(ms) === undefined;
 }
 
 /**
@@ -87,12 +97,16 @@ export function withoutUndefined<Options extends object>(options: Options): Opti
   return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== undefined)) as Options;
 }
 
-export function assertObject(options: unknown, path: string): asserts options is object {
+export function assertObject(options: unknown, rules: OptionRules, path: string): asserts options is object {
   const isObject = typeof options === 'object' && options !== null;
   if (isObject && !Array.isArray(options)) return;
 
   const option = path === '' ? 'options' : path.slice(0, -1);
-  throw wrongOption(option, printValue(options), 'pass an object');
+  const value = printValue(options);
+  // Other lock libraries take a duration in this place.
+  const isDuration = typeof options === 'string' ? parseDuration(options) !== undefined : typeof options === 'number';
+  const examples = ['ttl', 'wait'].filter((name) => isDuration && name in rules).map((name) => `{ ${name}: ${value} }`);
+  throw wrongOption(option, value, `pass an object${examples.length > 0 ? `, such as ${examples.join(' or ')}` : ''}`);
 }
 
 /** @throws {RedisLockOptionsError} when there is no such option. */
@@ -102,7 +116,9 @@ export function ruleOf(name: string, rules: OptionRules, path: string): OptionRu
 
   // The value is not printed, because it may be a misplaced password.
   const option = path + name;
-  const message = `Unknown option "${option}". Valid options: ${Object.keys(rules).join(', ')}.`;
+  const meant = findSimilarName(name, Object.keys(rules));
+  const guess = meant === undefined ? '.' : `: did you mean "${path}${meant}"?`;
+  const message = `Unknown option "${option}"${guess} Valid options: ${Object.keys(rules).join(', ')}.`;
   throw new RedisLockOptionsError({ option, message });
 }
 

@@ -1,4 +1,4 @@
-/** What node-redis and other clients and modules call an option, by its name here. */
+/** What other clients, modules and lock libraries call an option, by its name here. */
 const SYNONYMS: Readonly<Record<string, readonly string[]>> = {
   connectionName: ['clientName'],
   db: ['database', 'dbIndex'],
@@ -12,7 +12,9 @@ const SYNONYMS: Readonly<Record<string, readonly string[]>> = {
   redisOptions: ['defaults'],
   sentinels: ['sentinelRootNodes'],
   tls: ['ssl'],
+  ttl: ['duration', 'expire', 'expiresIn', 'expiry', 'lease', 'lockTimeout', 'ttlMs'],
   username: ['user'],
+  wait: ['timeout', 'timeoutMs', 'acquireTimeout', 'waitTimeout', 'waitMs', 'maxWait', 'retries', 'retryCount'],
 };
 
 /** Almost any short word is one typo away from a shorter name, such as `id` from `db`. */

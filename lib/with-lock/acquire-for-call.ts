@@ -2,8 +2,10 @@ import type { IncomingMessage } from 'node:http';
 import type { CancellationToken } from '../engine/util/cancellation-token.js';
 import { isBug, LockKeyError } from '../errors/lock-key.error.js';
 import { addAppFrame } from '../errors/mistake-stack.js';
+import { IF_FIELD_RESOLVER } from '../errors/remedies.js';
 import { lockLog } from '../events/redis-lock.logger.js';
 import type { LockKeyContext } from '../interfaces/with-lock-options.interface.js';
+import { isFieldResolver } from '../nest/transports/graphql.transport.js';
 import { optionsOf } from './call-options.js';
 import { applyFailurePolicy, type CallDecision } from './call-policy.js';
 import { keyUnlessReadEarly } from './handler/without-arguments.js';
@@ -58,12 +60,15 @@ export function keyOf(method: LockedMethod, context: LockKeyContext): Key {
   }
 }
 
-function whyNoKey({ keys }: LockedMethod, { execution }: LockKeyContext, error: Error): string {
+function whyNoKey({ keys, original }: LockedMethod, { execution }: LockKeyContext, error: Error): string {
   const isLoggedAsBug = execution !== undefined && isBug(error);
   if (isLoggedAsBug) return 'see the error.';
 
   // A template's error names the part, never what the client sent. A key function's error may contain anything.
-  return keys.text === undefined ? 'its key function failed.' : error.message;
+  if (keys.text !== undefined) return error.message;
+
+  const lacksQuery = execution === undefined && isFieldResolver(original);
+  return `its key function failed.${lacksQuery ? ` ${IF_FIELD_RESOLVER}.` : ''}`;
 }
 
 /** An interceptor reads the fields of an upload. Above `@WithLock()`, it runs too late for a key that uses them. */

@@ -15,9 +15,14 @@ import type { ServiceAdapter } from './service-adapter.js';
  * How a call continues. Either the method runs, or its caller gets `fallback` instead. The method runs without a lock
  * only under `onBackendError: 'run'`.
  */
-export type CallDecision =
-  | { readonly action: 'run'; readonly lock: Lock | undefined }
-  | { readonly action: 'skip'; readonly fallback: unknown };
+export type CallDecision = { readonly action: 'run'; readonly lock: Lock | undefined } | SkipDecision;
+
+export interface SkipDecision {
+  readonly action: 'skip';
+  readonly fallback: unknown;
+  /** Set if `fallback` is the result of an `onBusy` function. */
+  readonly isFromFunction?: boolean;
+}
 
 /** A call that did not get its lock. */
 export interface FailedCall {
@@ -31,6 +36,10 @@ export interface FailedCall {
 export function lossToThrow({ policy }: LockedMethod, lock: Lock | undefined): Error | undefined {
   if (lock === undefined || policy.onLost !== 'reject') return undefined;
   return lock.signal.aborted ? (lock.signal.reason as Error) : undefined;
+}
+
+export function maySkip({ policy }: LockedMethod): boolean {
+  return policy.onBusy !== 'throw' || policy.onBackendError === 'skip';
 }
 
 /** Applies `onBusy` and `onBackendError` to a call that did not get its lock. Rethrows all other errors. */
@@ -57,6 +66,7 @@ export function applyOnBusy(call: FailedCall, error: LockNotAcquiredError): Call
   return Promise.resolve(onBusy({ ...withRequest(call.context), error })).then((fallback) => ({
     action: 'skip',
     fallback,
+    isFromFunction: true,
   }));
 }
 

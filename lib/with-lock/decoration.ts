@@ -62,6 +62,8 @@ export function describeLock(
     }),
     state: {
       mayWarnOfKey: true,
+      rawParts: [],
+      mayWarnOfNoResponse: true,
       keyNeedsArguments: false,
       provisionalWaits: new Set(),
       isInOutage: false,

@@ -49,6 +49,8 @@ export class Cleaner {
   /** The removals that are in flight, or waiting for a retry. */
   readonly removals = new WaitGroup();
   readonly #inDoubt = new Set<string>();
+  /** Each function ends one delay early. */
+  readonly #sleepers = new Set<() => void>();
   #isStopped = false;
 
   constructor(
@@ -83,6 +85,7 @@ export class Cleaner {
   /** Gives up all retries. */
   stop(): void {
     this.#isStopped = true;
+    for (const wake of this.#sleepers) wake();
   }
 
   async #removeWithRetries(task: CleanupTask): Promise<void> {
@@ -130,6 +133,16 @@ export class Cleaner {
   }
 
   #sleep(ms: number): Promise<void> {
-    return new Promise<void>((resolve) => this.clock.setTimer(ms, resolve, 'background'));
+    if (this.#isStopped) return Promise.resolve();
+
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        this.clock.clearTimer(timer);
+        this.#sleepers.delete(wake);
+        resolve();
+      };
+      const timer = this.clock.setTimer(ms, wake, 'background');
+      this.#sleepers.add(wake);
+    });
   }
 }

@@ -22,6 +22,8 @@ export interface Clock {
   clearTimer(timer: Timer): void;
   /** Calls back after the event loop has read the data that has arrived by now. */
   afterReads(callback: () => void): void;
+  /** From now on, the clock keeps no native timer beyond its last timer. Timers still work. */
+  close?(): void;
   /** How often a `Stopwatch` looks at this clock within its limit. Default: often enough to notice blocks. */
   readonly looksPerLimit?: number;
 }

@@ -1,5 +1,5 @@
 import { IntrusiveList, type ListLinks } from '../util/intrusive-list.js';
-import { clearNativeTimer, setNativeTimer, type NativeTimer } from './native-timer.js';
+import { clearNativeTimer, mayBeDiscarded, setNativeTimer, type NativeTimer } from './native-timer.js';
 import { SuspendAwareTime } from './suspend-aware-time.js';
 import type { Clock } from './clock.js';
 
@@ -44,6 +44,9 @@ export class SingleTimerClock implements Clock {
   #keepAliveCount = 0;
   #nativeTimer: NativeTimer | undefined;
   #nativeTimerAt = Infinity;
+  /** The `setTimeout()` that has set the native timer. */
+  #nativeTimerSource: unknown;
+  #isClosed = false;
   readonly #time = new SuspendAwareTime();
 
   now(): number {
@@ -66,6 +69,7 @@ export class SingleTimerClock implements Clock {
     const entry = new TimerEntry(at, callback, keepAlive === 'process', pace === 'steady' ? this.jumpedMs : undefined);
     this.#entries.add(entry);
     if (at < this.#nativeTimerAt) this.#setNativeTimer(at);
+    else if (mayBeDiscarded(this.#nativeTimerSource)) this.#setNativeTimer(this.#nativeTimerAt);
 
     if (entry.keepsAlive) {
       this.#keepAliveCount += 1;
@@ -74,7 +78,7 @@ export class SingleTimerClock implements Clock {
     return entry;
   }
 
-  /** Leaves the native timer running, because firing for nothing is cheaper than setting it again. */
+  /** Until `close()`, this leaves the native timer running, because firing for nothing is cheaper than setting it again. */
   clearTimer(entry: TimerEntry | undefined): void {
     if (entry === undefined || entry.isOver) return;
 
@@ -85,6 +89,12 @@ export class SingleTimerClock implements Clock {
       this.#keepAliveCount -= 1;
       if (this.#keepAliveCount === 0) this.#nativeTimer?.unref();
     }
+    if (this.#isClosed && this.#entries.size === 0) this.#dropNativeTimer();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    if (this.#entries.size === 0) this.#dropNativeTimer();
   }
 
   /** Node reads sockets between its timers and its immediates. */
@@ -93,8 +103,9 @@ export class SingleTimerClock implements Clock {
   }
 
   #setNativeTimer(at: number): void {
-    clearNativeTimer(this.#nativeTimer);
+    this.#dropNativeTimer();
     this.#nativeTimerAt = at;
+    this.#nativeTimerSource = setTimeout;
 
     // Searching many entries takes longer, so it is done less often.
     const wait = Math.ceil(at - this.now()) + Math.floor(this.#entries.size / TIMERS_PER_MS_OF_SLACK);
@@ -103,6 +114,15 @@ export class SingleTimerClock implements Clock {
 
     this.#nativeTimer = setNativeTimer(() => this.#fireDue(), delay);
     if (this.#keepAliveCount === 0) this.#nativeTimer.unref();
+  }
+
+  #dropNativeTimer(): void {
+    // If a test has switched its timers, `clearTimeout()` does not know this one. It may still fire, which is harmless.
+    if (this.#nativeTimerSource === setTimeout) clearNativeTimer(this.#nativeTimer);
+    else this.#nativeTimer?.unref();
+
+    this.#nativeTimer = undefined;
+    this.#nativeTimerAt = Infinity;
   }
 
   #fireDue(): void {

@@ -2,12 +2,12 @@ import { STATUS_CODES } from 'node:http';
 import { HttpException, type ArgumentsHost, type ExecutionContext } from '@nestjs/common';
 import { BaseExceptionFilter } from '@nestjs/core';
 import type { RedisLockError } from '../../errors/redis-lock.error.js';
-import { HEADERS, METHOD, PATH, PAYLOAD, QUERY, ROUTE_PARAMS } from '../nest-metadata.js';
+import { HEADERS, METHOD, parameterNamesIn, PATH, PAYLOAD, QUERY, ROUTE_PARAMS } from '../nest-metadata.js';
 import { responseFor, tagAsLockError } from './error-responses.js';
 import type { Closable, Transport } from './transport.interface.js';
 
 /** What the responses of Express and Node have in common. */
-interface NodeResponse extends Closable {
+export interface NodeResponse extends Closable {
   readonly headersSent: boolean;
   readonly writableEnded: boolean;
   setHeader(name: string, value: string): unknown;
@@ -44,7 +44,7 @@ type RoutedRequest = { params?: object; route?: { path: string }; routeOptions?:
 function paramsOf(execution: ExecutionContext): readonly string[] {
   const { params = {}, route, routeOptions } = execution.switchToHttp().getRequest<RoutedRequest>();
   const path = String(route?.path ?? routeOptions?.url);
-  return [...Object.keys(params), ...Array.from(path.matchAll(/[:*](\w+)/gu), ([, name = '']) => name)];
+  return [...Object.keys(params), ...parameterNamesIn(path)];
 }
 
 /** Also sets the `Retry-After` header, if the error says when to retry. */

@@ -2,12 +2,10 @@ import type { RedisLockOptionsError } from '../../errors/redis-lock-options.erro
 import { IF_LOCKS_MOVE } from '../../errors/remedies.js';
 import type { QuorumEndpoint, RedisEndpoint } from '../../stores/connection/endpoint.js';
 import { wrongOption } from '../option-rules.js';
+import { addressesOf } from './same-server.js';
 
 /** With fewer servers, the loss of one would be the loss of the majority. */
 const MIN_SERVERS = 3;
-
-/** Names of this machine. */
-const LOOPBACK = new Set(['localhost', '127.0.0.1', '0.0.0.0', '[::1]', '[::]', '[::ffff:7f00:1]', '']);
 
 /**
  * Checks the servers of a quorum, as far as possible without connecting.
@@ -57,29 +55,4 @@ function checkDistinct(nodes: readonly RedisEndpoint[]): void {
 
 function quorumError(what: string, remedy: string): RedisLockOptionsError {
   return wrongOption('connection', `an array ${what}`, remedy);
-}
-
-/**
- * Identifies the server of a connection. If two connections have an address in common, they lead to the same server.
- * The address behind a custom connector is unknown.
- */
-function addressesOf(node: RedisEndpoint): readonly string[] {
-  const { host, port, path, name, sentinels, Connector } = node.read();
-  if (sentinels) {
-    return sentinels.map((each) => `${name ?? 'mymaster'} of sentinel ${formatAddress(each.host, each.port ?? 26379)}`);
-  }
-  if (path) return [path];
-  return Connector && !host ? [] : [formatAddress(host, port)];
-}
-
-function formatAddress(host: string | null | undefined, port: number | null | undefined): string {
-  const name = canonicalHost(host ?? '');
-  return `${LOOPBACK.has(name) ? 'localhost' : name}:${port ?? 6379}`;
-}
-
-/** One host can be written in several ways. The URL parser normalises them, for example `127.1` to `127.0.0.1`. */
-function canonicalHost(host: string): string {
-  const name = host.toLowerCase().replace(/\.$/u, '');
-  const text = name.includes(':') && !name.startsWith('[') ? `[${name}]` : name;
-  return URL.canParse(`http://${text}`) ? new URL(`http://${text}`).hostname : name;
 }

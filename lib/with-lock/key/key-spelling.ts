@@ -17,6 +17,7 @@ type Value = readonly [text: string, separator: string];
 const HASH = new RegExp(`${HASH_MARK}[0-9a-f]{64}`, 'u');
 const BRACES = /\$?\{([^{}]+)\}/gu;
 const ROUTE_PARAMETER = /(?<=^|\/):[A-Za-z_]\w*/gu;
+const JOINED_PARAMETER = /(?<=[:._-]):[A-Za-z_]\w*\b(?!.*\{)/gu;
 
 /** A colon between two segments of a key. Those in `Re: hello` and `https://` are part of a text. */
 const NEXT_SEGMENT = /(?<=.):(?!\s|\/\/)/u;
@@ -83,6 +84,16 @@ export function foreignPlaceholderIn(template: string): string | undefined {
   return (
     template.match(BRACES)?.find((placeholder) => placeholder.startsWith('$')) ?? template.match(ROUTE_PARAMETER)?.[0]
   );
+}
+
+/**
+ * Finds a route parameter after another separator than "/", as in `order::id`. Namespaces look the same, as in
+ * `shop::orders` and `order::id::{0}`. So the name has to be that of an ID or of a route parameter, and must not label a
+ * placeholder.
+ */
+export function joinedParameterIn(template: string, routeParameters: readonly string[]): string | undefined {
+  const isParameter = (name: string): boolean => routeParameters.includes(name) || NAME_OF_ID.test(name);
+  return template.match(JOINED_PARAMETER)?.find((each) => isParameter(each.slice(1)));
 }
 
 /**

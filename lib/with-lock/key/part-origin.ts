@@ -19,6 +19,8 @@ export interface PartPath {
 /** A function of the app that makes the key of a call. */
 export type KeyFunction = (context: any) => unknown;
 
+type Reads = Readonly<Record<'present' | 'missing', readonly PartPath[]>>;
+
 interface Origin {
   /** The part of the request or message that has the value. */
   readonly keyRoot: KeyRoot;
@@ -26,6 +28,27 @@ interface Origin {
   readonly name: string | undefined;
   /** Whether a pipe has seen the value since. */
   readonly isPiped: boolean;
+}
+
+export function valueAt({ root, fields }: PartPath, context: LockKeyContext): unknown {
+  return fieldAt(rootValueOf(root, context), fields);
+}
+
+export function fieldAt(object: unknown, fields: readonly string[]): unknown {
+  let value = object;
+  for (const field of fields) {
+    value = typeof value === 'object' && value !== null ? (value as Record<string, unknown>)[field] : undefined;
+  }
+  return value;
+}
+
+function rootValueOf(root: PartPath['root'], context: LockKeyContext): unknown {
+  if (typeof root === 'number') return context.args[root];
+  // `{args.x}` names an argument of a GraphQL query, and the context has those as `data`.
+  if (root === 'args') return context.data;
+
+  const roots = (context.request ?? context) as Readonly<Record<string, unknown>>;
+  return roots[root];
 }
 
 /** Returns `undefined` if the value cannot be traced to the request, as with a custom parameter decorator. */
@@ -86,11 +109,10 @@ export function isUpToClient(part: PartPath, context: LockKeyContext): boolean {
  * @param outcome - `returnedText` is true if the function returned strings, or threw the `LockKeyError` itself.
  */
 export function mayClientCorrect(
-  keyFunction: KeyFunction,
+  { present, missing }: Reads,
   context: LockKeyContext,
   outcome: { readonly returnedText: boolean },
 ): boolean {
-  const { present, missing } = recordReads(keyFunction, context);
   // What a function takes from Nest's execution context cannot be traced, so it may be the client's.
   const mayBeFromClient = (part: PartPath): boolean => part.root === 'execution' || isUpToClient(part, context);
 
@@ -99,7 +121,7 @@ export function mayClientCorrect(
 }
 
 /** Calls the key function, and returns the paths that it read, split by whether they had a value. */
-function recordReads(keyFunction: KeyFunction, context: LockKeyContext): Record<'present' | 'missing', PartPath[]> {
+export function recordReads(keyFunction: KeyFunction, context: LockKeyContext): Reads {
   const present: PartPath[] = [];
   const missing: PartPath[] = [];
 

@@ -5,6 +5,7 @@ import { applyDecorators } from '../../support/apply-decorators.js';
 import { eventually } from '../../support/eventually.js';
 import { startContext } from '../../support/nest-context.js';
 import { startRedis } from '../../support/redis-server.js';
+import { refusalOf } from '../../support/refusal.js';
 
 @Injectable()
 class OrderService {
@@ -38,6 +39,26 @@ describe('the message says what to do after', () => {
     expect(() => applyDecorators(Orders.prototype, 'pay', [WithLock('order:{id}')])).toThrow(
       /"order:\{id\}".*write \{0\}.*\{0\.id\}.*@WithLock\(\) on Orders\.pay/u,
     );
+  });
+
+  it.each<[string, unknown, string]>([
+    ['order', { timeout: 3_000 }, '"wait"'],
+    ['order', { duration: 3_000 }, '"ttl"'],
+    ['order', { onbusy: 'skip' }, '"onBusy"'],
+    ['order', 5_000, '{ ttl: 5000 }'],
+    ['order', '5s', '{ wait: "5s" }'],
+    ['order', { ttl: 30 }, "'30s'"],
+    ['order', { ttl: '30' }, "'30s'"],
+    ['order', { wait: 0.5 }, "'0.5s'"],
+    ['cart:{session.id}', {}, 'reload'],
+  ])('@WithLock(%j, %j), with %s in its first sentence', (key, options, remedy) => {
+    class Orders {
+      async pay(): Promise<void> {}
+    }
+
+    const { message } = refusalOf(() => applyDecorators(Orders.prototype, 'pay', [WithLock(key, options as never)]));
+
+    expect(message.split(/[.?] /u)[0]).toContain(remedy);
   });
 
   it('the same key in a controller and its service', async () => {
