@@ -110,6 +110,8 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
    * - `'skip'`: return `undefined`. This also replaces the `LockClosedError` of a shutdown.
    * - a function: return its result. The function gets a `LockBusyContext`.
    *
+   * If the handler has `@Res()` without `passthrough`, `'skip'` sends an empty response, and a function has to respond.
+   *
    * @default 'throw'
    */
   onBusy?: 'throw' | 'skip' | ((ctx: LockBusyContext<Args>) => unknown);

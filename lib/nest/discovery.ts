@@ -60,6 +60,11 @@ export function canIntercept(modules: ModulesContainer, provider: object, interc
     .some(({ providers }) => [...providers.values()].some(({ instance }) => instance === provider));
 }
 
+export function hasGlobalInterceptors(modules: ModulesContainer): boolean {
+  const config = configOf(modules);
+  return [config.getGlobalInterceptors?.(), config.getGlobalRequestInterceptors?.()].some((list) => list?.length !== 0);
+}
+
 export interface ExportedProvider {
   readonly token: InjectionToken;
   /** Whether the provider, or something that it injects, is request-scoped. */

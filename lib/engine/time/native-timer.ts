@@ -33,14 +33,6 @@ export function clearNativeTimer(timer: NativeTimer | undefined): void {
   else clearTimeout(timer as NodeJS.Timeout | undefined);
 }
 
-/**
- * Whether a test may have discarded a timer that `source` has set, by switching its timers or by `clearAllTimers()`.
- * The fake `setTimeout()` of sinon, and so of Jest and Vitest, has a `clock`.
- */
-export function mayBeDiscarded(source: unknown): boolean {
-  return source !== setTimeout || 'clock' in setTimeout;
-}
-
 /** A timer that was set while `setTimeout()` was not Node's own. */
 class ReplacedTimer implements NativeTimer {
   /** `'following'` lasts until the replacement calls back. `'standing in'` means that a timer of Node has taken over. */

@@ -1,5 +1,5 @@
 import { IntrusiveList, type ListLinks } from '../util/intrusive-list.js';
-import { clearNativeTimer, mayBeDiscarded, setNativeTimer, type NativeTimer } from './native-timer.js';
+import { clearNativeTimer, setNativeTimer, type NativeTimer } from './native-timer.js';
 import { SuspendAwareTime } from './suspend-aware-time.js';
 import type { Clock } from './clock.js';
 
@@ -69,7 +69,7 @@ export class SingleTimerClock implements Clock {
     const entry = new TimerEntry(at, callback, keepAlive === 'process', pace === 'steady' ? this.jumpedMs : undefined);
     this.#entries.add(entry);
     if (at < this.#nativeTimerAt) this.#setNativeTimer(at);
-    else if (mayBeDiscarded(this.#nativeTimerSource)) this.#setNativeTimer(this.#nativeTimerAt);
+    else if (this.#mayBeDiscarded) this.#setNativeTimer(this.#nativeTimerAt);
 
     if (entry.keepsAlive) {
       this.#keepAliveCount += 1;
@@ -100,6 +100,15 @@ export class SingleTimerClock implements Clock {
   /** Node reads sockets between its timers and its immediates. */
   afterReads(callback: () => void): void {
     setImmediate(callback);
+  }
+
+  /**
+   * Between two tests, the native timer may be lost to a switch of timers or to `clearAllTimers()`. The fake
+   * `setTimeout()` of sinon, Jest and Vitest has a `clock`. While a caller waits, its test still runs, and a new timer
+   * would lose its place among those that are due at the same time.
+   */
+  get #mayBeDiscarded(): boolean {
+    return this.#nativeTimerSource !== setTimeout || (this.#keepAliveCount === 0 && 'clock' in setTimeout);
   }
 
   #setNativeTimer(at: number): void {

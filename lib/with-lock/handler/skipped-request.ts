@@ -1,13 +1,20 @@
 // Beside the usual path: Nest leaves the response to a handler with `@Res()`, but that handler was skipped.
 import type { ExecutionContext } from '@nestjs/common';
-import { HttpAdapterHost, type ModuleRef } from '@nestjs/core';
-import { afterPromises } from '../../engine/time/real-time.js';
+import { HttpAdapterHost, ModulesContainer, type ModuleRef } from '@nestjs/core';
+import { realSleep } from '../../engine/time/real-time.js';
 import { lockLog } from '../../events/redis-lock.logger.js';
-import { isResultIgnored } from '../../nest/nest-metadata.js';
+import { hasGlobalInterceptors } from '../../nest/discovery.js';
+import { interceptorsOf, isResultIgnored } from '../../nest/nest-metadata.js';
 import { responseOf, type NodeResponse } from '../../nest/transports/http.transport.js';
 import type { LockedMethod } from '../locked-method.js';
 import { chainEndOf } from './deferred-work.js';
 import type { HandlerCall } from './handler-call.js';
+
+/**
+ * Another interceptor may respond in place of the handler, or throw an exception. Nest does not show when those of the
+ * class and the app have ended, so they get this long. That is enough for a query, and well within a webhook's timeout.
+ */
+const INTERCEPTOR_GRACE_MS = 1_000;
 
 /**
  * Sends the empty response of `'skip'`, with the status and the headers that Nest has set for the route. The result of
@@ -16,13 +23,14 @@ import type { HandlerCall } from './handler-call.js';
 export async function finishSkipped(call: HandlerCall, execution: ExecutionContext, modules: ModuleRef): Promise<void> {
   const { method, skip } = call;
   const response = responseOf(execution);
-  if (response === undefined) return;
+  if (response === undefined || !isUnanswered(response)) return;
   if (!isResultIgnored(execution.getClass(), method.propertyKey, execution.getHandler())) return;
 
-  // An outer interceptor may respond in place of the handler, or throw an exception for a filter.
-  await chainEndOf(execution);
-  await new Promise<void>(afterPromises);
-  if (response.headersSent || response.destroyed) return;
+  if (hasOtherInterceptors(execution, modules)) {
+    await chainEndOf(execution);
+    await realSleep(INTERCEPTOR_GRACE_MS, new Promise<void>((resolve) => response.once('close', resolve)));
+  }
+  if (!isUnanswered(response)) return;
 
   if (skip?.isFromFunction === true) {
     warnOfNoResponse(method, skip.fallback, response);
@@ -30,6 +38,15 @@ export async function finishSkipped(call: HandlerCall, execution: ExecutionConte
     const { httpAdapter } = modules.get(HttpAdapterHost, { strict: false });
     httpAdapter.reply(execution.switchToHttp().getResponse(), undefined);
   }
+}
+
+function isUnanswered({ headersSent, destroyed }: NodeResponse): boolean {
+  return !headersSent && !destroyed;
+}
+
+function hasOtherInterceptors(execution: ExecutionContext, modules: ModuleRef): boolean {
+  const own = [execution.getClass(), execution.getHandler()].flatMap(interceptorsOf);
+  return own.length > 1 || hasGlobalInterceptors(modules.get(ModulesContainer, { strict: false }));
 }
 
 /** Unless the function has returned a body, only the end of its first request shows whether it responds by itself. */

@@ -4,8 +4,8 @@ import { originOf, valueAt, type PartPath } from './part-origin.js';
 
 const MAX_NAMES = 8;
 
-/** Any other name may be data, such as a token or an e-mail address, or could corrupt a log. */
-const FIELD_NAME = /^[A-Za-z_]{1,30}\d?$/u;
+/** Any other name may be private, or be data such as a token or an e-mail address, or could corrupt a log. */
+const FIELD_NAME = /^(?:_id|[A-Za-z][A-Za-z_]{0,29}\d?)$/u;
 
 const ID_NAME = /^sub$|id$/iu;
 

@@ -17,7 +17,7 @@ type Value = readonly [text: string, separator: string];
 const HASH = new RegExp(`${HASH_MARK}[0-9a-f]{64}`, 'u');
 const BRACES = /\$?\{([^{}]+)\}/gu;
 const ROUTE_PARAMETER = /(?<=^|\/):[A-Za-z_]\w*/gu;
-const JOINED_PARAMETER = /(?<=[:._-]):[A-Za-z_]\w*\b(?!.*\{)/gu;
+const JOINED_PARAMETER = /(?<=[:._-]):[A-Za-z_]\w*/gu;
 
 /** A colon between two segments of a key. Those in `Re: hello` and `https://` are part of a text. */
 const NEXT_SEGMENT = /(?<=.):(?!\s|\/\/)/u;
@@ -88,11 +88,14 @@ export function foreignPlaceholderIn(template: string): string | undefined {
 
 /**
  * Finds a route parameter after another separator than "/", as in `order::id`. Namespaces look the same, as in
- * `shop::orders` and `order::id::{0}`. So the name has to be that of an ID or of a route parameter, and must not label a
- * placeholder.
+ * `shop::orders` and `sequence::orderId`. So the template must have no placeholder, and the name has to be a parameter of
+ * the route, or the ID of what the template begins with.
  */
 export function joinedParameterIn(template: string, routeParameters: readonly string[]): string | undefined {
-  const isParameter = (name: string): boolean => routeParameters.includes(name) || NAME_OF_ID.test(name);
+  if (template.includes('{')) return undefined;
+
+  const isOwnId = (name: string): boolean => NAME_OF_ID.test(name) && template.startsWith(name.replace(/_?id$/iu, ''));
+  const isParameter = (name: string): boolean => routeParameters.includes(name) || isOwnId(name);
   return template.match(JOINED_PARAMETER)?.find((each) => isParameter(each.slice(1)));
 }
 

@@ -66,7 +66,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     expect(await postTwice(...setup)).toMatchObject({ status: 201, warnings: [] });
   });
 
-  it.each(['order::id', 'order::orderId', 'shop::shop', 'order-:id', 'order::id:payment', 'a:{0}:order::id'])(
+  it.each(['order::id', 'order::orderId', 'shop::shop', 'order-:id', 'order::id:payment'])(
     'the first sentence about the template %s recommends {0}',
     async (key) => {
       expect((await postTwice(key, Param('id'))).warnings).toEqual([
@@ -75,12 +75,18 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     },
   );
 
-  it.each(['shop::orders', 'Orders::pay', 'order::{0}', 'order::id::{0}', 'app::shop:{0}', 'app::identity'])(
-    'there is no warning about the namespace in %s',
-    async (key) => {
-      expect((await postTwice(key, Param('id'))).warnings).toEqual([]);
-    },
-  );
+  it.each([
+    'shop::orders',
+    'Orders::pay',
+    'order::{0}',
+    'order::id::{0}',
+    'app::shop:{0}',
+    'app::identity',
+    'sequence::orderId',
+    'user::{0}::id',
+  ])('there is no warning about the namespace in %s', async (key) => {
+    expect((await postTwice(key, Param('id'))).warnings).toEqual([]);
+  });
 
   it.each<[LockKey, string, ParameterDecorator]>([
     ['wallet:{user.id}', '("sub", "name")', Req()],

@@ -33,7 +33,7 @@ function respond(execution: ExecutionContext | undefined): void {
   execution?.switchToHttp().getResponse<Reply>().status(429).send('later');
 }
 
-/** Outlasts the turn of the event loop in which the module looks at the response. */
+/** Stands for I/O. */
 async function someTurns(): Promise<void> {
   for (let turn = 0; turn < 10; turn += 1) await nextTurn();
 }
@@ -111,10 +111,12 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     it.each([
       ['response', respond, 429],
       ['exception', () => Promise.reject(new GoneException()), 410],
-    ])('gets the %s of a global interceptor', async (_, step, status) => {
+      ['unchanged result', () => undefined, 201],
+    ])('gets the late %s of a global interceptor', async (_, step, status) => {
       const { post, problems } = await serve([WithLock(key, SKIP)], {
         adapter,
-        configure: (app) => app.useGlobalInterceptors(afterHandler(step)),
+        configure: (app) =>
+          app.useGlobalInterceptors(afterHandler((execution) => someTurns().then(() => step(execution)))),
       });
 
       expect([(await post()).status, problems()]).toEqual([status, []]);

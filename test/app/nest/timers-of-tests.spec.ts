@@ -43,6 +43,21 @@ describe.each([
     await app.close();
   });
 
+  it('a wait ends before a later timer for the same moment, whatever is locked in between', async () => {
+    fakeTimers();
+    const { app, locks } = await start({ imports: [lockModule()] });
+    const holder = await locks.acquire('a');
+    const outcome = locks.acquire('a', { wait: 500 }).catch((error: unknown) => error);
+    await jest.advanceTimersByTimeAsync(490);
+
+    setTimeout(() => void holder.release(), 10);
+    await locks.withLock('b', () => undefined);
+    await jest.advanceTimersByTimeAsync(100);
+
+    expect(await outcome).toBeInstanceOf(LockNotAcquiredError);
+    await app.close();
+  });
+
   it('a wait follows the real timers after a test with fake ones', async () => {
     const { app, locks } = await start({ imports: [lockModule()] });
     fakeTimers();
