@@ -7,7 +7,8 @@ import { copyFile, cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import '@swc-node/register/esm-register';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
-import { mustRun, npmInstall } from './run.mjs';
+import { checkNeighbours, checkRoutes } from './remedies.mjs';
+import { mustRun, npmInstall, run } from './run.mjs';
 
 const { eventually } = await import('../support/eventually.ts');
 const { startCollector } = await import('../support/telemetry-collector.ts');
@@ -22,6 +23,19 @@ const PACKAGES_OF_ROUTES = [
   '@orpc/contract@1.15.2',
   '@orpc/nest@1.15.2',
   '@orpc/server@1.15.2',
+];
+const PACKAGES_OF_REMEDIES = [
+  '@keyv/redis@5.1.6',
+  '@nestjs/cache-manager',
+  '@nestjs/platform-node',
+  '@types/express-session@1.19.0',
+  'cache-manager@7.2.9',
+  'class-transformer@0.5.1',
+  'class-validator@0.15.1',
+  'connect-redis@9.0.0',
+  'express-session@1.19.0',
+  'keyv@5.6.0',
+  'redis@5.12.5',
 ];
 const PACKAGES_OF_SPECS = ['@suites/unit@3.1.1', '@suites/di.nestjs@3.1.0', '@suites/doubles.vitest@3.1.0'];
 
@@ -38,6 +52,7 @@ import { InvoiceController } from './invoice.controller.js';
 import { OrderController } from './order.controller.js';
 import { ProcedureController } from './procedure.controller.js';
 import { Reminders } from './reminders.js';
+import { ShopModule } from './shop.module.js';
 `;
 const MODULES = `
     RedisLockModule.forRootAsync({
@@ -45,7 +60,8 @@ const MODULES = `
       inject: [ConfigService],
       useFactory: (config: ConfigService) => ({ connection: config.getOrThrow<string>('REDIS_URL') }),
     }),
-    ScheduleModule.forRoot(),`;
+    ScheduleModule.forRoot(),
+    ShopModule,`;
 
 /** What `ProcedureController` implements, and the routes of a first and a second call. */
 const PROCEDURES = [
@@ -66,6 +82,7 @@ export async function checkNestNew(report, { dir, tarball, env }) {
     if (!cwd) return;
 
     const inApp = { cwd, env: APP_ENV };
+    await check('nest g resource: the compiler asks for async on a locked stub', () => addResource(cwd));
     if (!(await check('npm run build', () => mustRun('npm', ['run', 'build'], inApp)))) return;
     await check('npm test', () => mustRun('npm', ['test'], inApp));
     await check('npm run test:e2e', () => mustRun('npm', ['run', 'test:e2e'], inApp));
@@ -75,7 +92,7 @@ export async function checkNestNew(report, { dir, tarball, env }) {
 
     const earlierBatches = collector.batches.length;
     app = startApp(cwd);
-    const url = await check('starts', () => app.printed(/(?<=^listens on )\S+(?=\n)/mu));
+    const url = await check('starts', () => app.url());
     if (!url) return;
 
     // The example keeps its payments in files, which outlast this check.
@@ -90,7 +107,7 @@ export async function checkNestNew(report, { dir, tarball, env }) {
       await received('AppService');
     });
     await check('Observe records a tick as completed on a replica that skipped it', () =>
-      skipTick(cwd, app, () => collector.batches.slice(earlierBatches)),
+      withReplica(cwd, 'main', (second) => skipTick(app, second, () => collector.batches.slice(earlierBatches))),
     );
     await check('a locked route reads a #private member', async () =>
       assert.strictEqual(await request('GET', `${url}/invoices/7/currency`), 'EUR'),
@@ -102,6 +119,14 @@ export async function checkNestNew(report, { dir, tarball, env }) {
       await check(name, () => callTwice(url, routes, { order: order++, disconnects: false }));
       await check(`${name} after a disconnect`, () => callTwice(url, routes, { order: order++, disconnects: true }));
     }
+
+    await withReplica(cwd, 'main', async (second) => {
+      await checkRoutes(check, app, second);
+      await checkNeighbours(check, app, second);
+    });
+    await withReplica(cwd, 'main-on-node', (second) =>
+      checkRoutes((name, body) => check(`@nestjs/platform-node: ${name}`, body), app, second),
+    );
 
     await app.stop();
     await check('builds a copy of the sample, and passes its specs', () => copySample(cwd, env.REDIS_URL));
@@ -123,7 +148,14 @@ async function createApp(dir, { tarball, redisUrl, collectorUrl }) {
   await mustRun(join(cli, 'node_modules/.bin/nest'), ['new', 'shop', ...flags], { cwd: dir });
   const app = join(dir, 'shop');
   const src = join(app, 'src');
-  await npmInstall(app, tarball, ...PACKAGES_OF_PAGE, ...PACKAGES_OF_ROUTES, ...PACKAGES_OF_SPECS);
+  await npmInstall(
+    app,
+    tarball,
+    ...PACKAGES_OF_PAGE,
+    ...PACKAGES_OF_ROUTES,
+    ...PACKAGES_OF_REMEDIES,
+    ...PACKAGES_OF_SPECS,
+  );
 
   await writeFile(join(app, '.env'), `REDIS_URL=${redisUrl}\n`);
   await cp(join(import.meta.dirname, 'nest-new'), src, { recursive: true });
@@ -142,6 +174,34 @@ async function createApp(dir, { tarball, redisUrl, collectorUrl }) {
     'providers: [': '$&Reminders, ',
   });
   return app;
+}
+
+/** Generates a resource, and locks one handler and two methods of its service as the manual says. */
+async function addResource(cwd) {
+  await mustRun('node_modules/.bin/nest', ['g', 'resource', 'accounts', '--type=rest', '--crud'], { cwd });
+  const file = (name) => join(cwd, `src/accounts/accounts.${name}.ts`);
+  const importsWithLock = { "from '@nestjs/common';": "$&\nimport { WithLock } from 'nestjs-redis-lock';" };
+
+  await edit(file('controller'), { ...importsWithLock, "@Patch(':id')": "$& @WithLock('account:{0}')" });
+  const { text } = await run('npm', ['run', 'build'], { cwd });
+
+  await edit(file('controller'), {
+    'Param,': '$& ParseIntPipe,',
+    "findOne(@Param('id') id: string": "findOne(@Param('id', ParseIntPipe) id: number",
+    "update(@Param('id') id: string": "async update(@Param('id', ParseIntPipe) id: number",
+  });
+  await edit(file('service'), {
+    ...importsWithLock,
+    'findOne(': "@WithLock('account:{0}', { wait: 0 }) async $&",
+    'remove(id: number) {': "@WithLock('account:{0}') async $& console.log('removes account ' + id);",
+  });
+  for (const spec of ['controller.spec', 'service.spec'])
+    await edit(file(spec), {
+      "from '@nestjs/testing';": "$&\nimport { RedisLockTestingModule } from 'nestjs-redis-lock/testing';",
+      'providers: [': 'imports: [RedisLockTestingModule.forRoot()], $&',
+    });
+
+  assert.match(text, /TS1270.*Add async/u);
 }
 
 /** Follows "Start your own app from it" in sample/README.md. */
@@ -164,8 +224,8 @@ async function edit(file, replacements) {
   await writeFile(file, text);
 }
 
-function startApp(cwd) {
-  const child = spawn(process.execPath, ['dist/main.js'], { cwd, env: { ...process.env, ...APP_ENV } });
+function startApp(cwd, main = 'main') {
+  const child = spawn(process.execPath, [`dist/${main}.js`], { cwd, env: { ...process.env, ...APP_ENV } });
   let output = '';
   let hasEnded = false;
   for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', (text) => (output += text));
@@ -176,12 +236,24 @@ function startApp(cwd) {
       await eventually(() => wanted.test(output) || hasEnded, HANG_TIMEOUT_MS).catch(() => undefined);
       return wanted.exec(output)?.[0] ?? assert.fail(`The app has not printed ${wanted}:\n${output}`);
     },
+    url() {
+      return this.printed(/(?<=^listens on )\S+(?=\n)/mu);
+    },
     count: (text) => output.split(text).length - 1,
     stop() {
       child.kill('SIGKILL');
       return ended;
     },
   };
+}
+
+async function withReplica(cwd, main, use) {
+  const replica = startApp(cwd, main);
+  try {
+    await use(replica);
+  } finally {
+    await replica.stop();
+  }
 }
 
 /** Returns the body of the response, and throws if its status is not 2xx. */
@@ -198,19 +270,14 @@ async function payTwice(url, order) {
   assert.deepStrictEqual(bodies.sort(), [`{"order":${order},"charged":false}`, `{"order":${order},"charged":true}`]);
 }
 
-/** Starts a second replica, and waits until Observe has more completed ticks than the job has had runs. */
-async function skipTick(cwd, first, batches) {
-  const second = startApp(cwd);
+/** Waits until Observe has more completed ticks than the job has had runs. */
+async function skipTick(first, second, batches) {
   const completedTicks = () =>
     batches()
       .flatMap((batch) => JSON.parse(batch).jobs ?? [])
       .filter(({ n: name, s: status }) => name === 'Reminders.send' && status === 'completed').length;
   const runs = () => first.count('sends the reminders') + second.count('sends the reminders');
-  try {
-    await eventually(() => completedTicks() > runs(), HANG_TIMEOUT_MS);
-  } finally {
-    await second.stop();
-  }
+  await eventually(() => completedTicks() > runs(), HANG_TIMEOUT_MS);
 }
 
 /** Calls a second procedure for the order while the first one runs. */

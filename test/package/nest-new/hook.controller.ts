@@ -1,0 +1,20 @@
+import type { ServerResponse } from 'node:http';
+import { Controller, Param, Post, Res } from '@nestjs/common';
+import { WithLock } from 'nestjs-redis-lock';
+
+@Controller('hooks')
+export class HookController {
+  /** The global pipe leaves a string as it is. */
+  @Post(':id')
+  @WithLock('hook:{params.id}', { wait: 0, onBusy: 'skip' })
+  async receive(@Param('id') id: string, @Res() response: ServerResponse) {
+    response.end(`received ${id}`);
+  }
+
+  /** A mistake: the global pipe converts this ID. */
+  @Post('numbered/:id')
+  @WithLock('hook:{params.id}')
+  async numbered(@Param('id') id: number) {
+    return id;
+  }
+}
