@@ -23,7 +23,7 @@ type Checked<Method, Template extends string> = Method extends (
 ) => infer Result
   ? [Result] extends [Awaitable]
     ? TypedPropertyDescriptor<Method> | CheckParts<Template, Args, TypedPropertyDescriptor<Method>>
-    : 'Add async to this method: under @WithLock(), it must return a promise, an Observable or a stream'
+    : { readonly 'Add async: a locked method must return a promise, an Observable or a stream, not': Result }
   : { readonly '@WithLock() works on methods, not on': Method };
 
 /**

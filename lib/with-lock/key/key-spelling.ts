@@ -17,7 +17,7 @@ type Value = readonly [text: string, separator: string];
 const HASH = new RegExp(`${HASH_MARK}[0-9a-f]{64}`, 'u');
 const BRACES = /\$?\{([^{}]+)\}/gu;
 const ROUTE_PARAMETER = /(?<=^|\/):[A-Za-z_]\w*/gu;
-const JOINED_PARAMETER = /(?<=[:._-]):[A-Za-z_]\w*/gu;
+const JOINED_PARAMETER = /(?<=([A-Za-z]+)[:._-]):([A-Za-z_]\w*)\b(?!.*\{)/gu;
 
 /** A colon between two segments of a key. Those in `Re: hello` and `https://` are part of a text. */
 const NEXT_SEGMENT = /(?<=.):(?!\s|\/\/)/u;
@@ -88,15 +88,13 @@ export function foreignPlaceholderIn(template: string): string | undefined {
 
 /**
  * Finds a route parameter after another separator than "/", as in `order::id`. Namespaces look the same, as in
- * `shop::orders` and `sequence::orderId`. So the template must have no placeholder, and the name has to be a parameter of
- * the route, or the ID of what the template begins with.
+ * `shop::orders`, `sequence::orderId` and `order::id::{0}`. So no placeholder may follow, and the name has to be a route
+ * parameter, or the ID of the word before it.
  */
 export function joinedParameterIn(template: string, routeParameters: readonly string[]): string | undefined {
-  if (template.includes('{')) return undefined;
-
-  const isOwnId = (name: string): boolean => NAME_OF_ID.test(name) && template.startsWith(name.replace(/_?id$/iu, ''));
-  const isParameter = (name: string): boolean => routeParameters.includes(name) || isOwnId(name);
-  return template.match(JOINED_PARAMETER)?.find((each) => isParameter(each.slice(1)));
+  const isParameter = ([, word = '', name = '']: readonly string[]): boolean =>
+    routeParameters.includes(name) || (NAME_OF_ID.test(name) && word.startsWith(name.replace(/_?id$/iu, '')));
+  return [...template.matchAll(JOINED_PARAMETER)].find(isParameter)?.[0];
 }
 
 /**

@@ -66,14 +66,17 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     expect(await postTwice(...setup)).toMatchObject({ status: 201, warnings: [] });
   });
 
-  it.each(['order::id', 'order::orderId', 'shop::shop', 'order-:id', 'order::id:payment'])(
-    'the first sentence about the template %s recommends {0}',
-    async (key) => {
-      expect((await postTwice(key, Param('id'))).warnings).toEqual([
-        expect.stringMatching(/^(?:(?!\. ).)*write \{0\}/u),
-      ]);
-    },
-  );
+  it.each([
+    'order::id',
+    'order::orderId',
+    'shop::shop',
+    'order-:id',
+    'order::id:payment',
+    'a:{0}:order::id',
+    'app:orders::orderId',
+  ])('the first sentence about the template %s recommends {0}', async (key) => {
+    expect((await postTwice(key, Param('id'))).warnings).toEqual([expect.stringMatching(/^(?:(?!\. ).)*write \{0\}/u)]);
+  });
 
   it.each([
     'shop::orders',
@@ -100,6 +103,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
 
     expect([status, error]).toEqual([500, expect.stringContaining(names)]);
     expect(error).not.toMatch(/Zoe|4711|acme/u);
+    expect(error).not.toContain('ParseIntPipe');
     expect(text).not.toMatch(/sub|shop/u);
   });
 

@@ -18,7 +18,7 @@ import {
 } from '@nestjs/common';
 import type { NestExpressApplication } from '@nestjs/platform-express';
 import { WithLock, type WithLockOptions } from 'nestjs-redis-lock';
-import { concatMap } from 'rxjs';
+import { concatMap, take } from 'rxjs';
 import { applyDecorators } from '../../support/apply-decorators.js';
 import { eventually } from '../../support/eventually.js';
 import { PLATFORMS, startHttpApp, type HttpAppOptions } from '../../support/http-app.js';
@@ -120,6 +120,13 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
       });
 
       expect([(await post()).status, problems()]).toEqual([status, []]);
+    });
+
+    it('gets a response behind an interceptor that only takes the first value', async () => {
+      const first: NestInterceptor = { intercept: (_, next) => next.handle().pipe(take(1)) };
+      const { outcome } = await serve([WithLock(key, SKIP), UseInterceptors(first)], { adapter });
+
+      expect(await outcome()).toEqual([201, '']);
     });
 
     it("gets the late response of its handler's interceptor", async () => {
