@@ -88,10 +88,13 @@ export function foreignPlaceholderIn(template: string): string | undefined {
 
 /**
  * Finds a route parameter after another separator than "/", as in `order::id`. Namespaces look the same, as in
- * `shop::orders`, `sequence::orderId` and `order::id::{0}`. So no placeholder may follow, and the name has to be a route
- * parameter, or the ID of the word before it.
+ * `shop::orders`, `sequence::orderId` and `order::id::{params.id}`. So no placeholder may follow, and the name has to be
+ * a route parameter, or the ID of the word before it.
  */
 export function joinedParameterIn(template: string, routeParameters: readonly string[]): string | undefined {
+  // An author who has used an argument knows the syntax.
+  if (/\{\d/u.test(template)) return undefined;
+
   const isParameter = ([, word = '', name = '']: readonly string[]): boolean =>
     routeParameters.includes(name) || (NAME_OF_ID.test(name) && word.startsWith(name.replace(/_?id$/iu, '')));
   return [...template.matchAll(JOINED_PARAMETER)].find(isParameter)?.[0];

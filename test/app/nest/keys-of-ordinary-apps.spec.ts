@@ -72,7 +72,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     'shop::shop',
     'order-:id',
     'order::id:payment',
-    'a:{0}:order::id',
+    'a:{params.shop}:order::id',
     'app:orders::orderId',
   ])('the first sentence about the template %s recommends {0}', async (key) => {
     expect((await postTwice(key, Param('id'))).warnings).toEqual([expect.stringMatching(/^(?:(?!\. ).)*write \{0\}/u)]);
@@ -87,6 +87,8 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     'app::identity',
     'sequence::orderId',
     'user::{0}::id',
+    'tenant:{0}:sequence::id',
+    'order::id::{params.id}',
   ])('there is no warning about the namespace in %s', async (key) => {
     expect((await postTwice(key, Param('id'))).warnings).toEqual([]);
   });

@@ -18,7 +18,7 @@ import {
 } from '@nestjs/common';
 import type { NestExpressApplication } from '@nestjs/platform-express';
 import { WithLock, type WithLockOptions } from 'nestjs-redis-lock';
-import { concatMap, take } from 'rxjs';
+import { concat, concatMap, of, take } from 'rxjs';
 import { applyDecorators } from '../../support/apply-decorators.js';
 import { eventually } from '../../support/eventually.js';
 import { PLATFORMS, startHttpApp, type HttpAppOptions } from '../../support/http-app.js';
@@ -140,6 +140,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
       ['at once', (send) => send()],
       ['later', (send) => void someTurns().then(send)],
       ['from the timer that it returns', (send) => setTimeout(send, 20)],
+      ['after the values of its Observable', (send) => concat(of('waiting'), someTurns().then(send))],
     ])('gets the response that onBusy sends %s, without a warning', async (_, schedule) => {
       const { outcome, problems } = await withOnBusy(({ execution }) => schedule(() => respond(execution)));
 
