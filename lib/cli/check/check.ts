@@ -1,19 +1,27 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { IF_LOCKS_MOVE } from '../../errors/remedies.js';
 import { wholeTarget } from '../cluster/discovery.js';
+import { TUNNEL_ADVICE } from '../cluster/masters.js';
 import { Probe } from '../probe.js';
 import { EXIT, type Line, type Report } from '../report.js';
 import { readFacts } from '../server-facts.js';
 import { withoutPasswords, type Target } from '../target.js';
 import { findServers, nameOf, type CheckedServer, type CheckedServers } from './checked-servers.js';
 import { explainFailure, FORMER_MASTER, REPLICA } from './explain-failure.js';
-import { ok, problem, type Finding } from './finding.js';
+import { ok, problem, warning, type Finding } from './finding.js';
 import { checkLocking, checkScripts, checkWakeUps } from './lock-checks.js';
 import { checkQuarantine, readMember, UNKNOWN_MEMBER } from './quarantine-checks.js';
 import * as server from './server-checks.js';
 
 /** All checks end after this long, however slowly a server replies. */
 const TIME_LIMIT_MS = 9_000;
+
+/** This is not a problem, because the app may well use the same URL as a node of its Cluster. */
+const PART_OF_CLUSTER = warning(
+  'role',
+  'The URL leads to a Cluster node that does not serve all locks. If your app uses it as a single server, locks fail.',
+  `Connect your app with { cluster: [...] }, and pass --cluster here. ${TUNNEL_ADVICE}`,
+);
 
 /** The checks of one server. They run one after the other, and stop at a problem that would make the rest fail too. */
 class ServerCheck {
@@ -137,7 +145,11 @@ async function checkServers(target: Target): Promise<ServerFindings[]> {
       ...checkQuarantine(each.member, members),
     ],
   }));
-  return gap === undefined ? ofServers : [...ofServers, { name: 'cluster', findings: [explainFailure('role', gap)] }];
+
+  const ofCluster = gap === undefined ? [] : [explainFailure('role', gap)];
+  const named = target.endpoint.kind === 'server' ? nameOf(target.endpoint) : undefined;
+  if (whole !== target && servers.some(({ name }) => name !== named)) ofCluster.push(PART_OF_CLUSTER);
+  return ofCluster.length === 0 ? ofServers : [...ofServers, { name: 'cluster', findings: ofCluster }];
 }
 
 /** Two addresses of a quorum may lead to one server, which would count twice towards the majority. */

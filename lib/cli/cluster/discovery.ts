@@ -3,6 +3,7 @@
 // A server is used alone if it serves each slot that the command needs. That includes the only master of a Cluster,
 // which may announce an address that this machine cannot reach. An ACL or a proxy may deny the commands that describe a
 // Cluster, so the proof is an empty script with a key in the slot.
+import { LockBackendError } from '../../errors/lock-backend.error.js';
 import { clientFactoryFor } from '../../stores/connection/client-factory.js';
 import { isReply } from '../../stores/connection/redis-failure.js';
 import { NO_LOCK } from '../../stores/redis/redis-keys.js';
@@ -39,7 +40,14 @@ export async function followingRedirection<T>(target: Target, run: (target: Targ
   } catch (error) {
     const { endpoint, asCluster = endpoint } = target;
     if (asCluster === endpoint || !isRedirection(error)) throw error;
-    return run({ ...target, endpoint: asCluster });
+
+    const node = /^(?:MOVED|ASK) \d+ (\S+)/u.exec(replyIn(error))?.[1];
+    return run({ ...target, endpoint: asCluster }).catch((failure: unknown) => {
+      if (node === undefined || !(failure instanceof LockBackendError)) throw failure;
+
+      const hint = `The key belongs to the Cluster node ${node}. If you use a tunnel, it has to lead to that node.`;
+      throw new Error(`${failure.message} ${hint}`, { cause: failure });
+    });
   }
 }
 
@@ -86,6 +94,10 @@ async function slotsToTry(probe: Probe, slots: readonly number[]): Promise<numbe
 }
 
 function isRedirection(error: unknown): boolean {
-  if (!(error instanceof Error)) return false;
-  return isReply(error) ? REDIRECTION.test(error.message) : isRedirection(error.cause);
+  return REDIRECTION.test(replyIn(error));
+}
+
+function replyIn(error: unknown): string {
+  if (!(error instanceof Error)) return '';
+  return isReply(error) ? error.message : replyIn(error.cause);
 }

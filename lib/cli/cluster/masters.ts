@@ -6,6 +6,9 @@ import { NO_LOCK, type KeySpace } from '../../stores/redis/redis-keys.js';
 import { isRejection, Probe, type ProbedServer } from '../probe.js';
 import { lockSlotsOf } from './lock-slots.js';
 
+export const TUNNEL_ADVICE =
+  'If you use a tunnel, run the command in the network of the Cluster instead: it needs the addresses that the nodes announce.';
+
 /** The masters of a Cluster that may have locks with one prefix. */
 export interface Masters {
   readonly map: SlotMap;
@@ -65,5 +68,6 @@ export async function requireAllMasters(endpoint: ClusterEndpoint, prefix: strin
   const reasons = (unreachable.length > 0 ? unreachable : down).map(
     ({ address, failure }) => `the master ${address} of the Cluster cannot be used: ${quoted(failure)}`,
   );
-  if (reasons.length > 0) throw new Error(reasons.join('; '));
+  const advice = unreachable.length > 0 ? `. ${TUNNEL_ADVICE}` : '';
+  if (reasons.length > 0) throw new Error(reasons.join('; ') + advice);
 }

@@ -20,6 +20,12 @@ const ALL_LOCKS = { code: 0, locks: KEYS.map((key) => ({ key })) };
 const holdAll = (locks: RedisLockService): Promise<unknown> => Promise.all(KEYS.map((key) => locks.acquire(key, LONG)));
 const failure = (text: string): object => ({ code: 3, error: expect.stringContaining(text) });
 
+async function checkRoles(...args: string[]): Promise<object> {
+  const { code, findings } = await runJson(['check', ...args]);
+  const roles = (findings as { check: string; level: string }[]).filter(({ check }) => check === 'role');
+  return { code, warnings: roles.filter(({ level }) => level === 'warning').length };
+}
+
 describe('the command with one node of a Cluster, and without --cluster', () => {
   let cluster: TestCluster;
   let locks: RedisLockService;
@@ -52,6 +58,15 @@ describe('the command with one node of a Cluster, and without --cluster', () => 
 
     expect(code).toBe(0);
     expect((findings as { check: string }[]).filter(({ check }) => check === 'locking')).toHaveLength(3);
+  });
+
+  it('warns if an app could not use the node as a single server', async () => {
+    const [{ url }, other] = [await cluster.ownerOf('{one}'), await otherMaster('{one}')];
+
+    expect(await checkRoles('--url', url)).toEqual({ code: 0, warnings: 1 });
+    expect(await checkRoles('--url', other.url, '--prefix', '{one}:')).toEqual({ code: 0, warnings: 1 });
+    expect(await checkRoles('--url', url, '--prefix', '{one}:')).toEqual({ code: 0, warnings: 0 });
+    expect(await checkRoles('--url', url, '--cluster')).toEqual({ code: 0, warnings: 0 });
   });
 
   it('finds a job on another node, and forgets it', async () => {
@@ -122,6 +137,34 @@ it('the command fails for a dead master, and for slots without one, with and wit
   expect(await runJson(['check', '--cluster'], env)).toMatchObject({ code: 1, ok: false });
 });
 
+describe('the command through a tunnel to one node of a Cluster', () => {
+  let url: string;
+  let address: string;
+
+  beforeAll(async () => {
+    const cluster = await startCluster({ replicas: 0 });
+    const owner = await cluster.ownerOf('lock:a');
+    const entry = cluster.nodes.find((node) => node !== owner) as RedisServer;
+    const port = await freePort();
+    await owner.command('CONFIG', 'SET', 'cluster-announce-port', port);
+
+    url = entry.url;
+    address = `${owner.host}:${port}`;
+    await eventually(async () => String(await entry.command('CLUSTER', 'NODES')).includes(`${address}@`));
+  });
+
+  it.each(['inspect a', 'release a --yes', 'forget a', 'jobs a', 'jobs', 'list', 'check'])(
+    '%s names the node that is out of reach, and the tunnel',
+    async (line) => {
+      const { code, stdout, stderr } = await run([...line.split(' '), '--url', url]);
+
+      expect(code).toBe(line === 'check' ? 1 : 3);
+      expect(stdout + stderr).toContain(address);
+      expect(stdout + stderr).toContain('tunnel');
+    },
+  );
+});
+
 describe('the command on a Cluster of one shard that announces an address where nothing listens', () => {
   let server: RedisServer;
   let locks: RedisLockService;
@@ -137,6 +180,10 @@ describe('the command on a Cluster of one shard that announces an address where 
     for (const url of [server.url, `${server.url}/3`, urlFor(server)]) {
       expect(await runJson(['list', '--url', url])).toMatchObject(ALL_LOCKS);
     }
+  });
+
+  it('does not warn about the Cluster', async () => {
+    expect(await checkRoles('--url', server.url)).toEqual({ code: 0, warnings: 0 });
   });
 
   it('notifies a holder that uses the node as a single server', async () => {
