@@ -194,7 +194,7 @@ export function createLocks(
     modules,
     onLead,
     keyChecker: new KeyWarnings(modules, name),
-    transactionChecker: TransactionWatch.attach(modules, engine),
+    transactionChecker: TransactionWatch.attach(app, engine, clock),
   });
 }
 

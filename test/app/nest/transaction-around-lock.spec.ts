@@ -317,6 +317,80 @@ describe.each(LIBRARIES)('with $name', (library) => {
   });
 });
 
+describe.each(LIBRARIES)('under minHold, with $name', ({ provider, inTransaction }) => {
+  const HOUR = { minHold: 3_600_000 };
+
+  @Injectable()
+  class Reminders {
+    @WithLock('reminder', HOUR)
+    async send(): Promise<void> {}
+  }
+
+  async function start() {
+    const log = new RecordingLogger();
+    const metadata = { imports: [RedisLockTestingModule.forRoot()], providers: [Reminders, provider] };
+    const app = await Test.createTestingModule(metadata).setLogger(log).compile();
+    cleanUp(() => app.close());
+    jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate'] });
+    cleanUp(() => jest.useRealTimers());
+    return { app, locks: app.get(RedisLockService), warnings: () => log.at('warn') };
+  }
+
+  describe.each<[string, (locks: RedisLockService, reminders: Reminders) => Promise<unknown>]>([
+    ['withLock()', (locks) => locks.withLock('reminder', HOUR, work)],
+    ['several keys', (locks) => locks.withLock(['reminder', 'mail'], HOUR, work)],
+    ['acquire()', async (locks) => (await locks.acquire('reminder', HOUR)).release()],
+    ['tryAcquire()', async (locks) => (await locks.tryAcquire('reminder', HOUR))?.release()],
+    ['a locked method', (_, reminders) => reminders.send()],
+    ['a lock around another', (locks) => locks.withLock('reminder', HOUR, () => locks.withLock('mail', work))],
+    [
+      "a call that shares its caller's lock",
+      (locks) => locks.withLock('reminder', () => locks.withLock('reminder', { ...HOUR, reentry: 'share' }, work)),
+    ],
+  ])('%s', (_, remind) => {
+    it.each([
+      ['does not warn if the key outlasts the commit', HOUR.minHold - 10, 0],
+      ['warns if the key is free before the commit', HOUR.minHold + 10, 1],
+    ])('%s', async (_title, commitAfter, count) => {
+      const { app, locks, warnings } = await start();
+
+      await inTransaction(async () => {
+        await remind(locks, app.get(Reminders));
+        jest.advanceTimersByTime(commitAfter);
+      });
+      jest.advanceTimersByTime(HOUR.minHold);
+      expect(warnings()).toHaveLength(count);
+    });
+  });
+
+  it('a key that is free too early warns among keys that are not', async () => {
+    const { locks, warnings } = await start();
+
+    await inTransaction(() => locks.withLock('reminder', HOUR, work));
+    await inTransaction(() => locks.withLock('mail', { minHold: 50 }, work));
+    await inTransaction(async () => {
+      await locks.withLock('account', { minHold: 100 }, work);
+      await locks.withLock('receipt', HOUR, work);
+      jest.advanceTimersByTime(110);
+    });
+    expect(warnings()).toEqual([OF_SERVICE]);
+  });
+
+  it('releases share one timer, which ends with the app', async () => {
+    const { app, locks } = await start();
+
+    await inTransaction(async () => {
+      await locks.withLock('reminder', HOUR, work);
+      const timers = jest.getTimerCount();
+      for (const key of ['a', 'b', 'c']) await locks.withLock(key, HOUR, work);
+      expect(jest.getTimerCount()).toBe(timers);
+
+      await app.close();
+      expect(jest.getTimerCount()).toBe(0);
+    });
+  });
+});
+
 it("each named service warns once, and the lock of one counts as a caller's lock for the other", async () => {
   const imports = [RedisLockTestingModule.forRoot({ name: 'other' })];
   const { app, locks, log } = await startContext({ imports, providers: [EntityManager] });
