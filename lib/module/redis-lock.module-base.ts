@@ -41,7 +41,8 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
   constructor(@Inject(ModulesContainer) private readonly modules: ModulesContainer) {
     super();
     AppLifecycle.of(modules).closeOnError(() => {
-      checkNest(modules);
+      // The scope of a class is only known when all providers exist.
+      checkInternals(modules, (feature) => feature !== 'scoped' && usesFeature(modules, feature));
       assertUniqueNames(modules);
     });
     completeMethods(modules);
@@ -69,7 +70,7 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
       completeMethodsOfInstances(this.modules);
       app.closeOnError(() => {
         // Some changes only show in providers that were not created yet when the constructor ran.
-        checkNest(this.modules);
+        checkInternals(this.modules, (feature) => usesFeature(this.modules, feature));
         assertSingletons(this.modules);
         checkMethods(app);
         startJobs(app);
@@ -80,10 +81,6 @@ export abstract class BaseLockModule extends ConfigurableModuleClass implements 
       app.start.whenStarted(() => shareLateMetadata(this.modules));
     });
   }
-}
-
-function checkNest(modules: ModulesContainer): void {
-  checkInternals(modules, (feature) => usesFeature(modules, feature));
 }
 
 /** With two services under one token, the order of imports would decide which of them a class gets. */

@@ -65,6 +65,11 @@ export function hasGlobalInterceptors(modules: ModulesContainer): boolean {
   return [config.getGlobalInterceptors?.(), config.getGlobalRequestInterceptors?.()].some((list) => list?.length !== 0);
 }
 
+export function hasGlobalPipes(modules: ModulesContainer): boolean {
+  const config = configOf(modules);
+  return [config.getGlobalPipes?.(), config.getGlobalRequestPipes?.()].some((list) => list?.length !== 0);
+}
+
 export interface ExportedProvider {
   readonly token: InjectionToken;
   /** Whether the provider, or something that it injects, is request-scoped. */
@@ -84,6 +89,12 @@ export function exportsOfModules(modules: ModulesContainer, base: Type): Exporte
 export function singletonsOf(modules: ModulesContainer): ReadonlySet<object> {
   const singletons = controllersAndProvidersOf(modules).filter((wrapper) => wrapper.isDependencyTreeStatic());
   return new Set(singletons.map(({ instance }): unknown => instance).filter(isObject));
+}
+
+/** Only call this when the providers exist, because Nest would remember a premature answer. */
+export function isRequestScoped(modules: ModulesContainer, prototype: object): boolean {
+  const wrappers = controllersAndProvidersOf(modules).filter(({ metatype }) => metatype?.prototype === prototype);
+  return wrappers.some((wrapper) => !wrapper.isDependencyTreeStatic());
 }
 
 /**

@@ -41,15 +41,15 @@ const CHECKED_VERSIONS = {
  *
  * No lock depends on these internals of Nest, so only the specs check them:
  *
- * - `Module.injectables` and the global interceptors in `ApplicationConfig`, to know which interceptors a handler has.
+ * - `Module.injectables` and the global interceptors and pipes in `ApplicationConfig`, to know which a handler has.
  * - The metadata of `@Render()`, `@Redirect()` and `@Next()`, to know whether Nest responds to a skipped request.
  */
 
 /**
- * What an app may use: any `locks`, `jobs` under `@OnOneReplica()`, or `observables`, which are locked methods that declare
- * an Observable and are not handlers.
+ * What an app may use: any `locks`, `jobs` under `@OnOneReplica()`, locks in `scoped` (request-scoped) classes, or
+ * `observables`, which are locked methods that declare an Observable and are not handlers.
  */
-export type Feature = 'locks' | 'jobs' | 'observables';
+export type Feature = 'locks' | 'jobs' | 'scoped' | 'observables';
 
 export interface Internal {
   readonly of: keyof typeof CHECKED_VERSIONS;
@@ -87,6 +87,7 @@ export const INTERNALS = {
   'InstanceWrapper.getInstanceByContextId()': {
     of: '@nestjs/core',
     purpose: 'keep the guards of a locked handler that the constructor of a request-scoped controller binds',
+    neededBy: ['scoped'],
   },
 
   // app-lifecycle.ts and startup-watch.ts

@@ -42,7 +42,7 @@ async function expectNoStart(name: InternalName, change: Change): Promise<void> 
 
 it('logs nothing if nothing has changed', async () => {
   const parts: PartName[] = ['messages', 'kafka', 'sockets', 'graphql', 'jobs', 'observables'];
-  parts.push('events', 'cqrs', 'bullmq', 'otherLibraries');
+  parts.push('scoped', 'events', 'cqrs', 'bullmq', 'otherLibraries');
   const outcome = await runApp({ edits: [], parts });
 
   expectExclusion(outcome, parts);
@@ -56,6 +56,11 @@ it('logs nothing if a tracer adds its interceptor to each @UseInterceptors()', a
 
   expectExclusion(outcome);
   expect(outcome.lines).toEqual([]);
+});
+
+it('does not start if a request-scoped controller could lose the guards of a locked handler', async () => {
+  const name = 'InstanceWrapper.getInstanceByContextId()';
+  await expectNoStart(name, { ...CHANGES[name][0], parts: ['messages'] });
 });
 
 describe.each(Object.entries(INTERNALS) as [InternalName, Internal][])('without %s', (name, { neededBy = [] }) => {

@@ -76,7 +76,7 @@ export const CHANGES: Readonly<Record<InternalName, readonly [Change, ...Change[
   ],
   'InstanceWrapper.isDependencyTreeStatic()': [renamed('isDependencyTreeStatic')],
   'InstanceWrapper.isNotMetatype': [renamed('isNotMetatype', ['jobs'])],
-  'InstanceWrapper.getInstanceByContextId()': [renamed('getInstanceByContextId')],
+  'InstanceWrapper.getInstanceByContextId()': [renamed('getInstanceByContextId', ['scopedWithoutLocks'])],
 
   'Module.addProvider()': [renamed('addProvider')],
   'Module.distance': [renamed('distance', ['scheduler'])],

@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import type { AddressInfo, Server as NetServer } from 'node:net';
-import { setTimeout as sleep } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { Body, Controller, Inject, Injectable, Module, Optional, Param, Post, Scope, UseGuards } from '@nestjs/common';
 import type { INestApplication, INestMicroservice, ModuleMetadata, Type } from '@nestjs/common';
 import { defer, lastValueFrom, Observable } from 'rxjs';
@@ -301,6 +301,32 @@ async function scheduled(hasJobs: boolean): Promise<Part> {
   return { imports: [ScheduleModule.forRoot()], providers: [Jobs, tick] };
 }
 
+/** The class with the lock is only request-scoped through a dependency, which Nest resolves late. */
+const scoped: CreatePart = (hasLocks) => {
+  @Controller()
+  class Baskets {
+    constructor(
+      private readonly work: Work,
+      @Inject('user') readonly user: string,
+    ) {}
+
+    @Post('baskets')
+    @locked(hasLocks, 'order:7')
+    pay(): Promise<string> {
+      return this.work.run();
+    }
+  }
+  const providers = [
+    { provide: 'users', useFactory: () => nextTurn([]) },
+    { provide: 'user', scope: Scope.REQUEST, inject: ['users'], useFactory: () => 'ada' },
+  ];
+  return { controllers: [Baskets], providers, callers: [(app) => post(app, 'baskets', {})] };
+};
+
+const scopedWithoutLocks: CreatePart = () => ({
+  providers: [{ provide: 'visitor', scope: Scope.REQUEST, useClass: class Visitor {} }],
+});
+
 const observables: CreatePart = (hasLocks) => {
   class Streams extends Worker {
     @locked(hasLocks, 'order:{0}')
@@ -389,6 +415,8 @@ export const PARTS = {
   graphql,
   scheduler: () => scheduled(false),
   jobs: scheduled,
+  scoped,
+  scopedWithoutLocks,
   observables,
   events,
   cqrs,
