@@ -3,7 +3,7 @@
  *
  * `ModulesContainer` is exported by Nest, but its `Module` and `InstanceWrapper` objects are internal (internals.ts).
  */
-import type { InjectionToken, Type } from '@nestjs/common';
+import { ValidationPipe, type InjectionToken, type Type } from '@nestjs/common';
 import { ApplicationConfig, ModulesContainer } from '@nestjs/core';
 import { replacementOf, type ApplyTrap, type Method } from './replacement.js';
 
@@ -65,9 +65,11 @@ export function hasGlobalInterceptors(modules: ModulesContainer): boolean {
   return [config.getGlobalInterceptors?.(), config.getGlobalRequestInterceptors?.()].some((list) => list?.length !== 0);
 }
 
-export function hasGlobalPipes(modules: ModulesContainer): boolean {
+/** Whether the app has a global pipe besides Nest's own `ValidationPipe`. */
+export function hasCustomGlobalPipes(modules: ModulesContainer): boolean {
   const config = configOf(modules);
-  return [config.getGlobalPipes?.(), config.getGlobalRequestPipes?.()].some((list) => list?.length !== 0);
+  const custom = config.getGlobalPipes?.().filter((pipe) => pipe.constructor !== ValidationPipe);
+  return [custom, config.getGlobalRequestPipes?.()].some((list) => list?.length !== 0);
 }
 
 export interface ExportedProvider {

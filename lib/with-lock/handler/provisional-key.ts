@@ -9,7 +9,7 @@ import type { ExecutionContext, Type } from '@nestjs/common';
 import { ModulesContainer, type ModuleRef } from '@nestjs/core';
 import { CancellationToken } from '../../engine/util/cancellation-token.js';
 import type { LockKeyContext } from '../../interfaces/with-lock-options.interface.js';
-import { configOf, hasGlobalPipes } from '../../nest/discovery.js';
+import { configOf, hasCustomGlobalPipes } from '../../nest/discovery.js';
 import { interceptorsOf, isPiped, parametersOf } from '../../nest/nest-metadata.js';
 import { originalOf } from '../../nest/replacement.js';
 import { toKeys } from '../../options/lock-keys.js';
@@ -38,9 +38,12 @@ export function needsProvisionalKey(execution: ExecutionContext, moduleRef: Modu
   const chain = [...(configOf(modules).getGlobalInterceptors?.() ?? []), ...[type, handler].flatMap(interceptorsOf)];
   if (chain.slice(0, -1).some((each) => each === ours || each instanceof ours)) return true;
 
+  // Most apps have a global `ValidationPipe`. If it counted, their messages would lose their order.
+  if (hasCustomGlobalPipes(modules)) return true;
+
   // Without decorated parameters, the pipes of the method and of its class still get the payload.
   const parameters = parametersOf(type, method.propertyKey).map(([, parameter]) => parameter);
-  const hasPipe = hasGlobalPipes(modules) || [{ index: 0 }, ...parameters].some((each) => isPiped(each, type, handler));
+  const hasPipe = [{ index: 0 }, ...parameters].some((each) => isPiped(each, type, handler));
   return hasPipe || parameters.some(({ factory }) => factory !== undefined && factory !== noLockYet);
 }
 
