@@ -35,14 +35,13 @@ const farUrl = await proxy.ask('listen', { port: server.port });
 let serial = 0;
 
 /** Who plays a scene, by the column that they compete for. An entry is a contestant and its polling interval. */
-function entriesOf({ tunedPoll }) {
+function entriesOf({ tunedPoll, isOursOnly }) {
   const hasWaiters = tunedPoll !== undefined;
-  return {
-    ours: ['ours 0'],
+  const rivals = {
     atDefaults: LIBRARIES.map((name) => `${name} ${CONTESTANTS[name].poll}`),
     tuned: hasWaiters ? LIBRARIES.map((name) => `${name} ${tunedPoll}`) : ['by-hand 0'],
-    ...(before !== undefined && { before: ['before 0'] }),
   };
+  return { ours: ['ours 0'], ...(!isOursOnly && rivals), ...(before !== undefined && { before: ['before 0'] }) };
 }
 
 /** The crews take turns, so none of them has been idle for long when the first round begins. */
@@ -71,7 +70,7 @@ async function play(scene, entries) {
 
     return await playInTurns(entries, rounds, (entry) => {
       const [contestant, poll] = entry.split(' ');
-      const round = { key: `bench:${(serial += 1)}`, poll: Number(poll), workers: crews.get(contestant) };
+      const round = { key: `bench:${(serial += 1)}`, poll: Number(poll), workers: crews.get(contestant), server };
       return scene.play({ ...round, startWorker: () => startWorker(contestant) }).catch((cause) => {
         throw new Error(`${scene.title}, ${entry}: ${cause.message}`, { cause });
       });

@@ -13,13 +13,16 @@ export const FIGURES = {
   commands: { title: 'commands per lock' },
   delay: { title: 'until the second caller has the lock, ms' },
   takeover: { title: 'from the kill until a waiter has the lock, ms' },
+  failure: { title: 'median time to the error, ms' },
+  failureCpu: { title: 'CPU of the app per call, µs' },
 };
 
 /**
  * - `processes`: how many each contestant gets
  * - `tunedPoll`: the polling interval of the other libraries when they are tuned, in ms. Without it, no caller waits
  * - `isNear`: Redis is on loopback, without the proxy
- * - `play({ key, poll, workers, startWorker })`: plays one round, and resolves with its figures
+ * - `isOursOnly`: no other library plays
+ * - `play({ key, poll, workers, startWorker, server })`: plays one round, and resolves with its figures
  */
 export const SCENES = {
   'keys-1': ownKeys(1),
@@ -47,6 +50,8 @@ export const SCENES = {
     play: (round) => compete(round, { callers: 200, workMs: 1, ms: 600 }),
   },
   killed: { title: 'The holder is killed, with a lease of 500 ms', processes: 1, tunedPoll: 10, play: killHolder },
+  outage: outage(600),
+  'outage-limited': outage(600, 25),
 };
 
 function ownKeys(callers, isNear = false) {
@@ -58,6 +63,24 @@ function ownKeys(callers, isNear = false) {
     async play({ key, workers: [worker] }) {
       const { locks, tookMs, cpuUs } = await worker.ask('useOwnKeys', { key, callers, ms: 400 });
       return { rate: (1_000 * locks) / tookMs, cpu: cpuUs / locks };
+    },
+  };
+}
+
+/** The other libraries leave an outage to the retries of ioredis, so their figures would only show its options. */
+function outage(rate, cpuPercent) {
+  const limit = cpuPercent === undefined ? '' : `, ${cpuPercent} % of a core`;
+  return {
+    title: `Redis refuses connections for 10 s, ${rate} calls a second${limit}`,
+    processes: 1,
+    isNear: true,
+    isOursOnly: true,
+    async play({ key, workers: [worker], server }) {
+      await server.kill();
+      const calling = worker.ask('failSteadily', { key, rate, ms: 10_000 });
+      if (cpuPercent !== undefined) await worker.limitCpu(cpuPercent, calling);
+      const { times, cpuUs } = await calling.finally(() => server.restart());
+      return { failure: median(times), failureCpu: cpuUs / times.length };
     },
   };
 }

@@ -27,13 +27,26 @@ export function toMarkdown({ about: { redis, node, cores, rounds, roundTripMs },
       ];
     });
   const tableOf = (withWaiters, headings) => {
-    const chosen = Object.entries(scenes).filter(([name]) => hasWaiters(name) === withWaiters);
+    const chosen = Object.entries(scenes).filter(
+      ([name]) => !SCENES[name].isOursOnly && hasWaiters(name) === withWaiters,
+    );
     return table('llrrrr', ['Scenario', 'Figure', CONTESTANTS.ours.title, ...headings], chosen.flatMap(rowsOf));
   };
+  const ownRows = Object.entries(scenes)
+    .filter(([name]) => SCENES[name].isOursOnly)
+    .flatMap(([name, { ours }]) =>
+      Object.entries(ours.figures).map(([figure, spread], index) => [
+        index === 0 ? SCENES[name].title : '',
+        FIGURES[figure].title,
+        describeSpread(spread),
+      ]),
+    );
 
   return `${tableOf(false, ['Best other library', CONTESTANTS['by-hand'].title, 'Ours ÷ other library'])}
 
 ${tableOf(true, ['Best other library, at its default', 'Best other library, tuned', 'Ours ÷ tuned'])}
+
+${table('llr', ['Scenario', 'Figure', CONTESTANTS.ours.title], ownRows)}
 
 Redis ${redis} with a round trip of ${twoDigits(roundTripMs)} ms, Node ${node}, ${cores} cores. Each figure is the median of ${rounds} rounds in which the libraries take turns. The range is that of the middle half of the rounds.`;
 }

@@ -1,5 +1,6 @@
 import { fork } from 'node:child_process';
 import { once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
 
 const LIMIT_MS = 60_000;
 
@@ -25,6 +26,19 @@ export class Worker {
     const answer = this.#answer();
     this.#child.send({ role, args });
     return answer;
+  }
+
+  /** Lets the process run for `percent` ms of each 100 ms, as a cgroup does, until `work` has settled. */
+  async limitCpu(percent, work) {
+    const over = new AbortController();
+    void Promise.allSettled([work]).then(() => over.abort());
+
+    while (!over.signal.aborted) {
+      this.#child.kill('SIGSTOP');
+      await sleep(100 - percent);
+      this.#child.kill('SIGCONT');
+      await sleep(percent);
+    }
   }
 
   kill() {

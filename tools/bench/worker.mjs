@@ -17,8 +17,10 @@ Redis.prototype.sendCommand = function (...args) {
   return sendCommand.apply(this, args);
 };
 
+// Without a listener, ioredis would print each failed dial of an outage.
+const client = new Redis(url).on('error', () => undefined);
 const { setup } = await import(`./contestants/${contestant}.mjs`);
-const acquire = await setup(new Redis(url));
+const acquire = await setup(client);
 
 const sleepUntil = (time) => sleep(Math.max(0, time - now()));
 const crowdOf = (callers, caller) => Promise.all(Array.from({ length: callers }, (_, index) => caller(index)));
@@ -71,6 +73,26 @@ answer({
       }
     });
     return { holds, waits, commands: await commandsInRound };
+  },
+
+  /** Redis is down. Callers with a key each keep arriving at this rate, however many of them are still waiting. */
+  async failSteadily({ key, rate, ms }) {
+    const [begin, cpuBefore] = [now(), process.cpuUsage()];
+    const calls = [];
+    const call = async (askedAt) => {
+      const outcome = await acquire(`${key}:${calls.length}`, { ttl: LONG_MS, wait: LONG_MS }).catch((error) => error);
+      if (outcome.code !== 'LOCK_BACKEND') throw new Error('a call has not failed because of Redis');
+      return now() - askedAt;
+    };
+
+    while (now() < begin + ms) {
+      await sleep(20);
+      const due = (rate * Math.min(now() - begin, ms)) / 1_000;
+      while (calls.length < due) calls.push(call(now()));
+    }
+    const times = await Promise.all(calls);
+    const { user, system } = process.cpuUsage(cpuBefore);
+    return { times, cpuUs: user + system };
   },
 
   async workOnce({ key, workMs, poll, startAt }) {
