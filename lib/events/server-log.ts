@@ -49,8 +49,8 @@ const PROBLEMS = logAt('warn', {
   outage: describeOutage,
   refuses: describeRefusal,
   hasDuplicate: (error: Error) => `The quorum grants no locks: ${quoted(error)}.`,
-  /** The key of a lock has other data. Logged once for each server. */
-  collides: (key: string, error: Error) => `Lock "${key}" cannot be acquired: ${quoted(error)}.`,
+  /** The key of a lock has other data, or is forbidden. Each is logged once for each server. */
+  unusableKey: (key: string, error: Error) => `Lock "${key}" cannot be acquired: ${quoted(error)}.`,
   /** By its `maxmemory-policy`, the server may delete locks that are held. */
   evicts: (policy: string) =>
     `Redis evicts keys when its memory is full (maxmemory-policy ${policy}). ` +

@@ -64,7 +64,7 @@ function createRedisStore(
       if (error === undefined) serverLog.grants(member);
       else serverLog.refuses(error, member);
     },
-    onCollision: serverLog.collides,
+    onUnusableKey: serverLog.unusableKey,
     onEviction: serverLog.evicts,
   });
   return store;

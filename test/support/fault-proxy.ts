@@ -48,7 +48,7 @@ export interface FaultProxy {
   replyWith(reply: unknown, text: string): void;
   /**
    * Lets the address lead to another server with the same data. On the connections that are open now, the old server
-   * stays, and replies to each script with this error.
+   * stays, and replies to each script and each `SET` with this error.
    */
   replaceServer(error: string): void;
   /**
@@ -61,6 +61,8 @@ export interface FaultProxy {
   /** How many connections are open. */
   readonly connections: number;
 }
+
+const WRITES = ['eval', '\r\nset\r\n'];
 
 /** `port`: of the server, or a function that returns it for each new connection. */
 export async function startFaultProxy(port: number | (() => number)): Promise<FaultProxy> {
@@ -111,10 +113,10 @@ export async function startFaultProxy(port: number | (() => number)): Promise<Fa
     loseReplies: (count, text) => void (faults.lost = { count, text }),
     duplicate: (count, text) => void (faults.doubled = { count, text }),
     refuse: (error, text = 'eval') =>
-      void (faults.fakeReply = error === undefined ? undefined : { reply: `-${error}\r\n`, text }),
-    replyWith: (reply, text) => void (faults.fakeReply = { reply: encodeReply(reply), text }),
+      void (faults.fakeReply = error === undefined ? undefined : { reply: `-${error}\r\n`, texts: [text] }),
+    replyWith: (reply, text) => void (faults.fakeReply = { reply: encodeReply(reply), texts: [text] }),
     replaceServer: (error) =>
-      sessions.forEach((session) => (session.fakeReply ??= { reply: `-${error}\r\n`, text: 'eval' })),
+      sessions.forEach((session) => (session.fakeReply ??= { reply: `-${error}\r\n`, texts: WRITES })),
     onCommand,
     passed: (text) =>
       new Promise((resolve) => {

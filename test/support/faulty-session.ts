@@ -17,10 +17,10 @@ export interface Faults {
   readonly listeners: Set<{ readonly text: string; readonly notify: (command: string) => void }>;
 }
 
-/** What commands with this text get instead of their reply. */
+/** What commands with one of these texts get instead of their reply. */
 interface FakeReply {
   readonly reply: string;
-  readonly text: string;
+  readonly texts: readonly string[];
 }
 
 /** How many commands with this text a fault will still affect. */
@@ -97,7 +97,7 @@ export class FaultySession {
     const { mode, lost, doubled } = this.#faults;
     const fakeReply = this.fakeReply ?? this.#faults.fakeReply;
     if (mode === 'black-hole' || this.#isHalfOpen) return;
-    if (fakeReply !== undefined && command.includes(fakeReply.text.toLowerCase())) {
+    if (fakeReply?.texts.some((text) => command.includes(text.toLowerCase())) === true) {
       this.#fates.push({ replacement: fakeReply.reply });
       return toServer.send(PING);
     }

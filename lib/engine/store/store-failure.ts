@@ -13,6 +13,11 @@ export interface StoreFailureInit {
   readonly quarantine?: 'waiting' | 'no id' | undefined;
   /** For how many more milliseconds one server is `'waiting'`. */
   readonly quarantineLeftMs?: number | undefined;
+  /**
+   * Until when the failure is certain, by `steadyNow()`: a process that was never blocked would get it too, for a
+   * command that it issues by then. `Infinity` if it is the server's reply. Default: `-Infinity`.
+   */
+  readonly certainUntil?: number | undefined;
   readonly cause?: unknown;
 }
 
@@ -22,14 +27,17 @@ export class StoreFailure extends Error {
   readonly applied: 'no' | 'unknown';
   readonly quarantine: StoreFailureInit['quarantine'];
   readonly quarantineLeftMs: number | undefined;
+  readonly certainUntil: number;
 
-  constructor(message: string, { transient, applied, quarantine, quarantineLeftMs, cause }: StoreFailureInit) {
+  constructor(message: string, init: StoreFailureInit) {
+    const { transient, applied, quarantine, quarantineLeftMs, certainUntil = -Infinity, cause } = init;
     super(message, cause === undefined ? undefined : { cause });
     this.name = 'StoreFailure';
     this.transient = transient;
     this.applied = applied;
     this.quarantine = quarantine;
     this.quarantineLeftMs = quarantineLeftMs;
+    this.certainUntil = certainUntil;
   }
 }
 

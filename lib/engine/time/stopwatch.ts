@@ -77,6 +77,17 @@ export class Stopwatch {
     this.clock.clearTimer(this.#timer);
   }
 
+  /** Counts blocked time after all, until `leftMs` is left at most. For blocks that are known to have changed nothing. */
+  countBlocks(leftMs: number): void {
+    const ms = Math.min(this.leftMs - leftMs, this.#blockedMs);
+    if (ms <= 0 || this.#state !== 'looking') return;
+
+    this.#countedMs += ms;
+    this.#blockedMs -= ms;
+    this.clock.clearTimer(this.#timer);
+    this.#scheduleLook();
+  }
+
   /** How much of the time since the last look was a block. */
   #blockIn(gap: number): number {
     if (this.#state !== 'looking') return 0;

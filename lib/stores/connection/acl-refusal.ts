@@ -18,6 +18,11 @@ export function isAclRefusal(code: string, message: string): boolean {
   return code === 'NOPERM' || IN_SCRIPT.test(message);
 }
 
+/** Whether an ACL refusal is about a key. */
+export function isKeyDenied(message: string): boolean {
+  return KEY.test(message);
+}
+
 /**
  * Says which permission the Redis user lacks, and how to grant it. If the server does not name the command, the text of
  * the script shows the candidates: the commands on the line that failed, or all of them if no line is named either.
@@ -26,7 +31,7 @@ export function explainAclRefusal(message: string, lua: string): string {
   const deniedCommand = COMMAND.exec(message)?.[1];
   if (deniedCommand !== undefined) return explainDeniedCommands([deniedCommand]);
 
-  if (KEY.test(message)) {
+  if (isKeyDenied(message)) {
     return (
       'the user may not use one of the keys of this lock (NOPERM); ' +
       'allow ~<keyPrefix>* and ~{*}<keyPrefix>* to it, with the keyPrefix of your client in front if it has one'

@@ -1,5 +1,6 @@
 import type { StoreFailure } from '../../engine/store/lock-store.interface.js';
 import type { Connection } from '../connection/connection.js';
+import { ForbiddenKey } from '../connection/refusals.js';
 import type { Session } from '../connection/session.js';
 import { runScript } from '../connection/script-command.js';
 import { CHECK_ACL } from '../scripts/check-acl.script.js';
@@ -39,7 +40,14 @@ export class AclCheck {
     const { session } = connection;
     if (session !== undefined && this.#verified.get(session) === session.refusals) return undefined;
 
-    const check = this.#inFlight.get(connection) ?? this.#send(connection, lockKeys);
+    // The check in flight uses the key of another lock, which may be the only one that is forbidden.
+    const shared = this.#inFlight.get(connection)?.catch((failure: unknown) => {
+      if (failure instanceof ForbiddenKey) return this.#send(connection, lockKeys);
+      throw failure;
+    });
+    if (shared !== undefined) return shared;
+
+    const check = this.#send(connection, lockKeys).finally(() => this.#inFlight.delete(connection));
     this.#inFlight.set(connection, check);
     return check;
   }
@@ -56,7 +64,6 @@ export class AclCheck {
       })
       .catch((failure: unknown) => {
         if (!(failure as StoreFailure).transient) throw failure;
-      })
-      .finally(() => this.#inFlight.delete(connection));
+      });
   }
 }

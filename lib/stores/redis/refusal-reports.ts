@@ -9,8 +9,8 @@ const CALM_MS = 10_000;
 export interface RefusalListener {
   /** Called when a server refuses locks or is quarantined, and with `undefined` when all grant them again. */
   readonly onRefusal?: (reason: Error | undefined) => void;
-  /** Called for the first lock whose key has other data. */
-  readonly onCollision?: (key: string, reason: Error) => void;
+  /** Called for the first lock whose key has other data, and for the first one whose key alone is forbidden. */
+  readonly onUnusableKey?: (key: string, reason: Error) => void;
 }
 
 /**
@@ -27,7 +27,7 @@ export class RefusalReports {
   #lastEndAt = -Infinity;
   #hasReturned = false;
   #endTimer: Timer;
-  #hasReportedCollision = false;
+  readonly #keyReasons = new Set<string>();
 
   constructor(private readonly listener: RefusalListener) {}
 
@@ -51,11 +51,11 @@ export class RefusalReports {
     else this.#reportEnd();
   }
 
-  noteCollision(key: string, reason: Error): void {
-    if (this.#hasReportedCollision) return;
+  noteUnusableKey(key: string, reason: Error): void {
+    if (this.#keyReasons.has(reason.message)) return;
 
-    this.#hasReportedCollision = true;
-    this.listener.onCollision?.(key, reason);
+    this.#keyReasons.add(reason.message);
+    this.listener.onUnusableKey?.(key, reason);
   }
 
   stop(): void {

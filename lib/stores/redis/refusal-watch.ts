@@ -1,5 +1,7 @@
 import { StoreFailure } from '../../engine/store/lock-store.interface.js';
-import { KeyCollision, Refusal } from '../connection/refusals.js';
+import { HEALTH_KEY } from '../../redis-lock.constants.js';
+import { ForbiddenKey, KeyCollision, Refusal } from '../connection/refusals.js';
+import { NO_LOCK } from './redis-keys.js';
 import { RefusalReports, type RefusalListener } from './refusal-reports.js';
 import { atNode } from './server-monitor.js';
 
@@ -20,6 +22,8 @@ export interface RefusalWatchInit {
   readonly sendTrial: (key: string) => Promise<unknown>;
   /** The trial for a quarantined server. It writes nothing, so a user who may only read sees the end too. */
   readonly checkQuarantine: () => Promise<unknown>;
+  /** A trial has found a quorum's server without a node ID. No trial passes until the server gets one. */
+  readonly onEmpty?: () => void;
 }
 
 interface RefusingServer {
@@ -40,6 +44,8 @@ interface RefusingServer {
 export class RefusalWatch {
   /** By address. */
   readonly #refusing = new Map<string, RefusingServer>();
+  /** The runs of `#tryOtherKey()` in flight, by address. */
+  readonly #keyTrials = new Map<string, Promise<void>>();
   readonly #reports: RefusalReports;
   #trialTimer: NodeJS.Timeout | undefined;
   /** In milliseconds since 1970, by the clock of this process. */
@@ -71,7 +77,8 @@ export class RefusalWatch {
     if (this.#isStopped || !(failure instanceof StoreFailure)) return;
 
     const { quarantineLeftMs } = failure;
-    if (failure instanceof KeyCollision) this.#reports.noteCollision(key, failure);
+    if (failure instanceof KeyCollision) this.#reports.noteUnusableKey(key, failure);
+    else if (failure instanceof ForbiddenKey) this.#noteForbidden(key, failure);
     else if (failure instanceof Refusal) this.#begin(key, failure);
     else if (quarantineLeftMs !== undefined) this.#begin(key, this.#describeQuarantine(quarantineLeftMs));
   }
@@ -80,6 +87,7 @@ export class RefusalWatch {
   async retry(): Promise<void> {
     const trials = [...this.#refusing].map(([address, server]) => (server.trial ??= this.#runTrial(address, server)));
     await Promise.all(trials);
+    await Promise.all(this.#keyTrials.values());
   }
 
   stop(): void {
@@ -99,6 +107,35 @@ export class RefusalWatch {
     server.trial ??= this.#runTrial(address, server);
   }
 
+  #noteForbidden(key: string, failure: ForbiddenKey): void {
+    const address = this.init.addressOf(key);
+    if (!this.#keyTrials.has(address)) this.#keyTrials.set(address, this.#tryOtherKey(address, key, failure));
+  }
+
+  /** A forbidden key only counts as a refusal if its server forbids another one too. Never rejects. */
+  async #tryOtherKey(address: string, key: string, failure: ForbiddenKey): Promise<void> {
+    const otherFailure = await this.init.sendTrial(this.#unusedKeyAt(address)).then(
+      () => undefined,
+      (error: unknown) => error,
+    );
+    this.#keyTrials.delete(address);
+    if (this.#isStopped) return;
+
+    if (otherFailure instanceof Refusal) {
+      this.#begin(key, otherFailure);
+    } else if (otherFailure === undefined) {
+      if (key !== NO_LOCK) this.#reports.noteUnusableKey(key, failure);
+      this.#end(address);
+    }
+  }
+
+  /** Each node of a Cluster has its own ACL. The numbers reach every slot, so the search ends. */
+  #unusedKeyAt(address: string): string {
+    let key = HEALTH_KEY;
+    for (let number = 0; this.init.addressOf(key) !== address; number += 1) key = `${HEALTH_KEY}:${number}`;
+    return key;
+  }
+
   /** After a failover, the trial reaches the successor of the server. Its refusal then replaces the old one. */
   async #runTrial(address: string, server: RefusingServer): Promise<void> {
     const { key, isQuarantined } = server;
@@ -107,6 +144,7 @@ export class RefusalWatch {
       () => true,
       (failure: unknown) => {
         this.noteFailure(key, failure);
+        if ((failure as StoreFailure).quarantine === 'no id') this.init.onEmpty?.();
         return false;
       },
     );

@@ -35,7 +35,7 @@ export interface Topology extends Pick<
 
 export interface TopologyInit extends Pick<ConnectionInit, 'commandTimeout'> {
   readonly keySpace: KeySpace;
-  readonly monitor: ServerMonitor;
+  readonly monitor: Pick<ServerMonitor, 'markAvailable' | 'markUnavailable'>;
   readonly evictionCheck: EvictionCheck;
   /** Called for each new session, because it may lead to another server than the last one. */
   readonly onOpen: () => void;

@@ -1,6 +1,9 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { Cron, ScheduleModule } from '@nestjs/schedule';
 import { OnOneReplica, WithLock, type RedisLockModuleOptions, type RedisLockService } from 'nestjs-redis-lock';
+import { freePort } from '../../../tools/redis-server/free-port.js';
+import { startProxies, throughProxies } from '../../chaos/faults/support/world.js';
 import { startCluster } from '../../chaos/harness/servers/redis-cluster.js';
 import { STARTS, TOPOLOGIES } from '../../chaos/harness/servers/start-topology.js';
 import type { Topology } from '../../chaos/harness/servers/topology.js';
@@ -191,6 +194,49 @@ describe.each(TOPOLOGIES)('an app whose event loop is blocked, on the topology %
 
     expect(await failures).toEqual([]);
     expect(log.at('warn', 'error').filter((line) => !line.includes('event loop'))).toEqual([]);
+  });
+
+  describe('while the servers refuse connections', () => {
+    const BACKEND_WAIT_MS = 2_000;
+
+    const startInOutage = async () => {
+      const proxies = await startProxies(topology);
+      const connection = throughProxies(topology.connection, proxies);
+      const defaults = { wait: Infinity, backendWait: BACKEND_WAIT_MS };
+      const { locks } = await startContext({ lock: { connection, defaults, shutdownGrace: 0 } });
+      await locks.withLock('a', () => undefined);
+
+      const closedPort = await freePort();
+      for (const proxy of proxies.values()) {
+        proxy.leadTo(closedPort);
+        proxy.cut();
+      }
+      await expect(locks.acquire('a', { backendWait: 0 })).rejects.toMatchObject({ code: 'LOCK_BACKEND' });
+      return { locks, repair: () => proxies.forEach((proxy) => proxy.leadTo(undefined)) };
+    };
+
+    it('counts the blocks towards backendWait', async () => {
+      const { locks } = await startInOutage();
+      const call = watch(locks.acquire('a'));
+
+      // Without the blocks, half of backendWait passes. The process dials between them.
+      for (let turn = 0; turn < 4; turn += 1) {
+        await sleep(100);
+        blockEventLoop(BACKEND_WAIT_MS / 2);
+      }
+      await sleep(100);
+      expect(call.error).toMatchObject({ code: 'LOCK_BACKEND' });
+    });
+
+    it('gets the lock if they are back during a block that outlasts backendWait', async () => {
+      const { locks, repair } = await startInOutage();
+      const call = locks.withLock('a', () => 'done');
+      await nextTurn();
+
+      repair();
+      blockEventLoop(2 * BACKEND_WAIT_MS);
+      expect(await call).toBe('done');
+    });
   });
 
   it('still notices frozen servers if it is blocked in every turn', async () => {

@@ -123,6 +123,30 @@ describe('a process that is blocked', () => {
     expect(call.error).toMatchObject({ code: 'LOCK_BACKEND' });
   });
 
+  it.each([['a'], [['a', 'b']]] as const)('gives up %j near backendWait while a failure is certain', async (keys) => {
+    for (const method of ['acquire', 'acquireOrQueue', 'reserve'] as const) {
+      world.store.intercept(method, () => Promise.reject(broken({ certainUntil: Infinity })));
+    }
+    const call = watch(world.acquire(keys, { wait: Infinity, backendWait: 2_000 }));
+
+    for (let turn = 0; turn < 3; turn += 1) await block(600);
+    expect(call.state).toBe('pending');
+    for (let turn = 0; turn < 2; turn += 1) await block(600);
+    expect(call.error).toMatchObject({ code: 'LOCK_BACKEND', message: expect.not.stringContaining('blocked') });
+  });
+
+  it('only counts a block for as long as the failure was certain', async () => {
+    const failure = broken({ certainUntil: world.clock.now() + 1_000 });
+    world.store.intercept('acquire', () => Promise.reject(failure));
+    const call = watch(world.acquire('a', { wait: Infinity, backendWait: 2_000 }));
+    await block();
+
+    await world.clock.advance(900);
+    expect(call.state).toBe('pending');
+    await world.clock.advance(200);
+    expect(call.error).toMatchObject({ code: 'LOCK_BACKEND' });
+  });
+
   it.each([['a'], [['a', 'b']]] as const)('names the block in which its wait for %j has ended', async (keys) => {
     await world.occupy('a', 2_000);
     const call = watch(world.acquire(keys, { wait: 5_000 }));

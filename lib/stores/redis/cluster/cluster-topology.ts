@@ -189,8 +189,16 @@ export class ClusterTopology implements Topology {
     if (this.#isClosed) throw closedFailure();
     if (address === undefined) return undefined;
 
+    // A dropped connection still dials while its commands drain. Nothing would end an outage that it reported then.
+    const monitorIfCurrent = () => (this.#connections.get(address) === connection ? this.init.monitor : undefined);
+    const monitor: TopologyInit['monitor'] = {
+      markAvailable: () => monitorIfCurrent()?.markAvailable(address),
+      markUnavailable: (_, error) => monitorIfCurrent()?.markUnavailable(address, error),
+    };
+
     const missingKey = keyInSlot(this.init.keySpace, slot);
-    const connection = createCommandConnection(this.init, this.nodes.clientsAt(address), missingKey, address);
+    const clients = this.nodes.clientsAt(address);
+    const connection: Connection = createCommandConnection({ ...this.init, monitor }, clients, missingKey, address);
     this.#connections.set(address, connection);
     return connection;
   }

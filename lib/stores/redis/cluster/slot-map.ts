@@ -71,10 +71,11 @@ export class SlotMap {
       return 'updated';
     };
 
+    const askedAt = performance.now();
     try {
       await hedgedQuery(knownNodes, query).catch(async () => hedgedQuery(await this.nodes.startNodes(), query));
     } catch (error) {
-      throw notSentFailure('the Cluster cannot be used', { cause: error as Error });
+      throw notSentFailure('the Cluster cannot be used', { cause: error as Error, certainUntil: askedAt });
     }
   }
 

@@ -2,9 +2,11 @@
 import { describe, expect, it, jest } from '@jest/globals';
 import type { RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { RedisLockHealthIndicator } from 'nestjs-redis-lock/terminus';
+import { HEALTH_KEY } from '../../../../lib/redis-lock.constants.js';
 import { freePort } from '../../../../tools/redis-server/free-port.js';
 import { startIndependentServers } from '../../../chaos/harness/servers/independent-servers.js';
 import { startCluster } from '../../../chaos/harness/servers/redis-cluster.js';
+import { STARTS } from '../../../chaos/harness/servers/start-topology.js';
 import { startBareCluster } from '../../../support/bare-cluster.js';
 import { clientsLike } from '../../../support/clients-like.js';
 import { commandCounts, resetCommandCounts } from '../../../support/command-stats.js';
@@ -17,6 +19,9 @@ import { stopsLocks, TROUBLES } from '../../../support/server-troubles.js';
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 
 const fillMemory = TROUBLES['full memory'].begin;
+
+/** An ACL pattern for all locks whose keys do not begin with an x. */
+const ALL_BUT_X = '~*lock:[^x]*';
 
 async function startApp(lock: RedisLockModuleOptions) {
   const providers = [RedisLockHealthIndicator];
@@ -135,13 +140,28 @@ describe('one server', () => {
     },
   );
 
-  it('that has refused one key is up again when it grants another', async () => {
+  it('that forbids most keys is up again when it grants one', async () => {
     const server = await startRedis();
-    await server.command('ACL', 'SETUSER', 'default', 'resetkeys', '~*lock:[^x]*');
+    // The health check can read its key, but has no key for a trial.
+    await server.command('ACL', 'SETUSER', 'default', 'resetkeys', '~*lock:a*', '~*lock:nestjs*[^l]');
     const { tryLock, health } = await startApp({ connection: server.url });
 
     expect([await tryLock('x'), await health()]).toEqual([false, 'degraded']);
     await eventually(async () => (await tryLock('a')) && (await health()) === 'up');
+  });
+
+  it('that has forbidden all keys is reported as repaired, although one key stays forbidden', async () => {
+    const server = await startRedis();
+    const { tryLock, warnings, ends } = await startApp({ connection: server.url });
+    await tryLock();
+
+    await server.command('ACL', 'SETUSER', 'default', 'resetkeys');
+    await tryLock('x');
+    await eventually(() => warnings().some((line) => line.includes('NOPERM')));
+    expect(ends()).toEqual([]);
+
+    await server.command('ACL', 'SETUSER', 'default', ALL_BUT_X);
+    await eventually(() => ends().length > 0);
   });
 
   it('gets another line if its cause changes', async () => {
@@ -213,7 +233,40 @@ describe('one server', () => {
   });
 });
 
+describe.each([
+  ['one server', () => STARTS.single(), 1],
+  ['a Cluster', () => startCluster({ replicas: 0 }), 1],
+  ['a quorum', () => startIndependentServers(), 3],
+] as const)('a key that is forbidden on %s', (_, start, lines) => {
+  it('is logged once for each store, and harms neither the health check nor the locks beside it', async () => {
+    const { nodes, connection } = await start();
+    for (const node of nodes) await node.command('ACL', 'SETUSER', 'default', 'resetkeys', ALL_BUT_X);
+    const { tryLock, health, warnings, ends } = await startApp({ connection });
+
+    expect([await tryLock('x{tag}'), await health()]).toEqual([false, 'up']);
+    for (let turn = 0; turn < 3; turn += 1) {
+      expect(await Promise.all([tryLock('x{tag}'), tryLock(`${turn}{tag}`)])).toEqual([false, true]);
+      await tryLock('x{tag}');
+    }
+
+    await eventually(() => warnings().length >= lines);
+    expect(warnings()).toEqual(Array.from({ length: lines }, () => expect.stringMatching(/"x\{tag\}".*NOPERM/u)));
+    expect(ends()).toEqual([]);
+  });
+});
+
 describe('a Cluster', () => {
+  it('is degraded while one master forbids all keys', async () => {
+    const cluster = await startCluster({ replicas: 0 });
+    const { tryLock, health } = await startApp({ connection: cluster.connection });
+    const master = await cluster.ownerOf('lock:a');
+    expect(master).not.toBe(await cluster.ownerOf(`lock:${HEALTH_KEY}`));
+    await tryLock();
+
+    await master.command('ACL', 'SETUSER', 'default', 'resetkeys');
+    expect([await tryLock(), await health(), await health()]).toEqual([false, 'degraded', 'degraded']);
+  });
+
   it('that was down when the app started is reported as back, although the app is idle', async () => {
     const node = await startBareCluster();
     const proxy = await startFaultProxy(node.port);
@@ -267,6 +320,23 @@ describe('a quorum', () => {
 
     expect(await tryLock()).toBe(false);
     await eventually(() => warnings().filter((line) => line.includes('OOM')).length === 3);
+  });
+
+  it('reports the end of a refusal to an idle process, although the repair has emptied the server', async () => {
+    const { nodes, connection } = await startIndependentServers();
+    const server = nodes[0]!;
+    const { tryLock, warnings, ends } = await startApp({ connection });
+    await eventually(async () => (await tryLock()) && (await server.command('EXISTS', 'lock:\u001fquorum')) === 1);
+
+    const repair = await fillMemory(server);
+    await tryLock();
+    await eventually(() => warnings().length > 0);
+    await server.command('FLUSHALL');
+    await repair();
+
+    await eventually(() => warnings().some((line) => line.includes('quarantine')));
+    await server.command('SET', 'lock:\u001fquorum', 'id0 opens 0 ttl 30000');
+    await eventually(() => ends().length === 1);
   });
 
   it('reports the end of a quarantine to a process that may only read', async () => {

@@ -20,7 +20,7 @@ const CLOSE_GRACE = 0;
 export const LEAVE_GRACE = 200;
 
 /** How long a master has to be silent before a replica takes over. */
-const DOWN_AFTER_MS = 800;
+export const DOWN_AFTER_MS = 800;
 
 /** How often apps look for a silent fault. */
 const LOOK_MS = 300;
@@ -65,9 +65,8 @@ export async function startOpener(name: TopologyName): Promise<Opener> {
   const outside = await Promise.all(KINDS[name].map(startOutside));
   return async ({ needs, isSilent = false }) => {
     if (needs === 'login') await addUser(topology.nodes[0] as RedisServer, FIRST_USER);
-    const start = async (node: RedisServer) => [node, await startFaultProxy(node.port)] as const;
     const isOnTheWay = needs === 'proxy' || needs === 'names';
-    const proxies = new Map(isOnTheWay ? await Promise.all(topology.nodes.map(start)) : []);
+    const proxies = isOnTheWay ? await startProxies(topology) : new Map<RedisServer, FaultProxy>();
     const { setInterval } = globalThis;
     if (isSilent) globalThis.setInterval = (work: () => void) => setInterval(work, LOOK_MS);
     const user = needs === 'login' ? FIRST_USER : undefined;
@@ -119,8 +118,14 @@ async function openWorld(
   };
 }
 
+/** Starts a proxy in front of each server. */
+export async function startProxies({ nodes }: Topology): Promise<Map<RedisServer, FaultProxy>> {
+  const start = async (node: RedisServer) => [node, await startFaultProxy(node.port)] as const;
+  return new Map(await Promise.all(nodes.map(start)));
+}
+
 /** The same connection, with the address of its proxy for that of each server. */
-function throughProxies(connection: any, proxies: ReadonlyMap<RedisServer, FaultProxy>): any {
+export function throughProxies(connection: any, proxies: ReadonlyMap<RedisServer, FaultProxy>): any {
   if (proxies.size === 0) return connection;
   // A name, so that it may be slow.
   const host = 'localhost';

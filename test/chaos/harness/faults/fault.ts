@@ -41,6 +41,8 @@ export interface Effects {
   readonly isSilent?: boolean;
   /** Refuses callers however long they would wait. `all`: nobody may get a lock, because its holder could not keep it. */
   readonly refuses?: 'some' | 'all';
+  /** The address leads to another server, while open connections stay on the old one. */
+  readonly movesAddress?: boolean;
   /** Another server takes over. */
   readonly isTakenOver?: boolean;
 }

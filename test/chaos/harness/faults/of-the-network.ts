@@ -29,6 +29,7 @@ const REFUSALS = ['READONLY', 'MASTERDOWN', 'LOADING', 'NOREPLICAS', 'CLUSTERDOW
 const replaced = (refusal: string): Omit<NetworkFault, 'name'> => ({
   on: TOPOLOGIES,
   lasts: SHORT,
+  movesAddress: true,
   begin: (proxy) => proxy.replaceServer(`${refusal} This server was replaced`),
 });
 
