@@ -150,7 +150,11 @@ export class AppJobs {
       .get(name)
       ?.wait()
       .then(() => this.#removeRecordAgain(name, removeRecord));
+
+    // A reminder that removes itself has done its work, however its run ends.
+    const isDone = this.runner.currentRun?.name === name && job?.hasPattern !== true;
     await removeRecord();
+    if (isDone) await this.records.dropTracedRun(name);
   }
 
   /** As `JobRunner.lookAfter()`, with the options of the module. */

@@ -19,7 +19,7 @@ import {
   type Skip,
   type Tick,
 } from './job.js';
-import { positionOf, type View } from './record-rules.js';
+import { planAfterTakeOver, positionOf, type View } from './record-rules.js';
 import { entryForOldReplica } from './old-replicas.js';
 import { overtakenBy } from './pending-calls.js';
 import { idOf } from './record-format.js';
@@ -146,13 +146,19 @@ export class Call {
     const { recordKeeper, clock } = this.#context;
     const job = this.#job;
 
-    const view = await recordKeeper.read(job);
+    const view = await recordKeeper.read(job, (due) => due === this.#tick?.due);
     this.#updateTick(view);
     this.#updateIsElsewhere(view);
 
     const holding = this.#holding;
     if (holding !== undefined && hasLostLock(holding, view)) {
       await this.#unlock();
+      return 'pending';
+    }
+
+    const plan = this.#tick && planAfterTakeOver(job, view, this.#tick);
+    if (plan !== undefined) {
+      await recordKeeper.tryWrite(job, plan, holding?.lock);
       return 'pending';
     }
 
@@ -257,7 +263,7 @@ export class Call {
     this.#isElsewhere = true;
 
     for (;;) {
-      const entry = entryForOldReplica(this.#job, await recordKeeper.read(this.#job), tick);
+      const entry = entryForOldReplica(this.#job, await recordKeeper.read(this.#job, () => false), tick);
       const isEntered = entry === undefined || (await recordKeeper.tryWrite(this.#job, entry)) !== undefined;
       if (isEntered) return this.#leave(ELSEWHERE);
     }

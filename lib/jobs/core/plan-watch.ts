@@ -26,8 +26,8 @@ export interface WatchTimes {
 export type Unwatch = () => Promise<void>;
 
 /**
- * - `resting`: there is nothing to check until a call is settled. The job has no timer, so a test can run all of its
- *   fake timers.
+ * - `resting`: there is nothing to check until a call is settled, or until a reconnect. The job has no timer, so a test
+ *   can run all of its fake timers.
  * - `waiting`: for the time that its rules have named, or for its poll.
  * - `checking`, and `outdated` if something has happened since that check began.
  * - `failed`: Redis did not work. The job waits for a retry that succeeds, or for its poll.
@@ -91,6 +91,7 @@ export class PlanWatch {
     };
 
     this.#byName.set(name, this.#slotsOf(name).concat(slot));
+    this.context.recordKeeper.remember(name);
     void this.#check(slot);
     return () => this.#remove(name, slot);
   }
@@ -113,8 +114,11 @@ export class PlanWatch {
     this.#retries.resumeAll();
     for (const slot of this.#slots) {
       slot.isRepaired = false;
+      slot.job.noteReconnect();
       if (slot.state === 'waiting') this.#polls.add(slot);
     }
+    // An app may keep many jobs whose date has passed, so those come last.
+    for (const slot of this.#slots) if (slot.state === 'resting') this.#polls.add(slot);
   }
 
   close(): void {
@@ -135,6 +139,7 @@ export class PlanWatch {
     const others = this.#slotsOf(name).filter((other) => other !== slot);
     if (others.length === 0) this.#byName.delete(name);
     else this.#byName.set(name, others);
+    if (others.length === 0) this.context.recordKeeper.forget(name);
 
     this.#moveTo('removed', slot);
     return slot.work.wait();

@@ -35,6 +35,8 @@ export interface Progress {
   readonly crashes: number;
   /** `undefined` during the run. */
   readonly ending?: Ending | undefined;
+  /** Set if the run enters its end even in a trace. A run of version 0.7.0 does not, and may have finished unnoticed. */
+  readonly endsInTrace?: true | undefined;
 }
 
 /**
@@ -72,6 +74,8 @@ export interface JobRecord {
   readonly runFormat?: 4 | undefined;
   /** Identify the last few entries that a replica may ask for later. See receipts.ts. */
   readonly receipts?: readonly string[] | undefined;
+  /** Set if a write leaves the job removed, unless it sets `next`. This field is not stored. */
+  readonly staysRemoved?: true | undefined;
 }
 
 export const NO_RECORD: JobRecord = { version: 0 };
@@ -85,6 +89,16 @@ export function traceOf(record: JobRecord): JobRecord {
   return { version, begun, keepUntil, tracedCall: lastCallOf(record) };
 }
 
+/** The trace with the mark and its run, for a job that may have to repeat that tick. A write of it leaves the job removed. */
+export function traceWithRunOf(record: JobRecord): JobRecord {
+  const { progress, keepUntil } = record;
+  // Versions up to 0.6.0 have no `keepUntil`, and enter each end in a new record.
+  const showsEnd = progress?.ending !== undefined || progress?.endsInTrace === true || keepUntil === undefined;
+  if (progress === undefined || !showsEnd) return { ...traceOf(record), staysRemoved: true };
+
+  return { ...record, progress: { ...progress, endsInTrace: true }, next: undefined, staysRemoved: true };
+}
+
 /** When the job was last called for a tick, by the clock of Redis. That may have been before a removal. */
 export function lastCallOf({ mark, calledAt = mark, tracedCall }: JobRecord): number | undefined {
   return mark === undefined ? tracedCall : calledAt;
@@ -94,7 +108,7 @@ export function idOf({ owner, startedAt }: Pick<JobRun, 'owner' | 'startedAt'>):
   return `${owner}@${startedAt}`;
 }
 
-export function encodeRecord({ version, mark, next, ...fields }: JobRecord): StoredRecord {
+export function encodeRecord({ version, mark, next, staysRemoved: _notStored, ...fields }: JobRecord): StoredRecord {
   return { version, text: JSON.stringify({ tick: mark, ...fields, next: timeOf(next) }) };
 }
 
@@ -134,10 +148,11 @@ function decodeRun(stored: unknown): JobRun | undefined {
 }
 
 function decodeProgress(stored: unknown): Progress | undefined {
-  const { runId, attempt, crashes, ending } = fieldsOf(stored);
+  const { runId, attempt, crashes, ending, endsInTrace } = fieldsOf(stored);
   if (typeof runId !== 'string' || typeof attempt !== 'number' || typeof crashes !== 'number') return undefined;
 
-  return { runId, attempt, crashes, ending: ENDINGS.find((known) => known === ending) };
+  const progress = { runId, attempt, crashes, ending: ENDINGS.find((known) => known === ending) };
+  return endsInTrace === true ? { ...progress, endsInTrace } : progress;
 }
 
 function progressOfOldRun(run: JobRun): Progress {

@@ -8,6 +8,8 @@ import { toleranceOf, type Job } from './job.js';
 import {
   crashOf,
   endRun,
+  isOlderThan,
+  mayRunAgain,
   nextVersion,
   rememberSuccess,
   restoreStart,
@@ -19,7 +21,7 @@ import {
 } from './record-rules.js';
 import { withoutTicksOfOldReplicas } from './old-replicas.js';
 import { hasReceipt, newReceipt, withReceipt } from './receipts.js';
-import { idOf, NO_RECORD, type JobRecord } from './record-format.js';
+import { idOf, NO_RECORD, traceOf, type JobRecord } from './record-format.js';
 import type { JobReporter } from './reporter.js';
 import { retryUntil } from './retry.js';
 import type { StoredRecords } from './stored-records.js';
@@ -58,16 +60,39 @@ export class RecordKeeper {
   readonly #unconfirmed = new Map<string, Set<UnconfirmedWrite>>();
   /** The greatest version that was sent under each lock. */
   readonly #sentVersions = new WeakMap<Lock, number>();
+  /** By the name of each job that is watched here: the last record that this process has read or written. */
+  readonly #lastSeen = new Map<string, JobRecord>();
   readonly #unfinished = new WaitGroup();
   readonly #closed = new CancellationToken();
 
   constructor(private readonly init: RecordKeeperInit) {}
 
-  async read(job: Job): Promise<View> {
+  /** Until `forget()`, each read puts the last record back if Redis has returned to an older one. */
+  remember(name: string): void {
+    if (!this.#lastSeen.has(name)) this.#lastSeen.set(name, NO_RECORD);
+  }
+
+  forget(name: string): void {
+    this.#lastSeen.delete(name);
+  }
+
+  /** @param takesOver - whether the reader takes over this tick, which the trace of a removed job has as unfinished. */
+  async read(job: Job, takesOver: (due: number) => boolean = () => true): Promise<View> {
     const { clock, records, reporter } = this.init;
+    const seen = this.#lastSeen.get(job.name) ?? NO_RECORD;
 
     const sentAt = clock.epoch();
-    const { record, isRemoved, now } = await records.read(job.name);
+    const { record: stored, isRemoved, now } = await records.read(job.name);
+    if (!isRemoved && isOlderThan(stored, seen)) {
+      // The record keeps its version, so that a replica which has seen a later one replaces it in turn.
+      await this.#tryReplace(job, { ...seen, version: stored.version }, seen.version);
+      return { ...(await this.read(job, takesOver)), isRestored: true };
+    }
+    if (this.#lastSeen.get(job.name) === seen) this.#lastSeen.set(job.name, stored);
+
+    const { mark, progress } = stored;
+    const mayRepeat = job.repeatsInterrupted && progress !== undefined && mayRunAgain(job, progress);
+    const record = !isRemoved || (mayRepeat && mark !== undefined && takesOver(mark)) ? stored : traceOf(stored);
     const reportedHere = reporter.reportedWithoutRedis(job);
     return { record: this.#withOwnEnding(record), isRemoved, redisNow: now, clockSkewMs: sentAt - now, reportedHere };
   }
@@ -78,17 +103,17 @@ export class RecordKeeper {
    * @param lock - the lock of the job, if the writer has it.
    */
   async tryWrite(job: Job, entry: Entry, lock?: Lock): Promise<JobRecord | undefined> {
-    const { records, reporter, engine, clock } = this.init;
+    const { reporter, engine, clock } = this.init;
     const record = withKeepUntil(job, entry.record);
     const rank = lock && this.#takeRank(lock, record);
-    if (entry.reports.length === 0) return records.tryReplace(job.name, record, rank);
+    if (entry.reports.length === 0) return this.#tryReplace(job, record, rank);
 
     const reports = await withoutTicksOfOldReplicas(engine, job, entry.reports);
     const receipt = newReceipt();
 
     let written: JobRecord | undefined;
     try {
-      written = await records.tryReplace(job.name, withReceipt(record, receipt), rank);
+      written = await this.#tryReplace(job, withReceipt(record, receipt), rank);
       return written;
     } finally {
       // Even a refused write may have been accepted before: the connection resends a command whose reply it has lost.
@@ -133,6 +158,12 @@ export class RecordKeeper {
     return this.#unfinished.wait();
   }
 
+  async #tryReplace({ name }: Job, record: JobRecord, rank: number | undefined): Promise<JobRecord | undefined> {
+    const written = await this.init.records.tryReplace(name, record, rank);
+    if (written !== undefined && this.#lastSeen.has(name)) this.#lastSeen.set(name, written);
+    return written;
+  }
+
   /**
    * The least version for a write under this lock. On a quorum, a refused write can stay on a minority. If the holder's
    * next write had the same version, a read could take the refused one for the newest.
@@ -159,9 +190,11 @@ export class RecordKeeper {
   async #writeEnd(job: Job, end: RunEnd, lock: Lock, started: JobRecord | undefined): Promise<void> {
     let written: JobRecord | undefined;
     while (written === undefined) {
-      const view = await this.read(job);
-      if (view.isRemoved === true && !this.init.isAddedAgain(job)) {
-        this.#reportWithoutEntry(job, end, started);
+      // A job that was added again shows how the run has completed, so that end goes into a new record.
+      const view = await this.read(job, () => end.run.state === 'interrupted' || !this.init.isAddedAgain(job));
+      const isOutOfTrace = view.isRemoved === true && view.record.progress === undefined;
+      if (isOutOfTrace && !this.init.isAddedAgain(job)) {
+        if (end.run.state === 'interrupted') await this.#reportWithoutEntry(job, end, started);
         break;
       }
 
@@ -173,12 +206,13 @@ export class RecordKeeper {
     this.init.reporter.recordWritten(job);
   }
 
-  /**
-   * An entry would bring the removed record back. No other replica can see the run any more, so none reports it or
-   * repeats it.
-   */
-  #reportWithoutEntry(job: Job, end: RunEnd, started = NO_RECORD): void {
-    const { reporter, clock } = this.init;
+  /** No other replica reports the interruption from now on. But one may have done so before the removal. */
+  async #reportWithoutEntry(job: Job, end: RunEnd, started = NO_RECORD): Promise<void> {
+    const { records, reporter, clock } = this.init;
+    const { run } = (await records.read(job.name)).record;
+    const isReported = run?.due === end.run.due && (run.state === 'interrupted' || run.attempt > end.run.attempt);
+    if (isReported) return;
+
     reporter.reportAll(job, endRun({ ...started, progress: undefined }, end).reports, clock.epoch());
   }
 

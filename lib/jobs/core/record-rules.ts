@@ -6,6 +6,7 @@ import {
   isTimer,
   LATE,
   lifeOfTick,
+  MIN_TOLERANCE_MS,
   toleranceOf,
   type Job,
   type ManualCall,
@@ -30,6 +31,8 @@ export interface View {
   readonly record: JobRecord;
   /** Whether `record` is only the trace of a job that was removed. */
   readonly isRemoved?: boolean;
+  /** Whether Redis had an older record, which this read has replaced. */
+  readonly isRestored?: boolean;
   /** The time of Redis at that moment. */
   readonly redisNow: number;
   /** How far the clock of this replica is ahead of that of Redis. Negative if it is behind. */
@@ -190,6 +193,31 @@ function crashesOf({ crashes, ending }: Progress): number {
   return ending === 'crashed' ? crashes + 1 : crashes;
 }
 
+/**
+ * Whether Redis has gone back to a record from before the one that was `seen`, as when it loads a snapshot. The versions
+ * alone cannot tell, because they begin anew after a deletion.
+ */
+export function isOlderThan(stored: JobRecord, seen: JobRecord): boolean {
+  if (stored.version >= seen.version) return false;
+
+  const [storedTick, seenTick] = [lastSettledTick(stored), lastSettledTick(seen)];
+  if (storedTick === -Infinity) return plansTickOf(stored, seen);
+  if (storedTick !== seenTick) return storedTick < seenTick;
+
+  const lacksEnd = stored.run?.state === 'running' && seen.run?.state !== 'running';
+  return lacksEnd || (stored.run?.startedAt ?? -Infinity) < (seen.run?.startedAt ?? -Infinity);
+}
+
+function lastSettledTick({ mark = -Infinity, begun = [] }: JobRecord): number {
+  return Math.max(mark, ...begun);
+}
+
+/** A timer may fire a little before the time that was planned for it. */
+function plansTickOf({ next = Infinity }: JobRecord, seen: JobRecord): boolean {
+  const isNearLastCall = next < (lastCallOf(seen) ?? -Infinity) + MIN_TOLERANCE_MS && next < (seen.next ?? -Infinity);
+  return next <= lastSettledTick(seen) || isNearLastCall;
+}
+
 // Entries about ticks
 
 /** Moves the mark forward to `tick`. The ticks that the mark passes on its way are missed. */
@@ -254,6 +282,14 @@ export function planNextTick({ record }: View, next: number): Entry {
   return { record: { ...record, next }, reports: [] };
 }
 
+/** The watch rests while a call stands by. So a call that takes its tick over from a trace plans the next one, if any. */
+export function planAfterTakeOver(job: Job, view: View, tick: Tick): Entry | undefined {
+  if (view.record.staysRemoved !== true || job.isRunOnce === true) return undefined;
+
+  const { next = Infinity } = moveMark(job, view, tick).record;
+  return next === Infinity ? undefined : planNextTick(view, next);
+}
+
 /** Replaces a planned tick that has passed, and that the present schedule does not have. */
 export function dropPlannedTick({ record }: View, next: number): Entry {
   return { record: { ...record, next }, reports: [{ kind: 'dropped', due: plannedTick(record) }] };
@@ -280,14 +316,15 @@ export function beginRun(job: Job, view: View, tick: Tick | undefined, newRun: N
   if (tick === undefined) return withRun({ record: view.record, reports: [] }, first, view.record.progress);
 
   const { progress } = view.record;
+  const ofRun = { runId: idOf(first), ...(job.repeatsInterrupted && { endsInTrace: true as const }) };
   switch (positionOf(job, view, tick)) {
     case 'after the mark':
-      return withRun(moveMarkToBegun(job, view, tick), first, { runId: idOf(first), attempt: 1, crashes: 0 });
+      return withRun(moveMarkToBegun(job, view, tick), first, { ...ofRun, attempt: 1, crashes: 0 });
     case 'at the mark': {
       const attempt = (progress?.attempt ?? 0) + 1;
       const crashes = progress === undefined ? 0 : crashesOf(progress);
       const again = { ...first, due: view.record.mark ?? tick.due, attempt };
-      return withRun({ record: view.record, reports: [] }, again, { runId: idOf(again), attempt, crashes });
+      return withRun({ record: view.record, reports: [] }, again, { ...ofRun, attempt, crashes });
     }
     case 'before the mark':
       return withRun({ record: withBegun(view.record, tick), reports: [] }, first, progress);

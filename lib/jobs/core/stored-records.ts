@@ -5,7 +5,15 @@ import type { Clock } from '../../engine/time/clock.js';
 import { LockBackendError } from '../../errors/lock-backend.error.js';
 import type { JobRun } from '../../interfaces/job.interface.js';
 import { crashOf, missedTickOf, nextVersion, stopRun } from './record-rules.js';
-import { decodeRecord, encodeRecord, idOf, NO_RECORD, traceOf, type JobRecord } from './record-format.js';
+import {
+  decodeRecord,
+  encodeRecord,
+  idOf,
+  NO_RECORD,
+  traceOf,
+  traceWithRunOf,
+  type JobRecord,
+} from './record-format.js';
 
 /** A record expires this long after the next tick, so a job that was removed leaves nothing behind. */
 export const RECORD_RETENTION_MS = 7 * 24 * 3_600_000;
@@ -47,7 +55,7 @@ export class StoredRecords {
   async read(name: string): Promise<RecordRead> {
     const reply = await withBackendError(this.store.read(name), `read the record of job "${name}"`, name);
     const record = reply.record === null ? NO_RECORD : decodeRecord(reply.record);
-    return { ...reply, record: reply.isRemoved ? traceOf(record) : record };
+    return { ...reply, record: reply.isRemoved ? traceWithRunOf(record) : record };
   }
 
   /**
@@ -57,11 +65,14 @@ export class StoredRecords {
    * @param rank - as for `nextVersion()`.
    */
   async tryReplace(name: string, changed: JobRecord, rank?: number): Promise<JobRecord | undefined> {
-    const record = { ...changed, version: nextVersion(changed, rank) };
-    const { next = Infinity } = record;
-    const ttl = RECORD_RETENTION_MS + (next === Infinity ? 0 : Math.max(0, next - this.clock.epoch()));
+    const staysRemoved = changed.next === undefined ? changed.staysRemoved : undefined;
+    const record = { ...changed, staysRemoved, version: nextVersion(changed, rank) };
+    const { next = Infinity, keepUntil = 0 } = record;
+    const now = this.clock.epoch();
+    const retention = RECORD_RETENTION_MS + (next === Infinity ? 0 : Math.max(0, next - now));
+    const ttl = staysRemoved ? Math.max(1, keepUntil - now) : retention;
 
-    const writing = this.store.write({ ...encodeRecord(record), key: name, ttl, base: changed.version });
+    const writing = this.store.write({ ...encodeRecord(record), key: name, ttl, base: changed.version, staysRemoved });
     const outcome = await withBackendError(writing, `write the record of job "${name}"`, name);
     return outcome === 'written' ? record : undefined;
   }
@@ -73,6 +84,15 @@ export class StoredRecords {
    */
   remove(name: string, lifeOfTick = RECORD_RETENTION_MS): Promise<boolean> {
     return withBackendError(this.store.remove(name, lifeOfTick), `delete the record of job "${name}"`, name);
+  }
+
+  /** Takes the run in progress out of the trace, so that no replica repeats it. */
+  async dropTracedRun(name: string): Promise<void> {
+    for (;;) {
+      const { record, isRemoved } = await this.read(name);
+      if (!isRemoved || record.progress === undefined) return;
+      if ((await this.tryReplace(name, { ...traceOf(record), staysRemoved: true })) !== undefined) return;
+    }
   }
 
   /**
@@ -102,7 +122,9 @@ export class StoredRecords {
     if (run?.state !== 'running' || (await this.engine.inspect(name))?.owner === run.owner) return infoOf(name, record);
 
     // The run may have ended between the two commands.
-    const { record: again } = await this.read(name);
+    const { record: again, isRemoved: isRemovedNow } = await this.read(name);
+    if (isRemovedNow) return undefined;
+
     const isStillOpen = again.run?.state === 'running' && idOf(again.run) === idOf(run);
     return infoOf(name, isStillOpen ? { ...again, run: crashOf(run).run } : again);
   }

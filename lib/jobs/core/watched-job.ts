@@ -13,6 +13,8 @@ const MAX_STEPS = 10;
 /** How long a job for one date tries to enter its miss. Without a limit, a test could not run all of its fake timers. */
 const LAST_ENTRY_MS = 1_200_000;
 
+const OWN_RUN_POLL_MS = 4_000;
+
 const NO_STEP: PlanStep = { kind: 'wait', until: Infinity };
 
 /** A job whose schedule this replica knows. */
@@ -46,6 +48,7 @@ export class WatchedJob {
   #madeUpAt = -Infinity;
   #openTick: Tick | undefined;
   #replacedPlan: number | undefined;
+  #hasReconnected = false;
 
   /** @param catchUpDelay - the module's option, in milliseconds. */
   constructor(
@@ -71,6 +74,10 @@ export class WatchedJob {
     if (tick.isMadeUp !== true) this.#firedAt = tick.calledAt;
   }
 
+  noteReconnect(): void {
+    this.#hasReconnected = true;
+  }
+
   /**
    * Reads the record and takes the step that follows from it, until that step is to wait. Resolves with `undefined` if
    * there is nothing to check until a call for a tick is settled.
@@ -89,12 +96,17 @@ export class WatchedJob {
       this.#phase = 'started';
     }
 
+    // A job for one date has nothing to check after its run, but Redis may be back with a record that owes that date.
+    if (this.#hasReconnected && this.#scheduleToCheck() === undefined) await recordKeeper.read(job);
+    this.#hasReconnected = false;
+
     for (let steps = 0; this.#scheduleToCheck() !== undefined; steps += 1) {
       if (steps === MAX_STEPS) return { until: Infinity, written };
 
-      const view = await recordKeeper.read(job);
+      const view = await recordKeeper.read(job, (due) => this.#isLatestTick(due));
       const schedule = this.#scheduleToCheck();
       if (schedule === undefined) break;
+      if (view.isRestored === true) written = 'another plan';
 
       const startStep = this.#advanceStart(view, schedule, checkAfter);
       const step = startStep.kind === 'wait' ? this.#stepOnPlan(view, schedule, startStep.until) : startStep;
@@ -127,6 +139,13 @@ export class WatchedJob {
     return schedule !== undefined && this.#phase !== 'starting' && this.#isOver(schedule) ? undefined : schedule;
   }
 
+  /** With any other tick as its mark, a new job would skip an earlier date, or owe ticks from before it was added. */
+  #isLatestTick(due: number): boolean {
+    const schedule = this.#scheduleToCheck();
+    if (schedule?.isOneDate === true) return schedule.nextAfter(due - 1) === due;
+    return schedule !== undefined && schedule.nextAfter(due) > this.context.clock.epoch();
+  }
+
   #isOver(schedule: KnownSchedule): boolean {
     const { catchUp, minHold } = this.scheduled.job;
     const afterwards = this.#openTick === undefined ? 0 : Math.max(catchUp, minHold) + LAST_ENTRY_MS;
@@ -146,6 +165,10 @@ export class WatchedJob {
         this.#replacedPlan = view.record.next;
         return step;
       case 'call':
+        // The run of a job that was removed here does not repeat itself, and a call cannot stand by before it has returned.
+        if (this.context.runs.hasTick(this.scheduled.job.name, step.tick.due)) {
+          return { kind: 'wait', until: now + OWN_RUN_POLL_MS };
+        }
         this.#phase = 'started';
         return step;
       case 'nothing':

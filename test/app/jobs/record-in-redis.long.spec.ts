@@ -1,5 +1,6 @@
 import { expect, it, jest } from '@jest/globals';
 import { Cron } from '@nestjs/schedule';
+import { CronJob } from 'cron';
 import { WRITE_RECORD } from '../../../lib/stores/scripts/write-record.script.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { deferred } from '../../support/deferred.js';
@@ -58,6 +59,56 @@ it.each([
   await locks.internals.jobs.records.remove(NAME);
   const outcome = await locks.runOnce(NAME, { due: new Date(due), catchUp: WEEK }, () => 1);
   expect(outcome).toEqual({ ran: false, reason: 'elsewhere' });
+});
+
+it.each([
+  ['this version is repeated', true, { endsInTrace: true }, true],
+  ['version 0.7.0 is not repeated, because it may have finished', true, {}, false],
+  ['version 0.6.0 is repeated', false, {}, true],
+])('after a removal, a run without an end of %s', async (_, hasKeepUntil, fields, ran) => {
+  const { server, fleet } = await start(1);
+  const due = lastTick() - HOUR;
+  const run = { due, startedAt: due, state: 'running', attempt: 1, owner: 'host:1:a#1' };
+  const progress = { runId: `${run.owner}@${due}`, attempt: 1, crashes: 0, ...fields };
+  const keepUntil = hasKeepUntil ? due + WEEK : undefined;
+  const record = { tick: due, calledAt: due, begun: [due], run, runFormat: 4, progress, keepUntil };
+  await server.command('SET', RECORD, `5 ${JSON.stringify(record)}`, 'PX', WEEK);
+
+  const { locks } = fleet.replicas[0]!;
+  await locks.internals.jobs.records.remove(NAME);
+  const options = { due: new Date(due), catchUp: WEEK, onInterrupted: 'repeat' } as const;
+  expect(await locks.runOnce(NAME, options, () => 1)).toMatchObject({ ran });
+  expect(await locks.runOnce(NAME, options, () => 1)).toMatchObject({ ran: false });
+  expect(await server.command('EXISTS', RECORD)).toBe(0);
+  expect(await server.command('PTTL', TRACE)).toBeGreaterThan(WEEK - 2 * HOUR);
+});
+
+it.each([
+  ['one date', 'before'],
+  ['one date', 'during'],
+  ['a pattern', 'before'],
+  ['a pattern', 'during'],
+])('a job for %s has still succeeded when Redis is back with its record from %s the run', async (schedule, moment) => {
+  const { server, fleet } = await start(1);
+  const { locks } = fleet.replicas[0]!;
+  const key = RECORD.replaceAll(NAME, 'mail');
+  const due = new Date(lastTick() - HOUR);
+  const daily = `${due.getUTCSeconds()} ${due.getUTCMinutes()} ${due.getUTCHours()} * * *`;
+  const cronJob = CronJob.from({ cronTime: schedule === 'one date' ? due : daily, timeZone: 'UTC', onTick: () => {} });
+  const hasSucceeded = async () => (await locks.lastRun('mail'))?.state === 'succeeded';
+
+  let saved = `1 ${JSON.stringify({ next: due.getTime() })}`;
+  await server.command('SET', key, saved, 'PX', WEEK);
+  locks.addJob('mail', cronJob, { catchUp: 6 * HOUR, onInterrupted: 'repeat' }, async () => {
+    if (moment === 'during') saved = String(await server.command('GET', key));
+  });
+  await eventually(hasSucceeded);
+  const before = await locks.internals.jobs.records.describe('mail');
+
+  await server.command('SET', key, saved, 'PX', WEEK);
+  await server.command('CLIENT', 'KILL', 'TYPE', 'normal');
+  await eventually(hasSucceeded);
+  expect(await locks.internals.jobs.records.describe('mail')).toEqual(before);
 });
 
 it('a job is removed from a server whose memory is full, and leaves its trace', async () => {

@@ -2,6 +2,7 @@ import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { Interval } from '@nestjs/schedule';
 import { CronJob } from 'cron';
 import type { AddJobOptions } from 'nestjs-redis-lock';
+import { LockTestControl } from 'nestjs-redis-lock/testing';
 import { deferred } from '../../support/deferred.js';
 import { Fleet, NAME, testingModules, type FleetInit, type Replica } from './support/fleet.js';
 
@@ -61,19 +62,93 @@ describe('a reminder is sent once and stays out of the list', () => {
     expect(fleet.events.filter(({ outcome }) => outcome === 'missed')).toEqual([]);
   });
 
-  it('if its run is interrupted after the removal, which is reported once', async () => {
+  it('if its run is interrupted after it has removed itself, which is reported once', async () => {
     const { fleet, first, second, ticks, add, listed } = await start();
     const options = { ...CATCH_UP, onInterrupted: 'repeat' } as const;
-    add(second, DATE, options, () => deferred().promise);
+    add(second, DATE, options, () => second.locks.removeJob(JOB).then(() => deferred().promise));
     await pass(HOUR + SECOND);
 
-    await first.locks.removeJob(JOB);
     await second.app.close();
     add(first, DATE, options);
     await pass(HOUR);
 
     expect({ ticks, listed: await listed() }).toEqual({ ticks: [DATE.getTime()], listed: [] });
     expect(fleet.outcomes).toEqual(['interrupted']);
+  });
+});
+
+describe.each([
+  ['one date', DATE],
+  ['a pattern', '0 3 * * *'],
+])("a job for %s with 'repeat', which is removed during its run,", (_, time) => {
+  const options = { ...CATCH_UP, onInterrupted: 'repeat' } as const;
+
+  /** The first replica runs the job, and the second one has removed it. */
+  async function startRun() {
+    const started = await start();
+    const end = deferred();
+    started.add(started.first, time, options, () => end.promise);
+    await pass(HOUR + SECOND);
+    await started.second.locks.removeJob(JOB);
+    return { ...started, finish: end.resolve };
+  }
+
+  it.each(['before', 'after'])('is repeated if it is added %s a shutdown interrupts that run', async (order) => {
+    const { fleet, first, second, ticks, add } = await startRun();
+    if (order === 'after') await first.app.close();
+    add(second, time, options);
+    await pass(MINUTE);
+    if (order === 'before') await first.app.close();
+    await pass(MINUTE);
+
+    expect(ticks).toEqual([DATE.getTime(), DATE.getTime()]);
+    expect(fleet.outcomes).toEqual(['interrupted', 'succeeded']);
+  });
+
+  it('is repeated by its own replica, if that has added it again and then loses its lease', async () => {
+    const { first, ticks, add, finish } = await startRun();
+    const control = first.app.get(LockTestControl);
+    await first.locks.removeJob(JOB);
+    add(first, time, options);
+    await pass(MINUTE);
+
+    control.fail();
+    await pass(MINUTE);
+    control.recover();
+    finish();
+    await pass(MINUTE);
+    expect(ticks).toEqual([DATE.getTime(), DATE.getTime()]);
+  });
+
+  it.each(['before', 'after'])('is not repeated if it is added %s that run finishes', async (order) => {
+    const { second, ticks, add, finish } = await startRun();
+    if (order === 'after') finish();
+    await pass(SECOND);
+    add(second, time, options);
+    await pass(MINUTE);
+    finish();
+    await pass(HOUR);
+
+    expect(ticks).toEqual([DATE.getTime()]);
+  });
+
+  it('is not repeated after a forced release', async () => {
+    const { second, ticks, add } = await startRun();
+    await second.locks.forceRelease(JOB);
+    add(second, time, options);
+    await pass(HOUR);
+
+    expect(ticks).toEqual([DATE.getTime()]);
+  });
+
+  it('stays out of the list if that run is interrupted, and does not keep an earlier date from running', async () => {
+    const { first, second, ticks, add } = await startRun();
+    await first.app.close();
+    expect(await second.locks.internals.jobs.records.list(10)).toEqual([]);
+
+    add(second, new Date(START), options);
+    await pass(HOUR);
+    expect(ticks).toEqual([DATE.getTime(), START]);
   });
 });
 

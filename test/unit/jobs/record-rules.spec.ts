@@ -5,6 +5,7 @@ import {
   crashOf,
   endRun,
   hasSucceeded,
+  isOlderThan,
   missedTickOf,
   moveMark,
   nextVersion,
@@ -159,6 +160,20 @@ describe('a start that Redis has lost', () => {
   it('comes back without its mark once the next tick is due', () => {
     expect(restoreStart(viewOf({ version: 0 }, hours(1)), RUNNING)).toEqual({ version: 0, run: RUN, runFormat: 4 });
   });
+});
+
+it.each<[string, stored: Partial<JobRecord>, seen: JobRecord, isOlder: boolean]>([
+  ['is older if it plans the tick that has run', { next: T }, DONE, true],
+  ['is older if it plans that tick of a timer a little later', { next: T + 5 }, DONE, true],
+  ['is older if it has an earlier mark', afterRun(hours(-1), 'succeeded'), DONE, true],
+  ['is older if it lacks the end of the run', RUNNING, DONE, true],
+  ['is older if it plans a tick of a trace', { next: T }, { version: 10, begun: [T] }, true],
+  ['is not older if it is empty', {}, DONE, false],
+  ['is not older if it was made anew', { next: hours(1) }, DONE, false],
+  ['is not older if it has a later mark', { mark: hours(1) }, DONE, false],
+  ['is not older if it has the end of the run', DONE, RUNNING, false],
+])('a record with a smaller version %s', (_, stored, seen, isOlder) => {
+  expect(isOlderThan({ ...stored, version: 1 }, seen)).toBe(isOlder);
 });
 
 describe('the tick at the mark', () => {

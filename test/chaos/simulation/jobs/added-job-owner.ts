@@ -31,7 +31,11 @@ export class AddedJobOwner {
     const waitForCompletion = plan.waitsForCompletion;
     const cronJob = new SimulatedCronJob({ clock, period: life.period, date, waitForCompletion, onTick });
 
-    const remove = (ms: number): void => this.remove(ms, false);
+    const remove = (ms: number): boolean => {
+      const hadJob = this.#hasJob;
+      this.remove(ms, false);
+      return hadJob;
+    };
     jobs.addJob(JOB, cronJob, plan.options, (lock, run) => method.run(replica, lock, run, remove));
     this.#hasJob = true;
   }

@@ -63,6 +63,8 @@ export interface Run extends Span {
   readonly beside: readonly Run[];
   /** When it lost its lock or its process, and why. */
   lost?: { readonly at: number; readonly reason: string };
+  /** When the method called `removeJob()`. */
+  removedJobAt?: number;
   end?: 'succeeded' | 'failed';
   /** Whether its app had begun to shut down when the method ended. */
   hasEndedInShutdown?: boolean;
@@ -121,7 +123,9 @@ export class History {
   /** The calls of `forceRelease()`. */
   readonly forcedReleases: Span[] = [];
   readonly dataLosses: number[] = [];
-  /** When a server has carried out the command that deletes the record. */
+  /** The losses of data that have brought a snapshot back, each from the time of that snapshot. */
+  readonly lostSinceSnapshot: Span[] = [];
+  /** When a server has carried out a command that deletes the record: a removal, or a write of the trace. */
   readonly deletions: number[] = [];
   readonly outages: Span[] = [];
   /** When a minority of a quorum did not work. */

@@ -10,6 +10,8 @@ export const INCIDENTS = {
   'jobs with an outage at a tick': withOutageAtTick,
   'jobs that are down after a rollback': withRollback,
   'jobs whose runs outlast their period': withLongRuns,
+  'jobs that are removed and added during a run': withRemovalDuringRun,
+  'jobs whose Redis loads an older snapshot': withOlderSnapshot,
 } satisfies Record<string, (plan: Plan, dice: Dice) => Plan>;
 
 /** Faults that may come on top of any incident. */
@@ -122,11 +124,53 @@ function withLongRuns(ordinary: Plan, dice: Dice): Plan {
   return { ...plan, works };
 }
 
+/** Old and new replicas schedule the job with `removeJob()` and `addJob()`. Its run finishes, or is interrupted. */
+function withRemovalDuringRun(ordinary: Plan, dice: Dice): Plan {
+  const plan = healthy(ordinary, dice, dice.pick(MINUTE, 4 * MINUTE), 'cron');
+  const { period, skews } = plan;
+  const options = { catchUp: period * dice.pick(0.9, 3), ttl: 5_000, onInterrupted: 'repeat' } as const;
+  const date = dice.chance(0.5) ? 0 : undefined;
+  const work: Work = { ms: 20_000, ends: dice.pick('returns', 'returns', 'throws'), obeysSignal: dice.chance(0.5) };
+
+  const newcomer = dice.chance(0.6) ? [fault('is added', 1_500, 0, skews.length)] : [];
+  const removals = dice.times(dice.pick(1, 2, 3), () => {
+    const slot = dice.below(skews.length + newcomer.length);
+    return fault('removes the job', 2_000 + dice.below(20_000), dice.pick(0, 10, dice.below(10_000)), slot);
+  });
+
+  const kind = dice.pick<FaultKind>('dies', 'dies', 'shuts down', 'shuts down', 'is cut off');
+  const at = 2_000 + dice.below(20_000);
+  const ends = dice.chance(0.75) ? skews.map((_, slot) => fault(kind, at, dice.below(12_000), slot)) : [];
+  return adding({ ...asAdded(plan, date), options, works: [work] }, [...newcomer, ...removals, ...ends]);
+}
+
+/** The snapshot is from before or during a run, and Redis crashes after that run. Another replica starts later. */
+function withOlderSnapshot(ordinary: Plan, dice: Dice): Plan {
+  const plan = { ...healthy(ordinary, dice, dice.pick(4 * MINUTE, 20 * MINUTE, HOUR)), servers: 1 };
+  const { period, skews, scheduler } = plan;
+  const tick = dice.below(STORM_TICKS) * period;
+  const works = dice.times(STORM_TICKS, (): Work => ({ ...QUICK, ms: 4_000 }));
+
+  const savedAt = dice.chance(0.4) ? tick + 2_000 : Math.max(-1_200, tick - dice.below(dice.pick(1, 2) * period));
+  const crashAt = tick + 6_000 + dice.below(dice.pick(5_000, period / 4));
+  const faults = [
+    fault('Redis takes a snapshot', savedAt, 0),
+    fault('Redis restarts from its snapshot', crashAt, dice.below(dice.pick(300, 10_000))),
+    fault('is added', crashAt + MINUTE + dice.below(period / 4), 0, skews.length),
+  ];
+  const isReminder = scheduler === 'cron' && dice.chance(0.4);
+  return adding({ ...(isReminder ? asAdded(plan, tick) : plan), works }, faults);
+}
+
 // Parts of these plans
 
 /** A job whose schedule the replicas know, with clocks that agree and few other faults. */
-function healthy(ordinary: Plan, dice: Dice, period: number): Plan {
-  const scheduler = dice.pick<Plan['scheduler']>('cron', 'interval');
+function healthy(
+  ordinary: Plan,
+  dice: Dice,
+  period: number,
+  scheduler = dice.pick<Plan['scheduler']>('cron', 'interval'),
+): Plan {
   const isCron = scheduler === 'cron';
   const catchUp = period * dice.pick(0, 0, 0.2, 0.9, 0.9, 3);
   const options: Plan['options'] = {
@@ -150,6 +194,12 @@ function healthy(ordinary: Plan, dice: Dice, period: number): Plan {
     servers: period <= MINUTE && dice.chance(0.1) ? 3 : 1,
     idleJobs: period <= 4 * MINUTE && dice.chance(0.04) ? dice.pick(49, 70) : dice.pick(0, 0, 0, 1, 3),
   };
+}
+
+/** A manual call is for the nearest tick, and a reminder has only one. */
+function asAdded(plan: Plan, date: number | undefined): Plan {
+  const fits = ({ kind }: Pick<Fault, 'kind'>): boolean => date === undefined || kind !== 'is called by hand';
+  return { ...plan, isAdded: true, date, faults: plan.faults.filter(fits), traps: plan.traps.filter(fits) };
 }
 
 function laterTick({ period }: Plan, dice: Dice): number {

@@ -66,6 +66,11 @@ export function strike(targets: Targets, { kind, slot, ms }: Omit<Fault, 'at'>):
     case 'Redis restarts empty':
       stopServers(targets, servers.all, history.outages, { ms, isDown: true });
       return servers.loseData();
+    case 'Redis takes a snapshot':
+      return servers.takeSnapshot();
+    case 'Redis restarts from its snapshot':
+      stopServers(targets, servers.all, history.outages, { ms, isDown: true });
+      return servers.loadSnapshot();
     case 'the job is paused':
       return operator.pause(ms);
     case 'the job is resumed':

@@ -16,15 +16,18 @@ export class JobMethod {
     private readonly kill: (replica: Replica, ms: number) => void,
   ) {}
 
-  /** @param remove - removes a job of `addJob()` from this replica for `ms`. */
-  async run(replica: Replica, lock: Lock, running: RunningJob, remove?: (ms: number) => void): Promise<void> {
+  /** @param remove - removes a job of `addJob()` from this replica for `ms`, and returns whether it had that job. */
+  async run(replica: Replica, lock: Lock, running: RunningJob, remove?: (ms: number) => boolean): Promise<void> {
     const { stage } = this;
     const work = this.#nextWork();
     const run = this.#begin(replica, lock, running);
     if (work !== QUICK) stage.staysBusyFor(work.ms);
 
     const { removal } = work;
-    if (removal?.at === 'the start') remove?.(removal.ms);
+    const removeAt = (moment: 'the start' | 'the end'): void => {
+      if (removal?.at === moment && remove?.(removal.ms) === true) run.removedJobAt = stage.now;
+    };
+    removeAt('the start');
 
     const stopped = new Promise<void>((resolve) => {
       const onLost = (): void => {
@@ -40,7 +43,7 @@ export class JobMethod {
     if (work.ends === 'crashes') stage.time.setTimer(work.ms / 2, () => this.kill(replica, 2 * work.ms));
     await Promise.race([replica.process.sleep(work.ms), stopped]);
 
-    if (removal?.at === 'the end') remove?.(removal.ms);
+    removeAt('the end');
     if (removal?.at === 'the next turn') replica.clock.setTimer(0, () => remove?.(removal.ms), 'process');
 
     // Reading this makes a process that was frozen notice its loss.

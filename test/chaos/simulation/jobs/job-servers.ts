@@ -26,6 +26,7 @@ export class JobServers {
   readonly #writes = new Map<string, Write>();
   /** The latest one on each server. */
   readonly #holds: (Hold | undefined)[] = [];
+  #snapshot: { readonly at: number; readonly loaders: readonly (() => void)[] } | undefined;
 
   /** @param onWrite - called when the first server has accepted a write, before it replies. */
   constructor(
@@ -65,6 +66,22 @@ export class JobServers {
     }
   }
 
+  takeSnapshot(): void {
+    this.#snapshot = { at: this.stage.now, loaders: this.all.map((server) => server.save()) };
+  }
+
+  loadSnapshot(): void {
+    const { history, now } = this.stage;
+    this.loseData();
+    if (this.#snapshot === undefined) return;
+
+    history.lostSinceSnapshot.push({ from: this.#snapshot.at, to: now });
+    for (const [index, load] of this.#snapshot.loaders.entries()) {
+      load();
+      this.#noteHolder(index);
+    }
+  }
+
   #run(index: number, life: Life, call: ScriptCall): unknown {
     const { script, keys, args } = call;
     const reply = (this.all[index] as SimulatedRedis).run(call);
@@ -81,6 +98,9 @@ export class JobServers {
 
     const hasWritten = script === WRITE_RECORD && WRITE_RECORD.decode(reply, false) === 'written';
     if (hasWritten) this.#noteWrite(index, life, args);
+
+    const hasWrittenTrace = hasWritten && this.all[index]?.holder(keys[0] ?? '') === undefined;
+    if (hasWrittenTrace) this.#noteDeletion(life);
     return reply;
   }
 

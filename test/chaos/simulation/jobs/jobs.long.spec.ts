@@ -9,14 +9,15 @@ const WORLDS = 27;
  * These invariants judge the history of each world. The files in `invariants` quote the promises that they check.
  *
  * - once: no tick runs twice, except as 'repeat' allows. A removal of its job is no exception. The ticks of a timer
- *   are `minHold` apart. "Run again" never repeats a tick that has succeeded.
+ *   are `minHold` apart. "Run again" never repeats a tick that has succeeded, and neither does an older snapshot
+ *   once a replica has put the record back.
  * - no overlap: a run begins with its lock and its entry in the record, and no other run holds the lock.
  * - only when owed: no run begins too early, too late, after a later tick, or within `catchUpDelay`.
  * - reported: each tick that does not run is reported, and so is the end of each run.
  * - counted once: none of them is reported twice.
  * - no false report: no tick that runs is reported as missed, and no run with another end than it had.
  * - made up for: `catchUp` and 'repeat' begin a tick as soon as a replica can, also after a pause, a long run or a
- *   rollback.
+ *   rollback. 'repeat' also does so after the job was removed and added.
  * - keeps running: while all is well, each tick runs, and an interval follows its period.
  * - lastRun: `lastRun()` returns the latest run, in its true state.
  * - operator: a job whose latest tick has not run is in trouble in time, and no other job shows a missed tick. A job

@@ -36,6 +36,8 @@ export type FaultKind =
   | 'is scaled down'
   | 'Redis loses its data'
   | 'Redis restarts empty'
+  | 'Redis takes a snapshot'
+  | 'Redis restarts from its snapshot'
   | 'the job is paused'
   | 'the job is resumed'
   | 'the job is forgotten'

@@ -79,6 +79,15 @@ export class RedisData {
     this.#entries.clear();
   }
 
+  /** Returns a function that puts the present data back. Keys keep the times at which they expire. */
+  save(): () => void {
+    const saved = structuredClone(this.#entries);
+    return () => {
+      this.clear();
+      for (const [key, entry] of structuredClone(saved)) this.#entries.set(key, entry);
+    };
+  }
+
   readonly #commands: Readonly<Record<string, (...args: readonly string[]) => unknown>> = {
     DEL: (...keys: readonly string[]) => this.delete(...keys),
     GET: (key: string) => this.text(key) ?? false,

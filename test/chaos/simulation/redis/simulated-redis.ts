@@ -130,6 +130,11 @@ export class SimulatedRedis {
     this.#data.clear();
   }
 
+  /** SAVE. Returns a function that loads the snapshot. */
+  save(): () => void {
+    return this.#data.save();
+  }
+
   /** Handles something that arrives over a connection. A frozen server reads it later. */
   receive(work: () => void): void {
     if (this.#unread === undefined) work();

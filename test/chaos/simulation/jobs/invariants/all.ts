@@ -9,11 +9,12 @@ import { checkMark } from './mark.js';
 import { checkOnce } from './once.js';
 import { checkMissedTick, checkTickWithoutRun } from './operator-view.js';
 import { checkFollowingTick, checkWaitingTick, ticksOfInterval } from './owed-intervals.js';
-import { checkGone, checkReminderGone, checkRemoval } from './removal.js';
+import { checkGone, checkReminderGone, checkRemoval, checkSelfRemoval } from './removal.js';
 import { checkReportOfRun, checkReportsOfTick } from './reports.js';
 import { checkRefusal, checkRunAgain } from './run-again.js';
 import { checkKnowsItself, checkNoOverlap, checkOwed } from './runs.js';
 import { checkIntervalRhythm, checkIntervalRuns, checkTickRuns, checkTimerGaps } from './rhythm.js';
+import { checkRestored } from './snapshot.js';
 import { checkCalledTick, checkIdleInterval } from './true-alarms.js';
 
 /**
@@ -40,10 +41,11 @@ export function checkInvariants(plan: Plan, history: History): JobViolation[] {
     checkReportOfRun(inquiry, run);
   }
   for (const life of history.lives) life.removals.forEach((removal) => checkRemoval(inquiry, life, removal));
+  for (const lost of history.lostSinceSnapshot) checkRestored(inquiry, lost);
 
   if (hasTimer(plan)) checkTimer(inquiry);
   else if (plan.date === undefined) checkCalendar(inquiry);
-  else for (const run of history.runs) checkOwed(inquiry, run);
+  else checkReminder(inquiry, plan.date);
   return inquiry.violations;
 }
 
@@ -67,6 +69,14 @@ function checkTimer(inquiry: Inquiry): void {
     checkWaitingTick(inquiry, claim);
     checkFollowingTick(inquiry, claim);
   }
+}
+
+function checkReminder(inquiry: Inquiry, date: number): void {
+  for (const run of inquiry.history.runs) checkOwed(inquiry, run);
+
+  const remover = inquiry.history.runs.find(({ removedJobAt }) => removedJobAt !== undefined);
+  if (remover === undefined) checkRepeated(inquiry, date);
+  else checkSelfRemoval(inquiry, remover);
 }
 
 function checkCalendar(inquiry: Inquiry): void {

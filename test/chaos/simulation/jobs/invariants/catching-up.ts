@@ -1,5 +1,5 @@
 // What `catchUp` and 'repeat' promise for the ticks of a calendar.
-import { meets, type Life, type Span } from '../history.js';
+import { meets, type Life, type Run, type Span } from '../history.js';
 import { isCutOffByShutdown, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
 import { addedAt } from './noticing.js';
 import { isKnownToRecord, isOfOneSchedule, isStruckAt, outcomeOf } from './reports.js';
@@ -57,9 +57,21 @@ export function checkRepeated(inquiry: Inquiry, due: number): void {
   const notBegun = inquiry.startsWithoutRun(due).filter((start) => isStruckAt(inquiry, start)).length;
   inquiry.report('made up for', 'an interrupted run is not', describeChance(due, chance), {
     ...limitsOfChance(inquiry, due, chance),
+    ...(isKeptByTrace(inquiry, last, chance) && { noRecord: false }),
     unheardShutdown: crashes + unheard > 1,
     startWithoutRun: crashes + unheard + notBegun > 1,
   });
+}
+
+/** "A removal does not keep an interrupted run from being repeated", unless a manual run or a loss of data replaces the trace. */
+function isKeptByTrace(inquiry: Inquiry, run: Run, chance: Chance): boolean {
+  const { deletions, starts } = inquiry.history;
+  const from = inquiry.lockedAt(run);
+  const removedAt = deletions.find((at) => from <= at && at <= chance.to);
+  if (removedAt === undefined) return false;
+
+  const hasManualRun = starts.some(({ isOfRunNow, at }) => isOfRunNow && removedAt <= at && at <= chance.to);
+  return !hasManualRun && !inquiry.forgetsTicks(from, chance.to);
 }
 
 function limitsOfChance(inquiry: Inquiry, due: number, chance: Chance): Excuses {

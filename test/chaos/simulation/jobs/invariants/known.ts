@@ -41,8 +41,9 @@ function latestNextTick(inquiry: Inquiry, lives: readonly Life[], period: number
   );
   const timers = lives.filter(({ endedAt }) => endedAt >= lostAt);
   const isOnTime = ({ troubles }: Life): boolean => !troubles.some(({ isPause }) => isPause);
-  // "A delayed write can then bring an older record back."
-  const mayBeOlder = history.writes.some(({ at }) => Math.abs(at - lostAt) <= inquiry.commandsMs);
+  // "A delayed write can then bring an older record back." So does a snapshot.
+  const isFromSnapshot = history.lostSinceSnapshot.some(({ to }) => to === lostAt);
+  const mayBeOlder = isFromSnapshot || history.writes.some(({ at }) => Math.abs(at - lostAt) <= inquiry.commandsMs);
   if (isCalledSince || mayBeOlder || !timers.every(isOnTime)) return look.to + period + 2 * spread + REACTION_MS;
 
   return Math.max(...timers.map(({ from }) => look.to + period - ((look.to - from) % period))) + REACTION_MS;

@@ -1,5 +1,5 @@
 // "removeJob() stops the job on this replica, and deletes its record" unless it gets `keepRecord`.
-import { meets, type Life, type Look, type Removal } from '../history.js';
+import { meets, type Life, type Look, type Removal, type Run } from '../history.js';
 import { describeRun, REACTION_MS, type Inquiry } from './inquiry.js';
 
 export function checkRemoval(inquiry: Inquiry, life: Life, removal: Removal): void {
@@ -42,6 +42,18 @@ export function checkReminderGone(inquiry: Inquiry, look: Look): void {
       undeletedRecord: inquiry.hasUndeletedRecord(look.to),
     });
   }
+}
+
+/** "The job may call removeJob(name) in its own run. No replica runs that tick again." */
+export function checkSelfRemoval(inquiry: Inquiry, run: Run): void {
+  const { removedJobAt = Infinity, life } = run;
+  const again = inquiry.history.runs.find((other) => inquiry.lockedAt(other) > removedJobAt + inquiry.commandsMs);
+  if (again === undefined) return;
+
+  inquiry.report('once', 'a reminder runs after it has removed itself', describeRun(again), {
+    twiceWithoutEnd: !inquiry.works(life, { from: removedJobAt, to: removedJobAt + inquiry.commandsMs }),
+    twiceAfterDataLoss: inquiry.forgetsTicks(inquiry.lockedAt(run), again.from),
+  });
 }
 
 /** A job that was removed from all replicas stays gone, whatever happens once they have deleted its record. */
