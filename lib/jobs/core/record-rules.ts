@@ -451,7 +451,7 @@ export function stopRun(record: JobRecord): Entry | undefined {
  *
  * @param rank - if the writer holds the job's lock, the least version. It begins at the fencing token.
  */
-export function nextVersion({ version, run, runFormat }: JobRecord, rank: number | undefined): number {
+export function nextVersion({ version, run, runFormat, staysRemoved }: JobRecord, rank: number | undefined): number {
   // A replica of 0.3.0 writes the end of its run with the version that follows its start. If the version grew in the
   // meantime, Redis would refuse that write.
   const isOldReplicaRunning = run?.state === 'running' && runFormat === undefined;
@@ -462,5 +462,6 @@ export function nextVersion({ version, run, runFormat }: JobRecord, rank: number
 
   // The holder has to outrank a rival that has read the same record. On a quorum, the rival's write can stay on a
   // minority. A replica of 0.3.0 does not compare, and only yields to a greater version.
-  return Math.max(rank, versionWithoutLock + 1);
+  // A further removal adds one to the rival's record, but not to a trace.
+  return Math.max(rank, versionWithoutLock + (staysRemoved ? 2 : 1));
 }

@@ -196,6 +196,7 @@ it.each<[string, JobRecord, token: number | undefined, version: number]>([
   ['grows by one without the lock', DONE, undefined, 11],
   ['is the fencing token under the lock', DONE, 500, 500],
   ['outranks a writer without the lock even if the token is smaller', DONE, 5, 12],
+  ['of a trace also outranks the removal of what that writer has left', { ...DONE, staysRemoved: true }, 5, 13],
   ['stays during a run of version 0.3.0', { ...RUNNING, runFormat: undefined }, undefined, 10],
 ])('the version of a record %s', (_, record, token, version) => {
   expect(nextVersion(record, token)).toBe(version);
