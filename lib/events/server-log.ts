@@ -49,7 +49,7 @@ const PROBLEMS = logAt('warn', {
   outage: describeOutage,
   refuses: describeRefusal,
   hasDuplicate: (error: Error) => `The quorum grants no locks: ${quoted(error)}.`,
-  /** The key of a lock has other data, or is forbidden. Each is logged once for each server. */
+  /** The key of a lock has other data, or is forbidden. */
   unusableKey: (key: string, error: Error) => `Lock "${key}" cannot be acquired: ${quoted(error)}.`,
   /** By its `maxmemory-policy`, the server may delete locks that are held. */
   evicts: (policy: string) =>

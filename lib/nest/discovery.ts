@@ -3,7 +3,7 @@
  *
  * `ModulesContainer` is exported by Nest, but its `Module` and `InstanceWrapper` objects are internal (internals.ts).
  */
-import { ValidationPipe, type InjectionToken, type Type } from '@nestjs/common';
+import type { InjectionToken, Type } from '@nestjs/common';
 import { ApplicationConfig, ModulesContainer } from '@nestjs/core';
 import { replacementOf, type ApplyTrap, type Method } from './replacement.js';
 
@@ -63,13 +63,6 @@ export function canIntercept(modules: ModulesContainer, provider: object, interc
 export function hasGlobalInterceptors(modules: ModulesContainer): boolean {
   const config = configOf(modules);
   return [config.getGlobalInterceptors?.(), config.getGlobalRequestInterceptors?.()].some((list) => list?.length !== 0);
-}
-
-/** Whether the app has a global pipe besides Nest's own `ValidationPipe`. */
-export function hasCustomGlobalPipes(modules: ModulesContainer): boolean {
-  const config = configOf(modules);
-  const custom = config.getGlobalPipes?.().filter((pipe) => pipe.constructor !== ValidationPipe);
-  return [custom, config.getGlobalRequestPipes?.()].some((list) => list?.length !== 0);
 }
 
 export interface ExportedProvider {

@@ -41,7 +41,7 @@ const CHECKED_VERSIONS = {
  *
  * No lock depends on these internals of Nest, so only the specs check them:
  *
- * - `Module.injectables` and the global interceptors and pipes in `ApplicationConfig`, to know which a handler has.
+ * - `Module.injectables` and the global interceptors in `ApplicationConfig`, to know which interceptors a handler has.
  * - The metadata of `@Render()`, `@Redirect()` and `@Next()`, to know whether Nest responds to a skipped request.
  */
 

@@ -14,8 +14,8 @@ export interface StoreFailureInit {
   /** For how many more milliseconds one server is `'waiting'`. */
   readonly quarantineLeftMs?: number | undefined;
   /**
-   * Until when the failure is certain, by `steadyNow()`: a process that was never blocked would get it too, for a
-   * command that it issues by then. `Infinity` if it is the server's reply. Default: `-Infinity`.
+   * Until when the failure is certain, by `steadyNow()`: a process that was never blocked would get it until then too.
+   * If that time is still ahead, the store reports an earlier end through `onReconnect()`. Default: `-Infinity`.
    */
   readonly certainUntil?: number | undefined;
   readonly cause?: unknown;

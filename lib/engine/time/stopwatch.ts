@@ -77,15 +77,21 @@ export class Stopwatch {
     this.clock.clearTimer(this.#timer);
   }
 
-  /** Counts blocked time after all, until `leftMs` is left at most. For blocks that are known to have changed nothing. */
-  countBlocks(leftMs: number): void {
-    const ms = Math.min(this.leftMs - leftMs, this.#blockedMs);
-    if (ms <= 0 || this.#state !== 'looking') return;
+  /**
+   * For blocks that are known to change nothing: all time counts until `at`, when no more than `leftMs` is left. If that
+   * time is still ahead, the stopwatch does not look before it.
+   */
+  countAllUntil(at: number, leftMs: number): void {
+    const gainedMs = this.limitMs - leftMs - this.#countedMs;
+    if (gainedMs <= 0 || this.#state !== 'looking') return;
 
-    this.#countedMs += ms;
-    this.#blockedMs -= ms;
+    const skippedMs = Math.max(0, at - this.#lookedAt);
+    this.#countedMs += gainedMs;
+    this.#blockedMs = Math.max(0, this.#blockedMs + skippedMs - gainedMs);
+    this.#lookedAt += skippedMs;
     this.clock.clearTimer(this.#timer);
-    this.#scheduleLook();
+    if (this.leftMs <= 0) this.#look(this.limitMs);
+    else this.#scheduleLook();
   }
 
   /** How much of the time since the last look was a block. */

@@ -9,7 +9,7 @@ const CALM_MS = 10_000;
 export interface RefusalListener {
   /** Called when a server refuses locks or is quarantined, and with `undefined` when all grant them again. */
   readonly onRefusal?: (reason: Error | undefined) => void;
-  /** Called for the first lock whose key has other data, and for the first one whose key alone is forbidden. */
+  /** Called for the first lock whose key has other data, and for the first in a series of forbidden keys. */
   readonly onUnusableKey?: (key: string, reason: Error) => void;
 }
 
@@ -27,7 +27,8 @@ export class RefusalReports {
   #lastEndAt = -Infinity;
   #hasReturned = false;
   #endTimer: Timer;
-  readonly #keyReasons = new Set<string>();
+  #hasReportedCollision = false;
+  #lastForbiddenAt = -Infinity;
 
   constructor(private readonly listener: RefusalListener) {}
 
@@ -51,11 +52,17 @@ export class RefusalReports {
     else this.#reportEnd();
   }
 
-  noteUnusableKey(key: string, reason: Error): void {
-    if (this.#keyReasons.has(reason.message)) return;
+  noteCollision(key: string, reason: Error): void {
+    if (this.#hasReportedCollision) return;
 
-    this.#keyReasons.add(reason.message);
+    this.#hasReportedCollision = true;
     this.listener.onUnusableKey?.(key, reason);
+  }
+
+  noteForbidden(key: string, reason: Error): void {
+    const wasCalm = performance.now() - this.#lastForbiddenAt >= CALM_MS;
+    this.#lastForbiddenAt = performance.now();
+    if (wasCalm) this.listener.onUnusableKey?.(key, reason);
   }
 
   stop(): void {

@@ -77,7 +77,7 @@ export class RefusalWatch {
     if (this.#isStopped || !(failure instanceof StoreFailure)) return;
 
     const { quarantineLeftMs } = failure;
-    if (failure instanceof KeyCollision) this.#reports.noteUnusableKey(key, failure);
+    if (failure instanceof KeyCollision) this.#reports.noteCollision(key, failure);
     else if (failure instanceof ForbiddenKey) this.#noteForbidden(key, failure);
     else if (failure instanceof Refusal) this.#begin(key, failure);
     else if (quarantineLeftMs !== undefined) this.#begin(key, this.#describeQuarantine(quarantineLeftMs));
@@ -124,7 +124,7 @@ export class RefusalWatch {
     if (otherFailure instanceof Refusal) {
       this.#begin(key, otherFailure);
     } else if (otherFailure === undefined) {
-      if (key !== NO_LOCK) this.#reports.noteUnusableKey(key, failure);
+      if (key !== NO_LOCK) this.#reports.noteForbidden(key, failure);
       this.#end(address);
     }
   }

@@ -33,7 +33,7 @@ export interface Topology extends Pick<
   reconnect(): void;
 }
 
-export interface TopologyInit extends Pick<ConnectionInit, 'commandTimeout'> {
+export interface TopologyInit extends Pick<ConnectionInit, 'commandTimeout' | 'addressValidUntil'> {
   readonly keySpace: KeySpace;
   readonly monitor: Pick<ServerMonitor, 'markAvailable' | 'markUnavailable'>;
   readonly evictionCheck: EvictionCheck;
@@ -108,7 +108,7 @@ export class SingleServerTopology implements Topology {
  * @param address - only given for a master of a Cluster.
  */
 export function createCommandConnection(
-  { commandTimeout, monitor, evictionCheck, onOpen }: TopologyInit,
+  { commandTimeout, addressValidUntil, monitor, evictionCheck, onOpen }: TopologyInit,
   { createClient, isBackground }: ClientFactory,
   missingKey: string,
   address = WHOLE_STORE,
@@ -117,6 +117,7 @@ export function createCommandConnection(
     createClient,
     isBackground,
     commandTimeout,
+    addressValidUntil,
     handshake: async (client) => {
       await checkWritable(client, missingKey);
       void evictionCheck.askBeside(client, createClient);

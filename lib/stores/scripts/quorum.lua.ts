@@ -111,7 +111,7 @@ export function refuseIfQuarantined(condition: string): string {
 export function unlessQuarantined(reply: number): number {
   if (reply > NO_NODE_ID) return reply;
 
-  const refusal = { transient: true, applied: 'no', certainUntil: Infinity } as const;
+  const refusal = { transient: true, applied: 'no' } as const;
   if (reply === NO_NODE_ID) {
     throw new StoreFailure('a server is new, or has lost its data', { ...refusal, quarantine: 'no id' });
   }

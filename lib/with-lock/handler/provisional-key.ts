@@ -5,47 +5,18 @@
  * fallback of its `catch`, it must decide nothing. Only the real arguments show which is the case. So the key is locked
  * before the pipes, and is checked after them.
  */
-import type { ExecutionContext, Type } from '@nestjs/common';
-import { ModulesContainer, type ModuleRef } from '@nestjs/core';
+import type { ExecutionContext } from '@nestjs/common';
 import { CancellationToken } from '../../engine/util/cancellation-token.js';
 import type { LockKeyContext } from '../../interfaces/with-lock-options.interface.js';
-import { configOf, hasCustomGlobalPipes } from '../../nest/discovery.js';
-import { interceptorsOf, isPiped, parametersOf } from '../../nest/nest-metadata.js';
-import { originalOf } from '../../nest/replacement.js';
+import { rawArgumentsOf } from '../../nest/messages/raw-arguments.js';
 import { toKeys } from '../../options/lock-keys.js';
 import { keyOf } from '../acquire-for-call.js';
 import { optionsOf } from '../call-options.js';
 import { applyFailurePolicy, type CallDecision } from '../call-policy.js';
-import { noLockYet } from '../current-lock.decorator.js';
-import { lockedMethodsOf, type LockedMethod } from '../locked-method.js';
+import { handlerContext } from '../key/key-context.js';
+import type { LockedMethod } from '../locked-method.js';
 import type { Key, ServiceAdapter } from '../service-adapter.js';
 import { missingArguments, NoArgumentsYet } from './without-arguments.js';
-
-/**
- * A message that waits for a fallback loses its place among the messages of its real key. So it only locks a provisional
- * key if something may need that lock between our interceptor and the method.
- */
-export function needsProvisionalKey(execution: ExecutionContext, moduleRef: ModuleRef, ours: Type): boolean {
-  if (!['rpc', 'ws'].includes(execution.getType())) return true;
-
-  const [type, handler] = [execution.getClass(), execution.getHandler()];
-  const [method, lower] = lockedMethodsOf(handler);
-  const isOnlyWrapper = method && lower === undefined && originalOf(handler) === originalOf(method.original);
-  if (!isOnlyWrapper) return true;
-
-  // If the app has applied our interceptor once more, the outer one has the locks.
-  const modules = moduleRef.get(ModulesContainer, { strict: false });
-  const chain = [...(configOf(modules).getGlobalInterceptors?.() ?? []), ...[type, handler].flatMap(interceptorsOf)];
-  if (chain.slice(0, -1).some((each) => each === ours || each instanceof ours)) return true;
-
-  // Most apps have a global `ValidationPipe`. If it counted, their messages would lose their order.
-  if (hasCustomGlobalPipes(modules)) return true;
-
-  // Without decorated parameters, the pipes of the method and of its class still get the payload.
-  const parameters = parametersOf(type, method.propertyKey).map(([, parameter]) => parameter);
-  const hasPipe = [{ index: 0 }, ...parameters].some((each) => isPiped(each, type, handler));
-  return hasPipe || parameters.some(({ factory }) => factory !== undefined && factory !== noLockYet);
-}
 
 /** The provisional key of one request. */
 export class ProvisionalKey {
@@ -113,6 +84,20 @@ export class ProvisionalKey {
     if (this.#refusal === undefined || !this.tryConfirm(context)) return undefined;
 
     return applyFailurePolicy({ method, service, context, key }, this.#refusal.error);
+  }
+}
+
+/**
+ * A message that waits for a fallback loses its place among the messages of its real key. But its arguments are known
+ * before the pipes. If they make another key, the provisional one is a fallback, and need not be locked.
+ */
+export function isFallbackOfMessage(method: LockedMethod, execution: ExecutionContext, key: Key): boolean {
+  try {
+    const args = rawArgumentsOf(execution, method.propertyKey);
+    return args !== undefined && !isSameKey(key, method.keys.keysOf(handlerContext(method.target, execution, args)));
+  } catch {
+    // A global pipe may still turn these arguments into valid ones.
+    return false;
   }
 }
 

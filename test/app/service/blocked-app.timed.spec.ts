@@ -11,7 +11,9 @@ import { blockEventLoop } from '../../support/block-event-loop.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 import { eventually } from '../../support/eventually.js';
+import { startFaultProxy } from '../../support/fault-proxy.js';
 import { startContext } from '../../support/nest-context.js';
+import { startRedis } from '../../support/redis-server.js';
 import { watch, type Watched } from '../../support/watch.js';
 
 const LIMIT_MS = 300;
@@ -160,6 +162,41 @@ it('a block does not use up the time for which a Cluster may redirect a command'
 
   await eventually(() => call.state !== 'pending');
   expect(call).toMatchObject({ error: undefined, value: 'done' });
+});
+
+describe('if a server is replaced just before a block that outlasts backendWait', () => {
+  const defaults = { wait: Infinity, backendWait: 2_000 };
+
+  const lockSeveral = (locks: RedisLockService) =>
+    Promise.all(['a', 'b', 'c', 'd', 'e'].map((key) => locks.withLock(key, () => undefined)));
+
+  it('the former master of a Cluster is not blamed', async () => {
+    const cluster = await startCluster({ masters: 1, replicas: 1 });
+    const [master, replica] = cluster.nodes;
+    const { locks } = await startContext({ lock: { connection: cluster.connection, defaults } });
+    await lockSeveral(locks);
+
+    await master?.kill();
+    const calls = lockSeveral(locks);
+    await expect(locks.tryAcquire('f')).rejects.toMatchObject({ code: 'LOCK_BACKEND' });
+    await replica?.command('CLUSTER', 'FAILOVER', 'TAKEOVER');
+    blockEventLoop(LONG_BLOCK_MS);
+
+    expect((await blockUntilSettled(calls, 30)).error).toBeUndefined();
+  });
+
+  it('a refusal on the old connection is not blamed', async () => {
+    const proxy = await startFaultProxy((await startRedis()).port);
+    const { locks } = await startContext({ lock: { connection: proxy.url, defaults } });
+    await lockSeveral(locks);
+
+    proxy.replaceServer('NOREPLICAS This server was replaced');
+    const calls = lockSeveral(locks);
+    await expect(locks.tryAcquire('f')).rejects.toMatchObject({ code: 'LOCK_BACKEND' });
+    blockEventLoop(LONG_BLOCK_MS);
+
+    expect((await blockUntilSettled(calls, 10)).error).toBeUndefined();
+  });
 });
 
 describe.each(TOPOLOGIES)('an app whose event loop is blocked, on the topology %s', (name) => {

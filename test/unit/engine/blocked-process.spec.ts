@@ -125,7 +125,7 @@ describe('a process that is blocked', () => {
 
   it.each([['a'], [['a', 'b']]] as const)('gives up %j near backendWait while a failure is certain', async (keys) => {
     for (const method of ['acquire', 'acquireOrQueue', 'reserve'] as const) {
-      world.store.intercept(method, () => Promise.reject(broken({ certainUntil: Infinity })));
+      world.store.intercept(method, () => Promise.reject(broken({ certainUntil: world.clock.now() })));
     }
     const call = watch(world.acquire(keys, { wait: Infinity, backendWait: 2_000 }));
 
@@ -141,7 +141,8 @@ describe('a process that is blocked', () => {
     const call = watch(world.acquire('a', { wait: Infinity, backendWait: 2_000 }));
     await block();
 
-    await world.clock.advance(900);
+    // The late look of a stopwatch counts as a sixteenth of its limit.
+    await world.clock.advance(850);
     expect(call.state).toBe('pending');
     await world.clock.advance(200);
     expect(call.error).toMatchObject({ code: 'LOCK_BACKEND' });

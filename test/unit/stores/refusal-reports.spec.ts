@@ -42,3 +42,15 @@ it('a server that words each error differently gets few reports', () => {
   for (let request = 0; request < 1_000; request += 1) reports.noteRefusal(new Error(`request ${request} failed`));
   expect(lines.length).toBeLessThan(10);
 });
+
+it('a series of forbidden keys is reported once, and so is a later series', () => {
+  reports = new RefusalReports({ onUnusableKey: (key) => lines.push(key) });
+  for (const series of ['a', 'b']) {
+    for (let second = 0; second < 60; second += 1) {
+      reports.noteForbidden(`${series}${second}`, new Error('NOPERM'));
+      jest.advanceTimersByTime(1_000);
+    }
+    jest.advanceTimersByTime(10_000);
+  }
+  expect(lines).toEqual(['a0', 'b0']);
+});

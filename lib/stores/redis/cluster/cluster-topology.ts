@@ -197,8 +197,8 @@ export class ClusterTopology implements Topology {
     };
 
     const missingKey = keyInSlot(this.init.keySpace, slot);
-    const clients = this.nodes.clientsAt(address);
-    const connection: Connection = createCommandConnection({ ...this.init, monitor }, clients, missingKey, address);
+    const init = { ...this.init, monitor, addressValidUntil: () => this.#slotMap.askedAt + REFRESH_INTERVAL_MS };
+    const connection: Connection = createCommandConnection(init, this.nodes.clientsAt(address), missingKey, address);
     this.#connections.set(address, connection);
     return connection;
   }

@@ -14,6 +14,8 @@ type Node = readonly [host: string | null, port: number, id?: string, details?: 
 export class SlotMap {
   /** A slot that has locks. If the client's prefix has a hash tag, this is the only one. Otherwise it is 0. */
   readonly lockSlot: number;
+  /** When the last finished refresh began, by `performance.now()`. One that no node has replied to counts too. */
+  askedAt = -Infinity;
   readonly #masterBySlot: (string | undefined)[] = [];
   /** Masters and replicas. */
   #knownNodes: readonly string[] = [];
@@ -47,8 +49,10 @@ export class SlotMap {
       slot === undefined ? undefined : client.eval('return 1', 1, keyInSlot(this.keySpace, slot));
     const query = (client: Redis): Promise<unknown> => Promise.all([querySlots(client), checkSlot(client)]);
 
+    const askedAt = performance.now();
     const [ranges] = (await runCommand(connection, query, { isIdempotent: false })) as readonly [readonly SlotRange[]];
     this.#update(ranges);
+    this.askedAt = askedAt;
   }
 
   /** Refreshes the map from any node. Concurrent calls share a query. Rejects with a `StoreFailure` if none replies. */
@@ -76,6 +80,8 @@ export class SlotMap {
       await hedgedQuery(knownNodes, query).catch(async () => hedgedQuery(await this.nodes.startNodes(), query));
     } catch (error) {
       throw notSentFailure('the Cluster cannot be used', { cause: error as Error, certainUntil: askedAt });
+    } finally {
+      this.askedAt = askedAt;
     }
   }
 

@@ -1,6 +1,6 @@
 // The key function of a message reads `args` before the pipes, catches the exception, and returns a key.
 import { describe, expect, it } from '@jest/globals';
-import { Controller, createParamDecorator, Scope, UseInterceptors, UsePipes, ValidationPipe } from '@nestjs/common';
+import { Controller, createParamDecorator, Scope, UseInterceptors, UsePipes } from '@nestjs/common';
 import type { NestInterceptor, Provider } from '@nestjs/common';
 import { APP_INTERCEPTOR, APP_PIPE } from '@nestjs/core';
 import { EventPattern, Payload } from '@nestjs/microservices';
@@ -58,12 +58,9 @@ describe('with a fallback, the first messages after a start keep their order', (
     return { Orders, paidEarly };
   }
 
-  // The pipe calls neither package for a string.
-  const validationPipe = new ValidationPipe({ validatorPackage: {} as never, transformerPackage: {} as never });
-
   it.each<[string, Provider[]]>([
     ['without pipes', []],
-    ['with a global ValidationPipe', [{ provide: APP_PIPE, useValue: validationPipe }]],
+    ['with a global pipe', [{ provide: APP_PIPE, useValue: { transform: String } }]],
   ])('in a microservice %s', async (_, providers) => {
     const { Orders, paidEarly } = defineOrders(EventPattern, Payload);
     Controller()(Orders);
