@@ -263,7 +263,7 @@ function explainOutlook(job: LoggedJob, outlook: Outlook): string {
   switch (outlook) {
     case 'repeated':
       return job.repeatsInterrupted
-        ? 'It begins again within catchUp, unless a later tick is due.'
+        ? 'It begins again within catchUp, unless a later tick is due or no replica has the job.'
         : 'It begins again if there is still time.';
     case 'too late':
       return job.repeatsInterrupted

@@ -128,7 +128,7 @@ export type AddJobOptions = InputOf<Omit<RunOnceOptions, 'due' | 'signal'>>;
 export interface RemoveJobOptions {
   /**
    * Whether the job only ends on this replica. Its record stays in Redis, so a job that is added under the same name
-   * still catches up on a missed tick, and repeats an interrupted run.
+   * still catches up on a missed tick.
    *
    * @default false
    */

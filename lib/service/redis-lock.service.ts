@@ -280,8 +280,8 @@ export class RedisLockService {
    * Stops a job of `addJob()` on this replica, and deletes its record. Call it on each replica, because one that still
    * has the job writes a new record. A run that has its lock already goes on. A shutdown stops the jobs by itself.
    *
-   * A tick that has begun does not begin again, even if the job is added again. To change the pattern or the options of a
-   * job, remove it with `keepRecord`, and add it again.
+   * A tick that has begun does not begin again, even if the job is added again. Only `'repeat'` still repeats an
+   * interrupted run. To change the pattern or the options of a job, remove it with `keepRecord`, and add it again.
    *
    * @throws {RedisLockOptionsError} when the job is a method under `@OnOneReplica()`.
    * @throws {LockBackendError} when Redis does not work. The job is stopped all the same.

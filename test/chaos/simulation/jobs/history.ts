@@ -80,6 +80,8 @@ export interface Write {
   readonly run: JobRun | undefined;
   /** Whether that run is a call of `runNow()`, whose `due` looks like a tick. */
   readonly isOfRunNow: boolean;
+  /** Whether the job stays removed. */
+  readonly isInTrace: boolean;
   /** The servers that have accepted it, each with the time, in the order in which they did. */
   readonly servers: Map<number, number>;
 }

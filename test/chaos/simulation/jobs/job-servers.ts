@@ -98,9 +98,6 @@ export class JobServers {
 
     const hasWritten = script === WRITE_RECORD && WRITE_RECORD.decode(reply, false) === 'written';
     if (hasWritten) this.#noteWrite(index, life, args);
-
-    const hasWrittenTrace = hasWritten && this.all[index]?.holder(keys[0] ?? '') === undefined;
-    if (hasWrittenTrace) this.#noteDeletion(life);
     return reply;
   }
 
@@ -137,7 +134,7 @@ export class JobServers {
     log?.(name, 'DELETES the record');
   }
 
-  #noteWrite(index: number, life: Life, [version, text = '']: readonly string[]): void {
+  #noteWrite(index: number, life: Life, [version, text = '', , , staysRemoved]: readonly string[]): void {
     const { history, now, log } = this.stage;
     const known = this.#writes.get(`${version} ${text}`);
     if (known !== undefined) return void known.servers.set(index, known.servers.get(index) ?? now);
@@ -149,6 +146,7 @@ export class JobServers {
       mark: tick === undefined ? undefined : tick - FIRST_TICK,
       next: next === undefined ? undefined : next - FIRST_TICK,
       run: run && sinceFirstTick(run),
+      isInTrace: staysRemoved === '1',
       isOfRunNow: usesRunNow && run !== undefined && idOf(run) !== progress?.runId,
     };
     this.#writes.set(`${version} ${text}`, write);

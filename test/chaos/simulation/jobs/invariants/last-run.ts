@@ -16,7 +16,9 @@ export function checkLastRun(inquiry: Inquiry, look: Look): void {
       reportAfterDataLoss: inquiry.losesData(since, look.to),
       ...excuses,
     });
-  if (latest !== undefined && (start?.at ?? -Infinity) < latest.at) report('an older run');
+  // A reminder that was removed has to stay gone, even while it is repeated: see checkReminderGone().
+  const isGone = said === null && inquiry.plan.date !== undefined && latest?.isInTrace === true;
+  if (latest !== undefined && !isGone && (start?.at ?? -Infinity) < latest.at) report('an older run');
 
   const run = start && history.runs.find((each) => each.start === start);
   if (start === undefined || run === undefined || said === null) return;

@@ -8,7 +8,8 @@ export function checkMark(inquiry: Inquiry, write: Write): void {
   const readAt = inquiry.earliestReadFor(write);
   // A single server refuses a write whose read is out of date. A server of a quorum that is behind may accept it.
   const knownUntil = plan.servers === 1 ? write.at : readAt;
-  const known = history.writes.findLast((each) => each.at < knownUntil && inquiry.hasMajority(each));
+  // The next record does not inherit the mark of a trace.
+  const known = history.writes.findLast((each) => each.at < knownUntil && !each.isInTrace && inquiry.hasMajority(each));
   if (known === undefined || (write.mark ?? -Infinity) >= (known.mark ?? -Infinity)) return;
 
   // A read may miss a write that is still on its way to a majority. No later read prefers the outranked write.
