@@ -37,10 +37,6 @@ export class AddedJob {
     return this.init.job;
   }
 
-  get hasPattern(): boolean {
-    return onlyTickOf(this.init.cronJob) === undefined;
-  }
-
   /** Never throws: a pattern that never occurs is logged, so that one tenant cannot keep the app from starting. */
   start(): void {
     const { cronJob, log } = this.init;

@@ -152,7 +152,7 @@ export class AppJobs {
       .then(() => this.#removeRecordAgain(name, removeRecord));
 
     // A reminder that removes itself has done its work, however its run ends.
-    const isDone = this.runner.currentRun?.name === name && job?.hasPattern !== true;
+    const isDone = this.runner.currentRun?.name === name;
     await removeRecord();
     if (isDone) await this.records.dropTracedRun(name);
   }

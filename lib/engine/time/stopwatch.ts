@@ -35,7 +35,7 @@ export interface StopwatchInit {
  */
 export class Stopwatch {
   /** The time between two looks. */
-  readonly intervalMs: number;
+  intervalMs: number;
   #countedMs = 0;
   #blockedMs = 0;
   #lookedAt: number;
@@ -48,7 +48,7 @@ export class Stopwatch {
     readonly limitMs: number,
     private readonly init: StopwatchInit = {},
   ) {
-    this.intervalMs = Math.max(limitMs / (clock.looksPerLimit ?? LOOKS_PER_LIMIT), MIN_INTERVAL_MS);
+    this.intervalMs = this.#intervalFor(limitMs);
     this.#lookedAt = init.since ?? clock.now();
     if (limitMs < Infinity) this.#scheduleLook();
   }
@@ -89,9 +89,16 @@ export class Stopwatch {
     this.#countedMs += gainedMs;
     this.#blockedMs = Math.max(0, this.#blockedMs + skippedMs - gainedMs);
     this.#lookedAt += skippedMs;
+    // Redis may be back right then, and a new connection needs all its turns of the event loop.
+    this.intervalMs = this.#intervalFor(leftMs);
+
     this.clock.clearTimer(this.#timer);
     if (this.leftMs <= 0) this.#look(this.limitMs);
     else this.#scheduleLook();
+  }
+
+  #intervalFor(ms: number): number {
+    return Math.max(ms / (this.clock.looksPerLimit ?? LOOKS_PER_LIMIT), MIN_INTERVAL_MS);
   }
 
   /** How much of the time since the last look was a block. */

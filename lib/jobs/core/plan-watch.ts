@@ -64,11 +64,14 @@ export class PlanWatch {
   /** Several methods may have one name. */
   readonly #byName = new Map<string, readonly Slot[]>();
   readonly #polls: PollQueue<Slot>;
+  /** An app may keep thousands of jobs whose date has passed. Their reads must not hold up those of other jobs. */
+  readonly #restingPolls: PollQueue<Slot>;
   readonly #retries: SharedRetry<Slot>;
 
   constructor(private readonly context: JobContext) {
     const { clock } = context;
     this.#polls = new PollQueue(clock, (slot) => this.#poll(slot));
+    this.#restingPolls = new PollQueue(clock, (slot) => this.#poll(slot));
     this.#retries = new SharedRetry({
       clock,
       retry: (slot) => this.#retry(slot),
@@ -116,9 +119,8 @@ export class PlanWatch {
       slot.isRepaired = false;
       slot.job.noteReconnect();
       if (slot.state === 'waiting') this.#polls.add(slot);
+      if (slot.state === 'resting') this.#restingPolls.add(slot);
     }
-    // An app may keep many jobs whose date has passed, so those come last.
-    for (const slot of this.#slots) if (slot.state === 'resting') this.#polls.add(slot);
   }
 
   close(): void {
@@ -149,6 +151,7 @@ export class PlanWatch {
   #moveTo(state: State, slot: Slot): void {
     this.context.clock.clearTimer(slot.timer);
     this.#polls.delete(slot);
+    this.#restingPolls.delete(slot);
     this.#retries.delete(slot);
     slot.timer = undefined;
     slot.state = state;

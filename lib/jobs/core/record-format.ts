@@ -35,7 +35,7 @@ export interface Progress {
   readonly crashes: number;
   /** `undefined` during the run. */
   readonly ending?: Ending | undefined;
-  /** Set if the run enters its end even in a trace. A run of version 0.7.0 does not, and may have finished unnoticed. */
+  /** Set if the run enters its end even in a trace. Up to version 0.7.0 it does not, and may have finished unnoticed. */
   readonly endsInTrace?: true | undefined;
 }
 
@@ -91,9 +91,8 @@ export function traceOf(record: JobRecord): JobRecord {
 
 /** The trace with the mark and its run, for a job that may have to repeat that tick. A write of it leaves the job removed. */
 export function traceWithRunOf(record: JobRecord): JobRecord {
-  const { progress, keepUntil } = record;
-  // Versions up to 0.6.0 have no `keepUntil`, and enter each end in a new record.
-  const showsEnd = progress?.ending !== undefined || progress?.endsInTrace === true || keepUntil === undefined;
+  const { progress } = record;
+  const showsEnd = progress?.ending !== undefined || progress?.endsInTrace === true;
   if (progress === undefined || !showsEnd) return { ...traceOf(record), staysRemoved: true };
 
   return { ...record, progress: { ...progress, endsInTrace: true }, next: undefined, staysRemoved: true };

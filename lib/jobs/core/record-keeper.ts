@@ -83,7 +83,9 @@ export class RecordKeeper {
 
     const sentAt = clock.epoch();
     const { record: stored, isRemoved, now } = await records.read(job.name);
-    if (!isRemoved && isOlderThan(stored, seen)) {
+    // A wrong clock can leave a mark in the future. An operator has to be able to delete that record.
+    const isSeenValid = (seen.mark ?? now) <= now + toleranceOf(job);
+    if (!isRemoved && isSeenValid && isOlderThan(stored, seen)) {
       // The record keeps its version, so that a replica which has seen a later one replaces it in turn.
       await this.#tryReplace(job, { ...seen, version: stored.version }, seen.version);
       return { ...(await this.read(job, takesOver)), isRestored: true };

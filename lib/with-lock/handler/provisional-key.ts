@@ -66,9 +66,7 @@ export class ProvisionalKey {
         return true;
       }
 
-      // A key may also change with the time, or because a pipe has changed the request.
-      const keyWithoutArguments = method.keys.keysOf({ ...context, args: missingArguments() });
-      if (!isSameKey(key, keyWithoutArguments)) endProvisionalKeys(method);
+      endIfArgumentsMatter(method, context, key);
     } catch {
       // The acquisition after the pipes calls the function again, and throws its error.
     }
@@ -89,16 +87,27 @@ export class ProvisionalKey {
 
 /**
  * A message that waits for a fallback loses its place among the messages of its real key. But its arguments are known
- * before the pipes. If they make another key, the provisional one is a fallback, and need not be locked.
+ * before the pipes. If they make another key, the provisional one is a fallback, and the method stops locking it.
  */
-export function isFallbackOfMessage(method: LockedMethod, execution: ExecutionContext, key: Key): boolean {
+export function trySkipFallback(method: LockedMethod, execution: ExecutionContext, key: Key): boolean {
   try {
     const args = rawArgumentsOf(execution, method.propertyKey);
-    return args !== undefined && !isSameKey(key, method.keys.keysOf(handlerContext(method.target, execution, args)));
+    if (args === undefined) return false;
+
+    const context = handlerContext(method.target, execution, args);
+    const rawKey = method.keys.keysOf(context);
+    if (!isSameKey(rawKey, key)) endIfArgumentsMatter(method, context, rawKey);
+    return method.state.keyNeedsArguments;
   } catch {
     // A global pipe may still turn these arguments into valid ones.
     return false;
   }
+}
+
+/** A key may also change with the time, or because a pipe has changed the request. */
+function endIfArgumentsMatter(method: LockedMethod, context: LockKeyContext, key: Key): void {
+  const keyWithoutArguments = method.keys.keysOf({ ...context, args: missingArguments() });
+  if (!isSameKey(key, keyWithoutArguments)) endProvisionalKeys(method);
 }
 
 /** All requests of a function with a fallback would take turns for that one key. So they wait for their pipes instead. */

@@ -64,7 +64,7 @@ it.each([
 it.each([
   ['this version is repeated', true, { endsInTrace: true }, true],
   ['version 0.7.0 is not repeated, because it may have finished', true, {}, false],
-  ['version 0.6.0 is repeated', false, {}, true],
+  ['version 0.6.0 is not repeated either', false, {}, false],
 ])('after a removal, a run without an end of %s', async (_, hasKeepUntil, fields, ran) => {
   const { server, fleet } = await start(1);
   const due = lastTick() - HOUR;
@@ -109,6 +109,23 @@ it.each([
   await server.command('CLIENT', 'KILL', 'TYPE', 'normal');
   await eventually(hasSucceeded);
   expect(await locks.internals.jobs.records.describe('mail')).toEqual(before);
+});
+
+it('a run that has finished after a removal is not owed again if its new record is deleted', async () => {
+  const { server, fleet } = await start(1);
+  const { locks } = fleet.replicas[0]!;
+  const { records } = locks.internals.jobs;
+  const options = { due: new Date(lastTick() - HOUR), catchUp: WEEK, onInterrupted: 'repeat' } as const;
+
+  await locks.runOnce(NAME, options, async () => {
+    await records.remove(NAME);
+    // A replica that adds the job again plans its next tick.
+    await records.tryReplace(NAME, { ...(await records.read(NAME)).record, next: Date.now() + HOUR });
+  });
+  expect(await server.command('DEL', RECORD)).toBe(1);
+
+  expect(await locks.runOnce(NAME, options, () => 1)).toMatchObject({ ran: false });
+  expect(await server.command('PTTL', TRACE)).toBeGreaterThan(0);
 });
 
 it('a job is removed from a server whose memory is full, and leaves its trace', async () => {

@@ -132,6 +132,17 @@ describe.each([
     expect(ticks).toEqual([DATE.getTime()]);
   });
 
+  it('is not repeated if it has removed itself', async () => {
+    const { first, second, ticks, add } = await start();
+    add(first, time, options, () => first.locks.removeJob(JOB).then(() => deferred().promise));
+    await pass(HOUR + SECOND);
+    add(second, time, options);
+    await first.app.close();
+    await pass(HOUR);
+
+    expect(ticks).toEqual([DATE.getTime()]);
+  });
+
   it('is not repeated after a forced release', async () => {
     const { second, ticks, add } = await startRun();
     await second.locks.forceRelease(JOB);

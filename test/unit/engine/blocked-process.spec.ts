@@ -135,14 +135,22 @@ describe('a process that is blocked', () => {
     expect(call.error).toMatchObject({ code: 'LOCK_BACKEND', message: expect.not.stringContaining('blocked') });
   });
 
+  it('leaves Redis many turns after a certain failure, however little time is left', async () => {
+    const failure = broken({ certainUntil: world.clock.now() + 1_800 });
+    world.store.intercept('acquire', () => Promise.reject(failure));
+    const call = watch(world.acquire('a', { wait: Infinity, backendWait: 2_000 }));
+
+    for (let turn = 0; turn < 12; turn += 1) await block();
+    expect(call.state).toBe('pending');
+  });
+
   it('only counts a block for as long as the failure was certain', async () => {
     const failure = broken({ certainUntil: world.clock.now() + 1_000 });
     world.store.intercept('acquire', () => Promise.reject(failure));
     const call = watch(world.acquire('a', { wait: Infinity, backendWait: 2_000 }));
     await block();
 
-    // The late look of a stopwatch counts as a sixteenth of its limit.
-    await world.clock.advance(850);
+    await world.clock.advance(900);
     expect(call.state).toBe('pending');
     await world.clock.advance(200);
     expect(call.error).toMatchObject({ code: 'LOCK_BACKEND' });

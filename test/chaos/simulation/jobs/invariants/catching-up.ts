@@ -68,7 +68,8 @@ function isKeptByTrace(inquiry: Inquiry, run: Run, chance: Chance): boolean {
   const { deletions, starts } = inquiry.history;
   const from = inquiry.lockedAt(run);
   const removedAt = deletions.find((at) => from <= at && at <= chance.to);
-  if (removedAt === undefined) return false;
+  // "A run in which the job has removed itself is not taken over."
+  if (removedAt === undefined || run.removedJobAt !== undefined) return false;
 
   const hasManualRun = starts.some(({ isOfRunNow, at }) => isOfRunNow && removedAt <= at && at <= chance.to);
   return !hasManualRun && !inquiry.forgetsTicks(from, chance.to);
