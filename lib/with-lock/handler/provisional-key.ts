@@ -66,7 +66,7 @@ export class ProvisionalKey {
         return true;
       }
 
-      endIfArgumentsMatter(method, context, key);
+      if (comesFromArguments(method, context, key)) endProvisionalKeys(method);
     } catch {
       // The acquisition after the pipes calls the function again, and throws its error.
     }
@@ -96,7 +96,8 @@ export function trySkipFallback(method: LockedMethod, execution: ExecutionContex
 
     const context = handlerContext(method.target, execution, args);
     const rawKey = method.keys.keysOf(context);
-    if (!isSameKey(rawKey, key)) endIfArgumentsMatter(method, context, rawKey);
+    // Earlier messages keep waiting, because the fallback may be their real key.
+    if (!isSameKey(rawKey, key) && comesFromArguments(method, context, rawKey)) method.state.keyNeedsArguments = true;
     return method.state.keyNeedsArguments;
   } catch {
     // A global pipe may still turn these arguments into valid ones.
@@ -105,9 +106,9 @@ export function trySkipFallback(method: LockedMethod, execution: ExecutionContex
 }
 
 /** A key may also change with the time, or because a pipe has changed the request. */
-function endIfArgumentsMatter(method: LockedMethod, context: LockKeyContext, key: Key): void {
+function comesFromArguments(method: LockedMethod, context: LockKeyContext, key: Key): boolean {
   const keyWithoutArguments = method.keys.keysOf({ ...context, args: missingArguments() });
-  if (!isSameKey(key, keyWithoutArguments)) endProvisionalKeys(method);
+  return !isSameKey(key, keyWithoutArguments);
 }
 
 /** All requests of a function with a fallback would take turns for that one key. So they wait for their pipes instead. */

@@ -55,7 +55,7 @@ describe('with a fallback, the first messages after a start keep their order', (
       await eventually(() => begun.length === BACKLOG.length);
       return IDS.filter((id) => begun.indexOf(`paid ${id}`) < begun.indexOf(`created ${id}`));
     };
-    return { Orders, paidEarly };
+    return { Orders, begun, paidEarly };
   }
 
   it.each<[string, Provider[]]>([
@@ -68,6 +68,16 @@ describe('with a fallback, the first messages after a start keep their order', (
 
     await Promise.all(BACKLOG.map(([event, id]) => server.deliver(event, id)));
     expect(await paidEarly()).toEqual([]);
+  });
+
+  it('also those whose real key is the fallback', async () => {
+    const { Orders, begun } = defineOrders(EventPattern, Payload);
+    Controller()(Orders);
+    const { server } = await startConsumer({ controllers: [Orders] });
+
+    await Promise.all(['a', 'b', '1', 'c'].map((id) => server.deliver('paid', id)));
+    await eventually(() => begun.length === 4);
+    expect(begun.filter((each) => each !== 'paid 1')).toEqual(['paid a', 'paid b', 'paid c']);
   });
 
   it.each(SOCKET_PLATFORMS)('in a gateway on platform %#', async ({ adapter, connect }) => {
