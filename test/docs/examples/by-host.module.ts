@@ -10,7 +10,7 @@ import { RedisLockModule } from 'nestjs-redis-lock';
       useFactory: (config: ConfigService) => ({
         connection: {
           host: config.getOrThrow<string>('REDIS_HOST'),
-          port: config.get<string>('REDIS_PORT'), // text is fine: the module converts it
+          port: config.get<string>('REDIS_PORT'), // a string is fine: the module converts it
           password: config.get<string>('REDIS_PASSWORD'),
         },
       }),

@@ -6,7 +6,7 @@ import { OperatorGuard } from './operator-login.js';
 const IS_PUBLIC = 'isPublic';
 const Public = () => SetMetadata(IS_PUBLIC, true);
 
-/** Stands for the login of an app. Nobody is logged in, so it only admits requests to public routes. */
+/** Stands in for your app's login. Nobody is logged in, so it only admits requests to public routes. */
 @Injectable()
 class LoginGuard implements CanActivate {
   constructor(private readonly reflector: Reflector) {}

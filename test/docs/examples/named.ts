@@ -14,13 +14,13 @@ export class Stock {
 
 @Module({
   imports: [
-    // The import that your app already has. Only one may be without a name.
+    // The import that your app already has. Only one may be unnamed.
     RedisLockModule.forRootAsync({
       useFactory: () => ({ connection: process.env.REDIS_URL ?? 'redis://localhost:6379' }),
     }),
     RedisLockModule.forRootAsync({
       name: 'stock',
-      inject: ['REDIS'], // a client, from a global module of yours
+      inject: ['REDIS'], // a client from one of your global modules
       useFactory: (redis: Redis) => ({ connection: redis, keyPrefix: 'stock:', defaults: { ttl: 5_000 } }),
     }),
   ],

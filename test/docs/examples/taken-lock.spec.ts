@@ -4,7 +4,7 @@ import { LockNotAcquiredError } from 'nestjs-redis-lock';
 import { LockTestControl, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { OrderController } from './order.controller.js';
 
-it('rejects a payment while another process holds the lock of the order', async () => {
+it('rejects a payment while another process holds the order lock', async () => {
   const module = await Test.createTestingModule({
     imports: [RedisLockTestingModule.forRoot({ defaults: { wait: 100 } })],
     controllers: [OrderController],
