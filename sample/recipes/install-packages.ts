@@ -7,6 +7,6 @@ export function installPackagesOf(recipe: string): void {
   const cwd = join(import.meta.dirname, recipe);
   if (!existsSync(join(cwd, 'package.json'))) return;
 
-  // Only the lines of the recipe go to stdout.
+  // Only the recipe's output goes to stdout.
   execFileSync('npm', ['install', '--no-audit', '--no-fund', '--loglevel=error'], { cwd, stdio: ['ignore', 2, 2] });
 }

@@ -56,7 +56,7 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: { severity: critical, job: shop }
-            exp_annotations: { summary: shop cannot ask Redis for locks, runbook: Redis is down }
+            exp_annotations: { summary: shop cannot acquire locks from Redis, runbook: Redis is down }
       - { alertname: LocksWithoutRedis, eval_time: 40m, exp_alerts: [] }
 
   - name: one lock is stuck, one is busy, and a job skips

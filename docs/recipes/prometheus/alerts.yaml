@@ -25,10 +25,10 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: '{{ $labels.job }} cannot ask Redis for locks'
+          summary: '{{ $labels.job }} cannot acquire locks from Redis'
           runbook: Redis is down
 
-      # Jobs that skip find their lock busy by design: the last two lines of this rule and the next leave them out.
+      # Jobs that skip find their lock already held by design: the last two lines of this rule and the next leave them out.
       - alert: LockStuck
         expr: >
           sum by (job, nestjs_redis_lock_label) (increase(nestjs_redis_lock_calls_total{nestjs_redis_lock_outcome="busy"}[10m])) > 0
@@ -64,22 +64,22 @@ groups:
           runbook: Waiting is slow
 
   # Only one replica runs each tick, and a deploy resets its metrics. So these rules combine all replicas, and keep their
-  # own results. They depend on each other, in this order. The label `job` is Prometheus's name for your app.
+  # own results. They depend on each other, in this order. The `job` label is Prometheus's name for your app.
   - name: nestjs-redis-lock-jobs
     interval: 1m
     rules:
-      # How long a job may go without a success. Add one such rule for each job that needs another limit than 26 hours.
+      # How long a job may go without a success. Add one such rule for each job that needs a limit other than 26 hours.
       # - record: nestjs_redis_lock:job_own_limit:seconds
       #   expr: vector(15 * 60)
       #   labels: { job: shop, nestjs_redis_lock_label: poll }
 
-      # When a replica last had metrics of the job. A job is forgotten a week later.
+      # When a replica last had metrics for the job. A job is forgotten a week later.
       - record: nestjs_redis_lock:job_last_seen:timestamp
         expr: >
           max by (job, nestjs_redis_lock_service, nestjs_redis_lock_label) (timestamp(nestjs_redis_lock_job_runs_total))
           or last_over_time(nestjs_redis_lock:job_last_seen:timestamp[1d]) > time() - 7 * 86400
 
-      # The default fits a daily job, also on the day with 25 hours.
+      # The default fits a daily job, even on a 25-hour day.
       - record: nestjs_redis_lock:job_limit:seconds
         expr: >
           max by (job, nestjs_redis_lock_service, nestjs_redis_lock_label) (nestjs_redis_lock:job_own_limit:seconds)

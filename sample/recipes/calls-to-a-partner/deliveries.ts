@@ -1,7 +1,7 @@
 import { Injectable } from '@nestjs/common';
 import { WithLock } from 'nestjs-redis-lock';
 
-/** The API of a partner that accepts five calls at a time, and refuses more. */
+/** A partner API that accepts at most five calls at a time. */
 export abstract class Partner {
   abstract deliver(parcel: number): Promise<void>;
 }

@@ -4,7 +4,7 @@ import { WithLock } from 'nestjs-redis-lock';
 @Controller('articles/:id')
 export class ArticleController {
   @Put()
-  @WithLock('article:{0}', { wait: 0 }) // if the lock is taken, the filter answers
+  @WithLock('article:{0}', { wait: 0 }) // if the lock is already held, the filter responds
   async save(@Param('id') id: string) {
     return { id, state: 'saved' };
   }

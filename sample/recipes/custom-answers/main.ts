@@ -7,7 +7,7 @@ import { ArticleModule } from './article.module.js';
 
 const ADAPTERS = { Express: ExpressAdapter, Fastify: FastifyAdapter };
 
-/** Somebody holds the lock of an article, and a client wants to save and to print it. */
+/** A client tries to save and print an article whose lock is already held. */
 export async function show(redisUrl: string, say: (line: string) => void): Promise<void> {
   const module = {
     module: class RootModule {},

@@ -7,9 +7,9 @@ interface Report {
   readonly testResults: readonly { readonly assertionResults: readonly { readonly title: string }[] }[];
 }
 
-/** Runs the test as `npx jest` does. No Redis is asked. */
+/** Runs the test as `npx jest` does. It does not use Redis. */
 export async function show(_redisUrl: string, say: (line: string) => void): Promise<void> {
-  // The settings of this repository, without the servers that they start.
+  // This repository's settings, without the servers that they start.
   const { default: settings } = (await import(pathToFileURL(resolve('jest.config.js')).href)) as {
     default: Record<string, unknown>;
   };

@@ -1,7 +1,7 @@
 import { Controller, HttpException, Post } from '@nestjs/common';
 import { WithLock } from 'nestjs-redis-lock';
 
-/** Makes a large file, which takes minutes. */
+/** Creates a large file, which takes minutes. */
 export abstract class Exporter {
   abstract run(): Promise<string>;
 }

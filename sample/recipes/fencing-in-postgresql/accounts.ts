@@ -12,7 +12,7 @@ export class Accounts {
     private readonly db: Pool,
   ) {}
 
-  /** Reads the balance, calls `change`, which may take long, and writes its result. */
+  /** Reads the balance, calls `change`, which may be slow, and writes its result. */
   change(id: string, change: (balance: number) => Promise<number>): Promise<number> {
     return this.locks.withLock(lockKey`account:${id}`, async ({ fencingToken }) => {
       const { rows } = await this.db.query<{ balance: number }>(READ, [id, fencingToken]);

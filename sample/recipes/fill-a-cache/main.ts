@@ -4,7 +4,7 @@ import { Redis } from 'ioredis';
 import { withReplicas } from '../with-replicas.js';
 import { Reports, Warehouse } from './reports.js';
 
-/** Three replicas each get ten requests for a report that no cache has yet. */
+/** Three replicas each get ten requests for a report that is not cached yet. */
 export async function show(redisUrl: string, say: (line: string) => void): Promise<void> {
   const redis = new Redis(redisUrl, { keyPrefix: `${randomUUID()}:` }); // an empty cache
   const warehouse: Warehouse = {

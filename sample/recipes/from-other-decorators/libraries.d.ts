@@ -1,4 +1,4 @@
-// What the recipe uses of these packages. They are only installed when it runs, but its types are always checked.
+// The parts of these packages that the recipe uses. They are only installed when it runs, but it is always type-checked.
 
 declare module 'murlock' {
   import type { DynamicModule } from '@nestjs/common';

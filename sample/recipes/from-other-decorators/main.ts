@@ -8,7 +8,7 @@ import { countOverlaps } from '../count-overlaps.js';
 import { OrderService as NewOrders } from './after.js';
 import { OrderService as OldOrders } from './before.js';
 
-/** An old and a new app work on the same order, as during a roll-out. */
+/** An old and a new app work on the same order, as during a rolling deploy. */
 export async function show(redisUrl: string, say: (line: string) => void): Promise<void> {
   const retries = { wait: 1, maxAttempts: 1_000 };
   const oldApp = await start(OldOrders, [

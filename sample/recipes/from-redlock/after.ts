@@ -6,7 +6,7 @@ export class Transfers {
   constructor(private readonly locks: RedisLockService) {}
 
   transfer(from: string, to: string, book: (signal: AbortSignal) => Promise<void>): Promise<void> {
-    // No lockKey here: the keys have to equal those of redlock, which does not escape values.
+    // No lockKey here: the keys have to match redlock's, and redlock does not escape values.
     return this.locks.withLock([`account:${from}`, `account:${to}`], { ttl: 5_000 }, ({ signal }) => book(signal));
   }
 }

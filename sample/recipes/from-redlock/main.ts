@@ -5,7 +5,7 @@ import { countOverlaps } from '../count-overlaps.js';
 import { TransferModule, Transfers as NewTransfers } from './after.js';
 import { Transfers as OldTransfers } from './before.js';
 
-/** An old and a new app work on Bob's account, as during a roll-out. */
+/** An old and a new app work on Bob's account, as during a rolling deploy. */
 export async function show(redisUrl: string, say: (line: string) => void): Promise<void> {
   process.env.REDIS_URL = redisUrl;
   const redis = new Redis(redisUrl);

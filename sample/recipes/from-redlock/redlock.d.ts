@@ -1,4 +1,4 @@
-/** What the recipe uses of it. The package has types, which TypeScript does not find in ES modules. */
+/** The parts that the recipe uses. The package has types, which TypeScript does not find in ES modules. */
 declare module 'redlock' {
   import type { Redis } from 'ioredis';
 

@@ -9,7 +9,7 @@ import { CardProvider } from './card-provider.js';
 import { PaymentController } from './payment.controller.js';
 import { Receipts } from './receipts.js';
 
-/** A client loses its connection while its card is charged, and tries again at another replica. */
+/** A client loses its connection while its card is being charged, and retries on another replica. */
 export async function show(redisUrl: string, say: (line: string) => void): Promise<void> {
   const redis = new Redis(redisUrl);
   const connection = new AbortController();

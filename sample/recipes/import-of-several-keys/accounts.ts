@@ -1,4 +1,4 @@
-/** Where the balances are, in cents. */
+/** Stores the balances, in cents. */
 export abstract class Accounts {
   abstract read(names: readonly string[]): Promise<Map<string, number>>;
   /** Writes all of them at once. */

@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { withReplicas } from '../with-replicas.js';
 import { Statements } from './statements.js';
 
-/** Two statements are quick, the third one's printer has run out of paper. */
+/** Two statements print quickly. The printer runs out of paper on the third. */
 export async function show(redisUrl: string, say: (line: string) => void): Promise<void> {
   await withReplicas(1, { connection: redisUrl }, { providers: [Statements] }, async ([app]) => {
     const statements = app.get(Statements);

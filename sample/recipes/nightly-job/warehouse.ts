@@ -1,4 +1,4 @@
-/** Stands in for the work that the jobs of docs/jobs.md do. */
+/** Stands in for the work done by the jobs in docs/jobs.md. */
 export abstract class Warehouse {
   abstract exportOrders(): Promise<void>;
   /** Exports the orders of one day, and replaces an earlier export of that day. */

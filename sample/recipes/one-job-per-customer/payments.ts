@@ -23,7 +23,7 @@ export class Payments extends WorkerHost {
   }
 }
 
-/** Another job of this customer is running. This one frees its place in the worker, and is retried in a second. */
+/** Another job for this customer is running. This one frees its worker slot and is retried in a second. */
 async function comeBackLater(job: Job, token?: string): Promise<never> {
   await job.moveToDelayed(Date.now() + 1_000, token);
   throw new DelayedError();

@@ -3,7 +3,7 @@ import { NestFactory } from '@nestjs/core';
 import { RedisLockModule } from 'nestjs-redis-lock';
 import { Feed, PriceFeed } from './price-feed.js';
 
-/** Two replicas start, and the one that leads shuts down. */
+/** Two replicas start, and the leader shuts down. */
 export async function show(redisUrl: string, say: (line: string) => void): Promise<void> {
   const leaders = new EventEmitter();
   const start = (name: string) => {

@@ -3,7 +3,7 @@ import { NestFactory } from '@nestjs/core';
 import { RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
 import { StuckLocks } from './stuck-locks.js';
 
-/** An export waits for a partner that does not answer, and the next export for the lock. An operator finds the first one and ends it. */
+/** An export hangs on an unresponsive partner and blocks the next one. An operator finds and ends it. */
 export async function show(redisUrl: string, say: (line: string) => void): Promise<void> {
   const office = {
     module: class OfficeModule {},

@@ -4,7 +4,7 @@ import { freePort } from '../../../tools/redis-server/free-port.js';
 import { MetricsController } from '../../../docs/recipes/prometheus/metrics.controller.js';
 import { MetricsModule } from './metrics.module.js';
 
-/** One caller pays an order, one finds the lock taken, and one loses its lock. Then both pages of metrics are read. */
+/** One caller pays an order, one finds the lock held, and one loses its lock. Then both metrics pages are read. */
 export async function show(redisUrl: string, say: (line: string) => void): Promise<void> {
   const port = await freePort();
   const shop = {

@@ -1,7 +1,7 @@
 import { Injectable } from '@nestjs/common';
 import { WithLock } from 'nestjs-redis-lock';
 
-/** Prices and discounts are in different files, which nobody can write at the same time. */
+/** Prices and discounts are in separate files, which cannot be updated in one atomic write. */
 export abstract class Files {
   abstract read(name: string): Promise<number>;
   abstract write(name: string, value: number): Promise<void>;

@@ -6,6 +6,6 @@ export interface OrderEvent {
 /** Stands in for your database. */
 export abstract class OrderEvents {
   abstract isHandled(eventId: string): Promise<boolean>;
-  /** Changes the order and stores the ID of the event, in one transaction. */
+  /** Changes the order and stores the event ID, in one transaction. */
   abstract handle(event: OrderEvent): Promise<void>;
 }

@@ -6,7 +6,7 @@ const SECRET = randomBytes(32);
 
 export const sign = (body: string | Buffer): string => createHmac('sha256', SECRET).update(body).digest('hex');
 
-/** Stands in for the check that your sender prescribes. The app needs the option `rawBody`. */
+/** Stands in for the check that your sender requires. The app needs the `rawBody` option. */
 @Injectable()
 export class SignatureGuard implements CanActivate {
   canActivate(context: ExecutionContext): boolean {
