@@ -83,6 +83,17 @@ export class RedisLockModule extends BaseLockModule {
   /**
    * Registers a lock service. Import it once per `name`, in the root module.
    *
+   * @example
+   * ```ts
+   * import { RedisLockModule } from 'nestjs-redis-lock';
+   * ```
+   * > ```ts
+   * >@Module({
+   * >   imports: [RedisLockModule.forRoot({ connection: 'redis://localhost:6379' })],
+   * > })
+   * > export class AppModule {}
+   * > ```
+   *
    * @param options - see `RedisLockModuleOptions` for the defaults. They are checked when the app starts. Values may be
    *   text, as environment variables are.
    * @returns the module, for `imports`.
@@ -97,6 +108,25 @@ export class RedisLockModule extends BaseLockModule {
 
   /**
    * Registers a lock service whose options are made by a factory, a class, or a provider that exists.
+   *
+   * @example
+   * ```ts
+   * import { RedisLockModule } from 'nestjs-redis-lock';
+   * ```
+   * > ```ts
+   * >@Module({
+   * >   imports: [
+   * >     ConfigModule.forRoot({ isGlobal: true }),
+   * >     RedisLockModule.forRootAsync({
+   * >       inject: [ConfigService],
+   * >       useFactory: (config: ConfigService) => ({
+   * >         connection: config.getOrThrow<string>('REDIS_URL'),
+   * >       }),
+   * >     }),
+   * >   ],
+   * > })
+   * > export class AppModule {}
+   * > ```
    *
    * @param options - exactly one of `useFactory`, `useClass` and `useExisting`, and what it needs. Of the module's
    *   options, only `name` and `isGlobal` belong here. Any other one is ignored, with a warning when the app starts.

@@ -20,6 +20,19 @@ const currentRunParameter = createParamDecorator(noRunYet);
  *
  * A value that a caller passes for the parameter is ignored, with a warning. `locks.runNow()` takes another `due`.
  *
+ * @example
+ * ```ts
+ * import { CurrentRun, OnOneReplica, type RunningJob } from 'nestjs-redis-lock';
+ * ```
+ * > ```ts
+ * >@Cron('0 22 * * *', { timeZone: 'UTC' })
+ * >@OnOneReplica('export', { catchUp: '6h' })
+ * > async exportOrders(@CurrentRun() run: RunningJob) {
+ * >   // A late run may start after midnight, so take the day from the tick.
+ * >   await this.orders.exportDay(run.due);
+ * > }
+ * > ```
+ *
  * @publicApi
  */
 export function CurrentRun(): ParameterDecorator {

@@ -40,6 +40,18 @@ type RefusesOtherMethods = <Method extends (...args: any[]) => unknown>(
  * To run the job manually, call `locks.runNow(name)`. Under `@Interval()`, a direct call of the method counts as a
  * tick, unless the caller holds the lock `name`.
  *
+ * @example
+ * ```ts
+ * import { OnOneReplica } from 'nestjs-redis-lock';
+ * ```
+ * > ```ts
+ * >@Cron('0 3 * * *', { timeZone: 'UTC' })
+ * >@OnOneReplica('cleanup')
+ * > async cleanUp() {
+ * >   await this.orders.deleteAbandoned();
+ * > }
+ * > ```
+ *
  * @param name - the name of the job, and the key of its lock. It is plain text, not a template. Each job needs its own.
  * @param options - see `OnOneReplicaOptions` for the defaults.
  * @throws {RedisLockOptionsError} at decoration, when the name or an option is wrong; when the app starts, if the

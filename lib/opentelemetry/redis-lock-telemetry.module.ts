@@ -61,6 +61,21 @@ export class RedisLockTelemetryModule implements OnApplicationShutdown {
   /**
    * Records metrics and spans until the app shuts down.
    *
+   * @example
+   * ```ts
+   * import { RedisLockModule } from 'nestjs-redis-lock';
+   * import { RedisLockTelemetryModule } from 'nestjs-redis-lock/opentelemetry';
+   * ```
+   * > ```ts
+   * >@Module({
+   * >   imports: [
+   * >     RedisLockModule.forRoot({ connection: 'redis://localhost:6379' }),
+   * >     RedisLockTelemetryModule.forRoot(),
+   * >   ],
+   * > })
+   * > export class AppModule {}
+   * > ```
+   *
    * @param options - the providers. `true` means the global one, which is the default. Booleans may be text.
    * @returns the module, for `imports`.
    * @throws {RedisLockOptionsError} when an option is wrong.

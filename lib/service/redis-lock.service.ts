@@ -83,6 +83,14 @@ export class RedisLockService {
    * Acquires a lock, and waits while others hold it. The caller has to release it. A forgotten lock is renewed until
    * the returned object is garbage-collected, which can take long. Only then does it expire, with a warning.
    *
+   * @example
+   * ```ts
+   * async pay(id: number) {
+   *   await using lock = await this.locks.acquire(lockKey`order:${id}`);
+   *   await this.orders.chargeUnlessPaid(id, lock.fencingToken);
+   * } // the lock is released here, even after an error
+   * ```
+   *
    * @param key - 1 to 512 bytes of UTF-8 without control characters. Up to 100 keys are acquired at once, all or none.
    * @param options - override the module's `defaults`.
    * @throws {LockNotAcquiredError} when others held the lock for `wait` milliseconds.
@@ -138,6 +146,15 @@ export class RedisLockService {
   /**
    * As `acquire()`, but returns `null` if others hold the lock. Tries once, or for as long as the option `wait` of this
    * call says: the module's `defaults.wait` has no effect here.
+   *
+   * @example
+   * ```ts
+   * async sendReminder(id: number) {
+   *   await using lock = await this.locks.tryAcquire(lockKey`order:${id}`);
+   *   if (lock === null) return; // already held
+   *   await this.orders.remindUnlessPaid(id);
+   * }
+   * ```
    */
   tryAcquire(key: string | readonly string[], options?: LockOptionsInput): Promise<Lock | null>;
   tryAcquire(key: string | readonly string[], options?: LockOptions): Promise<Lock | null>;
@@ -156,6 +173,17 @@ export class RedisLockService {
   /**
    * Runs `fn` under the lock, and then releases it as the option `release` says. What `fn` returns or throws passes
    * through unchanged, even if the lock is lost (`lock.signal` aborts) or its release fails (it is logged and retried).
+   *
+   * @example
+   * ```ts
+   * async pay(id: number) {
+   *   await this.locks.withLock(lockKey`order:${id}`, { wait: '2s' }, async (lock) => {
+   *     if (await this.orders.isPaid(id)) return;
+   *     lock.signal.throwIfAborted(); // throws if the lock was lost
+   *     await this.orders.charge(id);
+   *   });
+   * }
+   * ```
    *
    * @param key - as for `acquire()`, whose errors this method throws too.
    * @param fn - gets the lock. If it releases the lock itself, the rest of it runs without.
@@ -193,6 +221,18 @@ export class RedisLockService {
    * A leader that was frozen may still have requests in flight when the next one begins. Pass `lock.fencingToken` to
    * what `fn` writes to, and refuse smaller ones there.
    *
+   * @example
+   * ```ts
+   * onApplicationBootstrap() {
+   *   // Not awaited: it only resolves at shutdown.
+   *   void this.locks.lead('price-feed', async ({ signal, fencingToken }) => {
+   *     for await (const prices of this.prices.watch(signal)) {
+   *       await this.prices.save(prices, fencingToken);
+   *     }
+   *   });
+   * }
+   * ```
+   *
    * @returns when the app begins to shut down or `options.signal` aborts, after `fn` has ended. While Redis does not
    *   work, the call keeps trying. Do not await it in a hook that runs at the start: the app would never start.
    * @throws {LockClosedError} when the app already shuts down.
@@ -218,12 +258,16 @@ export class RedisLockService {
    * Runs one tick of a job on one replica, of all that call this method for it. It is `@OnOneReplica()` for another
    * scheduler. What `fn` throws passes through.
    *
-   * ```ts
-   * await locks.runOnce('report', { due: plannedTime }, (lock, run) => report(run.due));
-   * ```
-   *
    * With `catchUp`, the call may last that long: it waits for Redis or for the previous run. With `'repeat'`, it also
    * waits for the end of the run on another replica.
+   *
+   * @example
+   * ```ts
+   * // Your scheduler calls this on every replica, with the same scheduled time.
+   * async onTick(due: Date) {
+   *   await this.locks.runOnce('export', { due }, () => this.orders.exportDay(due));
+   * }
+   * ```
    *
    * @param name - the name of the job, and the key of its lock, as for `acquire()`.
    * @returns the result of `fn`, or why this replica did not run it. A tick that did not run anywhere is also logged.
@@ -243,6 +287,14 @@ export class RedisLockService {
    * Runs a job of this app manually, on this replica: a method under `@OnOneReplica()`, or a job of `addJob()`. The run
    * needs the job's lock like any other, and does not use up a tick. What the job throws passes through.
    *
+   * @example
+   * ```ts
+   * async exportAgain(due: Date) {
+   *   const outcome = await this.locks.runNow('export', { due });
+   *   if (!outcome.ran) throw new ConflictException(`Skipped: ${outcome.reason}`);
+   * }
+   * ```
+   *
    * @param options - `due` runs a tick again, such as one that has failed.
    * @returns the result of the job, or why it did not run. The reason is `overlap` if the job is running.
    * @throws {RedisLockOptionsError} when this app has no job with this name.
@@ -257,8 +309,14 @@ export class RedisLockService {
    * Makes a job at run time, with all that `@OnOneReplica()` gives. Call it on each replica. It starts `cronJob`, and
    * stops it when the app shuts down. A job that has no record yet catches up on nothing.
    *
+   * @example
    * ```ts
-   * locks.addJob(lockKey`report:${tenant}`, new CronJob(pattern, () => {}), { catchUp: '6h' }, () => report(tenant));
+   * scheduleReport(tenant: string, cronTime: string) {
+   *   const cronJob = CronJob.from({ cronTime, timeZone: 'UTC', onTick: () => {} });
+   *   this.locks.addJob(lockKey`report:${tenant}`, cronJob, { catchUp: '6h' }, async () => {
+   *     await this.orders.sendReport(tenant);
+   *   });
+   * }
    * ```
    *
    * @param name - the name of the job, and the key of its lock, as for `acquire()`.
@@ -283,6 +341,13 @@ export class RedisLockService {
    * A tick that has begun does not begin again, even if the job is added again. Only `'repeat'` still repeats an
    * interrupted run. To change the pattern or the options of a job, remove it with `keepRecord`, and add it again.
    *
+   * @example
+   * ```ts
+   * async cancelReport(tenant: string) {
+   *   await this.locks.removeJob(lockKey`report:${tenant}`);
+   * }
+   * ```
+   *
    * @throws {RedisLockOptionsError} when the job is a method under `@OnOneReplica()`.
    * @throws {LockBackendError} when Redis does not work. The job is stopped all the same.
    */
@@ -294,7 +359,17 @@ export class RedisLockService {
     await this.internals.jobs.removeJob(toStoredKey(name), typeof options === 'number' ? {} : options);
   }
 
-  /** The run of a job that the running code belongs to, or `undefined` outside of one. It does not ask Redis. */
+  /**
+   * The run of a job that the running code belongs to, or `undefined` outside of one. It does not ask Redis.
+   *
+   * @example
+   * ```ts
+   * async exportOrders() {
+   *   const day = this.locks.currentRun()?.due ?? new Date();
+   *   await this.orders.exportDay(day);
+   * }
+   * ```
+   */
   currentRun(): RunningJob | undefined {
     RedisLockService.#assertBound(this, 'currentRun');
     return this.internals.jobs.runner.currentRun;
@@ -302,6 +377,14 @@ export class RedisLockService {
 
   /**
    * The last run of a job on any replica, or `null` if Redis knows of none. Within a run, it is that run.
+   *
+   * @example
+   * ```ts
+   * async checkExport() {
+   *   const run = await this.locks.lastRun('export');
+   *   if (run?.state === 'failed') this.logger.warn(`Export failed: ${run.error}`);
+   * }
+   * ```
    *
    * @param name - as passed to `@OnOneReplica()`, `addJob()` or `runOnce()`.
    * @throws {LockBackendError} when Redis does not work.
@@ -315,6 +398,15 @@ export class RedisLockService {
   /**
    * The lock on `key` that the running code holds through `withLock()` or `@WithLock()`. Default: the innermost one. A
    * lost lock is returned until it is released; check its `isHeld`.
+   *
+   * @example
+   * ```ts
+   * // Called by a locked method. The download stops if the lock is lost.
+   * async download(url: string) {
+   *   const lock = this.locks.current();
+   *   return fetch(url, { signal: lock?.signal ?? null });
+   * }
+   * ```
    */
   current(key?: string): Lock | undefined {
     RedisLockService.#assertBound(this, 'current');
@@ -323,6 +415,14 @@ export class RedisLockService {
 
   /**
    * Throws unless the running code holds the lock on `key`. Default: any lock.
+   *
+   * @example
+   * ```ts
+   * async charge(id: number) {
+   *   this.locks.assertLocked(lockKey`order:${id}`); // the caller must hold it
+   *   await this.orders.charge(id);
+   * }
+   * ```
    *
    * @throws {LockNotHeldError} when the lock is not held in this async context.
    * @throws {LockLostError} when the lock was lost.
@@ -336,6 +436,14 @@ export class RedisLockService {
 
   /**
    * Shows who holds a lock, for operators: `null` if it is free. The result may be out of date when it arrives.
+   *
+   * @example
+   * ```ts
+   * async logHolder(id: number) {
+   *   const info = await this.locks.inspect(lockKey`order:${id}`);
+   *   this.logger.log(info === null ? 'Free' : `Held by ${info.owner}`);
+   * }
+   * ```
    *
    * @throws {LockBackendError} when Redis does not work, or the key contains data of another type.
    */
@@ -354,6 +462,15 @@ export class RedisLockService {
    * Uses `SCAN` with a thousand keys per step, on all masters of a Cluster and all servers of a quorum. The server's
    * ACL needs `+scan`. With `keyPrefix: ''`, every string in the database counts as a lock.
    *
+   * @example
+   * ```ts
+   * async logOrderLocks() {
+   *   for await (const { key, owner } of this.locks.list({ prefix: 'order:' })) {
+   *     this.logger.log(`${key} is held by ${owner}`);
+   *   }
+   * }
+   * ```
+   *
    * @returns an iterable for `for await`. Each loop searches anew, until it ends. It throws `LockBackendError` when a
    *   server does not work; the list is then incomplete.
    */
@@ -366,6 +483,14 @@ export class RedisLockService {
    * Releases a lock by force, for operators, and logs that. The holder's `signal` aborts: at once, or after
    * 0.1 s if its process has just taken its first lock, or at the next renewal if the message gets lost. If the
    * holder is a run of a job, that run is not repeated.
+   *
+   * @example
+   * ```ts
+   * async unlockStuckOrder(id: number) {
+   *   const wasHeld = await this.locks.forceRelease(lockKey`order:${id}`);
+   *   if (!wasHeld) this.logger.log(`Order ${id} was not locked`);
+   * }
+   * ```
    *
    * @returns whether the lock was held.
    * @throws {LockBackendError} as `inspect()`.

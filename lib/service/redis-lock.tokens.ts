@@ -5,6 +5,14 @@ import { RedisLockService } from './redis-lock.service.js';
  * Returns the injection token of a lock service, for tests and factories: the class `RedisLockService`, or a string for
  * a named service.
  *
+ * @example
+ * ```ts
+ * import { getRedisLockToken } from 'nestjs-redis-lock';
+ *
+ * const app = await NestFactory.createApplicationContext(AppModule);
+ * const locks = app.get(getRedisLockToken('stock'));
+ * ```
+ *
  * @param name - the `name` option of the module. Default: the service without a name.
  * @publicApi
  */

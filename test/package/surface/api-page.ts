@@ -8,6 +8,7 @@ import {
   type ApiSection,
 } from './api-sections.js';
 import { commentOf, defaultOf, hasDefault, meaningOf, seeAlsoOf, tagsOf, textOf } from './docstring.js';
+import { codeOf, examplesOf } from './examples.js';
 import { ENTRY_POINTS, isOfLib, isPublic, nameOf, print, type ExportReader } from './exports.js';
 import { anchorOf, codeBlock, table } from './markdown.js';
 import { optionsOf } from './options.js';
@@ -242,7 +243,7 @@ function typeParametersOf({ typeParameters }: ts.DeclarationWithTypeParameterChi
   return typeParameters === undefined ? '' : `<${typeParameters.map(print).join(', ')}>`;
 }
 
-/** The parameters, result and errors of a docstring as one list, and its links to the manual. */
+/** The parameters, result and errors of a docstring as one list, then its examples and its links to the manual. */
 function renderTags(node: ts.Node): string[] {
   const items = tagsOf(node).flatMap((tag) => {
     const text = commentOf(tag).replace(/^- /u, '');
@@ -255,7 +256,8 @@ function renderTags(node: ts.Node): string[] {
     if (tag.tagName.text === 'typeParam') return [text.replace(/^(\w+) - /u, '- `$1`: ')];
     return [];
   });
-  return [...(items.length === 0 ? [] : [items.join('\n')]), ...seeAlsoOf(node)];
+  const examples = examplesOf(node).flatMap((example) => ['**Example**', `\`\`\`ts\n${codeOf(example)}\`\`\``]);
+  return [...(items.length === 0 ? [] : [items.join('\n')]), ...examples, ...seeAlsoOf(node)];
 }
 
 function headingOf(name: string): string {

@@ -17,6 +17,7 @@ This page lists every export of the package with its types and errors. It is gen
 * **\`InputOf<T>\`** widens any type as [the \`…Input\` types](#the-input-types) do. \`DurationSetting\` and \`DurationArgument\` stand for a \`Duration\` that the compiler checks.
 * **\`LockBody<T>\`** is the function that runs under a lock: \`(lock: Lock) => T | PromiseLike<T>\`.
 * **Other types without an entry** come from Nest, ioredis or OpenTelemetry, or only help the compiler. For example, \`ArgsOf<Method>\` is the list of arguments of the decorated method.
+* **In the examples,** \`this.locks\` is an injected \`RedisLockService\`. Providers such as \`this.orders\` stand for your own code.
 * **A member with \`?\`** is optional.`;
 
 /** The types whose names end in `Input` share this entry, because they all differ from their base in the same way. */

@@ -5,7 +5,7 @@ import ts from 'typescript';
 import { LEADING_LITERAL, ROOT } from './exports.js';
 import { anchorOf, headingsOf } from './markdown.js';
 
-const KNOWN_TAGS = new Set(['param', 'typeParam', 'returns', 'throws', 'default', 'see', 'publicApi']);
+const KNOWN_TAGS = new Set(['param', 'typeParam', 'returns', 'throws', 'default', 'example', 'see', 'publicApi']);
 
 /** The text before the first tag. */
 export function textOf(node: ts.Node): string {
@@ -14,7 +14,7 @@ export function textOf(node: ts.Node): string {
 
 export function tagsOf(node: ts.Node): readonly ts.JSDocTag[] {
   const tags = docOf(node)?.tags ?? [];
-  // The compiler reads a decorator at the start of a line as a tag, even in a code block, and cuts the text off there.
+  // An unknown tag is usually a decorator that has cut an example short. See examples.ts.
   const unknown = tags.find(({ tagName }) => !KNOWN_TAGS.has(tagName.text));
   if (unknown === undefined) return tags;
   throw new Error(`A docstring in ${node.getSourceFile().fileName} has the unknown tag @${unknown.tagName.text}.`);

@@ -27,11 +27,8 @@ export class ExportReader {
   readonly #checker: ts.TypeChecker;
 
   constructor() {
-    const read = ts.readConfigFile(join(ROOT, 'tsconfig.json'), (path) => ts.sys.readFile(path));
-    const { compilerOptions } = read.config as { readonly compilerOptions: object };
-    const { options } = ts.convertCompilerOptionsFromJson(compilerOptions, ROOT);
     const files = ENTRY_POINTS.map((entry) => join(LIB, entry));
-    this.#program = ts.createProgram(files, options);
+    this.#program = ts.createProgram(files, readCompilerOptions());
     this.#checker = this.#program.getTypeChecker();
   }
 
@@ -115,6 +112,12 @@ export class ExportReader {
     const [value] = LEADING_LITERAL.exec(ts.displayPartsToString(tag?.text)) ?? [];
     return value === undefined ? '' : ` = ${value}`;
   }
+}
+
+export function readCompilerOptions(): ts.CompilerOptions {
+  const read = ts.readConfigFile(join(ROOT, 'tsconfig.json'), (path) => ts.sys.readFile(path));
+  const { compilerOptions } = read.config as { readonly compilerOptions: object };
+  return ts.convertCompilerOptionsFromJson(compilerOptions, ROOT).options;
 }
 
 export function isOfLib(declaration: ts.Declaration): boolean {

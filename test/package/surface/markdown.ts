@@ -11,7 +11,7 @@ export function headingsOf(page: string): string[] {
   return [...text.matchAll(/^#+ (.*)$/gmu)].map(([, heading = '']) => heading);
 }
 
-/** Marked `typescript`, because the blocks marked `ts` in the manual are programs that test/docs runs. */
+/** Marked `typescript`, because the blocks marked `ts` in the manual are code that a test runs or compiles. */
 export function codeBlock(lines: readonly string[]): string {
   return ['```typescript', ...lines, '```'].join('\n');
 }
