@@ -1,5 +1,5 @@
 /**
- * A length of time: milliseconds, or text such as `'500ms'`, `'30s'`, `'1.5m'`, `'6h'`, `'2d'` and `'1w'`. Digits
+ * A length of time: milliseconds, or a string such as `'500ms'`, `'30s'`, `'1.5m'`, `'6h'`, `'2d'` and `'1w'`. Digits
  * without a unit are milliseconds. The result has to be a whole number of milliseconds.
  *
  * @publicApi
@@ -20,8 +20,8 @@ export type DurationSetting<Text extends string> =
   | ([Text] extends [Duration] ? string : string extends Text ? string : never);
 
 /**
- * The text of a `Duration` as the argument of a method of `Lock`. It is a number where `Text` is not known. So callers
- * may pass text, and the parameter of a mock or of another implementation of `Lock` is still a number.
+ * A `Duration` string as the argument of a `Lock` method. It is a number where `Text` is not known. So callers may pass
+ * a string, and the parameter of a mock or of another implementation of `Lock` is still a number.
  */
 export type DurationArgument<Text extends string> = Text extends unknown
   ? string extends Text
@@ -44,10 +44,10 @@ type DurationName =
   | 'ms'
   | 'slow';
 
-/** Options as they may be passed: times as `Time`, and counts and booleans also as text. */
+/** Options as they may be passed: times as `Time`, and counts and booleans also as strings. */
 export type InputOf<Options, Time = Duration> = {
   [Name in keyof Options]: Name extends DurationName ? Options[Name] | Time | undefined : OrText<Options[Name]>;
 };
 
-/** Adds text to a count or a boolean, and `undefined` for a variable that is not set. */
+/** Adds `string` to a count or a boolean, and `undefined` for a variable that is not set. */
 export type OrText<Value> = Value extends number | boolean ? Value | string | undefined : Value;

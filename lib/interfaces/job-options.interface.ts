@@ -23,7 +23,7 @@ export interface JobOptions {
    * - `'repeat'`: the tick begins again within `catchUp`, which is required. That happens after each shutdown and after
    *   one crash. A run that throws is only repeated if it threw during a shutdown.
    *
-   * A frozen run and its repetition can both finish. So the job has to be idempotent, or use its fencing token.
+   * A frozen run and its repeat can both finish. So the job has to be idempotent, or use its fencing token.
    *
    * @default 'skip'
    * @see `docs/jobs-reference.md#which-runs-are-repeated`
@@ -50,9 +50,9 @@ export interface JobOptions {
   ttl?: number;
 
   /**
-   * Whether the record of a failed run has the messages of its error and of that error's causes, and not only the name.
+   * Whether the record of a failed run includes the messages of the error and its causes, not just the error's name.
    *
-   * Everybody who can read Redis or the dashboard sees them, so leave this off if messages may contain secrets.
+   * Anyone who can read Redis or the dashboard sees them, so leave this off if messages may contain secrets.
    *
    * @default false
    */
@@ -60,8 +60,8 @@ export interface JobOptions {
 }
 
 /**
- * Options of `@OnOneReplica()`: those of a job, and those of `@WithLock()` without the ones that would let a second
- * replica run it. Some have other defaults than for a lock.
+ * Options of `@OnOneReplica()`: the job options, plus the `@WithLock()` options except those that would let a second
+ * replica run the job. Some defaults differ from a lock's.
  *
  * @see `docs/jobs-reference.md#options`
  * @publicApi
@@ -69,12 +69,12 @@ export interface JobOptions {
 export type OnOneReplicaOptions = Omit<WithLockOptions, 'wait' | 'permits' | 'shared' | 'ticket'> & JobOptions;
 
 /**
- * The members of a `CronJob` that `runOnce()` reads. Versions 3 and 4 of the package `cron` have them.
+ * The members of a `CronJob` that `runOnce()` reads. Versions 3 and 4 of the `cron` package have them.
  *
  * @publicApi
  */
 export interface CronJobLike {
-  /** When the job has last fired. */
+  /** When the job last fired. */
   lastDate(): Date | null | undefined;
   /** Its schedule. */
   readonly cronTime: {
@@ -99,14 +99,14 @@ export interface RunOnceOptions
 }
 
 /**
- * The members of a `CronJob` that `addJob()` uses. Versions 3 and 4 of the package `cron` have them.
+ * The members of a `CronJob` that `addJob()` uses. Versions 3 and 4 of the `cron` package have them.
  *
  * @publicApi
  */
 export interface AddableCronJob extends CronJobLike {
   /** Adds a function that is called at each tick. */
   addCallback(callback: () => Promise<void>): void;
-  /** Starts its timer, unless that is running. */
+  /** Starts its timer, unless it is already running. */
   start(): void;
   /** Stops its timer. */
   stop(): unknown;
@@ -127,7 +127,7 @@ export type AddJobOptions = InputOf<Omit<RunOnceOptions, 'due' | 'signal'>>;
  */
 export interface RemoveJobOptions {
   /**
-   * Whether the job only ends on this replica. Its record stays in Redis, so a job that is added under the same name
+   * Whether to only stop the job on this replica. Its record stays in Redis, so a job that is added under the same name
    * still catches up on a missed tick.
    *
    * @default false
@@ -143,7 +143,7 @@ export interface RemoveJobOptions {
 export interface RunNowOptions {
   /**
    * The tick to run again, which the job gets as `RunningJob.due`. The schedule does not change: a tick that is still
-   * owed also runs at its time.
+   * pending also runs as scheduled.
    *
    * @default the time of the call
    */

@@ -42,20 +42,20 @@ export interface JobRun {
    * because its process died or was shut down. An error during a shutdown is an interruption too.
    */
   readonly state: 'running' | 'succeeded' | 'failed' | 'interrupted';
-  /** 1 for the first run of a tick, and one more for each repetition. */
+  /** 1 for the first run of a tick, incremented for each repeat. */
   readonly attempt: number;
   /** The replica, as in `LockInfo.owner`: `host:pid:instance#counter`. */
   readonly owner: string;
   /**
-   * Why the run has failed or was interrupted, if that is known: the name of the error, such as `TypeError`. With the
-   * option `recordErrorMessage`, the messages of the error and of its causes follow, each after a colon. It is one line
-   * of at most 200 characters. A longer text loses its middle.
+   * Why the run failed or was interrupted, if that is known: the name of the error, such as `TypeError`. With
+   * `recordErrorMessage`, the messages of the error and of its causes follow, each after a colon. It is one line of at
+   * most 200 characters. Longer strings are truncated in the middle.
    */
   readonly error?: string | undefined;
 }
 
 /**
- * What a run of a job knows about itself. It comes from memory, so it is there even while Redis does not work.
+ * Describes the current job run. It comes from memory, so it is available even while Redis is down.
  *
  * @publicApi
  */
@@ -64,7 +64,7 @@ export interface RunningJob {
   readonly name: string;
   /** The tick that the run belongs to. For a manual call, the `due` of `runNow()`, or else the time of the call. */
   readonly due: Date;
-  /** 1 for the first run of a tick, and one more for each repetition. */
+  /** 1 for the first run of a tick, incremented for each repeat. */
   readonly attempt: number;
   /**
    * - `schedule`: the run is on time.

@@ -10,14 +10,14 @@ import type { Lock } from './lock.interface.js';
  * - `asked`: its process sent an attempt to Redis, and the key was free.
  * - `woken`: its process waited, was woken by a release, and tried again.
  * - `granted`: its process waited, and a release in another process gave it the lock.
- * - `local`: another caller of the same process passed the lock on, without a command to Redis.
+ * - `local`: another caller in the same process passed the lock on, without a Redis command.
  *
  * @publicApi
  */
 export type LockHandOver = 'asked' | 'woken' | 'granted' | 'local';
 
 /**
- * The lock service of a message.
+ * The lock service that a message comes from.
  *
  * @publicApi
  */
@@ -27,22 +27,22 @@ export interface LockServiceMessage {
 }
 
 /**
- * The lock of a message.
+ * The lock that a message is about.
  *
  * @publicApi
  */
 export interface LockMessage extends LockServiceMessage {
-  /** The name of the lock in metrics: the option `label`, or its default in `@WithLock()`. */
+  /** The name of the lock in metrics: the `label` option, or its default in `@WithLock()`. */
   readonly label: string | undefined;
   /**
-   * The keys, sorted, without the module's prefix. Do not use them as labels of metrics: there may be any number of
-   * them, and they often contain personal data.
+   * The keys, sorted, without the module's prefix. Do not use them as metric labels: there may be any number of them,
+   * and they often contain personal data.
    */
   readonly keys: readonly string[];
 }
 
 /**
- * A caller asks for a lock. All events of one call on the tracing channel have the same object.
+ * A caller requests a lock. All tracing channel events for one call share the same object.
  *
  * @publicApi
  */
@@ -57,13 +57,13 @@ export interface LockAcquireMessage extends LockMessage {
 }
 
 /**
- * A caller got a lock. The array `keys` identifies the holder: all messages about it have the same object, and so does
+ * A caller got a lock. The `keys` array identifies the holder: all messages about it share the same object, and so does
  * its `Lock`.
  *
  * @publicApi
  */
 export interface LockHeldMessage extends LockMessage {
-  /** The `fencingToken` of the lock. On another server, another lock may have the same. */
+  /** The `fencingToken` of the lock. A lock on another server may have the same token. */
   readonly fencingToken: number;
   /** Milliseconds that the caller waited. */
   readonly waitedMs: number;
@@ -72,8 +72,8 @@ export interface LockHeldMessage extends LockMessage {
 }
 
 /**
- * A holder released its lock. The message comes before the command to Redis. If that finds that the lock was lost
- * before, `lost` follows.
+ * A holder released its lock. The message is published before the Redis command is sent. If the lock turns out to be
+ * lost, `lost` follows.
  *
  * @publicApi
  */
@@ -83,7 +83,7 @@ export interface LockReleasedMessage extends LockHeldMessage {
 }
 
 /**
- * A lock was lost while its holder had it.
+ * A lock was lost before its holder released it.
  *
  * @publicApi
  */
@@ -95,7 +95,7 @@ export interface LockLostMessage extends LockReleasedMessage {
 }
 
 /**
- * A caller did not get a lock, because others held it for all of `wait`.
+ * A caller did not get a lock, because others held it until `wait` elapsed.
  *
  * @publicApi
  */
@@ -109,18 +109,18 @@ export interface LockBusyMessage extends LockMessage {
 /**
  * Why a caller was refused:
  *
- * - `backend`: Redis could not be reached, or did not work.
- * - `closed`: the app shuts down.
- * - `queueFull`: as many callers as `maxWaiters` allows already wait.
+ * - `backend`: Redis could not be reached, or the command failed.
+ * - `closed`: the app is shutting down.
+ * - `queueFull`: `maxWaiters` callers are already waiting.
  * - `reentry`: the caller already holds the key.
- * - `aborted`: the `signal` of the call aborted.
+ * - `aborted`: the call's `signal` aborted.
  *
  * @publicApi
  */
 export type LockRefusedReason = 'backend' | 'closed' | 'queueFull' | 'reentry' | 'aborted';
 
 /**
- * A caller did not get a lock, and not because others held it.
+ * A caller did not get a lock, for a reason other than contention.
  *
  * @publicApi
  */
@@ -141,7 +141,7 @@ export interface LockRefusedMessage extends LockMessage {
 export interface LockSkippedMessage extends LockMessage {
   /** Class and method, such as `Reports.nightly`. */
   readonly target: string;
-  /** Others held the lock (`busy`), Redis did not work (`backend`), or the app shuts down (`closed`). */
+  /** Others held the lock (`busy`), Redis was unavailable (`backend`), or the app is shutting down (`closed`). */
   readonly reason: 'busy' | 'backend' | 'closed';
 }
 
@@ -163,7 +163,7 @@ export interface LockUnprotectedMessage extends LockMessage {
  * @publicApi
  */
 export interface LockBackendMessage extends LockServiceMessage {
-  /** The server of a quorum, such as `'1 of 3'`. */
+  /** The quorum server, such as `'1 of 3'`. */
   readonly server: string | undefined;
   /** Why it failed; `undefined` when it is back. */
   readonly error: Error | undefined;
@@ -180,18 +180,18 @@ export interface LockWakeUpsMessage extends LockServiceMessage {
 }
 
 /**
- * What became of a tick of a job, or of a manual call.
+ * The outcome of a job's tick, or of a manual call.
  *
  * @publicApi
  */
 export interface LockJobMessage extends LockServiceMessage {
   /** The name of the job. */
   readonly job: string;
-  /** The name of the job in metrics: the option `label`, or else its name. */
+  /** The name of the job in metrics: the `label` option, or else its name. */
   readonly label: string;
   /**
    * - `succeeded`, `failed`: this replica has run the job. A run that reaches its `maxHold` has failed.
-   * - `interrupted`: a run has lost its lock. If its process died, the replica that finds this out sends the message.
+   * - `interrupted`: a run has lost its lock. If its process died, the replica that detects it sends the message.
    * - `skipped`: this replica leaves the tick to the others, or a manual call has not run.
    * - `missed`: the tick has not run, as far as this replica can tell.
    */
@@ -200,11 +200,11 @@ export interface LockJobMessage extends LockServiceMessage {
   readonly due: number;
   /** For `skipped` and `missed`: why. `down`: the job's record shows that no replica ran the ticks from `due` on. */
   readonly reason?: JobSkipReason | 'down' | undefined;
-  /** For a run: 1 for the first run of a tick, and one more for each repetition. */
+  /** For a run: 1 for the first run of a tick, incremented for each repeat. */
   readonly attempt?: number | undefined;
   /** For a run whose end is known: how long it took, in milliseconds. */
   readonly durationMs?: number | undefined;
-  /** What the job threw, or the error of its lock. */
+  /** What the job threw, or its lock error. */
   readonly error?: unknown;
 }
 
@@ -215,13 +215,13 @@ export interface LockJobMessage extends LockServiceMessage {
  * @publicApi
  */
 export interface LockChannels {
-  /** A tracing channel: a caller asks for a lock. */
+  /** A tracing channel: a caller requests a lock. */
   readonly 'nestjs-redis-lock:acquire': LockAcquireMessage;
   /** A caller got a lock. */
   readonly 'nestjs-redis-lock:held': LockHeldMessage;
   /** A holder released its lock. */
   readonly 'nestjs-redis-lock:released': LockReleasedMessage;
-  /** A lock was lost while its holder had it. */
+  /** A lock was lost before its holder released it. */
   readonly 'nestjs-redis-lock:lost': LockLostMessage;
   /** A caller did not get a lock, because others held it. */
   readonly 'nestjs-redis-lock:busy': LockBusyMessage;
@@ -231,9 +231,9 @@ export interface LockChannels {
   readonly 'nestjs-redis-lock:skipped': LockSkippedMessage;
   /** A method runs without its lock. */
   readonly 'nestjs-redis-lock:unprotected': LockUnprotectedMessage;
-  /** A job has run, or has not. */
+  /** The outcome of a job's tick, or of a manual call. */
   readonly 'nestjs-redis-lock:job': LockJobMessage;
-  /** This process passed a lock on to another process, although its own callers wait too. */
+  /** This process passed a lock on to another process, although its own callers are also waiting. */
   readonly 'nestjs-redis-lock:relayed': LockMessage;
   /** The connection to Redis failed. */
   readonly 'nestjs-redis-lock:backend-down': LockBackendMessage;

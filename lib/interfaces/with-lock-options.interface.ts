@@ -4,22 +4,22 @@ import type { InputOf } from './duration.interface.js';
 import type { LockOptions } from './lock-options.interface.js';
 
 /**
- * What a key function or an `onBusy` function gets: the call of the method.
+ * Describes the method call to a key function or an `onBusy` function.
  *
  * @publicApi
  */
 export interface LockKeyContext<Args extends readonly unknown[] = readonly any[]> {
-  /** How the method was called: by a transport of Nest, or like any other method (`'call'`). */
+  /** How the method was called: by a Nest transport, or like any other method (`'call'`). */
   readonly transport: 'http' | 'rpc' | 'ws' | 'graphql' | 'call';
   /**
-   * The arguments of the method; in a handler those that the pipes have made. A function that reads them in a handler
-   * runs twice: before the pipes, where reading them ends the function, and after the pipes, where the lock is taken.
-   * If only `onBusy` reads them, the call waits for its lock before the pipes, and again after them.
+   * The method's arguments. In a handler, these are the values after the pipes. A function that reads them in a handler
+   * runs twice: before the pipes, where reading them ends the function, and after the pipes, where the lock is
+   * acquired. If only `onBusy` reads them, the call waits for its lock before the pipes, and again after them.
    */
   readonly args: Args;
   /** Class and method, such as `OrderController.pay`. */
   readonly target: string;
-  /** Nest's context of a handler; `undefined` in a plain call. */
+  /** The handler's execution context; `undefined` in a plain call. */
   readonly execution: ExecutionContext | undefined;
   /** The HTTP request as the client sent it, before the pipes; `undefined` elsewhere. */
   readonly request: any;
@@ -53,8 +53,8 @@ export interface LockBusyContext<Args extends readonly unknown[] = readonly any[
 }
 
 /**
- * The key of a `@WithLock()`: a template such as `'order:{0}'`, up to a hundred of them, or a function of the
- * call.
+ * The key of a `@WithLock()`: a template such as `'order:{0}'`, up to a hundred of them, or a function that receives
+ * the call.
  *
  * @publicApi
  */
@@ -64,8 +64,8 @@ export type LockKey<Args extends readonly unknown[] = readonly any[]> =
   | ((ctx: LockKeyContext<Args>) => string | readonly string[]);
 
 /**
- * Options of `@WithLock()`: those of a lock, and what to do when the lock is taken, Redis does not work, or the lock is
- * lost. An unknown option or a value out of range throws `RedisLockOptionsError` at decoration.
+ * Options of `@WithLock()`: the lock options, and what to do when the lock is already held, Redis is unavailable, or
+ * the lock is lost. An unknown option or a value out of range throws `RedisLockOptionsError` when the class is defined.
  *
  * Use `WithLockOptionsInput` instead if a value is a string, as in `ttl: '30s'`.
  *
@@ -99,15 +99,15 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
    *
    * The app does not start if no module has this `name`.
    *
-   * @default the service without a name
+   * @default the unnamed service
    */
   name?: string;
 
   /**
-   * What happens if the lock is still taken after `wait`. The method does not run.
+   * What happens if the lock is still held after `wait`. The method does not run.
    *
    * - `'throw'`: throw a `LockNotAcquiredError`. HTTP clients get a 409.
-   * - `'skip'`: return `undefined`. This also replaces the `LockClosedError` of a shutdown.
+   * - `'skip'`: return `undefined`. This also replaces the `LockClosedError` during a shutdown.
    * - a function: return its result. The function gets a `LockBusyContext`.
    *
    * If the handler has `@Res()` without `passthrough`, `'skip'` sends an empty response, and a function has to respond.
@@ -117,7 +117,7 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
   onBusy?: 'throw' | 'skip' | ((ctx: LockBusyContext<Args>) => unknown);
 
   /**
-   * What happens if Redis does not work for `backendWait`:
+   * What happens if Redis is unavailable for `backendWait`:
    *
    * - `'throw'`: throw a `LockBackendError`. HTTP clients get a 503.
    * - `'skip'`: return `undefined` without running the method. A warning is logged once per outage.
@@ -131,8 +131,8 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
    * What happens if the lock was lost while the method ran:
    *
    * - `'continue'`: return the result anyway. `lock.signal` aborts, and a warning is logged.
-   * - `'reject'`: throw a `LockLostError` instead of the result. HTTP clients get a 424. An error of the method is
-   *   thrown unchanged.
+   * - `'reject'`: throw a `LockLostError` instead of the result. HTTP clients get a 424. The method's own errors pass
+   *   through unchanged.
    *
    * @default 'continue'
    */
@@ -154,7 +154,7 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
 
 /**
  * `WithLockOptions` as `@WithLock()` takes them: times may be durations such as `'30s'`, and counts and booleans may be
- * text.
+ * strings.
  *
  * @publicApi
  */

@@ -23,7 +23,8 @@ import { RedisStore } from '../stores/redis/redis-store.js';
 import { assertOptions, withLockService, type BackendFactory } from './redis-lock.providers.js';
 
 /**
- * Makes the store for the option `connection`: memory, one Redis (also behind Sentinels or as a Cluster), or a quorum.
+ * Creates the store for the `connection` option: memory, one Redis (also behind Sentinels or as a Cluster), or a
+ * quorum.
  */
 const backend: BackendFactory = (options, events) => {
   const { endpoint, keyPrefix } = options;
@@ -71,10 +72,10 @@ function createRedisStore(
 }
 
 /**
- * Provides `RedisLockService`, and what `@WithLock()` needs.
+ * Provides `RedisLockService`, and everything `@WithLock()` needs.
  *
- * The app starts whether Redis is there or not. The connection is made when the app starts or first needs it, and
- * closed after the last lock is released.
+ * The app starts even if Redis is down. The connection opens at startup or on first use. It closes at shutdown, after
+ * the last lock is released.
  *
  * @publicApi
  */
@@ -95,9 +96,9 @@ export class RedisLockModule extends BaseLockModule {
    * > ```
    *
    * @param options - see `RedisLockModuleOptions` for the defaults. They are checked when the app starts. Values may be
-   *   text, as environment variables are.
+   *   strings, such as environment variables.
    * @returns the module, for `imports`.
-   * @throws {RedisLockOptionsError} when an option is wrong, or two modules have one name.
+   * @throws {RedisLockOptionsError} when an option is invalid, or two modules have the same name.
    */
   static override forRoot<Text extends string = never>(
     options: RedisLockModuleOptionsInput<DurationSetting<Text>> & InputOf<RedisLockModuleExtras> = {},
@@ -107,7 +108,7 @@ export class RedisLockModule extends BaseLockModule {
   }
 
   /**
-   * Registers a lock service whose options are made by a factory, a class, or a provider that exists.
+   * Registers a lock service whose options come from a factory, a class or an existing provider.
    *
    * @example
    * ```ts
@@ -128,10 +129,10 @@ export class RedisLockModule extends BaseLockModule {
    * > export class AppModule {}
    * > ```
    *
-   * @param options - exactly one of `useFactory`, `useClass` and `useExisting`, and what it needs. Of the module's
-   *   options, only `name` and `isGlobal` belong here. Any other one is ignored, with a warning when the app starts.
+   * @param options - exactly one of `useFactory`, `useClass` and `useExisting`, and its dependencies. Of the module's
+   *   options, only `name` and `isGlobal` belong here. Others are ignored, with a warning at startup.
    * @returns the module, for `imports`.
-   * @throws {RedisLockOptionsError} when an option is wrong, or two modules have one name.
+   * @throws {RedisLockOptionsError} when an option is invalid, or two modules have the same name.
    */
   static override forRootAsync<Text extends string = never>(
     options: RedisLockModuleAsyncOptionsInput<DurationSetting<Text>>,

@@ -17,11 +17,11 @@ abstract class UnhandledLockError {
 }
 
 /**
- * Responds to the errors of this package that a handler throws, and to those that a lost lock caused, but to no others.
- * Clients get the same responses as from `@WithLock()`. The module registers the filter unless `exceptionFilter` is
- * false. Your filters for a class of this package come first, whether they are global or on a controller or method.
+ * Handles only the lock errors that a handler throws, and errors caused by a lost lock. Clients get the same responses
+ * as from `@WithLock()`. The module registers the filter unless `exceptionFilter` is false. Your filters for this
+ * package's error classes take precedence, whether they are global or on a controller or method.
  *
- * A microservice that is connected to an app has the app's global filters only with `inheritAppConfig: true`.
+ * A microservice that is connected to an app inherits its global filters only with `inheritAppConfig: true`.
  *
  * @publicApi
  */

@@ -15,10 +15,10 @@ function noRunYet(_: unknown, execution: ExecutionContext): void {
 const currentRunParameter = createParamDecorator(noRunYet);
 
 /**
- * Gives a parameter of a method under `@OnOneReplica()` its `RunningJob`: the tick, the attempt, and a signal that
- * aborts when the app begins to shut down. Nested code gets the same from `locks.currentRun()`.
+ * Injects the `RunningJob` into a parameter of an `@OnOneReplica()` method. It holds the tick, the attempt, and a
+ * signal that aborts when the app begins to shut down. Nested code can get it from `locks.currentRun()`.
  *
- * A value that a caller passes for the parameter is ignored, with a warning. `locks.runNow()` takes another `due`.
+ * A value that a caller passes for the parameter is ignored, with a warning. To set `due`, call `locks.runNow()`.
  *
  * @example
  * ```ts

@@ -34,10 +34,9 @@ type RefusesOtherMethods = <Method extends (...args: any[]) => unknown>(
 
 /**
  * Runs a method under `@Cron()`, `@Interval()` or `@Timeout()` on one replica, while the others skip it. Put it below
- * the decorator of the schedule. Each tick runs once, however short the job is. If a tick does not run, the log says
- * why.
+ * the scheduling decorator. Each tick runs once, however short the job is. If a tick does not run, the log says why.
  *
- * To run the job manually, call `locks.runNow(name)`. Under `@Interval()`, a direct call of the method counts as a
+ * To run the job manually, call `locks.runNow(name)`. Under `@Interval()`, calling the method directly counts as a
  * tick, unless the caller holds the lock `name`.
  *
  * @example
@@ -52,9 +51,10 @@ type RefusesOtherMethods = <Method extends (...args: any[]) => unknown>(
  * > }
  * > ```
  *
- * @param name - the name of the job, and the key of its lock. It is plain text, not a template. Each job needs its own.
+ * @param name - the name of the job, and the key of its lock. It is a plain string, not a template. Each job needs its
+ *   own.
  * @param options - see `OnOneReplicaOptions` for the defaults.
- * @throws {RedisLockOptionsError} at decoration, when the name or an option is wrong; when the app starts, if the
+ * @throws {RedisLockOptionsError} when the class is defined, if the name or an option is invalid; at startup, if the
  *   method has no schedule.
  *
  * @publicApi

@@ -12,14 +12,14 @@ import { startSpans } from './lock-spans.js';
  */
 export interface RedisLockTelemetryOptions {
   /**
-   * The provider of the meter; `false` for no metrics.
+   * The meter provider, or `false` for no metrics.
    *
    * @default the global one, which has to be set before the app is created
    */
   meterProvider?: Pick<MeterProvider, 'getMeter'> | false;
 
   /**
-   * The provider of the tracer; `false` for no spans.
+   * The tracer provider, or `false` for no spans.
    *
    * @default the global one
    */
@@ -33,7 +33,7 @@ type Switches<Text = never> = {
 
 const OPTIONS = Symbol.for('nestjs-redis-lock:telemetry-options');
 
-/** A provider, or a boolean that may be text. */
+/** A provider, or a boolean that may be a string. */
 const providerWith = (method: string): OptionRule => {
   const isValid = (value: unknown): boolean =>
     typeof value === 'boolean' || typeof (value as Record<string, unknown> | null)?.[method] === 'function';
@@ -42,7 +42,7 @@ const providerWith = (method: string): OptionRule => {
 const RULES = { meterProvider: providerWith('getMeter'), tracerProvider: providerWith('getTracer') };
 
 /**
- * Records OpenTelemetry metrics and spans for the locks of this process. Import it once, next to `RedisLockModule`.
+ * Records OpenTelemetry metrics and spans for this process's locks. Import it once, next to `RedisLockModule`.
  *
  * @publicApi
  */
@@ -76,9 +76,9 @@ export class RedisLockTelemetryModule implements OnApplicationShutdown {
    * > export class AppModule {}
    * > ```
    *
-   * @param options - the providers. `true` means the global one, which is the default. Booleans may be text.
+   * @param options - the providers. `true` means the global one, which is the default. Booleans may be strings.
    * @returns the module, for `imports`.
-   * @throws {RedisLockOptionsError} when an option is wrong.
+   * @throws {RedisLockOptionsError} when an option is invalid.
    */
   static forRoot(options: Switches<string> = {}): DynamicModule {
     const read = Object.entries(readOptions<Switches>(options, RULES));

@@ -44,12 +44,12 @@ type JobBody<T> = (lock: Lock, run: RunningJob) => T | PromiseLike<T>;
 type OptionsAndBody<Options, T> = [Options, LockBody<T>] | [LockBody<T>, (Options | undefined)?];
 
 /**
- * Takes locks in code, where the decorator `@WithLock()` does not fit.
+ * Acquires locks in code, where the `@WithLock()` decorator does not fit.
  *
  * Each method checks its arguments before it contacts Redis. It throws `LockKeyError` when a key is invalid or there
  * are too many, and `RedisLockOptionsError` when an option is unknown or out of range.
  *
- * Keys are used as they are. Build a key that contains values with `lockKey`, so that it equals the key of a template.
+ * Keys are used as they are. Build a key that contains values with `lockKey`, so that it matches a template's key.
  *
  * @publicApi
  */
@@ -70,10 +70,10 @@ export class RedisLockService {
   }
 
   /**
-   * The events of this service, each with its `type`: the messages of the diagnostics channels, a microtask later.
+   * This service's events, each with its `type`. They are the diagnostics channel messages, emitted a microtask later.
    * Without subscribers there is no overhead. The Observable completes when the app has shut down.
    *
-   * As with any Observable, RxJS rethrows an error of a subscriber as an uncaught exception.
+   * As with any Observable, RxJS rethrows a subscriber's error as an uncaught exception.
    */
   get events$(): Observable<LockEvent> {
     return this.internals.events.events$;
@@ -81,7 +81,7 @@ export class RedisLockService {
 
   /**
    * Acquires a lock, and waits while others hold it. The caller has to release it. A forgotten lock is renewed until
-   * the returned object is garbage-collected, which can take long. Only then does it expire, with a warning.
+   * the returned object is garbage-collected, which can take a long time. Only then does it expire, with a warning.
    *
    * @example
    * ```ts
@@ -94,10 +94,10 @@ export class RedisLockService {
    * @param key - 1 to 512 bytes of UTF-8 without control characters. Up to 100 keys are acquired at once, all or none.
    * @param options - override the module's `defaults`.
    * @throws {LockNotAcquiredError} when others held the lock for `wait` milliseconds.
-   * @throws {LockBackendError} when Redis did not work for `backendWait` milliseconds.
-   * @throws {LockReentryError} when the caller already holds the key, unless the option `reentry` allows that.
-   * @throws {LockQueueFullError} when `maxWaiters` callers of this process already wait.
-   * @throws {LockClosedError} when the app shuts down.
+   * @throws {LockBackendError} when Redis was unavailable for `backendWait` milliseconds.
+   * @throws {LockReentryError} when the caller already holds the key, unless the `reentry` option allows it.
+   * @throws {LockQueueFullError} when `maxWaiters` callers in this process are already waiting.
+   * @throws {LockClosedError} when the app is shutting down.
    * @throws the reason of `options.signal` when it aborts.
    */
   acquire(key: string | readonly string[], options?: LockOptionsInput): Promise<Lock>;
@@ -144,8 +144,8 @@ export class RedisLockService {
   }
 
   /**
-   * As `acquire()`, but returns `null` if others hold the lock. Tries once, or for as long as the option `wait` of this
-   * call says: the module's `defaults.wait` has no effect here.
+   * Like `acquire()`, but returns `null` if others hold the lock. Tries once, unless you pass `wait`. The module's
+   * `defaults.wait` has no effect here.
    *
    * @example
    * ```ts
@@ -171,7 +171,7 @@ export class RedisLockService {
   }
 
   /**
-   * Runs `fn` under the lock, and then releases it as the option `release` says. What `fn` returns or throws passes
+   * Runs `fn` under the lock, and then releases it according to the `release` option. Return values and exceptions pass
    * through unchanged, even if the lock is lost (`lock.signal` aborts) or its release fails (it is logged and retried).
    *
    * @example
@@ -186,8 +186,8 @@ export class RedisLockService {
    * ```
    *
    * @param key - as for `acquire()`, whose errors this method throws too.
-   * @param fn - gets the lock. If it releases the lock itself, the rest of it runs without.
-   * @param options - may stand before or after `fn`.
+   * @param fn - receives the lock. If `fn` releases it early, the rest of `fn` runs unlocked.
+   * @param options - may come before or after `fn`.
    */
   withLock<T>(key: string | readonly string[], fn: LockBody<T>, options?: LockOptionsInput): Promise<T>;
   withLock<T>(key: string | readonly string[], options: LockOptionsInput, fn: LockBody<T>): Promise<T>;
@@ -209,17 +209,17 @@ export class RedisLockService {
   }
 
   /**
-   * Runs `fn` on one process at a time, of all processes that call `lead()` for the key. When `fn` ends or its process
-   * fails, another one takes the lead: after a crash within `ttl`. Calls in one process take turns like those of
-   * several. If a wake-up is lost or the key is deleted with `DEL`, the next leader may take up to 25 s.
-   * `forceRelease()` wakes it at once.
+   * Runs `fn` on one process at a time, among those that call `lead()` for the key. When `fn` ends or its process
+   * fails, another process takes over (within `ttl` after a crash). Calls within one process also take turns. If a
+   * wake-up is lost or the key is deleted with `DEL`, the next leader may take up to 25 s. `forceRelease()` wakes it at
+   * once.
    *
-   * Let `fn` run for as long as the process is to lead, and end it when `lock.signal` aborts: because the lead is lost,
-   * the app shuts down, or `options.signal` aborts. When `fn` returns, its process queues again. When `fn` throws, the
-   * error is logged, and the process first sleeps for a second.
+   * Keep `fn` running for as long as the process should lead, and return when `lock.signal` aborts. That happens when
+   * leadership is lost, the app shuts down, or `options.signal` aborts. When `fn` returns, its process queues again.
+   * When `fn` throws, the error is logged, and the process first sleeps for a second.
    *
    * A leader that was frozen may still have requests in flight when the next one begins. Pass `lock.fencingToken` to
-   * what `fn` writes to, and refuse smaller ones there.
+   * your storage, and reject smaller tokens there.
    *
    * @example
    * ```ts
@@ -233,9 +233,9 @@ export class RedisLockService {
    * }
    * ```
    *
-   * @returns when the app begins to shut down or `options.signal` aborts, after `fn` has ended. While Redis does not
-   *   work, the call keeps trying. Do not await it in a hook that runs at the start: the app would never start.
-   * @throws {LockClosedError} when the app already shuts down.
+   * @returns when the app begins to shut down or `options.signal` aborts, after `fn` has ended. While Redis is
+   *   unavailable, the call keeps trying. Do not await it in a startup hook: the app would never start.
+   * @throws {LockClosedError} when the app is already shutting down.
    */
   lead(key: string, fn: (lock: Lock) => unknown, options?: LeadOptionsInput): Promise<void>;
   lead(key: string, options: LeadOptionsInput, fn: (lock: Lock) => unknown): Promise<void>;
@@ -255,11 +255,11 @@ export class RedisLockService {
   }
 
   /**
-   * Runs one tick of a job on one replica, of all that call this method for it. It is `@OnOneReplica()` for another
-   * scheduler. What `fn` throws passes through.
+   * Runs one tick of a job on just one of the replicas that call this method. Use it instead of `@OnOneReplica()` with
+   * other schedulers. Exceptions from `fn` pass through.
    *
    * With `catchUp`, the call may last that long: it waits for Redis or for the previous run. With `'repeat'`, it also
-   * waits for the end of the run on another replica.
+   * waits for another replica's run to end.
    *
    * @example
    * ```ts
@@ -284,8 +284,8 @@ export class RedisLockService {
   }
 
   /**
-   * Runs a job of this app manually, on this replica: a method under `@OnOneReplica()`, or a job of `addJob()`. The run
-   * needs the job's lock like any other, and does not use up a tick. What the job throws passes through.
+   * Runs one of this app's jobs manually, on this replica: a method under `@OnOneReplica()`, or a job from `addJob()`.
+   * The run needs the job's lock like any other, and does not use up a tick. Exceptions from the job pass through.
    *
    * @example
    * ```ts
@@ -306,8 +306,8 @@ export class RedisLockService {
   }
 
   /**
-   * Makes a job at run time, with all that `@OnOneReplica()` gives. Call it on each replica. It starts `cronJob`, and
-   * stops it when the app shuts down. A job that has no record yet catches up on nothing.
+   * Creates a job at run time, with all the features of `@OnOneReplica()`. Call it on each replica. It starts
+   * `cronJob`, and stops it when the app shuts down. A job with no record yet has nothing to catch up on.
    *
    * @example
    * ```ts
@@ -320,11 +320,11 @@ export class RedisLockService {
    * ```
    *
    * @param name - the name of the job, and the key of its lock, as for `acquire()`.
-   * @param cronJob - says when the job is due. Its own function is called on every replica, so leave that empty. A date
-   *   that has passed needs the option `catchUp`.
-   * @param fn - is called as by `runOnce()`. What it throws at a tick is logged.
-   * @throws {RedisLockOptionsError} when this app has a job with this name already.
-   * @throws {LockClosedError} when the app shuts down.
+   * @param cronJob - the job's schedule. Its own callback is called on every replica, so leave that empty. A past date
+   *   needs the `catchUp` option.
+   * @param fn - as for `runOnce()`. If it throws during a tick, the error is logged.
+   * @throws {RedisLockOptionsError} when this app already has a job with this name.
+   * @throws {LockClosedError} when the app is shutting down.
    */
   addJob(name: string, cronJob: AddableCronJob, options: AddJobOptions, fn: JobBody<unknown>): void {
     RedisLockService.#assertBound(this, 'addJob');
@@ -335,8 +335,9 @@ export class RedisLockService {
   }
 
   /**
-   * Stops a job of `addJob()` on this replica, and deletes its record. Call it on each replica, because one that still
-   * has the job writes a new record. A run that has its lock already goes on. A shutdown stops the jobs by itself.
+   * Stops a job from `addJob()` on this replica, and deletes its record. Call it on each replica, because one that
+   * still has the job writes a new record. A run that already holds its lock continues. Jobs stop automatically at
+   * shutdown.
    *
    * A tick that has begun does not begin again, even if the job is added again. Only `'repeat'` still repeats an
    * interrupted run. To change the pattern or the options of a job, remove it with `keepRecord`, and add it again.
@@ -349,7 +350,7 @@ export class RedisLockService {
    * ```
    *
    * @throws {RedisLockOptionsError} when the job is a method under `@OnOneReplica()`.
-   * @throws {LockBackendError} when Redis does not work. The job is stopped all the same.
+   * @throws {LockBackendError} when Redis is unavailable. The job is stopped anyway.
    */
   removeJob(name: string): Promise<void>;
   removeJob(name: string, options?: RemoveJobOptions): Promise<void>;
@@ -360,7 +361,7 @@ export class RedisLockService {
   }
 
   /**
-   * The run of a job that the running code belongs to, or `undefined` outside of one. It does not ask Redis.
+   * The job run that the calling code is part of, or `undefined` outside a run. Does not contact Redis.
    *
    * @example
    * ```ts
@@ -376,7 +377,7 @@ export class RedisLockService {
   }
 
   /**
-   * The last run of a job on any replica, or `null` if Redis knows of none. Within a run, it is that run.
+   * The last run of a job on any replica, or `null` if Redis has no record of one. Within a run, it is that run.
    *
    * @example
    * ```ts
@@ -387,7 +388,7 @@ export class RedisLockService {
    * ```
    *
    * @param name - as passed to `@OnOneReplica()`, `addJob()` or `runOnce()`.
-   * @throws {LockBackendError} when Redis does not work.
+   * @throws {LockBackendError} when Redis is unavailable.
    */
   async lastRun(name: string): Promise<JobRun | null> {
     RedisLockService.#assertBound(this, 'lastRun');
@@ -396,7 +397,7 @@ export class RedisLockService {
   }
 
   /**
-   * The lock on `key` that the running code holds through `withLock()` or `@WithLock()`. Default: the innermost one. A
+   * The lock on `key` that the calling code holds through `withLock()` or `@WithLock()`. Default: the innermost one. A
    * lost lock is returned until it is released; check its `isHeld`.
    *
    * @example
@@ -414,7 +415,7 @@ export class RedisLockService {
   }
 
   /**
-   * Throws unless the running code holds the lock on `key`. Default: any lock.
+   * Throws unless the calling code holds the lock on `key`. Default: any lock.
    *
    * @example
    * ```ts
@@ -435,7 +436,7 @@ export class RedisLockService {
   }
 
   /**
-   * Shows who holds a lock, for operators: `null` if it is free. The result may be out of date when it arrives.
+   * Shows who holds a lock, for operators: `null` if it is free. The result may be stale by the time it arrives.
    *
    * @example
    * ```ts
@@ -445,7 +446,7 @@ export class RedisLockService {
    * }
    * ```
    *
-   * @throws {LockBackendError} when Redis does not work, or the key contains data of another type.
+   * @throws {LockBackendError} when Redis is unavailable, or the key contains data of another type.
    */
   async inspect(key: string): Promise<LockInfo | null> {
     RedisLockService.#assertBound(this, 'inspect');
@@ -457,10 +458,11 @@ export class RedisLockService {
   }
 
   /**
-   * Lists the held locks in no order, for operators. Locks that are acquired or released meanwhile may be missing.
+   * Lists the held locks in no particular order, for operators. Locks that are acquired or released meanwhile may be
+   * missing.
    *
-   * Uses `SCAN` with a thousand keys per step, on all masters of a Cluster and all servers of a quorum. The server's
-   * ACL needs `+scan`. With `keyPrefix: ''`, every string in the database counts as a lock.
+   * Uses `SCAN` with a thousand keys per step, on all Cluster masters and all quorum servers. The server's ACL needs
+   * `+scan`. With `keyPrefix: ''`, every string in the database counts as a lock.
    *
    * @example
    * ```ts
@@ -471,8 +473,8 @@ export class RedisLockService {
    * }
    * ```
    *
-   * @returns an iterable for `for await`. Each loop searches anew, until it ends. It throws `LockBackendError` when a
-   *   server does not work; the list is then incomplete.
+   * @returns an iterable for `for await`. Each loop runs its own scan, which stops with the loop. It throws
+   *   `LockBackendError` when a server is unavailable; the list is then incomplete.
    */
   list(options: ListOptionsInput = {}): AsyncIterable<LockInfo> {
     RedisLockService.#assertBound(this, 'list');
@@ -480,9 +482,9 @@ export class RedisLockService {
   }
 
   /**
-   * Releases a lock by force, for operators, and logs that. The holder's `signal` aborts: at once, or after
-   * 0.1 s if its process has just taken its first lock, or at the next renewal if the message gets lost. If the
-   * holder is a run of a job, that run is not repeated.
+   * Force-releases a lock, for operators, and logs it. The holder's `signal` aborts immediately, or after 0.1 s if its
+   * process has just acquired its first lock. If the notification is lost, it aborts at the next renewal. If the holder
+   * is a job run, that run is not repeated.
    *
    * @example
    * ```ts
@@ -493,7 +495,7 @@ export class RedisLockService {
    * ```
    *
    * @returns whether the lock was held.
-   * @throws {LockBackendError} as `inspect()`.
+   * @throws {LockBackendError} when Redis is unavailable, or the key contains data of another type.
    */
   async forceRelease(key: string): Promise<boolean> {
     RedisLockService.#assertBound(this, 'forceRelease');

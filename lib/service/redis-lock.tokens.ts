@@ -2,7 +2,7 @@ import type { InjectionToken } from '@nestjs/common';
 import { RedisLockService } from './redis-lock.service.js';
 
 /**
- * Returns the injection token of a lock service, for tests and factories: the class `RedisLockService`, or a string for
+ * Returns the injection token of a lock service, for tests and factories: the `RedisLockService` class, or a string for
  * a named service.
  *
  * @example
@@ -13,7 +13,7 @@ import { RedisLockService } from './redis-lock.service.js';
  * const locks = app.get(getRedisLockToken('stock'));
  * ```
  *
- * @param name - the `name` option of the module. Default: the service without a name.
+ * @param name - the module's `name` option. Default: the unnamed service.
  * @publicApi
  */
 export function getRedisLockToken(name?: string): InjectionToken<RedisLockService> {

@@ -2,7 +2,7 @@ import { Inject } from '@nestjs/common';
 import { getRedisLockToken } from '../service/redis-lock.tokens.js';
 
 /**
- * Injects the lock service of a named module. For a module without a name, the type `RedisLockService` is enough.
+ * Injects the lock service of a named module. For an unnamed module, the `RedisLockService` type is enough.
  *
  * @example
  * ```ts
@@ -12,7 +12,7 @@ import { getRedisLockToken } from '../service/redis-lock.tokens.js';
  * constructor(@InjectRedisLock('stock') readonly locks: RedisLockService) {}
  * ```
  *
- * @param name - the `name` option of the module.
+ * @param name - the module's `name` option.
  * @publicApi
  */
 export function InjectRedisLock(name?: string): ParameterDecorator & PropertyDecorator {

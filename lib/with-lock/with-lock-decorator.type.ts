@@ -44,7 +44,7 @@ export type WithLockDecorator<Method, Template extends string = string> = unknow
 
 /**
  * The type of the decorator that `WithLock()` returns for a key function with declared arguments. It fits methods that
- * have at least those.
+ * take at least those arguments.
  *
  * @typeParam Method - the type of the decorated method.
  * @publicApi

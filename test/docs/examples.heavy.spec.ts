@@ -122,11 +122,11 @@ it('service: locks, and skips if the lock is taken', async () => {
   });
   const deliver = jest.fn(() => Promise.resolve());
   await eventually(async () => (await locks.inspect('invoice:7')) !== null);
-  await invoices.sendUnlessSomebodyDoes('7', deliver);
+  await invoices.trySend('7', deliver);
   expect(deliver).not.toHaveBeenCalled();
   go.resolve();
   await held;
-  await invoices.sendUnlessSomebodyDoes('7', deliver);
+  await invoices.trySend('7', deliver);
   expect(deliver).toHaveBeenCalledTimes(1);
 });
 

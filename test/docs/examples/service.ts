@@ -7,13 +7,13 @@ export class Invoices {
 
   async send(id: string, deliver: (fencingToken: number) => Promise<string>) {
     return this.locks.withLock(lockKey`invoice:${id}`, { ttl: 10_000, wait: 2_000 }, async (lock) => {
-      lock.signal.throwIfAborted(); // right before each write: another process may have the lock by now
-      return deliver(lock.fencingToken); // let the storage refuse smaller ones
+      lock.signal.throwIfAborted(); // right before each write: another process may hold the lock by now
+      return deliver(lock.fencingToken); // let the storage reject smaller tokens
     });
   }
 
-  async sendUnlessSomebodyDoes(id: string, deliver: () => Promise<void>) {
-    await using lock = await this.locks.tryAcquire(lockKey`invoice:${id}`); // null if the lock is taken
+  async trySend(id: string, deliver: () => Promise<void>) {
+    await using lock = await this.locks.tryAcquire(lockKey`invoice:${id}`); // null if the lock is already held
     if (lock) await deliver();
   }
 }

@@ -86,7 +86,7 @@ function renderOptionTypes(owner: ts.Symbol, checker: ts.TypeChecker): string[] 
   return [
     codeBlock([`${head} {`, ...types, '}']),
     ...renderInherited(owner, checker),
-    `[The table of these options](${OPTION_TABLES[owner.name]}) has their defaults and meanings.`,
+    `[The options table](${OPTION_TABLES[owner.name]}) has their defaults and meanings.`,
   ];
 }
 

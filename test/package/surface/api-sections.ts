@@ -16,18 +16,18 @@ This page lists every export of the package with its types and errors. It is gen
 * **Times** are milliseconds. Options also accept [durations](options.md#durations) such as \`'30s'\`.
 * **\`InputOf<T>\`** widens any type as [the \`…Input\` types](#the-input-types) do. \`DurationSetting\` and \`DurationArgument\` stand for a \`Duration\` that the compiler checks.
 * **\`LockBody<T>\`** is the function that runs under a lock: \`(lock: Lock) => T | PromiseLike<T>\`.
-* **Other types without an entry** come from Nest, ioredis or OpenTelemetry, or only help the compiler. For example, \`ArgsOf<Method>\` is the list of arguments of the decorated method.
+* **Other types without an entry** come from Nest, ioredis or OpenTelemetry, or only help the compiler. For example, \`ArgsOf<Method>\` is the decorated method's argument list.
 * **In the examples,** \`this.locks\` is an injected \`RedisLockService\`. Providers such as \`this.orders\` stand for your own code.
 * **A member with \`?\`** is optional.`;
 
 /** The types whose names end in `Input` share this entry, because they all differ from their base in the same way. */
 export const INPUT_TYPES = {
   heading: 'The `…Input` types',
-  text: `Each of these is the type without that suffix, widened to accept durations such as \`'30s'\` and the text of environment variables. Use them for options that you keep in a variable.
+  text: `Each of these is the type without that suffix, widened to accept durations such as \`'30s'\` and strings from environment variables. Use them for options that you keep in a variable.
 
-\`RedisLockModuleOptionsInput\` and \`RedisLockModuleAsyncOptionsInput\` accept any string as a time. Write \`RedisLockModuleOptionsInput<Duration>\` to have the compiler check the text. A class for \`useClass\` implements \`RedisLockOptionsFactory<RedisLockModuleOptionsInput>\`.
+\`RedisLockModuleOptionsInput\` and \`RedisLockModuleAsyncOptionsInput\` accept any string as a time. Write \`RedisLockModuleOptionsInput<Duration>\` to have the compiler check the strings. A class for \`useClass\` implements \`RedisLockOptionsFactory<RedisLockModuleOptionsInput>\`.
 
-If one literal in the options of the module is wrong, the compiler reports the plain strings beside it too, so fix the literal first.`,
+If one literal in the module options is invalid, the compiler reports the plain strings beside it too, so fix the literal first.`,
 } as const;
 
 /** The page leaves out the definitions of these types. They stand for objects of other packages, or help the compiler. */
@@ -127,7 +127,7 @@ export const API_SECTIONS: readonly ApiSection[] = [
     names: 'Connection RedisConnectionOptions ClusterConnection RedisClusterOptions RedisClient NodeRedisClient',
   },
   {
-    title: 'Durations and text',
+    title: 'Durations and strings',
     path: '',
     guide: '[durations](options.md#durations)',
     names: `Duration LockOptionsInput LeadOptionsInput ListOptionsInput WithLockOptionsInput OnOneReplicaOptionsInput
