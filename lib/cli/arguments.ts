@@ -132,6 +132,6 @@ function readLimit(text: string | undefined): number {
 export function hintAtUrl({ key, flags }: Invocation): string[] {
   const looksLikeUrl = [key, flags.prefix ?? ''].some((text) => /^(?:redis|valkey)s?:\/\//iu.test(text));
   return looksLikeUrl
-    ? ['A URL stands where a key or its prefix belongs. Pass a server as --url, or in REDIS_URL.']
+    ? ['Got a URL where a key or key prefix is expected. Pass a server as --url, or in REDIS_URL.']
     : [];
 }

@@ -39,7 +39,7 @@ export function describeSource({ namesFromFile }: Environment): string[] {
   if (namesFromFile.length === 0) return [];
 
   const verb = namesFromFile.length === 1 ? 'is' : 'are';
-  return [`${namesFromFile.join(', ')} ${verb} taken from the file .env in this folder.`];
+  return [`${namesFromFile.join(', ')} ${verb} read from the .env file in this folder.`];
 }
 
 function hasUrl({ REDIS_URL = '' }: NodeJS.ProcessEnv): boolean {

@@ -15,7 +15,7 @@ import { formatDuration, formatTime } from './terminal-text.js';
 export const JOB_HEADER = ['JOB', 'LAST RUN', 'STARTED', 'DURATION', 'REPLICA', 'NEXT TICK', 'PROBLEM'];
 
 const MESSAGE_HINT =
-  'To see the message of an error here, give its job the option recordErrorMessage: true. ' +
+  'To see error messages here, set recordErrorMessage: true on the job. ' +
   'Leave it off if messages may contain secrets.';
 
 /** A job as the command shows it. */
@@ -62,7 +62,7 @@ function viewOfRun(run: JobRun, now: number): RunView {
 export function rowOfJob(job: JobView): readonly string[] {
   const { name, pausedUntil, missedTick, lastRun } = job;
   const pause = pausedUntil && `paused until ${pausedUntil}`;
-  const miss = missedTick && `missed the tick of ${missedTick}`;
+  const miss = missedTick && `missed the tick at ${missedTick}`;
   const problem = [pause, miss, lastRun?.error].filter(Boolean).join('; ');
   if (lastRun === null) return [name, 'none', '-', '-', '-', nextTickOf(job), problem];
 

@@ -38,7 +38,7 @@ export async function listJobs(store: OperatorStore, { name, limit, failsOnTroub
     exitCode: exitCodeFor(jobs),
     json: { jobs, isCut },
     lines: jobs.length === 0 ? [`No jobs were found. ${prefixHint(store)}`] : table,
-    notes: isCut ? [`The list was cut at ${limit} jobs, and there are more. Raise --limit.`] : [],
+    notes: isCut ? [`The list was truncated at ${limit} jobs. Raise --limit to see more.`] : [],
   };
 }
 
@@ -46,7 +46,7 @@ export async function listJobs(store: OperatorStore, { name, limit, failsOnTroub
 export async function forgetJob(store: OperatorStore, name: string): Promise<Report> {
   if (!(await store.jobs.remove(name))) return noSuchJob(store, name, { outcome: 'unknown' });
 
-  const line = `The record of the job ${printValue(name)} was deleted. An app that still has this job writes a new one.`;
+  const line = `The record of job ${printValue(name)} was deleted. An app that still has this job writes a new one.`;
   return { exitCode: EXIT.ok, json: { outcome: 'forgotten' }, lines: [line] };
 }
 
@@ -54,6 +54,6 @@ function noSuchJob(store: OperatorStore, name: string, json: object): Report {
   return {
     exitCode: EXIT.free,
     json,
-    lines: [`There is no record of a job ${printValue(name)}. ${prefixHint(store)}`],
+    lines: [`There is no record of job ${printValue(name)}. ${prefixHint(store)}`],
   };
 }

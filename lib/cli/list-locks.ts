@@ -32,7 +32,7 @@ export async function listLocks(
   const locks = (await viewsOf(store, found.slice(0, limit))).sort(byUrgency);
   const held = locks.filter(({ state, isTick }) => state === 'held' && !isTick).length;
   const summary = `${held} held, ${locks.length - held} without a holder.`;
-  const ticks = hidden === 0 ? [] : [`Hidden keys of ticks of jobs: ${hidden}. --ticks shows them.`];
+  const ticks = hidden === 0 ? [] : [`Job tick keys hidden: ${hidden}. Pass --ticks to show them.`];
 
   const table = [HEADER, ...locks.map(rowOf), '', summary];
   const none = hidden === 0 ? `No locks were found. ${prefixHint(store)}` : 'No lock is held.';
@@ -40,7 +40,7 @@ export async function listLocks(
     exitCode: EXIT.ok,
     json: { locks, isCut },
     lines: [...(locks.length === 0 ? [none] : table), ...ticks],
-    notes: isCut ? [`The list was cut at ${limit} keys, and there are more. Raise --limit, or use list START.`] : [],
+    notes: isCut ? [`The list was truncated at ${limit} keys. Raise --limit, or use list START.`] : [],
   };
 }
 
@@ -79,7 +79,7 @@ export function describeFree(store: OperatorStore, key: string): string {
 
 /** With a wrong prefix, Redis looks empty. */
 export function prefixHint({ keyPrefix }: OperatorStore): string {
-  return `If your app has another keyPrefix than ${printValue(keyPrefix)}, pass it as --prefix.`;
+  return `If your app's keyPrefix is not ${printValue(keyPrefix)}, pass it as --prefix.`;
 }
 
 function rowOf({ key, state, isJob, holders, heldMs, ttlMs, waitingProcesses }: LockView): Line {

@@ -10,8 +10,8 @@ import { formatDuration, formatTime } from './terminal-text.js';
 const STATES = {
   held: 'held',
   reserved: 'reserved for a waiter that is about to acquire it',
-  released: 'released; the key stays taken until its minHold is over',
-  'released tick': 'released; the key stays taken so that no other replica runs this tick of a job',
+  released: 'released; the key is kept until its minHold ends',
+  'released tick': 'released; the key is kept so that no other replica runs this job tick',
 };
 
 /**
@@ -88,7 +88,7 @@ export function formatExpiry(ttlMs: number | null): string {
 /** One row for each fact. */
 export function describeLock(lock: LockView): Line[] {
   const rows: Line[] = [
-    ['Key', lock.isJob ? `${lock.key} (the lock of a job)` : lock.key],
+    ['Key', lock.isJob ? `${lock.key} (job lock)` : lock.key],
     ['State', STATES[lock.state]],
   ];
   if (lock.permits !== EXCLUSIVE) {

@@ -15,7 +15,7 @@ const ATTEMPTS = 5;
 
 const OUTCOMES = {
   released: [EXIT.ok, 'The lock was released.'],
-  free: [EXIT.free, 'Nothing was released, because the lock has become free in the meantime.'],
+  free: [EXIT.free, 'Nothing was released, because the lock became free in the meantime.'],
   declined: [EXIT.notReleased, 'Nothing was released.'],
   changed: [
     EXIT.notReleased,
@@ -73,9 +73,9 @@ export async function releaseLock(
 
 /** What a release means for the job that the lock belongs to. */
 function fateOf({ lastRun, nextTick, pausedUntil }: JobInfo): string {
-  if (pausedUntil !== undefined) return 'The release ends the pause of the job.';
+  if (pausedUntil !== undefined) return 'Releasing the lock resumes the job.';
 
-  const run = lastRun?.state === 'running' ? 'The run of the job counts as interrupted, and is not repeated. ' : '';
+  const run = lastRun?.state === 'running' ? "The job's run counts as interrupted and is not repeated. " : '';
   return `${run}The job runs again at its next tick${nextTick === undefined ? '' : `, ${formatTime(nextTick) ?? ''}`}.`;
 }
 
@@ -101,9 +101,9 @@ async function confirm(facts: readonly Line[]): Promise<boolean> {
 
 function riskOf({ state, isTick, holders }: LockView): string {
   if (isTick) return 'Without this key, another replica may run the tick again.';
-  if (state !== 'held') return 'Nobody works under this lock, and its key expires by itself.';
-  if (holders.some(({ host }) => host === null)) return 'Another program is not notified, and may go on working.';
-  return "The holder's signal will abort. Work that ignores the signal goes on beside the next holder.";
+  if (state !== 'held') return 'Nothing is running under this lock, and its key will expire.';
+  if (holders.some(({ host }) => host === null)) return 'The other program is not notified and may keep running.';
+  return "The holder's signal will abort. Work that ignores the signal keeps running alongside the next holder.";
 }
 
 async function releaseShown(store: OperatorStore, key: string, shown: Snapshot): Promise<Outcome> {

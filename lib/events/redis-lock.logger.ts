@@ -19,14 +19,14 @@ function textOf(error: unknown): string {
 
 function wakeUpRemedyFor({ message }: Error): string {
   return message.includes('CROSSSLOT')
-    ? "To wake them at once, put a hash tag into keyPrefix, such as '{lock}:'. " +
+    ? "To wake them immediately, put a hash tag into keyPrefix, such as '{lock}:'. " +
         'Stop all processes before you change it, because those with different prefixes do not exclude each other.'
-    : 'Allow both commands, and the channels <keyPrefix>inbox:*, to wake them at once. ' +
+    : 'Allow both commands, and the channels <keyPrefix>inbox:*, to wake them immediately. ' +
         'If your client has a keyPrefix too, put that in front.';
 }
 
 // oxlint-disable-next-line no-template-curly-in-string -- the text shows code
-const USE_LOCK_KEY = 'build it with the tag lockKey, as in lockKey`order:${id}`.';
+const USE_LOCK_KEY = 'build it with the lockKey tag, as in lockKey`order:${id}`.';
 
 const BEFORE_COMMIT = 'before its transaction commits, so the next caller may read old data and lose an update.';
 const UNLESS_UNRELATED = 'Ignore this if the lock protects nothing that this transaction writes.';
@@ -34,7 +34,7 @@ const UNLESS_UNRELATED = 'Ignore this if the lock protects nothing that this tra
 /** `count` is above 1 for a line that sums up a flood. */
 function describeUnhandled(kind: 'event' | 'message', target: string, count: number, error: unknown): string {
   const hasBegun = error instanceof LockLostError || (error instanceof RedisLockError && hasInterrupted(error));
-  const why = textOf(error) + (hasBegun ? ' Its work had begun, so check that before you send it again.' : '');
+  const why = textOf(error) + (hasBegun ? ' Its work had begun, so check the outcome before you resend it.' : '');
 
   if (count > 1) return `${count} more ${kind}s were not handled by ${target}. The last one: ${why}`;
   return `${kind === 'event' ? 'An event' : 'A message'} was not handled by ${target}: ${why}`;
@@ -49,7 +49,7 @@ const PROBLEMS = logAt('warn', {
   dropped: (key: string, callSite: string | undefined) =>
     `Lock "${key}"${callSite === undefined ? '' : `, acquired at ${callSite},`} was never released, ` +
     'and your code has dropped its Lock object. ' +
-    'It is no longer renewed, and ends by itself. ' +
+    'It is no longer renewed and will expire. ' +
     'Use withLock(), or release the lock in a finally block.',
   wakeUpsRefused: (refusal: Error) =>
     `Redis refuses SUBSCRIBE or PUBLISH (${refusal.message}), so waiting callers have to poll. ` +
@@ -59,15 +59,15 @@ const PROBLEMS = logAt('warn', {
     'Waiting callers poll until there is one.',
   /** The function of `lead()` returned at once. Logged once. */
   leaderReturned: (key: string) =>
-    `The leader of "${key}" ended at once, and is started again every second. ` +
+    `The leader of "${key}" returned immediately, and is restarted every second. ` +
     'Its function has to run until lock.signal aborts.',
   /** `lead()` cannot get its lock, although Redis replies. Logged once for the same failure in a row. */
   leadRefused: (key: string, error: unknown) =>
-    `This process cannot lead "${key}" for now, and tries again every second: ${textOf(error)}`,
+    `This process cannot lead "${key}" right now, and retries every second: ${textOf(error)}`,
   /** The app is still starting long after a call of `lead()`, which a hook or a factory probably awaits. */
   startAwaitsLeader: (key: string) =>
     `The app has not started 10 s after it called lead() for "${key}". ` +
-    'Do not await lead() in a hook or factory that runs at the start: it ends only when the app shuts down.',
+    'Do not await lead() in a hook or factory that runs at startup: it ends only when the app shuts down.',
   /** A method runs although its lock could not be taken, because of `onBackendError: 'run'`. */
   unprotected: (target: string, cause: Error) => `${target} runs WITHOUT its lock: ${cause.message}`,
   /** Nest does not know that a handler is locked, and does not run the interceptor for it. */
@@ -78,23 +78,23 @@ const PROBLEMS = logAt('warn', {
   /** Nest does not run the interceptor for a resolver that it has not created. */
   resolverFromFactory: (target: string, decorator: string) =>
     `${target} is in a resolver from useFactory or useValue: list its class in "providers" instead. ` +
-    `Until then, Nest skips the interceptor of ${decorator}. So the key cannot use {args.x}, ` +
+    `Until then, Nest skips the ${decorator} interceptor, so the key cannot use {args.x}, ` +
     'and an Observable that an async method returns is not locked.',
   /** Nest leaves the response to a handler that has not run. Logged once for each decorator. */
   fallbackNotSent: (target: string) =>
-    `A request that onBusy has kept from ${target} got no response: ` +
+    `A request to ${target} that onBusy skipped got no response: ` +
     'use @Res({ passthrough: true }) and return the body, or respond in the onBusy function. ' +
     'Nest does not send the result of that function if the handler has a plain @Res() or @Next().',
   /** A cache of the app shares its database with the locks. */
   cacheClearsLocks: (prefix: string) =>
     `Clearing the cache would delete the locks under ${printValue(prefix)}: ` +
-    "give the cache a namespace of its own, as in createKeyv(url, { namespace: 'cache' }). " +
+    "give the cache its own namespace, as in createKeyv(url, { namespace: 'cache' }). " +
     'Until then, its clear() can give a lock two holders, and make a job run twice.',
   /** A key is made of what the client sent, but the handler itself gets the value through a pipe. */
   rawPart: (target: string, raw: string, piped: string) =>
     `@WithLock() on ${target} uses {${raw}} as the client sent it: use {${piped}}, the argument after the pipes. ` +
     'Otherwise two spellings of one value, such as /1 and /01, are two locks. ' +
-    'If you need the lock before the pipes, use a key function that gives each value one spelling. ' +
+    'If you need the lock before the pipes, use a key function that normalizes the value. ' +
     `${IF_KEY_CHANGES}.`,
   /** The replicas wait for each other, and then all do the same work. */
   onAllReplicas: (target: string, decorator: string) =>
@@ -111,15 +111,15 @@ const PROBLEMS = logAt('warn', {
   transactionAroundLock: (key: string) =>
     `Lock ${printValue(key)} is released ${BEFORE_COMMIT} ` +
     'Acquire the lock before the outermost transaction begins, and release it after the commit. ' +
-    `${UNLESS_UNRELATED} Further calls of this lock service are not logged.`,
+    `${UNLESS_UNRELATED} Further calls to this lock service are not logged.`,
   /** The Observable of a locked method has got no subscriber. Logged once for each method. */
   neverSubscribed: (target: string) =>
-    `A call of ${target} has not run, because nobody subscribed to its Observable. ` +
+    `A call to ${target} has not run, because nobody subscribed to its Observable. ` +
     'Subscribe to it, or make the method async and await lastValueFrom() inside it. ' +
-    'Ignore this if your code subscribes later, or leaves the call out on purpose.',
+    'Ignore this if your code subscribes later, or skips the call on purpose.',
   /** No key could be made for the first call of a method. Logged once for each decorator. */
   keyNeverMade: (target: string, why: string, mayNeedUpload: boolean) =>
-    `No call of ${target} has had a valid key yet: ${why} Check the key of its @WithLock().` +
+    `No call to ${target} has had a valid key yet: ${why} Check its @WithLock() key.` +
     (mayNeedUpload
       ? ' The multipart body had not been read yet. ' +
         'If the key needs one of its fields, put @WithLock() above @UseInterceptors(FileInterceptor(…)). ' +
@@ -127,43 +127,43 @@ const PROBLEMS = logAt('warn', {
       : ''),
   /** A key has the text of a template, but its values are not escaped. Logged once for each template. */
   misspeltKey: (key: string, template: string, target: string) =>
-    `The key ${printValue(key)} fits the template ${printValue(template)} of ${target}, ` +
+    `The key ${printValue(key)} matches the template ${printValue(template)} of ${target}, ` +
     `but has characters that the template escapes: ${USE_LOCK_KEY} ` +
     `Until then, the two lock different keys, and do NOT exclude each other. ${IF_KEY_CHANGES}.`,
   /** A key for the service, or from a key function, is written like a template. Logged once for each placeholder. */
   unfilledPlaceholder: (key: string, placeholder: string) =>
-    `The key ${printValue(key)} is locked as it is, without a value for ${printValue(placeholder)}: ${USE_LOCK_KEY} ` +
-    `Only the templates of @WithLock() have placeholders. ${IF_KEY_CHANGES}.`,
+    `The key ${printValue(key)} is locked as is, without a value for ${printValue(placeholder)}: ${USE_LOCK_KEY} ` +
+    `Only @WithLock() templates have placeholders. ${IF_KEY_CHANGES}.`,
   /** A template has the syntax of a route or of JavaScript. Logged once for each template. */
   foreignPlaceholder: (target: string, template: string, placeholder: string) =>
     `@WithLock() on ${target} has ${printValue(placeholder)} in its template ${printValue(template)}: ` +
     (placeholder.startsWith('$')
-      ? 'remove the "$". It becomes part of the key, which then differs from the key that lockKey makes.'
+      ? 'remove the "$". It becomes part of the key, which then differs from the key that lockKey builds.'
       : 'write {0} for the first argument of the method, or use a key function with lockKey. ' +
         'Until then, calls with different values share one lock.') +
     ` ${IF_KEY_CHANGES}.`,
   /** All clients behind a proxy have one key. Logged once for each app. */
   proxyAsClient: (target: string, remedy: string) =>
-    `The key of ${target} has the address of a proxy, so all clients behind it share one lock. ` +
-    `Let the app trust only its proxy, which has to set X-Forwarded-For: ${remedy}. ` +
-    'If the app has no proxy, change nothing: a client has sent such a header itself.',
+    `The key of ${target} contains a proxy's address, so all clients behind it share one lock. ` +
+    `Make the app trust only its proxy, which must set X-Forwarded-For: ${remedy}. ` +
+    'If the app has no proxy, change nothing: a client sent the header itself.',
   /** A method does not run because of `onBackendError: 'skip'`. Logged once per outage. */
   skipped: (target: string, cause: Error) =>
     `${target} is skipped until its lock can be acquired again: ${cause.message}`,
   /** The option `connection` is `'memory:'`. */
   inMemory: () =>
     "connection: 'memory:' keeps the locks in the memory of this process: " +
-    'they do NOT exclude other processes, replicas or worker threads, and a restart forgets them. ' +
-    'Pass the address of a Redis before you run more than one process.',
+    'they do NOT exclude other processes, replicas or worker threads, and are lost on restart. ' +
+    'Pass a Redis address before you run more than one process.',
   /** The `keyPrefix` contains a word such as `undefined`. An error would stop apps that have used it all along. */
   prefixOfMissingValue: (keyPrefix: string) =>
-    `The keyPrefix is ${printValue(keyPrefix)}, which looks like a variable that is not set. ` +
+    `The keyPrefix is ${printValue(keyPrefix)}, which looks like an unset variable. ` +
     'This process does not exclude processes that have the right prefix. Set the variable. ' +
     `${IF_LOCKS_MOVE}.`,
   /** An option for TLS is empty text, which counts as not set. */
   emptyTls: (option: string) =>
-    `Option "${option}" is empty, so it does not switch TLS on. ` +
-    "If the connection is to be encrypted, set its environment variable to 'true', and otherwise to 'false'.",
+    `Option "${option}" is empty, so it does not enable TLS. ` +
+    "Set its environment variable to 'true' to encrypt the connection, or to 'false' otherwise.",
   /** Nothing reads an option. `service` is the name of the lock module. */
   ignoredOption: (option: string, remedy: string, service: string | undefined) =>
     `${option} is ignored${service === undefined ? '' : ` by the lock module ${printValue(service)}`}. ${remedy}. ` +
@@ -173,7 +173,7 @@ const PROBLEMS = logAt('warn', {
     'NOTHING IS LOCKED: RedisLockTestingModule runs with passThrough in production. Import RedisLockModule instead.',
   /** A listener of a diagnostics channel threw or rejected. Logged once per channel. */
   listenerFailed: (channel: string, error: unknown) =>
-    `A listener of the channel ${channel} failed: ${textOf(error)}. ` +
+    `A listener on channel ${channel} failed: ${textOf(error)}. ` +
     'Locks are not affected. ' +
     'Further failures are not logged.',
 });
@@ -190,7 +190,7 @@ function adviseCatchUp({ catchUp }: LoggedJob, purpose: string): string {
 }
 
 const NEVER_MADE_UP =
-  "A job with onBackendError: 'run' makes up for nothing. If that work cannot wait, run the job manually.";
+  "A job with onBackendError: 'run' never catches up. If that work cannot wait, run the job manually.";
 
 /** Why a tick was missed, and what to do about it. */
 function explainMiss(job: LoggedJob, { reason, error, lastRun, overtakenBy }: Skip): string {
@@ -205,9 +205,9 @@ function explainMiss(job: LoggedJob, { reason, error, lastRun, overtakenBy }: Sk
       return overtakenBy === undefined ? explainLateCall(job) : explainOrder(job, overtakenBy);
     case 'clock':
       return (
-        'That time, or the clock of this machine, is ahead of the clock of Redis by more than minHold. ' +
-        'Synchronise the clocks of this machine and of Redis.' +
-        (job.isRunOnce ? ' Pass no tick before it is due.' : '')
+        "That time, or this machine's clock, is ahead of the clock of Redis by more than minHold. " +
+        'Synchronize the two clocks.' +
+        (job.isRunOnce ? ' Do not pass a tick before it is due.' : '')
       );
     case 'closed':
     case 'overlap':
@@ -221,14 +221,14 @@ function explainLateCall(job: LoggedJob): string {
     job.catchUp === 'refused'
       ? 'The job was called later than minHold allows.'
       : 'The job was called later than minHold and catchUp allow.';
-  return `${cause} Find out what has held up the process.${adviseCatchUp(job, 'run such a tick anyway')}`;
+  return `${cause} Find out what delayed the process.${adviseCatchUp(job, 'run such a tick anyway')}`;
 }
 
 /** Apart from `runOnce()`, only a job for one date can be overtaken: by an earlier job with its name. */
 function explainOrder({ isRunOnce }: LoggedJob, overtakenBy: number): string {
   return (
-    `The later tick of ${isoTime(overtakenBy)} came first, and the record does not show a run of this one. ` +
-    (isRunOnce ? 'Pass the ticks in their order.' : 'Give the job for each date a name of its own.')
+    `The later tick at ${isoTime(overtakenBy)} came first, and the record does not show a run of this one. ` +
+    (isRunOnce ? 'Pass ticks in order.' : 'Use a different job name for each date.')
   );
 }
 
@@ -250,12 +250,12 @@ function explainOverlap({ hasMaxHold }: LoggedJob, lastRun: JobRun | undefined):
 
 /** What to do about ticks for which no replica was up. */
 function adviseOnDowntime({ catchUp, isRunOnce }: LoggedJob): string {
-  if (isRunOnce) return 'runOnce() does not look for missed ticks. To make up for them, use addJob() with catchUp.';
+  if (isRunOnce) return 'runOnce() does not look for missed ticks. To catch up on them, use addJob() with catchUp.';
   if (catchUp === 'refused') return NEVER_MADE_UP;
 
   return catchUp === 'unset'
     ? 'Set catchUp to run the latest missed tick when a replica is back.'
-    : 'Only the latest tick within catchUp is made up for.';
+    : 'Only the latest tick within catchUp is run.';
 }
 
 /** A run that had not called the job yet begins again without `'repeat'`, and so perhaps without `catchUp`. */
@@ -267,8 +267,8 @@ function explainOutlook(job: LoggedJob, outlook: Outlook): string {
         : 'It begins again if there is still time.';
     case 'too late':
       return job.repeatsInterrupted
-        ? `It is not repeated, because catchUp is over.${adviseCatchUp(job, 'outlast the longest run plus ttl')}`
-        : 'It is too late to begin it again.';
+        ? `It is not repeated, because catchUp has expired.${adviseCatchUp(job, 'outlast the longest run plus ttl')}`
+        : 'It is too late to restart it.';
     case 'not asked for':
       return `${adviseRepeat(job)} If a deploy cut it off, raise shutdownGrace.`;
     case 'stopped':
@@ -290,7 +290,7 @@ function adviseRepeat({ catchUp }: LoggedJob): string {
 /** Why a manual call has not run. */
 function explainRefusal(reason: JobSkipReason, error: Error | undefined): string {
   const isTaken = reason === 'overlap' || error === undefined;
-  return isTaken ? 'the job is running or paused, or its lock is taken' : quoted(error);
+  return isTaken ? 'the job is running or paused, or its lock is already held' : quoted(error);
 }
 
 const JOB_PROBLEMS = logAt('warn', {
@@ -301,7 +301,7 @@ const JOB_PROBLEMS = logAt('warn', {
     `Job "${job.name}" has missed its tick of ${isoTime(due)}, and perhaps later ones: ` +
     `no replica has run it in time. ${adviseOnDowntime(job)}`,
   jobTickDropped: (name: string, due: number) =>
-    `Job "${name}" has a new schedule, and drops the tick of ${isoTime(due)} that the old one had planned. ` +
+    `Job "${name}" has a new schedule, and drops the tick at ${isoTime(due)} that the old one had planned. ` +
     'If that work cannot wait for the next tick, run the job manually.',
   /** The scheduler logs the error too, but knows neither the job nor its tick. */
   jobRunFailed: (name: string, { due, error = 'Error' }: JobRun) =>
@@ -310,24 +310,24 @@ const JOB_PROBLEMS = logAt('warn', {
     `The run of job "${job.name}" for ${isoTime(run.due)} on ${replicaOf(run)} ` +
     `was interrupted, and may be unfinished. ${explainOutlook(job, outlook)}`,
   jobCallSkipped: (name: string, reason: JobSkipReason, error: Error | undefined) =>
-    `A call of job "${name}" by your code has not run: ${explainRefusal(reason, error)}. Call it again later.`,
+    `A call to job "${name}" from your code did not run: ${explainRefusal(reason, error)}. Call it again later.`,
   /** The operator may not have seen the reason, because the request does not wait for long. */
   jobRunOnDashboardRefused: (name: string, { reason, error }: Skip, operator: string) =>
-    `Job "${name}" has not begun the run that ${operator} requested on the dashboard. ` +
+    `Job "${name}" did not start the run that ${operator} requested on the dashboard. ` +
     (reason === 'elsewhere'
-      ? 'That tick has succeeded already.'
+      ? 'That tick has already succeeded.'
       : `The reason is "${reason}": ${explainRefusal(reason, error)}.`),
   /** Logged once until a write succeeds. */
   jobRecordFailed: (name: string, error: unknown) =>
     `The end of a run of job "${name}" is not recorded yet. This process keeps trying, ` +
-    `but other replicas may take the run for crashed. ${textOf(error)}`,
+    `but other replicas may assume the run crashed. ${textOf(error)}`,
   /** Logged once. */
   jobClockOfRedisBehind: (name: string, ms: number) =>
-    `The clock of Redis is ${Math.round(ms / 1_000)} s behind that of this machine, which is more than minHold. ` +
-    `Job "${name}" goes by the clock of this machine. Synchronise the clocks: if this one is wrong, ticks run early.`,
+    `The Redis clock is ${Math.round(ms / 1_000)} s behind this machine's clock, which is more than minHold. ` +
+    `Job "${name}" follows this machine's clock. Synchronize the clocks: if this one is wrong, ticks run early.`,
   /** Logged once for each method. */
   jobArgumentIgnored: (target: string, name: string) =>
-    `${target} ignores what its caller has passed for the parameter with @CurrentRun(), and gets the present run. ` +
+    `${target} ignores the argument passed for its @CurrentRun() parameter, and gets the current run. ` +
     `To run the job for another tick, call locks.runNow('${name}', { due }).`,
   jobNameShared: (name: string, methods: readonly string[]) =>
     `@OnOneReplica() has the name "${name}" on ${methods.join(' and ')}. ` +
@@ -339,7 +339,7 @@ const JOB_PROBLEMS = logAt('warn', {
     `@OnOneReplica() on ${target} finds no running ${decorator} in this app, so each call counts as a manual call. ` +
     'To run the job in this process, import ScheduleModule.forRoot(). ' +
     `To leave it to other processes, import ScheduleModule.forRoot({ ${option}: false }). ` +
-    `Import it only once. Either choice applies to every ${decorator} of this app.`,
+    `Import it only once. Either choice applies to every ${decorator} in this app.`,
 });
 
 const NEWS = logAt('log', {
@@ -355,7 +355,7 @@ const NEWS = logAt('log', {
     `Job "${name}" was paused until ${isoTime(until)} on the dashboard, by ${operator}.`,
   jobResumedOnDashboard: (name: string, operator: string) =>
     `Job "${name}" was resumed on the dashboard, by ${operator}.`,
-  jobCatchesUp: (name: string, due: number) => `Job "${name}" makes up for its tick of ${isoTime(due)}.`,
+  jobCatchesUp: (name: string, due: number) => `Job "${name}" is catching up on its tick of ${isoTime(due)}.`,
   jobRepeats: (name: string, due: number) => `Job "${name}" repeats its interrupted run for ${isoTime(due)}.`,
 });
 
@@ -381,11 +381,11 @@ const FAULTS = logAt('error', {
   /** A run that the module has started itself threw an error, which no scheduler gets. */
   jobFailed: (name: string, error: unknown) => `Job "${name}" threw an error: ${textOf(error)}`,
   /** No caller gets this error, for example because Nest does not subscribe to the method's Observable. */
-  callbackFailed: (target: string, error: unknown) => `A call of ${target} has failed: ${textOf(error)}`,
+  callbackFailed: (target: string, error: unknown) => `A call to ${target} has failed: ${textOf(error)}`,
   /** The caller of a method without a return type has looked for `subscribe()`, and has not awaited the promise. */
   takenForObservable: (target: string, error: unknown) =>
-    `A call of ${target} has failed, and nobody awaits it. ` +
-    `If the method returns an Observable, write the return type Observable<…>. The error is: ${textOf(error)}`,
+    `A call to ${target} has failed, and nobody awaits it. ` +
+    `If the method returns an Observable, declare the return type Observable<…>. The error is: ${textOf(error)}`,
   /** An error that is a bug in the app, and that the app may never see: a client has got it, or a caller drops it. */
   bug: (error: Error) => error.message,
 });

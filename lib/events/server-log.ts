@@ -13,13 +13,13 @@ export interface Member {
 /** How Redis refuses a user name or a password. */
 const REFUSED_LOGIN = /\b(?:NOAUTH|WRONGPASS|invalid password)\b/u;
 
-const CHECK_LOGIN = 'Check the user name and the password in the option "connection".';
-const CHECK_SERVER = 'Check that the server is running, and that the option "connection" leads to it.';
+const CHECK_LOGIN = 'Check the user name and password in the "connection" option.';
+const CHECK_SERVER = 'Check that the server is running, and that the "connection" option points to it.';
 
 function effectOnQuorum({ hasMajority }: Member): string {
   return hasMajority()
-    ? 'Locks can be acquired as long as a majority of the servers works.'
-    : 'No lock can be acquired until a majority of the servers works.';
+    ? 'Locks can be acquired as long as a majority of the servers is available.'
+    : 'No lock can be acquired until a majority of the servers is available.';
 }
 
 const sentences = (...all: (string | undefined)[]): string => all.filter((each) => each !== undefined).join(' ');
@@ -54,7 +54,7 @@ const PROBLEMS = logAt('warn', {
   /** By its `maxmemory-policy`, the server may delete locks that are held. */
   evicts: (policy: string) =>
     `Redis evicts keys when its memory is full (maxmemory-policy ${policy}). ` +
-    'It may evict a lock that is held, and give it to another caller. ' +
+    'It may evict a held lock and grant it to another caller. ' +
     `${AVOID_EVICTION}.`,
 });
 

@@ -50,8 +50,8 @@ const EFFECTS: Readonly<Record<string, string>> = {
   commandTimeout: 'limit how long locks wait for a reply from Redis, in milliseconds',
   db: 'move the locks to that database',
   keyPrefix: 'move the locks to that prefix',
-  tls: 'switch TLS on',
-  ttl: 'be the lease of all locks, in milliseconds',
+  tls: 'enable TLS',
+  ttl: 'set the lease for all locks, in milliseconds',
   wait: 'limit how long callers wait for any lock, in milliseconds',
 };
 
@@ -60,7 +60,7 @@ const ANY_EFFECT = 'apply to all locks';
 /** @param options - the argument of `forRootAsync()`. */
 export function findIgnoredAsyncOptions(options: object): IgnoredOption[] {
   return unknownNames(copyModuleOptions(options), ASYNC_OPTIONS).map((name) => ({
-    option: `Option ${printValue(name)} beside the factory of forRootAsync()`,
+    option: `Option ${printValue(name)} next to the forRootAsync() factory`,
     remedy: remedyBesideFactory(name),
   }));
 }
@@ -176,8 +176,8 @@ function remedyInConnection(name: string, known: readonly string[], place: objec
   if (meant !== undefined) return adviseUnlessSet(renameTo(meant), meant, place);
 
   if (name === 'url') return `Pass its parts as options, such as "host" and "port". ${KEEP_SETTINGS}`;
-  if (MODULE_OPTIONS.includes(name)) return advise('Pass it beside "connection"', EFFECTS[name] ?? ANY_EFFECT);
-  if (canBeDefault(name)) return advise('Put it into "defaults", beside "connection"', EFFECTS[name] ?? ANY_EFFECT);
+  if (MODULE_OPTIONS.includes(name)) return advise('Pass it next to "connection"', EFFECTS[name] ?? ANY_EFFECT);
+  if (canBeDefault(name)) return advise('Put it into "defaults", next to "connection"', EFFECTS[name] ?? ANY_EFFECT);
   return REMOVE_IT;
 }
 

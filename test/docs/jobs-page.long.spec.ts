@@ -90,7 +90,7 @@ describe('the nightly export', () => {
 
     await expect(call).resolves.toBeUndefined();
     expect(exportOrders).toHaveBeenCalledTimes(1);
-    expect(log.at('warn')).toEqual([expect.stringContaining('by your code has not run')]);
+    expect(log.at('warn')).toEqual([expect.stringContaining('from your code did not run')]);
   });
 });
 

@@ -19,7 +19,7 @@ const TIME_LIMIT_MS = 9_000;
 /** This is not a problem, because the app may well use the same URL as a node of its Cluster. */
 const PART_OF_CLUSTER = warning(
   'role',
-  'The URL leads to a Cluster node that does not serve all locks. If your app uses it as a single server, locks fail.',
+  'The URL points to a Cluster node that does not serve all locks. If your app uses it as a single server, locks fail.',
   `Connect your app with { cluster: [...] }, and pass --cluster here. ${TUNNEL_ADVICE}`,
 );
 
@@ -55,7 +55,7 @@ class ServerCheck {
 
     // 1. Find out what is behind the address.
     await server.ping(probe);
-    findings.push(ok('connection', 'The server replies, and accepts the login.'));
+    findings.push(ok('connection', 'The server responds and accepts the login.'));
     const facts = await readFacts(probe);
     const role = server.checkRole(facts, { isOfQuorum });
     findings.push(role);
@@ -108,7 +108,7 @@ export async function check(target: Target): Promise<Report> {
   const findings = results.flatMap(({ name, findings }) => findings.map((finding) => ({ server: name, ...finding })));
   const count = (wanted: Finding['level']): number => findings.filter(({ level }) => level === wanted).length;
   const isOk = count('problem') === 0;
-  const verdict = isOk ? 'Locks work here.' : 'Solve the problems, and then check again.';
+  const verdict = isOk ? 'Locks work here.' : 'Fix the problems, then check again.';
 
   return {
     exitCode: isOk ? EXIT.ok : EXIT.problem,

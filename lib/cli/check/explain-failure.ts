@@ -13,12 +13,12 @@ export const REPLICA = problem(
 export const FORMER_MASTER = problem(
   'role',
   REPLICA.message,
-  'Check again when the failover is over. If there is none, find out why this replica is still named as the master.',
+  'Check again when the failover is over. If there is none, find out why this replica is still reported as the master.',
 );
 
 export const CLUSTER_NODE = problem(
   'role',
-  'The server is a node of a Cluster, but it was given as an independent server.',
+  'The server is a Cluster node, but was passed as an independent server.',
   'Pass --cluster here, and connect your app to it as a Cluster.',
 );
 
@@ -32,7 +32,7 @@ export const SENTINEL = problem(
 const STATE_REMEDIES: readonly (readonly [RegExp, string])[] = [
   [/no master (?:with|for)/u, remedyFor('CLUSTERDOWN') ?? ''],
   [/\b(?:LOADING|BUSY)\b/u, 'Wait until the server has loaded its data or finished its script, and check again.'],
-  [/max number of clients/u, 'Raise maxclients on the server, or close connections that are not needed.'],
+  [/max number of clients/u, 'Raise maxclients on the server, or close unneeded connections.'],
 ];
 
 /** What to do about any other error. The first match counts. */
@@ -40,27 +40,27 @@ const REMEDIES: readonly (readonly [RegExp, string])[] = [
   [
     /altnames/u,
     "Use the host name in the server's certificate. " +
-      'If another address has to be dialed, such as one that Sentinels or a Cluster announce, pass that name as --sni. ' +
+      'If you must use another address, such as one that Sentinels or a Cluster announce, pass that name as --sni. ' +
       'The module then needs it as servername in tls (for a Cluster in options.redisOptions.tls).',
   ],
-  [/cluster support disabled/iu, 'Leave out --cluster, because this server is not a node of a Cluster.'],
-  [/NOPERM.*cluster/isu, 'Allow +cluster|slots to the user.'],
-  [/\bsentinels?\b/iu, 'Check the URLs of the Sentinels, the name of the master, and REDIS_SENTINEL_PASSWORD.'],
+  [/cluster support disabled/iu, 'Leave out --cluster: this server is not a Cluster node.'],
+  [/NOPERM.*cluster/isu, 'Grant +cluster|slots to the user.'],
+  [/\bsentinels?\b/iu, 'Check the Sentinel URLs, the master name, and REDIS_SENTINEL_PASSWORD.'],
   [
     /NOAUTH|WRONGPASS|invalid password/u,
-    'Check the user and the password in the URL: redis://user:password@host:port. Keep rediss:// for TLS. ' +
+    'Check the user and password in the URL: redis://user:password@host:port. Keep rediss:// for TLS. ' +
       'Without a URL, check REDIS_PASSWORD.',
   ],
-  [/refuses database/u, 'Check the number of the database in the URL, and allow +select to the user.'],
+  [/refuses database/u, 'Check the database number in the URL, and grant +select to the user.'],
   [/certificate required|bad certificate|unknown ca/iu, 'Pass a client certificate as --tls-cert and --tls-key.'],
   [/certificate/iu, "If the server's certificate comes from a private CA, pass that CA as --tls-ca."],
   [
     /TLS|SSL/u,
-    'Use a URL with rediss:// if the server expects TLS, and redis:// if it does not. ' +
+    'Use a rediss:// URL if the server expects TLS, and redis:// if it does not. ' +
       'With redis://, the password is not encrypted.',
   ],
   [/\bDENIED\b/u, 'Set a password on the server, because it is in protected mode.'],
-  [/ENOTFOUND|EAI_AGAIN/u, 'Check the host name, because no connection can be made to it.'],
+  [/ENOTFOUND|EAI_AGAIN/u, 'Check the host name: the host cannot be reached.'],
   [/ECONNREFUSED|ENOENT/u, 'Check the address, and that the server is running and accepts connections.'],
 ];
 

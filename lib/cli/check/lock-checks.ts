@@ -64,7 +64,7 @@ function explainRefusedScript({ server }: Probe, failure: unknown): Finding {
   if (reason.includes('NOPERM')) {
     const { clientPrefix, prefix } = server.space;
     const rules = `+eval +evalsha ~${clientPrefix}${prefix}* ~${clientPrefix}{*}${prefix}*`;
-    const remedy = `Check --prefix, and allow ${rules} to the user.`;
+    const remedy = `Check --prefix, and grant ${rules} to the user.`;
     return problem('permissions', `The user may not run the scripts: ${reason.split(';')[0] ?? ''}.`, remedy);
   }
 
@@ -91,8 +91,8 @@ function explainPermissions(forbidden: readonly FailedCommand[]): Finding {
   if (forbidden.length === 0) return ok('permissions', 'The user has the ACL permissions that locks need.');
 
   const names = forbidden.map(([name]) => name);
-  const remedy = `Allow ${names.map((name) => `+${name.toLowerCase()}`).join(' ')} to the user.`;
-  return problem('permissions', `The user may not run ${names.join(', ')} (NOPERM), so each lock is refused.`, remedy);
+  const remedy = `Grant ${names.map((name) => `+${name.toLowerCase()}`).join(' ')} to the user.`;
+  return problem('permissions', `The user may not run ${names.join(', ')} (NOPERM), so every lock is refused.`, remedy);
 }
 
 /**
@@ -117,7 +117,7 @@ export async function checkLocking(probe: Probe): Promise<Finding> {
   if (status === 'acquired' && release === 'released') {
     return ok('locking', 'A trial lock was acquired, renewed and released.');
   }
-  const remedy = 'Make sure that the address leads to one server, and that nothing else deletes its keys.';
+  const remedy = 'Make sure that the address points to one server, and that nothing else deletes its keys.';
   return problem('locking', 'The server did not keep a trial lock.', remedy);
 }
 
@@ -148,7 +148,7 @@ export async function checkWakeUps(probe: Probe): Promise<Finding> {
     if (hasArrived) {
       // A process names both channels in one command. This comes last, so that no broadcast passes for the wake-up.
       await runCommand(subscriber, (client) => client.subscribe(channel, broadcastChannelOf(channelPrefix)));
-      return ok('wake-ups', 'Wake-ups arrive.');
+      return ok('wake-ups', 'Wake-ups work.');
     }
   } catch (failure) {
     reason = reasonOf(toWakeUpFailure(failure)).split(';')[0] ?? '';
@@ -163,7 +163,7 @@ export async function checkWakeUps(probe: Probe): Promise<Finding> {
 
 function wakeUpRemedyFor({ server: { space } }: Probe, reason: string): string {
   if (reason.includes('NOPERM')) {
-    return `Allow +subscribe +publish &${space.clientPrefix}${space.prefix}inbox:* to the user.`;
+    return `Grant +subscribe +publish &${space.clientPrefix}${space.prefix}inbox:* to the user.`;
   }
   if (reason.includes('CROSSSLOT')) {
     return (
@@ -171,5 +171,5 @@ function wakeUpRemedyFor({ server: { space } }: Probe, reason: string): string {
       'Stop all processes before you change it, because those with different prefixes do not exclude each other.'
     );
   }
-  return 'Connect to the server itself, or through a proxy that passes SUBSCRIBE and PUBLISH to one server.';
+  return 'Connect to the server directly, or through a proxy that passes SUBSCRIBE and PUBLISH to one server.';
 }

@@ -56,13 +56,14 @@ export function checkQuarantine({ state, readAt }: MemberFacts, members: readonl
 
   if (state.status === 'no id') {
     const message = `The server is empty. When an app next uses it, a quarantine of at least ${length} begins.`;
-    const remedy = 'Let your app try a lock or run its health check, and check again. Restart no other server yet.';
+    const remedy =
+      'Let your app try a lock or run its health check, and check again. Do not restart another server yet.';
     return [report('quarantine', `${message} ${effect}`, remedy)];
   }
 
   const end = `${formatTime(readAt + state.leftMs)}, for another ${formatDuration(state.leftMs)}`;
   const remedy =
-    'Wait until then, and restart no other server meanwhile. ' +
-    'If no lock of your app lasts that long, see "Shorten the quarantine" in docs/high-availability.md.';
+    'Wait until then, and do not restart another server meanwhile. ' +
+    'If none of your locks lasts that long, see "Shorten the quarantine" in docs/high-availability.md.';
   return [report('quarantine', `The server has lost its data, and is in quarantine until ${end}. ${effect}`, remedy)];
 }

@@ -30,8 +30,8 @@ export function checkRole({ mode, role }: ServerFacts, { isOfQuorum }: { readonl
   if (mode === 'sentinel') return SENTINEL;
   if (mode === 'cluster' && isOfQuorum) return CLUSTER_NODE;
   if (role === 'replica' || role === 'slave') return REPLICA;
-  if (mode === 'cluster') return ok('role', 'The server is a master in a Cluster. Your app has to use it as one.');
-  return ok('role', role === undefined ? 'The server does not say that it is a replica.' : 'The server is a master.');
+  if (mode === 'cluster') return ok('role', 'The server is a master in a Cluster. Connect your app in Cluster mode.');
+  return ok('role', role === undefined ? 'The server does not report being a replica.' : 'The server is a master.');
 }
 
 /** Finds nothing without Sentinels. The probe has to be connected, because it queries them when it dials. */
@@ -43,14 +43,14 @@ export function checkSentinels({ server }: Probe): Finding[] {
   if (refusals === 0) return [ok('sentinels', 'The user may run SENTINEL MASTER.')];
 
   const refusal = `${refusals} of ${reports.length} Sentinels refuse SENTINEL MASTER.`;
-  const message = `${refusal} After a failover, a process may believe an outdated one, and use the old master.`;
-  return [warning('sentinels', message, 'Allow +sentinel|master to the user of the Sentinels.')];
+  const message = `${refusal} After a failover, a process may trust a stale Sentinel and use the old master.`;
+  return [warning('sentinels', message, 'Grant +sentinel|master to the Sentinel user.')];
 }
 
 export function checkVersion({ product, version }: ServerFacts): Finding {
   const [, major, minor] = /^(\d+)\.(\d+)/u.exec(version ?? '') ?? [];
   if (version === undefined || major === undefined) {
-    return warning('version', 'The server does not tell its version.', 'Make sure that it is Redis 6.2 or later.');
+    return warning('version', 'The server does not report its version.', 'Make sure that it is Redis 6.2 or later.');
   }
 
   const isTooOld = Number(major) < 6 || (Number(major) === 6 && Number(minor) < 2);
@@ -79,16 +79,16 @@ export async function checkEviction(probe: Probe): Promise<Finding> {
     // A server that has stopped replying must not pass as one that only refuses an optional command.
     await ping(probe);
     const remedy =
-      'Allow +info to the user, or make sure yourself that maxmemory-policy is noeviction. ' +
+      'Grant +info to the user, or verify manually that maxmemory-policy is noeviction. ' +
       'Do not set that on a cache: it would refuse writes once it is full.';
-    return warning('eviction', 'The server does not tell its eviction policy.', remedy);
+    return warning('eviction', 'The server does not report its eviction policy.', remedy);
   }
 
   const policy = evictionPolicyOf(info);
   if (policy === undefined || policy === 'noeviction') return ok('eviction', 'The server does not evict keys.');
   return problem(
     'eviction',
-    `With the policy ${policy}, a full server evicts locks that are held, and a second caller can acquire them.`,
+    `With the ${policy} policy, a full server evicts held locks, and a second caller can acquire them.`,
     `${AVOID_EVICTION}.`,
   );
 }
@@ -102,7 +102,7 @@ export async function checkListing(probe: Probe): Promise<Finding> {
     const reason = reasonOf(failure);
     const remedy =
       remedyForState(reason) ??
-      'If you need them, allow +scan to the user, and use no proxy that blocks it. ' +
+      'If you need them, grant +scan to the user, and avoid proxies that block it. ' +
         'SCAN shows the user the names of all keys in the database.';
     return warning('listing', `Locks work without SCAN, but list, jobs and the dashboard do not: ${reason}.`, remedy);
   }

@@ -144,7 +144,7 @@ export class Delivery extends WaitObserver {
 function describeOtherRefusal(error: unknown): string {
   return error === CLIENT_GONE
     ? 'Its sender disconnected, or an interceptor gave up, while it waited for its lock.'
-    : 'A function of its @WithLock(), such as the key or onBusy, threw an error.';
+    : 'One of its @WithLock() functions, such as the key or onBusy, threw an error.';
 }
 
 /**

@@ -32,12 +32,12 @@ it('recommends the permission to read epochs only to a user of the Sentinels who
   expect(await checkSentinel()).not.toContain('sentinels');
 
   sentinel.hideEpoch();
-  expect(await checkSentinel()).toMatch(/^code 0\nwarning sentinels: .*Allow \+sentinel\|master/u);
+  expect(await checkSentinel()).toMatch(/^code 0\nwarning sentinels: .*Grant \+sentinel\|master/u);
 });
 
 it.each<[string, RegExp]>([
-  ['-time -hset -zadd', /code 1\nproblem permissions: .*Allow \+time \+zadd \+hset to/u],
-  ['-del', /code 1\nproblem permissions: .*Allow \+del to/u],
+  ['-time -hset -zadd', /code 1\nproblem permissions: .*Grant \+time \+zadd \+hset to/u],
+  ['-del', /code 1\nproblem permissions: .*Grant \+del to/u],
   ['-evalsha', /code 1\nproblem permissions: .*EVALSHA/u],
   ['resetkeys ~lock:*', /code 1\nproblem permissions: .*~\{\*\}lock:\*/u],
   ['-publish', /code 0\nwarning wake-ups: .*\+publish/u],

@@ -117,7 +117,7 @@ it('list hides the keys of ticks unless they are asked for, and its JSON has the
   await locks.acquire('seat@2030-01-01T00:00:00.000Z');
 
   const { stdout, stderr } = await run(['list', '--limit', '1'], env);
-  expect(stdout).toMatch(/^KEY.*\nseat@.* held .*\n\n1 held, 0 without a holder\.\nHidden keys of ticks of jobs: 3\./u);
+  expect(stdout).toMatch(/^KEY.*\nseat@.* held .*\n\n1 held, 0 without a holder\.\nJob tick keys hidden: 3\./u);
   expect(stderr).toBe('');
   expect((await run(['list', '--ticks'], env)).stdout.match(/released tick/gu)).toHaveLength(3);
   expect((await runJson(['list'], env)).locks).toHaveLength(4);
@@ -136,7 +136,7 @@ it('list marks the lock of a job, and release says what becomes of that job, and
   await started.promise;
 
   expect((await run(['list'], env)).stdout).toMatch(/mail +held \(job\)/u);
-  expect((await run(['release', 'mail', '--yes'], env)).stdout).toContain('interrupted, and is not repeated');
+  expect((await run(['release', 'mail', '--yes'], env)).stdout).toContain('interrupted and is not repeated');
   await running;
   expect(runs).toBe(1);
 });

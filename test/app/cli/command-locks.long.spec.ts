@@ -33,7 +33,7 @@ describe('list', () => {
     expect(stdout).not.toContain('secret');
     expect(stderr).toBe('');
 
-    expect((await run(['list', '--ticks', '--limit', '3'], env)).stderr).toContain('cut at 3 keys');
+    expect((await run(['list', '--ticks', '--limit', '3'], env)).stderr).toContain('truncated at 3 keys');
     expect(await runJson(['list', '--limit', '3'], env)).toMatchObject({ locks: { length: 3 }, isCut: true });
     expect(await runJson(['list', 'ke'], env)).toMatchObject({ locks: [{ key: 'kept' }] });
   });

@@ -113,7 +113,7 @@ it('the log does not tell a job for one date how to pass its ticks', async () =>
   };
   for (let minutes = 1; minutes <= 9; minutes += 1) await runAt(START - minutes * MINUTE);
 
-  expect(fleet.warnings).toEqual([expect.stringContaining('name of its own')]);
+  expect(fleet.warnings).toEqual([expect.stringContaining('different job name')]);
 });
 
 describe('an error does not advise', () => {

@@ -180,7 +180,7 @@ describe("a run with 'repeat'", () => {
     await pass(2 * HOUR);
     await stopAll(fleet);
 
-    expect(fleet.warnings).toEqual([expect.stringContaining('catchUp is over')]);
+    expect(fleet.warnings).toEqual([expect.stringContaining('catchUp has expired')]);
   });
 
   it('is not repeated after a forced release that its holder does not hear of', async () => {
@@ -277,7 +277,7 @@ it('a job runs with one warning if the clock of Redis is far behind', async () =
   }
 
   expect(fleet.outcomes).toEqual(['succeeded', 'succeeded']);
-  expect(fleet.warnings).toEqual([expect.stringMatching(/clock of Redis is \d+ s behind/u)]);
+  expect(fleet.warnings).toEqual([expect.stringMatching(/Redis clock is \d+ s behind/u)]);
 });
 
 it('a job that is a route too runs for each request, with its lock', async () => {

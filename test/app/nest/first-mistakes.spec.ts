@@ -77,12 +77,12 @@ describe('the message says what to do after', () => {
     const { log } = await startContext({ lock: { connection: server.url.replace('//', '//:hunter2@') } });
 
     const warning = await eventually(() => log.at('warn')[0]);
-    expect(warning).toMatch(/^Redis refuses the login: .*Check the user name and the password/u);
+    expect(warning).toMatch(/^Redis refuses the login: .*Check the user name and password/u);
   });
 
   it.each(['undefined:', 'app:null:lock:'])('the keyPrefix %j', async (keyPrefix) => {
     const { log } = await startContext({ lock: { keyPrefix } });
 
-    expect(log.at('warn')).toEqual([expect.stringMatching(/keyPrefix is ".*looks like a variable that is not set/u)]);
+    expect(log.at('warn')).toEqual([expect.stringMatching(/keyPrefix is ".*looks like an unset variable/u)]);
   });
 });

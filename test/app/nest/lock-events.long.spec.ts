@@ -181,9 +181,9 @@ describe('diagnostics channels', () => {
     const program = runProgram('app/nest/programs/failing-listeners.ts');
     await program.printed(/end$/mu);
     expect(program.output()).toContain('held busy null released end');
-    const lines = program.output().match(/A listener of the channel \S+ failed: the listener is broken/gu);
+    const lines = program.output().match(/A listener on channel \S+ failed: the listener is broken/gu);
     expect(new Set(lines).size).toBe(lines?.length);
-    expect(lines).toContain('A listener of the channel nestjs-redis-lock:held failed: the listener is broken');
+    expect(lines).toContain('A listener on channel nestjs-redis-lock:held failed: the listener is broken');
     expect(await program.exited).toEqual({ code: 0, signal: null });
   });
 });

@@ -74,7 +74,7 @@ describe.each(PLATFORMS)('a request whose key cannot be made, on $platform', ({ 
         [500, 'LOCK_KEY'],
         [500, 'LOCK_KEY'],
       ]);
-      expect(http.log.at('warn')).toEqual([expect.stringMatching(/Orders\.pay .* Check the key of its @WithLock\(\)/)]);
+      expect(http.log.at('warn')).toEqual([expect.stringMatching(/Orders\.pay .* Check its @WithLock\(\) key/)]);
       expect(http.log.at('error')).toHaveLength(2);
     },
   );

@@ -130,7 +130,7 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       expect(await other.call()).toBeUndefined();
       await expect(other.locks.acquire(NAME, { wait: 0 })).rejects.toThrow(LockNotAcquiredError);
       expect(fleet.runs).toHaveLength(1);
-      expect(fleet.warnings).toEqual([expect.stringMatching(/A call of job "export" by your code has not run/u)]);
+      expect(fleet.warnings).toEqual([expect.stringMatching(/A call to job "export" from your code did not run/u)]);
     });
 
     it('is reported once if its replica shuts down, and is not repeated by default', async () => {
