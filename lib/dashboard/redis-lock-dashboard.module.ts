@@ -47,7 +47,7 @@ export interface RedisLockDashboardOptions extends Pick<ModuleMetadata, 'imports
   path?: string;
 
   /**
-   * Whether operators can release a lock by force.
+   * Whether operators can force-release a lock.
    *
    * @default false
    */
@@ -63,7 +63,7 @@ export interface RedisLockDashboardOptions extends Pick<ModuleMetadata, 'imports
   /**
    * Which lock service to show, if the app has several.
    *
-   * @default the service without a name
+   * @default the unnamed service
    */
   name?: string;
 }
@@ -110,7 +110,7 @@ export class RedisLockDashboardModule {
   /**
    * Adds the page to the app, behind guards.
    *
-   * @param options - `guards` are required. `allowForceRelease` and `allowJobControl` may be text, such as `'false'`.
+   * @param options - `guards` are required. `allowForceRelease` and `allowJobControl` may be strings, such as `'false'`.
    * @returns the module, for `imports`.
    * @throws {RedisLockOptionsError} when there is no guard, or an option is wrong.
    */

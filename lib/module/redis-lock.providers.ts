@@ -16,6 +16,7 @@ import { flag, readOption, readOptions } from '../options/option-rules.js';
 import { findIgnoredAsyncOptions, findIgnoredConnectionOptions } from '../options/ignored-options.js';
 import { hasMissingValue } from '../options/lock-keys.js';
 import { nameRule, resolveOptions, type ResolvedOptions } from '../options/module-options.js';
+import { locationOf } from '../options/connection/lock-location.js';
 import { findEmptyTlsOptions } from '../options/connection/tls-option.js';
 import { CallSite } from '../service/call-site.js';
 import { describeCopies, foreignServices, noteModule } from '../service/package-copies.js';
@@ -193,6 +194,7 @@ export function createLocks(
     isPassThrough,
     modules,
     onLead,
+    readLocation: () => locationOf(isForTests ? { kind: 'memory' } : options.endpoint, options.keyPrefix),
     keyChecker: new KeyWarnings(modules, name),
     transactionChecker: TransactionWatch.attach(app, engine, clock),
   });

@@ -6,6 +6,7 @@ import type { LockStore } from '../engine/store/lock-store.interface.js';
 import type { EventPublisher } from '../events/event-publisher.js';
 import type { Lock } from '../interfaces/lock.interface.js';
 import type { AppJobs } from '../jobs/app-jobs.js';
+import type { LockLocation } from '../options/connection/lock-location.js';
 
 /** What the module passes to the lock service. The internal types do not appear in the published declarations. */
 export interface RedisLockServiceInit {
@@ -27,6 +28,8 @@ export interface RedisLockServiceInit {
   readonly modules?: ModulesContainer | undefined;
   /** @internal Called when `lead()` begins. Returns a function to call when it has ended. */
   readonly onLead?: (key: string) => (() => void) | undefined;
+  /** @internal */
+  readonly readLocation?: () => LockLocation;
   /** @internal */
   readonly keyChecker?: KeyChecker;
   /** @internal */

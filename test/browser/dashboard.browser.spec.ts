@@ -91,6 +91,17 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     expect(complaints).toEqual([]);
   });
 
+  it('names its key prefix and its server in the title, and before a forced release', async () => {
+    await openWith('title:1');
+    const heading = await page.getByRole('heading', { level: 1 }).textContent();
+    await page.getByRole('button', { name: 'Force release of title:1' }).click();
+
+    for (const text of [await page.title(), heading, await page.getByRole('dialog').textContent()]) {
+      expect(text).toContain('"lock:"');
+      expect(text).toContain(new URL(redis.url).host);
+    }
+  });
+
   it('shows all of a lock and its button on a phone', async () => {
     await page.setViewportSize({ width: 390, height: 800 });
     await openWith('phone:1');
@@ -105,10 +116,10 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
   it('describes each minute of the charts to a screen reader', async () => {
     await app.locks.withLock('report:2', async () => undefined);
     await open();
-    for (const name of ['waited', 'held']) {
+    for (const name of ['acquire', 'held']) {
       const chart = page.getByRole('group', { name: new RegExp(`${name}.*minute by minute`, 'iu') });
       await chart
-        .getByRole('img', { name: /^\d+:\d\d.*: \d+ times?, .+ on average, max /u })
+        .getByRole('img', { name: /^\d+:\d\d.*: \d+ calls?, .+ on average, max /u })
         .first()
         .waitFor();
     }
@@ -145,7 +156,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     await page.getByText('4 locks held').waitFor();
     const shown = await page.getByRole('rowheader').locator('bdi:first-child').allTextContents();
     expect(shown.sort()).toEqual([...HOSTILE.slice(0, 2), 'user:‹U+202E›gnp.exe', HOSTILE[3]].sort());
-    expect([await page.title(), await page.locator('img').count()]).toEqual(['Locks', 0]);
+    expect([await page.title(), await page.locator('img').count()]).toEqual([expect.stringMatching(/^Locks/u), 0]);
     for (const width of [390, 1280]) {
       await page.setViewportSize({ width, height: 800 });
       expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);
@@ -219,7 +230,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
   it('shows that the session of the operator has ended', async () => {
     await open();
     await context.clearCookies();
-    await page.getByText('The app does not let you in any more. Reload the page.').waitFor();
+    await page.getByText('Reload the page.').waitFor();
   });
 
   it('sends no requests while it is hidden, and one as soon as it is visible', async () => {
@@ -318,7 +329,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
       const shown = await jobs().getByRole('rowheader').allTextContents();
       expect(shown.sort()).toEqual([...HOSTILE.slice(0, 2), 'user:‹U+202E›gnp.exe', HOSTILE[3]].sort());
       expect((await cellsOf('<img'))[1]).toMatch(/unknown replica$/u);
-      expect([await page.title(), await page.locator('img').count()]).toEqual(['Locks', 0]);
+      expect([await page.title(), await page.locator('img').count()]).toEqual([expect.stringMatching(/^Locks/u), 0]);
       for (const width of [390, 1280]) {
         await page.setViewportSize({ width, height: 800 });
         expect(await page.evaluate('document.documentElement.scrollWidth')).toBeLessThanOrEqual(width);

@@ -91,6 +91,36 @@ describe('the first line of the dashboard, on a phone', () => {
     await expectFirstLine('trouble', /^2 jobs.*export, mail$/u);
   });
 
+  it.each([
+    ['succeeded', ['locks-title', 'jobs-title', 'process']],
+    ['failed', ['jobs-title', 'locks-title', 'process']],
+  ] as const)('is followed by links in the order of the sections, if a job has %s', async (state, order) => {
+    await leaveJob('export', state);
+    await open();
+    await page.getByRole('rowheader', { name: 'export' }).waitFor();
+
+    expect(await page.locator('h2').evaluateAll((headings) => headings.map(({ id }) => id))).toEqual(order);
+    expect(await page.locator('nav a').evaluateAll((links) => links.map(({ hash }) => hash.slice(1)))).toEqual(order);
+  });
+
+  it('follows a title that stays plain text, and fits the screen', async () => {
+    const location = { keyPrefix: '<img src=x>', server: `${'x'.repeat(63)}.example:6379` };
+    await changeData(() => ({ location }));
+    await open();
+    await expectFirstLine('well', /Nothing is wrong/u);
+
+    expect(await page.locator('h1').textContent()).toContain(location.keyPrefix);
+    expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(PHONE.width);
+  });
+
+  it('works with an older version, which does not say where its locks are', async () => {
+    await changeData(() => ({ location: undefined }));
+    await open();
+
+    await expectFirstLine('well', /Nothing is wrong/u);
+    expect(await page.title()).not.toContain('undefined');
+  });
+
   it('mentions a paused job, which is not trouble', async () => {
     await leaveJob('export');
     await page.request.post(`${app.url}/locks/pause`, { data: { name: 'export', ms: HOUR_MS } });
@@ -124,7 +154,7 @@ describe('the first line of the dashboard, on a phone', () => {
     await expectFirstLine('well', /Nothing is wrong/u);
 
     await app.close();
-    await expectFirstLine('trouble', /does not answer/u);
+    await expectFirstLine('trouble', /not responding/u);
   });
 
   it('does not go on saying that nothing is wrong while the app hangs', async () => {

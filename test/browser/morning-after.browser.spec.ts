@@ -42,9 +42,9 @@ it("an operator sees why last night's export has failed, and runs that day again
 
   // Each replica holds three locks of its own. The key of the tick is not one.
   await page.getByText('6 locks held').waitFor();
-  expect(await page.getByText('key of a tick').count()).toBe(0);
-  await page.getByLabel('Show the keys of ticks').check();
-  await page.getByText('key of a tick').waitFor();
+  expect(await page.getByText('job tick key', { exact: true }).count()).toBe(0);
+  await page.getByLabel('Show job tick keys').check();
+  await page.getByText('job tick key', { exact: true }).waitFor();
 
   const jobs = () => run(['jobs', '--exit-code'], { REDIS_URL: redis.url });
   expect(await jobs()).toMatchObject({ code: 1, stdout: expect.stringContaining(ERROR) });

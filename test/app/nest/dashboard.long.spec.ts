@@ -21,6 +21,7 @@ import {
 import { RedisLockDashboardModule, type RedisLockDashboardOptions } from 'nestjs-redis-lock/dashboard';
 import { map } from 'rxjs';
 import type { DashboardData } from '../../../lib/dashboard/dashboard.js';
+import { freePort } from '../../../tools/redis-server/free-port.js';
 import { eventually } from '../../support/eventually.js';
 import { PLATFORMS, startHttpApp, type HttpApp, type HttpAppOptions } from '../../support/http-app.js';
 import { startRedis } from '../../support/redis-server.js';
@@ -98,6 +99,13 @@ describe.each(PLATFORMS)('nestjs-redis-lock/dashboard on $platform', ({ adapter 
         'x-content-type-options': 'nosniff',
         'x-frame-options': 'DENY',
       });
+  });
+
+  it('says where the locks are, without the login, even while Redis is down', async () => {
+    const server = `127.0.0.1:${await freePort()}`;
+    await start({}, { lock: { connection: `redis://alice:hunter2@${server}`, keyPrefix: 'staging:' } });
+
+    expect((await look()).location).toEqual({ keyPrefix: 'staging:', server });
   });
 
   it('lists holders and waiters without their tokens, and the locks of other programs without their values', async () => {

@@ -3,7 +3,7 @@ import type { ForceReleaseOutcome, ShownLock } from '../../dashboard.js';
 import type { PauseOutcome, ResumeOutcome, RunOutcome } from '../../job-control.js';
 import type { JobRow } from '../../job-table.js';
 import { make, makeTime, type Content } from './elements.js';
-import { lookUp, MINUTE_MS, visible, WITH_ZONE, WITHOUT_SECONDS } from './format.js';
+import { describeLocation, lookUp, MINUTE_MS, visible, WITH_ZONE, WITHOUT_SECONDS } from './format.js';
 import { tickToRepeat } from './jobs-section.js';
 import { heldOf, holderOf } from './locks-section.js';
 import type { Seen } from './page-state.js';
@@ -32,15 +32,15 @@ export interface Action<Outcome extends string = string> {
 type RunAction = Action<Exclude<RunOutcome, 'elsewhere' | 'late' | 'clock'>>;
 
 const EFFECT =
-  'Holders are notified, but not stopped. Work that ignores this runs at the same time as that of the next holder.';
-const EFFECT_ON_ALL = 'All holders lose the lock, including callers that get it while this question is open. ';
+  'Holders are notified, but not stopped. A holder that ignores this keeps running alongside the next holder.';
+const EFFECT_ON_ALL = 'All holders lose the lock, including callers that get it while this dialog is open. ';
 
 function fateOf({ isJob, isTick, isReleased }: ShownLock): string[] {
   if (isTick) return ['Without this key, another replica may run the tick again.'];
   if (!isJob) return [];
   if (isReleased) return ['This key pauses a job. Without it, the job runs again at its next tick.'];
   return [
-    'This is the lock of a job. Its run counts as interrupted, and is not repeated. ' +
+    'This lock belongs to a job. Its run counts as interrupted, and is not repeated. ' +
       'The job runs again at its next tick.',
   ];
 }
@@ -77,7 +77,7 @@ const runAction = ({ name }: JobRow): RunAction => ({
   subject: 'job',
   outcomes: {
     started: 'was started.',
-    requested: 'was asked to run, but is not known to have begun. Check its status and the log.',
+    requested: 'was asked to run, but may not have started. Check its status and the log.',
     unknown: 'was not started: the process that got the request does not have it.',
     changed: 'was not started: that tick has succeeded in the meantime.',
     overlap: 'was not started: it is running or paused, or other code holds its lock.',
@@ -117,7 +117,7 @@ const pauseAction = ({ name }: JobRow): Action<PauseOutcome> => ({
   name,
   details: [
     makePauseChoice(),
-    'The ticks during the pause are reported as missed. After the first one, the job is in trouble until it runs ' +
+    'Ticks during the pause are reported as missed. After the first one, the job is in trouble until it runs ' +
       'again. If the job has catchUp, the latest tick may run after the pause.',
   ],
   confirm: 'Pause',
@@ -146,7 +146,7 @@ const resumeAction = ({ name, pausedUntil }: JobRow): Action<ResumeOutcome> => (
   outcomes: {
     resumed: 'was resumed.',
     free: 'was no longer paused.',
-    running: 'was no longer paused. It is running, and that run goes on.',
+    running: 'was no longer paused. It is running, and that run continues.',
     unknown: 'was not resumed: Redis has no record of it.',
   },
 });
@@ -161,7 +161,7 @@ export function actionOf(button: HTMLElement, { redis, jobs }: Seen): Action {
 }
 
 /** The dialog is outside the part of the page that polls update. Its default is to cancel. */
-export function ask(action: Action, onConfirm: (form: FormData) => void): void {
+export function ask(action: Action, { location }: Seen, onConfirm: (form: FormData) => void): void {
   const cancel = make('button', { value: '', autofocus: '' }, 'Cancel');
   const form = make(
     'form',
@@ -171,6 +171,7 @@ export function ask(action: Action, onConfirm: (form: FormData) => void): void {
       'div',
       { id: 'details' },
       make('p.key', make('bdi', visible(action.name))),
+      ...(location === undefined ? [] : [make('p.note', `Under ${describeLocation(location)}`)]),
       ...action.details.map((detail) => make('p', detail)),
     ),
     make('p.buttons', cancel, make('button.confirm', { value: 'confirmed' }, action.confirm)),

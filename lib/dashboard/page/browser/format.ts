@@ -1,4 +1,5 @@
 // Turns names, numbers and times into text.
+import type { DashboardData } from '../../dashboard.js';
 import type { ProcessId } from '../../lock-table.js';
 import { required } from './required.js';
 
@@ -46,6 +47,9 @@ export const WITH_ZONE = new Intl.DateTimeFormat([], { dateStyle: 'medium', time
 
 export const nameOf = (process: ProcessId | undefined): string =>
   process === undefined ? 'another program' : `${process.host}, pid ${process.pid}`;
+
+export const describeLocation = ({ keyPrefix, server }: NonNullable<DashboardData['location']>): string =>
+  visible(`"${keyPrefix}" on ${server}`);
 
 /** During a deploy, a newer version of the app may send a word that this page has no text for. */
 export const lookUp = (texts: Readonly<Record<string, string>>, word = ''): string | undefined => texts[word];

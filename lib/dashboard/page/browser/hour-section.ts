@@ -15,7 +15,7 @@ const MINUTES = 60;
 /** A logarithmic scale from 1 ms at the bottom to 1000 s at the top, so that a second is visible next to a minute. */
 const heightOf = (ms: number): number => Math.min(100, Math.max(2, (Math.log10(Math.max(1, ms)) / 6) * 100));
 
-const timesOf = (minute: Pick<Bar, 'count'>): string => `${count(minute.count, 'time', 'times')}, `;
+const timesOf = (minute: Pick<Bar, 'count'>): string => `${count(minute.count, 'call', 'calls')}, `;
 const averageOf = ({ averageMs }: Pick<Bar, 'averageMs'>): string => `${duration(averageMs)} on average, `;
 const longestOf = ({ longestMs }: Pick<Bar, 'longestMs'>): string => `max ${duration(longestMs)}`;
 
@@ -34,7 +34,7 @@ function makeChart(id: 'waited' | 'held', title: string, { minutes, now }: Proce
   return make(
     'figure',
     make('figcaption', title),
-    make('p.summary', ...(known.length === 0 ? ['Not yet'] : sumUp(known))),
+    make('p.summary', ...(known.length === 0 ? ['No calls yet'] : sumUp(known))),
     make(
       'div.chart',
       make('div.levels', unread, ...['100 s', '1 s', '10 ms'].map((level) => make('span', level))),
@@ -64,23 +64,23 @@ function drawMinute(minute: Bar, now: number): Element {
 }
 
 const MEANINGS: Record<string, string> = {
-  'lost expired': 'Lost: its lease ended',
+  'lost expired': 'Lost: its lease expired',
   'lost stolen': 'Lost: the key has another value, or is gone',
   'lost forced': 'Lost: released by an operator',
   'lost unreachable': 'Lost: Redis could not be reached in time',
   'lost maxHold': 'Lost: held longer than maxHold allows',
   'lost shutdown': 'Lost: still held when the app shut down',
   'refused backend': 'Refused: Redis did not work',
-  'refused queueFull': 'Refused: too many callers waited',
+  'refused queueFull': 'Refused: too many callers were waiting',
   unprotected: 'A method ran WITHOUT its lock',
   outage: 'The connection to Redis failed',
   'job failed': 'A job failed',
-  'job interrupted': 'A run of a job was interrupted',
+  'job interrupted': 'A job run was interrupted',
   'job missed down': 'Missed ticks: no replica ran them',
   'job missed overlap': 'Missed tick: an earlier run or other code held the lock',
   'job missed backend': 'Missed tick: Redis did not work',
   'job missed late': 'Missed tick: the scheduler called the job too late',
-  'job missed clock': 'Missed tick: the clock is ahead of that of Redis',
+  'job missed clock': 'Missed tick: the local clock is ahead of the Redis clock',
   'job missed closed': 'Missed tick: the app was shutting down',
 };
 
@@ -115,14 +115,14 @@ export function makeHour(seen: Seen): Element {
     { 'aria-labelledby': 'process' },
     make(
       'div.head',
-      make('h2', { id: 'process' }, 'In one process, the last hour'),
+      make('h2', { id: 'process' }, 'The last hour in one process'),
       make('p', (isAlone ? `${name}, ` : '') + since),
       make('select', choice, ...names.map((each) => make('option', { 'data-key': each }, each))),
     ),
     make(
       'div.hour',
-      makeChart('waited', 'Waited for a lock', process),
-      makeChart('held', 'Held a lock', process),
+      makeChart('waited', 'Time to acquire a lock', process),
+      makeChart('held', 'Time a lock was held', process),
       makeTroubles(process, seen),
     ),
   );

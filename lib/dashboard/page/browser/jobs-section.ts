@@ -146,7 +146,7 @@ function makeJobNotes(jobs: readonly JobRow[], { process, allowJobControl }: See
   }
   if (jobs.some(({ lastRun }) => lastRun?.lacksErrorMessage)) {
     notes.push([
-      'To see the message of an error, give its job the option recordErrorMessage. ' +
+      'To see error messages, set the recordErrorMessage option on the job. ' +
         'Leave it off if messages may contain secrets.',
     ]);
   }
@@ -177,7 +177,7 @@ export function makeJobs(seen: Seen): Element[] {
   const hasOwnProblem = problem !== undefined && seen.redis.problem === undefined;
   if (!hasAny && !hasOwnProblem) return [];
 
-  const none = hasAny ? 'No job matches the filter.' : 'The jobs are not known yet.';
+  const none = hasAny ? 'No job matches the filter.' : 'The jobs have not been read yet.';
   const section = make(
     'section',
     { 'aria-labelledby': 'jobs-title', 'data-key': 'jobs' },

@@ -72,8 +72,8 @@ function describeLease({ leaseMs, isReleased }: ShownLock): Element[] {
 }
 
 function describeKind({ isJob, isTick, isReleased }: ShownLock): Element[] {
-  if (isTick) return [make('span.more', 'key of a tick')];
-  return isJob ? [make('span.more', isReleased ? 'pause of a job' : 'lock of a job')] : [];
+  if (isTick) return [make('span.more', 'job tick key')];
+  return isJob ? [make('span.more', isReleased ? 'job pause' : 'job lock')] : [];
 }
 
 const LOCK_COLUMNS: Column<[lock: ShownLock]>[] = [
@@ -110,9 +110,7 @@ function makeLockTable({ locks }: LockList, { redis: { problem }, allowForceRele
 function describeTotal({ locks, total, held = total, isCut }: LockList): string {
   const found = isFiltered() ? `${count(total, 'lock', 'locks')} found` : `${count(held, 'lock', 'locks')} held`;
   const shown =
-    total > locks.length
-      ? `. The table shows the ${locks.length} that others wait for, or that are held for longest`
-      : '';
+    total > locks.length ? `. The table shows the ${locks.length} that have waiters or have been held longest` : '';
   const more = isCut ? '. Redis has more locks, which were not searched' : '';
   return `${found} across all processes${shown}${more}`;
 }
@@ -120,12 +118,12 @@ function describeTotal({ locks, total, held = total, isCut }: LockList): string 
 /** Returns one switch, or none if there is nothing to show or to hide. */
 function makeTickSwitch(ticks = 0): Element[] {
   if (ticks === 0 && !showsTicks()) return [];
-  return [make('label.more', make('input', { id: 'ticks', type: 'checkbox' }), ` Show the keys of ticks (${ticks})`)];
+  return [make('label.more', make('input', { id: 'ticks', type: 'checkbox' }), ` Show job tick keys (${ticks})`)];
 }
 
 export function makeLocks(seen: Seen): Element {
   const { list, problem } = seen.redis;
-  const none = isFiltered() ? 'No lock that is held matches the filter.' : 'No lock is held.';
+  const none = isFiltered() ? 'No held lock matches the filter.' : 'No lock is held.';
   return make(
     'section',
     { 'aria-labelledby': 'locks-title', 'data-key': 'locks' },
@@ -136,6 +134,6 @@ export function makeLocks(seen: Seen): Element {
       ...makeTickSwitch(list?.ticks),
     ),
     ...(problem ? [make('p.problem', visible(problem))] : []),
-    ...(list?.total ? makeLockTable(list, seen) : [make('p.empty', list ? none : 'The locks are not known yet.')]),
+    ...(list?.total ? makeLockTable(list, seen) : [make('p.empty', list ? none : 'The locks have not been read yet.')]),
   );
 }

@@ -42,7 +42,7 @@ export function noteLateResponse(): void {
 export function notePoll(result: PollResult): void {
   isResponseLate = false;
   if (result.redis === undefined) {
-    failure = result.message ?? 'The app sent an unexpected answer.';
+    failure = result.message ?? 'The app sent an unexpected response.';
     return;
   }
 

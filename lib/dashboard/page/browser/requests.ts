@@ -43,7 +43,7 @@ export function postAction(path: string, body: object): Promise<ActionResult> {
 async function fetchJson<Body>(path: string, options: RequestInit): Promise<Body> {
   const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
   const response = await fetch(BASE + path + location.search, { signal, ...options }).catch(() => undefined);
-  if (response === undefined) throw new Error('The app does not answer.');
+  if (response === undefined) throw new Error('The app is not responding.');
 
   const body: unknown = await response.json().catch(() => undefined);
   if (response.ok && body !== undefined) return body as Body;
@@ -52,6 +52,6 @@ async function fetchJson<Body>(path: string, options: RequestInit): Promise<Body
   if (problem !== undefined) throw new Error(problem);
 
   const isLoggedOut = response.status === 401 || response.status === 403 || response.redirected;
-  if (isLoggedOut) throw new Error('The app does not let you in any more. Reload the page.');
-  throw new Error(`The app sent an unexpected answer (${response.status}).`);
+  if (isLoggedOut) throw new Error('You no longer have access. Reload the page.');
+  throw new Error(`The app sent an unexpected response (${response.status}).`);
 }

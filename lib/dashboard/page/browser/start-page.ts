@@ -54,7 +54,7 @@ function onClick({ target }: Event): void {
 
   if (target.dataset.action !== undefined && !target.hasAttribute('aria-disabled')) {
     const action = actionOf(target, required(seen));
-    ask(action, (form) => void carryOut(action, form));
+    ask(action, required(seen), (form) => void carryOut(action, form));
   }
 
   const { fold } = target.dataset;

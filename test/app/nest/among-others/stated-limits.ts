@@ -32,7 +32,7 @@ function runsTwiceAtOnce({ stack, result }: Scenario): boolean {
 }
 
 /**
- * "Handlers of ts-rest and oRPC": a timeout releases the lock, although the work of their interceptor continues. Here
+ * "ts-rest and oRPC handlers": a timeout releases the lock, although the work of their interceptor continues. Here
  * the time is up before that work begins, so it only runs if another interceptor awaits it.
  */
 function abandonsWorkOfInterceptor({ stack }: Scenario): boolean {
