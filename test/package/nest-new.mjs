@@ -129,6 +129,7 @@ export async function checkNestNew(report, { dir, tarball, env }) {
     );
 
     await app.stop();
+    await check('runs the files of the README', () => pasteReadme(cwd, env.REDIS_URL));
     await check('builds a copy of the sample, and passes its specs', () => copySample(cwd, env.REDIS_URL));
   } finally {
     await app?.stop();
@@ -202,6 +203,27 @@ async function addResource(cwd) {
     });
 
   assert.match(text, /TS1270.*Add async/u);
+}
+
+/** Replaces the app's files with those that the README shows, and pays one order on two processes. */
+async function pasteReadme(cwd, redisUrl) {
+  const readme = await readFile(join(SAMPLE, '../README.md'), 'utf8');
+  await rm(join(cwd, 'src'), { recursive: true });
+  await mkdir(join(cwd, 'src'));
+  for (const [, file, code] of readme.matchAll(/^\*\*(src\/\S+)\*\*$.*?```ts\n(.*?)```/gmsu))
+    await writeFile(join(cwd, file), code.replace('redis://localhost:6379', redisUrl));
+  await edit(join(cwd, 'src/main.ts'), { '?? 3000);': "$& console.log('listens on', await app.getUrl());" });
+  await mustRun('npm', ['run', 'build'], { cwd });
+
+  await withReplica(cwd, 'main', (first) =>
+    withReplica(cwd, 'main', async (second) => {
+      const urls = await Promise.all([first.url(), second.url()]);
+      const bodies = await Promise.all(urls.map((url) => request('POST', `${url}/orders/7/payment`)));
+      const [one, other] = bodies.map((body) => Date.parse(JSON.parse(body).finishedAt));
+      // Each payment takes a second, and a timer may fire a little early.
+      assert.ok(Math.abs(one - other) > 900, `The payments overlapped: ${bodies.join(' ')}`);
+    }),
+  );
 }
 
 /** Follows "Start your own app from it" in sample/README.md. */
