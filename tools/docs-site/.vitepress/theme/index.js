@@ -1,0 +1,8 @@
+import DefaultTheme from 'vitepress/theme';
+import MermaidDiagram from './MermaidDiagram.vue';
+import './style.css';
+
+export default {
+  extends: DefaultTheme,
+  enhanceApp: ({ app }) => void app.component('MermaidDiagram', MermaidDiagram),
+};
