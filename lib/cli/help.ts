@@ -1,7 +1,7 @@
 export const HELP = `Usage: nestjs-redis-lock COMMAND [OPTIONS]
 
 Commands:
-  list [START]          List all locks, or those whose keys start with START
+  list [START]          List the locks, or those whose keys start with START
   inspect KEY           Show one lock in detail, and the job with this name
   release KEY           Force-release a lock and notify its holder
   jobs [NAME]           Show the last run and next tick of all jobs, or of one job
@@ -45,4 +45,4 @@ Exit codes:
   1  The lock is free, the job is unknown or in trouble, or check found a problem
   2  Invalid arguments
   3  Redis or a Cluster master could not be reached, or rejected a command
-  4  Nothing was released, although the lock is held`.split('\n');
+  4  Nothing was released, although the lock is not free`.split('\n');

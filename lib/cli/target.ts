@@ -37,7 +37,7 @@ const FLAG_WORDS: readonly (readonly [RegExp, string])[] = [
   [/\{ cluster: [^}]*\}\] \}/u, 'redis:// URLs with --cluster'],
   [/\{ sentinels: .*, name \}/u, 'redis:// URLs with --sentinel NAME'],
   [/one connection without an array/u, 'one URL without --quorum'],
-  [/expand the variable first, or/u, 'the command does not expand variables, not even in .env, so'],
+  [/expand the variable first, or/u, 'the CLI does not expand variables, not even in .env, so'],
   [/, or 'memory:' for one process without Redis|, or pass them as options: \{.*\}/gu, ''],
   [/ It was passed to the lock module\./u, ''],
 ];
@@ -121,7 +121,7 @@ function checkQuery(server: RedisOptions): void {
   // A part of a password may have ended up in the query.
   const name = /^[a-z][a-z_.-]{0,39}$/iu.test(unknown) ? `"${unknown}"` : 'an option';
   throw new UsageError(
-    `The query of the URL has ${name}, which the command does not know. Remove it. ` +
+    `The query of the URL has ${name}, which the CLI does not support. Remove it. ` +
       'A database belongs in the path, as in /3. For a server name, pass --sni. ' +
       'For a self-signed certificate, pass --tls-ca. The last resort is --insecure, which trusts any server.',
   );

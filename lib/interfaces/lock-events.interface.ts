@@ -141,7 +141,7 @@ export interface LockRefusedMessage extends LockMessage {
 export interface LockSkippedMessage extends LockMessage {
   /** Class and method, such as `Reports.nightly`. */
   readonly target: string;
-  /** Others held the lock (`busy`), Redis was unavailable (`backend`), or the app is shutting down (`closed`). */
+  /** Others held the lock (`busy`), Redis failed (`backend`), or the app is shutting down (`closed`). */
   readonly reason: 'busy' | 'backend' | 'closed';
 }
 

@@ -64,7 +64,7 @@ export type LockKey<Args extends readonly unknown[] = readonly any[]> =
   | ((ctx: LockKeyContext<Args>) => string | readonly string[]);
 
 /**
- * Options of `@WithLock()`: the lock options, and what to do when the lock is already held, Redis is unavailable, or
+ * Options of `@WithLock()`: the lock options, and what to do when the lock is already held, Redis fails, or
  * the lock is lost. An unknown option or a value out of range throws `RedisLockOptionsError` when the class is defined.
  *
  * Use `WithLockOptionsInput` instead if a value is a string, as in `ttl: '30s'`.
@@ -117,7 +117,7 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
   onBusy?: 'throw' | 'skip' | ((ctx: LockBusyContext<Args>) => unknown);
 
   /**
-   * What happens if Redis is unavailable for `backendWait`:
+   * What happens if Redis is down or rejects commands for `backendWait`:
    *
    * - `'throw'`: throw a `LockBackendError`. HTTP clients get a 503.
    * - `'skip'`: return `undefined` without running the method. A warning is logged once per outage.

@@ -94,7 +94,7 @@ export class RedisLockService {
    * @param key - 1 to 512 bytes of UTF-8 without control characters. Up to 100 keys are acquired at once, all or none.
    * @param options - override the module's `defaults`.
    * @throws {LockNotAcquiredError} when others held the lock for `wait` milliseconds.
-   * @throws {LockBackendError} when Redis was unavailable for `backendWait` milliseconds.
+   * @throws {LockBackendError} when Redis kept failing for `backendWait` milliseconds.
    * @throws {LockReentryError} when the caller already holds the key, unless the `reentry` option allows it.
    * @throws {LockQueueFullError} when `maxWaiters` callers in this process are already waiting.
    * @throws {LockClosedError} when the app is shutting down.
@@ -234,7 +234,7 @@ export class RedisLockService {
    * ```
    *
    * @returns when the app begins to shut down or `options.signal` aborts, after `fn` has ended. While Redis is
-   *   unavailable, the call keeps trying. Do not await it in a startup hook: the app would never start.
+   *   failing, the call keeps trying. Do not await it in a startup hook: the app would never start.
    * @throws {LockClosedError} when the app is already shutting down.
    */
   lead(key: string, fn: (lock: Lock) => unknown, options?: LeadOptionsInput): Promise<void>;
@@ -350,7 +350,7 @@ export class RedisLockService {
    * ```
    *
    * @throws {RedisLockOptionsError} when the job is a method under `@OnOneReplica()`.
-   * @throws {LockBackendError} when Redis is unavailable. The job is stopped anyway.
+   * @throws {LockBackendError} when Redis fails. The job is stopped anyway.
    */
   removeJob(name: string): Promise<void>;
   removeJob(name: string, options?: RemoveJobOptions): Promise<void>;
@@ -388,7 +388,7 @@ export class RedisLockService {
    * ```
    *
    * @param name - as passed to `@OnOneReplica()`, `addJob()` or `runOnce()`.
-   * @throws {LockBackendError} when Redis is unavailable.
+   * @throws {LockBackendError} when Redis fails.
    */
   async lastRun(name: string): Promise<JobRun | null> {
     RedisLockService.#assertBound(this, 'lastRun');
@@ -446,7 +446,7 @@ export class RedisLockService {
    * }
    * ```
    *
-   * @throws {LockBackendError} when Redis is unavailable, or the key contains data of another type.
+   * @throws {LockBackendError} when Redis fails, or the key contains data of another type.
    */
   async inspect(key: string): Promise<LockInfo | null> {
     RedisLockService.#assertBound(this, 'inspect');
@@ -474,7 +474,7 @@ export class RedisLockService {
    * ```
    *
    * @returns an iterable for `for await`. Each loop runs its own scan, which stops with the loop. It throws
-   *   `LockBackendError` when a server is unavailable; the list is then incomplete.
+   *   `LockBackendError` when a server fails; the list is then incomplete.
    */
   list(options: ListOptionsInput = {}): AsyncIterable<LockInfo> {
     RedisLockService.#assertBound(this, 'list');
@@ -495,7 +495,7 @@ export class RedisLockService {
    * ```
    *
    * @returns whether the lock was held.
-   * @throws {LockBackendError} when Redis is unavailable, or the key contains data of another type.
+   * @throws {LockBackendError} when Redis fails, or the key contains data of another type.
    */
   async forceRelease(key: string): Promise<boolean> {
     RedisLockService.#assertBound(this, 'forceRelease');

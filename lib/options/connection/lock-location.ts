@@ -9,6 +9,9 @@ export interface LockLocation {
   readonly server: string;
 }
 
+/** Replaces a host or a socket path that may be a misplaced URL with a password. An app's client is not validated. */
+const UNKNOWN = 'an unknown address';
+
 export function locationOf(endpoint: Endpoint, keyPrefix: string): LockLocation {
   if (endpoint.kind === 'memory') return { keyPrefix, server: 'this process (in memory)' };
 
@@ -26,17 +29,17 @@ function describeServer(endpoint: RedisEndpoint): string {
 
   const options = endpoint.read();
   const { sentinels, name, path, Connector, db } = options;
-  const database = Number(db) > 0 ? ` (database ${Number(db)})` : '';
+  // A node-redis client may have selected another database than the one in its options.
+  const database = endpoint.client === undefined && Number(db) > 0 ? ` (database ${Number(db)})` : '';
 
   if (sentinels) return `${name ?? 'mymaster'} via Sentinel ${describeAddress(sentinels[0], 26379)}${database}`;
   if (Connector) return `a custom connector${database}`;
-  if (path) return path + database;
+  if (path) return /[@?]/u.test(path) ? UNKNOWN : path + database;
   return describeAddress(options) + database;
 }
 
 function describeAddress({ host, port }: Pick<ServerOptions, 'host' | 'port'> = {}, defaultPort = 6379): string {
-  // The options of an app's client are not validated, so its host could be a whole URL with a password.
-  if (faultOfAddress({ host, port }) !== undefined) return 'an unknown address';
+  if (faultOfAddress({ host, port }) !== undefined) return UNKNOWN;
 
   const name = host ?? 'localhost';
   return `${isIPv6(name) ? `[${name}]` : name}:${port ?? defaultPort}`;

@@ -11,6 +11,7 @@ import {
   type NestInterceptor,
 } from '@nestjs/common';
 import { Reflector } from '@nestjs/core';
+import { Redis } from 'ioredis';
 import {
   getRedisLockToken,
   RedisLockModule,
@@ -106,6 +107,14 @@ describe.each(PLATFORMS)('nestjs-redis-lock/dashboard on $platform', ({ adapter 
     await start({}, { lock: { connection: `redis://alice:hunter2@${server}`, keyPrefix: 'staging:' } });
 
     expect((await look()).location).toEqual({ keyPrefix: 'staging:', server });
+  });
+
+  it('shows no password if the client has taken its URL for a socket path', async () => {
+    await start({}, { lock: { connection: new Redis('valkey://alice:hunter2@127.0.0.1:1', { lazyConnect: true }) } });
+    const data = await look();
+
+    expect(data.redis.problem).toContain('ENOENT');
+    expect(JSON.stringify(data)).not.toContain('hunter2');
   });
 
   it('lists holders and waiters without their tokens, and the locks of other programs without their values', async () => {

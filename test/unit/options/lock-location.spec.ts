@@ -23,8 +23,13 @@ describe('where the locks are', () => {
     ['a custom connector', { Connector: class {}, password: 'secret' }, /connector/u],
     ['memory', 'memory:', /memory/u],
     ['an ioredis client', new Redis(urlOf('a.example'), { lazyConnect: true }), /^a\.example:6379$/u],
-    ['a node-redis client', createClient({ url: urlOf('a.example') }), /^a\.example:6379$/u],
+    [
+      'a node-redis client, which may select any database',
+      createClient({ url: urlOf('a.example/1') }),
+      /^a\.example:6379$/u,
+    ],
     ['a client with a URL as its host', new Redis({ host: urlOf('a.example'), lazyConnect: true }), /unknown/u],
+    ['a client that takes its URL for a path', new Redis('valkey://u:secret@a:1', { lazyConnect: true }), /unknown/u],
   ])('names the server, but no credential: %s', (_, connection, server) => {
     const location = locate(connection);
 
