@@ -1,4 +1,5 @@
 // Says where the locks of a service are, for operators. It only reads the options, so it also works during an outage.
+import { MALFORMED_ADDRESS, printAddress } from '../../stores/connection/address.js';
 import type { Endpoint, RedisEndpoint, ServerOptions } from '../../stores/connection/endpoint.js';
 import { faultOfAddress, isIPv6 } from './server-address.js';
 
@@ -8,9 +9,6 @@ export interface LockLocation {
   /** The configured address, such as `redis.internal:6379`. It never contains a credential. */
   readonly server: string;
 }
-
-/** Replaces a host or a socket path that may be a misplaced URL with a password. An app's client is not validated. */
-const UNKNOWN = 'an unknown address';
 
 export function locationOf(endpoint: Endpoint, keyPrefix: string): LockLocation {
   if (endpoint.kind === 'memory') return { keyPrefix, server: 'this process (in memory)' };
@@ -34,12 +32,13 @@ function describeServer(endpoint: RedisEndpoint): string {
 
   if (sentinels) return `${name ?? 'mymaster'} via Sentinel ${describeAddress(sentinels[0], 26379)}${database}`;
   if (Connector) return `a custom connector${database}`;
-  if (path) return /[@?]/u.test(path) ? UNKNOWN : path + database;
+  if (path) return printAddress(path) + database;
   return describeAddress(options) + database;
 }
 
 function describeAddress({ host, port }: Pick<ServerOptions, 'host' | 'port'> = {}, defaultPort = 6379): string {
-  if (faultOfAddress({ host, port }) !== undefined) return UNKNOWN;
+  // A misplaced password can end up in the host or the port.
+  if (faultOfAddress({ host, port }) !== undefined) return MALFORMED_ADDRESS;
 
   const name = host ?? 'localhost';
   return `${isIPv6(name) ? `[${name}]` : name}:${port ?? defaultPort}`;

@@ -1,5 +1,6 @@
 import type { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import { IF_LOCKS_MOVE } from '../../errors/remedies.js';
+import { printAddress } from '../../stores/connection/address.js';
 import type { QuorumEndpoint, RedisEndpoint } from '../../stores/connection/endpoint.js';
 import { wrongOption } from '../option-rules.js';
 import { addressesOf } from './same-server.js';
@@ -46,7 +47,10 @@ function checkDistinct(nodes: readonly RedisEndpoint[]): void {
       if (first !== index) {
         const remedy =
           'a server must not count twice towards the majority; pass independent servers, not several databases of one';
-        throw quorumError(`whose connections ${first} and ${index} lead to the same server (${address})`, remedy);
+        throw quorumError(
+          `whose connections ${first} and ${index} lead to the same server (${printAddress(address)})`,
+          remedy,
+        );
       }
       indexByAddress.set(address, index);
     }

@@ -17,6 +17,7 @@ describe('where the locks are', () => {
     ['IPv6', urlOf('[::1]'), /^\[::1\]:6379$/u],
     ['options without a host', { password: 'secret' }, /^localhost:6379$/u],
     ['a Unix socket', '/run/redis.sock?password=secret', /^\/run\/redis\.sock$/u],
+    ['a socket of a systemd instance', { path: '/run/redis@a.sock' }, /^\/run\/redis@a\.sock$/u],
     ['Sentinels', { sentinels, name: 'shop', sentinelPassword: 'secret' }, /^shop .*a\.example:26379$/u],
     ['a Cluster', { cluster: [urlOf('a.example'), urlOf('b.example')] }, /^a\.example:6379 .*Cluster/u],
     ['a quorum', ['a', 'b', 'c'].map(urlOf), /^a:6379, b:6379, c:6379 .*quorum/u],
@@ -28,8 +29,8 @@ describe('where the locks are', () => {
       createClient({ url: urlOf('a.example/1') }),
       /^a\.example:6379$/u,
     ],
-    ['a client with a URL as its host', new Redis({ host: urlOf('a.example'), lazyConnect: true }), /unknown/u],
-    ['a client that takes its URL for a path', new Redis('valkey://u:secret@a:1', { lazyConnect: true }), /unknown/u],
+    ['a client with a URL as its host', new Redis({ host: urlOf('a.example'), lazyConnect: true }), /malformed/u],
+    ['a client that takes its URL for a path', new Redis('valkey://u:secret@a:1', { lazyConnect: true }), /malformed/u],
   ])('names the server, but no credential: %s', (_, connection, server) => {
     const location = locate(connection);
 
