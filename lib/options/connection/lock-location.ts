@@ -1,5 +1,5 @@
 // Says where the locks of a service are, for operators. It only reads the options, so it also works during an outage.
-import { MALFORMED_ADDRESS, printAddress } from '../../stores/connection/address.js';
+import { MALFORMED_ADDRESS, printAddress } from '../../engine/util/print-address.js';
 import type { Endpoint, RedisEndpoint, ServerOptions } from '../../stores/connection/endpoint.js';
 import { faultOfAddress, isIPv6 } from './server-address.js';
 

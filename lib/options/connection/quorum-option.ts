@@ -1,6 +1,6 @@
+import { printAddress } from '../../engine/util/print-address.js';
 import type { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import { IF_LOCKS_MOVE } from '../../errors/remedies.js';
-import { printAddress } from '../../stores/connection/address.js';
 import type { QuorumEndpoint, RedisEndpoint } from '../../stores/connection/endpoint.js';
 import { wrongOption } from '../option-rules.js';
 import { addressesOf } from './same-server.js';

@@ -15,12 +15,15 @@ describe('a URL in the place of a host or a socket path', () => {
     expect(withoutCommand(new Error(message)).message).toMatch(/^\w+ E\w+ (?!.*secret)/u);
   });
 
-  it.each(['connect ECONNREFUSED ::1:6379', 'connect ENOENT /run/redis@a.sock', 'getaddrinfo ENOTFOUND a.example'])(
-    'is not suspected in the error "%s"',
-    (message) => {
-      expect(withoutCommand(new Error(message)).message).toBe(message);
-    },
-  );
+  it.each([
+    'connect ECONNREFUSED ::1:6379',
+    'connect ENOENT /run/redis@a.sock',
+    'connect ENOENT /run//redis.sock',
+    'getaddrinfo ENOTFOUND a.example',
+    'token: connect ECONNREFUSED 127.0.0.1:8200, see https://a.example',
+  ])('is not suspected in the error "%s"', (message) => {
+    expect(withoutCommand(new Error(message)).message).toBe(message);
+  });
 
   it('is hidden if a quorum has it twice', () => {
     const connection = [1, 2, 3].map(() => new Redis('valkey://user:secret@a:1', { lazyConnect: true }));

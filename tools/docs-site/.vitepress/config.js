@@ -7,7 +7,7 @@ import { readSidebar } from './sidebar.js';
 const pathOf = (relative) => fileURLToPath(new URL(relative, import.meta.url));
 const ROOT = pathOf('../../..');
 
-/** Vite looks for packages above the pages, but these are installed here. VitePress 1.6 prebundles all but Mermaid. */
+/** Mermaid, and what VitePress 1.6 prebundles. Without an alias, Vite would look for them in the repository's root. */
 const PACKAGES = ['mermaid', 'vue', '@vue/devtools-api', '@vueuse', 'mark.js', 'minisearch'];
 
 export default defineConfig({
