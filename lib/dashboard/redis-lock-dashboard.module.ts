@@ -12,7 +12,7 @@ import {
 import { unwrap } from '../engine/util/unwrap.js';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import type { InputOf } from '../interfaces/duration.interface.js';
-import { flag, rule, readOptions, withText, type OptionRules } from '../options/option-rules.js';
+import { flag, rule, readOptions, withText, type RulesFor } from '../options/option-rules.js';
 import { nameRule } from '../options/module-options.js';
 import type { RedisLockService } from '../service/redis-lock.service.js';
 import { getRedisLockToken } from '../service/redis-lock.tokens.js';
@@ -72,7 +72,7 @@ const GUARDS =
   'pass at least one guard, a class or an instance with a method canActivate(): the page shows the keys of all locks';
 const SEGMENTS = /^\/?[\w.~-]+(?:\/[\w.~-]+)*\/?$/u;
 
-const RULES: OptionRules = {
+const RULES: RulesFor<RedisLockDashboardOptions> = {
   guards: rule((value) => Array.isArray(value) && value.length > 0 && value.every(isGuard), GUARDS),
   imports: rule(Array.isArray, 'pass an array of modules'),
   decorators: rule(

@@ -26,13 +26,13 @@ const DEFAULT_MIN_HOLD_MS = 60_000;
 /** After a crash, the next ticks are dropped for this long. So it is shorter than the lease of other locks. */
 const JOB_TTL_MS = 5_000;
 
-export const JOB_RULES = {
+export const JOB_RULES: rules.RulesFor<Omit<JobOptions, keyof LockOptions>> = {
   catchUp: rules.withText(catchUpRule, parseDuration, (text) => durationHint(text, 'a week')),
   onInterrupted: rules.oneOf('skip', 'repeat'),
   recordErrorMessage: rules.flag,
-} satisfies rules.OptionRules;
+};
 
-const ADD_JOB_RULES = {
+const ADD_JOB_RULES: rules.RulesFor<AddJobOptions> = {
   ...JOB_RULES,
   minHold: CALL_OPTION_RULES.minHold,
   ttl: CALL_OPTION_RULES.ttl,
@@ -40,15 +40,15 @@ const ADD_JOB_RULES = {
   backendWait: CALL_OPTION_RULES.backendWait,
   label: CALL_OPTION_RULES.label,
   metadata: CALL_OPTION_RULES.metadata,
-} satisfies rules.OptionRules;
+};
 
-const RUN_ONCE_RULES = {
+const RUN_ONCE_RULES: rules.RulesFor<RunOnceOptions> = {
   due: () => undefined,
   ...ADD_JOB_RULES,
   signal: CALL_OPTION_RULES.signal,
-} satisfies rules.OptionRules;
+};
 
-const RUN_NOW_RULES = { due: () => undefined, wait: CALL_OPTION_RULES.wait } satisfies rules.OptionRules;
+const RUN_NOW_RULES: rules.RulesFor<RunNowOptions> = { due: () => undefined, wait: CALL_OPTION_RULES.wait };
 
 export type CheckedJobOptions = JobOptions &
   LockOptions &
@@ -88,7 +88,7 @@ export function checkAddedJob(cronJob: unknown, given: AddJobOptions, now: numbe
     throw new RedisLockOptionsError({ option: 'cronJob', value: printValue(cronJob), remedy });
   }
 
-  const options = rules.readOptions<CheckedJobOptions>(given, ADD_JOB_RULES);
+  const options = rules.readOptions<Pick<RunOnceOptions, keyof AddJobOptions>>(given, ADD_JOB_RULES);
   checkRepeat(options);
 
   const date = onlyTickOf(cronJob);

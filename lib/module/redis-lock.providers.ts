@@ -58,7 +58,7 @@ export function withLockService(
 ): DynamicModule {
   assertNode();
   const { name } = options;
-  const { isGlobal = true } = readOptions<RedisLockModuleExtras>(
+  const { isGlobal = true } = readOptions<RedisLockModuleExtras & { name?: string }>(
     { name, isGlobal: options.isGlobal },
     { name: nameRule, isGlobal: flag },
   );

@@ -1,8 +1,9 @@
 import { printValue } from '../errors/print-value.js';
 import { withCallContext, RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import type { OnOneReplicaOptions, OnOneReplicaOptionsInput } from '../interfaces/job-options.interface.js';
+import type { WithLockOptions } from '../interfaces/with-lock-options.interface.js';
 import { fitKey } from '../options/fit-key.js';
-import { readOptions, withoutUndefined, type OptionRule } from '../options/option-rules.js';
+import { readOptions, withoutUndefined, type OptionRule, type RulesFor } from '../options/option-rules.js';
 import { describeLock, methodOf, nameOf, replaceWithLocked } from '../with-lock/decoration.js';
 import { keyPattern } from '../with-lock/key/key-parts.js';
 import { compileKey } from '../with-lock/key/key-template.js';
@@ -16,7 +17,16 @@ import { DecoratedJob } from './decorated-job.js';
 const AS_HANDLER = { onBusy: 'skip', reentry: 'share', renew: true } as const;
 
 const refuse: OptionRule = () => 'leave it out of @OnOneReplica(), because a second replica could run the job';
-const RULES = { ...WITH_LOCK_RULES, ...JOB_RULES, wait: refuse, permits: refuse, shared: refuse, ticket: refuse };
+
+/** Each `@WithLock()` option is either listed in `OnOneReplicaOptions`, or refused here. */
+const NOT_FOR_JOBS: RulesFor<Omit<WithLockOptions, keyof OnOneReplicaOptions>> = {
+  wait: refuse,
+  permits: refuse,
+  shared: refuse,
+  ticket: refuse,
+};
+
+const RULES: RulesFor<OnOneReplicaOptions> = { ...WITH_LOCK_RULES, ...JOB_RULES, ...NOT_FOR_JOBS };
 
 /**
  * The type of the decorator that `OnOneReplica()` returns. On a method that is not async, its result is a type whose

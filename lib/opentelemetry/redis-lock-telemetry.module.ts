@@ -1,6 +1,6 @@
 import { Inject, Module, type DynamicModule, type OnApplicationShutdown } from '@nestjs/common';
 import { metrics, trace, type MeterProvider, type TracerProvider } from '@opentelemetry/api';
-import { flag, rule, readOptions, withText, type OptionRule } from '../options/option-rules.js';
+import { flag, rule, readOptions, withText, type OptionRule, type RulesFor } from '../options/option-rules.js';
 import { NAMESPACE } from './attributes.js';
 import { startMetrics } from './lock-metrics.js';
 import { startSpans } from './lock-spans.js';
@@ -39,7 +39,10 @@ const providerWith = (method: string): OptionRule => {
     typeof value === 'boolean' || typeof (value as Record<string, unknown> | null)?.[method] === 'function';
   return withText(rule(isValid, `pass a provider with ${method}(), or false, or true for the global one`), flag.parse);
 };
-const RULES = { meterProvider: providerWith('getMeter'), tracerProvider: providerWith('getTracer') };
+const RULES: RulesFor<Switches> = {
+  meterProvider: providerWith('getMeter'),
+  tracerProvider: providerWith('getTracer'),
+};
 
 /**
  * Records OpenTelemetry metrics and spans for this process's locks. Import it once, next to `RedisLockModule`.

@@ -2,13 +2,14 @@ import type { AcquireOptions } from '../engine/lock-engine.js';
 import { withCallContext } from '../errors/redis-lock-options.error.js';
 import type { LeadOptions, LeadOptionsInput } from '../interfaces/lock-options.interface.js';
 import { CALL_OPTION_RULES, DEFAULT_OPTIONS, mergeOptions } from './lock-options.js';
-import { readOptions, type OptionRules } from './option-rules.js';
+import { readOptions, type RulesFor } from './option-rules.js';
 
-const LEAD_OPTION_NAMES: readonly string[] = ['ttl', 'label', 'metadata', 'signal'] satisfies (keyof LeadOptions)[];
-
-const LEAD_OPTION_RULES: OptionRules = Object.fromEntries(
-  Object.entries(CALL_OPTION_RULES).filter(([name]) => LEAD_OPTION_NAMES.includes(name)),
-);
+const LEAD_OPTION_RULES: RulesFor<LeadOptions> = {
+  ttl: CALL_OPTION_RULES.ttl,
+  signal: CALL_OPTION_RULES.signal,
+  metadata: CALL_OPTION_RULES.metadata,
+  label: CALL_OPTION_RULES.label,
+};
 
 /**
  * The options with which a candidate acquires the leader's lock. It waits without a time limit, and holds the lock

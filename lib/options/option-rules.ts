@@ -19,7 +19,11 @@ export interface OptionRule {
   readonly hint?: ((text: string) => string) | undefined;
 }
 
-export type OptionRules = Readonly<Record<string, OptionRule>>;
+/** The table for a type of options. An option without a rule would be refused as unknown, so each one is required. */
+export type RulesFor<Options> = { readonly [Name in keyof Options]-?: OptionRule };
+
+/** Any table. */
+type OptionRules = Readonly<Record<string, OptionRule>>;
 
 /**
  * Checks the names and values of all options, and returns a copy in which text is converted to numbers and booleans.
@@ -27,8 +31,7 @@ export type OptionRules = Readonly<Record<string, OptionRule>>;
  * @param path - comes before the option's name in an error, such as `defaults.`
  * @throws {RedisLockOptionsError} when an option is unknown or out of range.
  */
-// oxlint-disable-next-line typescript/no-unnecessary-type-parameters -- the rules decide the type of the result
-export function readOptions<Options extends object>(options: unknown, rules: OptionRules, path = ''): Options {
+export function readOptions<Options extends object>(options: unknown, rules: RulesFor<Options>, path = ''): Options {
   assertObject(options, rules, path);
 
   const copy = withInherited(options, rules) as Record<string, unknown>;
