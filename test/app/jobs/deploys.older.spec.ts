@@ -1,7 +1,5 @@
 // Jobs during a deploy and a rollback: replicas of an older version share one Redis with replicas of this version.
-// It builds the older versions, so it needs the history of the repository. `-t 0.3.0` selects one of them, and CLONES
-// names a folder with a built clone for each commit, such as `$CLONES/770c85ab`.
-import { join } from 'node:path';
+// It builds the older versions, so it needs the history of the repository. `-t 0.3.0` selects one of them.
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import { eventually } from '../../support/eventually.js';
@@ -85,8 +83,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
   let older: ReturnType<typeof prepare>;
 
   beforeAll(() => {
-    const { CLONES } = process.env;
-    older = prepare({ 'no-build': true, package: CLONES === undefined ? commit : join(CLONES, commit) });
+    older = prepare({ 'no-build': true, package: commit });
   });
 
   afterAll(() => older.remove());

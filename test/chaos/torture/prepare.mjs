@@ -1,21 +1,56 @@
-import { execFileSync } from 'node:child_process';
-import { cpSync, existsSync, mkdtempSync, rmSync, symlinkSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { cpSync, existsSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
+const BUILDS = join(ROOT, '.cache/builds');
 const PART = 'dist/esm';
 
 // Only the table goes to stdout.
 const run = (cwd, command, ...args) => execFileSync(command, args, { cwd, stdio: ['ignore', 2, 2] });
 
+function copyPackage(from, to) {
+  if (!existsSync(join(from, PART))) throw new Error(`No package was built in ${from}`);
+  for (const part of ['package.json', PART]) cpSync(join(from, part), join(to, part), { recursive: true });
+}
+
 /** Builds the package as it was at a commit, with the tools of that time. */
-function buildCommit(commit, folder) {
-  run(ROOT, 'git', 'clone', '--quiet', '.', folder);
-  run(folder, 'git', 'checkout', '--quiet', commit, '--');
-  run(folder, 'npm', 'install', '--no-audit', '--no-fund');
-  run(folder, 'npm', 'run', 'build');
+function buildCommit(hash, target) {
+  // Inside the checkout, the old build could find today's packages.
+  const clone = mkdtempSync(join(tmpdir(), 'commit-'));
+  try {
+    run(ROOT, 'git', 'clone', '--quiet', '.', clone);
+    run(clone, 'git', 'checkout', '--quiet', hash, '--');
+    // With scripts, most commits would build here too.
+    run(clone, 'npm', 'install', '--ignore-scripts', '--no-audit', '--no-fund');
+    run(clone, 'npm', 'run', 'build');
+    copyPackage(clone, target);
+  } finally {
+    rmSync(clone, { recursive: true, force: true });
+  }
+}
+
+/** Returns the folder with a commit's package, and builds it on first use. */
+function provideBuild(commit) {
+  // A name such as HEAD can move, and a hash can be shortened in many ways.
+  const args = ['rev-parse', '--verify', '--quiet', `${commit}^{commit}`];
+  const { status, stdout } = spawnSync('git', args, { cwd: ROOT, encoding: 'utf8' });
+  if (status !== 0)
+    throw new Error(`"${commit}" is neither a folder nor a commit. A shallow clone needs git fetch --unshallow.`);
+
+  const hash = stdout.trim();
+  const build = join(BUILDS, hash);
+  if (existsSync(build)) return build;
+
+  // An interrupted run must not leave half a package under the final name.
+  const draft = `${build}.${process.pid}`;
+  buildCommit(hash, draft);
+  // Another run may have built this commit in the meantime.
+  if (existsSync(build)) rmSync(draft, { recursive: true });
+  else renameSync(draft, build);
+  return build;
 }
 
 /**
@@ -29,10 +64,7 @@ export function prepare(options) {
   symlinkSync(join(ROOT, 'node_modules'), join(folder, 'node_modules'));
 
   const copy = (source, name) => {
-    const from = existsSync(source) ? source : join(folder, `${name}-commit`);
-    if (from !== source) buildCommit(source, from);
-    if (!existsSync(join(from, PART))) throw new Error(`No package was built in ${source}`);
-    for (const part of ['package.json', PART]) cpSync(join(from, part), join(folder, name, part), { recursive: true });
+    copyPackage(existsSync(source) ? source : provideBuild(source), join(folder, name));
     return join(folder, name, PART, 'index.js');
   };
   const library = copy(version ?? ROOT, 'package');
