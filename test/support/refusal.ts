@@ -1,5 +1,5 @@
 import { expect } from '@jest/globals';
-import { RedisLockOptionsError } from '../../lib/index.js';
+import { RedisLockOptionsError } from '../../lib/errors/redis-lock-options.error.js';
 
 /** Returns the error of options that are refused. Fails the test if they are not. */
 export function refusalOf(run: () => unknown): RedisLockOptionsError {
