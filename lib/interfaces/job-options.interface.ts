@@ -66,25 +66,7 @@ export interface JobOptions {
  * @see `docs/jobs-reference.md#options`
  * @publicApi
  */
-export type OnOneReplicaOptions = Pick<
-  WithLockOptions,
-  | 'ttl'
-  | 'backendWait'
-  | 'signal'
-  | 'renew'
-  | 'maxHold'
-  | 'minHold'
-  | 'reentry'
-  | 'release'
-  | 'metadata'
-  | 'label'
-  | 'name'
-  | 'onBusy'
-  | 'onBackendError'
-  | 'onLost'
-  | 'until'
-> &
-  JobOptions;
+export type OnOneReplicaOptions = Omit<WithLockOptions, 'wait' | 'permits' | 'shared' | 'ticket'> & JobOptions;
 
 /**
  * The members of a `CronJob` that `runOnce()` reads. Versions 3 and 4 of the `cron` package have them.

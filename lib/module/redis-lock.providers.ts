@@ -58,10 +58,11 @@ export function withLockService(
 ): DynamicModule {
   assertNode();
   const { name } = options;
-  const { isGlobal = true } = readOptions<RedisLockModuleExtras & { name?: string }>(
-    { name, isGlobal: options.isGlobal },
-    { name: nameRule, isGlobal: flag },
-  );
+  const given: Record<keyof typeof options, unknown> = { name, isGlobal: options.isGlobal };
+  const { isGlobal = true } = readOptions<RedisLockModuleExtras & { name?: string }>(given, {
+    name: nameRule,
+    isGlobal: flag,
+  });
 
   const isAsync = method === 'forRootAsync()';
   const ignored = isAsync ? findIgnoredAsyncOptions(options) : [];

@@ -18,13 +18,34 @@ const AS_HANDLER = { onBusy: 'skip', reentry: 'share', renew: true } as const;
 
 const refuse: OptionRule = () => 'leave it out of @OnOneReplica(), because a second replica could run the job';
 
-/** Each `@WithLock()` option is either listed in `OnOneReplicaOptions`, or refused here. */
-const NOT_FOR_JOBS: RulesFor<Omit<WithLockOptions, keyof OnOneReplicaOptions>> = {
+/**
+ * The `@WithLock()` options that are safe for jobs. `OnOneReplicaOptions` cannot pick them by this list, because it
+ * would lose the fields that apps add through module augmentation.
+ */
+type SafeForJobs =
+  | 'ttl'
+  | 'backendWait'
+  | 'signal'
+  | 'renew'
+  | 'maxHold'
+  | 'minHold'
+  | 'reentry'
+  | 'release'
+  | 'metadata'
+  | 'label'
+  | 'name'
+  | 'onBusy'
+  | 'onBackendError'
+  | 'onLost'
+  | 'until';
+
+/** Each other option has to be refused here, and omitted from `OnOneReplicaOptions`. */
+const NOT_FOR_JOBS: RulesFor<Omit<WithLockOptions, SafeForJobs>> = {
   wait: refuse,
   permits: refuse,
   shared: refuse,
   ticket: refuse,
-};
+} satisfies RulesFor<Omit<WithLockOptions, keyof OnOneReplicaOptions>>;
 
 const RULES: RulesFor<OnOneReplicaOptions> = { ...WITH_LOCK_RULES, ...JOB_RULES, ...NOT_FOR_JOBS };
 

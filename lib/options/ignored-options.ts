@@ -25,7 +25,7 @@ export interface IgnoredOption {
 }
 
 /** What Nest's module builder and the lock module read in the argument of `forRootAsync()`. */
-const ASYNC_OPTIONS = [
+export const ASYNC_OPTIONS = [
   'name',
   'isGlobal',
   'imports',
@@ -34,7 +34,7 @@ const ASYNC_OPTIONS = [
   'useFactory',
   'useClass',
   'useExisting',
-];
+] as const;
 
 /** An app may have one set of options for both a server and a Cluster. Those of a Cluster do no harm on a server. */
 const IOREDIS_OPTIONS = [...SERVER_OPTIONS, ...CLUSTER_OPTIONS.filter((name) => name !== 'redisOptions')];

@@ -26,7 +26,7 @@ function errorsIn(program: ts.Program, file: string): string[] {
   return errors.map(({ messageText }) => ts.flattenDiagnosticMessageText(messageText, '\n'));
 }
 
-const NAMES_THE_OPTION = expect.stringContaining("'brandNew' is missing");
+const NAMES_THE_OPTION = expect.stringMatching(/'brandNew' is missing .* required in type 'RulesFor/u);
 
 it.each([
   ['LockOptions', 'options/lock-options.ts'],
