@@ -1,4 +1,4 @@
-import { execFileSync, spawnSync } from 'node:child_process';
+import { execFileSync } from 'node:child_process';
 import { cpSync, existsSync, mkdtempSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -23,7 +23,7 @@ function buildCommit(hash, target) {
   try {
     run(ROOT, 'git', 'clone', '--quiet', '.', clone);
     run(clone, 'git', 'checkout', '--quiet', hash, '--');
-    // With scripts, most commits would build here too.
+    // With scripts, commits from 0.4.0 on would build here too.
     run(clone, 'npm', 'install', '--ignore-scripts', '--no-audit', '--no-fund');
     run(clone, 'npm', 'run', 'build');
     copyPackage(clone, target);
@@ -35,21 +35,20 @@ function buildCommit(hash, target) {
 /** Returns the folder with a commit's package, and builds it on first use. */
 function provideBuild(commit) {
   // A name such as HEAD can move, and a hash can be shortened in many ways.
-  const args = ['rev-parse', '--verify', '--quiet', `${commit}^{commit}`];
-  const { status, stdout } = spawnSync('git', args, { cwd: ROOT, encoding: 'utf8' });
-  if (status !== 0)
-    throw new Error(`"${commit}" is neither a folder nor a commit. A shallow clone needs git fetch --unshallow.`);
-
-  const hash = stdout.trim();
+  const hash = execFileSync('git', ['rev-parse', `${commit}^{commit}`], { cwd: ROOT, encoding: 'utf8' }).trim();
   const build = join(BUILDS, hash);
   if (existsSync(build)) return build;
 
   // An interrupted run must not leave half a package under the final name.
   const draft = `${build}.${process.pid}`;
-  buildCommit(hash, draft);
-  // Another run may have built this commit in the meantime.
-  if (existsSync(build)) rmSync(draft, { recursive: true });
-  else renameSync(draft, build);
+  try {
+    buildCommit(hash, draft);
+    renameSync(draft, build);
+  } catch (error) {
+    rmSync(draft, { recursive: true, force: true });
+    // Another run may have built this commit in the meantime.
+    if (!existsSync(build)) throw error;
+  }
   return build;
 }
 
