@@ -75,7 +75,7 @@ function remedyBesideFactory(name: string): string {
   const meant = findSimilarName(name, [...ASYNC_OPTIONS, ...MODULE_OPTIONS]);
   if (meant === undefined) return REMOVE_IT;
   if (meant === 'name') return advise(renameTo(meant), 'name this lock service');
-  if (ASYNC_OPTIONS.includes(meant)) return renameTo(meant);
+  if (ASYNC_OPTIONS.some((each) => each === meant)) return renameTo(meant);
   return advise(`${renameTo(meant)}, and return it from the factory`, EFFECTS[meant]);
 }
 
