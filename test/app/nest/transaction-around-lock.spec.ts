@@ -500,7 +500,8 @@ it('the check does not let a later reader begin before the caller of acquire()',
 });
 
 it('the check keeps no lock in memory that the app has dropped', async () => {
-  const { locks } = await startContext({ providers: [EntityManager] });
+  // Nobody can release a dropped lock, so the shutdown need not wait for it.
+  const { locks } = await startContext({ lock: { shutdownGrace: 0 }, providers: [EntityManager] });
   const dropped = await inTransaction(async () => new WeakRef(await locks.acquire('account', { renew: false })));
 
   await eventually(async () => {
