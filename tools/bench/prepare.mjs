@@ -29,8 +29,15 @@ export function prepare({ build, needsRivals }) {
   copyBuild(ROOT, 'nestjs-redis-lock');
 }
 
+/** Installs the builds that `--before` names, and returns the folder and the package name of each. */
+export function installClones(folders = []) {
+  const clones = folders.map((folder, index) => ({ folder, name: `nestjs-redis-lock-before-${index}` }));
+  for (const { folder, name } of clones) copyBuild(folder, name);
+  return clones;
+}
+
 /** Installs the build of a clone under this name. */
-export function copyBuild(clone, name) {
+function copyBuild(clone, name) {
   const target = join(HERE, 'node_modules', name);
   rmSync(target, { recursive: true, force: true });
   for (const path of ['package.json', 'dist/esm', 'dist/cjs'])

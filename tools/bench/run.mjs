@@ -4,7 +4,7 @@ import { Redis } from 'ioredis';
 import { now } from '../../test/chaos/harness/clock.mjs';
 import { readOptions } from '../../test/support/options.mjs';
 import { CONTESTANTS, LIBRARIES } from './contestants/index.mjs';
-import { copyBuild, prepare, startServer } from './prepare.mjs';
+import { installClones, prepare, startServer } from './prepare.mjs';
 import { publish } from './publish.mjs';
 import { FIGURES, SCENES } from './scenes.mjs';
 import { median, playInTurns, spreadOf } from './statistics.mjs';
@@ -14,13 +14,17 @@ import { Worker } from './worker-process.mjs';
 const options = readOptions({
   scene: { takes: 'a,b', names: Object.keys(SCENES) },
   rounds: { takes: 'NUMBER', default: 6, help: 'how often each library plays a scene; the table shows medians' },
-  before: { takes: 'FOLDER', help: 'also compares with another clone of this package, which has been built' },
+  before: {
+    takes: 'FOLDER',
+    multiple: true,
+    help: 'also compares with a built clone of this package; can be repeated',
+  },
   'no-build': { help: 'uses the package as it was built last' },
 });
 const { rounds, before } = options;
 
 prepare({ build: !options['no-build'], needsRivals: true });
-if (before !== undefined) copyBuild(before, 'nestjs-redis-lock-before');
+const clones = installClones(before);
 
 /**
  * Until V8 has optimized a library's code, a lock takes up to three times as much CPU time. This package gets slower once
@@ -41,7 +45,8 @@ function entriesOf({ tunedPoll, isOursOnly }) {
     atDefaults: LIBRARIES.map((name) => `${name} ${CONTESTANTS[name].poll}`),
     tuned: hasWaiters ? LIBRARIES.map((name) => `${name} ${tunedPoll}`) : ['by-hand 0'],
   };
-  return { ours: ['ours 0'], ...(!isOursOnly && rivals), ...(before !== undefined && { before: ['before 0'] }) };
+  const ofClones = Object.fromEntries(clones.map(({ name }) => [name, [`${name} 0`]]));
+  return { ours: ['ours 0'], ...(!isOursOnly && rivals), ...ofClones };
 }
 
 /** The crews take turns, so none of them has been idle for long when the first round begins. */
@@ -121,12 +126,14 @@ const about = { ...machine, rounds, roundTripMs: await roundTripMs(farUrl) };
 const scenes = {};
 for (const name of options.scene ?? Object.keys(SCENES)) {
   console.error(SCENES[name].title);
-  const { before: ofBefore, ...columns } = await compare(SCENES[name]);
-  scenes[name] = columns;
+  const columns = await compare(SCENES[name]);
+  const { ours, atDefaults, tuned } = columns;
+  scenes[name] = { ours, atDefaults, tuned };
 
-  for (const [figure, { ratio }] of Object.entries(ofBefore?.figures ?? {})) {
-    console.error(`  ${FIGURES[figure].title}: ${describeSpread(ratio)} times as much as before`);
-  }
+  for (const clone of clones)
+    for (const [figure, { ratio }] of Object.entries(columns[clone.name].figures)) {
+      console.error(`  ${FIGURES[figure].title}: ${describeSpread(ratio)} times as much as ${clone.folder}`);
+    }
 }
 proxy.kill();
 

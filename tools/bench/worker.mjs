@@ -2,6 +2,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { now } from '../../test/chaos/harness/clock.mjs';
+import { CONTESTANTS } from './contestants/index.mjs';
 import { answer } from './worker-process.mjs';
 
 /** So long that no holder loses its lock, and no caller gives up. */
@@ -19,8 +20,10 @@ Redis.prototype.sendCommand = function (...args) {
 
 // Without a listener, ioredis would print each failed dial of an outage.
 const client = new Redis(url).on('error', () => undefined);
-const { setup } = await import(`./contestants/${contestant}.mjs`);
-const acquire = await setup(client);
+// A build that `--before` names plays under its package name.
+const isClone = !(contestant in CONTESTANTS);
+const { setup } = await import(`./contestants/${isClone ? 'ours' : contestant}.mjs`);
+const acquire = await (isClone ? setup(client, contestant) : setup(client));
 
 const sleepUntil = (time) => sleep(Math.max(0, time - now()));
 const crowdOf = (callers, caller) => Promise.all(Array.from({ length: callers }, (_, index) => caller(index)));

@@ -2,7 +2,7 @@
 import { basename } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { readOptions } from '../../../test/support/options.mjs';
-import { copyBuild, prepare, startServer } from '../prepare.mjs';
+import { installClones, prepare, startServer } from '../prepare.mjs';
 import { Worker } from '../worker-process.mjs';
 
 const options = readOptions({
@@ -14,7 +14,7 @@ const options = readOptions({
   seconds: { takes: 'NUMBER', default: 60, help: 'how long each measurement lasts' },
   'no-build': { help: 'uses the package as it was built last' },
 });
-const { before = [], seconds } = options;
+const { before, seconds } = options;
 
 const JOBS = [10, 1_000, 10_000];
 const START_MS = 20_000;
@@ -23,11 +23,7 @@ const SWEEP_MS = 2_000;
 
 prepare({ build: !options['no-build'], needsRivals: false });
 const builds = [{ title: 'this one', name: 'nestjs-redis-lock' }];
-for (const [index, folder] of before.entries()) {
-  const name = `nestjs-redis-lock-before-${index}`;
-  copyBuild(folder, name);
-  builds.push({ title: basename(folder), name });
-}
+for (const { folder, name } of installClones(before)) builds.push({ title: basename(folder), name });
 
 async function measure(app) {
   await sleep(SWEEP_MS);

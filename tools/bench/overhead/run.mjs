@@ -5,7 +5,7 @@ import { Agent, get } from 'node:http';
 import { cpus } from 'node:os';
 import { text } from 'node:stream/consumers';
 import { readOptions } from '../../../test/support/options.mjs';
-import { copyBuild, installedVersion, prepare, startServer } from '../prepare.mjs';
+import { installClones, installedVersion, prepare, startServer } from '../prepare.mjs';
 import { publish } from '../publish.mjs';
 import { mean, median, playInTurns, spreadOf } from '../statistics.mjs';
 import { describeSpread } from '../table.mjs';
@@ -32,7 +32,7 @@ const options = readOptions({
   },
   'no-build': { help: 'uses the package as it was built last' },
 });
-const { node: nodes = [process.execPath], rounds, before = [] } = options;
+const { node: nodes = [process.execPath], rounds, before } = options;
 const versions = nodes.map((node) => execFileSync(node, ['-p', 'process.versions.node'], { encoding: 'utf8' }).trim());
 const majors = versions.map((version) => version.split('.')[0]);
 const runtimes = nodes.flatMap((execPath, index) => {
@@ -41,8 +41,7 @@ const runtimes = nodes.flatMap((execPath, index) => {
 });
 
 prepare({ build: !options['no-build'], needsRivals: true });
-const clones = before.map((folder, index) => ({ folder, name: `nestjs-redis-lock-before-${index}` }));
-for (const { folder, name } of clones) copyBuild(folder, name);
+const clones = installClones(before);
 const published = ['by-hand', ...DECORATORS, 'ours'];
 const contestants = [...published, ...clones.map(({ name }) => name)];
 
