@@ -6,14 +6,24 @@ import { eventually } from '../../support/eventually.js';
 import { startRedis } from '../../support/redis-server.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 
-it('a lease that reaches its own deadline while a hand-off has no reply does not count as lost early', async () => {
+const OPTIONS = { ttl: HANG_TIMEOUT_MS, wait: HANG_TIMEOUT_MS, renew: false };
+
+it.each([
+  ['its own deadline while a hand-off has no reply', { options: OPTIONS, handOffFor: 600 }],
+  [
+    'maxHold just before a release that has no reply',
+    { options: { ...OPTIONS, maxHold: 1_000 }, way: 'releaseAfterLoss' },
+  ],
+])('a lease that reaches %s does not count as lost early', async (_, plan) => {
   const [server, workers] = [await startRedis(), new Workers()];
-  const options = { ttl: HANG_TIMEOUT_MS, wait: HANG_TIMEOUT_MS, renew: false };
-  const worker = await workers.start(server.url, { plan: { options, isQuick: false, handOffFor: 600 } });
-  // The worker hands its lock off when its last write is accepted.
+  const worker = await workers.start(server.url, { plan: { ...plan, isQuick: false } });
+  // The worker gives up its lock when its last write is accepted.
   worker.child.prependListener('message', ({ phase }: Message) => phase === 'end' && server.freeze());
   const sections = () => [...workers.history.sections.values()];
-  await eventually(() => sections().some(({ end }) => end?.lost?.reason === 'expired'), HANG_TIMEOUT_MS);
+  await eventually(
+    () => sections().some(({ end }) => (end?.outcome ?? end?.lost?.reason) === 'expired'),
+    HANG_TIMEOUT_MS,
+  );
   expect(check(workers.history).goneEarly.map(({ what }) => what)).toEqual([]);
   server.resume();
 });

@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { now } from '../clock.mjs';
 import { report, reportWant } from './link.mjs';
@@ -26,6 +27,13 @@ const WAYS = {
     const lock = await locks.acquire(keys, options);
     await enter(lock);
     await lock[Symbol.asyncDispose]();
+  },
+  /** Like a process that stalls between the end of its section and the release. */
+  async releaseAfterLoss(locks, { keys, options }, enter) {
+    const lock = await locks.acquire(keys, options);
+    await enter(lock);
+    if (!lock.signal.aborted) await once(lock.signal, 'abort');
+    return lock.release();
   },
 };
 

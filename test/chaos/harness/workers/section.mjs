@@ -52,7 +52,9 @@ export class Section {
 
   /** The lock was released. `outcome`: of the release, if it is known. */
   reportEnd(outcome) {
-    report({ type: 'over', section: this.#id, ...this.#end, outcome, settledAt: now() });
+    // `maxHold` can end between the last look and the release. A failed release then returns 'expired' without a reply.
+    const isHeldAtEnd = this.#end?.isHeldAtEnd && this.#lost?.reason !== 'maxHold';
+    report({ type: 'over', section: this.#id, ...this.#end, isHeldAtEnd, outcome, settledAt: now() });
   }
 
   async #write(phase, about) {
