@@ -68,6 +68,6 @@ export async function requireAllMasters(endpoint: ClusterEndpoint, prefix: strin
   const reasons = (unreachable.length > 0 ? unreachable : down).map(
     ({ address, failure }) => `the master ${address} of the Cluster cannot be used: ${quoted(failure)}`,
   );
-  const advice = unreachable.length > 0 ? `. ${TUNNEL_ADVICE}` : '';
+  const advice = unreachable.length > 0 ? `. Check that each master is running. ${TUNNEL_ADVICE}` : '';
   if (reasons.length > 0) throw new Error(reasons.join('; ') + advice);
 }
