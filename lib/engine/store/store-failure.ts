@@ -18,6 +18,11 @@ export interface StoreFailureInit {
    * If that time is still ahead, the store reports an earlier end through `onReconnect()`. Default: `-Infinity`.
    */
   readonly certainUntil?: number | undefined;
+  /**
+   * Set if Redis may be back unnoticed before `certainUntil`: for how long it has been seen failing, in milliseconds.
+   * Default: `Infinity`.
+   */
+  readonly outageMs?: number | undefined;
   readonly cause?: unknown;
 }
 
@@ -28,16 +33,18 @@ export class StoreFailure extends Error {
   readonly quarantine: StoreFailureInit['quarantine'];
   readonly quarantineLeftMs: number | undefined;
   readonly certainUntil: number;
+  readonly outageMs: number;
 
   constructor(message: string, init: StoreFailureInit) {
-    const { transient, applied, quarantine, quarantineLeftMs, certainUntil = -Infinity, cause } = init;
+    const { transient, applied, quarantine, quarantineLeftMs, cause } = init;
     super(message, cause === undefined ? undefined : { cause });
     this.name = 'StoreFailure';
     this.transient = transient;
     this.applied = applied;
     this.quarantine = quarantine;
     this.quarantineLeftMs = quarantineLeftMs;
-    this.certainUntil = certainUntil;
+    this.certainUntil = init.certainUntil ?? -Infinity;
+    this.outageMs = init.outageMs ?? Infinity;
   }
 }
 

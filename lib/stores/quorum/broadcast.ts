@@ -156,8 +156,9 @@ export class Votes<Reply> {
     const first = failures[0] ?? timeoutFailure(withBlock('they did not answer in time', this.#stopwatch.blockedMs));
     const notApplied = failures.filter(({ applied }) => applied === 'no').length;
     const permanent = failures.filter(({ transient }) => !transient).length;
-    // The failure is certain for as long as those of the servers leave no majority.
-    const certainTimes = failures.map(({ certainUntil }) => certainUntil).sort((one, other) => other - one);
+    // The quorum fails for as long as the failures of its servers leave no majority.
+    const ofQuorum = (time: 'certainUntil' | 'outageMs'): number | undefined =>
+      failures.map((failure) => failure[time]).sort((one, other) => other - one)[this.size - this.majority];
 
     const failed = this.size - this.#replies.size - this.pending;
     const summary = this.hasFailed
@@ -168,7 +169,8 @@ export class Votes<Reply> {
       transient: this.size - permanent >= this.majority,
       applied: notApplied === this.size ? 'no' : 'unknown',
       quarantine: this.quarantined >= this.majority ? 'waiting' : undefined,
-      certainUntil: certainTimes[this.size - this.majority],
+      certainUntil: ofQuorum('certainUntil'),
+      outageMs: ofQuorum('outageMs'),
       cause: first.cause ?? first,
     });
   }

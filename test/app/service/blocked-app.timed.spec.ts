@@ -265,6 +265,18 @@ describe.each(TOPOLOGIES)('an app whose event loop is blocked, on the topology %
       expect(call.error).toMatchObject({ code: 'LOCK_BACKEND' });
     });
 
+    it('gets the lock if they are back within backendWait, although a block has delayed its dials', async () => {
+      const { locks, repair } = await startInOutage();
+      const call = locks.withLock('a', () => 'done');
+
+      // The fourth dial fails after the block, so the fifth is only due after backendWait.
+      await sleep(500);
+      blockEventLoop(1_000);
+      await sleep(100);
+      repair();
+      expect(await call).toBe('done');
+    });
+
     it('gets the lock if they are back during a block that outlasts backendWait', async () => {
       const { locks, repair } = await startInOutage();
       const call = locks.withLock('a', () => 'done');

@@ -135,6 +135,21 @@ describe('a process that is blocked', () => {
     expect(call.error).toMatchObject({ code: 'LOCK_BACKEND', message: expect.not.stringContaining('blocked') });
   });
 
+  it.each([
+    [1_999, 'pending'],
+    [2_000, 'rejected'],
+  ])(
+    'only counts a block once the outage has outlasted backendWait: after %d ms, it is %s',
+    async (outageMs, state) => {
+      const failure = broken({ certainUntil: world.clock.now() + 2_200, outageMs });
+      world.store.intercept('acquire', () => Promise.reject(failure));
+      const call = watch(world.acquire('a', { wait: Infinity, backendWait: 2_000 }));
+
+      await block(2_300);
+      expect(call.state).toBe(state);
+    },
+  );
+
   it('leaves Redis many turns after a certain failure, however little time is left', async () => {
     const failure = broken({ certainUntil: world.clock.now() + 1_800 });
     world.store.intercept('acquire', () => Promise.reject(failure));
