@@ -9,7 +9,8 @@ const SLOTS = 15;
 export const OF_A_CLUSTER: readonly Fault[] = named({
   'slots that move': {
     on: ['cluster'],
-    lasts: SHORT,
+    // Holders only keep their locks if the whole move takes less than half of their `ttl`. Its steps take time too.
+    lasts: SHORT / 2,
     keepsLocks: true,
     isHarmless: true,
     begin: async ({ topology, server }) => {
