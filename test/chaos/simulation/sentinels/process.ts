@@ -14,6 +14,8 @@ export class Process {
   onLeave: (server: Server) => void = () => undefined;
   /** Called at the moment at which a caller gets its lock. */
   onGrant: (server: Server) => void = () => undefined;
+  /** When a lock last failed. */
+  failedAt = -Infinity;
   readonly #connection: Connection;
 
   constructor(
@@ -44,7 +46,8 @@ export class Process {
     const reply = runCommand(this.#connection, (client) => client.call('write'));
     const address = await reply.then(String, () => undefined);
 
-    if (address !== undefined) this.onGrant(this.world.resolve(address) as Server);
+    if (address === undefined) this.failedAt = performance.now();
+    else this.onGrant(this.world.resolve(address) as Server);
     return address;
   }
 

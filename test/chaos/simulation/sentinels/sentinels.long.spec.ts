@@ -66,14 +66,17 @@ function watchMoves(world: World, running: Process, fail: Fail): void {
 /** Sentinels that do not answer stop no locks. Once a busy process has noticed their silence, they delay none. */
 async function checkLock(world: World, running: Process, isBusy: boolean, fail: Fail): Promise<void> {
   const { truth } = world;
-  const [server, client, startedAt] = [running.server, running.client, performance.now()];
+  const { server, client, failedAt } = running;
+  const startedAt = performance.now();
   const grantedBy = await running.lock();
   const delay = ago(startedAt);
 
   const wasUndisturbed = server === truth.master && world.truth === truth && works(server) && client?.isOpen === true;
   if (!wasUndisturbed) return;
 
-  const isSilenceKnown = isBusy && world.sentinels.every(({ since }) => since < startedAt - NOTICE_MS);
+  // The master's replies start the queries. While its locks fail, even a busy process may not notice a silence.
+  const hasKeptQuerying = isBusy && failedAt < startedAt - NOTICE_MS;
+  const isSilenceKnown = hasKeptQuerying && world.sentinels.every(({ since }) => since < startedAt - NOTICE_MS);
   const limit = isSilenceKnown ? SHORT_DELAY_MS : MAX_DELAY_MS;
   if (grantedBy === undefined || delay > limit)
     fail(`a lock was ${grantedBy ? 'granted' : 'refused'} after ${delay} ms`);
