@@ -253,6 +253,13 @@ describe('the checker of the torture: how long a lock was free while somebody wa
     ['its process stood still later', 2_900, [], [want(1)], { pauses: new Map([['a', [[2_000, 3_000]]]]) }],
     ['Redis was away in between', 2_000, [], [want(1)], { outages: [{ from: 1_000, to: 1_500 }] }],
     [
+      'its process stood still while it had to reconnect',
+      2_300,
+      [],
+      [want(1)],
+      { outages: [{ from: 0, to: 200 }], pauses: new Map([['a', [[400, 1_400]]]]) },
+    ],
+    [
       'another process wanted the key alone for the first second',
       2_900,
       [READER],

@@ -32,13 +32,17 @@ export function findLongestFree(
   waits: 'short waits' | 'long waits',
 ): LongestFree {
   const { outages, pauses, stalls } = history;
-  const silences = outages.map(({ from, to }): Time => [from, to + RECOVERY_MS]);
+  const silencesByWorker = new Map<string, readonly Time[]>();
   let longest: LongestFree = { ms: NaN };
   for (const [want, times] of findFreePlaces(history)) {
     const isLongWait = want.until > want.from + LONG_WAIT_MS;
     if (isLongWait !== (waits === 'long waits')) continue;
 
     const standstills = [...stalls, ...(pauses.get(want.worker) ?? [])];
+    const silences =
+      silencesByWorker.get(want.worker) ?? outages.map(({ from, to }): Time => [from, recoveredAt(to, standstills)]);
+    silencesByWorker.set(want.worker, silences);
+
     for (const [from, to] of times) {
       for (const [begin, end] of to === from ? [[from, to] as const] : subtract(from, to, silences)) {
         const ms = end - begin - lengthWithin(begin + DUE_MS, end, standstills);
@@ -47,6 +51,16 @@ export function findLongestFree(
     }
   }
   return longest;
+}
+
+/** When a process has had the time to reconnect after an outage. It cannot dial while it stands still. */
+function recoveredAt(outageEnd: number, standstills: readonly Time[]): number {
+  let leftMs = RECOVERY_MS;
+  for (const [begin, end] of subtract(outageEnd, Infinity, standstills)) {
+    if (begin + leftMs <= end) return begin + leftMs;
+    leftMs -= end - begin;
+  }
+  return Infinity;
 }
 
 /**
