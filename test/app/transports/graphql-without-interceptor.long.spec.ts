@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { describe, expect, it } from '@jest/globals';
 import { ApolloDriver } from '@nestjs/apollo';
 import type { Provider, Type } from '@nestjs/common';
@@ -51,6 +52,13 @@ describe('a field', () => {
 });
 
 describe('a resolver', () => {
+  // From 14.2 on, @nestjs/graphql does not start if a resolver names an interceptor that its module lacks.
+  const { version } = JSON.parse(readFileSync('node_modules/@nestjs/graphql/package.json', 'utf8')) as {
+    version: string;
+  };
+  const nestRefuses = version.localeCompare('14.2', 'en', { numeric: true }) >= 0;
+  const refusal = { error: expect.stringMatching(/Orders\.status.*WithLockInterceptor.*useClass/u) };
+
   @Resolver()
   class Orders {
     @Query('status')
@@ -66,15 +74,20 @@ describe('a resolver', () => {
   }
 
   const fromFactory = (type: Type<object>): Provider => ({ provide: type, useFactory: () => new type() });
+  const outcomeWith = (providers: Provider[]) =>
+    ask('{ status(id: 1) }', providers).catch((error: Error) => ({ error: error.message }));
 
   it.each<[string, Provider]>([
     ['useFactory', fromFactory(Orders)],
     ['useValue', { provide: 'ORDERS', useValue: new Orders() }],
-  ])('from %s causes a warning at the start', async (name, provider) => {
-    expect(await ask('{ status(id: 1) }', [provider])).toMatchObject({
-      works: false,
-      atStart: [expect.stringMatching(`Orders.status.*${name}`)],
-    });
+  ])('from %s is reported at the start', async (name, provider) => {
+    const warning = { works: false, atStart: [expect.stringMatching(`Orders.status.*${name}`)] };
+    expect(await outcomeWith([provider])).toMatchObject(nestRefuses ? refusal : warning);
+  });
+
+  it('from a factory works with the global interceptor, unless Nest refuses it', async () => {
+    const providers = [fromFactory(Orders), { provide: APP_INTERCEPTOR, useClass: WithLockInterceptor }];
+    expect(await outcomeWith(providers)).toMatchObject(nestRefuses ? refusal : { works: true, log: '' });
   });
 
   it.each<[string, Provider[]]>([
@@ -82,10 +95,6 @@ describe('a resolver', () => {
     ['with useClass', [{ provide: Orders, useClass: Orders }]],
     ['with an alias', [Orders, { provide: 'ALIAS', useExisting: Orders }]],
     ['from a factory, beside a locked class', [fromFactory(Orders), Ledger]],
-    [
-      'from a factory, with the global interceptor',
-      [fromFactory(Orders), { provide: APP_INTERCEPTOR, useClass: WithLockInterceptor }],
-    ],
   ])('%s works without a warning', async (_, providers) => {
     expect(await ask('{ status(id: 1) }', providers)).toMatchObject({ works: true, log: '' });
   });
