@@ -7,10 +7,10 @@ import { mustRun, npmInstall } from './run.mjs';
 export const PLUG_N_PLAY = "Nest 12, ES modules, no client, Yarn with Plug'n'Play";
 
 const PACKAGES = {
-  '@nestjs/common': '12.7.2',
-  '@nestjs/core': '12.7.0',
+  '@nestjs/common': '12.8.0',
+  '@nestjs/core': '12.8.0',
   '@nestjs/microservices': '12.6.3',
-  '@nestjs/platform-express': '12.6.3',
+  '@nestjs/platform-express': '12.8.0',
   '@nestjs/platform-ws': '12.6.3',
   '@nestjs/websockets': '12.6.3',
   'reflect-metadata': '0.2.2',
