@@ -67,17 +67,25 @@ export class CronTicks implements TickSource {
   get #cronJobs(): readonly CronJob[] {
     const { name = '' } = this.options;
     const named = this.registries.flatMap((registry) => registry.getCronJobs().get(name) ?? []) as CronJob[];
-    return [...named, ...(this.#attached ?? this.#search())];
+    const found = this.#attached ?? this.#search();
+    // If the scheduler starts later than the app, its ticks must not count as manual calls.
+    return [...named, ...(found.length > 0 ? found : this.#marked())];
   }
 
   #search(): readonly CronJob[] {
-    const { context, cronTime, name } = this.options;
-    const all = this.registries.flatMap((registry) => [...registry.getCronJobs().values()]) as CronJob[];
-
-    const marked = all.filter((job) => job.context === context);
+    const { cronTime, name } = this.options;
+    const marked = this.#marked();
     if (marked.length > 0 || name !== undefined) return marked;
 
     // Version 3 of the scheduler does not pass `context` on.
-    return all.filter((job) => job.cronTime.source === cronTime);
+    return this.#all().filter((job) => job.cronTime.source === cronTime);
+  }
+
+  #marked(): readonly CronJob[] {
+    return this.#all().filter((job) => job.context === this.options.context);
+  }
+
+  #all(): readonly CronJob[] {
+    return this.registries.flatMap((registry) => [...registry.getCronJobs().values()]) as CronJob[];
   }
 }

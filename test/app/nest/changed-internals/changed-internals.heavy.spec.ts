@@ -3,7 +3,7 @@ import { describe, expect, it } from '@jest/globals';
 import { INTERNALS, type Internal, type InternalName } from '../../../../lib/nest/internals.js';
 import { compileOnce } from '../../../support/run-compiled.js';
 import { startProgram } from '../../../support/run-program.js';
-import { CHANGES, type Change } from './changes.js';
+import { CHANGES, renumbered, type Change } from './changes.js';
 import type { PartName } from './parts.js';
 import type { Outcome } from './program.js';
 
@@ -55,6 +55,13 @@ it('logs nothing if a tracer adds its interceptor to each @UseInterceptors()', a
   const outcome = await runApp({ edits: [{ files: '/@nestjs/common/', from, to }] });
 
   expectExclusion(outcome);
+  expect(outcome.lines).toEqual([]);
+});
+
+it.each(['CRON', 'INTERVAL'])('jobs work, and nothing is logged, if the scheduler renumbers %s', async (type) => {
+  const outcome = await runApp(renumbered('SchedulerType', type, ['jobs']));
+
+  expectExclusion(outcome, ['jobs']);
   expect(outcome.lines).toEqual([]);
 });
 
