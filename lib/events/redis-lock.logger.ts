@@ -101,6 +101,9 @@ const PROBLEMS = logAt('warn', {
     `@WithLock() on ${target} is under ${decorator}, so each replica runs the job, one after the other. ` +
     'Use @OnOneReplica() instead to run it once, with the key as its name. ' +
     'Set onBusy only if several replicas may run the same tick.',
+  lockAboveJob: (target: string) =>
+    `@WithLock() on ${target} is above @OnOneReplica(), so several replicas may run the same tick. ` +
+    "Move @WithLock() below @OnOneReplica(). If its key is the job's name, remove it instead.",
   /** The transaction is still open when the lock is released. Logged once for each method. */
   transactionAroundMethod: (target: string, decorator: string) =>
     `${target} releases its lock ${BEFORE_COMMIT} ` +

@@ -1,8 +1,8 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import { Injectable, type Type } from '@nestjs/common';
 import { Cron, Interval, ScheduleModule, SchedulerRegistry, Timeout } from '@nestjs/schedule';
 import { CronJob, CronTime } from 'cron';
-import { OnOneReplica, RedisLockOptionsError, WithLock } from 'nestjs-redis-lock';
+import { CurrentRun, OnOneReplica, RedisLockOptionsError, WithLock, type RunningJob } from 'nestjs-redis-lock';
 import { applyDecorators } from '../../support/apply-decorators.js';
 import { eventually } from '../../support/eventually.js';
 import { startContext } from '../../support/nest-context.js';
@@ -87,6 +87,35 @@ describe('an app is warned at its start', () => {
     expect(log.at('warn')).toEqual([expect.stringContaining(`Jobs.run is under ${name}, so each replica runs`)]);
   });
 
+  describe.each(SCHEDULES)('with both decorators under %s', (name, schedule) => {
+    const job = OnOneReplica('job');
+
+    it.each([
+      ['of a lock above the job', [WithLock('catalog'), job], 1],
+      ['of a lock above the job that waits, and then skips', [WithLock('catalog', { onBusy: 'skip' }), job], 1],
+      [
+        "of a lock above a timer's job that has its name",
+        [WithLock('job', { wait: 0 }), job],
+        name === '@Cron()' ? 0 : 1,
+      ],
+      ['of nothing if the lock above never waits', [WithLock('catalog', { wait: '0s' }), job], 0],
+      ['of nothing if the lock is below', [job, WithLock('catalog')], 0],
+    ])('%s', async (_, decorators, count) => {
+      const { log } = await start(jobsWith(schedule, ...decorators));
+      expect(log.at('warn')).toEqual(Array(count).fill(expect.stringContaining('Jobs.run')));
+    });
+
+    it('of nothing if no lock waits by default', async () => {
+      const providers = [jobsWith(schedule, WithLock('catalog'), job)];
+      const { log } = await startContext({
+        lock: { defaults: { wait: 0 } },
+        imports: [ScheduleModule.forRoot()],
+        providers,
+      });
+      expect(log.at('warn')).toEqual([]);
+    });
+  });
+
   it.each(SCHEDULES)('of a job under %s that no scheduler calls, and calls by hand run', async (name, schedule) => {
     const Jobs = jobsWith(schedule, OnOneReplica('job'));
     const { app, log } = await startContext({ providers: [Jobs] });
@@ -115,10 +144,11 @@ describe('an app is warned at its start', () => {
     it('if it is undefined, which also switches the job off', async () => {
       const others = { cronJobs: false, intervals: false, timeouts: false };
       const imports = [ScheduleModule.forRoot({ ...others, [option]: undefined })];
-      const { log } = await startContext({ imports, providers: [Jobs] });
+      const { app, log } = await startContext({ imports, providers: [Jobs] });
 
       expect(log.at('warn')).toEqual([expect.stringContaining(name)]);
       expect(log.at('warn')).toEqual([expect.stringContaining(option)]);
+      expect([await app.get(Jobs).run(), await app.get(Jobs).run()]).toEqual(['done', 'done']);
     });
   });
 
@@ -166,6 +196,44 @@ describe('a tick is recognised', () => {
 
   it('under a @WithLock() with the name of the job', async () => {
     const between = [WithLock(NAME) as MethodDecorator];
+    await untilSkipped(await new Fleet(testingModules(), { schedule: Cron(EVERY_SECOND), between }).start(2));
+  });
+
+  it('while a @WithLock() below the job waits for several ticks', async () => {
+    const dues: number[] = [];
+    @Injectable()
+    class Prices {
+      @Cron(EVERY_SECOND)
+      @OnOneReplica('prices')
+      @WithLock('catalog', { wait: '1h' })
+      async publish(@CurrentRun() run: RunningJob): Promise<void> {
+        dues.push(run.due.getTime());
+      }
+    }
+    const fleet = new Fleet(testingModules());
+    const importing = await (await fleet.add()).locks.acquire('catalog');
+    await Promise.all([fleet.add({}, [Prices]), fleet.add({}, [Prices])]);
+    await eventually(() => new Set(fleet.events.map(({ due }) => due)).size >= 3);
+    expect(dues).toEqual([]);
+
+    await importing.release();
+    await eventually(() => dues.length >= 3);
+    // A manual call is due at the time of the call.
+    expect(dues).toEqual([...new Set(dues)].filter((due) => due % 1_000 === 0));
+  });
+
+  it('if the scheduler only registers its job after the app has started', async () => {
+    const add = jest.spyOn(SchedulerRegistry.prototype, 'addCronJob').mockReturnValue();
+    const fleet = await new Fleet(testingModules(), { schedule: Cron(EVERY_SECOND) }).start(2);
+    const { calls } = add.mock;
+    add.mockRestore();
+
+    for (const [index, { app }] of fleet.replicas.entries()) app.get(SchedulerRegistry).addCronJob(...calls[index]!);
+    await untilSkipped(fleet);
+  });
+
+  it('of the topmost schedule, which is the only one that the scheduler starts', async () => {
+    const between = [Interval(3_600_000), Cron(DISTANT_PATTERN)];
     await untilSkipped(await new Fleet(testingModules(), { schedule: Cron(EVERY_SECOND), between }).start(2));
   });
 
