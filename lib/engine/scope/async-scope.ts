@@ -10,6 +10,8 @@ export interface ScopeMarker {
   readonly lock: Lock | undefined;
   /** Set by `runWithMarker()`, for `runAgain()`. */
   scope: Scope | undefined;
+  /** Called if nested code would get a `LockReentryError` because of `lock`. Returns whether `lock` was released. */
+  tryReleaseForReentry?(): boolean;
 }
 
 /** One level of the async context. It holds a lock or a marker, and links to the level around it. */
@@ -120,6 +122,12 @@ export function findMarker<T extends ScopeMarker>(matches: (marker: ScopeMarker)
     if (scope.marker !== undefined && matches(scope.marker)) return scope.marker;
   }
   return undefined;
+}
+
+/** Asks the call that holds `lock` to release it, because nested code needs its key. */
+export function tryReleaseForReentry(lock: Lock): boolean {
+  const holder = findMarker((marker): marker is ScopeMarker => marker.lock === lock && !marker.isOver);
+  return holder?.tryReleaseForReentry?.() === true;
 }
 
 /** The innermost lock of the engine that has all `keys` and is not released. */

@@ -1,10 +1,12 @@
 import { AsyncResource } from 'node:async_hooks';
+import { types } from 'node:util';
 import type { ExecutionContext } from '@nestjs/common';
-import type { Observable, Subscriber, Subscription } from 'rxjs';
+import { from, lastValueFrom, Observable, type Subscriber, type Subscription } from 'rxjs';
 import { currentScope, runInScope } from '../../engine/scope/async-scope.js';
 import { inMicrotask } from '../../engine/time/real-time.js';
 import { noteInterrupted } from '../../errors/interrupted-work.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
+import { ignoreFailure, isThenable } from '../../nest/thenable.js';
 import { toTransportError } from '../../nest/transports/transports.js';
 import { lossToThrow } from '../call-policy.js';
 import type { LockedMethod } from '../locked-method.js';
@@ -30,9 +32,12 @@ type ChainState = { readonly status: 'open' | 'unwanted' } | ChainResult;
 export class Chain {
   /** Set if the response outlasts the chain, as a download does. Resolves when the response has ended. */
   streamEnd: Promise<unknown> | undefined;
+  /** Set once the Observable has completed with a promise as its last value. The chain then ends with that promise. */
+  endsWithPromise = false;
 
   #state: ChainState = { status: 'open' };
   #heldBack: { readonly value: unknown } | undefined;
+  #lastValue: unknown;
   #subscription: Subscription | undefined;
   readonly #endListeners: (() => void)[] = [];
   readonly #scopeOutsideLock = currentScope();
@@ -42,9 +47,12 @@ export class Chain {
     private readonly method: LockedMethod,
     readonly execution: ExecutionContext,
     private readonly rest: Observable<unknown>,
-    private readonly subscriber: Subscriber<unknown>,
+    private subscriber: Subscriber<unknown>,
   ) {
     subscriber.add(() => {
+      // A promise cannot be cancelled, so its work keeps the lock.
+      if (this.endsWithPromise) return;
+
       this.#end({ status: 'unwanted' });
       this.#subscription?.unsubscribe();
     });
@@ -56,11 +64,15 @@ export class Chain {
 
     return new Promise((resolve) => {
       this.onEnd(resolve);
-      this.#subscription = this.rest.subscribe({
-        next: (value) => this.#onValue(value),
-        error: (error) => this.#onError(error),
-        complete: () => this.#end({ status: 'completed', context: captureContext() }),
-      });
+      this.#subscribe(this.rest);
+    });
+  }
+
+  #subscribe(source: Observable<unknown>): void {
+    this.#subscription = source.subscribe({
+      next: (value) => this.#onValue(value),
+      error: (error) => this.#onError(error),
+      complete: () => this.#onComplete(),
     });
   }
 
@@ -80,7 +92,21 @@ export class Chain {
     // Only an Observable can have an earlier value.
     this.#sendHeldBack();
     this.#heldBack = { value };
+    this.#lastValue = value;
     this.#sendIfChainGoesOn(this.#heldBack);
+  }
+
+  /** Nest awaits the last value. So an interceptor may emit a promise of its work, as `map(async …)` does. */
+  #onComplete(): void {
+    const last = this.#lastValue;
+    if (isThenable(last) && this.#heldBack !== undefined) {
+      this.#continueWith(Promise.resolve(last));
+      return;
+    }
+
+    // This promise was passed on before it turned out to be the last value, so only the release can wait for it.
+    if (types.isPromise(last)) this.streamEnd = Promise.allSettled([this.streamEnd, last]);
+    this.#end({ status: 'completed', context: captureContext() });
   }
 
   #onError(error: unknown): void {
@@ -126,6 +152,26 @@ export class Chain {
   }
 
   // Beside the usual path
+
+  /**
+   * Makes `work` the rest of the chain. Outer interceptors get a promise at once, as they would without `@WithLock()`.
+   * `respond()` settles that promise.
+   */
+  #continueWith(work: Promise<unknown>): void {
+    const outer = this.subscriber;
+    const response = lastValueFrom(new Observable((subscriber) => void (this.subscriber = subscriber)));
+    // Microservices and gateways do not await the promise. There, a lost lock must not become an unhandled rejection.
+    ignoreFailure(work.then(() => ignoreFailure(response)));
+
+    this.endsWithPromise = true;
+    this.#heldBack = undefined;
+    this.#subscribe(from(work));
+
+    runInScope(this.#scopeOutsideLock, () => {
+      outer.next(response);
+      outer.complete();
+    });
+  }
 
   /** A chain that does not complete after a value, as with server-sent events, must not keep its client waiting. */
   #sendIfChainGoesOn(heldBack: object): void {

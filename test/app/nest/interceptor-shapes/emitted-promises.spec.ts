@@ -1,0 +1,150 @@
+// The options of a lock and the timing of its release, below an interceptor that emits a promise.
+import { beforeEach, describe, expect, it } from '@jest/globals';
+import { PassThrough } from 'node:stream';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { Controller, Get, Param, Res, StreamableFile, UseInterceptors, type CallHandler } from '@nestjs/common';
+import { WithLock } from 'nestjs-redis-lock';
+import { finalize, lastValueFrom, map, mergeAll, of, Subject, takeUntil, type Observable } from 'rxjs';
+import { applyDecorators } from '../../../support/apply-decorators.js';
+import { Checkpoint } from '../../../support/checkpoint.js';
+import { eventually } from '../../../support/eventually.js';
+import { PLATFORMS, startHttpApp, type HttpApp } from '../../../support/http-app.js';
+import { lazy } from './shapes.js';
+
+let app: HttpApp;
+let commit: Checkpoint;
+/** What the interceptor does after the handler. */
+let afterwards: (value: unknown) => Promise<unknown>;
+
+beforeEach(() => {
+  commit = new Checkpoint();
+  afterwards = (value) => commit.pass().then(() => value);
+});
+
+const Intercept = (intercept: (next: CallHandler) => Observable<unknown>): MethodDecorator =>
+  UseInterceptors({ intercept: (_, next) => intercept(next) });
+
+const Transaction = Intercept((next) =>
+  of(
+    nextTurn()
+      .then(() => lastValueFrom(next.handle()))
+      .then(afterwards),
+  ),
+);
+const AsyncMap = Intercept((next) => next.handle().pipe(map((value) => nextTurn(value).then(afterwards))));
+const OwnResponse: MethodDecorator = (target, name) => Res()(target, name, 1);
+
+const pay = (): Promise<Response> => fetch(`${app.url}/7`);
+const paid = async (): Promise<string> => (await pay()).text();
+
+describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
+  async function start(decorators: unknown[], result: unknown = 'paid'): Promise<void> {
+    @Controller()
+    class Orders {
+      async pay(@Param('id') _id: string): Promise<unknown> {
+        return result;
+      }
+    }
+    applyDecorators(Orders.prototype, 'pay', [Get(':id'), ...(decorators as MethodDecorator[])]);
+    app = await startHttpApp({ adapter, controllers: [Orders] });
+  }
+
+  describe.each([
+    ['of(promise)', Transaction],
+    ['map(async …)', AsyncMap],
+  ])('below %s', (_, interceptor) => {
+    it('stacked locks cover the promise, and are released before the response', async () => {
+      await start([interceptor, WithLock('shop'), WithLock('order:{0}')]);
+      const response = paid();
+      await commit.arrived();
+      expect(await app.takenKeys()).toEqual(['order:7', 'shop']);
+
+      commit.open();
+      expect(await response).toBe('paid');
+      expect(await app.takenKeys()).toEqual([]);
+    });
+
+    it('an outer interceptor completes before the promise settles, so its timeout does not apply', async () => {
+      let hasCompleted = false;
+      const outer = Intercept((next) => next.handle().pipe(finalize(() => (hasCompleted = true))));
+      await start([interceptor, WithLock('order:{0}'), outer]);
+      const response = paid();
+      await eventually(() => hasCompleted).finally(() => commit.open());
+      expect(await response).toBe('paid');
+    });
+
+    it('the lock covers the promise after an outer interceptor has given up on it', async () => {
+      const timeout = new Subject<void>();
+      const outer = Intercept((next) => next.handle().pipe(mergeAll(), takeUntil(timeout)));
+      await start([interceptor, WithLock('order:{0}'), outer]);
+      const response = pay();
+      await commit.arrived();
+      timeout.error(new Error('timeout'));
+      expect((await response).status).toBe(500);
+      expect(await app.takenKeys()).toEqual(['order:7']);
+
+      commit.open();
+      await eventually(async () => (await app.takenKeys()).length === 0);
+    });
+
+    it('a download keeps the lock until it ends', async () => {
+      const file = new PassThrough();
+      await start([interceptor, WithLock('order:{0}')], new StreamableFile(file));
+      commit.open();
+      file.write('invoice');
+      const response = await pay();
+      const takenDuringDownload = await app.takenKeys();
+      file.end();
+
+      expect([takenDuringDownload, await response.text()]).toEqual([['order:7'], 'invoice']);
+      await eventually(async () => (await app.takenKeys()).length === 0);
+    });
+
+    it("onLost: 'reject' reports a lock that is lost during the promise", async () => {
+      afterwards = () => app.locks.forceRelease('order:7');
+      await start([interceptor, WithLock('order:{0}', { onLost: 'reject' })]);
+      expect(await (await pay()).json()).toMatchObject({ code: 'LOCK_LOST' });
+    });
+
+    it("until: 'return' does not wait for the promise", async () => {
+      afterwards = () => eventually(async () => (await app.takenKeys()).length === 0);
+      await start([interceptor, WithLock('order:{0}', { until: 'return' })]);
+      expect(await paid()).toBe('true');
+    });
+
+    it('a skipped handler with @Res() gets a response', async () => {
+      await start([interceptor, WithLock('order:{0}', { wait: 0, onBusy: 'skip' }), OwnResponse]);
+      await app.takeAsStranger('order:7');
+      commit.open();
+      expect((await pay()).status).toBe(200);
+    });
+
+    it("the promise can share the handler's lock, which stays held", async () => {
+      afterwards = () =>
+        app.locks.withLock('order:7', () => undefined, { reentry: 'share' }).then(() => app.takenKeys());
+      await start([interceptor, WithLock('order:{0}')]);
+      expect(await (await pay()).json()).toEqual(['order:7']);
+    });
+  });
+
+  it.each(['order:{0}', 'order:{params.id}'])('map(async …) can lock the key %s again', async (key) => {
+    afterwards = () => app.locks.withLock('order:7', () => 'audited', { wait: 0 });
+    await start([AsyncMap, WithLock(key)]);
+    expect(await paid()).toBe('audited');
+  });
+
+  it('a transaction around the handler keeps its lock if it locks the same key again', async () => {
+    afterwards = () =>
+      app.locks.withLock('order:7', () => 'audited').catch(async ({ code }) => [code, ...(await app.takenKeys())]);
+    await start([Transaction, WithLock('order:{0}')]);
+    expect(await (await pay()).json()).toEqual(['LOCK_REENTRY', 'order:7']);
+  });
+
+  it('a lazy query only runs if it is the last value', async () => {
+    const ran: string[] = [];
+    const queries = ['first', 'last'].map((name) => lazy(async () => ran.push(name)));
+    await start([WithLock('order:{0}')], of(...queries));
+    await pay();
+    expect(ran).toEqual(['last']);
+  });
+});
