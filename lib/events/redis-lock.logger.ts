@@ -85,6 +85,10 @@ const PROBLEMS = logAt('warn', {
     `A request to ${target} that onBusy skipped got no response: ` +
     'use @Res({ passthrough: true }) and return the body, or respond in the onBusy function. ' +
     'Nest does not send the result of that function if the handler has a plain @Res() or @Next().',
+  /** Logged once for each decorator. */
+  releasedBeforePromise: (target: string) =>
+    `${target} released its lock before an interceptor's promise had settled, because the request locked the same key again. ` +
+    'If that promise needs the lock, as a commit does, see docs/decorator-reference.md#interceptors-that-emit-a-promise.',
   /** A cache of the app shares its database with the locks. */
   cacheClearsLocks: (prefix: string) =>
     `Clearing the cache would delete the locks under ${printValue(prefix)}: ` +
@@ -103,7 +107,7 @@ const PROBLEMS = logAt('warn', {
     'Set onBusy only if several replicas may run the same tick.',
   lockAboveJob: (target: string) =>
     `@WithLock() on ${target} is above @OnOneReplica(), so several replicas may run the same tick. ` +
-    "Move @WithLock() below @OnOneReplica(). If its key is the job's name, remove it instead.",
+    "Move @WithLock() below @OnOneReplica(). Do not lock the job's own name there, because the job already holds that key.",
   /** The transaction is still open when the lock is released. Logged once for each method. */
   transactionAroundMethod: (target: string, decorator: string) =>
     `${target} releases its lock ${BEFORE_COMMIT} ` +

@@ -64,6 +64,7 @@ export function describeLock(
       mayWarnOfKey: true,
       rawParts: [],
       mayWarnOfNoResponse: true,
+      mayWarnOfEarlyRelease: true,
       keyNeedsArguments: false,
       provisionalWaits: new Set(),
       isInOutage: false,

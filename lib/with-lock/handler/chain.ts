@@ -1,12 +1,13 @@
 import { AsyncResource } from 'node:async_hooks';
 import { types } from 'node:util';
 import type { ExecutionContext } from '@nestjs/common';
-import { from, lastValueFrom, Observable, type Subscriber, type Subscription } from 'rxjs';
+import type { Observable, Subscriber, Subscription } from 'rxjs';
 import { currentScope, runInScope } from '../../engine/scope/async-scope.js';
 import { inMicrotask } from '../../engine/time/real-time.js';
 import { noteInterrupted } from '../../errors/interrupted-work.js';
+import { lockLog } from '../../events/redis-lock.logger.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
-import { ignoreFailure, isThenable } from '../../nest/thenable.js';
+import { startIfLazy } from '../../nest/thenable.js';
 import { toTransportError } from '../../nest/transports/transports.js';
 import { lossToThrow } from '../call-policy.js';
 import type { LockedMethod } from '../locked-method.js';
@@ -32,8 +33,8 @@ type ChainState = { readonly status: 'open' | 'unwanted' } | ChainResult;
 export class Chain {
   /** Set if the response outlasts the chain, as a download does. Resolves when the response has ended. */
   streamEnd: Promise<unknown> | undefined;
-  /** Set once the Observable has completed with a promise as its last value. The chain then ends with that promise. */
-  endsWithPromise = false;
+  /** Set if the Observable has completed with a promise as its last value. Resolves when that promise has settled. */
+  promiseEnd: Promise<void> | undefined;
 
   #state: ChainState = { status: 'open' };
   #heldBack: { readonly value: unknown } | undefined;
@@ -47,12 +48,9 @@ export class Chain {
     private readonly method: LockedMethod,
     readonly execution: ExecutionContext,
     private readonly rest: Observable<unknown>,
-    private subscriber: Subscriber<unknown>,
+    private readonly subscriber: Subscriber<unknown>,
   ) {
     subscriber.add(() => {
-      // A promise cannot be cancelled, so its work keeps the lock.
-      if (this.endsWithPromise) return;
-
       this.#end({ status: 'unwanted' });
       this.#subscription?.unsubscribe();
     });
@@ -63,16 +61,13 @@ export class Chain {
     if (this.#state.status !== 'open') return Promise.resolve();
 
     return new Promise((resolve) => {
-      this.onEnd(resolve);
-      this.#subscribe(this.rest);
-    });
-  }
-
-  #subscribe(source: Observable<unknown>): void {
-    this.#subscription = source.subscribe({
-      next: (value) => this.#onValue(value),
-      error: (error) => this.#onError(error),
-      complete: () => this.#onComplete(),
+      // A timeout cannot stop the work of a promise, so that work still needs the lock.
+      this.onEnd(() => resolve(this.promiseEnd));
+      this.#subscription = this.rest.subscribe({
+        next: (value) => this.#onValue(value),
+        error: (error) => this.#onError(error),
+        complete: () => this.#onComplete(),
+      });
     });
   }
 
@@ -98,15 +93,12 @@ export class Chain {
 
   /** Nest awaits the last value. So an interceptor may emit a promise of its work, as `map(async …)` does. */
   #onComplete(): void {
-    const last = this.#lastValue;
-    if (isThenable(last) && this.#heldBack !== undefined) {
-      this.#continueWith(Promise.resolve(last));
-      return;
-    }
+    const result: ChainResult = { status: 'completed', context: captureContext() };
+    // A lazy query that was already passed on would run twice.
+    const last = this.#heldBack === undefined ? this.#lastValue : startIfLazy(this.#lastValue);
 
-    // This promise was passed on before it turned out to be the last value, so only the release can wait for it.
-    if (types.isPromise(last)) this.streamEnd = Promise.allSettled([this.streamEnd, last]);
-    this.#end({ status: 'completed', context: captureContext() });
+    if (types.isPromise(last)) this.promiseEnd = this.#endAfter(last, result);
+    else this.#end(result);
   }
 
   #onError(error: unknown): void {
@@ -153,24 +145,22 @@ export class Chain {
 
   // Beside the usual path
 
-  /**
-   * Makes `work` the rest of the chain. Outer interceptors get a promise at once, as they would without `@WithLock()`.
-   * `respond()` settles that promise.
-   */
-  #continueWith(work: Promise<unknown>): void {
-    const outer = this.subscriber;
-    const response = lastValueFrom(new Observable((subscriber) => void (this.subscriber = subscriber)));
-    // Microservices and gateways do not await the promise. There, a lost lock must not become an unhandled rejection.
-    ignoreFailure(work.then(() => ignoreFailure(response)));
+  /** Outer interceptors get the promise instead of its outcome, as they would without `@WithLock()`. */
+  async #endAfter(promise: Promise<unknown>, result: ChainResult): Promise<void> {
+    // This is a new object, so `#sendIfChainGoesOn()` leaves it for `respond()`.
+    this.#heldBack &&= { value: promise };
 
-    this.endsWithPromise = true;
-    this.#heldBack = undefined;
-    this.#subscribe(from(work));
-
-    runInScope(this.#scopeOutsideLock, () => {
-      outer.next(response);
-      outer.complete();
-    });
+    try {
+      const value = await promise;
+      // After a timeout, nobody would read a stream to its end.
+      if (this.#state.status === 'open') this.streamEnd ??= responseEnd(this.execution, this.method, value);
+    } catch (error) {
+      noteInterrupted(error);
+      this.streamEnd ??= responseEndAfterError(this.execution, this.method);
+      // Gateways and most microservices never await the promise, and its rejection now counts as handled.
+      if (['rpc', 'ws'].includes(this.execution.getType())) lockLog.callbackFailed(this.method.target, error);
+    }
+    this.#end(result);
   }
 
   /** A chain that does not complete after a value, as with server-sent events, must not keep its client waiting. */

@@ -2,13 +2,23 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { PassThrough } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { Controller, Get, Param, Res, StreamableFile, UseInterceptors, type CallHandler } from '@nestjs/common';
+import {
+  applyDecorators as compose,
+  Controller,
+  Get,
+  Param,
+  Res,
+  StreamableFile,
+  UseInterceptors,
+  type CallHandler,
+} from '@nestjs/common';
 import { WithLock } from 'nestjs-redis-lock';
-import { finalize, lastValueFrom, map, mergeAll, of, Subject, takeUntil, type Observable } from 'rxjs';
+import { lastValueFrom, map, of, Subject, takeUntil, type Observable } from 'rxjs';
 import { applyDecorators } from '../../../support/apply-decorators.js';
 import { Checkpoint } from '../../../support/checkpoint.js';
 import { eventually } from '../../../support/eventually.js';
 import { PLATFORMS, startHttpApp, type HttpApp } from '../../../support/http-app.js';
+import { startHybridApp } from '../../../support/hybrid-app.js';
 import { lazy } from './shapes.js';
 
 let app: HttpApp;
@@ -64,18 +74,18 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
       expect(await app.takenKeys()).toEqual([]);
     });
 
-    it('an outer interceptor completes before the promise settles, so its timeout does not apply', async () => {
-      let hasCompleted = false;
-      const outer = Intercept((next) => next.handle().pipe(finalize(() => (hasCompleted = true))));
+    it('an outer interceptor finds the key free, even if it drops the promise', async () => {
+      const outer = Intercept((next) =>
+        next.handle().pipe(map(() => app.locks.withLock('order:7', () => 'free', { wait: 0 }))),
+      );
       await start([interceptor, WithLock('order:{0}'), outer]);
-      const response = paid();
-      await eventually(() => hasCompleted).finally(() => commit.open());
-      expect(await response).toBe('paid');
+      commit.open();
+      expect(await paid()).toBe('free');
     });
 
     it('the lock covers the promise after an outer interceptor has given up on it', async () => {
       const timeout = new Subject<void>();
-      const outer = Intercept((next) => next.handle().pipe(mergeAll(), takeUntil(timeout)));
+      const outer = Intercept((next) => next.handle().pipe(takeUntil(timeout)));
       await start([interceptor, WithLock('order:{0}'), outer]);
       const response = pay();
       await commit.arrived();
@@ -102,7 +112,8 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
 
     it("onLost: 'reject' reports a lock that is lost during the promise", async () => {
       afterwards = () => app.locks.forceRelease('order:7');
-      await start([interceptor, WithLock('order:{0}', { onLost: 'reject' })]);
+      const outer = Intercept((next) => next.handle().pipe(map(() => ({ success: true }))));
+      await start([interceptor, WithLock('order:{0}', { onLost: 'reject' }), outer]);
       expect(await (await pay()).json()).toMatchObject({ code: 'LOCK_LOST' });
     });
 
@@ -119,6 +130,22 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
       expect((await pay()).status).toBe(200);
     });
 
+    it("background work with reentry: 'wait' runs after the promise", async () => {
+      let background: Promise<number> | undefined;
+      afterwards = () => {
+        background = app.locks.withLock('order:7', () => commit.inside, { reentry: 'wait' });
+        return commit.pass();
+      };
+      await start([interceptor, WithLock('order:{0}')]);
+      const response = paid();
+      await commit.arrived();
+      expect(await app.takenKeys()).toEqual(['order:7']);
+
+      commit.open();
+      await response;
+      expect(await background).toBe(0);
+    });
+
     it("the promise can share the handler's lock, which stays held", async () => {
       afterwards = () =>
         app.locks.withLock('order:7', () => undefined, { reentry: 'share' }).then(() => app.takenKeys());
@@ -127,11 +154,15 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     });
   });
 
-  it.each(['order:{0}', 'order:{params.id}'])('map(async …) can lock the key %s again', async (key) => {
-    afterwards = () => app.locks.withLock('order:7', () => 'audited', { wait: 0 });
-    await start([AsyncMap, WithLock(key)]);
-    expect(await paid()).toBe('audited');
-  });
+  it.each(['order:{0}', 'order:{params.id}'])(
+    'map(async …) can lock the key %s again, and the log warns once',
+    async (key) => {
+      afterwards = () => app.locks.withLock('order:7', () => 'audited', { wait: 0 });
+      await start([AsyncMap, WithLock(key)]);
+      expect([await paid(), await paid()]).toEqual(['audited', 'audited']);
+      expect(app.log.at('warn').filter((line) => line.includes('Orders.pay'))).toHaveLength(1);
+    },
+  );
 
   it('a transaction around the handler keeps its lock if it locks the same key again', async () => {
     afterwards = () =>
@@ -147,4 +178,18 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     await pay();
     expect(ran).toEqual(['last']);
   });
+});
+
+it('a rejected promise that a microservice does not await is logged', async () => {
+  afterwards = () => Promise.reject(new Error('the commit has failed'));
+  const decorator = compose(WithLock('orders'), AsyncMap);
+  const { call, log } = await startHybridApp({
+    platform: 'Express',
+    driver: 'none',
+    run: async () => 'paid',
+    decorator,
+  });
+
+  await call.microservice('7').response;
+  expect(log.at('error')).toEqual([expect.stringContaining('the commit has failed')]);
 });
