@@ -96,6 +96,9 @@ describe('a replica with an interval', () => {
   const justStarted = { startedAt: T + 1 };
   const calledLate = { ...viewOf(postponed, T + HOUR + SECOND), reportedHere: { from: T + MINUTE, to: T + MINUTE } };
   const calledEarly = { ...late, reportedHere: { from: T - 5, to: T - 5 } };
+  const afterOutage = (record: JobRecord): View => ({ ...viewOf(record, T + 5 * SECOND), ...withoutRedis });
+  const missedLate = { ...missed, mark: T - HOUR, begun: [], calledAt: T - HOUR + MINUTE, next: T + MINUTE };
+  const waitsAPeriod = { wait: T + HOUR + SECOND };
 
   it.each<Row>([
     ['looks again after the planned tick', {}, viewOf(OWED, T - MINUTE), {}, { wait: T + SECOND }],
@@ -111,7 +114,17 @@ describe('a replica with an interval', () => {
     ['does so after a missed tick', {}, viewOf(missed, T + HOUR + SECOND), {}, plans(T + 2 * HOUR)],
     ['gives no third period', {}, viewOf(postponed, T + HOUR + 2 * SECOND), {}, misses(T + HOUR)],
     ['gives none if its own call has failed', {}, { ...late, ...withoutRedis }, {}, entersMiss],
-    ['does not report that tick twice if the call was early', {}, calledEarly, {}, entersMiss],
+    ['takes the second period back if its call fails then', {}, afterOutage(postponed), called, plans(T)],
+    ['does not if another replica has run the tick', {}, afterOutage(afterRun(T, 'succeeded')), called, waitsAPeriod],
+    ['does not once the miss is entered', {}, afterOutage(missed), called, waitsAPeriod],
+    [
+      'plans no tick within a period of a late call',
+      {},
+      afterOutage(missedLate),
+      called,
+      { wait: T + MINUTE + SECOND },
+    ],
+    ['does not report a failed call twice if it was early', {}, calledEarly, {}, entersMiss],
     ['does not miss it if it has run anyway', ANYWAY, calledEarly, {}, plans(T - 5 + HOUR)],
     ['leaves the plan alone until then', ANYWAY, { ...calledEarly, redisNow: T - 1 }, {}, { wait: T + SECOND }],
     ['does not miss a postponed tick either', ANYWAY, calledLate, {}, plans(T + MINUTE + HOUR)],
