@@ -19,7 +19,7 @@ import {
   type Skip,
   type Tick,
 } from './job.js';
-import { planAfterTakeOver, positionOf, type View } from './record-rules.js';
+import { planAfterTakeOver, positionOf, withoutRemovedStart, type View } from './record-rules.js';
 import { entryForOldReplica } from './old-replicas.js';
 import { overtakenBy } from './pending-calls.js';
 import { idOf } from './record-format.js';
@@ -130,7 +130,10 @@ export class Call {
     if (tick !== undefined && !this.#followsOwnRun) {
       const claim = await this.#retry(() => this.#claimTick(tick));
       if (claim.kind === 'lost to an old replica') return this.#retry(() => this.#enterForOldReplica(claim.tick));
-      if (claim.kind === 'lost' && job.catchUp === 0) return this.#leave(ELSEWHERE);
+
+      // A tick is made up for after its claimant has given it up. The key is then still taken.
+      const reliesOnClaimant = job.catchUp === 0 && tick.isMadeUp !== true;
+      if (claim.kind === 'lost' && reliesOnClaimant) return this.#leave(ELSEWHERE);
     }
 
     // 2. A call that will most likely run takes the lock first, and then has to read the record only once.
@@ -146,7 +149,8 @@ export class Call {
     const { recordKeeper, clock } = this.#context;
     const job = this.#job;
 
-    const view = await recordKeeper.read(job, (due) => due === this.#tick?.due);
+    const stored = await recordKeeper.read(job, (due) => due === this.#tick?.due);
+    const view = this.#tick === undefined ? stored : withoutRemovedStart(stored, this.#holding?.run?.id);
     this.#updateTick(view);
     this.#updateIsElsewhere(view);
 

@@ -82,7 +82,7 @@ export class RecordKeeper {
     const seen = this.#lastSeen.get(job.name) ?? NO_RECORD;
 
     const sentAt = clock.epoch();
-    const { record: stored, isRemoved, now } = await records.read(job.name);
+    const { record: stored, isRemoved, removedRun, now } = await records.read(job.name);
     // A wrong clock can leave a mark in the future. An operator has to be able to delete that record.
     const isSeenValid = (seen.mark ?? now) <= now + toleranceOf(job);
     if (!isRemoved && isSeenValid && isOlderThan(stored, seen)) {
@@ -96,7 +96,8 @@ export class RecordKeeper {
     const mayRepeat = job.repeatsInterrupted && progress !== undefined && mayRunAgain(job, progress);
     const record = !isRemoved || (mayRepeat && mark !== undefined && takesOver(mark)) ? stored : traceOf(stored);
     const reportedHere = reporter.reportedWithoutRedis(job);
-    return { record: this.#withOwnEnding(record), isRemoved, redisNow: now, clockSkewMs: sentAt - now, reportedHere };
+    const clockSkewMs = sentAt - now;
+    return { record: this.#withOwnEnding(record), isRemoved, removedRun, redisNow: now, clockSkewMs, reportedHere };
   }
 
   /**

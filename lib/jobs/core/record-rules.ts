@@ -31,6 +31,8 @@ export interface View {
   readonly record: JobRecord;
   /** Whether `record` is only the trace of a job that was removed. */
   readonly isRemoved?: boolean;
+  /** The last run of the record that was removed. */
+  readonly removedRun?: JobRun | undefined;
   /** Whether Redis had an older record, which this read has replaced. */
   readonly isRestored?: boolean;
   /** The time of Redis at that moment. */
@@ -92,6 +94,22 @@ export function positionOf(job: Job, view: View, tick: Tick): 'after the mark' |
   const isNewTick = tick.calledAt - view.clockSkewMs >= lastCall + job.minHold;
   const wasClockSetBack = lastCall > view.redisNow + job.minHold;
   return isNewTick || wasClockSetBack ? 'after the mark' : 'at the mark';
+}
+
+/**
+ * A record may be removed with a start that Redis has not confirmed to its writer. The trace then lists the tick as begun,
+ * although the job was never called. So the writer reads the trace as if the removal had come first.
+ *
+ * @param ownRunId - the run of a tick whose start the reader has tried to enter.
+ */
+export function withoutRemovedStart(view: View, ownRunId: string | undefined): View {
+  const { record, removedRun: run } = view;
+  const isOwnFirstStart = run?.state === 'running' && run.attempt === 1 && idOf(run) === ownRunId;
+  // With `'repeat'`, the trace keeps the run, and the call continues from there.
+  if (!isOwnFirstStart || record.run !== undefined) return view;
+
+  const begun = record.begun?.filter((due) => due !== run.due);
+  return { ...view, record: { ...record, begun, tracedCall: undefined } };
 }
 
 /** Whether a tick of a calendar may still begin. After a removal, ticks that have begun may be ahead of the mark. */

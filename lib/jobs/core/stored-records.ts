@@ -25,6 +25,8 @@ export interface RecordRead {
   readonly record: JobRecord;
   /** Whether `record` is only the trace of a job that was removed. */
   readonly isRemoved: boolean;
+  /** The last run of the record that was removed. */
+  readonly removedRun?: JobRun | undefined;
   /** The time of Redis. */
   readonly now: number;
 }
@@ -55,7 +57,9 @@ export class StoredRecords {
   async read(name: string): Promise<RecordRead> {
     const reply = await withBackendError(this.store.read(name), `read the record of job "${name}"`, name);
     const record = reply.record === null ? NO_RECORD : decodeRecord(reply.record);
-    return { ...reply, record: reply.isRemoved ? traceWithRunOf(record) : record };
+    return reply.isRemoved
+      ? { ...reply, record: traceWithRunOf(record), removedRun: record.run }
+      : { ...reply, record };
   }
 
   /**

@@ -9,14 +9,23 @@ import {
   missedTickOf,
   moveMark,
   nextVersion,
+  positionOf,
   rememberSuccess,
   restoreStart,
   stopRun,
+  withoutRemovedStart,
 } from '../../../lib/jobs/core/record-rules.js';
 import { entryForOldReplica } from '../../../lib/jobs/core/old-replicas.js';
 import { newReceipt, withReceipt } from '../../../lib/jobs/core/receipts.js';
 import type { RunEnd, TickRange } from '../../../lib/jobs/core/record-rules.js';
-import { decodeRecord, encodeRecord, idOf, type Ending, type JobRecord } from '../../../lib/jobs/core/record-format.js';
+import {
+  decodeRecord,
+  encodeRecord,
+  idOf,
+  traceOf,
+  type Ending,
+  type JobRecord,
+} from '../../../lib/jobs/core/record-format.js';
 import { afterRun, HOUR, jobWith, RUN, T, tickAt, TIMER, viewOf } from './sample-records.js';
 
 const JOB = jobWith();
@@ -200,6 +209,22 @@ it.each<[string, JobRecord, token: number | undefined, version: number]>([
   ['stays during a run of version 0.3.0', { ...RUNNING, runFormat: undefined }, undefined, 10],
 ])('the version of a record %s', (_, record, token, version) => {
   expect(nextVersion(record, token)).toBe(version);
+});
+
+describe.each([
+  ['a calendar', tickAt(T)],
+  ['a timer', tickAt(T, TIMER)],
+])('the tick of %s whose start was removed with the record', (_kind, tick) => {
+  it.each<[string, JobRecord, ownRunId: string | undefined, position: string]>([
+    ['is still owed for the call that wrote the start', RUNNING, idOf(RUN), 'after the mark'],
+    ['has begun for a call that wrote another start', RUNNING, 'b:1:x#1@0', 'before the mark'],
+    ['has begun for a call that wrote no start', RUNNING, undefined, 'before the mark'],
+    ['has begun if another replica has closed the run', afterRun(T, 'crashed'), idOf(RUN), 'before the mark'],
+    ['has begun if it had an earlier attempt', afterRun(T, undefined, 1), idOf(RUN), 'before the mark'],
+  ])('%s', (_, removed, ownRunId, position) => {
+    const view = { ...viewOf(traceOf(removed)), removedRun: removed.run };
+    expect(positionOf(JOB, withoutRemovedStart(view, ownRunId), tick)).toBe(position);
+  });
 });
 
 describe('a record', () => {
