@@ -21,6 +21,12 @@ export type Limit =
   /** Guarantees: The exception is a Date without catchUp, which may begin after a later one. */
   | 'dateOutOfOrder'
 
+  // Two ticks of an interval are less than minHold apart
+  /** Limits: If a deploy lengthens an interval and a new replica runs a tick that an old one has claimed, the next tick may follow after the old minHold. */
+  | 'claimOfShorterPeriod'
+  /** Limits: If Redis or a replica stalls while an interval's tick is being claimed, minHold counts from the stalled call, so the next run can follow sooner. */
+  | 'stalledClaim'
+
   // Reports
   /** Edge cases: A replica that cannot reach Redis, or whose clock is wrong, reports its ticks as missed without the record. */
   | 'reportWithoutRecord'

@@ -1,5 +1,5 @@
 // A job runs as often as its schedule says: not less often while all is well, and a timer not more often.
-import { meets, type Life, type Run, type Span } from '../history.js';
+import { meets, type Call, type Life, type Run, type Span } from '../history.js';
 import { ttlOf } from '../plan.js';
 import { isRedisBehind } from './catching-up.js';
 import { describeRun, type Inquiry } from './inquiry.js';
@@ -22,7 +22,7 @@ export function checkTickRuns(inquiry: Inquiry, due: number): void {
 /** "Under @Interval(), ticks are at least minHold apart", and "@Timeout() runs once for all replicas" within it. */
 export function checkTimerGaps(inquiry: Inquiry): void {
   const { history, plan } = inquiry;
-  const minHoldOf = ({ life }: Run): number =>
+  const minHoldOf = ({ life }: Run | Call): number =>
     plan.scheduler === 'interval' ? 0.9 * life.period : (plan.options.minHold ?? 60_000);
   const runs = history.runs.filter(({ due, start }) => due !== undefined && start?.run.attempt === 1);
 
@@ -35,11 +35,29 @@ export function checkTimerGaps(inquiry: Inquiry): void {
     const earliest = Math.min(calledAt(before), calledAt(run));
     if (run.from - earliest >= Math.min(minHoldOf(before), minHoldOf(run)) - inquiry.commandsMs) continue;
 
+    const keepsMinHoldOf = (call: Call | undefined): boolean =>
+      call !== undefined && run.from - call.at >= minHoldOf(call) - inquiry.commandsMs;
     inquiry.report('once', 'two ticks of a timer within minHold', `${describeRun(before)}, and ${describeRun(run)}`, {
       twiceAfterDataLoss: inquiry.forgetsTicks(earliest, run.from),
       wrongClock: earliest <= history.setBackAt && history.setBackAt <= run.from,
+      claimOfShorterPeriod: keepsMinHoldOf(claimUnderShorterPeriod(inquiry, before)),
+      stalledClaim: plan.scheduler === 'interval' && keepsMinHoldOf(stalledCallOf(inquiry, before, earliest)),
     });
   }
+}
+
+/** The claim of the run's tick, if a replica with a shorter period has made it. */
+function claimUnderShorterPeriod({ history }: Inquiry, run: Run): Call | undefined {
+  return history.claims.find(({ due, life }) => due === run.due && life.period < run.life.period);
+}
+
+/** The call that has led to the run, if it was stalled from its start until the tick's claimant was called. */
+function stalledCallOf({ history, commandsMs }: Inquiry, run: Run, claimantCalledAt: number): Call | undefined {
+  const call = history.calls.findLast(({ life, at }) => life === run.life && at <= run.from);
+  if (call === undefined) return undefined;
+
+  const stalls = [...history.outages, ...run.life.troubles];
+  return stalls.some(({ from, to }) => from <= call.at + commandsMs && claimantCalledAt <= to) ? call : undefined;
 }
 
 /** "Up to two periods may pass" between the runs of an interval, "and the job follows a new period at once". */
