@@ -5,6 +5,17 @@ import { HEAVY_WORK_LIMIT_MS } from '../../../support/timeouts.mjs';
 /** Each weather comes at least once, and most of them twice. `.ci/full simulation` has more worlds, and other seeds. */
 const WORLDS = 27;
 
+/** A failure prints the command that replays its world. */
+const NO_VIOLATION = { code: 0, output: expect.stringMatching(/ nothing went wrong\n$/u) };
+
+/** In a process of its own, because global objects are several times slower inside a test. */
+async function simulateJobs(firstSeed: number, worlds: number) {
+  const options = ['--kind', 'jobs', '--seeds', String(worlds), '--from', String(firstSeed)];
+  const program = runProgram('chaos/simulation/run.ts', {}, ...options);
+  const { code } = await program.exited;
+  return { code, output: program.output() };
+}
+
 /**
  * These invariants judge the history of each world. The files in `invariants` quote the promises that they check.
  *
@@ -32,24 +43,27 @@ const WORLDS = 27;
 it(
   `jobs keep every promise in ${WORLDS} simulated worlds`,
   async () => {
-    // In a process of its own, because global objects are several times slower inside a test.
-    const program = runProgram(
-      'chaos/simulation/run.ts',
-      {},
-      '--kind',
-      'jobs',
-      '--seeds',
-      String(WORLDS),
-      '--from',
-      '1',
-    );
-    const { code } = await program.exited;
-    const output = program.output();
+    const ending = await simulateJobs(1, WORLDS);
 
-    // A failure prints the command that replays its world.
-    expect({ code, output }).toEqual({ code: 0, output: expect.stringMatching(/ nothing went wrong\n$/u) });
+    expect(ending).toEqual(NO_VIOLATION);
     // With fewer runs, the checks would prove little.
-    expect(Number(/(\d+) runs/u.exec(output)?.[1])).toBeGreaterThan(WORLDS * 5);
+    expect(Number(/(\d+) runs/u.exec(ending.output)?.[1])).toBeGreaterThan(WORLDS * 5);
+  },
+  HEAVY_WORK_LIMIT_MS,
+);
+
+// Random seeds rarely reach these cases. A change to the plans or to the order of commands can give a seed another world.
+it.each([
+  ['a tick runs after its process froze between recording and beginning it, and added the job again', 35_703],
+  ['an interval that misses its tick in its second period shows as trouble in time', 502_413],
+  ['a tick runs although its record is deleted while a quorum records its start', 81_233_078],
+  ['a forced release that meets the start of a run on a quorum may count as a crash', 501_921],
+  ['one run may keep the old minHold when a deploy lengthens an interval', 779_424_177],
+  ['minHold counts from the stalled call when Redis freezes during the claim of an interval', 81_232_899],
+])(
+  '%s (seed %i)',
+  async (_, seed) => {
+    expect(await simulateJobs(seed, 1)).toEqual(NO_VIOLATION);
   },
   HEAVY_WORK_LIMIT_MS,
 );
