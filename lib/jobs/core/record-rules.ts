@@ -75,6 +75,8 @@ export interface RunEnd {
   readonly miss?: { readonly previousRun: JobRun | undefined } | undefined;
   /** Set for a call of `runNow()`. */
   readonly manual?: ManualCall | undefined;
+  /** Whether the run before this one had the same `due`, as when `runNow()` ran a tick ahead of time. */
+  readonly followsSameTick?: boolean;
 }
 
 // Reading the record
@@ -404,10 +406,11 @@ function progressAfterOtherRun({ mark, progress }: JobRecord, { run, ending, man
 
 /**
  * Remembers a success beyond the next run, if a dashboard may have offered "Run again" for its tick. That is not the case
- * for a first attempt whose end is entered under its lock.
+ * for a tick's first run if its end is entered under its lock.
  */
-export function rememberSuccess(record: JobRecord, { run, ending, manual }: RunEnd, holdsLock: boolean): JobRecord {
-  const mayBeOffered = manual?.due !== undefined || run.attempt > 1 || !holdsLock;
+export function rememberSuccess(record: JobRecord, end: RunEnd, holdsLock: boolean): JobRecord {
+  const { run, ending, manual, followsSameTick = false } = end;
+  const mayBeOffered = manual?.due !== undefined || run.attempt > 1 || followsSameTick || !holdsLock;
   return ending === 'succeeded' && mayBeOffered ? withReceipt(record, receiptOfSuccess(run.due)) : record;
 }
 

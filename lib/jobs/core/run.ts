@@ -165,7 +165,8 @@ export class Run {
     const hasError = ending !== 'succeeded' && ending !== 'not begun';
     this.#run = { ...this.#run, state, endedAt: clock.epoch(), ...(hasError && { error: errorTextOf(job, error) }) };
 
-    const end = { run: this.#run, ending, error, miss, manual };
+    const followsSameTick = this.#previousRun?.due === this.#run.due;
+    const end = { run: this.#run, ending, error, miss, manual, followsSameTick };
     this.#end = { ending, entered: recordKeeper.enterEnd(job, end, lock, this.#startedRecord) };
 
     // Another replica may notice an interruption too, so the record decides which of them reports it.

@@ -42,6 +42,7 @@ describe('a success', () => {
   it.each<[string, Partial<RunEnd>, holdsLock: boolean, isRemembered: boolean]>([
     ['of a call with a due is remembered', { manual }, true, true],
     ['of a repetition is remembered', { run: { ...success.run, attempt: 2 } }, true, true],
+    ['that follows a manual run of its tick is remembered', { followsSameTick: true }, true, true],
     ['that is entered late is remembered', {}, false, true],
     ['of an ordinary tick needs no receipt', {}, true, false],
     ['is needed for a receipt', { manual, ending: 'failed' }, true, false],
