@@ -60,6 +60,8 @@ it.each([
   ['a forced release that meets the start of a run on a quorum may count as a crash', 501_921],
   ['one run may keep the old minHold when a deploy lengthens an interval', 779_424_177],
   ['minHold counts from the stalled call when Redis freezes during the claim of an interval', 81_232_899],
+  ['"Run again" refuses a tick that succeeded on schedule after its manual run had crashed', 149_351_573],
+  ['a write that is resent after a freeze may bring a deleted record back', 149_355_313],
 ])(
   '%s (seed %i)',
   async (_, seed) => {

@@ -42,6 +42,8 @@ export type Limit =
   | 'reportOnQuorum'
   /** Edge cases: On a quorum, a record that is deleted while a server does not respond can come back from that server once the trace has expired, and replace a newer one. */
   | 'undeletedRecord'
+  /** Limits: A write that was sent before the deletion and arrives late can replace the new record with the old one. */
+  | 'writeFromBeforeDeletion'
   /** Edge cases: If a process dies under @Timeout(), that is only reported when the job runs again. For a job with one date, that may take until a replica adds the job again. */
   | 'reportOfOnlyTick'
   /** Edge cases: On a quorum, replicas that claim a tick together may split the servers while a server or one of those replicas does not respond. */

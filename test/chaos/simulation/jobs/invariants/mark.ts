@@ -24,6 +24,16 @@ export function checkMark(inquiry: Inquiry, write: Write): void {
     twiceAfterDataLoss: inquiry.losesData(Math.min(known.at, readAt), write.at),
     reportOnQuorum: inquiry.hasMinorityWrite(span, write),
     undeletedRecord: inquiry.hasUndeletedRecord(write.at),
+    writeFromBeforeDeletion: isReplacedByDeletedRecord(inquiry, known, write.at),
     dueOfMissedTick: inquiry.isMissedUnderLongerPeriod(write.mark, write.life),
   });
+}
+
+/** Whether a write from before a deletion has reached a server after `known`, and has outranked it. */
+function isReplacedByDeletedRecord({ history }: Inquiry, known: Write, until: number): boolean {
+  const wasDeleted = (old: Write): boolean => history.deletions.some((at) => old.at <= at && at <= known.at);
+  const arrivesLate = (old: Write): boolean => [...old.servers.values()].some((at) => known.at < at && at <= until);
+
+  const outranking = history.writes.filter(({ version }) => version > known.version);
+  return outranking.some((old) => wasDeleted(old) && arrivesLate(old));
 }
