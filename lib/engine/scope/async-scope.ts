@@ -10,8 +10,8 @@ export interface ScopeMarker {
   readonly lock: Lock | undefined;
   /** Set by `runWithMarker()`, for `runAgain()`. */
   scope: Scope | undefined;
-  /** Called if nested code would get a `LockReentryError` because of `lock`. Returns whether `lock` was released. */
-  tryReleaseForReentry?(): boolean;
+  /** Called before nested code acquires a key of `lock`. The call may release `lock` for that code. */
+  onReentry?(): void;
 }
 
 /** One level of the async context. It holds a lock or a marker, and links to the level around it. */
@@ -124,10 +124,9 @@ export function findMarker<T extends ScopeMarker>(matches: (marker: ScopeMarker)
   return undefined;
 }
 
-/** Asks the call that holds `lock` to release it, because nested code needs its key. */
-export function tryReleaseForReentry(lock: Lock): boolean {
-  const holder = findMarker((marker): marker is ScopeMarker => marker.lock === lock && !marker.isOver);
-  return holder?.tryReleaseForReentry?.() === true;
+/** Notifies the running call whose lock this is, if there is one. */
+export function notifyOfReentry(lock: Lock): void {
+  findMarker((marker): marker is ScopeMarker => marker.lock === lock && !marker.isOver)?.onReentry?.();
 }
 
 /** The innermost lock of the engine that has all `keys` and is not released. */

@@ -8,6 +8,7 @@ import type { Closable, Transport } from './transport.interface.js';
 
 /** What the responses of Express and Node have in common. */
 export interface NodeResponse extends Closable {
+  readonly statusCode: number;
   readonly headersSent: boolean;
   readonly writableEnded: boolean;
   setHeader(name: string, value: string): unknown;

@@ -8,6 +8,7 @@ import { noteInterrupted } from '../../errors/interrupted-work.js';
 import { lockLog } from '../../events/redis-lock.logger.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import { startIfLazy } from '../../nest/thenable.js';
+import { responseOf } from '../../nest/transports/http.transport.js';
 import { toTransportError } from '../../nest/transports/transports.js';
 import { lossToThrow } from '../call-policy.js';
 import type { LockedMethod } from '../locked-method.js';
@@ -157,10 +158,26 @@ export class Chain {
     } catch (error) {
       noteInterrupted(error);
       this.streamEnd ??= responseEndAfterError(this.execution, this.method);
-      // Gateways and most microservices never await the promise, and its rejection now counts as handled.
-      if (['rpc', 'ws'].includes(this.execution.getType())) lockLog.callbackFailed(this.method.target, error);
+      this.#logUnlessAwaited(error);
     }
     this.#end(result);
+  }
+
+  /** Node does not report the rejection of a promise that this class has awaited, even if nothing else awaits it. */
+  #logUnlessAwaited(error: unknown): void {
+    const log = (): void => lockLog.callbackFailed(this.method.target, error);
+    const isMessage = ['rpc', 'ws'].includes(this.execution.getType());
+    const response = responseOf(this.execution);
+
+    if (isMessage || this.#state.status === 'unwanted') {
+      log();
+      return;
+    }
+
+    // If the request succeeds, an outer interceptor has dropped the promise.
+    response?.once('close', () => {
+      if (response.statusCode < 400) log();
+    });
   }
 
   /** A chain that does not complete after a value, as with server-sent events, must not keep its client waiting. */

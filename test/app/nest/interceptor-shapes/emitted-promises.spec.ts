@@ -6,6 +6,7 @@ import {
   applyDecorators as compose,
   Controller,
   Get,
+  NotFoundException,
   Param,
   Res,
   StreamableFile,
@@ -13,7 +14,7 @@ import {
   type CallHandler,
 } from '@nestjs/common';
 import { WithLock } from 'nestjs-redis-lock';
-import { lastValueFrom, map, of, Subject, takeUntil, type Observable } from 'rxjs';
+import { concatMap, from, lastValueFrom, map, of, Subject, takeUntil, type Observable } from 'rxjs';
 import { applyDecorators } from '../../../support/apply-decorators.js';
 import { Checkpoint } from '../../../support/checkpoint.js';
 import { eventually } from '../../../support/eventually.js';
@@ -83,7 +84,8 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
       expect(await paid()).toBe('free');
     });
 
-    it('the lock covers the promise after an outer interceptor has given up on it', async () => {
+    it('the lock covers the promise after an outer interceptor has given up on it, and its failure is logged', async () => {
+      afterwards = () => commit.pass().then(() => Promise.reject(new Error('the commit has failed')));
       const timeout = new Subject<void>();
       const outer = Intercept((next) => next.handle().pipe(takeUntil(timeout)));
       await start([interceptor, WithLock('order:{0}'), outer]);
@@ -95,6 +97,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
 
       commit.open();
       await eventually(async () => (await app.takenKeys()).length === 0);
+      expect(app.log.at('error')).toContainEqual(expect.stringContaining('the commit has failed'));
     });
 
     it('a download keeps the lock until it ends', async () => {
@@ -130,6 +133,31 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
       expect((await pay()).status).toBe(200);
     });
 
+    it.each([
+      [
+        'is logged if an outer interceptor drops it',
+        [Intercept((next) => next.handle().pipe(map(() => 'ok')))],
+        200,
+        1,
+      ],
+      ['is not logged if the client gets its error', [], 404, 0],
+    ])('a rejected promise %s', async (_, outer, status, lines) => {
+      afterwards = () => Promise.reject(new NotFoundException());
+      await start([interceptor, WithLock('order:{0}'), ...outer]);
+      expect((await pay()).status).toBe(status);
+      await app.close();
+      expect(app.log.at('error')).toHaveLength(lines);
+    });
+  });
+
+  describe.each([
+    ['of(promise)', Transaction],
+    ['from(promise)', Intercept((next) => from(lastValueFrom(next.handle()).then(afterwards)))],
+    [
+      'concatMap(async …)',
+      Intercept((next) => next.handle().pipe(concatMap((value) => nextTurn(value).then(afterwards)))),
+    ],
+  ])('if the request locks its key again below %s', (_, interceptor) => {
     it("background work with reentry: 'wait' runs after the promise", async () => {
       let background: Promise<number> | undefined;
       afterwards = () => {
@@ -163,6 +191,14 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
       expect(app.log.at('warn').filter((line) => line.includes('Orders.pay'))).toHaveLength(1);
     },
   );
+
+  it.each(['fail', 'share', 'wait'] as const)('calls in map(async …) take turns with reentry: %s', async (reentry) => {
+    let count = 0;
+    const increment = () => app.locks.withLock('order:7', async () => (count = await nextTurn(count + 1)), { reentry });
+    afterwards = () => Promise.all([increment(), increment(), increment()]);
+    await start([AsyncMap, WithLock('order:{0}')]);
+    expect(await (await pay()).json()).toEqual([1, 2, 3]);
+  });
 
   it('a transaction around the handler keeps its lock if it locks the same key again', async () => {
     afterwards = () =>
