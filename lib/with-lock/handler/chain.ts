@@ -26,6 +26,13 @@ type ChainResult =
  */
 type ChainState = { readonly status: 'open' | 'unwanted' } | ChainResult;
 
+/** One pass of a request through our interceptor. The chains of stacked locks share it. */
+export interface RequestAttempt {
+  readonly execution: ExecutionContext;
+  /** Set once an Observable has completed with a promise as its last value. Resolves when that promise has settled. */
+  promiseEnd?: Promise<void>;
+}
+
 /**
  * The rest of a request, as our interceptor sees it: inner interceptors, the pipes and the method. Nest offers that as
  * an Observable, whose result would go straight to the client. This class splits it into two steps, `run()` and
@@ -34,8 +41,6 @@ type ChainState = { readonly status: 'open' | 'unwanted' } | ChainResult;
 export class Chain {
   /** Set if the response outlasts the chain, as a download does. Resolves when the response has ended. */
   streamEnd: Promise<unknown> | undefined;
-  /** Set if the Observable has completed with a promise as its last value. Resolves when that promise has settled. */
-  promiseEnd: Promise<void> | undefined;
 
   #state: ChainState = { status: 'open' };
   #heldBack: { readonly value: unknown } | undefined;
@@ -47,7 +52,7 @@ export class Chain {
   /** @param subscriber - leads to the client, through the outer interceptors. */
   constructor(
     private readonly method: LockedMethod,
-    readonly execution: ExecutionContext,
+    readonly attempt: RequestAttempt,
     private readonly rest: Observable<unknown>,
     private readonly subscriber: Subscriber<unknown>,
   ) {
@@ -57,13 +62,17 @@ export class Chain {
     });
   }
 
+  get execution(): ExecutionContext {
+    return this.attempt.execution;
+  }
+
   /** Resolves when the chain has ended, also with an error. The result is kept for `respond()`. */
   run(): Promise<void> {
     if (this.#state.status !== 'open') return Promise.resolve();
 
     return new Promise((resolve) => {
       // A timeout cannot stop the work of a promise, so that work still needs the lock.
-      this.onEnd(() => resolve(this.promiseEnd));
+      this.onEnd(() => resolve(this.attempt.promiseEnd));
       this.#subscription = this.rest.subscribe({
         next: (value) => this.#onValue(value),
         error: (error) => this.#onError(error),
@@ -98,7 +107,7 @@ export class Chain {
     // A lazy query that was already passed on would run twice.
     const last = this.#heldBack === undefined ? this.#lastValue : startIfLazy(this.#lastValue);
 
-    if (types.isPromise(last)) this.promiseEnd = this.#endAfter(last, result);
+    if (types.isPromise(last)) this.attempt.promiseEnd = this.#endAfter(last, result);
     else this.#end(result);
   }
 
@@ -174,9 +183,9 @@ export class Chain {
       return;
     }
 
-    // If the request succeeds, an outer interceptor has dropped the promise.
+    // If the request succeeds, an outer interceptor may have dropped the promise.
     response?.once('close', () => {
-      if (response.statusCode < 400) log();
+      if (response.statusCode < 300) log();
     });
   }
 

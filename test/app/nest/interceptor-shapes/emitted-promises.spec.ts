@@ -84,16 +84,16 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
       expect(await paid()).toBe('free');
     });
 
-    it('the lock covers the promise after an outer interceptor has given up on it, and its failure is logged', async () => {
+    it('the locks cover the promise after an outer interceptor has given up on it, and its failure is logged', async () => {
       afterwards = () => commit.pass().then(() => Promise.reject(new Error('the commit has failed')));
       const timeout = new Subject<void>();
       const outer = Intercept((next) => next.handle().pipe(takeUntil(timeout)));
-      await start([interceptor, WithLock('order:{0}'), outer]);
+      await start([interceptor, WithLock('shop'), WithLock('order:{0}'), outer]);
       const response = pay();
       await commit.arrived();
       timeout.error(new Error('timeout'));
       expect((await response).status).toBe(500);
-      expect(await app.takenKeys()).toEqual(['order:7']);
+      expect(await app.takenKeys()).toEqual(['order:7', 'shop']);
 
       commit.open();
       await eventually(async () => (await app.takenKeys()).length === 0);
@@ -198,6 +198,12 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     afterwards = () => Promise.all([increment(), increment(), increment()]);
     await start([AsyncMap, WithLock('order:{0}')]);
     expect(await (await pay()).json()).toEqual([1, 2, 3]);
+  });
+
+  it('map(async …) can lock the upper of two stacked keys again', async () => {
+    afterwards = () => app.locks.withLock('shop', () => 'audited');
+    await start([AsyncMap, WithLock('shop'), WithLock('order:{0}')]);
+    expect(await paid()).toBe('audited');
   });
 
   it('a transaction around the handler keeps its lock if it locks the same key again', async () => {
