@@ -1,5 +1,6 @@
 // The options of a lock and the timing of its release, below an interceptor that emits a promise.
 import { beforeEach, describe, expect, it } from '@jest/globals';
+import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import {
@@ -204,6 +205,23 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     afterwards = () => app.locks.withLock('shop', () => 'audited');
     await start([AsyncMap, WithLock('shop'), WithLock('order:{0}')]);
     expect(await paid()).toBe('audited');
+  });
+
+  it.each(['shop', 'order:7'])('map(async …) only gets %s once a handler with @Res() has responded', async (key) => {
+    const outcomes: string[] = [];
+    const lockAgain = () => app.locks.withLock(key, () => 'acquired').catch(({ code }) => code);
+    await start([AsyncMap, WithLock('shop'), WithLock('order:{0}'), OwnResponse]);
+    const request = once(app.app.getHttpServer(), 'request');
+    afterwards = async () => {
+      const [, response] = await request;
+      outcomes.push(await lockAgain());
+      response.end();
+      outcomes.push(await lockAgain());
+    };
+
+    await pay();
+    await eventually(() => outcomes.length === 2);
+    expect(outcomes).toEqual(['LOCK_REENTRY', 'acquired']);
   });
 
   it('a transaction around the handler keeps its lock if it locks the same key again', async () => {
