@@ -1,0 +1,298 @@
+import { describe, expect, it } from '@jest/globals';
+import { decideAtStart, type StartStep } from '../../../../../lib/jobs/core/rules/decide-at-start.js';
+import { decide, type CallState, type Step } from '../../../../../lib/jobs/core/rules/decide.js';
+import { DATES, type Job, type KnownSchedule, type Tick } from '../../../../../lib/jobs/core/rules/job.js';
+import type { View } from '../../../../../lib/jobs/core/rules/record-rules.js';
+import { idOf, type Ending, type JobRecord } from '../../../../../lib/jobs/core/rules/record-format.js';
+import {
+  afterRun,
+  CATCH_UP,
+  HOUR,
+  HOURLY,
+  jobWith,
+  MINUTE,
+  REPEAT,
+  RUN,
+  T,
+  tickAt,
+  TIMER,
+  viewOf,
+} from '../sample-records.js';
+
+const TAKEN = new Error('The lock is taken.');
+const OWED = afterRun(T - HOUR, 'succeeded');
+
+/** By default, the claimant of the tick `T` at that very time, without the lock of the job. */
+const CALL: CallState = {
+  tick: tickAt(T),
+  now: T,
+  isClaimant: true,
+  isElsewhere: false,
+  lockedAt: undefined,
+  lockTimeout: undefined,
+  ownRunId: undefined,
+  isRunningHere: false,
+  overtakenBy: undefined,
+  isClosing: false,
+};
+
+const LOCKED = { lockedAt: T };
+const TIMED_OUT = { lockTimeout: TAKEN };
+const dateAt = (due: number): Tick => tickAt(due, DATES);
+const endedBy = (ending: Ending | undefined, crashes = 0): JobRecord => afterRun(T, ending, crashes);
+
+type Case = [
+  title: string,
+  job: Partial<Job>,
+  record: JobRecord,
+  call: Partial<CallState>,
+  step: string,
+  clockSkewMs?: number,
+];
+
+function stepOf([, job, record, call, , clockSkewMs = 0]: Case): string {
+  const state = { ...CALL, ...call };
+  const step: Step = decide(jobWith(job), viewOf(record, state.now, clockSkewMs), state);
+  return 'skip' in step ? `${step.kind}: ${step.skip.reason}` : step.kind;
+}
+
+const check = (...row: Case): void => expect(stepOf(row)).toBe(row[4]);
+const table = (rows: Case[]): (readonly [string, Case])[] => rows.map((row) => [row[0], row]);
+
+describe('"Run again"', () => {
+  const again = { tick: undefined, manual: { due: T, wait: 0, isAgain: true } };
+  const [locked, later] = [{ ...again, ...LOCKED }, afterRun(T + HOUR, 'succeeded')];
+
+  it.each(
+    table([
+      ['runs a tick that has failed', {}, endedBy('failed'), locked, 'begin'],
+      ['does so after a later tick', {}, later, locked, 'begin'],
+      ['does so after an earlier success', {}, { ...endedBy('failed'), receipts: [`done ${T}`] }, locked, 'begin'],
+      ['only decides under the lock', {}, endedBy('succeeded'), again, 'lock'],
+      ['leaves a tick that has succeeded', {}, endedBy('succeeded'), locked, 'leave: elsewhere'],
+      [
+        'does so after another manual call',
+        {},
+        { ...endedBy('succeeded'), run: later.run },
+        locked,
+        'leave: elsewhere',
+      ],
+      ['does so by its receipt', {}, { ...later, receipts: [`done ${T}`] }, locked, 'leave: elsewhere'],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('a tick after the mark', () => {
+  it.each(
+    table([
+      ['needs the lock', {}, OWED, {}, 'lock'],
+      ['begins under the lock', {}, OWED, LOCKED, 'begin'],
+      ['begins without a record', {}, { version: 0 }, LOCKED, 'begin'],
+      [
+        'does not run again if its record was deleted',
+        REPEAT,
+        { version: 0 },
+        { isElsewhere: true },
+        'leave: elsewhere',
+      ],
+      ['is missed if the lock stays taken', {}, OWED, TIMED_OUT, 'miss: overlap'],
+      ['waits for the lock within catchUp', CATCH_UP, OWED, TIMED_OUT, 'lock'],
+      ['begins if it gets the lock after a wait', CATCH_UP, OWED, { ...TIMED_OUT, ...LOCKED }, 'begin'],
+      ['stops waiting for a later tick', CATCH_UP, OWED, { ...TIMED_OUT, overtakenBy: T + HOUR }, 'miss: overlap'],
+      ['tries the lock once even if a later tick is here', CATCH_UP, OWED, { overtakenBy: T + HOUR }, 'lock'],
+      ['is in time at the end of minHold', {}, OWED, { ...LOCKED, now: T + MINUTE }, 'begin'],
+      ['is late after minHold', {}, OWED, { ...LOCKED, now: T + MINUTE + 1 }, 'miss: late'],
+      ['is not late within catchUp', CATCH_UP, OWED, { ...LOCKED, now: T + 20 * MINUTE }, 'begin'],
+      ['is tried by its claimant during a shutdown', {}, OWED, { ...LOCKED, isClosing: true }, 'begin'],
+      [
+        'is left by another replica during one',
+        CATCH_UP,
+        OWED,
+        { isClosing: true, isClaimant: false },
+        'leave: closed',
+      ],
+      ['is left by a claimant that has to wait', CATCH_UP, OWED, { ...TIMED_OUT, isClosing: true }, 'leave: closed'],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('a tick that is far ahead of Redis', () => {
+  const byWrongClock = { ...OWED, calledAt: T - HOUR - 5 * MINUTE };
+
+  it.each(
+    table([
+      ['is refused if the last run agreed with Redis', {}, OWED, LOCKED, 'leave: clock', 5 * MINUTE],
+      ['runs if the last run was ahead too', {}, byWrongClock, LOCKED, 'begin', 5 * MINUTE],
+      ['runs if Redis is behind the last run', {}, OWED, LOCKED, 'begin', 2 * HOUR],
+      ['runs if there was no run', {}, { version: 0 }, LOCKED, 'begin', 5 * MINUTE],
+      ['runs once the others have stopped', {}, afterRun(T - 2 * HOUR, 'succeeded'), LOCKED, 'begin', 5 * MINUTE],
+      [
+        'is refused if it is ahead of its own clock too',
+        {},
+        { version: 0 },
+        { tick: { ...dateAt(T + HOUR), calledAt: T } },
+        'leave: clock',
+      ],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('a tick whose time is over by a clock that is far ahead of Redis', () => {
+  const byWrongClock = { ...OWED, calledAt: T - 3 * HOUR };
+  const later = { now: T + 2 * HOUR };
+
+  it.each(
+    table([
+      ['is left to the other replicas', {}, OWED, later, 'leave: clock', 2 * HOUR],
+      ['is left to them without a record', {}, { version: 0 }, later, 'leave: clock', 2 * HOUR],
+      [
+        'is left to those that wait for the lock',
+        CATCH_UP,
+        OWED,
+        { ...later, ...TIMED_OUT },
+        'leave: clock',
+        110 * MINUTE,
+      ],
+      ['is missed if Redis agrees that it is late', {}, OWED, later, 'miss: late', HOUR],
+      ['is missed if the last run was ahead too', {}, byWrongClock, later, 'miss: late', 2 * HOUR],
+      ['is missed if Redis is behind the last run', {}, OWED, later, 'miss: late', 4 * HOUR],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('the tick at the mark', () => {
+  it.each(
+    table([
+      ['does not run again', REPEAT, endedBy('succeeded'), LOCKED, 'leave: elsewhere'],
+      ['does not run after it has failed', REPEAT, endedBy('failed'), LOCKED, 'leave: elsewhere'],
+      ['does not run after it was missed', REPEAT, { version: 1, mark: T }, LOCKED, 'leave: elsewhere'],
+      ['does not run after a forced release', REPEAT, endedBy('stopped'), LOCKED, 'leave: elsewhere'],
+      ['is not repeated by default', CATCH_UP, endedBy('crashed'), LOCKED, 'leave: elsewhere'],
+      ['is watched while it runs', REPEAT, endedBy(undefined), {}, 'lock'],
+      ['is repeated after a crash', REPEAT, endedBy('crashed'), LOCKED, 'begin'],
+      ['is not repeated after two crashes', REPEAT, endedBy('crashed', 1), LOCKED, 'leave: elsewhere'],
+      ['is repeated after a crash and a shutdown', REPEAT, endedBy('shut down', 1), LOCKED, 'begin'],
+      ['is not repeated after catchUp', REPEAT, endedBy('crashed'), { now: T + HOUR }, 'leave: elsewhere'],
+      ['is not repeated beside its own run', REPEAT, endedBy('crashed'), { isRunningHere: true }, 'leave: elsewhere'],
+      [
+        'is not repeated if a later tick is here',
+        REPEAT,
+        endedBy('crashed'),
+        { overtakenBy: T + HOUR },
+        'leave: elsewhere',
+      ],
+      ['is not repeated during a shutdown', REPEAT, endedBy('crashed'), { isClosing: true }, 'leave: closed'],
+      ['begins within minHold if its run never began', {}, endedBy('not begun'), LOCKED, 'begin'],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('a tick before the mark', () => {
+  const later = afterRun(T + 1_000, 'succeeded');
+  const date = { tick: dateAt(T) };
+
+  it.each(
+    table([
+      ['does not run', {}, later, LOCKED, 'leave: elsewhere'],
+      ['runs if the mark is in the future', {}, afterRun(T + HOUR, 'succeeded'), LOCKED, 'begin'],
+      ['runs if it is a Date', {}, later, { ...date, ...LOCKED }, 'begin'],
+      ['waits only once for the lock', {}, later, { ...date, ...TIMED_OUT }, 'leave: overlap'],
+      ['does not run a Date that has begun', {}, { ...later, begun: [T + 1_000, T] }, date, 'leave: elsewhere'],
+      ['calls a Date late with catchUp', CATCH_UP, later, date, 'leave: late'],
+      ['calls a Date late without its key', {}, later, { ...date, isClaimant: false }, 'leave: late'],
+      ['calls a Date late if its key may have expired in Redis', {}, later, date, 'leave: late', -2 * MINUTE],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('a run in the record, for a call that holds the lock,', () => {
+  const running = afterRun(T - HOUR, undefined);
+
+  it.each(
+    table([
+      ['is closed first', {}, running, LOCKED, 'close'],
+      ['is closed by a manual call too', {}, running, { ...LOCKED, tick: undefined }, 'close'],
+      ['gets time to enter its end if it may be repeated', REPEAT, running, { ...LOCKED, now: T + 499 }, 'wait'],
+      ['is closed after that time', REPEAT, running, { ...LOCKED, now: T + 500 }, 'close'],
+      ['begins if it is its own', {}, endedBy(undefined), { ...LOCKED, ownRunId: idOf(RUN) }, 'begin'],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+it('a call closes a dead run before its own lock reaches a short maxHold', () => {
+  const job = { ...REPEAT, lock: { ...jobWith().lock, maxHold: 400 } };
+  expect(stepOf(['', job, endedBy(undefined), { ...LOCKED, now: T + 200 }, ''])).toBe('close');
+});
+
+describe('a manual call', () => {
+  it.each(
+    table([
+      ['begins whatever the mark is', {}, endedBy('succeeded'), { ...LOCKED, tick: undefined }, 'begin'],
+      ['waits only once', CATCH_UP, OWED, { ...TIMED_OUT, tick: undefined }, 'leave: overlap'],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('the call of a timer', () => {
+  const timer = { ...LOCKED, tick: tickAt(T, TIMER) };
+  const ranAgo = (ms: number): JobRecord => afterRun(T - ms, 'succeeded');
+
+  it.each(
+    table([
+      ['runs after minHold', {}, ranAgo(MINUTE), timer, 'begin'],
+      ['is the same tick within minHold', {}, ranAgo(MINUTE - 1), timer, 'leave: elsewhere'],
+      ['goes by the clock of Redis', {}, ranAgo(MINUTE), timer, 'leave: elsewhere', 1_000],
+      ['runs if the clock of Redis was set back', {}, ranAgo(-HOUR), timer, 'begin'],
+      [
+        'does not run a tick again that an old key names',
+        {},
+        { ...ranAgo(MINUTE), begun: [T] },
+        timer,
+        'leave: elsewhere',
+      ],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('a replica that starts', () => {
+  function startStep(job: Partial<Job>, view: View, schedule: KnownSchedule, catchesUpAt = 0): unknown {
+    const now = view.redisNow + view.clockSkewMs;
+    const step: StartStep = decideAtStart(jobWith(job), view, { schedule, now, catchesUpAt });
+    if (step.kind === 'call') return { call: step.tick.due };
+    if (step.kind === 'wait') return { wait: step.until };
+    return step.kind === 'write' ? { next: step.entry.record.next, reports: step.entry.reports } : step.kind;
+  }
+  const down = (due: number) => [{ kind: 'down', due }];
+  const yearly = { ...OWED, next: T + 8_000 * HOUR };
+
+  it.each<[string, Partial<Job>, JobRecord, now: number, step: unknown]>([
+    ['plans the first tick of a new job', CATCH_UP, { version: 0 }, T + 1, { next: T + HOUR, reports: [] }],
+    ['does nothing if all is well', CATCH_UP, OWED, T - 1, 'nothing'],
+    ['corrects the plan of another schedule', {}, yearly, T - 1, { next: T, reports: [] }],
+    ['leaves a passed tick of another schedule to the watch', {}, { ...OWED, next: T - MINUTE }, T - 1, 'nothing'],
+    ['does not plan a tick that a faster clock has run', {}, endedBy('succeeded'), T - 1, 'nothing'],
+    ['makes up for the latest tick', CATCH_UP, OWED, T + HOUR + MINUTE, { call: T + HOUR }],
+    ['leaves a tick to slower clocks within minHold', {}, OWED, T + 1_000, { wait: T + MINUTE }],
+    ['reports missed ticks after that', {}, OWED, T + HOUR + MINUTE, { next: T + 2 * HOUR, reports: down(T) }],
+    ['reports a tick after catchUp', CATCH_UP, OWED, T + 40 * MINUTE, { next: T + HOUR, reports: down(T) }],
+    ['stands by for a run that may be repeated', REPEAT, endedBy(undefined), T + MINUTE, { call: T }],
+    ['waits for any other run, which may have crashed', {}, endedBy(undefined), T + MINUTE, 'wait for the run'],
+  ])('%s', (_, job, record, now, step) => {
+    expect(startStep(job, viewOf(record, now), HOURLY)).toEqual(step);
+  });
+
+  it('only plans during catchUpDelay', () => {
+    const catchesUpAt = T + 2 * MINUTE;
+    const stepFor = (record: JobRecord): unknown => startStep(CATCH_UP, viewOf(record, T + 1), HOURLY, catchesUpAt);
+
+    expect(stepFor(OWED)).toEqual({ wait: catchesUpAt });
+    expect(stepFor({ version: 0 })).toEqual({ next: T + HOUR, reports: [] });
+  });
+
+  it.each<[string, Partial<Job>, JobRecord, now: number, step: unknown]>([
+    ['leaves an owed tick to the watch of the plan', CATCH_UP, OWED, T + MINUTE, 'nothing'],
+    ['follows a shorter period', {}, yearly, T, { next: T + HOUR, reports: [] }],
+  ])('with an interval %s', (_, job, record, now, step) => {
+    expect(startStep(job, viewOf(record, now), TIMER)).toEqual(step);
+  });
+});
