@@ -10,7 +10,7 @@ import { withTimeout } from './store/deadline.js';
 import { IGNORE_WAITERS } from './store/lock-store.interface.js';
 import { backendError, StoreFailure } from './store/store-failure.js';
 import { steadyNow } from './time/clock.js';
-import { notableBlock, Stopwatch } from './time/stopwatch.js';
+import { notableStall, Stopwatch } from './time/stopwatch.js';
 import { unlessAborted } from './util/abort-listeners.js';
 
 /**
@@ -243,7 +243,7 @@ export class MultiKeyAcquirer {
 
       const now = steadyNow(clock);
       if (options.wait > 0 && now >= requestedAt + options.wait) {
-        const block = notableBlock(request.stopwatch.blockedMs);
+        const block = notableStall(request.stopwatch.blockedMs);
         throw new LockNotAcquiredError({
           key,
           waitedMs: Math.round(now - requestedAt),

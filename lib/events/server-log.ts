@@ -62,7 +62,7 @@ const PROBLEMS = logAt('warn', {
     `${AVOID_EVICTION}.`,
 });
 
-const NEWS = logAt('log', {
+const NOTICES = logAt('log', {
   outageOver: (member: Member | undefined, isRefusing: boolean) =>
     member === undefined
       ? sentences('The connection to Redis is back.', isRefusing ? undefined : 'Locks can be acquired again.')
@@ -72,4 +72,4 @@ const NEWS = logAt('log', {
 });
 
 /** Logs the state of the servers. No line has a token or a password. */
-export const serverLog = { ...PROBLEMS, ...NEWS };
+export const serverLog = { ...PROBLEMS, ...NOTICES };

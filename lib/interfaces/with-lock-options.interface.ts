@@ -19,7 +19,7 @@ export interface LockKeyContext<Args extends readonly unknown[] = readonly any[]
   readonly args: Args;
   /** Class and method, such as `OrderController.pay`. */
   readonly target: string;
-  /** The handler's execution context; `undefined` in a plain call. */
+  /** The handler's execution context; `undefined` in a direct call. */
   readonly execution: ExecutionContext | undefined;
   /** The HTTP request as the client sent it, before the pipes; `undefined` elsewhere. */
   readonly request: any;
@@ -145,7 +145,7 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
    *   `@Res()` is sent.
    * - `'return'`: until the method has returned, or its promise has resolved.
    *
-   * After a failure, interceptors may still retry the method under the lock. The option has no effect on a plain call.
+   * After a failure, interceptors may still retry the method under the lock. The option has no effect on a direct call.
    *
    * @default 'complete'
    */

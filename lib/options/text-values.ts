@@ -1,4 +1,4 @@
-import { unwrap } from '../engine/util/unwrap.js';
+import { trimAndUnquote } from '../engine/util/trim-and-unquote.js';
 
 /*
  * Reads values from text, such as environment variables. Quotes, spaces, line ends and letter case do not matter.
@@ -16,12 +16,12 @@ export const EXPAND_IT = {
 
 /** The text without quotes and spaces, in lower case. */
 export function parseWord(text: string): string {
-  return unwrap(text).toLowerCase();
+  return trimAndUnquote(text).toLowerCase();
 }
 
 /** Whether the value is an environment variable that is set, but has nothing in it. */
 export function isEmptyText(value: unknown): boolean {
-  return typeof value === 'string' && unwrap(value) === '';
+  return typeof value === 'string' && trimAndUnquote(value) === '';
 }
 
 export function parseFlag(text: string): boolean | undefined {
@@ -32,6 +32,6 @@ export function parseFlag(text: string): boolean | undefined {
 
 /** Reads digits only. `Number()` would read empty text as 0, and `'1.000'` as 1. */
 export function parseCount(text: string): number | undefined {
-  const digits = unwrap(text);
+  const digits = trimAndUnquote(text);
   return /^\d+$/u.test(digits) ? Number(digits) : undefined;
 }

@@ -1,14 +1,13 @@
 import type { Observable } from 'rxjs';
-import { CallSite } from './call-site.js';
-import type { CancellationToken } from '../engine/util/cancellation-token.js';
-import { cancelWith } from '../engine/util/abort-listeners.js';
 import type { AcquireOptions, LockEngine } from '../engine/lock-engine.js';
 import type { LockHandle } from '../engine/lock/lock-handle.js';
 import { bindToContext } from '../engine/scope/async-scope.js';
+import { cancelWith } from '../engine/util/abort-listeners.js';
+import type { CancellationToken } from '../engine/util/cancellation-token.js';
 import { LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
 import { LockNotHeldError } from '../errors/lock-not-held.error.js';
 import { unboundMethodError, notMadeByModule } from '../errors/misuse.js';
-import { showAs } from '../errors/show-as.js';
+import { setPrintedFields } from '../errors/printed-fields.js';
 import type {
   AddableCronJob,
   AddJobOptions,
@@ -26,11 +25,12 @@ import type {
   LockOptionsInput,
 } from '../interfaces/lock-options.interface.js';
 import type { Lock } from '../interfaces/lock.interface.js';
-import { fitKey } from '../options/fit-key.js';
 import { toLeadOptions } from '../options/lead-options.js';
 import { toListQuery } from '../options/list-options.js';
 import { toKey, toKeys, toStoredKey } from '../options/lock-keys.js';
 import { checkLockOptions, mergeOptions } from '../options/lock-options.js';
+import { shortenLongKey } from '../options/shorten-long-key.js';
+import { CallSite } from './call-site.js';
 import { OperatorCall } from './operator-call.js';
 import { addCopy } from './package-copies.js';
 import { createInternals, type RedisLockServiceInit, type ServiceInternals } from './service-internals.js';
@@ -56,7 +56,7 @@ type OptionsAndBody<Options, T> = [Options, LockBody<T>] | [LockBody<T>, (Option
 export class RedisLockService {
   static {
     addCopy(this);
-    showAs('RedisLockService', this.prototype, (service) => service.#engine.health);
+    setPrintedFields('RedisLockService', this.prototype, (service) => service.#engine.health);
   }
 
   readonly #engine: LockEngine;
@@ -304,7 +304,7 @@ export class RedisLockService {
    */
   async runNow(name: string, options: RunNowOptions = {}): Promise<RunOnceResult<unknown>> {
     RedisLockService.#assertBound(this, 'runNow');
-    const key = toStoredKey(typeof name === 'string' ? fitKey(name) : name);
+    const key = toStoredKey(typeof name === 'string' ? shortenLongKey(name) : name);
     return this.internals.jobs.runNow(key, options, OperatorCall.tryTake('runNow', key));
   }
 

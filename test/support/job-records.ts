@@ -11,7 +11,7 @@ export async function leaveJobRecord(
 
   await locks.internals.jobs.records.tryReplace(name, {
     version: 1,
-    mark: due,
+    watermark: due,
     next,
     run: { ...usual, state: 'succeeded', ...run },
   });

@@ -1,8 +1,8 @@
 /*
  * Keeps the acquisitions of messages in the order in which those messages arrived.
  *
- * One read from a socket may bring several messages. Each reaches its lock after a number of promise jobs that depends
- * on its handler, so a later one can get there first. Messages that arrive before the promise jobs have run out form a
+ * One read from a socket may bring several messages. Each reaches its lock after a number of microtasks that depends
+ * on its handler, so a later one can get there first. Messages that arrive before the microtasks have run out form a
  * *burst*. Only its first message acquires at once. The acquisitions of the others are held back until the burst ends,
  * and then start in the order of arrival. Nothing else is delayed, and a burst ends before the next I/O.
  */
@@ -35,7 +35,7 @@ class Burst {
     endBurstWithoutTick();
   }
 
-  /** Node runs a tick that a promise job has scheduled after all promise jobs. Another tick may add a message first. */
+  /** Node runs a tick that a microtask has scheduled after all microtasks. Another tick may add a message first. */
   #endWhenSettled(): void {
     inMicrotask(() => {
       const size = this.#size;

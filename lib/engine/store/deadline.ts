@@ -1,12 +1,12 @@
-import { backendError, StoreFailure } from './store-failure.js';
 import type { Clock } from '../time/clock.js';
-import { Stopwatch, withBlock } from '../time/stopwatch.js';
+import { Stopwatch, withStall } from '../time/stopwatch.js';
+import { backendError, StoreFailure } from './store-failure.js';
 
 /** Settles like `work`, or rejects with an unknown outcome after `ms` milliseconds on a `Stopwatch`. */
 export function withTimeout<T>(clock: Clock, ms: number, work: Promise<T>): Promise<T> {
   return new Promise<T>((resolve, reject) => {
     const onLimit = (): void =>
-      reject(timeoutFailure(withBlock(`Redis timed out after ${ms} ms`, stopwatch.blockedMs)));
+      reject(timeoutFailure(withStall(`Redis timed out after ${ms} ms`, stopwatch.blockedMs)));
     const stopwatch = new Stopwatch(clock, ms, { keepAlive: 'process', onLimit });
     const stop = (): void => stopwatch.stop();
 

@@ -1,5 +1,5 @@
-import { quoted } from '../../errors/print-value.js';
 import { LockBackendError } from '../../errors/lock-backend.error.js';
+import { quoted } from '../../errors/print-value.js';
 
 export interface StoreFailureInit {
   /** Whether another attempt may succeed without a change to the setup. */
@@ -48,7 +48,7 @@ export class StoreFailure extends Error {
   }
 }
 
-/** The store works, but this process was blocked for too long to use its reply. */
+/** The store works, but an event-loop stall made its reply too old to use. Logs print this class name as a cause. */
 export class BlockFailure extends StoreFailure {
   constructor(message: string) {
     super(message, { transient: true, applied: 'unknown' });
@@ -56,7 +56,7 @@ export class BlockFailure extends StoreFailure {
 }
 
 /** Whether a caller has got this error because of a block, so that it says nothing about Redis. */
-export function isDueToBlock(error: unknown): boolean {
+export function isDueToStall(error: unknown): boolean {
   return error instanceof LockBackendError && error.cause instanceof BlockFailure;
 }
 

@@ -1,4 +1,4 @@
-import { unwrap } from '../util/unwrap.js';
+import { trimAndUnquote } from '../util/trim-and-unquote.js';
 
 const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 604_800_000 };
 
@@ -12,7 +12,7 @@ const MINUTES_OR_MONTHS = /^[\d. ]+M$/u;
  * caller checks that the result is an integer, and in its range.
  */
 export function parseDuration(text: string): number | undefined {
-  const bare = unwrap(text);
+  const bare = trimAndUnquote(text);
   // A number without a unit has no fraction: '15.000' means fifteen thousand in many countries.
   if (/^\d+$/u.test(bare)) return Number(bare);
   if (MINUTES_OR_MONTHS.test(bare)) return undefined;
@@ -27,6 +27,6 @@ export function parseDuration(text: string): number | undefined {
 
 /** What an error adds to its remedy when `text` was rejected as a duration. */
 export function durationHint(text: string, longest = '24 days'): string {
-  if (MINUTES_OR_MONTHS.test(unwrap(text))) return "M could mean minutes or months, so write 'm' for minutes";
+  if (MINUTES_OR_MONTHS.test(trimAndUnquote(text))) return "M could mean minutes or months, so write 'm' for minutes";
   return `a duration such as '500ms', '30s', '1.5m', '6h', '2d' or '1w' works too, up to ${longest}`;
 }

@@ -24,8 +24,8 @@ const timers = unmocked('node:timers', imported);
 /** Like `setTimeout()`. It reads that global at each call, so fake timers take effect whenever they are installed. */
 export function setNativeTimer(callback: () => void, delay: number): NativeTimer {
   // A stub may be in `node:timers` too, but it lacks the version for promises.
-  const isOfNode = setTimeout === timers.setTimeout && promisify.custom in setTimeout;
-  return isOfNode ? setTimeout(callback, delay) : new ReplacedTimer(callback, delay);
+  const isNodeSetTimeout = setTimeout === timers.setTimeout && promisify.custom in setTimeout;
+  return isNodeSetTimeout ? setTimeout(callback, delay) : new ReplacedTimer(callback, delay);
 }
 
 export function clearNativeTimer(timer: NativeTimer | undefined): void {

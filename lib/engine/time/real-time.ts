@@ -20,7 +20,7 @@ export function inMicrotask(callback: () => void): void {
 }
 
 /**
- * Calls back after all pending promise jobs, and those that they start, when the event loop next polls for I/O. Fake
+ * Calls back after all pending microtasks, and those that they start, when the event loop next polls for I/O. Fake
  * timers replace `setImmediate()` and `process.nextTick()`, also in Node's own modules, but they leave message ports alone.
  */
 export function afterPromises(callback: () => void): void {

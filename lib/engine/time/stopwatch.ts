@@ -9,7 +9,7 @@ const TOLERANCE = 1 / 4;
 const MIN_TOLERANCE_MS = 2;
 
 /** Shorter blocks are part of a busy app's life, so errors do not mention them. */
-const NOTABLE_BLOCK_MS = 100;
+const NOTABLE_STALL_MS = 100;
 
 export interface StopwatchInit {
   /** Called when `elapsedMs` has reached the limit, and the replies that have arrived by then were read. */
@@ -56,12 +56,12 @@ export class Stopwatch {
   /** The time since the start, without `blockedMs`. */
   get elapsedMs(): number {
     const gap = this.clock.now() - this.#lookedAt;
-    return this.#countedMs + gap - this.#blockIn(gap);
+    return this.#countedMs + gap - this.#stallIn(gap);
   }
 
   /** For how long the process was blocked, at least. */
   get blockedMs(): number {
-    return this.#blockedMs + this.#blockIn(this.clock.now() - this.#lookedAt);
+    return this.#blockedMs + this.#stallIn(this.clock.now() - this.#lookedAt);
   }
 
   get leftMs(): number {
@@ -70,7 +70,7 @@ export class Stopwatch {
 
   /** Ends the looks and cancels `onLimit`. The figures can still be read. Performance: pass `now` if it is known. */
   stop(now = this.clock.now()): void {
-    const block = this.#blockIn(now - this.#lookedAt);
+    const block = this.#stallIn(now - this.#lookedAt);
     this.#blockedMs += block;
     this.#lookedAt += block;
     this.#state = 'stopped';
@@ -102,7 +102,7 @@ export class Stopwatch {
   }
 
   /** How much of the time since the last look was a block. */
-  #blockIn(gap: number): number {
+  #stallIn(gap: number): number {
     if (this.#state !== 'looking') return 0;
 
     const tolerance = Math.max(this.intervalMs * TOLERANCE, MIN_TOLERANCE_MS);
@@ -120,7 +120,7 @@ export class Stopwatch {
 
     const now = this.clock.now();
     const gap = now - this.#lookedAt;
-    const block = this.#blockIn(gap);
+    const block = this.#stallIn(gap);
     // Fake timers may fire although the clock has not moved.
     this.#countedMs = Math.max(dueMs, this.#countedMs + gap - block);
     this.#blockedMs += block;
@@ -144,17 +144,17 @@ export class Stopwatch {
 }
 
 /** The words with which an error names a block. */
-export function describeBlock(blockedMs: number): string {
+export function describeStall(blockedMs: number): string {
   return `the event loop was blocked for ${Math.round(blockedMs)} ms`;
 }
 
-/** As `describeBlock()`, if the block is long enough to be mentioned beside another cause. */
-export function notableBlock(blockedMs: number): string | undefined {
-  return blockedMs < NOTABLE_BLOCK_MS ? undefined : describeBlock(blockedMs);
+/** As `describeStall()`, if the block is long enough to be mentioned beside another cause. */
+export function notableStall(blockedMs: number): string | undefined {
+  return blockedMs < NOTABLE_STALL_MS ? undefined : describeStall(blockedMs);
 }
 
 /** Adds a notable block to the message of a timeout. */
-export function withBlock(message: string, blockedMs: number): string {
-  const block = notableBlock(blockedMs);
+export function withStall(message: string, blockedMs: number): string {
+  const block = notableStall(blockedMs);
   return block === undefined ? message : `${message}, and ${block}`;
 }

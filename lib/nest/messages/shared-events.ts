@@ -23,7 +23,7 @@ export function runToEnd(source: Observable<unknown>, onUnseenError: (error: unk
     run.error(error);
     if (isErrorSeen) return;
 
-    // Nest may still subscribe, a few promise jobs later.
+    // Nest may still subscribe, a few microtasks later.
     realSetImmediate(() => {
       if (!isErrorSeen) onUnseenError(error);
     });

@@ -76,7 +76,7 @@ export function noteArrivalsBeforeHooks(): void {
 /**
  * Runs the interceptors of a call that has no `Delivery`. Nest subscribes to an Observable later.
  *
- * A derived promise would delay the response by a promise job, and a later response could overtake it. Nest returns the
+ * A derived promise would delay the response by a microtask, and a later response could overtake it. Nest returns the
  * result from an async function, which adopts a thenable as fast as the original promise.
  */
 export function runInArrival(arrival: Arrival, step: () => unknown): unknown {

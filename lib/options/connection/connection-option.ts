@@ -1,18 +1,18 @@
-import { unwrap } from '../../engine/util/unwrap.js';
+import { trimAndUnquote } from '../../engine/util/trim-and-unquote.js';
+import { printValue } from '../../errors/print-value.js';
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import { IF_LOCKS_MOVE, LOCALHOST_IS_LOCAL } from '../../errors/remedies.js';
 import type { RedisLockModuleOptions } from '../../interfaces/module-options.interface.js';
 import type { RedisClient } from '../../interfaces/redis-client.interface.js';
 import { DEFAULT_CONNECTION } from '../../redis-lock.constants.js';
 import type { Address } from '../../stores/connection/address.js';
 import type { Endpoint, RedisEndpoint, ServerEndpoint, ServerOptions } from '../../stores/connection/endpoint.js';
-import { toCluster, toAppCluster, type ClusterClient } from './cluster-option.js';
-import { printValue } from '../../errors/print-value.js';
-import { IF_LOCKS_MOVE, LOCALHOST_IS_LOCAL } from '../../errors/remedies.js';
+import { wrongOption } from '../option-rules.js';
 import { fromIoredis, hasMethods, readOnce } from './app-client-options.js';
+import { toCluster, toAppCluster, type ClusterClient } from './cluster-option.js';
 import { toNodeRedisEndpoint } from './node-redis-option.js';
 import { toQuorum } from './quorum-option.js';
 import { readServer } from './redis-address.js';
-import { wrongOption } from '../option-rules.js';
 import { isSet } from './server-address.js';
 import { checkAppClientTls } from './tls-option.js';
 
@@ -151,7 +151,7 @@ function toEndpoint(connection: unknown): Endpoint {
   }
 
   if (isMemory(connection)) {
-    if (unwrap(connection).length === 'memory:'.length) return { kind: 'memory' };
+    if (trimAndUnquote(connection).length === 'memory:'.length) return { kind: 'memory' };
     throw wrongOption('connection', "'memory:' with text after it", MEMORY_ALONE);
   }
 
@@ -227,5 +227,5 @@ export function isPlainObject(value: object): boolean {
 
 /** The scheme of a URL may be in upper case. */
 function isMemory(connection: unknown): connection is string {
-  return typeof connection === 'string' && /^memory:/iu.test(unwrap(connection));
+  return typeof connection === 'string' && /^memory:/iu.test(trimAndUnquote(connection));
 }

@@ -1,4 +1,4 @@
-import { unwrap } from '../../engine/util/unwrap.js';
+import { trimAndUnquote } from '../../engine/util/trim-and-unquote.js';
 import { flag, integer, milliseconds, rule, readOption, withText, type OptionRule } from '../option-rules.js';
 import { isEmptyText, parseCount, parseFlag, parseWord } from '../text-values.js';
 
@@ -9,7 +9,7 @@ const tls = withText(
   rule((value) => value !== undefined, 'pass true or false, or an object with the options of tls.connect()'),
   (text) => {
     const isOn = parseTlsFlag(text);
-    if (isOn === undefined) return TLS_PROFILES.find((profile) => profile === unwrap(text));
+    if (isOn === undefined) return TLS_PROFILES.find((profile) => profile === trimAndUnquote(text));
     return isOn ? {} : false;
   },
 );
@@ -20,7 +20,7 @@ const family = withText(
 );
 
 /** Removes the quotes and spaces that an env file leaves around a name. `checkedAddress()` validates the name. */
-const name = withText(() => undefined, unwrap);
+const name = withText(() => undefined, trimAndUnquote);
 
 /** Only converts. `checkedAddress()` validates the port, because it knows which text is safe to print. */
 const port = withText(

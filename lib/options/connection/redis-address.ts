@@ -1,9 +1,10 @@
 import type { RedisOptions } from 'ioredis';
-import { unwrap } from '../../engine/util/unwrap.js';
+import { trimAndUnquote } from '../../engine/util/trim-and-unquote.js';
 import type { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import { KEEP_SETTINGS } from '../../errors/remedies.js';
-import { parseTlsFlag, readIoredisText } from './ioredis-text.js';
 import { joinRemedies, wrongOption, type Wording } from '../option-rules.js';
+import { EXPAND_IT, IS_IT_SET } from '../text-values.js';
+import { parseTlsFlag, readIoredisText } from './ioredis-text.js';
 import {
   checkedAddress,
   faultOfAddress,
@@ -12,7 +13,6 @@ import {
   assertAddressIsSet,
   tidyHost,
 } from './server-address.js';
-import { EXPAND_IT, IS_IT_SET } from '../text-values.js';
 import { checkTls } from './tls-option.js';
 
 const IS_TLS_BY_SCHEME: Readonly<Record<string, boolean>> = {
@@ -86,7 +86,7 @@ const HOW_TO_WRITE = {
  *   set.
  */
 export function parseAddress(text: string, option: string): RedisOptions {
-  const address = unwrap(text);
+  const address = trimAndUnquote(text);
   const addressError: AddressError = (value, remedy = HOW_TO_WRITE) => wrongOption(option, value, remedy);
   const options = readAddress(address, addressError);
 

@@ -1,7 +1,7 @@
 import { asStoreFailure, timeoutFailure } from '../../engine/store/deadline.js';
 import { StoreFailure } from '../../engine/store/lock-store.interface.js';
 import type { Clock } from '../../engine/time/clock.js';
-import { Stopwatch, withBlock } from '../../engine/time/stopwatch.js';
+import { Stopwatch, withStall } from '../../engine/time/stopwatch.js';
 import type { QuorumNode } from './quorum-node.js';
 
 /*
@@ -153,7 +153,7 @@ export class Votes<Reply> {
   /** Explains why the votes have led to no result. */
   toFailure(): StoreFailure {
     const failures = [...this.#failures.values()];
-    const first = failures[0] ?? timeoutFailure(withBlock('they did not answer in time', this.#stopwatch.blockedMs));
+    const first = failures[0] ?? timeoutFailure(withStall('they did not answer in time', this.#stopwatch.blockedMs));
     const notApplied = failures.filter(({ applied }) => applied === 'no').length;
     const permanent = failures.filter(({ transient }) => !transient).length;
     // The quorum fails for as long as the failures of its servers leave no majority.

@@ -12,7 +12,7 @@ export function restoreAfterInterceptors<T>(call: HandlerCall, body: () => T): T
 
 /** Runs `body` in the async context in which the method was expected. */
 export function restoreAfterDecorators<T>(expected: ExpectedCall, body: () => T): T {
-  // A decorator may have taken a lock too. `locks.current()` has to return that of `@WithLock()`, as in a plain call.
+  // A decorator may have taken a lock too. `locks.current()` has to return that of `@WithLock()`, as in a direct call.
   return runAgain(expected, isOfRequest, () => runWithMarker(new LockOfCall(expected.call), body));
 }
 

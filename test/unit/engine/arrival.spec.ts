@@ -4,7 +4,7 @@ import { Arrival } from '../../../lib/engine/scope/arrival.js';
 
 afterEach(() => void jest.useRealTimers());
 
-/** Lets a message arrive that reaches its lock after `steps` promise jobs. */
+/** Lets a message arrive that reaches its lock after `steps` microtasks. */
 async function deliver(steps: number, acquire: () => Promise<unknown>, Type = Arrival): Promise<unknown> {
   const arrival = new Type();
   for (let step = 0; step < steps; step += 1) await Promise.resolve();

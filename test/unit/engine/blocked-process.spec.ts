@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { AcquireOptions } from '../../../lib/engine/lock-engine.js';
-import { isDueToBlock } from '../../../lib/engine/store/store-failure.js';
+import { isDueToStall } from '../../../lib/engine/store/store-failure.js';
 import { broken, silence, type Rule } from '../../support/tapped-store.js';
 import { testEngine, type TestEngine } from '../../support/test-engine.js';
 import { watch } from '../../support/watch.js';
@@ -59,7 +59,7 @@ describe('a process that is blocked', () => {
       for (let turn = 0; turn < 20; turn += 1) await block();
 
       expect(call.error).toMatchObject({ code: 'LOCK_BACKEND', message: expect.stringContaining('blocked') });
-      expect(isDueToBlock(call.error)).toBe(true);
+      expect(isDueToStall(call.error)).toBe(true);
     });
   });
 
@@ -81,7 +81,7 @@ describe('a process that is blocked', () => {
     await world.clock.advance(2 * TTL);
 
     expect(call.error).toMatchObject({ code: 'LOCK_BACKEND' });
-    expect(isDueToBlock(call.error)).toBe(false);
+    expect(isDueToStall(call.error)).toBe(false);
   });
 
   it('sends an attempt again after a block, however many replies of Redis were too slow before', async () => {

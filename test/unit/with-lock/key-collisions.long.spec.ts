@@ -50,11 +50,11 @@ describe.each(SEPARATORS)('different parts, separated by %p,', (separator) => {
   });
 
   it('never make the same key if some are lists, or so long that they are hashed', () => {
-    const texts = [...new Set([separator, '%', ',', '2', '%,', '2,2', '2%2C', ...HASHED])];
-    const lists = ['', ...texts].flatMap((a) => [...texts.map((b) => [a, b]), [a, a, a]]);
+    const literals = [...new Set([separator, '%', ',', '2', '%,', '2,2', '2%2C', ...HASHED])];
+    const lists = ['', ...literals].flatMap((a) => [...literals.map((b) => [a, b]), [a, a, a]]);
     const compiled = compileKey(`{0}${separator}{1}`);
-    const keys = [...texts, ...lists].flatMap((a) =>
-      [...texts, ...lists.slice(0, 8)].map((b) => compiled.keysOf(callContext('Shop.order', [a, b]))),
+    const keys = [...literals, ...lists].flatMap((a) =>
+      [...literals, ...lists.slice(0, 8)].map((b) => compiled.keysOf(callContext('Shop.order', [a, b]))),
     );
     expect(new Set(keys).size).toBe(keys.length);
   });

@@ -30,11 +30,11 @@ it.each([
   expect(begun.map(({ id }) => id)).toEqual([...events.keys()]);
 });
 
-// With one more promise job, a later message could overtake it.
+// With one more microtask, a later message could overtake it.
 it('a handler without a lock begins and responds as early behind another message as alone', async () => {
   let jobs = 0;
   const steps: string[] = [];
-  const note = (step: unknown): void => void steps.push(`${String(step)} after ${jobs} promise jobs`);
+  const note = (step: unknown): void => void steps.push(`${String(step)} after ${jobs} microtasks`);
 
   @WebSocketGateway()
   class Chat {

@@ -1,4 +1,4 @@
-import { isDueToBlock } from '../../../../lib/engine/store/store-failure.js';
+import { isDueToStall } from '../../../../lib/engine/store/store-failure.js';
 import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
 import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
 import { LockLostError } from '../../../../lib/errors/lock-lost.error.js';
@@ -73,7 +73,7 @@ export abstract class BaseWatcher {
 
   /** The caller got an error that says that Redis failed. A pause is no excuse, unless the error is one about that pause. */
   isAlarmed({ process, what, begin }: Waiting, error: unknown): void {
-    if (isDueToBlock(error) && process.lastPauseAt + MEMORY_MS >= begin) return;
+    if (isDueToStall(error) && process.lastPauseAt + MEMORY_MS >= begin) return;
 
     const { weather, longestWay: way = longestWay(weather) } = this.#init;
     const roundTrip = 2 * way + TOLERANCE_MS;

@@ -1,4 +1,4 @@
-// Handlers with one key, which reach their lock after different numbers of promise jobs. The slowest come first.
+// Handlers with one key, which reach their lock after different numbers of microtasks. The slowest come first.
 import { applyDecorators, Controller, Scope, UseGuards, type CanActivate } from '@nestjs/common';
 import { Ctx, EventPattern, GrpcMethod, MessagePattern, Payload } from '@nestjs/microservices';
 import { WithLock } from 'nestjs-redis-lock';

@@ -1,7 +1,7 @@
 // Jobs, ticks and records for the tables of the pure functions.
 import type { JobRun } from '../../../../lib/interfaces/job.interface.js';
 import type { Job, KnownSchedule, Schedule, Tick } from '../../../../lib/jobs/core/rules/job.js';
-import type { View } from '../../../../lib/jobs/core/rules/record-rules.js';
+import type { RecordView } from '../../../../lib/jobs/core/rules/record-rules.js';
 import { idOf, type Ending, type JobRecord } from '../../../../lib/jobs/core/rules/record-format.js';
 import { IntervalTicks } from '../../../../lib/on-one-replica/ticks/timer-ticks.js';
 import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';
@@ -41,7 +41,7 @@ export function tickAt(due: number, schedule: Schedule = HOURLY): Tick {
 }
 
 /** `now` is by the clock of the replica, which is ahead of that of Redis by `clockSkewMs`. */
-export function viewOf(record: JobRecord, now = T, clockSkewMs = 0): View {
+export function viewOf(record: JobRecord, now = T, clockSkewMs = 0): RecordView {
   return { record, redisNow: now - clockSkewMs, clockSkewMs };
 }
 
@@ -52,5 +52,5 @@ export function afterRun(due: number, ending: Ending | undefined, crashes = 0): 
   const run: JobRun = { ...RUN, due, startedAt: due, attempt, state: ending === undefined ? 'running' : stateAfterEnd };
 
   const progress = { runId: idOf(run), attempt, crashes, ending };
-  return { version: 10, mark: due, calledAt: due, next: due + HOUR, begun: [due], progress, run, runFormat: 4 };
+  return { version: 10, watermark: due, calledAt: due, next: due + HOUR, begun: [due], progress, run, runFormat: 4 };
 }

@@ -95,9 +95,9 @@ describe('a key that a template has made', () => {
     'k:{0}😀{1}',
     '{0}#{1}',
   ])('is spelt right: %s', (template) => {
-    const texts = textsOf(template);
+    const literals = textsOf(template);
     const keys = VALUES.flatMap((one) => VALUES.map((other) => fill(template, one, other)));
-    expect(keys.filter((key) => !canMake(texts, key) || isMisspelt(texts, key))).toEqual([]);
+    expect(keys.filter((key) => !canMake(literals, key) || isMisspelt(literals, key))).toEqual([]);
   });
 
   it('is spelt right if a value was hashed', () => {

@@ -1,18 +1,18 @@
 import type { History, Look } from '../history.js';
 import { hasTimer, type Plan } from '../plan.js';
-import { checkMadeUp, checkRepeated } from './catching-up.js';
+import { checkCaughtUp, checkRepeated } from './catching-up.js';
 import { checkAlarm } from './false-alarms.js';
 import { Inquiry, type JobViolation } from './inquiry.js';
 import { checkKnown, checkNextTick } from './known.js';
 import { checkLastRun } from './last-run.js';
-import { checkMark } from './mark.js';
+import { checkWatermark } from './watermark.js';
 import { checkOnce } from './once.js';
 import { checkMissedTick, checkTickWithoutRun } from './operator-view.js';
-import { checkFollowingTick, checkWaitingTick, ticksOfInterval } from './owed-intervals.js';
+import { checkFollowingTick, checkWaitingTick, ticksOfInterval } from './unmet-intervals.js';
 import { checkGone, checkReminderGone, checkRemoval, checkSelfRemoval } from './removal.js';
 import { checkReportOfRun, checkReportsOfTick } from './reports.js';
 import { checkRefusal, checkRunAgain } from './run-again.js';
-import { checkKnowsItself, checkNoOverlap, checkOwed } from './runs.js';
+import { checkKnowsItself, checkNoOverlap, checkUnmet } from './runs.js';
 import { checkIntervalRhythm, checkIntervalRuns, checkTickRuns, checkTimerGaps } from './rhythm.js';
 import { checkRestored } from './snapshot.js';
 import { checkCalledTick, checkIdleInterval } from './true-alarms.js';
@@ -32,7 +32,7 @@ export function checkInvariants(plan: Plan, history: History): JobViolation[] {
     else checkReminderGone(inquiry, look);
   }
   for (const click of history.clicks) checkRefusal(inquiry, click);
-  for (const write of history.writes) checkMark(inquiry, write);
+  for (const write of history.writes) checkWatermark(inquiry, write);
   for (const run of history.runs) {
     checkNoOverlap(inquiry, run);
     checkKnowsItself(inquiry, run);
@@ -72,7 +72,7 @@ function checkTimer(inquiry: Inquiry): void {
 }
 
 function checkReminder(inquiry: Inquiry, date: number): void {
-  for (const run of inquiry.history.runs) checkOwed(inquiry, run);
+  for (const run of inquiry.history.runs) checkUnmet(inquiry, run);
 
   const remover = inquiry.history.runs.find(({ removedJobAt }) => removedJobAt !== undefined);
   if (remover === undefined) checkRepeated(inquiry, date);
@@ -80,13 +80,13 @@ function checkReminder(inquiry: Inquiry, date: number): void {
 }
 
 function checkCalendar(inquiry: Inquiry): void {
-  for (const run of inquiry.history.runs) checkOwed(inquiry, run);
+  for (const run of inquiry.history.runs) checkUnmet(inquiry, run);
 
   for (const due of ticksOf(inquiry)) {
     checkReportsOfTick(inquiry, due);
     checkTickWithoutRun(inquiry, due);
     checkTickRuns(inquiry, due);
-    checkMadeUp(inquiry, due);
+    checkCaughtUp(inquiry, due);
     checkRepeated(inquiry, due);
   }
 }

@@ -10,7 +10,7 @@ interface Chance extends Span {
 }
 
 /** "With catchUp, the latest tick runs as soon as a replica is up, Redis works and the job's lock is free." */
-export function checkMadeUp(inquiry: Inquiry, due: number): void {
+export function checkCaughtUp(inquiry: Inquiry, due: number): void {
   const { history, catchUp, tolerance, spread } = inquiry;
   const until = inquiry.runsOf(due)[0]?.from ?? Infinity;
   const starts = inquiry.startsWithoutRun(due).filter(({ at }) => at < until);
@@ -57,14 +57,14 @@ export function checkRepeated(inquiry: Inquiry, due: number): void {
   const notBegun = inquiry.startsWithoutRun(due).filter((start) => isStruckAt(inquiry, start)).length;
   inquiry.report('made up for', 'an interrupted run is not', describeChance(due, chance), {
     ...limitsOfChance(inquiry, due, chance),
-    ...(isKeptByTrace(inquiry, last, chance) && { noRecord: false }),
+    ...(isKeptByTombstone(inquiry, last, chance) && { noRecord: false }),
     unheardShutdown: crashes + unheard > 1,
     startWithoutRun: crashes + unheard + notBegun > 1,
   });
 }
 
 /** "A removal does not keep an interrupted run from being repeated", unless a manual run or a loss of data replaces the trace. */
-function isKeptByTrace(inquiry: Inquiry, run: Run, chance: Chance): boolean {
+function isKeptByTombstone(inquiry: Inquiry, run: Run, chance: Chance): boolean {
   const { deletions, starts } = inquiry.history;
   const from = inquiry.lockedAt(run);
   const removedAt = deletions.find((at) => from <= at && at <= chance.to);
@@ -87,7 +87,10 @@ function limitsOfChance(inquiry: Inquiry, due: number, chance: Chance): Excuses 
   // If the first write of a new job may only have reached a minority, the record seems to have been deleted again.
   const [first] = history.writes;
   const isOnMinority =
-    inquiry.plan.servers > 1 && first !== undefined && (first.mark ?? first.next) === due && isStruckAt(inquiry, first);
+    inquiry.plan.servers > 1 &&
+    first !== undefined &&
+    (first.watermark ?? first.next) === due &&
+    isStruckAt(inquiry, first);
   return {
     releasedByForce: isStopped || inquiry.runsOf(due).some(({ lost }) => lost?.reason === 'forced'),
     noRecord: isUnknown || isDeleted || isOnMinority || inquiry.losesData(starts[0]?.at ?? Infinity, chance.to),
@@ -114,11 +117,11 @@ export function isRedisBehind({ history, plan, tolerance, spread }: Inquiry, due
     due + spread + plan.period >= time && due <= time + 2 * (plan.period + tolerance) + spread;
 
   // If all replicas are ahead, a tick that is entered late agrees with Redis. The next one then looks like such a fall.
-  const moves = history.writes.filter(({ mark }, index) => mark !== history.writes[index - 1]?.mark);
-  const agreeing = moves.filter(({ at, mark = Infinity }) => {
+  const moves = history.writes.filter(({ watermark }, index) => watermark !== history.writes[index - 1]?.watermark);
+  const agreeing = moves.filter(({ at, watermark = Infinity }) => {
     const redisNow = at < history.setBackAt ? at : at - history.setBackMs;
     const areAllAhead = plan.skews.every((skew) => at + skew > redisNow + tolerance);
-    return areAllAhead && mark <= redisNow + tolerance;
+    return areAllAhead && watermark <= redisNow + tolerance;
   });
   const firstRefusal = history.reports.find(({ reason, at }) => reason === 'clock' && at >= history.setBackAt);
   return followsClosely(firstRefusal?.at ?? Infinity) || agreeing.some(({ at }) => followsClosely(at));

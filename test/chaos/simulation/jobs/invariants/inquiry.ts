@@ -139,7 +139,8 @@ export class Inquiry {
   /** Whether a replica whose clock is too far ahead has moved the mark to this tick or past it, before it was due. */
   isPassedEarly(due: number): boolean {
     return this.history.writes.some(
-      ({ at, life, mark = -Infinity }) => life.skew > this.tolerance && mark >= due && at < due + this.tolerance,
+      ({ at, life, watermark = -Infinity }) =>
+        life.skew > this.tolerance && watermark >= due && at < due + this.tolerance,
     );
   }
 
@@ -149,8 +150,8 @@ export class Inquiry {
   timeOf(due: number): Span {
     const { writes, runs } = this.history;
     // After a loss of data, an older record may come back. Its mark then passes the tick a second time.
-    const laterWrites = writes.slice(writes.findLastIndex(({ mark = Infinity }) => mark <= due) + 1);
-    const passedAt = laterWrites.find(({ mark = -Infinity }) => mark > due)?.at ?? Infinity;
+    const laterWrites = writes.slice(writes.findLastIndex(({ watermark = Infinity }) => watermark <= due) + 1);
+    const passedAt = laterWrites.find(({ watermark = -Infinity }) => watermark > due)?.at ?? Infinity;
 
     const lastEnd = Math.max(...runs.filter((run) => run.due === due).map(({ to }) => to));
     const lastCall = Math.max(...this.history.calls.filter((call) => call.due === due).map(({ at }) => at));

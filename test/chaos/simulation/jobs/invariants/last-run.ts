@@ -17,7 +17,7 @@ export function checkLastRun(inquiry: Inquiry, look: Look): void {
       ...excuses,
     });
   // A reminder that was removed has to stay gone, even while it is repeated: see checkReminderGone().
-  const isGone = said === null && inquiry.plan.date !== undefined && latest?.isInTrace === true;
+  const isGone = said === null && inquiry.plan.date !== undefined && latest?.isInTombstone === true;
   if (latest !== undefined && !isGone && (start?.at ?? -Infinity) < latest.at) report('an older run');
 
   const run = start && history.runs.find((each) => each.start === start);

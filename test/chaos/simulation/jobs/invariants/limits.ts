@@ -13,7 +13,7 @@ export type Limit =
   /** Edge cases: A replica whose clock is wrong runs its ticks early. Replicas with the right clock may run those ticks again. */
   | 'twiceAfterEarlyRun'
   /** Edge cases: A forced release may count as a crash if Redis fails during it, or if the run begins at that very moment. */
-  | 'twiceAfterUnenteredRelease'
+  | 'twiceAfterUnrecordedRelease'
   /** Edge cases: After a forced release or a loss of data, the former holder may still begin or continue its run until it notices the loss. */
   | 'unnoticedLoss'
   /** Edge cases: Until it notices the loss, the former holder may also record the next run as interrupted. */
@@ -31,7 +31,7 @@ export type Limit =
   /** Edge cases: A replica that cannot reach Redis, or whose clock is wrong, reports its ticks as missed without the record. */
   | 'reportWithoutRecord'
   /** Edge cases: A tick is reported as late if runOnce() got its Date after a later one. Each replica that is called for the tick reports it. */
-  | 'reportOfOvertakenDate'
+  | 'reportOfSupersededDate'
   /** Edge cases: A Date that comes after eight later ones is reported as late, even if it has run. */
   | 'reportOfForgottenDate'
   /** Edge cases: A report is lost if its process ends before Redis has confirmed the entry in the record. */

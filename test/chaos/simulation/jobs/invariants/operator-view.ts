@@ -30,7 +30,7 @@ export function checkMissedTick(inquiry: Inquiry, look: Look): void {
 
   if (!look.isInTrouble || missedTick < miss.due - marginOf(inquiry)) {
     // A process that is frozen reports a miss long after it has entered it.
-    const entry = history.writes.find(({ life, mark }) => life === miss.life && mark === miss.due);
+    const entry = history.writes.find(({ life, watermark }) => life === miss.life && watermark === miss.due);
     const span = { from: Math.min(miss.at - REACTION_MS, entry?.at ?? Infinity), to: look.to };
     inquiry.report('operator', 'a missed tick does not show', `${at}, tick ${miss.due}`, limitsOf(inquiry, span));
   }
@@ -56,8 +56,9 @@ export function checkTickWithoutRun(inquiry: Inquiry, due: number): void {
 
 /** Whether the report came with an entry. The others are by replicas that could not use the record. */
 function isInRecord({ history }: Inquiry, { outcome, reason, due, at }: Report): boolean {
-  const isOvertaken = reason === 'late' && history.writes.some((write) => write.at <= at && (write.mark ?? due) > due);
-  return outcome === 'missed' && reason !== 'backend' && reason !== 'clock' && !isOvertaken;
+  const isSuperseded =
+    reason === 'late' && history.writes.some((write) => write.at <= at && (write.watermark ?? due) > due);
+  return outcome === 'missed' && reason !== 'backend' && reason !== 'clock' && !isSuperseded;
 }
 
 /** Whether a run may have begun between the tick and the look, by the clock of some replica. */

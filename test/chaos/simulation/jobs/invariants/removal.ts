@@ -20,7 +20,7 @@ export function checkRemoval(inquiry: Inquiry, life: Life, removal: Removal): vo
   const isOver = removal.from < lastMoments.from && !runs.some((run) => meets(run, lastMoments));
   if (!isOver || !inquiry.works(life, { from: removal.from, to: end })) return;
 
-  const written = history.writes.findLast((write) => write.life === life && !write.isInTrace && write.at <= end);
+  const written = history.writes.findLast((write) => write.life === life && !write.isInTombstone && write.at <= end);
   const deletedAt = history.deletions.findLast((at) => at <= end) ?? -Infinity;
   if (deletedAt < Math.max(removal.from, written?.at ?? -Infinity)) {
     inquiry.report('removed', 'a removed job has a record', `${life.name} at ${end.toFixed(0)}`);

@@ -19,8 +19,8 @@ export function checkReportsOfTick(inquiry: Inquiry, due: number): void {
       reportWithoutRecord: isWithoutRecord(miss) && hasCause(inquiry, miss),
       undeletedRecord: misses.some(({ at }) => inquiry.hasUndeletedRecord(at)),
       splitClaim: miss.reason === 'backend' && inquiry.hasSplitClaim(due),
-      reportOfForgottenDate: isOfOvertakenDate(inquiry, miss) && laterTicksBefore(inquiry, miss) >= 8,
-      reportOfOvertakenDate: misses.some((each) => isOfOvertakenDate(inquiry, each)) && !hasRun,
+      reportOfForgottenDate: isOfSupersededDate(inquiry, miss) && laterTicksBefore(inquiry, miss) >= 8,
+      reportOfSupersededDate: misses.some((each) => isOfSupersededDate(inquiry, each)) && !hasRun,
     };
     if (hasRun) inquiry.report('no false report', `a tick that runs is missed: ${miss.reason}`, what, excuses);
     else inquiry.report('counted once', `a miss is reported twice: ${miss.reason}`, what, excuses);
@@ -51,9 +51,9 @@ export function checkReportOfRun(inquiry: Inquiry, run: Run): void {
   const end = inquiry.endOf(start);
   const span = { from: start.at, to: Math.max(end?.at ?? Infinity, run.lost?.at ?? run.to) + inquiry.commandsMs };
   const what = `${describeRun(run)} is ${truth}, and reported as ${outcomes.join(' and ') || 'nothing'}`;
-  const lastEntryAt = history.writes.findLast((write) => isSameRun(start.run, write.run))?.at ?? 0;
+  const lastUpdateAt = history.writes.findLast((write) => isSameRun(start.run, write.run))?.at ?? 0;
   const limits: Excuses = {
-    reportAfterDataLoss: inquiry.losesData(span.from, Math.max(span.to, lastEntryAt)),
+    reportAfterDataLoss: inquiry.losesData(span.from, Math.max(span.to, lastUpdateAt)),
     reportOnQuorum: inquiry.hasMinorityWrite(span),
   };
 
@@ -96,7 +96,7 @@ function limitsOfRecord(inquiry: Inquiry, due: number): Excuses {
 
 function reportSilence(inquiry: Inquiry, due: number): void {
   const { writes, reports } = inquiry.history;
-  const passing = writes.find(({ mark = -Infinity }) => mark >= due);
+  const passing = writes.find(({ watermark = -Infinity }) => watermark >= due);
 
   const starts = inquiry.startsWithoutRun(due);
   const isInterrupted = reports.some((report) => report.outcome === 'interrupted' && report.due === due);
@@ -132,10 +132,10 @@ function isOnlyPaused({ history }: Inquiry, { life, due, at }: Report): boolean 
   return troubles.every((each) => each === pause || !meets(each, span));
 }
 
-function isOfOvertakenDate({ plan, history }: Inquiry, { reason, due, at }: Report): boolean {
+function isOfSupersededDate({ plan, history }: Inquiry, { reason, due, at }: Report): boolean {
   const hasDates = plan.scheduler === 'date' || plan.scheduler === 'recipe';
-  const isOvertaken = history.writes.some((write) => write.at <= at && (write.mark ?? -Infinity) > due);
-  return hasDates && reason === 'late' && isOvertaken;
+  const isSuperseded = history.writes.some((write) => write.at <= at && (write.watermark ?? -Infinity) > due);
+  return hasDates && reason === 'late' && isSuperseded;
 }
 
 function laterTicksBefore({ history }: Inquiry, { due, at }: Report): number {
@@ -187,15 +187,17 @@ export function isKnownToRecord(inquiry: Inquiry, due: number, time: number): bo
   if (mustBePlanned(inquiry, due, time)) return true;
 
   const lostAt = Math.max(...[...history.dataLosses, ...history.deletions].filter((at) => at < time));
-  const first = history.writes.find(({ at, mark, next }) => at > lostAt && at < time && (mark ?? next) !== undefined);
-  return (first?.mark ?? first?.next ?? Infinity) <= due;
+  const first = history.writes.find(
+    ({ at, watermark, next }) => at > lostAt && at < time && (watermark ?? next) !== undefined,
+  );
+  return (first?.watermark ?? first?.next ?? Infinity) <= due;
 }
 
 /** A `Date` has no schedule, so it leaves no next tick in the record. */
 function isBetweenDates({ plan, history }: Inquiry, due: number, passing: Write | undefined): boolean {
   if (plan.scheduler === 'date') return true;
 
-  const before = history.writes.findLast(({ mark = -Infinity }) => mark < due);
+  const before = history.writes.findLast(({ watermark = -Infinity }) => watermark < due);
   return plan.scheduler === 'recipe' && before?.next === undefined && passing?.next === undefined;
 }
 
@@ -206,6 +208,7 @@ export function isOfOneSchedule(inquiry: Inquiry, due: number): boolean {
   if (mustBePlanned(inquiry, due, to)) return false;
 
   const since =
-    writes.findLast(({ at, mark }, index) => at < from && mark !== writes[index - 1]?.mark)?.at ?? -Infinity;
+    writes.findLast(({ at, watermark }, index) => at < from && watermark !== writes[index - 1]?.watermark)?.at ??
+    -Infinity;
   return writes.some(({ at, life }) => since <= at && at <= to && life.name !== 'admin' && due % life.period !== 0);
 }

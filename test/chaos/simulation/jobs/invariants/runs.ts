@@ -23,13 +23,13 @@ export function checkKnowsItself(inquiry: Inquiry, run: Run): void {
   if (start === undefined) return;
 
   // A start whose reply was lost is entered again, and may be another attempt by then.
-  const entered = inquiry.history.writes.findLast((write) => write.at <= run.from && isSameRun(start.run, write.run));
-  const isTrue = told.due === entered?.run?.due && told.attempt === entered.run.attempt;
+  const recorded = inquiry.history.writes.findLast((write) => write.at <= run.from && isSameRun(start.run, write.run));
+  const isTrue = told.due === recorded?.run?.due && told.attempt === recorded.run.attempt;
   if (!isTrue) inquiry.report('knows itself', 'a run is not the one in the record', describeRun(run));
 }
 
 /** "A tick does not begin later than minHold and catchUp allow, or after a later tick has." For calendars. */
-export function checkOwed(inquiry: Inquiry, run: Run): void {
+export function checkUnmet(inquiry: Inquiry, run: Run): void {
   const { plan, history, catchUp, tolerance } = inquiry;
   const { due, from, life } = run;
   if (due === undefined) return;

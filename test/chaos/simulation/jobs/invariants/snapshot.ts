@@ -29,10 +29,10 @@ function restoredAt(inquiry: Inquiry, run: Run, lost: Span): number {
   const to = noticedAt(inquiry, [run.life], lost.to);
 
   const isRecordInSnapshot = writes.some(({ at }) => at < lost.from) && !deletions.some((at) => at < to);
-  const isEndEntered = run.to + inquiry.commandsMs < lost.to && inquiry.couldWrite(run.life, run.to);
+  const isEndRecorded = run.to + inquiry.commandsMs < lost.to && inquiry.couldWrite(run.life, run.to);
   const isLastStart = starts.findLast(({ at }) => at < lost.to) === run.start;
   const hasNewReplica = lives.some(({ from }) => run.from < from && from < to);
 
-  const knowsRecord = isEndEntered && isLastStart && hasJob(inquiry, run.life, { from: run.from, to });
+  const knowsRecord = isEndRecorded && isLastStart && hasJob(inquiry, run.life, { from: run.from, to });
   return isRecordInSnapshot && knowsRecord && !hasNewReplica ? to : Infinity;
 }

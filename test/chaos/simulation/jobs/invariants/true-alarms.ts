@@ -106,7 +106,7 @@ function limitsOf(inquiry: Inquiry, { life, at, due }: Call, look: Look): Excuse
   const hadRedis = [at, Math.max(at, lostAt - 1)].some((time) => inquiry.works(life, { from: time, to: time }));
 
   const since = hasTimer(plan) ? due - life.period + REACTION_MS / 6 : due;
-  const entry = history.writes.find(({ mark = -Infinity }) => mark >= since);
+  const entry = history.writes.find(({ watermark = -Infinity }) => watermark >= since);
   const oldClaims = history.claims.filter((claim) => claim.at < at && claim.life.period > life.period);
   const isKeyTaken = oldClaims.some((claim) => at < claim.at + 0.9 * claim.life.period);
 

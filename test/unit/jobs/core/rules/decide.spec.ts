@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { decideAtStart, type StartStep } from '../../../../../lib/jobs/core/rules/decide-at-start.js';
+import { decideAtStartup, type StartupStep } from '../../../../../lib/jobs/core/rules/decide-at-startup.js';
 import { decide, type CallState, type Step } from '../../../../../lib/jobs/core/rules/decide.js';
 import { DATES, type Job, type KnownSchedule, type Tick } from '../../../../../lib/jobs/core/rules/job.js';
-import type { View } from '../../../../../lib/jobs/core/rules/record-rules.js';
+import type { RecordView } from '../../../../../lib/jobs/core/rules/record-rules.js';
 import { idOf, type Ending, type JobRecord } from '../../../../../lib/jobs/core/rules/record-format.js';
 import {
   afterRun,
@@ -20,7 +20,7 @@ import {
 } from '../sample-records.js';
 
 const TAKEN = new Error('The lock is taken.');
-const OWED = afterRun(T - HOUR, 'succeeded');
+const UNMET = afterRun(T - HOUR, 'succeeded');
 
 /** By default, the claimant of the tick `T` at that very time, without the lock of the job. */
 const CALL: CallState = {
@@ -32,7 +32,7 @@ const CALL: CallState = {
   lockTimeout: undefined,
   ownRunId: undefined,
   isRunningHere: false,
-  overtakenBy: undefined,
+  supersededBy: undefined,
   isClosing: false,
 };
 
@@ -85,8 +85,8 @@ describe('"Run again"', () => {
 describe('a tick after the mark', () => {
   it.each(
     table([
-      ['needs the lock', {}, OWED, {}, 'lock'],
-      ['begins under the lock', {}, OWED, LOCKED, 'begin'],
+      ['needs the lock', {}, UNMET, {}, 'lock'],
+      ['begins under the lock', {}, UNMET, LOCKED, 'begin'],
       ['begins without a record', {}, { version: 0 }, LOCKED, 'begin'],
       [
         'does not run again if its record was deleted',
@@ -95,35 +95,35 @@ describe('a tick after the mark', () => {
         { isElsewhere: true },
         'leave: elsewhere',
       ],
-      ['is missed if the lock stays taken', {}, OWED, TIMED_OUT, 'miss: overlap'],
-      ['waits for the lock within catchUp', CATCH_UP, OWED, TIMED_OUT, 'lock'],
-      ['begins if it gets the lock after a wait', CATCH_UP, OWED, { ...TIMED_OUT, ...LOCKED }, 'begin'],
-      ['stops waiting for a later tick', CATCH_UP, OWED, { ...TIMED_OUT, overtakenBy: T + HOUR }, 'miss: overlap'],
-      ['tries the lock once even if a later tick is here', CATCH_UP, OWED, { overtakenBy: T + HOUR }, 'lock'],
-      ['is in time at the end of minHold', {}, OWED, { ...LOCKED, now: T + MINUTE }, 'begin'],
-      ['is late after minHold', {}, OWED, { ...LOCKED, now: T + MINUTE + 1 }, 'miss: late'],
-      ['is not late within catchUp', CATCH_UP, OWED, { ...LOCKED, now: T + 20 * MINUTE }, 'begin'],
-      ['is tried by its claimant during a shutdown', {}, OWED, { ...LOCKED, isClosing: true }, 'begin'],
+      ['is missed if the lock stays taken', {}, UNMET, TIMED_OUT, 'miss: overlap'],
+      ['waits for the lock within catchUp', CATCH_UP, UNMET, TIMED_OUT, 'lock'],
+      ['begins if it gets the lock after a wait', CATCH_UP, UNMET, { ...TIMED_OUT, ...LOCKED }, 'begin'],
+      ['stops waiting for a later tick', CATCH_UP, UNMET, { ...TIMED_OUT, supersededBy: T + HOUR }, 'miss: overlap'],
+      ['tries the lock once even if a later tick is here', CATCH_UP, UNMET, { supersededBy: T + HOUR }, 'lock'],
+      ['is in time at the end of minHold', {}, UNMET, { ...LOCKED, now: T + MINUTE }, 'begin'],
+      ['is late after minHold', {}, UNMET, { ...LOCKED, now: T + MINUTE + 1 }, 'miss: late'],
+      ['is not late within catchUp', CATCH_UP, UNMET, { ...LOCKED, now: T + 20 * MINUTE }, 'begin'],
+      ['is tried by its claimant during a shutdown', {}, UNMET, { ...LOCKED, isClosing: true }, 'begin'],
       [
         'is left by another replica during one',
         CATCH_UP,
-        OWED,
+        UNMET,
         { isClosing: true, isClaimant: false },
         'leave: closed',
       ],
-      ['is left by a claimant that has to wait', CATCH_UP, OWED, { ...TIMED_OUT, isClosing: true }, 'leave: closed'],
+      ['is left by a claimant that has to wait', CATCH_UP, UNMET, { ...TIMED_OUT, isClosing: true }, 'leave: closed'],
     ]),
   )('%s', (_, row) => check(...row));
 });
 
 describe('a tick that is far ahead of Redis', () => {
-  const byWrongClock = { ...OWED, calledAt: T - HOUR - 5 * MINUTE };
+  const byWrongClock = { ...UNMET, calledAt: T - HOUR - 5 * MINUTE };
 
   it.each(
     table([
-      ['is refused if the last run agreed with Redis', {}, OWED, LOCKED, 'leave: clock', 5 * MINUTE],
+      ['is refused if the last run agreed with Redis', {}, UNMET, LOCKED, 'leave: clock', 5 * MINUTE],
       ['runs if the last run was ahead too', {}, byWrongClock, LOCKED, 'begin', 5 * MINUTE],
-      ['runs if Redis is behind the last run', {}, OWED, LOCKED, 'begin', 2 * HOUR],
+      ['runs if Redis is behind the last run', {}, UNMET, LOCKED, 'begin', 2 * HOUR],
       ['runs if there was no run', {}, { version: 0 }, LOCKED, 'begin', 5 * MINUTE],
       ['runs once the others have stopped', {}, afterRun(T - 2 * HOUR, 'succeeded'), LOCKED, 'begin', 5 * MINUTE],
       [
@@ -138,24 +138,24 @@ describe('a tick that is far ahead of Redis', () => {
 });
 
 describe('a tick whose time is over by a clock that is far ahead of Redis', () => {
-  const byWrongClock = { ...OWED, calledAt: T - 3 * HOUR };
+  const byWrongClock = { ...UNMET, calledAt: T - 3 * HOUR };
   const later = { now: T + 2 * HOUR };
 
   it.each(
     table([
-      ['is left to the other replicas', {}, OWED, later, 'leave: clock', 2 * HOUR],
+      ['is left to the other replicas', {}, UNMET, later, 'leave: clock', 2 * HOUR],
       ['is left to them without a record', {}, { version: 0 }, later, 'leave: clock', 2 * HOUR],
       [
         'is left to those that wait for the lock',
         CATCH_UP,
-        OWED,
+        UNMET,
         { ...later, ...TIMED_OUT },
         'leave: clock',
         110 * MINUTE,
       ],
-      ['is missed if Redis agrees that it is late', {}, OWED, later, 'miss: late', HOUR],
+      ['is missed if Redis agrees that it is late', {}, UNMET, later, 'miss: late', HOUR],
       ['is missed if the last run was ahead too', {}, byWrongClock, later, 'miss: late', 2 * HOUR],
-      ['is missed if Redis is behind the last run', {}, OWED, later, 'miss: late', 4 * HOUR],
+      ['is missed if Redis is behind the last run', {}, UNMET, later, 'miss: late', 4 * HOUR],
     ]),
   )('%s', (_, row) => check(...row));
 });
@@ -165,7 +165,7 @@ describe('the tick at the mark', () => {
     table([
       ['does not run again', REPEAT, endedBy('succeeded'), LOCKED, 'leave: elsewhere'],
       ['does not run after it has failed', REPEAT, endedBy('failed'), LOCKED, 'leave: elsewhere'],
-      ['does not run after it was missed', REPEAT, { version: 1, mark: T }, LOCKED, 'leave: elsewhere'],
+      ['does not run after it was missed', REPEAT, { version: 1, watermark: T }, LOCKED, 'leave: elsewhere'],
       ['does not run after a forced release', REPEAT, endedBy('stopped'), LOCKED, 'leave: elsewhere'],
       ['is not repeated by default', CATCH_UP, endedBy('crashed'), LOCKED, 'leave: elsewhere'],
       ['is watched while it runs', REPEAT, endedBy(undefined), {}, 'lock'],
@@ -178,7 +178,7 @@ describe('the tick at the mark', () => {
         'is not repeated if a later tick is here',
         REPEAT,
         endedBy('crashed'),
-        { overtakenBy: T + HOUR },
+        { supersededBy: T + HOUR },
         'leave: elsewhere',
       ],
       ['is not repeated during a shutdown', REPEAT, endedBy('crashed'), { isClosing: true }, 'leave: closed'],
@@ -228,7 +228,7 @@ describe('a manual call', () => {
   it.each(
     table([
       ['begins whatever the mark is', {}, endedBy('succeeded'), { ...LOCKED, tick: undefined }, 'begin'],
-      ['waits only once', CATCH_UP, OWED, { ...TIMED_OUT, tick: undefined }, 'leave: overlap'],
+      ['waits only once', CATCH_UP, UNMET, { ...TIMED_OUT, tick: undefined }, 'leave: overlap'],
     ]),
   )('%s', (_, row) => check(...row));
 });
@@ -255,44 +255,46 @@ describe('the call of a timer', () => {
 });
 
 describe('a replica that starts', () => {
-  function startStep(job: Partial<Job>, view: View, schedule: KnownSchedule, catchesUpAt = 0): unknown {
+  function startupStep(job: Partial<Job>, view: RecordView, schedule: KnownSchedule, catchesUpAt = 0): unknown {
     const now = view.redisNow + view.clockSkewMs;
-    const step: StartStep = decideAtStart(jobWith(job), view, { schedule, now, catchesUpAt });
+    const step: StartupStep = decideAtStartup(jobWith(job), view, { schedule, now, catchesUpAt });
     if (step.kind === 'call') return { call: step.tick.due };
     if (step.kind === 'wait') return { wait: step.until };
-    return step.kind === 'write' ? { next: step.entry.record.next, reports: step.entry.reports } : step.kind;
+    return step.kind === 'write'
+      ? { next: step.recordUpdate.record.next, reports: step.recordUpdate.reports }
+      : step.kind;
   }
   const down = (due: number) => [{ kind: 'down', due }];
-  const yearly = { ...OWED, next: T + 8_000 * HOUR };
+  const yearly = { ...UNMET, next: T + 8_000 * HOUR };
 
   it.each<[string, Partial<Job>, JobRecord, now: number, step: unknown]>([
     ['plans the first tick of a new job', CATCH_UP, { version: 0 }, T + 1, { next: T + HOUR, reports: [] }],
-    ['does nothing if all is well', CATCH_UP, OWED, T - 1, 'nothing'],
+    ['does nothing if all is well', CATCH_UP, UNMET, T - 1, 'nothing'],
     ['corrects the plan of another schedule', {}, yearly, T - 1, { next: T, reports: [] }],
-    ['leaves a passed tick of another schedule to the watch', {}, { ...OWED, next: T - MINUTE }, T - 1, 'nothing'],
+    ['leaves a passed tick of another schedule to the watch', {}, { ...UNMET, next: T - MINUTE }, T - 1, 'nothing'],
     ['does not plan a tick that a faster clock has run', {}, endedBy('succeeded'), T - 1, 'nothing'],
-    ['makes up for the latest tick', CATCH_UP, OWED, T + HOUR + MINUTE, { call: T + HOUR }],
-    ['leaves a tick to slower clocks within minHold', {}, OWED, T + 1_000, { wait: T + MINUTE }],
-    ['reports missed ticks after that', {}, OWED, T + HOUR + MINUTE, { next: T + 2 * HOUR, reports: down(T) }],
-    ['reports a tick after catchUp', CATCH_UP, OWED, T + 40 * MINUTE, { next: T + HOUR, reports: down(T) }],
+    ['makes up for the latest tick', CATCH_UP, UNMET, T + HOUR + MINUTE, { call: T + HOUR }],
+    ['leaves a tick to slower clocks within minHold', {}, UNMET, T + 1_000, { wait: T + MINUTE }],
+    ['reports missed ticks after that', {}, UNMET, T + HOUR + MINUTE, { next: T + 2 * HOUR, reports: down(T) }],
+    ['reports a tick after catchUp', CATCH_UP, UNMET, T + 40 * MINUTE, { next: T + HOUR, reports: down(T) }],
     ['stands by for a run that may be repeated', REPEAT, endedBy(undefined), T + MINUTE, { call: T }],
     ['waits for any other run, which may have crashed', {}, endedBy(undefined), T + MINUTE, 'wait for the run'],
   ])('%s', (_, job, record, now, step) => {
-    expect(startStep(job, viewOf(record, now), HOURLY)).toEqual(step);
+    expect(startupStep(job, viewOf(record, now), HOURLY)).toEqual(step);
   });
 
   it('only plans during catchUpDelay', () => {
     const catchesUpAt = T + 2 * MINUTE;
-    const stepFor = (record: JobRecord): unknown => startStep(CATCH_UP, viewOf(record, T + 1), HOURLY, catchesUpAt);
+    const stepFor = (record: JobRecord): unknown => startupStep(CATCH_UP, viewOf(record, T + 1), HOURLY, catchesUpAt);
 
-    expect(stepFor(OWED)).toEqual({ wait: catchesUpAt });
+    expect(stepFor(UNMET)).toEqual({ wait: catchesUpAt });
     expect(stepFor({ version: 0 })).toEqual({ next: T + HOUR, reports: [] });
   });
 
   it.each<[string, Partial<Job>, JobRecord, now: number, step: unknown]>([
-    ['leaves an owed tick to the watch of the plan', CATCH_UP, OWED, T + MINUTE, 'nothing'],
+    ['leaves an owed tick to the watch of the plan', CATCH_UP, UNMET, T + MINUTE, 'nothing'],
     ['follows a shorter period', {}, yearly, T, { next: T + HOUR, reports: [] }],
   ])('with an interval %s', (_, job, record, now, step) => {
-    expect(startStep(job, viewOf(record, now), TIMER)).toEqual(step);
+    expect(startupStep(job, viewOf(record, now), TIMER)).toEqual(step);
   });
 });

@@ -1,13 +1,13 @@
 import { describe, expect, it } from '@jest/globals';
 import { DATES, type Tick } from '../../../../../lib/jobs/core/rules/job.js';
 import {
-  beginRun,
+  startRun,
   crashOf,
   endRun,
   hasSucceeded,
   isOlderThan,
   missedTickOf,
-  moveMark,
+  advanceWatermark,
   nextVersion,
   positionOf,
   rememberSuccess,
@@ -15,14 +15,14 @@ import {
   stopRun,
   withoutRemovedStart,
 } from '../../../../../lib/jobs/core/rules/record-rules.js';
-import { entryForOldReplica } from '../../../../../lib/jobs/core/state/old-replicas.js';
+import { updateForOldReplica } from '../../../../../lib/jobs/core/state/old-replicas.js';
 import { newReceipt, withReceipt } from '../../../../../lib/jobs/core/rules/receipts.js';
 import type { RunEnd, TickRange } from '../../../../../lib/jobs/core/rules/record-rules.js';
 import {
   decodeRecord,
   encodeRecord,
   idOf,
-  traceOf,
+  tombstoneOf,
   type Ending,
   type JobRecord,
 } from '../../../../../lib/jobs/core/rules/record-format.js';
@@ -90,25 +90,25 @@ describe('the mark', () => {
     ['reports what came after that', DONE, tickAt(hours(3)), hours(2), { from: hours(1), to: hours(1) }],
     ['reports what came before that', DONE, tickAt(hours(3)), hours(1), { from: hours(2), to: hours(2) }],
   ])('%s', (...[, record, tick, firstMissed, reportedHere]) => {
-    const entry = moveMark(JOB, { ...viewOf(record, tick.due), reportedHere }, tick);
+    const recordUpdate = advanceWatermark(JOB, { ...viewOf(record, tick.due), reportedHere }, tick);
 
-    expect(entry.reports).toEqual(firstMissed === undefined ? [] : [{ kind: 'down', due: firstMissed }]);
-    expect(entry.record).toMatchObject({ mark: tick.due, progress: undefined });
+    expect(recordUpdate.reports).toEqual(firstMissed === undefined ? [] : [{ kind: 'down', due: firstMissed }]);
+    expect(recordUpdate.record).toMatchObject({ watermark: tick.due, progress: undefined });
   });
 
   it('of a timer has the times of Redis', () => {
-    const { record } = moveMark(JOB, viewOf(DONE, hours(2), 5_000), tickAt(hours(2), TIMER));
+    const { record } = advanceWatermark(JOB, viewOf(DONE, hours(2), 5_000), tickAt(hours(2), TIMER));
     expect(record).toMatchObject({ calledAt: hours(2) - 5_000, next: hours(3) - 5_000 });
   });
 });
 
 describe('the start of a run', () => {
   const start = (record: JobRecord, tick: Tick | undefined): JobRecord =>
-    beginRun(JOB, viewOf(record), tick, { due: tick?.due ?? 1, owner: 'b', startedAt: 1 }).record;
+    startRun(JOB, viewOf(record), tick, { due: tick?.due ?? 1, owner: 'b', startedAt: 1 }).record;
 
   it('moves the mark to its tick', () => {
     const progress = { runId: 'b@1', attempt: 1, crashes: 0 };
-    expect(start(DONE, tickAt(hours(1)))).toMatchObject({ mark: hours(1), begun: [hours(1), T], progress });
+    expect(start(DONE, tickAt(hours(1)))).toMatchObject({ watermark: hours(1), begun: [hours(1), T], progress });
   });
 
   it.each<[Ending, number]>([
@@ -125,8 +125,8 @@ describe('the start of a run', () => {
   });
 
   it('of an overtaken tick leaves the mark, and is remembered', () => {
-    const { mark, progress } = DONE;
-    expect(start(DONE, tickAt(T - 1, DATES))).toMatchObject({ mark, progress, begun: [T - 1, T] });
+    const { watermark, progress } = DONE;
+    expect(start(DONE, tickAt(T - 1, DATES))).toMatchObject({ watermark, progress, begun: [T - 1, T] });
   });
 });
 
@@ -144,10 +144,10 @@ describe('the end of a run', () => {
     ['leaves a later tick alone', afterRun(hours(1), 'failed'), shutDown, 'failed', 'failed', 0],
     ['stays "stopped"', stopRun(RUNNING)!.record, crashOf(RUN), 'stopped', 'interrupted', 1],
   ])('%s', (_, before, end, ending, state, reports) => {
-    const entry = endRun(before, end);
+    const recordUpdate = endRun(before, end);
 
-    expect(entry.record).toMatchObject({ progress: { ending }, run: { state } });
-    expect(entry.reports).toHaveLength(reports);
+    expect(recordUpdate.record).toMatchObject({ progress: { ending }, run: { state } });
+    expect(recordUpdate.reports).toHaveLength(reports);
   });
 
   it('is not changed by a forced release', () => {
@@ -161,7 +161,11 @@ describe('a start that Redis has lost', () => {
   it.each<[string, stored: JobRecord, restored: JobRecord]>([
     ['is put back if there is no record', { version: 0 }, { ...RUNNING, version: 0 }],
     ['replaces an older record', { ...afterRun(hours(-1), 'failed'), version: 2 }, { ...RUNNING, version: 2 }],
-    ['keeps a later mark', { version: 1, mark: hours(1) }, { version: 1, mark: hours(1), run: RUN, runFormat: 4 }],
+    [
+      'keeps a later mark',
+      { version: 1, watermark: hours(1) },
+      { version: 1, watermark: hours(1), run: RUN, runFormat: 4 },
+    ],
     ['keeps a later run', later, later],
   ])('%s', (_, stored, restored) => {
     expect(restoreStart(viewOf(stored), RUNNING)).toEqual(restored);
@@ -180,23 +184,23 @@ it.each<[string, stored: Partial<JobRecord>, seen: JobRecord, isOlder: boolean]>
   ['is older if it plans a tick of a trace', { next: T }, { version: 10, begun: [T] }, true],
   ['is not older if it is empty', {}, DONE, false],
   ['is not older if it was made anew', { next: hours(1) }, DONE, false],
-  ['is not older if it has a later mark', { mark: hours(1) }, DONE, false],
+  ['is not older if it has a later mark', { watermark: hours(1) }, DONE, false],
   ['is not older if it has the end of the run', DONE, RUNNING, false],
 ])('a record with a smaller version %s', (_, stored, seen, isOlder) => {
   expect(isOlderThan({ ...stored, version: 1 }, seen)).toBe(isOlder);
 });
 
 describe('the tick at the mark', () => {
-  const missed = moveMark(JOB, viewOf(RUNNING), tickAt(hours(1))).record;
-  const ofOldReplica = entryForOldReplica(JOB, viewOf(DONE, hours(1)), tickAt(hours(1)))!.record;
+  const missed = advanceWatermark(JOB, viewOf(RUNNING), tickAt(hours(1))).record;
+  const ofOldReplica = updateForOldReplica(JOB, viewOf(DONE, hours(1)), tickAt(hours(1)))!.record;
 
   it.each<[string, JobRecord, number | undefined]>([
     ['was missed if it has not begun', missed, hours(1)],
-    ['was missed if it is the first entry', moveMark(JOB, viewOf({ version: 0 }), tickAt(T)).record, T],
+    ['was missed if it is the first entry', advanceWatermark(JOB, viewOf({ version: 0 }), tickAt(T)).record, T],
     ['was not missed if it has begun', DONE, undefined],
     ['does not count after a later run by hand', { ...missed, run: { ...RUN, startedAt: hours(1.5) } }, undefined],
     ['was not missed if a replica without records has claimed it', ofOldReplica, undefined],
-    ['was not missed in format 3', { version: 1, mark: T, run: { ...RUN, due: 1, startedAt: 1 } }, undefined],
+    ['was not missed in format 3', { version: 1, watermark: T, run: { ...RUN, due: 1, startedAt: 1 } }, undefined],
   ])('%s', (_, record, missedTick) => {
     expect(missedTickOf(decodeRecord(encodeRecord(record)))).toBe(missedTick);
   });
@@ -223,7 +227,7 @@ describe.each([
     ['has begun if another replica has closed the run', afterRun(T, 'crashed'), idOf(RUN), 'before the mark'],
     ['has begun if it had an earlier attempt', afterRun(T, undefined, 1), idOf(RUN), 'before the mark'],
   ])('%s', (_, removed, ownRunId, position) => {
-    const view = { ...viewOf(traceOf(removed)), removedRun: removed.run };
+    const view = { ...viewOf(tombstoneOf(removed)), removedRun: removed.run };
     expect(positionOf(JOB, withoutRemovedStart(view, ownRunId), tick)).toBe(position);
   });
 });
@@ -244,7 +248,7 @@ describe('a record', () => {
     expect(decodeRecord({ version: 7, text: JSON.stringify({ tick: T, ...fields }) })).toEqual({
       ...fields,
       version: 7,
-      mark: T,
+      watermark: T,
       progress: { runId: idOf(RUN), attempt, ...progress },
       begun: [T],
       receipts: [],

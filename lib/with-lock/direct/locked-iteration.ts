@@ -4,8 +4,8 @@ import type { Lock } from '../../interfaces/lock.interface.js';
 import { isThenable, startIfLazy } from '../../nest/reflection/thenable.js';
 import { lossToThrow } from '../call/call-policy.js';
 import { releaseAfterCall } from '../call/service-adapter.js';
-import type { LockedMethod, PlainCall } from '../method/locked-method.js';
-import { acquireForPlainCall, isAsyncIterable } from './plain-call.js';
+import type { LockedMethod, DirectCall } from '../method/locked-method.js';
+import { acquireForDirectCall, isAsyncIterable } from './direct-call.js';
 
 export type Iteration = AsyncGenerator<unknown, unknown, unknown>;
 type Values = AsyncIterable<unknown, unknown, unknown>;
@@ -15,7 +15,7 @@ type Step = IteratorResult<unknown, unknown>;
  * Runs a method whose result is iterated, under its lock. The body of a generator starts when its caller requests the
  * first value, so the lock is acquired then. It is held until the iteration ends, or the caller leaves it.
  */
-export async function* iterateLocked(call: PlainCall, acquire = acquireForPlainCall): Iteration {
+export async function* iterateLocked(call: DirectCall, acquire = acquireForDirectCall): Iteration {
   const decision = await acquire(call);
   if (decision.action === 'skip') {
     return isAsyncIterable(decision.fallback) ? yield* decision.fallback : decision.fallback;

@@ -13,7 +13,7 @@ export const HASH_MARK = '%#';
  * Shortens a key that is too long to its beginning, which operators can read, and the hash of the whole key. The caller
  * must have checked the key's parts, because the result is marked as trusted.
  */
-export function fitKey(key: string): string {
+export function shortenLongKey(key: string): string {
   // A UTF-16 code unit takes at most three bytes, so short keys need not be measured.
   if (key.length <= MAX_KEY_BYTES / 3 || Buffer.byteLength(key) <= MAX_KEY_BYTES) return trustKey(key);
 

@@ -6,16 +6,16 @@ import { CancellationToken } from '../../engine/util/cancellation-token.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import { isThenable } from '../../nest/reflection/thenable.js';
 import { lossToThrow } from '../call/call-policy.js';
-import type { PlainCall } from '../method/locked-method.js';
+import type { DirectCall } from '../method/locked-method.js';
 import { captureCaller, type AsCaller } from './caller-context.js';
-import { acquireForPlainCall, callLocked } from './plain-call.js';
+import { acquireForDirectCall, callLocked } from './direct-call.js';
 import { SubscriberWatch } from './subscriber-watch.js';
 import { WatchedObservable } from './watched-observable.js';
 
 const UNSUBSCRIBED = new Error('The subscriber left while it waited for the lock.');
 
 /** The result of a method that declares an Observable. Each subscription runs the method under its own lock. */
-export function observeLocked(call: PlainCall): Observable<unknown> {
+export function observeLocked(call: DirectCall): Observable<unknown> {
   const asCaller = captureCaller();
   const runs = new Observable((subscriber) => new LockedSubscription(call, asCaller, subscriber).start());
   return new WatchedObservable(new SubscriberWatch(call.method, runs));
@@ -39,7 +39,7 @@ class LockedSubscription {
   readonly #heldBack: unknown[] = [];
 
   constructor(
-    private readonly call: PlainCall,
+    private readonly call: DirectCall,
     private readonly asCaller: AsCaller,
     private readonly subscriber: Subscriber<unknown>,
   ) {}
@@ -50,7 +50,7 @@ class LockedSubscription {
     subscriber.add(() => cancellation.cancel(UNSUBSCRIBED));
 
     const body = (lock: Lock | undefined): Promise<unknown> => this.#run(lock);
-    callLocked({ ...call, body }, () => asCaller(() => acquireForPlainCall(call, cancellation))).then(
+    callLocked({ ...call, body }, () => asCaller(() => acquireForDirectCall(call, cancellation))).then(
       // This is the last value, or the fallback of a call that has not run.
       (rest) => asObservable(rest).subscribe(subscriber),
       (error: unknown) => subscriber.error(error),

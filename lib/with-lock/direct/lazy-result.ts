@@ -4,18 +4,18 @@ import { lockLog } from '../../events/redis-lock.logger.js';
 import { ignoreFailure, isThenable } from '../../nest/reflection/thenable.js';
 import type { CallDecision } from '../call/call-policy.js';
 import { releaseAfterCall } from '../call/service-adapter.js';
-import type { MethodBody, PlainCall } from '../method/locked-method.js';
+import type { MethodBody, DirectCall } from '../method/locked-method.js';
 import { captureCaller, type AsCaller } from './caller-context.js';
+import { acquireForDirectCall, callLocked, isAsyncIterable } from './direct-call.js';
 import { iterateLocked, type Iteration } from './locked-iteration.js';
 import { watchMissingMembers } from './missing-members.js';
-import { acquireForPlainCall, callLocked, isAsyncIterable } from './plain-call.js';
 import { isRefusal, refuseObservable } from './undeclared-observable.js';
 
 /** A caller that awaits a mere iterable gets an iteration in its place, which acquires the lock again. */
 const standIns = new WeakSet<object>();
 
 /**
- * The result of a plain call of a method that is neither `async` nor `async *`.
+ * The result of a direct call of a method that is neither `async` nor `async *`.
  *
  * The method only runs once it has its lock, so nobody knows yet whether it will return a promise or an async iterable.
  * This object is both: callers can await it, or iterate it with `for await`. They can do both if the method's result
@@ -44,7 +44,7 @@ export class LazyResult extends Promise<unknown> implements Iteration {
     });
   }
 
-  static begin(call: PlainCall, { mayBeObservable }: { readonly mayBeObservable: boolean }): LazyResult {
+  static begin(call: DirectCall, { mayBeObservable }: { readonly mayBeObservable: boolean }): LazyResult {
     const { target } = call.method;
     const asCaller = captureCaller();
     let outcome: { readonly result: unknown } | undefined;
@@ -170,16 +170,16 @@ class EarlyRequest {
   #unused: Promise<CallDecision> | undefined;
 
   constructor(
-    call: PlainCall,
+    call: DirectCall,
     private readonly asCaller: AsCaller,
   ) {
-    this.#unused = (async () => acquireForPlainCall(call))();
+    this.#unused = (async () => acquireForDirectCall(call))();
     ignoreFailure(this.#unused);
   }
 
   /** The first use of the result gets the outcome of this request. Later ones ask again. */
-  readonly acquire = (call: PlainCall): Promise<CallDecision> => {
-    const decided = this.#unused ?? this.asCaller(() => acquireForPlainCall(call));
+  readonly acquire = (call: DirectCall): Promise<CallDecision> => {
+    const decided = this.#unused ?? this.asCaller(() => acquireForDirectCall(call));
     this.#unused = undefined;
     return decided;
   };

@@ -8,7 +8,7 @@ import { isStruckAt } from './reports.js';
 /** "Ticks are at least minHold apart." If the key of a tick ends early, the next claim still belongs to that tick. */
 export function ticksOfInterval(inquiry: Inquiry): Claim[] {
   const { history, commandsMs } = inquiry;
-  const begun = history.starts.flatMap(({ mark, run }) => (mark === run.due ? [mark] : []));
+  const begun = history.starts.flatMap(({ watermark, run }) => (watermark === run.due ? [watermark] : []));
 
   const ticks: Claim[] = [];
   for (const claim of history.claims) {
@@ -24,12 +24,12 @@ export function ticksOfInterval(inquiry: Inquiry): Claim[] {
 function timeOfTick(inquiry: Inquiry, due: number): Span {
   const { calls, claims, writes } = inquiry.history;
   const claim = claims.find((each) => each.due === due);
-  const enteredAt = writes.find(({ mark }) => mark === due)?.at ?? claim?.at ?? Infinity;
+  const recordedAt = writes.find(({ watermark }) => watermark === due)?.at ?? claim?.at ?? Infinity;
 
-  const from = calls.find((call) => call.due === due)?.at ?? enteredAt;
+  const from = calls.find((call) => call.due === due)?.at ?? recordedAt;
   const isSmooth =
     claim !== undefined && inquiry.couldWrite(claim.life, claim.at) && claim.life.to > claim.at + inquiry.commandsMs;
-  return { from, to: isSmooth ? Math.min(claim.at, enteredAt) : enteredAt };
+  return { from, to: isSmooth ? Math.min(claim.at, recordedAt) : recordedAt };
 }
 
 /** A tick that waits for a long run or a pause runs when the lock is free. */
@@ -61,17 +61,19 @@ export function checkFollowingTick(inquiry: Inquiry, previous: Claim): void {
   const chance = findChance(inquiry, { from: due, to: until }, reactionOf(inquiry), isAnyReady);
   if (chance === undefined) return;
 
-  const isEntered = history.writes.some((write) => write.at >= calledAt && write.at < due);
+  const isRecorded = history.writes.some((write) => write.at >= calledAt && write.at < due);
   // If the record was lost just before the previous tick, a replica that starts later makes one that lacks that tick.
   const lastWrite = history.writes.findLast((write) => write.at < calledAt);
-  const hasMark = history.writes.some((write) => write.at >= calledAt && write.at < due && write.mark !== undefined);
-  const isMadeAnew = !hasMark && inquiry.losesData(lastWrite?.at ?? -Infinity, at);
+  const hasWatermark = history.writes.some(
+    (write) => write.at >= calledAt && write.at < due && write.watermark !== undefined,
+  );
+  const isMadeAnew = !hasWatermark && inquiry.losesData(lastWrite?.at ?? -Infinity, at);
   const hasRival = lastRivalBefore(inquiry, period, chance.to) >= at;
   const what = `due at ${due.toFixed(0)}, a replica could have begun it from ${chance.from.toFixed(0)}`;
   inquiry.report('made up for', 'a missed tick of an interval is not', what, {
     ...limitsOf(inquiry, { from: earliest, to: chance.to }),
     abandonedClaim: hasAbandonedClaim(inquiry, { from: calledAt, to: chance.to }),
-    noRecord: !isEntered || isMadeAnew || inquiry.forgets(at, chance.to),
+    noRecord: !isRecorded || isMadeAnew || inquiry.forgets(at, chance.to),
     changedSchedule: hasRival && plannedAt(inquiry, period, chance.to) >= due,
   });
 }

@@ -1,4 +1,4 @@
-// A plain call acquires and releases in the proxy. The header of ../with-lock.decorator.ts compares it with a request.
+// A direct call acquires and releases in the proxy. The header of ../with-lock.decorator.ts compares it with a request.
 import { runHolding } from '../../engine/scope/async-scope.js';
 import type { CancellationToken } from '../../engine/util/cancellation-token.js';
 import { noteInterrupted } from '../../errors/interrupted-work.js';
@@ -10,7 +10,7 @@ import { acquireForCall } from '../call/acquire-for-call.js';
 import { lossToThrow, type CallDecision } from '../call/call-policy.js';
 import { adapterOf, releaseAfterCall } from '../call/service-adapter.js';
 import { callContext } from '../key/key-context.js';
-import { decoratorOf, type LockedMethod, type PlainCall } from '../method/locked-method.js';
+import { decoratorOf, type LockedMethod, type DirectCall } from '../method/locked-method.js';
 import { findLockService } from './find-lock-service.js';
 
 /**
@@ -19,7 +19,7 @@ import { findLockService } from './find-lock-service.js';
  *
  * Performance: this is one function, because each further async function would add a promise to every call.
  */
-export async function callLocked(call: PlainCall, acquire = acquireForPlainCall): Promise<unknown> {
+export async function callLocked(call: DirectCall, acquire = acquireForDirectCall): Promise<unknown> {
   const { method, body } = call;
   const decision = await acquire(call);
   if (decision.action === 'skip') return decision.fallback;
@@ -43,13 +43,13 @@ export async function callLocked(call: PlainCall, acquire = acquireForPlainCall)
   return result;
 }
 
-export function acquireForPlainCall(call: PlainCall, cancellation?: CancellationToken): Promise<CallDecision> {
+export function acquireForDirectCall(call: DirectCall, cancellation?: CancellationToken): Promise<CallDecision> {
   const { method, args } = call;
   return acquireForCall(method, adapterOf(serviceOf(call)), callContext(method.target, args), cancellation);
 }
 
 /** The lock service that Nest has injected into the instance, or else that of its app. */
-export function serviceOf({ method, self }: Pick<PlainCall, 'method' | 'self'>): RedisLockService {
+export function serviceOf({ method, self }: Pick<DirectCall, 'method' | 'self'>): RedisLockService {
   const injected = (self as { [property: symbol]: RedisLockService | undefined } | undefined)?.[method.serviceProperty];
   return injected ?? findLockService(method, self);
 }

@@ -30,21 +30,21 @@ import type { InternalName } from '../reflection/internals.js';
 import * as metadata from '../reflection/nest-metadata.js';
 import type { Method } from '../reflection/replacement.js';
 import * as schedule from '../reflection/schedule-metadata.js';
-import { ownKeysOf, type MarkedMethod, type Traces } from './app-traces.js';
+import { ownKeysOf, type MarkedMethod, type MetadataIndex } from './metadata-index.js';
 
 /** Whether the internal has changed. */
-type Sign = (app: Traces) => boolean;
+type ChangeCheck = (app: MetadataIndex) => boolean;
 
 /** For an internal that only shows in a call, a key or a job. The code that uses it reports the change. */
-const SHOWS_IN_USE: Sign = () => false;
+const CHECKED_WHERE_USED: ChangeCheck = () => false;
 
 // Members of @nestjs/core
 
-function moduleLacks(member: string): Sign {
+function moduleLacks(member: string): ChangeCheck {
   return ({ modules }) => modules.size > 0 && ![...modules.values()].some((module) => member in module);
 }
 
-function wrapperLacks(member: string): Sign {
+function wrapperLacks(member: string): ChangeCheck {
   return ({ modules }) => {
     const [module] = modules.values();
     // Every module provides its own class first.
@@ -53,7 +53,7 @@ function wrapperLacks(member: string): Sign {
   };
 }
 
-function configLacks(member: string): Sign {
+function configLacks(member: string): ChangeCheck {
   return () => !(member in ApplicationConfig.prototype);
 }
 
@@ -62,7 +62,7 @@ function hasPreRequestHooks(): boolean {
   return 'registerPreRequestHook' in ApplicationConfig.prototype;
 }
 
-function consumersLack(consumer: 'guardsConsumer' | 'interceptorsConsumer', method?: string): Sign {
+function consumersLack(consumer: 'guardsConsumer' | 'interceptorsConsumer', method?: string): ChangeCheck {
   return (app) => {
     const found = consumersOf(app.modules)[consumer];
     const isMissing = method === undefined ? found === undefined : found !== undefined && !(method in found);
@@ -93,7 +93,9 @@ function probe(create: () => (...target: any[]) => unknown, on: 'class' | 'metho
   return written.flat().length === 0 ? undefined : { type: Probed, method: descriptor.value };
 }
 
-function misreads(...[create, on, reads]: [...Parameters<typeof probe>, reads: (probe: Probe) => boolean]): Sign {
+function misreads(
+  ...[create, on, reads]: [...Parameters<typeof probe>, reads: (probe: Probe) => boolean]
+): ChangeCheck {
   return () => {
     const probed = probe(create, on);
     return probed !== undefined && !reads(probed);
@@ -103,13 +105,13 @@ function misreads(...[create, on, reads]: [...Parameters<typeof probe>, reads: (
 function misreadsParameter(
   create: () => ParameterDecorator,
   reads: (kind: string, parameter: metadata.MethodParameter) => boolean,
-): Sign {
+): ChangeCheck {
   return misreads(create, 'parameter', ({ type }) =>
     metadata.parametersOf(type, PROBED).some((each) => reads(...each)),
   );
 }
 
-function misreadsKey(create: () => MethodDecorator, key: string): Sign {
+function misreadsKey(create: () => MethodDecorator, key: string): ChangeCheck {
   return misreads(create, 'method', ({ method }) => Reflect.hasMetadata(key, method));
 }
 
@@ -128,7 +130,7 @@ const KINDS = [
 // Metadata of the optional packages
 
 /** A decorator writes both keys. Another library may imitate a part of it, so one method with `key` is proof enough. */
-function lacksBeside(witness: string, key: string): Sign {
+function lacksCompanionKey(witness: string, key: string): ChangeCheck {
   return (app) => app.methodsWith(witness).length > 0 && app.methodsWith(key).length === 0;
 }
 
@@ -138,7 +140,7 @@ const RESOLVER_NAME = 'graphql:resolver_name';
 const REQUEST_HANDLER = 1;
 
 /** Whether a class or a method has a name that comes with a type. Some versions leave `@Resolver()` without a name unmarked. */
-function hasResolvers(app: Traces): boolean {
+function hasResolvers(app: MetadataIndex): boolean {
   const isOperation = ({ keys }: MarkedMethod): boolean => !keys.includes(metadata.FIELD_RESOLVER);
   return app.methodsWith(RESOLVER_NAME).some(isOperation) || app.classesWith(RESOLVER_NAME).length > 0;
 }
@@ -149,14 +151,14 @@ function isFlag(key: unknown, { method }: MarkedMethod): boolean {
 }
 
 /** `@SubscribeMessage()` writes a flag and the name of the message. */
-function hasUnknownMessageMark(app: Traces): boolean {
+function hasUnknownMessageMark(app: MetadataIndex): boolean {
   const isHandler = (each: MarkedMethod): boolean =>
     Reflect.hasMetadata(GATEWAY_OPTIONS, each.type) && each.keys.some((key) => isFlag(key, each));
   return app.methodsWith('message').some(isHandler) && app.methodsWith(metadata.SOCKET_MESSAGE).length === 0;
 }
 
 /** `@ResolveReference()` writes a single flag, on a method of a resolver that usually has its name. */
-function hasUnknownReferenceMark(app: Traces): boolean {
+function hasUnknownReferenceMark(app: MetadataIndex): boolean {
   const resolvesReferences = (each: MarkedMethod): boolean =>
     each.name === 'resolveReference' &&
     Reflect.hasMetadata(RESOLVER_NAME, each.type) &&
@@ -177,7 +179,7 @@ const EVENT_BUS: Provider = ['EventBus', 'CqrsModule'];
 const QUEUE_ACCESSOR: Provider = ['BullMetadataAccessor', 'BullModule'];
 
 /** The event bus of the package finds the events of a class that lacks our key. */
-function hasUnknownEventsHandler(app: Traces): boolean {
+function hasUnknownEventsHandler(app: MetadataIndex): boolean {
   const [bus] = app.providersNamed(...EVENT_BUS);
   if (bus === undefined) return false;
 
@@ -193,7 +195,7 @@ function hasUnknownEventsHandler(app: Traces): boolean {
  *
  * @param witness - a member that tells two packages apart whose accessors have the same names.
  */
-function readsOtherKey(accessor: Provider, method: string, key: string, witness = method): Sign {
+function readsOtherKey(accessor: Provider, method: string, key: string, witness = method): ChangeCheck {
   return (app) => {
     const asked: unknown[] = [];
     const reflector = { get: (each: unknown) => void asked.push(each) };
@@ -211,11 +213,11 @@ function scheduleTypeOf({ method }: MarkedMethod): unknown {
 }
 
 /** The methods with these options of a schedule. An app may switch a schedule off by clearing its type. */
-function scheduledWith(app: Traces, key: string): readonly MarkedMethod[] {
+function scheduledWith(app: MetadataIndex, key: string): readonly MarkedMethod[] {
   return app.methodsWith(key).filter((each) => (scheduleTypeOf(each) ?? false) !== false);
 }
 
-function misreadsSchedule(reader: string, key: string, field: string): Sign {
+function misreadsSchedule(reader: string, key: string, field: string): ChangeCheck {
   const lacksField = ({ method }: MarkedMethod): boolean => !(field in Object(Reflect.getMetadata(key, method)));
   return (app) => {
     const methods = scheduledWith(app, key);
@@ -224,7 +226,7 @@ function misreadsSchedule(reader: string, key: string, field: string): Sign {
 }
 
 /** Version 4.0 has neither the options nor their token. */
-function hasOptionsUnderOtherToken(app: Traces): boolean {
+function hasOptionsUnderOtherToken(app: MetadataIndex): boolean {
   const hasSwitches = (options: unknown): boolean =>
     Object.values(schedule.SWITCHES).every((name) => typeof Reflect.get(Object(options), name) === 'boolean');
 
@@ -237,12 +239,12 @@ function hasOptionsUnderOtherToken(app: Traces): boolean {
 }
 
 /** The class has `witness`, and all of the members but one. */
-function lacksOneOf(members: readonly string[], witness: string, name: string): Sign {
+function lacksOneOf(members: readonly string[], witness: string, name: string): ChangeCheck {
   const lacksOne = (prototype: object): boolean => members.filter((member) => !(member in prototype)).length === 1;
   return (app) => app.providersNamed(name).some(({ prototype }) => witness in prototype && lacksOne(prototype));
 }
 
-export const SIGNS: Readonly<Record<InternalName, Sign>> = {
+export const CHANGE_CHECKS: Readonly<Record<InternalName, ChangeCheck>> = {
   'Module.providers': moduleLacks('providers'),
   'Module.controllers': moduleLacks('controllers'),
   'Module.exports': moduleLacks('exports'),
@@ -271,8 +273,8 @@ export const SIGNS: Readonly<Record<InternalName, Sign>> = {
     hasPreRequestHooks() && configLacks('getGlobalPreRequestHooks')(app) && app.getsMessages(),
   'IntrinsicException as the parent of HttpException': (app) =>
     hasPreRequestHooks() && Reflect.getPrototypeOf(HttpException) === Error && app.getsMessages(),
-  'KafkaContext.getHeartbeat()': SHOWS_IN_USE,
-  'the heartbeat() of eachMessage': SHOWS_IN_USE,
+  'KafkaContext.getHeartbeat()': CHECKED_WHERE_USED,
+  'the heartbeat() of eachMessage': CHECKED_WHERE_USED,
 
   "the metadata 'path'": misreadsKey(() => Get(), metadata.PATH),
   "the metadata 'method'": misreadsKey(() => Get(), metadata.METHOD),
@@ -317,23 +319,27 @@ export const SIGNS: Readonly<Record<InternalName, Sign>> = {
     const isUnknown = ({ method }: MarkedMethod): boolean =>
       !known.includes(Reflect.getMetadata(metadata.MESSAGE_KIND, method));
     return (
-      lacksBeside(PATTERN_EXTRAS, metadata.MESSAGE_KIND)(app) || app.methodsWith(metadata.MESSAGE_KIND).some(isUnknown)
+      lacksCompanionKey(PATTERN_EXTRAS, metadata.MESSAGE_KIND)(app) ||
+      app.methodsWith(metadata.MESSAGE_KIND).some(isUnknown)
     );
   },
-  RpcParamtype: SHOWS_IN_USE,
+  RpcParamtype: CHECKED_WHERE_USED,
   "the metadata 'websockets:is_gateway'": (app) =>
     app.classesWith(GATEWAY_OPTIONS).length > 0 && app.classesWith(metadata.GATEWAY).length === 0,
   "the metadata 'websockets:message_mapping'": hasUnknownMessageMark,
-  WsParamtype: SHOWS_IN_USE,
+  WsParamtype: CHECKED_WHERE_USED,
   "the metadata 'graphql:resolver_type'": (app) =>
     hasResolvers(app) &&
     app.methodsWith(metadata.RESOLVER_TYPE).length === 0 &&
     app.classesWith(metadata.RESOLVER_TYPE).length === 0,
-  "the metadata 'graphql:resolve_property'": lacksBeside('graphql:field_resolver_middleware', metadata.FIELD_RESOLVER),
+  "the metadata 'graphql:resolve_property'": lacksCompanionKey(
+    'graphql:field_resolver_middleware',
+    metadata.FIELD_RESOLVER,
+  ),
   "the metadata 'graphql:resolve_reference'": hasUnknownReferenceMark,
-  GqlParamtype: SHOWS_IN_USE,
+  GqlParamtype: CHECKED_WHERE_USED,
 
-  'TcpSocket.netSocket': SHOWS_IN_USE,
+  'TcpSocket.netSocket': CHECKED_WHERE_USED,
 
   "the metadata 'SCHEDULER_TYPE'": readsOtherKey(SCHEDULE_ACCESSOR, 'getSchedulerType', schedule.SCHEDULER_TYPE),
   "the metadata 'SCHEDULE_CRON_OPTIONS'": misreadsSchedule('getCronMetadata', schedule.CRON_OPTIONS, 'cronTime'),
@@ -353,7 +359,7 @@ export const SIGNS: Readonly<Record<InternalName, Sign>> = {
     app
       .providersNamed(...SCHEDULE_REGISTRY)
       .some(({ prototype }) => 'doesExist' in prototype && !schedule.REGISTRY_LISTS.every((list) => list in prototype)),
-  'the context and the schedule of a CronJob': SHOWS_IN_USE,
+  'the context and the schedule of a CronJob': CHECKED_WHERE_USED,
 
   "the metadata 'EVENT_LISTENER_METADATA'": readsOtherKey(
     EVENTS_ACCESSOR,

@@ -60,7 +60,7 @@ interface Slot {
  *    long as the job has been quiet. `PollQueue` bounds their rate.
  * 3. **As a retry.** While Redis does not work, `SharedRetry` tries for all jobs. The ticks themselves report the outage.
  */
-export class PlanWatch {
+export class JobWatcher {
   /** Several methods may have one name. */
   readonly #byName = new Map<string, readonly Slot[]>();
   readonly #polls: PollQueue<Slot>;

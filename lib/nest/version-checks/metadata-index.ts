@@ -3,12 +3,12 @@ import { getsMessages } from '../messages/message-handlers.js';
 import { classesOf, methodsOf, type ClassMethod, type Module } from '../reflection/discovery.js';
 
 /**
- * The traces that packages have left in an app: their metadata and their providers. signs-of-change.ts reads them.
+ * The traces that packages have left in an app: their metadata and their providers. change-checks.ts reads them.
  *
  * Performance: a large app has thousands of methods, so each list is made only once.
  */
-export class Traces {
-  static readonly #ofApps = new WeakMap<ModulesContainer, Traces>();
+export class MetadataIndex {
+  static readonly #ofApps = new WeakMap<ModulesContainer, MetadataIndex>();
 
   #classes: readonly object[] | undefined;
   #methodsByKey: ReadonlyMap<unknown, readonly MarkedMethod[]> | undefined;
@@ -16,10 +16,10 @@ export class Traces {
 
   private constructor(readonly modules: ModulesContainer) {}
 
-  static of(modules: ModulesContainer): Traces {
-    const traces = Traces.#ofApps.get(modules) ?? new Traces(modules);
-    Traces.#ofApps.set(modules, traces);
-    return traces;
+  static of(modules: ModulesContainer): MetadataIndex {
+    const index = MetadataIndex.#ofApps.get(modules) ?? new MetadataIndex(modules);
+    MetadataIndex.#ofApps.set(modules, index);
+    return index;
   }
 
   classesWith(key: string): readonly object[] {

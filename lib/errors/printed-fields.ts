@@ -9,7 +9,7 @@ type Inspect = (value: object, options: object) => string;
  * Makes logs and JSON show only the chosen fields of a class's instances. The other fields are internal, and may lead
  * to tokens and passwords.
  */
-export function showAs<T extends object>(name: string, prototype: T, fieldsOf: (self: T) => object): void {
+export function setPrintedFields<T extends object>(name: string, prototype: T, fieldsOf: (self: T) => object): void {
   const read = (self: T): object => {
     try {
       return fieldsOf(self);
