@@ -5,13 +5,13 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 
-/** A clock change affects the replies of `cron` for less than this time, before and after it. */
+/** A daylight saving time (DST) change only affects `cron`'s results within this time before and after it. */
 const REACH_OF_CHANGE_MS = 3 * HOUR_MS;
 
-/** Bounds the memory of a planner. It is enough for six hours of a pattern with a tick in each minute. */
+/** The size limit of each planner's caches. It covers six hours of a pattern that fires every minute. */
 const MAX_REPLIES = 512;
 
-/** Bounds the memory of an app that makes up patterns while it runs. */
+/** The size limit of the planner cache, for apps that keep generating new cron patterns at runtime. */
 const MAX_PLANNERS = 1_000;
 
 /** A time zone of Luxon, the date library of `cron`. */
@@ -20,41 +20,48 @@ interface Zone {
   offset(time: number): number;
 }
 
-/** The public members of `CronTime`, in versions 3.1 to 4.4 of `cron`. `CronJobLike` only promises the last one. */
+/**
+ * The public members of `CronTime` in `cron` 3.1 to 4.4. Most are optional, because our `CronJobLike` type only
+ * requires `getNextDateFrom`.
+ */
 export interface CronTime {
   /** The pattern, or a Luxon `DateTime` if `realDate` is set. */
   readonly source?: unknown;
   readonly realDate?: boolean;
   readonly timeZone?: string;
   readonly utcOffset?: number;
-  /** The next firing from now. */
+  /** Returns the next fire time. It is only called to find out which time zone `cron` uses. */
   sendAt?(): { readonly zone: Zone };
   /** The six fields of the pattern, starting with the seconds. */
   toJSON?(): readonly string[];
   readonly getNextDateFrom: (start: Date, zone?: Zone | string) => { toMillis(): number };
 }
 
-/** Two consecutive firings of a running job. */
+/** Two consecutive fire times of a `CronJob` whose timer keeps running, in milliseconds since 1970. */
 export interface Step {
   readonly from: number;
   readonly to: number;
 }
 
-/** The versions of `cron` plan differently, so each implementation has planners of its own. */
+/**
+ * Cached planners, by `cron` implementation and then by pattern and zone. An app may load several versions of `cron`,
+ * which calculate different fire times, so the `getNextDateFrom` function identifies the version.
+ */
 const planners = new WeakMap<CronTime['getNextDateFrom'], Map<string, CronPlanner>>();
 
 /**
- * Asks `cron` which firing it plans for a job that starts at a given time. Around a clock change, the replies for
- * different times may contradict each other. `CronSchedule` resolves that.
+ * Asks `cron` when a job would first fire if it were started at a given time. Around a daylight saving time change, the
+ * answers for different start times may contradict each other. `CronSchedule` resolves those conflicts.
  *
- * Performance: a reply takes up to several milliseconds. So replies are kept, and equal patterns share a planner.
+ * Performance: one answer can take several milliseconds. So answers are cached, and jobs with the same pattern and zone
+ * share a planner.
  */
 export class CronPlanner implements ForwardTicks {
   readonly resolution: number;
   readonly #time: CronTime;
   readonly #zone: Zone | undefined;
   readonly #replies = new Map<number, number>();
-  /** By the number of the day since 1970. */
+  /** Caches the results of `stepsAtChangeNear()`. The key is the number of days since 1970. */
   readonly #stepsAtChange = new Map<number, readonly Step[]>();
 
   static of(time: CronTime): CronPlanner {
@@ -68,29 +75,38 @@ export class CronPlanner implements ForwardTicks {
 
   private constructor(time: CronTime) {
     this.#time = time;
-    // The options do not always name the zone: `timeZone: ''` is UTC in cron 4.4, and the system's zone in cron 3.
+    // Ask `cron` which zone it really uses, because the options can be ambiguous: `timeZone: ''` means UTC in cron 4.4,
+    // but the system's zone in cron 3.
     this.#zone = time.sendAt?.().zone;
     this.resolution = time.toJSON?.()[0] === '0' ? MINUTE_MS : SECOND_MS;
   }
 
   nextAfter(time: number): number {
-    // Without a zone, this is an imitation of `CronTime`, whose ticks may be at any millisecond.
+    // A real `CronTime` always yields a zone. A custom implementation may fire at any millisecond, so skip the rounding
+    // and caching below.
     if (this.#zone === undefined) return this.#ask(time, this.#time.timeZone);
 
-    // Performance: `cron` tries one second after another, so it starts at the last one that has the same reply.
+    // Performance: `cron` searches second by second. If the pattern only fires on full minutes, every start within a
+    // minute gives the same result, so start at second 59. For other patterns, round down to the second.
     const start = time - (time % this.resolution) + this.resolution - SECOND_MS;
     return remember(this.#replies, MAX_REPLIES, start, () => this.#planAt(start));
   }
 
-  /** The steps within which the replies may contradict each other. Empty unless the clocks change around that day. */
+  /**
+   * Returns the pairs of consecutive firings that span a daylight saving time change on or near the day of `time`, if
+   * there is one. Between two such firings, `cron`'s result may depend on where its search starts.
+   */
   stepsAtChangeNear(time: number): readonly Step[] {
     const day = Math.floor(time / DAY_MS);
     return remember(this.#stepsAtChange, MAX_REPLIES, day, () => this.#findStepsAtChange(day));
   }
 
   /**
-   * Of a time of day that occurs twice, cron 4 picks the one with the zone's present offset. For a running job, the
-   * present is `start`. This gives that job's reply in any season.
+   * Returns the next fire time that `cron` would calculate if the current time were `start`.
+   *
+   * When the clocks go back, a time such as 2:30 occurs twice. cron 4 picks the occurrence with the zone's current UTC
+   * offset, so its answer depends on the season in which it is asked. This method goes by the offset at `start`
+   * instead.
    */
   #planAt(start: number): number {
     const next = this.#ask(start, this.#zone);
@@ -116,7 +132,8 @@ export class CronPlanner implements ForwardTicks {
     const change = this.#findClockChange(day * DAY_MS - REACH_OF_CHANGE_MS, (day + 1) * DAY_MS + REACH_OF_CHANGE_MS);
     if (change === undefined) return [];
 
-    // Chatham changes its clocks at 2:45. There, cron 3 already overlooks a tick at 2:00 if it searches from 1:45.
+    // Also cover the hour before the change. Pacific/Chatham changes its clocks at 2:45, and cron 3 overlooks a tick at
+    // 2:00 there when it searches from as early as 1:45.
     return [this.#stepAcross(change - HOUR_MS), this.#stepAcross(change)];
   }
 
@@ -125,7 +142,10 @@ export class CronPlanner implements ForwardTicks {
     return { from, to: this.nextAfter(from) };
   }
 
-  /** The first moment with a new offset. No zone changes its clocks twice within two days. */
+  /**
+   * Returns the first moment in the range at which the zone has a new UTC offset, if any. A binary search is enough,
+   * because no zone changes its clocks twice within two days.
+   */
   #findClockChange(from: number, to: number): number | undefined {
     const oldOffset = this.#offsetAt(from);
     if (this.#offsetAt(to) === oldOffset) return undefined;
@@ -150,7 +170,7 @@ function fixedZone(offsetMs: number): string {
   return `UTC${offsetMs < 0 ? '-' : '+'}${Math.floor(minutes / 60)}:${String(minutes % 60).padStart(2, '0')}`;
 }
 
-/** Calculates the value of a key only once. A full cache starts over. */
+/** Returns the cached value for `key`, or calculates and caches it. A cache that has reached `limit` is cleared. */
 function remember<K, V>(cache: Map<K, V>, limit: number, key: K, calculate: () => V): V {
   if (cache.has(key)) return cache.get(key) as V;
 

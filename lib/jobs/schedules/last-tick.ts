@@ -1,14 +1,17 @@
-/** Ticks that can only be looked up forward. */
+/** A schedule that can find the next tick after a given time, but not the previous one. */
 export interface ForwardTicks {
   /** No two ticks are closer than this many milliseconds. */
   readonly resolution: number;
   nextAfter(time: number): number;
 }
 
-/** No pattern has a longer gap between two ticks. `cron` gives up its own search after this time. */
+/** Eight years: the longest gap between two ticks of any cron pattern. `cron` limits its own search to this too. */
 export const LONGEST_GAP_MS = 8 * 366 * 24 * 3_600_000;
 
-/** The last tick from `from` to `to`, both included. Looks back further and further for any tick, and then bisects. */
+/**
+ * Returns the last tick between `from` and `to`, inclusive. The schedule can only search forward, so this doubles a
+ * window that ends at `to` until it contains a tick, and then does a binary search.
+ */
 export function findLastTick(ticks: ForwardTicks, from: number, to: number): number | undefined {
   for (let span = ticks.resolution; ; span *= 2) {
     const start = Math.max(to - span, from - 1);
@@ -19,7 +22,7 @@ export function findLastTick(ticks: ForwardTicks, from: number, to: number): num
   }
 }
 
-/** The last tick up to `to`, given one tick that is not later. */
+/** Finds the last tick at or before `to` by binary search. `known` is any tick at or before `to`. */
 function bisect(ticks: ForwardTicks, known: number, to: number): number {
   let last = known;
   let limit = to;

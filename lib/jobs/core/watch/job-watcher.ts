@@ -8,63 +8,76 @@ import { PollQueue } from './poll-queue.js';
 import { SharedRetry } from './shared-retry.js';
 import { WatchedJob, type CheckResult, type ScheduledHere } from './watched-job.js';
 
-/** How long a job has been quiet at its first poll. That is less than the time after which a tick counts as overdue. */
+/** The delay before a job's record is first polled. It is below the 5 s after which a tick is shown as overdue. */
 const FIRST_POLL_MS = 4_000;
 
-/** Some services bill each command. */
+/** Polls of a job's record back off to this interval. It is long because some Redis providers bill per command. */
 export const MAX_POLL_INTERVAL_MS = 300_000;
 
-/** Both are in milliseconds. */
+/** The timing options for watching a job, in milliseconds. */
 export interface WatchTimes {
-  /** How long a job has to be here before this replica makes up for a tick or reports one. */
+  /** How long this replica waits after it starts watching a job before it catches up on or reports missed ticks. */
   readonly catchUpDelay: number;
   /** The longest time between a check of a job and its next poll. */
   readonly maxPollInterval: number;
 }
 
-/** Ends the watch of a job whose signal has aborted. Resolves when the watch can no longer write its record. */
+/** Stops watching a job. Abort the job's signal first. Resolves once no check can write the job's record any more. */
 export type Unwatch = () => Promise<void>;
 
 /**
- * - `resting`: there is nothing to check until a call is settled, or until a reconnect. The job has no timer, so a test
- *   can run all of its fake timers.
- * - `waiting`: for the time that its rules have named, or for its poll.
- * - `checking`, and `outdated` if something has happened since that check began.
- * - `failed`: Redis did not work. The job waits for a retry that succeeds, or for its poll.
+ * The state of one job in `JobWatcher`:
+ *
+ * - `resting`: there is nothing to check until a call for a tick settles or Redis reconnects. No timer is set, so a
+ *   test that runs all its fake timers does not loop forever.
+ * - `waiting`: idle until the time that the last check asked for, or until the next poll.
+ * - `checking`: a check is in progress.
+ * - `outdated`: something changed during the check in progress, so another check will follow.
+ * - `failed`: Redis was unavailable. The job waits until any job's retry succeeds, or until its own next poll.
+ * - `removed`: the job is no longer watched.
  */
 type State = 'resting' | 'waiting' | 'checking' | 'outdated' | 'failed' | 'removed';
 
 interface Slot {
   readonly job: WatchedJob;
   readonly times: WatchTimes;
-  /** The async context in which the job was added. Its events and the ticks that are made up for belong there. */
+  /** The async context in which the job was added. Checks run in it, so their events and catch-up runs inherit it. */
   readonly scope: AsyncResource;
   readonly work: WaitGroup;
   state: State;
   timer: Timer;
-  /** As in `CheckResult`. */
+  /** When the next check is due regardless of polls, in milliseconds since 1970. Copied from the last `CheckResult`. */
   until: number;
-  /** When the job was added, began to fail, or last had to step in for a tick. */
+  /**
+   * The start of the poll backoff: the longer ago, the less often the job is polled. It is set when the job is added,
+   * when its checks start to fail, and when a check overwrites a next fire time that has passed.
+   */
   quietSince: number;
   /** Whether a poll has written the record since the last reconnect. */
   isRepaired: boolean;
 }
 
 /**
- * Keeps the *plans* of all jobs of a replica true. A plan is the record's next tick, by which an operator tells whether
- * the job is overdue. Redis may have lost it. Or the replica that has written it may be gone, and the others may have
- * another schedule, or timers that fire at other times. `WatchedJob` checks one job, and this class decides when:
+ * Schedules the checks that keep the next fire time in each job's record correct. Operators rely on that time to tell
+ * whether a job is overdue. But Redis may lose it. Or the replica that wrote it may be gone, while the others have a
+ * different schedule, or timers that fire at other times.
  *
- * 1. **When its rules say so,** which is at the start and shortly after the planned tick. These checks never wait.
- * 2. **As a poll,** because nothing announces a change of the record. A poll is due after a reconnect, and after as
- *    long as the job has been quiet. `PollQueue` bounds their rate.
- * 3. **As a retry.** While Redis does not work, `SharedRetry` tries for all jobs. The ticks themselves report the outage.
+ * `WatchedJob` performs a check, and this class decides when:
+ *
+ * 1. **On schedule:** at startup, and shortly after the next fire time. These checks are not rate-limited.
+ * 2. **As a poll,** because Redis does not announce changes to the record. A poll is due after a reconnect, and at
+ *    intervals that double while nothing goes wrong. `PollQueue` limits their rate.
+ * 3. **As a retry.** While Redis is unavailable, all jobs share one retry loop, `SharedRetry`. Failed checks are not
+ *    logged, because the jobs' ticks already report the outage.
  */
 export class JobWatcher {
-  /** Several methods may have one name. */
+  /** The watched jobs by name. Each value is a list, because several methods may use the same job name. */
   readonly #byName = new Map<string, readonly Slot[]>();
   readonly #polls: PollQueue<Slot>;
-  /** An app may keep thousands of jobs whose date has passed. Their reads must not hold up those of other jobs. */
+  /**
+   * A separate queue for polling `resting` jobs after a reconnect. An app may keep thousands of one-off jobs whose date
+   * has passed, and their reads must not delay the polls of active jobs.
+   */
   readonly #restingPolls: PollQueue<Slot>;
   readonly #retries: SharedRetry<Slot>;
 
@@ -105,14 +118,15 @@ export class JobWatcher {
 
   onCallSettled({ name, lock }: Job, tick: Tick): void {
     for (const slot of this.#slotsOf(name)) {
-      // If the caller has given up, its job may have been removed, and this one added since.
+      // Ignore the tick of an aborted call. Its job may have been removed, and this slot may belong to a new job with
+      // the same name.
       if (lock.signal?.aborted !== true) slot.job.noteCall(tick);
 
       if (!waitsForRules(slot)) this.#wake(slot);
     }
   }
 
-  /** The server may have lost its data, or may be another one. */
+  /** Rechecks the jobs after a reconnect, because Redis may have lost its data or failed over to another server. */
   onReconnect(): void {
     this.#retries.resumeAll();
     for (const slot of this.#slots) {
@@ -147,7 +161,7 @@ export class JobWatcher {
     return slot.work.wait();
   }
 
-  /** Ends whatever the job has waited for. */
+  /** Sets the job's state, and cancels its pending timer, poll and retry. */
   #moveTo(state: State, slot: Slot): void {
     this.context.clock.clearTimer(slot.timer);
     this.#polls.delete(slot);
@@ -162,13 +176,14 @@ export class JobWatcher {
     else if (slot.state !== 'outdated' && slot.state !== 'removed') void this.#check(slot);
   }
 
-  /** Never rejects. */
+  /** Checks the job once, and schedules the next check according to the result. Never rejects. */
   async #check(slot: Slot): Promise<CheckResult | 'failed' | undefined> {
     const { job, scope, work } = slot;
     const hasFailedBefore = slot.state === 'failed';
     const checkAfter = (rest: Promise<void>): void => void work.track(rest).then(() => this.#wake(slot));
 
-    // Any other error comes from the schedule, and the scheduler reports it.
+    // Only Redis failures are retried. Any other error comes from calculating the schedule. It is ignored, because the
+    // scheduler reports it too.
     this.#moveTo('checking', slot);
     const result = await work
       .track(scope.runInAsyncScope(() => job.check(checkAfter)))
@@ -200,7 +215,10 @@ export class JobWatcher {
     else slot.timer = clock.setTimer(pollIn, () => this.#onPollDue(slot), 'background');
   }
 
-  /** The poll may have to wait for longer than the rules can. */
+  /**
+   * Queues the job's poll. The rate limit may delay that poll beyond `slot.until`, when a check is required, so that
+   * check gets its own timer.
+   */
   #onPollDue(slot: Slot): void {
     if (waitsForRules(slot)) this.#setTimerOfRules(slot);
     this.#retries.markDue(slot);
@@ -213,8 +231,9 @@ export class JobWatcher {
   }
 
   /**
-   * A loss of data or a rollback rarely hits only one job. So while polls find work, the next ones do not wait. Each job
-   * counts once, because a full Redis may evict one record for each that is repaired.
+   * Polls one job. If its record needed a repair, the next batch of polls bypasses the rate limit, because data loss or
+   * a rollback rarely hits only one job. Each job triggers this only once between reconnects: a full Redis may evict
+   * one record for each that is repaired, so the polls would never slow down.
    */
   async #poll(slot: Slot): Promise<void> {
     const result = await this.#check(slot);
@@ -238,6 +257,7 @@ export class JobWatcher {
   }
 }
 
+/** True if the job is waiting, and its last check asked for another one at a specific time. */
 function waitsForRules({ state, until }: Slot): boolean {
   return state === 'waiting' && until < Infinity;
 }
