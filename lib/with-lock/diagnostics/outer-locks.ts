@@ -4,26 +4,27 @@ import { currentRequest, type RequestMarker } from '../../engine/scope/client-re
 import { checkAtRelease } from './release-checks.js';
 
 interface ManualHold {
-  /** A strong reference would hide that the app has dropped the lock. */
+  /** Weak, because a lock that the app forgot to release is detected when it is garbage-collected. */
   readonly lock: WeakRef<LockHandle>;
   readonly request: RequestMarker | undefined;
-  /** A lock that was acquired later has a greater number. */
+  /** The acquisition order: a later lock has a higher number. */
   readonly serial: number;
 }
 
 /**
- * Finds the locks that the callers of the running code hold, in all lock services of one app.
+ * Finds the locks held by the callers of the running code, across all lock services of one app.
  *
- * A lock of `acquire()` is not in the async context, so its caller is unknown. It counts for all later code of its
- * request. Without a request, it counts for all later code that has no request either.
+ * Most are found in the async context. A *manual* lock, from `acquire()`, is not stored there, so its holder is
+ * unknown. It is assumed to cover all code that runs later in the same request. If it was acquired outside a request,
+ * it is assumed to cover all later code outside a request.
  */
 export class OuterLocks {
   readonly #manualHolds = new Set<ManualHold>();
-  /** Some locks are never released, such as those that are left to expire. */
+  /** Forgets a lock once it is garbage-collected. Needed for locks that are left to expire and never released. */
   readonly #collected = new FinalizationRegistry<ManualHold>((hold) => this.#manualHolds.delete(hold));
   #lastSerial = 0;
 
-  /** The running code has got `lock` from `acquire()`. */
+  /** Tracks a lock from `acquire()` until its release. Call this in the async context of the code that acquired it. */
   addManual(lock: LockHandle): void {
     this.#lastSerial += 1;
     const hold = { lock: new WeakRef(lock), request: currentRequest(), serial: this.#lastSerial };
@@ -34,9 +35,10 @@ export class OuterLocks {
   }
 
   /**
-   * The locks of the present callers, for later use in any async context. Each step finds one that is still held.
+   * Returns an iterator over the locks that the current callers hold. It can be advanced later, from any async context,
+   * and skips locks that are no longer held by then.
    *
-   * Performance: the first lock is usually enough, and an app may hold many thousands.
+   * Performance: it is lazy because the first lock is usually enough, and an app may hold many thousands.
    */
   ofCallers(): Iterator<LockHandle, void> {
     return this.#stillHeld(locksInScope(), currentRequest(), this.#lastSerial);
@@ -54,7 +56,8 @@ export class OuterLocks {
     for (const hold of this.#manualHolds) {
       if (hold.serial > lastSerial) return;
 
-      // Work that goes on after its response has no request any more.
+      // Work that continues after its response has no current request, but may still hold a lock from that request. So
+      // code outside a request also matches the locks of finished requests.
       const isDetached = request === undefined && hold.request?.isOver === true;
       if (hold.request !== request && !isDetached) continue;
 

@@ -3,9 +3,9 @@ import type { LockHandle } from '../../engine/lock/lock-handle.js';
 const checksByLock = new WeakMap<LockHandle, Map<object, () => void>>();
 
 /**
- * Calls `check` just before `lock` is released. It must not throw.
+ * Registers `check` to be called just before `lock` is released. `check` must not throw.
  *
- * @param topic - a check replaces an earlier one of the same topic, so a lock that is held for long collects only a few.
+ * @param topic - a new check replaces the previous one with this topic, so they do not pile up on a long-held lock.
  */
 export function checkAtRelease(lock: LockHandle, topic: object, check: () => void): void {
   const checks = checksByLock.get(lock) ?? new Map<object, () => void>();
@@ -15,7 +15,7 @@ export function checkAtRelease(lock: LockHandle, topic: object, check: () => voi
 
 function runChecks(this: LockHandle): void {
   const checks = checksByLock.get(this);
-  // The app may keep a released lock, which must not keep transactions or other locks in memory.
+  // Drop the checks. They reference transactions and other locks, which would leak if the app keeps the released lock.
   checksByLock.delete(this);
   for (const check of checks?.values() ?? []) check();
 }

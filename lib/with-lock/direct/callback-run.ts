@@ -4,18 +4,21 @@ import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js'
 import { lockLog } from '../../events/redis-lock.logger.js';
 import type { ObservableListener } from './watched-observable.js';
 
-/** A run may emit for ever, and usually gets no subscriber. */
+/** Limits the values buffered for a late subscriber. A run may emit forever, and usually nobody subscribes to it. */
 const MAX_KEPT_VALUES = 1_000;
 
 type Message = ObservableNotification<unknown>;
 
 /**
- * One call of a callback of Nest, which starts when its Observable is awaited. The caller may also be the app, which
- * subscribes afterwards. So the first subscriber joins the run that has started, and does not cause another one.
+ * One call of an Observable method that Nest uses as a callback, such as a `@Cron()` method. Nest never subscribes to
+ * the result, so this class subscribes when the result is awaited. See ../observable-callbacks.ts.
+ *
+ * The app may call the same method, await the result and then subscribe. The method must not run twice, so the first
+ * subscriber joins the run in progress and receives the values that it missed.
  */
 export class CallbackRun implements ObservableListener {
   #status: 'idle' | 'unobserved' | 'overflowed' | 'subscribed' = 'idle';
-  /** What the run has emitted while it was unobserved. */
+  /** The notifications emitted before the first subscriber arrived. They are replayed to that subscriber. */
   #backlog: Message[] = [];
   readonly #messages = new Subject<Message>();
   #stop: (() => void) | undefined;

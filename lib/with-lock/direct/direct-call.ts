@@ -1,4 +1,5 @@
-// A direct call acquires and releases in the proxy. The header of ../with-lock.decorator.ts compares it with a request.
+// Locks a direct call, such as `this.orders.pay()`: one that Nest does not make for a request or a message. No
+// interceptor runs, so the method's proxy acquires and releases the lock. See the header of ../with-lock.decorator.ts.
 import { runHolding } from '../../engine/scope/async-scope.js';
 import type { CancellationToken } from '../../engine/util/cancellation-token.js';
 import { noteInterrupted } from '../../errors/interrupted-work.js';
@@ -14,10 +15,10 @@ import { decoratorOf, type LockedMethod, type DirectCall } from '../method/locke
 import { findLockService } from './find-lock-service.js';
 
 /**
- * Runs an async method under its lock. It holds the lock as `LockEngine.hold()` does, but cannot call that method: the
- * service may be a mock, which has no engine.
+ * Acquires the lock, runs an async method, and releases the lock. This mirrors `LockEngine.hold()`, which cannot be
+ * reused because the lock service may be a mock without an engine.
  *
- * Performance: this is one function, because each further async function would add a promise to every call.
+ * Performance: this is not split up, because each extra async function would add a promise to every call.
  */
 export async function callLocked(call: DirectCall, acquire = acquireForDirectCall): Promise<unknown> {
   const { method, body } = call;
@@ -48,17 +49,18 @@ export function acquireForDirectCall(call: DirectCall, cancellation?: Cancellati
   return acquireForCall(method, adapterOf(serviceOf(call)), callContext(method.target, args), cancellation);
 }
 
-/** The lock service that Nest has injected into the instance, or else that of its app. */
+/** Returns the lock service that Nest injected into the instance. If there is none, looks it up in the app. */
 export function serviceOf({ method, self }: Pick<DirectCall, 'method' | 'self'>): RedisLockService {
   const injected = (self as { [property: symbol]: RedisLockService | undefined } | undefined)?.[method.serviceProperty];
   return injected ?? findLockService(method, self);
 }
 
 /**
- * Checks that a method returned a promise, and starts it if it is lazy. Call this in the async context of the lock.
+ * Checks that a method returned a thenable, and starts it if it is lazy, like a query that only runs on `then()`. Call
+ * this in the lock's async context, so that the query runs in that context too.
  *
- * @throws {RedisLockOptionsError} for any other result. The lock would turn it into a promise, which the method's
- *   callers do not expect.
+ * @throws {RedisLockOptionsError} for any other result. Locking would turn a synchronous result into a promise, which
+ *   the method's callers do not expect.
  */
 export function awaitable(method: LockedMethod, result: unknown): PromiseLike<unknown> {
   if (isThenable(result)) return startIfLazy(result);

@@ -5,11 +5,11 @@ import type { RedisLockService } from '../../service/redis-lock.service.js';
 import type { LockedMethod } from '../method/locked-method.js';
 
 /**
- * Finds the lock service for an instance into which Nest injected none, for example because a factory created it. The
- * service is that of the app that provides the instance, or else that of the only open app.
+ * Finds the lock service for an instance that had none injected, for example because a factory created it. Uses the app
+ * that provides the instance or, if no app does, the only open app.
  *
- * @throws {RedisLockOptionsError} when there is no service yet, or several apps are possible. A lock in the Redis of
- *   the wrong app would exclude nobody.
+ * @throws {RedisLockOptionsError} when there is no service yet, or the instance could belong to several apps. Guessing
+ *   is unsafe: a lock in the wrong app's Redis would exclude nobody.
  */
 export function findLockService(method: LockedMethod, instance: unknown): RedisLockService {
   if (typeof instance !== 'object' || instance === null) {
@@ -42,7 +42,8 @@ function appsFor(instance: object): readonly AppLifecycle[] {
   const openOwners = owners.filter((owner) => open.includes(owner));
   if (openOwners.length > 0) return openOwners;
 
-  // An instance of a closed app must be rejected by that app's service, and not get a lock from another app.
+  // If only closed apps provide the instance, return the last of them, so that its closed service rejects the call. The
+  // instance must not get a lock from an unrelated app that is still open.
   return owners.length > 0 ? owners.slice(-1) : open;
 }
 

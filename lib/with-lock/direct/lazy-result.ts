@@ -11,31 +11,34 @@ import { iterateLocked, type Iteration } from './locked-iteration.js';
 import { watchMissingMembers } from './missing-members.js';
 import { isRefusal, refuseObservable } from './undeclared-observable.js';
 
-/** A caller that awaits a mere iterable gets an iteration in its place, which acquires the lock again. */
+/**
+ * The generators that callers receive when they `await` a locked method that returns a non-thenable async iterable. The
+ * lock is released when that `await` ends, so the generator wraps the iterable and reacquires the lock to iterate.
+ */
 const standIns = new WeakSet<object>();
 
 /**
- * The result of a direct call of a method that is neither `async` nor `async *`.
+ * What a direct call returns if the locked method is neither `async` nor `async *`, and does not declare an Observable.
  *
- * The method only runs once it has its lock, so nobody knows yet whether it will return a promise or an async iterable.
- * This object is both: callers can await it, or iterate it with `for await`. They can do both if the method's result
- * allows both, as the lists of Stripe, the queries of Mongoose and the processes of execa do. Each use acquires the
- * lock, but the method runs only once.
+ * The call must return at once, but the method only runs after the lock is acquired. So it is not yet known whether the
+ * method returns a promise or an async iterable. This object is both: callers can await it, or iterate it with
+ * `for await`. They can do both if the method's result allows both, as Stripe lists, Mongoose queries and execa
+ * processes do. Each use acquires the lock, but the method runs only once.
  *
- * A tracer takes this object for a promise, and hands the caller the result of `then()` instead. So that is a
- * `LazyResult` too, which iterates the value that it resolves with.
+ * A tracing wrapper treats this object as a promise, and returns `result.then(…)` to the caller. To keep `for await`
+ * working, `then()` also returns a `LazyResult`, which iterates the value that it resolves with.
  *
- * Other members of the result, such as `cancel()` or `autoPagingToArray()`, do not reach the caller. They have to be
- * used inside the method. If the method returns an Observable, the call is refused (undeclared-observable.ts).
+ * Other members of the method's result, such as `cancel()` or `autoPagingToArray()`, are only available inside the
+ * method. If the method returns an Observable, the call is refused (undeclared-observable.ts).
  */
 export class LazyResult extends Promise<unknown> implements Iteration {
-  /** Starts the call whose outcome settles this promise. It is cleared when it has been used. */
+  /** Starts the locked call that settles this promise. Cleared on first use, so that the call starts only once. */
   #run: (() => void) | undefined;
   #iterate: (() => Iteration) | undefined;
   #iteration: Iteration | undefined;
-  /** The name of the method, unless it declares a type that rules out an Observable. */
+  /** The method's name, for the log. Only set if its return type is unknown, so it might return an Observable. */
   #undeclared: string | undefined;
-  /** Whether a failure reaches the caller or the log. */
+  /** True once a rejection needs no logging: the caller awaited or iterated this result, or it was logged. */
   #isHandled = false;
 
   static {
@@ -63,7 +66,8 @@ export class LazyResult extends Promise<unknown> implements Iteration {
     };
     const awaitedBody: MethodBody = (lock) => {
       const result = bodyOnce(lock);
-      // The result of another locked method only shows what it is when it resolves.
+      // The method returned another locked method's result. If that resolves to a stand-in generator, return our own
+      // stand-in instead, so that iterating reacquires this method's lock as well as the inner one.
       if (result instanceof LazyResult) {
         return result.then((value) => (standIns.has(value as object) ? standIn() : value));
       }
@@ -84,7 +88,8 @@ export class LazyResult extends Promise<unknown> implements Iteration {
       resolve(called);
     };
 
-    // The method has to run even if nobody awaits it, unless its caller has begun to iterate.
+    // Start the call even if nobody awaits it (fire and forget). Wait one microtask first: if the caller starts
+    // iterating by then, the iteration runs the method instead.
     inMicrotask(() => {
       if (lazy.#iteration === undefined) lazy.#start();
       else request.releaseIfUnused();
@@ -125,19 +130,26 @@ export class LazyResult extends Promise<unknown> implements Iteration {
   }
 
   #openIteration(): Iteration {
-    // The promise may have started too, but a caller that iterates never awaits it. The iteration throws the error.
+    // This promise may reject too, but a caller that iterates never awaits it. Suppress that unhandled rejection: the
+    // caller gets the error from the iteration.
     this.#ignoreFailure();
     return (this.#iteration ??= this.#iterate?.() ?? iterateValueOf(this));
   }
 
-  /** A caller that expects an Observable does not handle a rejection, which would end the process. */
+  /**
+   * Suppresses the unhandled rejection if the call failed because the method returned an undeclared Observable. The
+   * caller expects an Observable and attaches no `catch()`, so the rejection would crash the process.
+   */
   #ignoreIfRefusal(reason: unknown): void {
     if (isRefusal(reason)) this.#ignoreFailure();
   }
 
   /**
-   * The caller has looked for `pipe()` or `subscribe()`, and may have got a `TypeError`. The call can then fail before
-   * the method shows its Observable, as when the lock is taken. That rejection must not end the process either.
+   * Logs a rejection that the caller does not handle, instead of letting it crash the process.
+   *
+   * Called when the caller reads `pipe` or `subscribe`, which suggests that it expects an Observable and will never
+   * await this promise. `#ignoreIfRefusal()` is not enough: the call can fail before the method returns its Observable,
+   * for example because the lock is already held.
    */
   #logFailureIfUnused(): void {
     const target = this.#undeclared;
@@ -165,7 +177,10 @@ async function* iterateValueOf(promise: Promise<unknown>): Iteration {
   return yield* (await promise) as AsyncIterable<unknown, unknown, unknown>;
 }
 
-/** Asks for the lock before it is known how the result will be used. Otherwise a later caller could get ahead. */
+/**
+ * Starts acquiring the lock as soon as the method is called, before the result is awaited or iterated. This keeps the
+ * call's place in the queue: otherwise a later call could get the lock first.
+ */
 class EarlyRequest {
   #unused: Promise<CallDecision> | undefined;
 
@@ -177,14 +192,14 @@ class EarlyRequest {
     ignoreFailure(this.#unused);
   }
 
-  /** The first use of the result gets the outcome of this request. Later ones ask again. */
+  /** Returns the acquisition that the constructor started, the first time. After that, starts a new one each time. */
   readonly acquire = (call: DirectCall): Promise<CallDecision> => {
     const decided = this.#unused ?? this.asCaller(() => acquireForDirectCall(call));
     this.#unused = undefined;
     return decided;
   };
 
-  /** For a caller that has ended its iteration before the first value. */
+  /** Releases the lock if `acquire` was never called, as when the caller closes the iterator before any `next()`. */
   releaseIfUnused(): void {
     const release = (decision: CallDecision): unknown =>
       decision.action === 'run' && decision.lock !== undefined ? releaseAfterCall(decision.lock) : undefined;

@@ -12,8 +12,8 @@ type Values = AsyncIterable<unknown, unknown, unknown>;
 type Step = IteratorResult<unknown, unknown>;
 
 /**
- * Runs a method whose result is iterated, under its lock. The body of a generator starts when its caller requests the
- * first value, so the lock is acquired then. It is held until the iteration ends, or the caller leaves it.
+ * Runs a method that returns an async iterable, and holds its lock for the whole iteration. The lock is acquired on the
+ * first `next()`, which is when a generator's body starts. It is released when the iteration ends or the caller stops.
  */
 export async function* iterateLocked(call: DirectCall, acquire = acquireForDirectCall): Iteration {
   const decision = await acquire(call);
@@ -24,7 +24,8 @@ export async function* iterateLocked(call: DirectCall, acquire = acquireForDirec
   const { lock } = decision;
   try {
     const result = within(lock, () => call.body(lock));
-    // A promise that can itself be iterated is not awaited: it may resolve to something else.
+    // If the result is both thenable and iterable, iterate it directly. Awaiting it may give something else: a Mongoose
+    // query resolves to an array.
     const values = isAsyncIterable(result) ? result : await within(lock, () => iterableOf(call.method, result));
     return yield* iterateWithin(lock, values, call.method);
   } catch (error) {
@@ -46,8 +47,8 @@ async function iterableOf({ target }: LockedMethod, result: unknown): Promise<Va
 }
 
 /**
- * Wraps an iterable so that each step runs in the async context of the lock, not in that of the caller. If the lock is
- * lost under `onLost: 'reject'`, the next step closes the iterator, which lets the method clean up, and throws.
+ * Wraps an iterable so that each step runs in the lock's async context instead of the caller's. If the lock is lost
+ * under `onLost: 'reject'`, the next step closes the iterator so that the method can clean up, and then throws.
  */
 function iterateWithin(lock: Lock | undefined, values: Values, method: LockedMethod): Values {
   const iterator = within(lock, () => values[Symbol.asyncIterator]());

@@ -14,27 +14,33 @@ import { WatchedObservable } from './watched-observable.js';
 
 const UNSUBSCRIBED = new Error('The subscriber left while it waited for the lock.');
 
-/** The result of a method that declares an Observable. Each subscription runs the method under its own lock. */
+/**
+ * Locks a direct call of a method whose declared return type is `Observable`. Nothing runs until the caller subscribes.
+ * Each subscription acquires the lock and calls the method.
+ */
 export function observeLocked(call: DirectCall): Observable<unknown> {
   const asCaller = captureCaller();
   const runs = new Observable((subscriber) => new LockedSubscription(call, asCaller, subscriber).start());
   return new WatchedObservable(new SubscriberWatch(call.method, runs));
 }
 
-/** Treats a value as Nest treats the return value of a handler. */
+/** Wraps a value in an Observable unless it already is one, as Nest does with a handler's return value. */
 export function asObservable(value: unknown): Observable<unknown> {
   return isObservable(value) ? value : of(value);
 }
 
 /**
- * One subscription, as a call that lasts until the method's Observable ends or the subscriber leaves.
+ * One subscription to a locked method. It holds the lock until the method's Observable ends or is unsubscribed from.
  *
- * A subscriber such as `firstValueFrom()` does not wait for the end. Like the caller of a promise, it has to find the
- * lock free, and learn of a loss. So a value is held back for a microtask. If the Observable completes in that time,
- * the value is emitted after the release.
+ * `await firstValueFrom(…)` continues at the first value, without waiting for completion. As after any awaited call,
+ * the lock should be released by then, and a lost lock reported. So the latest value is held back for one microtask. If
+ * the Observable completes in that time, the value is only emitted after the release.
  */
 class LockedSubscription {
-  /** The subscriber does not hold the lock. If it asks for the same key, it has to wait like any other caller. */
+  /**
+   * The locks that the subscriber held when it subscribed. Values are emitted in this scope, so that the subscriber is
+   * not mistaken for the holder of the method's lock. If it acquires the same key, it waits like any other caller.
+   */
   readonly #scopeOfSubscriber: Scope | undefined = currentScope();
   readonly #heldBack: unknown[] = [];
 
@@ -51,22 +57,23 @@ class LockedSubscription {
 
     const body = (lock: Lock | undefined): Promise<unknown> => this.#run(lock);
     callLocked({ ...call, body }, () => asCaller(() => acquireForDirectCall(call, cancellation))).then(
-      // This is the last value, or the fallback of a call that has not run.
+      // `rest` is an Observable of the held-back last value or, if the call was skipped, the fallback.
       (rest) => asObservable(rest).subscribe(subscriber),
       (error: unknown) => subscriber.error(error),
     );
   }
 
-  /** Runs under the lock. Resolves with what is left to emit. */
+  /** Calls the method and forwards its values. Resolves at the end, with an Observable of any value still held back. */
   async #run(lock: Lock | undefined): Promise<Observable<unknown>> {
     const { call, asCaller, subscriber } = this;
     if (subscriber.closed) return of();
 
-    // A decorator below the lock may return a promise of the Observable.
+    // Another decorator below `@WithLock()` may be async, and so wrap the Observable in a promise.
     const result = asCaller(() => call.body(lock));
     const source = asObservable(isThenable(result) ? await result : result);
 
-    // The teardown of the source still has the lock, and has to find it.
+    // The source's teardown, such as `finalize()`, runs while the lock is still held. Trigger it in the lock's async
+    // context, even if the subscriber unsubscribes from outside, so that the teardown is recognised as the holder.
     const scopeOfLock = currentScope();
     const left = new Observable<void>((end) => subscriber.add(() => runInScope(scopeOfLock, () => end.next())));
     const failIfLost = (): void => {
@@ -89,7 +96,10 @@ class LockedSubscription {
     inMicrotask(() => this.#emitAllBut(0));
   }
 
-  /** The subscriber may make the source emit again, so the list can grow during this loop. */
+  /**
+   * Emits the oldest held-back values until only `count` remain. The subscriber may make the source emit again
+   * synchronously, so `#heldBack` can grow during the loop.
+   */
   #emitAllBut(count: number): void {
     while (this.#heldBack.length > count) {
       const value = this.#heldBack.shift();

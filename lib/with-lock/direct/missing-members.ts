@@ -1,8 +1,9 @@
 /**
- * Reports each read of a member that the instances of a subclass lack. That shows what a caller takes a result for.
+ * Calls `onRead` when code reads one of `names` on an instance of `subclass`, without defining those properties. This
+ * reveals what a caller expects: code that reads `subscribe` on a promise probably expects an Observable.
  *
- * A getter would do the same, but then `'subscribe' in promise` or `'then' in observable` would be true. Other
- * decorators tell promises and Observables apart by such tests.
+ * It uses a Proxy in the prototype chain. Getters would make `'subscribe' in promise` or `'then' in observable` true,
+ * and other decorators use such tests to tell promises and Observables apart.
  */
 export function watchMissingMembers(
   subclass: { readonly prototype: object },

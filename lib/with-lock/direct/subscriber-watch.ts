@@ -5,20 +5,26 @@ import { lockLog } from '../../events/redis-lock.logger.js';
 import type { LockedMethod } from '../method/locked-method.js';
 import type { ObservableListener } from './watched-observable.js';
 
-/** Code that awaits an Observable on purpose, as Nest does in a request, subscribes right afterwards. */
+/**
+ * How long an awaited Observable may go without a subscriber before the warning is logged. Code that awaits one on
+ * purpose, as Nest does with a handler's result, subscribes right afterwards.
+ */
 const SUBSCRIBER_TIMEOUT_MS = 1_000;
 
 const dropped = new FinalizationRegistry(warnOnce);
 
-/** For each method, a token that its calls share until the next microtask. */
+/**
+ * For each method, the `FinalizationRegistry` unregister token shared by all its calls until the next microtask. A
+ * subscription to one of those calls unregisters them all.
+ */
 const batches = new Map<LockedMethod, object>();
 
 /**
- * Warns if a call gets no subscriber. Without a lock, a method around `ClientProxy.emit()` would do its work
- * all the same.
+ * Warns if nobody subscribes to a locked method's Observable, because the method then never runs. That can be a
+ * surprise: without `@WithLock()`, a method that returns `ClientProxy.emit()` sends even without a subscriber.
  *
- * A subscriber may come at any time. So there are only two signs: the Observable is awaited like a promise, or it is
- * garbage-collected.
+ * A subscriber may arrive at any time, so this only warns in two cases: the Observable is awaited like a promise and
+ * not subscribed to soon after, or it is garbage-collected without a subscription.
  */
 export class SubscriberWatch implements ObservableListener {
   readonly #batch: object;
@@ -43,7 +49,8 @@ export class SubscriberWatch implements ObservableListener {
     this.#hasSubscriber = true;
     this.method.state.subscriptions += 1;
     nativeClock.clearTimer(this.#timer);
-    // Calls that were made together may be the steps of a `concat()`, which need not reach all of them.
+    // Cancel the garbage-collection warning for all calls made together with this one. In `concat(save(1), save(2))`,
+    // the second call rightly gets no subscriber if the first one fails.
     dropped.unregister(this.#batch);
     return this.runs.subscribe(subscriber);
   }

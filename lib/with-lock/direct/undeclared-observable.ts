@@ -1,10 +1,11 @@
-// A method returns an Observable without declaring it. That only shows when it returns, and its caller has a promise by then.
+// Rejects a direct call whose method returns an Observable without declaring that return type. This is only detected
+// when the method runs, and by then its caller has already been given a promise instead of an Observable.
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import { lockLog } from '../../events/redis-lock.logger.js';
 
 const refusals = new WeakSet<object>();
 
-/** The error is logged too, because a caller that expects an Observable never awaits the promise. */
+/** Logs and throws the error. Throwing alone would go unnoticed: the caller expects an Observable, and never awaits. */
 export function refuseObservable(target: string): never {
   const message =
     `@WithLock() on ${target} cannot lock an Observable that the method does not declare. ` +

@@ -6,13 +6,13 @@ export interface ObservableListener {
   onAwait(): void;
 }
 
-/** An Observable that notices when it is awaited, because `await` looks for `then()`. */
+/** An Observable that notifies a listener when it is subscribed to or awaited. A read of `then` reveals the `await`. */
 export class WatchedObservable extends Observable<unknown> {
   readonly #listener: ObservableListener;
   #wasSubscribed = false;
 
   static {
-    // Some decorators recognise an Observable by the name of its constructor.
+    // Pose as a plain `Observable`, because some decorators recognise one by `constructor.name`.
     this.prototype.constructor = Observable;
     watchMissingMembers(this, ['then'], (observable) => {
       if (#listener in observable) observable.#listener.onAwait();
@@ -27,7 +27,7 @@ export class WatchedObservable extends Observable<unknown> {
     this.#listener = listener;
   }
 
-  /** Returns `false` for Observables of other classes. */
+  /** True if `observable` is a `WatchedObservable` that has had a subscriber. */
   static wasSubscribed(observable: object): boolean {
     return #wasSubscribed in observable && observable.#wasSubscribed;
   }

@@ -1,15 +1,21 @@
-// For the error about a field that does not exist, such as `{user.id}` after a login that only sets `sub`.
+// Suggests existing field names when a key uses a missing one, such as `{user.id}` when the guard only sets `user.sub`.
 import type { LockKeyContext } from '../../interfaces/with-lock-options.interface.js';
 import { originOf, valueAt, type PartPath } from './part-origin.js';
 
 const MAX_NAMES = 8;
 
-/** Any other name may be private, or be data such as a token or an e-mail address, or could corrupt a log. */
+/**
+ * Matches property names that are safe to list in an error message. Other names may be private, may be data such as a
+ * token or an e-mail address, or could corrupt the log.
+ */
 const FIELD_NAME = /^(?:_id|[A-Za-z][A-Za-z_]{0,29}\d?)$/u;
 
 const ID_NAME = /^sub$|id$/iu;
 
-/** Returns a remedy with a few names, those of IDs first, or `undefined` if there are none. It contains no values. */
+/**
+ * Returns advice that lists a few fields that exist where the missing one was expected, ID-like names first. Returns
+ * `undefined` if there are none. The advice never contains field values.
+ */
 export function suggestFields(part: PartPath, context: LockKeyContext): string | undefined {
   const names = namesInPlaceOf(part, context).filter((name) => FIELD_NAME.test(name));
   if (names.length === 0) return undefined;
@@ -32,6 +38,7 @@ function namesInPlaceOf(part: PartPath, context: LockKeyContext): readonly strin
   const parent = valueAt(parentPath, context);
   if (typeof parent !== 'object' || parent === null) return namesInPlaceOf(parentPath, context);
 
-  // The keys of an array or a Buffer are positions, and there may be millions.
+  // Suggest nothing if the field exists but is `undefined`, or if the parent is iterable. `Object.keys()` on an array
+  // or a Buffer would only list indexes, possibly millions.
   return field in parent || Symbol.iterator in parent ? [] : Object.keys(parent);
 }

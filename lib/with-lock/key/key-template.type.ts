@@ -1,19 +1,19 @@
-/** The parts of a template: `'report:{0.customer}:{ip}'` → `'0.customer' | 'ip'`. */
+/** The placeholders of a template: `'report:{0.customer}:{ip}'` → `'0.customer' | 'ip'`. */
 type PartsOf<Template extends string> = Template extends `${string}{${infer Part}}${infer Rest}`
   ? Part | PartsOf<Rest>
   : never;
 
-/** Values that can be part of a key: plain ones, and objects that stand for one, such as `Date` and `ObjectId`. */
+/** Values that can be part of a key: primitives, and objects that serialise to one, such as `Date` and `ObjectId`. */
 type KeyPart = string | number | boolean | bigint | { toJSON(key?: any): string | number | boolean | null };
 
-/** The type of an argument. If the method lacks it, the result is `object`, which cannot be part of a key. */
+/** The type of the argument at `Position`. If there is no such argument, `object`, which then fails the key check. */
 type ArgumentOf<Args extends readonly unknown[], Position extends number> = `${Position}` extends keyof Args
   ? Args[Position]
   : number extends Args['length']
     ? Args[Position]
     : object;
 
-/** The type at a dotted path. It is `unknown` if it cannot be known before the call. */
+/** The type at a dotted path in `Value`, such as `'customer.id'`. `unknown` if the path crosses `any` or `unknown`. */
 type At<Value, Path extends string> = unknown extends Value
   ? unknown
   : Path extends ''
@@ -22,29 +22,44 @@ type At<Value, Path extends string> = unknown extends Value
       ? At<FieldOf<NonNullable<Value>, Field>, Rest>
       : FieldOf<NonNullable<Value>, Path>;
 
-/** `keyof` does not contain the positions of an array. */
+/**
+ * The type of one field, or `undefined` if it does not exist. Array indexes, as in `{0.ids.0}`, need their own branch,
+ * because `keyof` an array does not include `'0'`.
+ */
 type FieldOf<Value, Field extends string> = Field extends keyof Value
   ? Value[Field]
   : [Value, Field] extends [readonly (infer Item)[], `${number}`]
     ? Item
     : undefined;
 
-/** A whole argument may be a list, as for a wildcard of Express. A list in a record needs a lock for each item. */
+/**
+ * Unwraps an array to its item type, so that `{0}` accepts an array argument, such as an Express wildcard's segments.
+ * Not applied to fields: an array such as `{0.ids}` usually needs one lock per item, so it is a compile error.
+ */
 type ItemOf<Value> = Value extends readonly (infer Item)[] ? Item : Value;
 
-/** `unknown`, which accepts every type, if the path leads to a valid part of a key. Otherwise `never`. */
+/**
+ * `unknown` if the type at `Path` can be used in a key, otherwise `never`. So `X extends Fitting<…>` tests the path:
+ * every type extends `unknown`.
+ */
 type Fitting<Value, Path extends string> =
   unknown extends At<Value, Path> ? unknown : [Extract<At<Value, Path>, KeyPart>] extends [never] ? never : unknown;
 
-/** The compiler's error message. It is a string type, because the compiler prints only the name of an interface. */
+/**
+ * The compile error for an invalid placeholder. It is a string literal type because the compiler prints those in full.
+ * For an interface, it would print only the name.
+ */
 type Missing<Part extends string> =
   `{${Part}} in the key is not a string, a number or an ID among the arguments. ${MissingRemedy}`;
 
 type MissingRemedy = 'Check its spelling, or name a property, as in {0.id}';
 
 /**
- * Distributes over `Value`, because only then does the compiler replace a type parameter of the class by its bound. In
- * a union, one member that fits is enough.
+ * `Yes` if the type at `Path` in `Argument` can be used in a key, otherwise `No`. In a union, one usable member is
+ * enough.
+ *
+ * The `Value` parameter makes the conditional type distributive. Only then does the compiler resolve a class's type
+ * parameter, such as `Id extends string`, to its constraint.
  */
 type IfFits<Argument, Path extends string, Yes, No, Value = NonNullable<Argument>> = Value extends
   | Fitting<Value, Path>
@@ -53,8 +68,8 @@ type IfFits<Argument, Path extends string, Yes, No, Value = NonNullable<Argument
   : No;
 
 /**
- * `Yes` for each part that a method with these arguments has, and the error for each that it does not have. Parts of a
- * request are not checked.
+ * Checks a template against the method's parameter types. The result is a union: `Yes` for each valid placeholder, and
+ * an error message for each invalid one. Request placeholders, such as `{params.id}`, are not checked.
  */
 export type CheckParts<
   Template extends string,
