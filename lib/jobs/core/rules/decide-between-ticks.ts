@@ -1,5 +1,5 @@
-// What a replica does if the record does not plan its next tick, or the planned tick does not begin.
-// These are pure functions.
+// Pure functions that decide what a replica does for a job between ticks. They correct the record's next fire time if
+// it is missing or wrong, and handle a tick that has not started by that time.
 import { MIN_TOLERANCE_MS, toleranceOf, type Job, type KnownSchedule, type Tick } from './job.js';
 import {
   dropNextFireTime,
@@ -19,26 +19,33 @@ import {
   type RecordView,
 } from './record-rules.js';
 
-/** How late a tick is before the replicas step in. It is enough for a scheduler, and the tick is not overdue yet. */
+/**
+ * How long after the next fire time the replicas step in if the tick has not started. That is long enough for a normal
+ * scheduler delay, but ends before operators see the job as overdue.
+ */
 const GRACE_MS = MIN_TOLERANCE_MS;
 
-/** A tick that is made up for begins after the grace. So with `catchUp`, that is at most this share of the period. */
+/**
+ * For an interval with `catchUp`, the grace time is capped at this share of the period. A catch-up run only starts
+ * after the grace time, so the full `GRACE_MS` would stretch a short interval too much.
+ */
 const RHYTHM_SHARE = 0.1;
 
-/** Times are by the clock of this replica. */
+/** The inputs of `decideBetweenTicks()` besides the record. Times are on this replica's clock. */
 export interface WatchState {
   readonly schedule: KnownSchedule;
   readonly now: number;
+  /** When this replica began to watch the job, usually at startup. */
   readonly startedAt: number;
-  /** Before this time, the process may still be a script that is about to end. */
+  /** When `catchUpDelay` ends. Catching up waits until then, in case this process is only a short-lived script. */
   readonly catchesUpAt: number;
-  /** When its scheduler last called the job, or else `startedAt`. */
+  /** When this replica's scheduler last called the job. Equal to `startedAt` before the first call. */
   readonly firedAt: number;
-  /** When this replica last called the job for a tick that its timer did not have. */
+  /** When this replica last called the job to catch up on a tick, without its scheduler having fired. */
   readonly lastCatchUpAt: number;
-  /** The last tick for which the job was called here, until the plan has been seen to move past it. */
+  /** The last tick for which this replica called the job. Cleared once the record's next fire time is past it. */
   readonly openTick: number | undefined;
-  /** The record's `next` that this replica has replaced at its start. */
+  /** The next fire time that this replica found in the record at startup and overwrote, if any. */
   readonly replacedFireTime: number | undefined;
 }
 
@@ -53,7 +60,9 @@ export function decideBetweenTicks(job: Job, view: RecordView, state: WatchState
   const step = isTimer ? decideForTimer(job, view, state) : decideForCalendar(job, view, state);
   if (step.kind !== 'wait') return step;
 
-  // In a deploy, an old replica may put its tick back, and then stop. That tick must neither stay nor become overdue.
+  // At startup, this replica may have overwritten a next fire time from the old schedule. In a rolling deploy, an old
+  // replica may write that time back and then exit, which would leave the job looking overdue. So until just after that
+  // time, keep checking the record, and overwrite the old time again if it is back.
   const timeLeft = replacedFireTime + GRACE_MS - (isTimer ? now - view.clockSkewMs : Math.max(now, view.redisNow));
   if (timeLeft <= 0) return step;
 
@@ -64,14 +73,16 @@ export function decideBetweenTicks(job: Job, view: RecordView, state: WatchState
 }
 
 /**
- * The plan is the earliest tick of any replica, because none can tell which schedule is the new one. So a tick of another
- * schedule stays until it has passed.
+ * Decides the next step for a cron or date job. During a deploy, replicas may have different schedules, and none can
+ * tell which is newer. So the next fire time is the earliest tick of any replica: a time from another schedule may be
+ * replaced by an earlier one, but otherwise stays until it has passed.
  */
 function decideForCalendar(job: Job, view: RecordView, state: WatchState): WatchStep {
   const { schedule, now, startedAt, catchesUpAt } = state;
   const fireTime = nextFireTimeOf(view.record);
 
-  // With `onBackendError: 'run'`, this replica may have run the planned tick while Redis did not work.
+  // With `onBackendError: 'run'`, this replica may have run ticks during a Redis outage without recording them. Move
+  // the next fire time past those ticks, so that they do not look missed.
   if (job.runsWithoutRedis && view.record.next !== undefined) {
     const next = firstUnreportedTick(job, view, schedule);
     if (next > firstUnmetTick(job, view, schedule)) return write(setNextFireTime(view, next));
@@ -80,7 +91,8 @@ function decideForCalendar(job: Job, view: RecordView, state: WatchState): Watch
   const own = ownTickOfCalendar(job, view, state);
   if (own < fireTime) return write(setNextFireTime(view, own));
 
-  // The clock of this replica may be behind that of the operator.
+  // Give the tick time to start. Use the later of the two clocks: if this replica's clock is behind, an operator would
+  // otherwise see the job as overdue before the replica steps in.
   const timeLeft = fireTime + GRACE_MS - Math.max(now, view.redisNow);
   if (timeLeft > 0) return waitUntil(now + timeLeft);
 
@@ -88,12 +100,16 @@ function decideForCalendar(job: Job, view: RecordView, state: WatchState): Watch
   if (unmet <= fireTime) return decideOnOverdueTick(job, view, unmet, state);
   if (startedAt <= fireTime) return write(setNextFireTime(view, unmet));
 
-  // An app may set its real pattern just after the start, and then has to make up for the tick.
+  // The stored tick passed before this replica's startup, and is not in its schedule. Wait for `catchUpDelay` before
+  // dropping it: the app may set its real cron pattern just after startup, and then has to catch up on the tick.
   const isStarting = now < catchesUpAt && catchesUpAt < Infinity;
   return isStarting ? waitUntil(catchesUpAt) : write(dropNextFireTime(view, unmet));
 }
 
-/** A tick that has passed may have run before Redis lost the record. It only counts if this replica has missed it. */
+/**
+ * Returns the next fire time that this replica proposes, normally its next future tick. A past tick is only proposed if
+ * this replica missed it in an outage. Any other past tick may have run before Redis lost the record.
+ */
 function ownTickOfCalendar(job: Job, view: RecordView, state: WatchState): number {
   const { schedule, now, firedAt } = state;
   const { record } = view;
@@ -102,34 +118,41 @@ function ownTickOfCalendar(job: Job, view: RecordView, state: WatchState): numbe
   const isStillUnmet = missed !== undefined && isOpen(record, missed) && schedule.nextAfter(missed - 1) === missed;
   if (isStillUnmet) return missed;
 
-  // Performance: a search from a new time takes `cron` milliseconds. So all polls between two ticks start from one time.
+  // Performance: `cron` needs milliseconds to find the tick after a time that it has not searched from before. So
+  // search from the last call first: unlike `now`, that time stays the same for all polls between two ticks.
   const afterLastCall = nextOpenTick(record, schedule, firedAt);
   const present = Math.max(now, view.redisNow);
   return afterLastCall > present ? afterLastCall : nextOpenTick(record, schedule, present);
 }
 
-/** A tick for which the job was not called here is left to the scheduler, or to `decideAtStartup()`. */
+/**
+ * Records an overdue tick as missed, but only if this replica has already called the job for it. Any other overdue tick
+ * is left to the scheduler, which may still fire, or to `decideAtStartup()`.
+ */
 function decideOnOverdueTick(job: Job, view: RecordView, unmet: number, state: WatchState): WatchStep {
   const { schedule, now, openTick = -Infinity } = state;
   const due = openTick < unmet ? undefined : schedule.lastBetween(unmet, openTick);
   if (due === undefined) return waitUntil(Infinity);
 
-  // A miss is final. So it waits until no replica may run the tick any more.
+  // A recorded miss cannot be undone, so wait until it is too late for every replica to start the tick.
   const timeLeft = due + Math.max(toleranceOf(job), job.catchUp) + GRACE_MS - Math.min(now, view.redisNow);
   if (timeLeft > 0) return waitUntil(now + Math.max(timeLeft, GRACE_MS));
   return write(missOpenTicks(job, view, { due, calledAt: due, schedule }));
 }
 
-/** Each replica counts from its own start. If the one that ran last is gone, the others fire up to a period late. */
+/**
+ * Decides the next step for an interval job. Each replica's timer counts from its own startup. So if the replica that
+ * ran the last tick is gone, the remaining timers fire up to one period after the record's next fire time.
+ */
 function decideForTimer(job: Job, view: RecordView, state: WatchState): WatchStep {
   const { schedule, now, startedAt, catchesUpAt, lastCatchUpAt } = state;
   const { clockSkewMs } = view;
   const period = tickAfter(job, schedule, now) - now;
   const grace = job.catchUp > 0 ? Math.min(GRACE_MS, Math.ceil(RHYTHM_SHARE * period)) : GRACE_MS;
-  // Any replica may run a tick now, and plan the next one a period later.
+  // Check again within about one period: another replica may run a tick right now, making the next one due by then.
   const wait = (until: number): WatchStep => waitUntil(Math.min(until, now + period + grace));
 
-  // 1. Wait for the planned tick. It may be missing, or may have been planned with a longer or a shorter period.
+  // 1. Wait for the next fire time. Correct it if it is missing, or was calculated with a longer or shorter period.
   const fireTime = localNextFireTime(view, schedule);
   const own = ownTickOfTimer(job, view, state);
   if (own + GRACE_MS < fireTime) return write(setNextFireTime(view, own - clockSkewMs));
@@ -138,13 +161,15 @@ function decideForTimer(job: Job, view: RecordView, state: WatchState): WatchSte
   const unmet = firstUnmetTick(job, view, schedule);
   if (unmet > fireTime) return write(setNextFireTime(view, unmet - clockSkewMs));
 
-  // 2. With `catchUp`, keep the rhythm. A decorator may skip the call, so each tick gets only one.
+  // 2. The tick is overdue. With `catchUp`, call the job now to keep the interval regular. Do so only once per tick:
+  // another decorator on the method may skip the call, which leaves the tick overdue and would cause a loop.
   const due = schedule.lastBetween(unmet, now - grace) ?? unmet;
   const shouldCatchUp = lastCatchUpAt < due && Math.max(now, catchesUpAt) < due + job.catchUp;
   if (shouldCatchUp && now < catchesUpAt) return wait(catchesUpAt);
   if (shouldCatchUp) return { kind: 'call', tick: { due, calledAt: now, schedule, isCatchUp: true } };
 
-  // 3. This replica was called for the tick while Redis did not work. It has run it anyway, or has reported the miss.
+  // 3. This replica's timer may have fired for the tick while Redis was unavailable. If the job ran anyway, move the
+  // next fire time on. If the miss was only reported locally, record it once `catchUp` has run out.
   const unreported = firstUnreportedTick(job, view, schedule);
   if (job.runsWithoutRedis && unreported > now) return write(setNextFireTime(view, unreported - clockSkewMs));
 
@@ -154,18 +179,20 @@ function decideForTimer(job: Job, view: RecordView, state: WatchState): WatchSte
     return now < due + job.catchUp ? wait(due + job.catchUp) : write(missOpenTicks(job, view, last));
   }
 
-  // 4. The timer of a replica that was up at the tick fires within a period. So the tick gets one more period.
+  // 4. If this replica was already up at the fire time, its own timer will fire within one period. So postpone the tick
+  // instead of reporting a miss, but only until two periods after the previous tick.
   const latest = previous + 2 * period;
   if (startedAt <= fireTime && now < latest) return write(postponeTimer(view, previous, latest));
 
-  // 5. Report the miss. A replica that has started since the tick first lets the others take step 4.
+  // 5. Report the miss. Wait one more grace time first, so that a replica that has been up longer can take step 4.
   const reportsAt = Math.max(catchesUpAt, due + job.catchUp, fireTime + 2 * grace);
   return now < reportsAt ? wait(reportsAt) : write(missTicks(job, view, unmet, last));
 }
 
 /**
- * The tick that this replica has missed, if the record still owes it. Otherwise a period after the last call, which is the
- * last one here if the record has none.
+ * Returns the next fire time that this replica proposes for an interval. That is the tick it missed in an outage, if
+ * the record shows no tick in its place. Otherwise it is one period after the last recorded call, or after this
+ * replica's own last call if none is recorded.
  */
 function ownTickOfTimer(job: Job, view: RecordView, state: WatchState): number {
   const { schedule, now, firedAt } = state;
@@ -174,12 +201,15 @@ function ownTickOfTimer(job: Job, view: RecordView, state: WatchState): number {
   const missed = tickMissedHere(job, view, state);
   if (missed !== undefined && isAPeriodAfterLastTick(job, view, schedule, missed)) return missed;
 
-  // If that time has passed, the timer of this replica fires within a period.
+  // If the last call was over a period ago, use one period from now. This replica's timer will have fired by then.
   const afterLastCall = tickAfter(job, schedule, calledAt === undefined ? firedAt : calledAt + view.clockSkewMs);
   return afterLastCall > now ? afterLastCall : tickAfter(job, schedule, now);
 }
 
-/** A missed tick may be earlier or later than the record's last call, so the period counts from the later of the two. */
+/**
+ * True if `time` is at least one period after both the interval's last tick and its last recorded call. The two differ
+ * if that tick was missed, and either may be the later one.
+ */
 function isAPeriodAfterLastTick(job: Job, view: RecordView, schedule: KnownSchedule, time: number): boolean {
   const lastTick = lastTickOfTimer(view);
   if (lastTick === undefined) return true;
@@ -189,8 +219,8 @@ function isAPeriodAfterLastTick(job: Job, view: RecordView, schedule: KnownSched
 }
 
 /**
- * The open tick, if this replica has reported it as missed because Redis did not work. A job for one date does not count,
- * because it may have run elsewhere and deleted its own record.
+ * Returns the tick of this replica's last call, if it was reported as missed because Redis was unavailable. Single-date
+ * jobs are excluded: another replica may have run the job and removed it, and its record must not be recreated.
  */
 function tickMissedHere(
   job: Job,

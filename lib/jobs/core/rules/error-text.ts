@@ -1,20 +1,23 @@
 import type { Job } from './job.js';
 
-/** The most characters of `JobRun.error`. */
+/** The maximum length of `JobRun.error`, in characters. */
 export const MAX_ERROR_LENGTH = 200;
 
-/** A text that is too long keeps this share of the limit for its beginning, and the rest for its end. */
+/** When a long string is cut in the middle, this share of the result comes from its start, the rest from its end. */
 const HEAD_SHARE = 0.4;
 
-/** The most characters that are read of one message. It exceeds the limit, because indentation is removed later. */
+/**
+ * Each message is cut to this length before its whitespace is collapsed. It is well above `MAX_ERROR_LENGTH`, because
+ * much of a raw message may be indentation.
+ */
 const MAX_MESSAGE_LENGTH = 10 * MAX_ERROR_LENGTH;
 
-/** Causes can form a cycle, and a getter can return a new one each time. */
+/** How far a `cause` chain is followed. It can be endless: a cycle, or a getter that always returns a new error. */
 const MAX_CAUSES = 10;
 
 /**
- * What the record says about an error: its name. If the job asks for messages, those of the error and of its causes
- * follow, as in `TypeError: fetch failed: read ECONNRESET`.
+ * Formats an error for the job record. By default, that is only the error's name. With `recordErrorMessage`, its
+ * message and its causes' messages follow, as in `TypeError: fetch failed: read ECONNRESET`.
  */
 export function errorTextOf({ recordsErrorMessage }: Pick<Job, 'recordsErrorMessage'>, error: unknown): string {
   try {
@@ -26,12 +29,15 @@ export function errorTextOf({ recordsErrorMessage }: Pick<Job, 'recordsErrorMess
   }
 }
 
-/** One line within the limit. The cut may split a surrogate pair, whose half is replaced like a control character. */
+/**
+ * Shortens `text` to one line of at most `MAX_ERROR_LENGTH` characters. Control characters become spaces, and so does
+ * half of a surrogate pair that the cut has split.
+ */
 export function fitErrorText(text: string): string {
   return shorten(text, MAX_ERROR_LENGTH).replace(/[\p{Cc}\p{Cs}]/gu, ' ');
 }
 
-/** Cuts out the middle, because the reason is often at the end: after the query of an ORM, or in the last cause. */
+/** Shortens by cutting out the middle. The end often has the reason: after an ORM's query, or in the last cause. */
 function shorten(text: string, limit: number): string {
   if (text.length <= limit) return text;
 
@@ -40,14 +46,14 @@ function shorten(text: string, limit: number): string {
   return `${text.slice(0, head)}…${text.slice(-tail)}`;
 }
 
-/** A subclass of `Error` that sets no name of its own is named after its class. */
+/** Returns the error's `name`. Falls back to the class name, as for an `Error` subclass that does not set `name`. */
 function nameOf(error: unknown): string {
   if (typeof error !== 'object' || error === null) return `Thrown ${error === null ? 'null' : typeof error}`;
 
   const { name, stack } = error as Partial<Error>;
   // An object without a prototype has no constructor.
   const className = (error.constructor as { readonly name: string } | undefined)?.name ?? '';
-  // The `name` of another object may be that of a customer.
+  // Only use `name` if the object has a stack. On a thrown non-error, it may be personal data, like a customer's name.
   const hasOwnName = typeof stack === 'string' && typeof name === 'string' && name !== '' && name !== 'Error';
   if (hasOwnName) return name;
 
@@ -61,7 +67,7 @@ function messagesOf(error: unknown): readonly string[] {
     let current = error;
     for (let depth = 0; depth <= MAX_CAUSES && current !== undefined; depth++) {
       const message = shorten(messageOf(current), MAX_MESSAGE_LENGTH).replace(/\s+/gu, ' ').trim();
-      // Many errors quote the message of their cause.
+      // Many errors already quote their cause's message, so do not add it twice.
       const isNew = message !== '' && !messages.some((earlier) => earlier.includes(message));
       if (isNew) messages.push(message);
       current = causeOf(current);
@@ -72,7 +78,10 @@ function messagesOf(error: unknown): readonly string[] {
   return messages;
 }
 
-/** The first error of an `AggregateError` stands for all. Node reports a refused connection that way, with no message. */
+/**
+ * Returns the error's `cause`, or else the first error of an `AggregateError`. Node reports a refused connection as an
+ * `AggregateError` that has no message of its own.
+ */
 function causeOf(error: unknown): unknown {
   const { cause, errors } = (error ?? {}) as { readonly cause?: unknown; readonly errors?: unknown };
   return cause ?? (Array.isArray(errors) ? errors[0] : undefined);
