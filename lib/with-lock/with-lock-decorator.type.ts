@@ -12,12 +12,15 @@ export type ArgsOf<Method> = Method extends (...args: infer Args extends readonl
   ? Args
   : readonly any[];
 
-/** The template, or a union of several. */
+/** The key template as a string literal type. For an array of templates, the union of its elements. */
 export type TemplateOf<Key extends string | readonly string[]> = Key extends readonly (infer Template extends string)[]
   ? Template
   : Key & string;
 
-/** The descriptor of the method. If the method cannot be locked, a type whose text the compiler prints as the error. */
+/**
+ * The decorator's return type: the method's descriptor, if the method and the key template are valid. Otherwise it is a
+ * type that contains an error message, which the compiler prints when it rejects the decorator.
+ */
 type Checked<Method, Template extends string> = Method extends (
   ...args: infer Args extends readonly any[]
 ) => infer Result

@@ -1,13 +1,12 @@
-// Beside the usual path: a handler of ts-rest or oRPC only returns its work. An interceptor does that work, possibly
-// one that is outside of ours.
+// Special case: a ts-rest or oRPC handler returns a function or a procedure, which the library's interceptor calls
+// later. The lock must cover this *deferred work*, even if that interceptor runs outside `WithLockInterceptor`.
 import type { ExecutionContext, NestInterceptor } from '@nestjs/common';
 // Before 7.2, rxjs exports its operators only from this path.
 import { finalize } from 'rxjs/operators';
 
 /**
- * Whether a handler returned something that cannot be sent, so that an interceptor must be going to call it. A handler
- * of ts-rest returns one function, or an object with one for each route. A handler of oRPC 1.15 returns a procedure,
- * which may be lazy.
+ * True if a handler's result is code for an interceptor to call, and not a response body. A ts-rest handler returns a
+ * function, or an object with one function per route. An oRPC 1.15 handler returns a procedure, which may be lazy.
  */
 export function isDeferredWork(value: unknown): boolean {
   if (typeof value === 'function') return true;
@@ -17,7 +16,7 @@ export function isDeferredWork(value: unknown): boolean {
   const prototype: unknown = Object.getPrototypeOf(value);
   if (prototype !== Object.prototype && prototype !== null) return false;
 
-  // Reading the fields could call getters.
+  // Use property descriptors, because reading the fields could trigger the app's getters.
   const isFunction = (key: string): boolean => typeof Object.getOwnPropertyDescriptor(value, key)?.value === 'function';
   const keys = Object.keys(value);
   if (keys.length > 0) return keys.every(isFunction);
@@ -28,7 +27,10 @@ const CHAIN_END = Symbol('nestjs-redis-lock:chain-end');
 
 type Execution = ExecutionContext & { [CHAIN_END]?: Promise<void> };
 
-/** Becomes the outermost interceptor of a handler that has others outside `WithLockInterceptor`. */
+/**
+ * Records when a handler's interceptors have finished, for `chainEndOf()`. At startup, it is added as the outermost
+ * interceptor of each handler that has other interceptors outside `WithLockInterceptor`.
+ */
 export const chainEndInterceptor: NestInterceptor = {
   intercept(execution: Execution, next) {
     let onEnd!: () => void;
@@ -39,7 +41,10 @@ export const chainEndInterceptor: NestInterceptor = {
   },
 };
 
-/** Resolves when all interceptors of the handler have ended. Those of its class and of the app are not observed. */
+/**
+ * Resolves when the handler's own interceptors have finished. It does not wait for class-level or global ones. Returns
+ * `undefined` if the handler has no `chainEndInterceptor`.
+ */
 export function chainEndOf(execution: Execution): Promise<void> | undefined {
   return execution[CHAIN_END];
 }

@@ -1,19 +1,24 @@
-// The hidden argument with which a request passes other decorators. other-decorators.ts says why it exists.
+// The *carrier* is a hidden extra argument that identifies a request while its call passes through other decorators.
+// other-decorators.ts explains why the async context is not enough.
 
 /**
- * A decorator may serialise the arguments, for example into the key of a cache. So all carriers look alike, and their
- * JSON is `{}`. A decorator may also copy the arguments. The copy of a carrier is recognised by this property.
+ * The property that identifies a carrier after a decorator has cloned the arguments. Its value is `undefined`, so every
+ * carrier's JSON is `{}`. A decorator that builds a cache key from the arguments then gets the same key each time.
  */
 const MARK = 'nestjs-redis-lock:carrier';
 
-/** It keeps no other argument, because work that the method has started may keep it in memory. */
+/**
+ * Adds the hidden argument to a call, and removes it again. It stores none of the real arguments: background work that
+ * the method starts can keep this object alive, and would leak them.
+ */
 export class Carrier {
   readonly argument = { [MARK]: undefined };
   #padding = 0;
 
   /**
-   * A decorator may fill in a parameter that Nest has left out. So the carrier comes after all declared parameters, and
-   * the gap is padded with `undefined`.
+   * Returns the arguments with the carrier appended after all declared parameters, padding any gap with `undefined`.
+   * Nest may pass fewer arguments than that, and a decorator that fills in a missing one must not overwrite the
+   * carrier.
    */
   addTo(args: readonly unknown[], parameterCount: number): unknown[] {
     this.#padding = Math.max(0, parameterCount - args.length);

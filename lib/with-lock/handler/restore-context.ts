@@ -1,22 +1,24 @@
-// Beside the usual path: a queue or a retry continues a request in the async context of another request or attempt.
+// Special case: another interceptor or decorator queues or retries a request, and resumes it in the async context of a
+// different request or attempt. These functions restore the request's own context.
 import { runAgain, runWithMarker, type Scope, type ScopeMarker } from '../../engine/scope/async-scope.js';
 import { RequestMarker } from '../../engine/scope/client-request.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import { ExpectedCall } from './expected-call.js';
 import { HandlerCall } from './handler-call.js';
 
-/** Runs `body` in the async context of the call's chain. */
+/** Runs `body` in the async context that `call` set up for its request, so that it sees that request's lock. */
 export function restoreAfterInterceptors<T>(call: HandlerCall, body: () => T): T {
   return runAgain(call, isOfRequest, body);
 }
 
-/** Runs `body` in the async context in which the method was expected. */
+/** Runs `body` in the async context that the request had before it entered the other decorators. */
 export function restoreAfterDecorators<T>(expected: ExpectedCall, body: () => T): T {
-  // A decorator may have taken a lock too. `locks.current()` has to return that of `@WithLock()`, as in a direct call.
+  // One of those decorators may have acquired a lock of its own. Make the `@WithLock()` lock the innermost again, so
+  // that `locks.current()` returns it, as it does in a direct call.
   return runAgain(expected, isOfRequest, () => runWithMarker(new LockOfCall(expected.call), body));
 }
 
-/** Repeats the lock of a call in the async context. The call may acquire that lock later. */
+/** Makes a call's lock the innermost one in the async context. It uses a getter, as the lock may be acquired later. */
 class LockOfCall implements ScopeMarker {
   readonly isOver = true;
   scope: Scope | undefined;
@@ -28,7 +30,10 @@ class LockOfCall implements ScopeMarker {
   }
 }
 
-/** If such a marker is newer than the one that is restored, it belongs to another request or to an earlier attempt. */
+/**
+ * True for the async context markers that belong to one request. `runAgain()` drops those that are newer than the
+ * marker it restores, because they come from another request or an earlier attempt.
+ */
 function isOfRequest(marker: ScopeMarker): boolean {
   return [HandlerCall, ExpectedCall, LockOfCall, RequestMarker].some((type) => marker instanceof type);
 }
