@@ -305,7 +305,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
       const { owner } = (await app.locks.inspect('import'))!;
       const [due, missed, next] = [Date.now() - 2 * HOUR_MS, Date.now() - HOUR_MS, Date.now() + HOUR_MS];
       const run = { due, startedAt: due, endedAt: undefined, attempt: 1, owner, state: 'running' } as const;
-      const record = { version: 1, mark: missed, next, run, begun: [due] };
+      const record = { version: 1, watermark: missed, next, run, begun: [due] };
       await app.locks.internals.jobs.records.tryReplace('import', record);
       await open();
 
