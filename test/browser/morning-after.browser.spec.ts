@@ -60,7 +60,7 @@ it('an operator sees that no replica was up last night, among all jobs, and runs
   const dashboard = RedisLockDashboardModule.forRoot({ guards: [{ canActivate: () => true }], allowJobControl: true });
   const { url, locks } = await startHttpApp({ lock: { connection: redis.url, catchUpDelay: 0 }, imports: [dashboard] });
 
-  // The last replica has planned the tick of eight hours ago, and has stopped before it.
+  // The last replica set the next fire time to eight hours ago, and stopped before that tick.
   const lastNight = new Date((Math.floor(Date.now() / HOUR) - 8) * HOUR);
   const due = lastNight.getTime() - 24 * HOUR;
   await leaveJobRecord(locks, 'export', { due, startedAt: due, endedAt: due + 90_000, next: lastNight.getTime() });

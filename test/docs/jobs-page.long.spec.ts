@@ -143,7 +143,7 @@ describe('catching up', () => {
   it.each([
     { back: '02T03:59', days: [[TICK]] },
     { back: '02T04:01', days: [] },
-  ])('makes up for a tick only within catchUp: the replicas are back at $back', async ({ back, days }) => {
+  ])('catches up on a tick only within catchUp: the replicas are back at $back', async ({ back, days }) => {
     const exportDay = jest.fn(async (_day: Date) => {});
     await stop(await start(DailyExport, { exportDay }));
 
@@ -248,7 +248,7 @@ describe('the reports of tenants', () => {
     expect(sendReport).toHaveBeenCalledTimes(2);
   });
 
-  it('are made up for after a deploy, but not for new tenants', async () => {
+  it('are caught up after a deploy, but not for new tenants', async () => {
     await advanceTo('01T05:00');
     await stop(...(await deploy()));
     expect(sendReport).not.toHaveBeenCalled();
@@ -258,7 +258,7 @@ describe('the reports of tenants', () => {
     expect(sendReport.mock.calls.flat().sort()).toEqual(['ada', 'bob']);
   });
 
-  it('are made up for at their new time after a tenant has changed it', async () => {
+  it('are caught up at their new time after a tenant has changed it', async () => {
     const replicas = await deploy();
     await advanceTo('01T03:30');
     for (const replica of replicas) await replica.get(TenantReports).reschedule('ada', '0 5 * * *');

@@ -5,7 +5,7 @@ import { EVERY_SECOND, expectNoTickTwice, ProcessFleet, type Replica } from './r
 
 const JOB = 'second';
 
-/** More than the period, so a replica that joins with such a clock overtakes ticks. */
+/** More than the period, so a replica that joins with such a clock supersedes the others' ticks. */
 const SKEW_MS = 3_000;
 
 afterEach(expectNoTickTwice);
@@ -28,7 +28,7 @@ it('each tick runs once or is reported once, although the clocks differ and a re
   await untilMoreRuns(await fleet.add({ clockAhead: SKEW_MS }));
   await fleet.stopAll();
 
-  // A report is lost if its process ends before Redis has confirmed the entry. That entry is the start of a run.
+  // A report is lost if its process ends before Redis has confirmed the update, here the start of a run.
   const lastReported = Math.max(...killed.lines('succeeded', JOB).map(({ due = NaN }) => due));
   const cutOff = fleet.lines('interrupted', JOB)[0]?.due ?? -Infinity;
   const isCertain = (due: number): boolean => due <= lastReported || due >= cutOff;

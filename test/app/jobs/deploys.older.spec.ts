@@ -159,7 +159,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
       });
       await eventually(() => jobs.every(({ name }) => fleet.lines('finished', name).length > 0));
 
-      // The key of the tick is the only trace of a replica without records. It expires after a minute.
+      // A replica without records leaves only the tick key behind, which expires after a minute.
       if (isDown) await addNew(fleet);
       await fleet.settle();
       await fleet.stopAll();
@@ -172,7 +172,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
   );
 
   if (!hasNoRecords) {
-    it('a new replica plans its own schedule again after the last tick of an old one', async () => {
+    it('a new replica restores its own next fire time after the last tick of an old one', async () => {
       const fleet = await ProcessFleet.of([{ name: 'export', schedule: EVERY_SECOND }]);
       const old = await addOld(fleet);
       await fleet.add({ jobs: [{ name: 'export', schedule: DISTANT_PATTERN }] });
@@ -191,7 +191,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
       ['a deploy', addOld, addNew],
       ['a rollback', addNew, addOld],
     ])('after %s', (_, addBefore, addAfter) => {
-      it('a daily tick for which no replica was up is made up for once', async () => {
+      it('a daily tick for which no replica was up is caught up once', async () => {
         const { fleet, due } = await startBeforeTick([{ name: 'made-up', options: CATCH_UP }], async (starting) => {
           await addBefore(starting);
           await starting.untilRecorded();

@@ -43,7 +43,7 @@ describe('after a tick for which all replicas were down,', () => {
   }
 
   it.each([
-    ['makes up for it', CATCH_UP, 'succeeded'],
+    ['catches up on it', CATCH_UP, 'succeeded'],
     ['reports it', {}, 'missed: down'],
   ])('a script leaves it to the server, which %s after catchUpDelay', async (_, options, outcome) => {
     const fleet = await missTick({ options, module: { catchUpDelay: 5_000 } });

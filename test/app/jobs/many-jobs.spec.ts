@@ -77,7 +77,7 @@ it('the event loop turns between jobs that are due together and compute, so that
     Array.from({ length: 20 }, (_, job) => locks.runOnce(`${job}`, { ...LONG_LEASE, due }, work)),
   );
 
-  // Two jobs can fall into one turn, if the first has begun while the event loop was polling.
+  // Two jobs can fall into one turn, if the first has started while the event loop was polling.
   const turns = new Set(outcomes.map((outcome) => outcome.ran && outcome.result));
   expect(turns.size).toBeGreaterThanOrEqual(10);
 });

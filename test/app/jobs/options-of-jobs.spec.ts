@@ -86,7 +86,7 @@ describe('the options of @WithLock() apply to a job', () => {
     await expect(fleet.replicas[0]!.call()).rejects.toThrow(LockLostError);
   });
 
-  it('maxHold, also under the lock of a caller, and a hung run gives up the key of its tick', async () => {
+  it('maxHold, also under the lock of a caller, and a hung run releases its tick key', async () => {
     jest.useFakeTimers();
     const fleet = await start(1, { options: { maxHold: 100, ttl: 500 } });
     const replica = fleet.replicas[0]!;
@@ -115,7 +115,7 @@ describe('the options of @WithLock() apply to a job', () => {
   });
 });
 
-it('the log says that a late run makes up for its tick', async () => {
+it('the log says that a late run catches up on its tick', async () => {
   const fleet = await start(1, { options: { catchUp: HOUR } });
   const due = lastTick() - 60_000;
   await fleet.fire(due);

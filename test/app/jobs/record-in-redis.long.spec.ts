@@ -14,7 +14,7 @@ import { WARM_UP } from '../../support/timeouts.mjs';
 const HOUR = 3_600_000;
 const WEEK = 7 * 24 * HOUR;
 const RECORD = `{lock:${NAME}}lock:${NAME}\u001fjob`;
-const TRACE = `{lock:${NAME}}lock:${NAME}\u001fremoved`;
+const TOMBSTONE = `{lock:${NAME}}lock:${NAME}\u001fremoved`;
 
 async function start(count: number, init: FleetInit = {}) {
   const server = await startRedis();
@@ -37,14 +37,14 @@ it('the record of a job expires a week after its next tick', async () => {
   expect((Date.now() + ttl - next) / WEEK).toBeCloseTo(1, 3);
 });
 
-it('only the trace of a removed job stays, until a replica whose clock is behind has passed catchUp', async () => {
+it('only the tombstone of a removed job stays, until a replica whose clock is behind has passed catchUp', async () => {
   const { server, fleet } = await start(1, { options: { catchUp: HOUR, minHold: 60_000 } });
   const due = lastTick();
   await fleet.fire(due);
   await fleet.replicas[0]!.locks.internals.jobs.records.remove(NAME);
 
   expect(await server.command('EXISTS', RECORD)).toBe(0);
-  expect((Date.now() + Number(await server.command('PTTL', TRACE)) - due - HOUR) / 60_000).toBeCloseTo(1, 0);
+  expect((Date.now() + Number(await server.command('PTTL', TOMBSTONE)) - due - HOUR) / 60_000).toBeCloseTo(1, 0);
 });
 
 it.each([
@@ -80,7 +80,7 @@ it.each([
   expect(await locks.runOnce(NAME, options, () => 1)).toMatchObject({ ran });
   expect(await locks.runOnce(NAME, options, () => 1)).toMatchObject({ ran: false });
   expect(await server.command('EXISTS', RECORD)).toBe(0);
-  expect(await server.command('PTTL', TRACE)).toBeGreaterThan(WEEK - 2 * HOUR);
+  expect(await server.command('PTTL', TOMBSTONE)).toBeGreaterThan(WEEK - 2 * HOUR);
 });
 
 it.each([
@@ -111,7 +111,7 @@ it.each([
   expect(await locks.internals.jobs.records.describe('mail')).toEqual(before);
 });
 
-it('a run that has finished after a removal is not owed again if its new record is deleted', async () => {
+it('a run that has finished after a removal is not repeated if its new record is deleted', async () => {
   const { server, fleet } = await start(1);
   const { locks } = fleet.replicas[0]!;
   const { records } = locks.internals.jobs;
@@ -119,32 +119,32 @@ it('a run that has finished after a removal is not owed again if its new record 
 
   await locks.runOnce(NAME, options, async () => {
     await records.remove(NAME);
-    // A replica that adds the job again plans its next tick.
+    // A replica that adds the job again sets the next fire time.
     await records.tryReplace(NAME, { ...(await records.read(NAME)).record, next: Date.now() + HOUR });
   });
   expect(await server.command('DEL', RECORD)).toBe(1);
 
   expect(await locks.runOnce(NAME, options, () => 1)).toMatchObject({ ran: false });
-  expect(await server.command('PTTL', TRACE)).toBeGreaterThan(0);
+  expect(await server.command('PTTL', TOMBSTONE)).toBeGreaterThan(0);
 });
 
-it('a job is removed from a server whose memory is full, and leaves its trace', async () => {
+it('a job is removed from a server whose memory is full, and leaves its tombstone', async () => {
   const { server, fleet } = await start(1, { options: { catchUp: HOUR } });
   await fleet.fire(lastTick());
   await server.command('CONFIG', 'SET', 'maxmemory', '1');
 
   expect(await fleet.replicas[0]!.locks.internals.jobs.records.remove(NAME)).toBe(true);
-  expect(await server.command('EXISTS', TRACE)).toBe(1);
+  expect(await server.command('EXISTS', TOMBSTONE)).toBe(1);
 });
 
-it('a first deploy runs nothing, and a changed pattern owes no tick', async () => {
+it('a first deploy runs nothing, and a changed pattern leaves no tick unmet', async () => {
   const hourAt = (offset: number): string => `0 ${new Date(Date.now() + offset * HOUR).getUTCHours()} * * *`;
   const options = { catchUp: 24 * HOUR };
   const { server, fleet } = await start(1, { schedule: Cron(hourAt(-2), { timeZone: 'UTC' }), options });
-  const planned = await eventually(() => server.command('GET', RECORD));
+  const firstRecord = await eventually(() => server.command('GET', RECORD));
 
   await fleet.add({ schedule: Cron(hourAt(-4), { timeZone: 'UTC' }) });
-  await eventually(async () => (await server.command('GET', RECORD)) !== planned);
+  await eventually(async () => (await server.command('GET', RECORD)) !== firstRecord);
   expect([fleet.events, fleet.warnings]).toEqual([[], []]);
 });
 
@@ -159,7 +159,7 @@ it('a run whose process has died is interrupted, and the next tick reports that 
   expect(fleet.warnings).toEqual([expect.stringMatching(/"export".* on host:1 was interrupted/u)]);
 });
 
-it('the end of a run keeps what was entered after Redis has lost its data', async () => {
+it('the end of a run keeps what was recorded after Redis has lost its data', async () => {
   const { server, fleet } = await start(2);
   const [first, second] = fleet.replicas.map(({ locks }) => locks);
   const [earlier, later] = [new Date(Date.now() - 2 * HOUR), new Date(Date.now() - HOUR)];
@@ -253,7 +253,7 @@ it.each<[string, FleetInit['options']]>([
   expect(fleet.outcomes).toEqual(['skipped: elsewhere', 'succeeded']);
 });
 
-it('a tick that an old replica has claimed is skipped and recorded, so that it is not made up for', async () => {
+it('a tick that an old replica has claimed is skipped and recorded, so that it is not caught up', async () => {
   const { server, fleet } = await start(1, { options: { catchUp: HOUR } });
   const due = lastTick();
   const tickKey = `lock:${NAME}@${new Date(due).toISOString()}`;
@@ -266,7 +266,7 @@ it('a tick that an old replica has claimed is skipped and recorded, so that it i
   expect(fleet.outcomes).toEqual(['skipped: elsewhere', 'skipped: elsewhere']);
 });
 
-it('a standby runs a tick whose claimant has died before it began', async () => {
+it('a standby runs a tick whose claimant has died before starting the run', async () => {
   const { server, fleet } = await start(2, { options: { catchUp: HOUR } });
   const due = lastTick();
   await server.command('SET', `lock:${NAME}@${new Date(due).toISOString()}`, `host:1:a#1 tick ${due}`, 'PX', 60_000);

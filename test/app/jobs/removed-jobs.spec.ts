@@ -177,7 +177,7 @@ describe('a tick that has run before the removal does not run', () => {
     expect(work).toHaveBeenCalledTimes(dates.length);
   });
 
-  it('for a date that has begun before eight earlier ones', async () => {
+  it('for a date that has started before eight earlier ones', async () => {
     const { first, ticks, add } = await start();
     const dates = [20, 0, 1, 2, 3, 4, 5, 6, 7].map((seconds) => START - MINUTE + seconds * SECOND);
 
@@ -238,7 +238,7 @@ describe('a job that is added under the name of a removed one', () => {
     expect(fleet.outcomes).toEqual(['failed', 'succeeded']);
   });
 
-  it('is reported if its date is before all ticks that the trace names, because it may have run', async () => {
+  it('is reported if its date is before all ticks that the tombstone names, because it may have run', async () => {
     const { fleet, first, second, ticks, add } = await start();
     add(first, '* * * * *', CATCH_UP);
     await pass(10 * MINUTE + SECOND);
@@ -250,7 +250,7 @@ describe('a job that is added under the name of a removed one', () => {
     expect(fleet.events.filter(({ outcome }) => outcome === 'missed')).toMatchObject([{ reason: 'late' }]);
   });
 
-  it('has no last run, and owes no tick from the time in between', async () => {
+  it('has no last run, and no unmet tick from the time in between', async () => {
     const { fleet, second, add, listed } = await startAfterFailure();
     add(second, '0 * * * *', CATCH_UP);
     await pass(MINUTE);

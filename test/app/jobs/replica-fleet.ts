@@ -182,7 +182,7 @@ export class ProcessFleet {
     return this.replicas.flatMap((replica) => replica.warningsAbout(job));
   }
 
-  /** The tick of each run that has begun, in order. */
+  /** The tick of each run that has started, in order. */
   ticksOf(job: string): number[] {
     const ticks = this.replicas.flatMap((replica, index) =>
       replica.lines('began', job).map(({ due }) => {
@@ -193,7 +193,7 @@ export class ProcessFleet {
     return inOrder(ticks);
   }
 
-  /** The runs that have begun although their tick had one already, and was not to be repeated. */
+  /** The runs that have started although their tick had one already, and was not to be repeated. */
   doubleRunsOf(job: JobPlan): Line[] {
     const runs = this.lines('began', job.name).sort((one, other) => one.at - other.at);
     return runs.filter((run, index) =>

@@ -179,10 +179,10 @@ describe('a tick that inherits the async context of a run, as after setTime(),',
   it.each([
     ['a tick', (first: Replica) => first.fire(Date.now() - 1_000)],
     ['runNow()', (first: Replica) => first.locks.runNow(NAME)],
-  ])('is not a part of that run, which %s has begun', async (_, begin) => {
+  ])('is not a part of that run, which %s has started', async (_, startRun) => {
     const { fleet, first } = await startAtNight(1, { schedule: Cron('* * * * * *', { disabled: true }) });
     fleet.work = () => (fleet.runs.length === 1 ? first.fire(Date.now()) : undefined);
-    void begin(first);
+    void startRun(first);
     await pass(MINUTE);
 
     expect(fleet.outcomes).toEqual(['missed: overlap', 'succeeded']);
@@ -323,7 +323,7 @@ describe('a job of addJob()', () => {
     return cronJob;
   }
 
-  it('runs each tick once, is caught up, repeated and run by hand, and stops with its app', async () => {
+  it('runs each tick once, is caught up, repeated and run manually, and stops with its app', async () => {
     const { fleet } = await startEmpty(2);
     const seen: unknown[] = [];
     const cronJobs = fleet.replicas.map((replica) => add(replica, (run) => seen.push(factsOf(run))));
@@ -378,7 +378,7 @@ describe('a job of addJob()', () => {
     await expect(first.locks.runNow('report')).rejects.toThrow('no such job');
   });
 
-  it('is not run again by a replica that stands by when another one removes it', async () => {
+  it('is not run again by a standby when another replica removes it', async () => {
     const { fleet } = await startEmpty(2);
     const finish = deferred();
     const work = jest.fn(() => finish.promise);

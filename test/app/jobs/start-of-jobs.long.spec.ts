@@ -116,7 +116,7 @@ describe('an app is warned at its start', () => {
     });
   });
 
-  it.each(SCHEDULES)('of a job under %s that no scheduler calls, and calls by hand run', async (name, schedule) => {
+  it.each(SCHEDULES)('of a job under %s that no scheduler calls, and manual calls run', async (name, schedule) => {
     const Jobs = jobsWith(schedule, OnOneReplica('job'));
     const { app, log } = await startContext({ providers: [Jobs] });
 
@@ -134,7 +134,7 @@ describe('an app is warned at its start', () => {
     it.each([
       ['forRoot()', () => ScheduleModule.forRoot({ [option]: false })],
       ['forRootAsync()', () => ScheduleModule.forRootAsync({ useFactory: async () => ({ [option]: false }) })],
-    ])('of nothing if %s sets it to false, and calls by hand run', async (_, scheduler) => {
+    ])('of nothing if %s sets it to false, and manual calls run', async (_, scheduler) => {
       const { app, log } = await startContext({ imports: [scheduler()], providers: [Jobs] });
 
       expect(log.at('warn')).toEqual([]);

@@ -402,7 +402,7 @@ describe('a pause from the dashboard', () => {
   });
 
   it.each(['one server', 'a quorum'])(
-    'is resumed without ending a run that begins at that moment, on %s',
+    'is resumed without ending a run that starts at that moment, on %s',
     async (backend) => {
       const lock = sharedStore({ connection: await BACKENDS[backend]!() });
       // Nest has one logger for the whole process: that of the last app.

@@ -118,7 +118,7 @@ describe('nestjs-redis-lock/terminus', () => {
     proxy.delay(0);
   });
 
-  it('does not blame Redis for a block of this process', async () => {
+  it('does not blame Redis for an event-loop stall in this process', async () => {
     app = await start(redis.url);
     await report();
 

@@ -108,7 +108,7 @@ describe('a test of a whole app', () => {
   });
 });
 
-it('a spy on acquire() sees plain calls and requests, also if it is set after the first call', async () => {
+it('a spy on acquire() sees direct calls and requests, also if it is set after the first call', async () => {
   const builder = Test.createTestingModule({
     imports: [RedisLockTestingModule.forRoot(), RedisLockTestingModule.forRoot({ name: 'stock' })],
     controllers: [OrderController],
@@ -141,7 +141,7 @@ describe('a mock in place of the service', () => {
     // As a mocker makes it.
     ['whose members are all functions', { internals: { isPassThrough: jest.fn() }, acquire: jest.fn() }],
     ['that returns no lock', { acquire: () => Promise.resolve({ release: jest.fn(), signal: jest.fn() }) }],
-  ])('one %s causes an error in plain calls and requests, and the method does not run', async (_, mock) => {
+  ])('one %s causes an error in direct calls and requests, and the method does not run', async (_, mock) => {
     const app = await start(mock);
     const orders = app.get(OrderController);
     const error = await rejection(orders.order());

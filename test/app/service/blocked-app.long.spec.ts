@@ -16,7 +16,7 @@ const SEND_COMMAND = `
 `;
 
 /** Blocks this process in its next callback, until another process has got the reply to this command. */
-async function sendDuringBlock({ url }: RedisServer, ...command: string[]): Promise<unknown> {
+async function sendDuringStall({ url }: RedisServer, ...command: string[]): Promise<unknown> {
   await new Promise((resolve) => {
     process.nextTick(resolve);
   });
@@ -39,7 +39,7 @@ describe('while a later callback blocks the app', () => {
 
     const call = tryOnce('a');
 
-    expect(await sendDuringBlock(server, 'EXISTS', 'lock:a')).toBe(1);
+    expect(await sendDuringStall(server, 'EXISTS', 'lock:a')).toBe(1);
     await call;
   });
 
@@ -49,7 +49,7 @@ describe('while a later callback blocks the app', () => {
 
     const calls = Promise.allSettled([tryOnce('a'), tryOnce('b')]);
 
-    expect(await sendDuringBlock(server, 'SET', 'lock:b', 'other', 'NX')).toBe('OK');
+    expect(await sendDuringStall(server, 'SET', 'lock:b', 'other', 'NX')).toBe('OK');
     expect(await calls).toMatchObject([{ value: 'a' }, { reason: { code: 'LOCK_NOT_ACQUIRED' } }]);
   });
 
@@ -59,7 +59,7 @@ describe('while a later callback blocks the app', () => {
     const begun: string[] = [];
 
     const calls = [tryOnce('a'), locks.withLock('b', () => begun.push('before'))];
-    await sendDuringBlock(server, 'PING');
+    await sendDuringStall(server, 'PING');
     await Promise.all([...calls, locks.withLock('b', () => begun.push('after'))]);
 
     expect(begun).toEqual(['before', 'after']);
@@ -72,7 +72,7 @@ describe('while a later callback blocks the app', () => {
 
     const calls = [tryOnce('a'), tryOnce('b'), lock.release()];
 
-    expect(await sendDuringBlock(server, 'EXISTS', 'lock:held')).toBe(0);
+    expect(await sendDuringStall(server, 'EXISTS', 'lock:held')).toBe(0);
     await Promise.all(calls);
   });
 
@@ -96,7 +96,7 @@ describe('while a later callback blocks the app', () => {
     server.resume();
     calls.push(lock.release());
 
-    expect(await sendDuringBlock(server, 'EXISTS', 'lock:held')).toBe(0);
+    expect(await sendDuringStall(server, 'EXISTS', 'lock:held')).toBe(0);
     await Promise.all(calls);
   });
 
@@ -107,7 +107,7 @@ describe('while a later callback blocks the app', () => {
 
     const calls = [tryOnce('a'), tryOnce('b'), lock.extend('3h')];
 
-    expect(await sendDuringBlock(server, 'TTL', 'lock:held')).toBeGreaterThan(2 * 3_600);
+    expect(await sendDuringStall(server, 'TTL', 'lock:held')).toBeGreaterThan(2 * 3_600);
     await Promise.all(calls);
   });
 
@@ -119,7 +119,7 @@ describe('while a later callback blocks the app', () => {
 
     const calls = [tryOnce('a'), tryOnce('b'), locks.withLock('held', { ticket }, () => undefined)];
 
-    expect(await sendDuringBlock(server, 'GET', 'lock:held')).not.toBe(handedOff);
+    expect(await sendDuringStall(server, 'GET', 'lock:held')).not.toBe(handedOff);
     await Promise.all(calls);
   });
 
@@ -132,7 +132,7 @@ describe('while a later callback blocks the app', () => {
 
     const calls = [tryOnce('a'), tryOnce('b')];
 
-    expect(await sendDuringBlock(server, 'EXISTS', 'lock:a', 'lock:b')).toBe(2);
+    expect(await sendDuringStall(server, 'EXISTS', 'lock:a', 'lock:b')).toBe(2);
     await Promise.all(calls);
   });
 });

@@ -18,9 +18,9 @@ import { watch, type Watched } from '../../support/watch.js';
 
 const LIMIT_MS = 300;
 /** Longer than each limit, even where a quorum that still connects has four times as long. */
-const BLOCK_MS = 5 * LIMIT_MS;
+const STALL_MS = 5 * LIMIT_MS;
 /** Longer than the limits for opening a connection, and for the replies of Sentinels. */
-const LONG_BLOCK_MS = 2_200;
+const LONG_STALL_MS = 2_200;
 /** The servers of this test never fail over. */
 const DOWN_AFTER_MS = 60_000;
 
@@ -83,7 +83,7 @@ async function callAll(locks: RedisLockService, methods: Methods): Promise<strin
   const failures = Object.entries(calls).map(([name, call]) =>
     call.then(
       () => [],
-      // Behind another caller, the wait may end during a block.
+      // Behind another caller, the wait may end during a stall.
       (error: Error & { code: string }) =>
         name === 'a shared attempt' && error.code === 'LOCK_NOT_ACQUIRED' ? [] : `${name}: ${error.message}`,
     ),
@@ -98,8 +98,8 @@ async function blockUntilSettled<T>(promise: Promise<T>, ms: number): Promise<Wa
   return call;
 }
 
-describe('if blocks outlast each lease', () => {
-  const BLOCK_ERROR = { code: 'LOCK_BACKEND', message: expect.stringContaining('blocked') };
+describe('if event-loop stalls outlast each lease', () => {
+  const STALL_ERROR = { code: 'LOCK_BACKEND', message: expect.stringContaining('blocked') };
 
   const start = async () => {
     const imports = [ScheduleModule.forRoot()];
@@ -110,12 +110,12 @@ describe('if blocks outlast each lease', () => {
 
   it.each(['run', 'skip'] as const)("a method throws despite onBackendError: '%s'", async (method) => {
     const { app } = await start();
-    expect((await blockUntilSettled(app.get(Methods)[method](), SHORT.ttl)).error).toMatchObject(BLOCK_ERROR);
+    expect((await blockUntilSettled(app.get(Methods)[method](), SHORT.ttl)).error).toMatchObject(STALL_ERROR);
   });
 
   it.each(['run', 'skip'] as const)("a manual call of a job throws despite onBackendError: '%s'", async (method) => {
     const { app } = await start();
-    expect((await blockUntilSettled(app.get(Jobs)[method](), JOB.ttl)).error).toMatchObject(BLOCK_ERROR);
+    expect((await blockUntilSettled(app.get(Jobs)[method](), JOB.ttl)).error).toMatchObject(STALL_ERROR);
   });
 
   it('a tick is reported as late, and not as an outage', async () => {
@@ -136,7 +136,7 @@ describe('if blocks outlast each lease', () => {
   });
 });
 
-it('a block does not use up the time for which a Cluster may redirect a command', async () => {
+it('an event-loop stall does not use up the time for which a Cluster may redirect a command', async () => {
   const cluster = await startCluster({ replicas: 0 });
   const { locks } = await startContext({ lock: { connection: cluster.connection, commandTimeout: 1_000 } });
   const key = '{moving}';
@@ -156,7 +156,7 @@ it('a block does not use up the time for which a Cluster may redirect a command'
   };
 
   await untilRetried();
-  blockEventLoop(BLOCK_MS);
+  blockEventLoop(STALL_MS);
   await untilRetried();
   await move.finish();
 
@@ -164,7 +164,7 @@ it('a block does not use up the time for which a Cluster may redirect a command'
   expect(call).toMatchObject({ error: undefined, value: 'done' });
 });
 
-describe('if a server is replaced just before a block that outlasts backendWait', () => {
+describe('if a server is replaced just before a stall that outlasts backendWait', () => {
   const defaults = { wait: Infinity, backendWait: 2_000 };
 
   const lockSeveral = (locks: RedisLockService) =>
@@ -180,7 +180,7 @@ describe('if a server is replaced just before a block that outlasts backendWait'
     const calls = lockSeveral(locks);
     await expect(locks.tryAcquire('f')).rejects.toMatchObject({ code: 'LOCK_BACKEND' });
     await replica?.command('CLUSTER', 'FAILOVER', 'TAKEOVER');
-    blockEventLoop(LONG_BLOCK_MS);
+    blockEventLoop(LONG_STALL_MS);
 
     expect((await blockUntilSettled(calls, 30)).error).toBeUndefined();
   });
@@ -193,7 +193,7 @@ describe('if a server is replaced just before a block that outlasts backendWait'
     proxy.replaceServer('NOREPLICAS This server was replaced');
     const calls = lockSeveral(locks);
     await expect(locks.tryAcquire('f')).rejects.toMatchObject({ code: 'LOCK_BACKEND' });
-    blockEventLoop(LONG_BLOCK_MS);
+    blockEventLoop(LONG_STALL_MS);
 
     expect((await blockUntilSettled(calls, 10)).error).toBeUndefined();
   });
@@ -213,16 +213,16 @@ describe.each(TOPOLOGIES)('an app whose event loop is blocked, on the topology %
   };
 
   it.each<[string, 'connecting' | 'connected', () => unknown]>([
-    ['right after the calls', 'connecting', () => blockEventLoop(LONG_BLOCK_MS)],
-    ['in three turns', 'connecting', () => blockInTurns(3, BLOCK_MS)],
+    ['right after the calls', 'connecting', () => blockEventLoop(LONG_STALL_MS)],
+    ['in three turns', 'connecting', () => blockInTurns(3, STALL_MS)],
     ['briefly in each turn', 'connecting', () => blockInTurns(12, LIMIT_MS / 2)],
-    ['before the commands are written', 'connected', () => blockEventLoop(BLOCK_MS)],
+    ['before the commands are written', 'connected', () => blockEventLoop(STALL_MS)],
     [
       'before the replies are read',
       'connected',
-      () => Promise.resolve().then(() => process.nextTick(blockEventLoop, BLOCK_MS)),
+      () => Promise.resolve().then(() => process.nextTick(blockEventLoop, STALL_MS)),
     ],
-  ])('gets its results after a block %s, while it is %s', async (_, state, block) => {
+  ])('gets its results after a stall %s, while it is %s', async (_, state, block) => {
     const { locks, methods, log } = await start();
     if (state === 'connected') await locks.withLock('connect', () => undefined);
 
@@ -252,11 +252,11 @@ describe.each(TOPOLOGIES)('an app whose event loop is blocked, on the topology %
       return { locks, repair: () => proxies.forEach((proxy) => proxy.leadTo(undefined)) };
     };
 
-    it('counts the blocks towards backendWait', async () => {
+    it('counts the stalls towards backendWait', async () => {
       const { locks } = await startInOutage();
       const call = watch(locks.acquire('a'));
 
-      // Without the blocks, half of backendWait passes. The process dials between them.
+      // Without the stalls, half of backendWait passes. The process dials between them.
       for (let turn = 0; turn < 4; turn += 1) {
         await sleep(100);
         blockEventLoop(BACKEND_WAIT_MS / 2);
@@ -265,11 +265,11 @@ describe.each(TOPOLOGIES)('an app whose event loop is blocked, on the topology %
       expect(call.error).toMatchObject({ code: 'LOCK_BACKEND' });
     });
 
-    it('gets the lock if they are back within backendWait, although a block has delayed its dials', async () => {
+    it('gets the lock if they are back within backendWait, although a stall has delayed its dials', async () => {
       const { locks, repair } = await startInOutage();
       const call = locks.withLock('a', () => 'done');
 
-      // The fourth dial fails after the block, so the fifth is only due after backendWait.
+      // The fourth dial fails after the stall, so the fifth is only due after backendWait.
       await sleep(500);
       blockEventLoop(1_000);
       await sleep(100);
@@ -277,7 +277,7 @@ describe.each(TOPOLOGIES)('an app whose event loop is blocked, on the topology %
       expect(await call).toBe('done');
     });
 
-    it('gets the lock if they are back during a block that outlasts backendWait', async () => {
+    it('gets the lock if they are back during a stall that outlasts backendWait', async () => {
       const { locks, repair } = await startInOutage();
       const call = locks.withLock('a', () => 'done');
       await nextTurn();

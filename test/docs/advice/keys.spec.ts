@@ -143,7 +143,7 @@ describe('functions with ?.', () => {
     }
   }
 
-  it('work in a request and in a plain call, and give a 400 for a missing field', async () => {
+  it('work in a request and in a direct call, and give a 400 for a missing field', async () => {
     const { app, url } = await startHttpApp({ controllers: [ReportController] });
     const headers = { 'content-type': 'application/json', 'x-request-id': 'r1' };
     const post = (body: object) => fetch(url, { method: 'POST', headers, body: JSON.stringify(body) });

@@ -7,7 +7,7 @@ import { watch } from '../../support/watch.js';
 
 const ROUND_TRIP_MS = 10;
 const TTL = 3_000;
-const BLOCK_MS = 60_000;
+const STALL_MS = 60_000;
 
 describe('a process that is blocked', () => {
   let world: TestEngine;
@@ -21,7 +21,7 @@ describe('a process that is blocked', () => {
       return reply ?? run();
     };
 
-  const block = async (ms = BLOCK_MS): Promise<void> => {
+  const block = async (ms = STALL_MS): Promise<void> => {
     await world.clock.settle();
     world.clock.block(ms);
     await world.clock.advance(0);
@@ -41,7 +41,7 @@ describe('a process that is blocked', () => {
     ['a caller of several keys', ['a', 'b'], {}],
     ['a single try for several keys', ['a', 'b'], { wait: 0 }],
   ])('%s', (_, keys, options) => {
-    it.each([0, ROUND_TRIP_MS + 1])('gets a valid lock after two blocks that begin after %d ms', async (ms) => {
+    it.each([0, ROUND_TRIP_MS + 1])('gets a valid lock after two stalls that begin after %d ms', async (ms) => {
       world.store.intercept('acquire', replyAfter(2 * ROUND_TRIP_MS));
       const call = watch(world.acquire(keys, { ttl: TTL, ...options }));
       await world.clock.advance(ms);
@@ -54,7 +54,7 @@ describe('a process that is blocked', () => {
       expect(await world.store.inner.inspect('a')).not.toBeNull();
     });
 
-    it('gets an error about the blocks if each lease ends during one', async () => {
+    it('gets an error about the stalls if each lease ends during one', async () => {
       const call = watch(world.acquire(keys, { ttl: TTL, ...options }));
       for (let turn = 0; turn < 20; turn += 1) await block();
 
@@ -63,7 +63,7 @@ describe('a process that is blocked', () => {
     });
   });
 
-  it('notices a block during an attempt that outlasts an earlier one', async () => {
+  it('notices a stall during an attempt that outlasts an earlier one', async () => {
     const first = watch(world.acquire('a', { ttl: TTL, wait: 0 }));
     await world.clock.advance(ROUND_TRIP_MS / 2);
     const second = watch(world.acquire('b', { ttl: TTL, wait: 0 }));
@@ -74,7 +74,7 @@ describe('a process that is blocked', () => {
     expect([first.state, second.state]).toEqual(['fulfilled', 'fulfilled']);
   });
 
-  it('blames a Redis that is slower than the lease, also after a block', async () => {
+  it('blames a Redis that is slower than the lease, also after a stall', async () => {
     world.store.intercept('acquire', replyAfter(3 * TTL));
     const call = watch(world.acquire('a', { ttl: TTL, wait: 0 }));
     await block(TTL);
@@ -84,7 +84,7 @@ describe('a process that is blocked', () => {
     expect(isDueToStall(call.error)).toBe(false);
   });
 
-  it('sends an attempt again after a block, however many replies of Redis were too slow before', async () => {
+  it('sends an attempt again after a stall, however many replies of Redis were too slow before', async () => {
     let attempts = 0;
     const slowFourTimes: Rule = (call, run) => replyAfter(++attempts <= 4 ? TTL : ROUND_TRIP_MS)(call, run);
     world.store.intercept('acquire', slowFourTimes);
@@ -97,7 +97,7 @@ describe('a process that is blocked', () => {
   });
 
   it.each([0, 50])('waits for an attempt that another caller has sent, with a wait of %d ms', async (wait) => {
-    // The command only leaves the process after the block.
+    // The command only leaves the process after the stall.
     world.store.intercept('acquire', async (call, run) => {
       await replyAfter(1)(call, () => Promise.resolve());
       return replyAfter(ROUND_TRIP_MS)(call, run);
@@ -109,11 +109,11 @@ describe('a process that is blocked', () => {
     expect(calls.map(({ error }) => error?.code)).toEqual([undefined, 'LOCK_NOT_ACQUIRED']);
   });
 
-  it.each(['before', 'after'])('does not use up backendWait with a block %s a failure', async (when) => {
+  it.each(['before', 'after'])('does not use up backendWait with a stall %s a failure', async (when) => {
     world.store.intercept('acquire', (call) =>
       replyAfter(ROUND_TRIP_MS, 'after')(call, () => Promise.reject(broken())),
     );
-    const call = watch(world.acquire('a', { wait: 2 * BLOCK_MS, backendWait: 2_000 }));
+    const call = watch(world.acquire('a', { wait: 2 * STALL_MS, backendWait: 2_000 }));
     if (when === 'after') await world.clock.advance(ROUND_TRIP_MS);
     await block();
 
@@ -139,7 +139,7 @@ describe('a process that is blocked', () => {
     [1_999, 'pending'],
     [2_000, 'rejected'],
   ])(
-    'only counts a block once the outage has outlasted backendWait: after %d ms, it is %s',
+    'only counts a stall once the outage has outlasted backendWait: after %d ms, it is %s',
     async (outageMs, state) => {
       const failure = broken({ certainUntil: world.clock.now() + 2_200, outageMs });
       world.store.intercept('acquire', () => Promise.reject(failure));
@@ -159,7 +159,7 @@ describe('a process that is blocked', () => {
     expect(call.state).toBe('pending');
   });
 
-  it('only counts a block for as long as the failure was certain', async () => {
+  it('only counts a stall for as long as the failure was certain', async () => {
     const failure = broken({ certainUntil: world.clock.now() + 1_000 });
     world.store.intercept('acquire', () => Promise.reject(failure));
     const call = watch(world.acquire('a', { wait: Infinity, backendWait: 2_000 }));
@@ -171,7 +171,7 @@ describe('a process that is blocked', () => {
     expect(call.error).toMatchObject({ code: 'LOCK_BACKEND' });
   });
 
-  it.each([['a'], [['a', 'b']]] as const)('names the block in which its wait for %j has ended', async (keys) => {
+  it.each([['a'], [['a', 'b']]] as const)('names the stall in which its wait for %j has ended', async (keys) => {
     await world.occupy('a', 2_000);
     const call = watch(world.acquire(keys, { wait: 5_000 }));
     await world.clock.advance(1_500);
@@ -181,7 +181,7 @@ describe('a process that is blocked', () => {
     expect(call.value?.isHeld === true || /blocked/u.test(call.error.message)).toBe(true);
   });
 
-  it('names the block if a lease ends just before its renewal is read', async () => {
+  it('names the stall if a lease ends just before its renewal is read', async () => {
     const call = watch(world.acquire('a', { ttl: TTL }));
     await world.clock.advance(TTL / 3 + 1);
     await block((2 * TTL) / 3);
@@ -189,7 +189,7 @@ describe('a process that is blocked', () => {
     expect(call.value?.signal.reason).toMatchObject({ reason: 'expired', message: expect.stringContaining('blocked') });
   });
 
-  it('names the block if it leaves a renewal too little time', async () => {
+  it('names the stall if it leaves a renewal too little time', async () => {
     const call = watch(world.acquire('a', { ttl: TTL }));
     await world.clock.advance(ROUND_TRIP_MS);
     await block((call.value?.expiresAt ?? 0) - world.clock.epoch() - ROUND_TRIP_MS / 2);

@@ -227,7 +227,7 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       expect(fleet.warnings).toEqual([expect.stringMatching(/ahead of the clock of Redis/u)]);
     });
 
-    it('is reported and does not run if a replica with a faster clock has overtaken it', async () => {
+    it('is reported and does not run if a replica with a faster clock has superseded it', async () => {
       const fleet = await start(2);
       const due = lastTick();
       await fleet.replicas[1]!.fire(due - 1_000);
@@ -269,7 +269,7 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       expect(fleet.outcomes.filter((outcome) => outcome === 'skipped: elsewhere').length).toBeGreaterThan(3);
     });
 
-    it('@Timeout() runs once on replicas that start together, and again when it is called by hand', async () => {
+    it('@Timeout() runs once on replicas that start together, and again when it is called manually', async () => {
       const fleet = await start(3, { schedule: Timeout(10) });
       await eventually(() => fleet.events.length === 3);
       expect(fleet.outcomes).toEqual(ONE_OF_THREE);

@@ -52,7 +52,7 @@ export interface FleetInit {
 /** Replicas of one app with one job, in this process. */
 export class Fleet {
   readonly replicas: Replica[] = [];
-  /** Which replica began each run. */
+  /** Which replica started each run. */
   readonly runs: Replica[] = [];
   readonly events: LockEvent<'job'>[] = [];
   readonly log = new RecordingLogger();

@@ -207,7 +207,7 @@ export const retriedHandlers = scenariosOf(
   ['async', 'observable'],
 ).filter(({ stack, calls }) => stack.some(is(...RETRIES)) && calls.some(({ runs }) => runs.length > 0));
 
-/** A bare wrapper can hide a lock from Nest. Its calls are then plain calls, which have no request. */
+/** A bare wrapper can hide a lock from Nest. Its calls are then direct calls, which have no request. */
 export const handlersWithBareWrappers = scenariosOf(
   ['serverless handler'],
   stacksOf(

@@ -22,7 +22,7 @@ const FREE_MS = 2_000 + 100;
 /** A process polls after 20, 40, 80 … ms. One that expects to be woken looks after one or two seconds. */
 const POLLED_MS = 500;
 /** The default time limit of a command, and longer than that. */
-const [COMMAND_MS, BLOCK_MS] = [1_000, 1_200];
+const [COMMAND_MS, STALL_MS] = [1_000, 1_200];
 
 describe('a free lock that callers wait for', () => {
   let server: RedisServer;
@@ -173,7 +173,7 @@ describe('a free lock that callers wait for', () => {
       // This process is still connecting.
       fresh.locks.tryAcquire('d', TERMS).then((lock) => lock?.release()),
     ]);
-    blockEventLoop(BLOCK_MS);
+    blockEventLoop(STALL_MS);
     expect(await asked).toEqual(['released', 'released', 'released', true, '2', true, 'released']);
   });
 });

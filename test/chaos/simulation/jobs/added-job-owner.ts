@@ -41,12 +41,12 @@ export class AddedJobOwner {
   }
 
   /** Runs the tick that is nearest in time, which may be the next one. */
-  callByHand(): void {
+  callManually(): void {
     const { clock, life, jobs } = this.replica;
     if (!this.#hasJob) return;
 
     const due = Math.round(clock.epoch() / life.period) * life.period;
-    this.stage.log?.(life.name, `CALL by hand for ${due - FIRST_TICK}`);
+    this.stage.log?.(life.name, `CALL (manual) for ${due - FIRST_TICK}`);
     jobs.runNow(JOB, { due: new Date(due) }).catch((error: unknown) => this.replica.onError(error));
   }
 

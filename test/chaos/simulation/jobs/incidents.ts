@@ -20,7 +20,7 @@ const STRAYS: readonly FaultKind[] = [
   'Redis is down',
   'the job is paused',
   'the job is forgotten',
-  'is called by hand',
+  'is called manually',
 ];
 
 const MINUTE = 60_000;
@@ -78,7 +78,7 @@ function withLostRecord(ordinary: Plan, dice: Dice): Plan {
   return adding(plan, faults);
 }
 
-/** No replica can begin a tick, or its claimant dies. An operator often runs the job afterwards. */
+/** No replica can start a tick, or its claimant dies. An operator often runs the job afterwards. */
 function withOutageAtTick(ordinary: Plan, dice: Dice): Plan {
   const plan = healthy(ordinary, dice, dice.pick(MINUTE, 4 * MINUTE, 20 * MINUTE, HOUR));
   const { period, skews, latency, scheduler, servers } = plan;
@@ -92,7 +92,7 @@ function withOutageAtTick(ordinary: Plan, dice: Dice): Plan {
   const death = fault('dies', claimedAt + dice.below(40 * latency) / 10, dice.below(period), claimant);
 
   const byHand = dice.times(dice.below(3), () =>
-    fault(dice.pick('is called by hand', 'is run again'), tick + dice.below(dice.pick(MINUTE, period)), 0),
+    fault(dice.pick('is called manually', 'is run again'), tick + dice.below(dice.pick(MINUTE, period)), 0),
   );
   return adding(plan, [dice.chance(0.75) ? outage : death, ...byHand]);
 }
@@ -198,7 +198,7 @@ function healthy(
 
 /** A manual call is for the nearest tick, and a reminder has only one. */
 function asAdded(plan: Plan, date: number | undefined): Plan {
-  const fits = ({ kind }: Pick<Fault, 'kind'>): boolean => date === undefined || kind !== 'is called by hand';
+  const fits = ({ kind }: Pick<Fault, 'kind'>): boolean => date === undefined || kind !== 'is called manually';
   return { ...plan, isAdded: true, date, faults: plan.faults.filter(fits), traps: plan.traps.filter(fits) };
 }
 

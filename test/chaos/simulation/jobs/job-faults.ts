@@ -40,8 +40,8 @@ export function strike(targets: Targets, { kind, slot, ms }: Omit<Fault, 'at'>):
       return replica?.cutOff(ms);
     case 'loses replies':
       return replica?.fallSilent(Math.min(ms, LONGEST_SILENCE_MS));
-    case 'is called by hand':
-      return fleet.callByHand(slot);
+    case 'is called manually':
+      return fleet.callManually(slot);
     case 'removes the job':
       return fleet.removeJob(slot, ms);
     case 'adds the job anew':

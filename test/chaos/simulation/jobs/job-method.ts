@@ -20,7 +20,7 @@ export class JobMethod {
   async run(replica: Replica, lock: Lock, running: RunningJob, remove?: (ms: number) => boolean): Promise<void> {
     const { stage } = this;
     const work = this.#nextWork();
-    const run = this.#begin(replica, lock, running);
+    const run = this.#startRun(replica, lock, running);
     if (work !== QUICK) stage.staysBusyFor(work.ms);
 
     const { removal } = work;
@@ -52,7 +52,7 @@ export class JobMethod {
     run.end = work.ends === 'throws' ? 'failed' : 'succeeded';
     run.hasEndedInShutdown = replica.life.to !== Infinity;
     this.#running.delete(run);
-    stage.log?.(replica.life.name, `RUN ${run.due ?? 'by hand'} has ${run.end}`);
+    stage.log?.(replica.life.name, `RUN ${run.due ?? '(manual)'} has ${run.end}`);
     if (run.end === 'failed') throw new JobFailure();
   }
 
@@ -73,7 +73,7 @@ export class JobMethod {
     return work.ends === 'hangs' ? { ...work, ms: stormLeft } : work;
   }
 
-  #begin(replica: Replica, lock: Lock, running: RunningJob): Run {
+  #startRun(replica: Replica, lock: Lock, running: RunningJob): Run {
     const { plan, history, now, log } = this.stage;
     const { life } = replica;
 
@@ -94,7 +94,7 @@ export class JobMethod {
 
     history.runs.push(run);
     this.#running.set(run, { lock, replica });
-    log?.(life.name, `RUN ${due ?? 'by hand'} begins`);
+    log?.(life.name, `RUN ${due ?? '(manual)'} starts`);
     return run;
   }
 }

@@ -64,8 +64,8 @@ const ORDINARY_FAULTS: readonly FaultKind[] = [
   ...OF_A_REPLICA,
   ...OF_ALL,
   'Redis loses its data',
-  'is called by hand',
-  'is called by hand',
+  'is called manually',
+  'is called manually',
 ];
 
 function ordinaryPlan(seed: number, dice: Dice): Plan {
@@ -129,7 +129,7 @@ function withFaults(plan: Plan, dice: Dice, count: number, kinds: readonly Fault
 
 // Weathers
 
-/** There is time to make up for a tick before the next one, and some runs end their process. */
+/** There is time to catch up on a tick before the next one, and some runs end their process. */
 function withCatchUp(plan: Plan, dice: Dice): Plan {
   const period = 24_000;
   const options: Plan['options'] = {
@@ -147,12 +147,12 @@ function withCatchUp(plan: Plan, dice: Dice): Plan {
   const skews = plan.skews.map((skew) => skew % 1_000);
   const waitsForCompletion = (scheduler === 'cron' || scheduler === 'recipe') && dice.chance(0.3);
 
-  // A process that is paused for longer than its lease while it enters a start has to take that start back.
+  // A process that is paused for longer than its lease while it records a start has to roll that start back.
   const pause = { write: dice.below(STORM_TICKS), kind: 'freezes', ms: ttlOf(options) + dice.below(4_000) } as const;
   const traps = dice.chance(0.4) ? [pause] : [];
 
   const calm = { ...plan, scheduler, period, options, works, skews, waitsForCompletion, faults: [], traps };
-  return withFaults(calm, dice, dice.pick(2, 4), [...OF_A_REPLICA, ...OF_ALL, 'is called by hand']);
+  return withFaults(calm, dice, dice.pick(2, 4), [...OF_A_REPLICA, ...OF_ALL, 'is called manually']);
 }
 
 /** A server that loses its data is left to the worlds of the engine. */
@@ -227,11 +227,11 @@ function withOneDeploy(ordinary: Plan, dice: Dice): Plan {
   return withRelease(plan, dice, { from: dice.below(stormEndOf(plan)), period: plan.period });
 }
 
-/** An operator runs ticks by hand. In most of these worlds, the app also removes the job for a while. */
+/** An operator runs ticks manually. In most of these worlds, the app also removes the job for a while. */
 function withAddedJob(ordinary: Plan, dice: Dice): Plan {
   const base = dice.chance(0.5) ? withCatchUp(ordinary, dice) : ordinary;
   const added = { ...base, scheduler: 'cron', isAdded: true } as const;
-  const plan = withFaults(dice.chance(0.2) ? onQuorum(added, dice) : added, dice, 3, ['is called by hand']);
+  const plan = withFaults(dice.chance(0.2) ? onQuorum(added, dice) : added, dice, 3, ['is called manually']);
 
   const removed = withFaults(plan, dice, dice.pick(0, 0, 1, 2), ['removes the job', 'all remove the job']);
   const replaced = withFaults(removed, dice, dice.pick(0, 1, 3), ['adds the job anew']);
@@ -267,7 +267,7 @@ function withSelfRemoval(plan: Plan, dice: Dice): Plan {
   });
 
   // A manual call is for the nearest tick, and a reminder has only one.
-  const fits = ({ kind }: Pick<Fault, 'kind'>): boolean => date === undefined || kind !== 'is called by hand';
+  const fits = ({ kind }: Pick<Fault, 'kind'>): boolean => date === undefined || kind !== 'is called manually';
   const faults = [...(dice.chance(0.5) ? plan.faults.filter(fits) : []), ...latecomers];
   return { ...plan, date, options, skews, works, faults, traps: plan.traps.filter(fits) };
 }
@@ -286,7 +286,10 @@ function withScaling(ordinary: Plan, dice: Dice): Plan {
   return { ...plan, faults: [...plan.faults, ...fleet.faults] };
 }
 
-/** One schedule is much more frequent than the other, so a plan that it leaves behind is overdue for long. */
+/**
+ * One schedule is much more frequent than the other, so the next fire time that it leaves behind is overdue for a long
+ * time.
+ */
 function withRollout(ordinary: Plan, dice: Dice): Plan {
   const [frequent, rare] = [dice.pick(4_000, 10_000, 24_000), dice.pick(60_000, 120_000)];
   const rollback = dice.pick('none', 'of all replicas', 'of a canary');

@@ -22,21 +22,21 @@ async function simulateJobs(firstSeed: number, worlds: number) {
  * - once: no tick runs twice, except as 'repeat' allows. A removal of its job is no exception. The ticks of a timer
  *   are `minHold` apart. "Run again" never repeats a tick that has succeeded, and neither does an older snapshot
  *   once a replica has put the record back.
- * - no overlap: a run begins with its lock and its entry in the record, and no other run holds the lock.
- * - only when owed: no run begins too early, too late, after a later tick, or within `catchUpDelay`.
+ * - no overlap: a run starts under its lock, after its start is recorded, and no other run holds the lock.
+ * - only when due: no run starts too early, too late, after a later tick, or within `catchUpDelay`.
  * - reported: each tick that does not run is reported, and so is the end of each run.
  * - counted once: none of them is reported twice.
  * - no false report: no tick that runs is reported as missed, and no run with another end than it had.
- * - made up for: `catchUp` and 'repeat' begin a tick as soon as a replica can, also after a pause, a long run or a
+ * - caught up: `catchUp` and 'repeat' start a tick as soon as a replica can, also after a pause, a long run or a
  *   rollback. 'repeat' also does so after the job was removed and added.
  * - keeps running: while all is well, each tick runs, and an interval follows its period.
  * - lastRun: `lastRun()` returns the latest run, in its true state.
  * - operator: a job whose latest tick has not run is in trouble in time, and no other job shows a missed tick. A job
  *   that a replica has becomes known again, with its next tick.
  * - no false alarm: once deploys and faults are over, a job that runs as the manual says is not in trouble.
- * - mark: the mark of the record only moves forward.
+ * - watermark: the record's watermark only moves forward.
  * - knows itself: the `RunningJob` of a run has the tick and the attempt that are in the record.
- * - removed: after `removeJob()`, no tick begins on that replica, and it leaves no record without `keepRecord`. A job
+ * - removed: after `removeJob()`, no tick starts on that replica, and it leaves no record without `keepRecord`. A job
  *   that was removed everywhere stays gone, and so does a reminder that was removed anywhere after it was sent.
  * - no crash: nothing throws or rejects except the job itself.
  */
@@ -54,7 +54,7 @@ it(
 
 // Random seeds rarely reach these cases. A change to the plans or to the order of commands can give a seed another world.
 it.each([
-  ['a tick runs after its process froze between recording and beginning it, and added the job again', 35_703],
+  ['a tick runs after its process froze between recording and starting it, and added the job again', 35_703],
   ['an interval that misses its tick in its second period shows as trouble in time', 502_413],
   ['a tick runs although its record is deleted while a quorum records its start', 81_233_078],
   ['a forced release that meets the start of a run on a quorum may count as a crash', 501_921],

@@ -44,7 +44,7 @@ export type FaultKind =
   | 'is run again'
   | 'the clock of Redis is set back'
   | 'the lock is released by force'
-  | 'is called by hand'
+  | 'is called manually'
   | 'removes the job'
   | 'adds the job anew'
   | 'all remove the job';
@@ -79,7 +79,7 @@ export interface Release {
 export interface Plan {
   readonly seed: number;
   readonly scheduler: Scheduler;
-  /** Whether the cron job comes from `addJob()`. Calls by hand are then those of `runNow()`. */
+  /** Whether the cron job comes from `addJob()`. Manual calls then go through `runNow()`. */
   readonly isAdded: boolean;
   /** Set if the job of `addJob()` is a reminder: this tick is its only one. */
   readonly date?: number | undefined;

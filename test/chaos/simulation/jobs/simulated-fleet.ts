@@ -60,9 +60,9 @@ export class SimulatedFleet {
     });
   }
 
-  callByHand(slot: number): void {
+  callManually(slot: number): void {
     const member = this.#slots[slot];
-    member?.replica.process.post('user', () => member.scheduler?.callByHand());
+    member?.replica.process.post('user', () => member.scheduler?.callManually());
   }
 
   runAgain(slot: number, due: number): void {

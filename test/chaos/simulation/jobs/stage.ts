@@ -7,7 +7,7 @@ import { FIRST_TICK, type Plan } from './plan.js';
 export class Stage {
   readonly time = new FakeClock();
   readonly history = new History();
-  /** When the last fault or run that has begun so far is over. */
+  /** When the last fault or run that has started so far is over. */
   busyUntil = -Infinity;
   /** How far the clock of the process that handles the present event is ahead. */
   skew = 0;

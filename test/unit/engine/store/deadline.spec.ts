@@ -24,7 +24,7 @@ describe('a time limit for Redis', () => {
     expect(result.state).toBe('fulfilled');
   });
 
-  it('leaves Redis most of its time after a block, and then fails with an unknown outcome', async () => {
+  it('leaves Redis most of its time after a stall, and then fails with an unknown outcome', async () => {
     const { clock, result } = start();
     clock.block(100 * LIMIT_MS);
 
@@ -34,7 +34,7 @@ describe('a time limit for Redis', () => {
     expect(result.error).toMatchObject({ transient: true, applied: 'unknown' });
   });
 
-  it('ends although the process is blocked in every turn, and names the blocks', async () => {
+  it('ends although the process is blocked in every turn, and names the stalls', async () => {
     const { clock, result } = start();
 
     for (let turn = 1; turn <= 16; turn += 1) {

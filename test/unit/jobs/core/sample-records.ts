@@ -45,7 +45,7 @@ export function viewOf(record: JobRecord, now = T, clockSkewMs = 0): RecordView 
   return { record, redisNow: now - clockSkewMs, clockSkewMs };
 }
 
-/** The record of an hourly job after a run of this tick. Without an ending, the run is still going. */
+/** The record of an hourly job after a run of this tick. Without an outcome (`ending`), the run is still going. */
 export function afterRun(due: number, ending: Ending | undefined, crashes = 0): JobRecord {
   const stateAfterEnd = ending === 'succeeded' || ending === 'failed' ? ending : 'interrupted';
   const attempt = crashes + 1;

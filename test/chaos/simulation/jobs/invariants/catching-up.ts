@@ -4,7 +4,7 @@ import { isCutOffByShutdown, REACTION_MS, type Excuses, type Inquiry } from './i
 import { addedAt } from './noticing.js';
 import { isKnownToRecord, isOfOneSchedule, isStruckAt, outcomeOf } from './reports.js';
 
-/** A time in which a replica had to begin the tick. */
+/** A time in which a replica had to start the tick. */
 interface Chance extends Span {
   readonly life: Life;
 }
@@ -17,7 +17,7 @@ export function checkCaughtUp(inquiry: Inquiry, due: number): void {
 
   const chance = findChance(inquiry, due, { from: due + spread, to: Math.min(until, due + catchUp) }, history.lives);
   if (chance !== undefined) {
-    inquiry.report('made up for', 'a missed tick is not', describeChance(due, chance), {
+    inquiry.report('caught up', 'a missed tick is not caught up', describeChance(due, chance), {
       ...limitsOfChance(inquiry, due, chance),
       startWithoutRun: starts.length > (inquiry.repeats ? 1 : 0) && starts.every((start) => isStruckAt(inquiry, start)),
     });
@@ -30,7 +30,7 @@ export function checkCaughtUp(inquiry: Inquiry, due: number): void {
   const span = { from: start.at, to: Math.min(until, due + Math.max(catchUp, tolerance)) };
   const second = findChance(inquiry, due, span, [start.life]);
   if (second !== undefined) {
-    inquiry.report('made up for', 'a start without a run is not', describeChance(due, second), {
+    inquiry.report('caught up', 'a start without a run is not retried', describeChance(due, second), {
       ...limitsOfChance(inquiry, due, second),
       outageWithoutCatchUp: catchUp === 0 && hasOutage(inquiry, start.life, { from: due - spread, to: second.from }),
       outageBeyondCatchUp:
@@ -54,16 +54,19 @@ export function checkRepeated(inquiry: Inquiry, due: number): void {
   if (chance === undefined) return;
 
   const unheard = shutdowns.filter((run) => !inquiry.couldWrite(run.life, run.lost?.at ?? run.to)).length;
-  const notBegun = inquiry.startsWithoutRun(due).filter((start) => isStruckAt(inquiry, start)).length;
-  inquiry.report('made up for', 'an interrupted run is not', describeChance(due, chance), {
+  const notStarted = inquiry.startsWithoutRun(due).filter((start) => isStruckAt(inquiry, start)).length;
+  inquiry.report('caught up', 'an interrupted run is not repeated', describeChance(due, chance), {
     ...limitsOfChance(inquiry, due, chance),
     ...(isKeptByTombstone(inquiry, last, chance) && { noRecord: false }),
     unheardShutdown: crashes + unheard > 1,
-    startWithoutRun: crashes + unheard + notBegun > 1,
+    startWithoutRun: crashes + unheard + notStarted > 1,
   });
 }
 
-/** "A removal does not keep an interrupted run from being repeated", unless a manual run or a loss of data replaces the trace. */
+/**
+ * "A removal does not keep an interrupted run from being repeated", unless a manual run or a loss of data replaces the
+ * tombstone.
+ */
 function isKeptByTombstone(inquiry: Inquiry, run: Run, chance: Chance): boolean {
   const { deletions, starts } = inquiry.history;
   const from = inquiry.lockedAt(run);
@@ -116,7 +119,8 @@ export function isRedisBehind({ history, plan, tolerance, spread }: Inquiry, due
   const followsClosely = (time: number): boolean =>
     due + spread + plan.period >= time && due <= time + 2 * (plan.period + tolerance) + spread;
 
-  // If all replicas are ahead, a tick that is entered late agrees with Redis. The next one then looks like such a fall.
+  // If all replicas are ahead, a tick that is recorded late agrees with Redis. At the next tick, the Redis clock
+  // then seems to have fallen behind.
   const moves = history.writes.filter(({ watermark }, index) => watermark !== history.writes[index - 1]?.watermark);
   const agreeing = moves.filter(({ at, watermark = Infinity }) => {
     const redisNow = at < history.setBackAt ? at : at - history.setBackMs;
@@ -127,12 +131,12 @@ export function isRedisBehind({ history, plan, tolerance, spread }: Inquiry, due
   return followsClosely(firstRefusal?.at ?? Infinity) || agreeing.some(({ at }) => followsClosely(at));
 }
 
-/** A time within `span` and before the next tick, in which one of the replicas and Redis worked and the lock was free. */
+/** A time within `span` and before the next tick, in which a replica was up, Redis available and the lock free. */
 function findChance(inquiry: Inquiry, due: number, span: Span, lives: readonly Life[]): Chance | undefined {
   const { history, spread } = inquiry;
   const nextTick = Math.min(...history.lives.map(({ period }) => (Math.floor(due / period) + 1) * period));
 
-  // A tick for which "Run again" has succeeded is no longer owed.
+  // A tick for which "Run again" has succeeded needs no catching up.
   const again = history.runs.find((run) => run.isRunAgain && run.told.due === due && outcomeOf(run) === 'succeeded');
   const end = Math.min(span.to, nextTick, again?.from ?? Infinity) - spread;
 
@@ -166,5 +170,5 @@ function hasOutage({ history }: Inquiry, { troubles }: Life, span: Span): boolea
 }
 
 function describeChance(due: number, { life, from }: Chance): string {
-  return `tick ${due}, ${life.name} could have begun it from ${from.toFixed(0)}`;
+  return `tick ${due}, ${life.name} could have started it from ${from.toFixed(0)}`;
 }

@@ -48,25 +48,27 @@ export class Inquiry {
 
   // Processes and Redis
 
-  /** Whether the process was there and had no trouble, and Redis worked. A process that shuts down still works. */
+  /**
+   * Whether the process was there and had no trouble, and Redis was available. A process that shuts down still works.
+   */
   works(life: Life, { from, to }: Span): boolean {
     const span = { from: from - AFTERMATH_MS, to };
     const isTroubled = [...life.troubles, ...this.history.outages].some((trouble) => meets(trouble, span));
     return life.from <= from && to <= life.endedAt && !isTroubled;
   }
 
-  /** Whether the process was able to enter something at that time. */
+  /** Whether the process was able to update the record at that time. */
   couldWrite(life: Life, at: number): boolean {
     const to = life.hasShutDown === true ? Math.min(at + this.commandsMs, life.endedAt) : at + this.commandsMs;
     return this.works(life, { from: at, to });
   }
 
-  /** Also if the record is removed. Only the ticks that have begun are known afterwards. */
+  /** Also if the record is removed. Only the ticks that have started are known afterwards. */
   losesData(from: number, to: number): boolean {
     return this.losesLocks(from, to) || this.history.deletions.some((at) => from <= at && at <= to);
   }
 
-  /** Whether a server has missed a deletion before this time, and no run has begun on it since. */
+  /** Whether a server has missed a deletion before this time, and no run has started on it since. */
   hasUndeletedRecord(time: number): boolean {
     const { serverOutages, deletions, starts } = this.history;
     const missed = serverOutages.filter(({ from, to }) => deletions.some((at) => from <= at && at <= to));
@@ -82,7 +84,10 @@ export class Inquiry {
     return this.#reaches(from, to, (...span) => this.losesData(...span));
   }
 
-  /** As `forgets()`, but a removal does not count: "A tick that has begun does not begin again because its job was removed." */
+  /**
+   * As `forgets()`, but a removal does not count: "A tick that has begun does not begin again because its job was
+   * removed."
+   */
   forgetsTicks(from: number, to: number): boolean {
     return this.#reaches(from, to, (...span) => this.losesLocks(...span));
   }
@@ -92,7 +97,10 @@ export class Inquiry {
     return hasLoss(from, to) || writes.some((write) => hasLoss(this.earliestReadFor(write), write.at));
   }
 
-  /** A write follows its read at once. But the process may be paused in between, and a command may be under way for a while. */
+  /**
+   * A write follows its read at once. But the process may be paused in between, and a command may be under way for a
+   * while.
+   */
   earliestReadFor({ life, at }: Write): number {
     const lately = { from: at - this.commandsMs, to: at };
     const beginOf = (spans: readonly Span[]): number =>
@@ -136,7 +144,7 @@ export class Inquiry {
     return Math.abs(skew) > this.tolerance || at >= this.history.setBackAt;
   }
 
-  /** Whether a replica whose clock is too far ahead has moved the mark to this tick or past it, before it was due. */
+  /** Whether a replica whose clock is too far ahead moved the watermark to or past this tick before it was due. */
   isPassedEarly(due: number): boolean {
     return this.history.writes.some(
       ({ at, life, watermark = -Infinity }) =>
@@ -149,7 +157,7 @@ export class Inquiry {
   /** From when the fastest clock reaches the tick, until the record has moved on and no call can run it any more. */
   timeOf(due: number): Span {
     const { writes, runs } = this.history;
-    // After a loss of data, an older record may come back. Its mark then passes the tick a second time.
+    // After a loss of data, an older record may come back. Its watermark then passes the tick a second time.
     const laterWrites = writes.slice(writes.findLastIndex(({ watermark = Infinity }) => watermark <= due) + 1);
     const passedAt = laterWrites.find(({ watermark = -Infinity }) => watermark > due)?.at ?? Infinity;
 
@@ -211,7 +219,10 @@ export class Inquiry {
     return isForced || this.losesLocks(from, to);
   }
 
-  /** Whether a replica has given up the tick for an outage, although only a minority of a quorum or a rival did not respond. */
+  /**
+   * Whether a replica has reported the tick as missed in an outage, although only a minority of a quorum or a rival did
+   * not respond.
+   */
   hasSplitClaim(due: number): boolean {
     const { reports, serverOutages, calls } = this.history;
     const rivals = calls.filter((call) => call.due === due);

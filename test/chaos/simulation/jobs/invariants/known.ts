@@ -2,7 +2,7 @@
 import type { Life, Look } from '../history.js';
 import { hasTimer } from '../plan.js';
 import { REACTION_MS, type Inquiry } from './inquiry.js';
-import { isDeletedWhileWaiting, lastLossBefore, noticedAt, plannedAt } from './noticing.js';
+import { isDeletedWhileWaiting, lastLossBefore, noticedAt, followsScheduleAt } from './noticing.js';
 
 export function checkKnown(inquiry: Inquiry, look: Look): void {
   if (look.nextTick !== undefined) return;
@@ -16,7 +16,7 @@ export function checkKnown(inquiry: Inquiry, look: Look): void {
   });
 }
 
-/** A replica writes its own next tick if the record has planned a later one. */
+/** A replica writes its own next tick if the record has a later next fire time. */
 export function checkNextTick(inquiry: Inquiry, look: Look): void {
   const { history, commandsMs } = inquiry;
   const lives = history.lives.filter(({ from }) => from <= look.to);
@@ -24,7 +24,7 @@ export function checkNextTick(inquiry: Inquiry, look: Look): void {
   if (present === undefined || look.nextTick === undefined) return;
 
   const latest = latestNextTick(inquiry, lives, present.period, look);
-  if (look.nextTick <= latest + commandsMs || plannedAt(inquiry, present.period, look.to) > look.from) return;
+  if (look.nextTick <= latest + commandsMs || followsScheduleAt(inquiry, present.period, look.to) > look.from) return;
 
   const what = `at ${look.from.toFixed(0)}, ${look.nextTick} instead of ${latest.toFixed(0)}`;
   inquiry.report('operator', 'the next tick is later than that of the replicas', what);

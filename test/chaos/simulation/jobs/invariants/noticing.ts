@@ -48,15 +48,17 @@ export function noticedAt(inquiry: Inquiry, lives: readonly Life[], since: numbe
 }
 
 /** From when on the record has to follow the schedule with this period, whatever has happened to it before `time`. */
-export function plannedAt(inquiry: Inquiry, period: number, time: number): number {
+export function followsScheduleAt(inquiry: Inquiry, period: number, time: number): number {
   const lives = inquiry.history.lives.filter((life) => life.period === period && !inquiry.hasWrongClock(life, time));
   return noticedAt(inquiry, lives, Math.max(lastLossBefore(inquiry, time), lastRivalBefore(inquiry, period, time)));
 }
 
-/** Whether the replicas had their time to plan this tick of a calendar, and nothing has undone that before `time`. */
-export function mustBePlanned(inquiry: Inquiry, due: number, time: number): boolean {
+/** Whether the replicas had time to make the record expect this calendar tick, and nothing undid that before `time`. */
+export function mustBeExpected(inquiry: Inquiry, due: number, time: number): boolean {
   const periods = new Set(inquiry.history.lives.map(({ period }) => period));
-  return [...periods].some((period) => due % period === 0 && plannedAt(inquiry, period, time) < due - inquiry.spread);
+  return [...periods].some(
+    (period) => due % period === 0 && followsScheduleAt(inquiry, period, time) < due - inquiry.spread,
+  );
 }
 
 /** Whether the record was deleted, and a tick may have waited for the lock until shortly before the look. */

@@ -2,7 +2,7 @@
 import type { Look, Report, Span } from '../history.js';
 import { hasTimer } from '../plan.js';
 import { describeRun, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
-import { mustBePlanned } from './noticing.js';
+import { mustBeExpected } from './noticing.js';
 import { isKnownToRecord, isOfOneSchedule } from './reports.js';
 
 /** The tick that a look shows as missed is the one that was reported last, and the job has not run since. */
@@ -29,9 +29,9 @@ export function checkMissedTick(inquiry: Inquiry, look: Look): void {
   if (miss === undefined || hasStartSince(inquiry, miss.due, look)) return;
 
   if (!look.isInTrouble || missedTick < miss.due - marginOf(inquiry)) {
-    // A process that is frozen reports a miss long after it has entered it.
-    const entry = history.writes.find(({ life, watermark }) => life === miss.life && watermark === miss.due);
-    const span = { from: Math.min(miss.at - REACTION_MS, entry?.at ?? Infinity), to: look.to };
+    // A process that is frozen reports a miss long after it has recorded it.
+    const update = history.writes.find(({ life, watermark }) => life === miss.life && watermark === miss.due);
+    const span = { from: Math.min(miss.at - REACTION_MS, update?.at ?? Infinity), to: look.to };
     inquiry.report('operator', 'a missed tick does not show', `${at}, tick ${miss.due}`, limitsOf(inquiry, span));
   }
 }
@@ -46,7 +46,7 @@ export function checkTickWithoutRun(inquiry: Inquiry, due: number): void {
 
     inquiry.report('operator', 'a tick without a run does not show', `at ${look.from.toFixed(0)}, tick ${due}`, {
       ...limitsOf(inquiry, { from: due - plan.period - inquiry.spread, to: look.to }),
-      ...(mustBePlanned(inquiry, due, look.to) && { reportAfterDataLoss: false }),
+      ...(mustBeExpected(inquiry, due, look.to) && { reportAfterDataLoss: false }),
       unknownTicks:
         plan.scheduler === 'date' || plan.scheduler === 'recipe' || !isKnownToRecord(inquiry, due, look.from),
       changedSchedule: isOfOneSchedule(inquiry, due),
@@ -54,14 +54,14 @@ export function checkTickWithoutRun(inquiry: Inquiry, due: number): void {
   }
 }
 
-/** Whether the report came with an entry. The others are by replicas that could not use the record. */
+/** Whether the report came with a record update. The others are by replicas that could not use the record. */
 function isInRecord({ history }: Inquiry, { outcome, reason, due, at }: Report): boolean {
   const isSuperseded =
     reason === 'late' && history.writes.some((write) => write.at <= at && (write.watermark ?? due) > due);
   return outcome === 'missed' && reason !== 'backend' && reason !== 'clock' && !isSuperseded;
 }
 
-/** Whether a run may have begun between the tick and the look, by the clock of some replica. */
+/** Whether a run may have started between the tick and the look, by the clock of some replica. */
 function hasStartSince(inquiry: Inquiry, due: number, look: Look): boolean {
   return inquiry.history.starts.some(({ at }) => at >= due - marginOf(inquiry) && at <= look.to);
 }

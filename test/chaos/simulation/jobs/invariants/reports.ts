@@ -2,7 +2,7 @@
 import { meets, type Report, type Run, type Write } from '../history.js';
 import { isSameRun } from '../job-servers.js';
 import { describeRun, isCutOffByShutdown, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
-import { mustBePlanned } from './noticing.js';
+import { mustBeExpected } from './noticing.js';
 
 /** "A tick that does not run is reported once, and a tick that runs is not." For calendars. */
 export function checkReportsOfTick(inquiry: Inquiry, due: number): void {
@@ -11,7 +11,7 @@ export function checkReportsOfTick(inquiry: Inquiry, due: number): void {
   const hasRun = inquiry.runsOf(due).length > 0;
   const what = `tick ${due}, ${misses.map(({ reason, life }) => `${reason} on ${life.name}`).join(', ')}`;
 
-  // One report is the right one if the tick has not run. That is the first one with an entry in the record.
+  // One report is the right one if the tick has not run. That is the first one that came with a record update.
   const rightOne = hasRun ? undefined : (misses.find((miss) => !isWithoutRecord(miss)) ?? misses[0]);
   for (const miss of misses.filter((each) => each !== rightOne)) {
     const excuses: Excuses = {
@@ -100,13 +100,13 @@ function reportSilence(inquiry: Inquiry, due: number): void {
 
   const starts = inquiry.startsWithoutRun(due);
   const isInterrupted = reports.some((report) => report.outcome === 'interrupted' && report.due === due);
-  const entries = [passing, ...starts.map((start) => inquiry.endOf(start))];
+  const updates = [passing, ...starts.map((start) => inquiry.endOf(start))];
 
   inquiry.report('reported', 'a tick neither runs nor is reported', `tick ${due}`, {
     ...limitsOfRecord(inquiry, due),
-    ...(entries.some((entry) => isLostBeforeReply(inquiry, entry)) && { reportAfterDataLoss: true }),
+    ...(updates.some((update) => isLostBeforeReply(inquiry, update)) && { reportAfterDataLoss: true }),
     startWithoutRun: isInterrupted && starts.some((start) => isStruckAt(inquiry, start)),
-    reportLostWithProcess: entries.some((entry) => hasEndedBeforeReply(inquiry, entry)),
+    reportLostWithProcess: updates.some((update) => hasEndedBeforeReply(inquiry, update)),
     unknownTicks: !isKnownToRecord(inquiry, due, passing?.at ?? Infinity) || isBetweenDates(inquiry, due, passing),
     changedSchedule: isOfOneSchedule(inquiry, due),
   });
@@ -121,7 +121,9 @@ function hasCause(inquiry: Inquiry, { reason, life, due, at }: Report): boolean 
   return !inquiry.works(life, { from: Math.max(life.from, due - life.skew), to: at });
 }
 
-/** "A stall of the process extends backendWait." Whether the replica was paused once, and Redis worked for it. */
+/**
+ * "A stall of the process extends backendWait." Whether the replica was paused once, and Redis was available for it.
+ */
 function isOnlyPaused({ history }: Inquiry, { life, due, at }: Report): boolean {
   const pause = life.troubles.find((each) => each.isPause && meets(each, { from: due - life.skew, to: at }));
   if (pause === undefined) return false;
@@ -152,11 +154,11 @@ function isCoveredByEarlierReport({ history, spread }: Inquiry, due: number): bo
   });
 }
 
-/** Whether the writer of the entry has ended before it could learn that Redis has accepted it. */
-function hasEndedBeforeReply(inquiry: Inquiry, entry: Write | undefined): boolean {
-  if (entry === undefined || entry.life.endedAt === Infinity) return false;
+/** Whether the writer of the update has ended before it could learn that Redis has accepted it. */
+function hasEndedBeforeReply(inquiry: Inquiry, update: Write | undefined): boolean {
+  if (update === undefined || update.life.endedAt === Infinity) return false;
 
-  const { life, at } = entry;
+  const { life, at } = update;
   const hadTime = (from: number, ms: number): boolean => inquiry.works(life, { from, to: from + ms });
   for (let from = at; from < life.endedAt; from += 500) {
     if (hadTime(from, REACTION_MS)) return false;
@@ -164,13 +166,13 @@ function hasEndedBeforeReply(inquiry: Inquiry, entry: Write | undefined): boolea
   return !hadTime(at, 2 * inquiry.plan.latency);
 }
 
-/** Whether Redis has lost the entry, and its receipt, while the writer was still kept from the reply. */
-function isLostBeforeReply(inquiry: Inquiry, entry: Write | undefined): boolean {
-  if (entry === undefined) return false;
+/** Whether Redis has lost the update, and its receipt, while the writer was still kept from the reply. */
+function isLostBeforeReply(inquiry: Inquiry, update: Write | undefined): boolean {
+  if (update === undefined) return false;
 
-  const moment = { from: entry.at, to: entry.at + inquiry.commandsMs };
-  const troubles = [...entry.life.troubles, ...inquiry.history.outages].filter((trouble) => meets(trouble, moment));
-  return troubles.some(({ to }) => inquiry.losesData(entry.at, to + REACTION_MS));
+  const moment = { from: update.at, to: update.at + inquiry.commandsMs };
+  const troubles = [...update.life.troubles, ...inquiry.history.outages].filter((trouble) => meets(trouble, moment));
+  return troubles.some(({ to }) => inquiry.losesData(update.at, to + REACTION_MS));
 }
 
 /** Whether the writer has died, was paused, or has lost Redis or its lock between its write and the reply. */
@@ -184,7 +186,7 @@ export function isStruckAt(inquiry: Inquiry, { life, at }: Write): boolean {
 /** Whether a record that Redis still had at this time was made before the tick, and knew the schedule, or had to. */
 export function isKnownToRecord(inquiry: Inquiry, due: number, time: number): boolean {
   const { history } = inquiry;
-  if (mustBePlanned(inquiry, due, time)) return true;
+  if (mustBeExpected(inquiry, due, time)) return true;
 
   const lostAt = Math.max(...[...history.dataLosses, ...history.deletions].filter((at) => at < time));
   const first = history.writes.find(
@@ -201,11 +203,13 @@ function isBetweenDates({ plan, history }: Inquiry, due: number, passing: Write 
   return plan.scheduler === 'recipe' && before?.next === undefined && passing?.next === undefined;
 }
 
-/** Whether a replica whose schedule does not have the tick has kept the record around it, and too late to be corrected. */
+/**
+ * Whether a replica whose schedule does not have the tick has kept the record around it, and too late to be corrected.
+ */
 export function isOfOneSchedule(inquiry: Inquiry, due: number): boolean {
   const { writes } = inquiry.history;
   const { from, to } = inquiry.timeOf(due);
-  if (mustBePlanned(inquiry, due, to)) return false;
+  if (mustBeExpected(inquiry, due, to)) return false;
 
   const since =
     writes.findLast(({ at, watermark }, index) => at < from && watermark !== writes[index - 1]?.watermark)?.at ??

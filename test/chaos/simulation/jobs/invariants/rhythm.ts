@@ -100,7 +100,7 @@ export function checkIntervalRhythm(inquiry: Inquiry, run: Run): void {
   const hasNextRun = history.runs.some((next) => next.from > run.from && next.from <= span.to);
   if (hasNextRun || span.to > history.calm.to || run.to > calledAt + period / 2) return;
 
-  // "A paused job misses its ticks." owed-intervals.ts checks what follows the pause.
+  // "A paused job misses its ticks." unmet-intervals.ts checks what follows the pause.
   if (history.holds.some((hold) => hold.isPause && meets(hold, { ...span, from: calledAt + period }))) return;
 
   const present = history.lives.filter((life) => meets({ from: life.from, to: life.endedAt }, span));
@@ -118,7 +118,7 @@ export function checkIntervalRhythm(inquiry: Inquiry, run: Run): void {
   if (hasNewPeriod || hasFault || history.serverOutages.some((outage) => meets(outage, span))) return;
 
   if (present.every(isSound) && present.some(isReady)) {
-    inquiry.report('made up for', 'an interval loses its rhythm', `after ${describeRun(run)}`, {
+    inquiry.report('caught up', 'an interval loses its rhythm', `after ${describeRun(run)}`, {
       abandonedClaim: hasAbandonedClaim(inquiry, calledAt),
       startWithoutRun: history.starts.some(
         (start) => run.to < start.at && start.at <= span.to && isStruckAt(inquiry, start),

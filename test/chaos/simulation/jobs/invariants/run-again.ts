@@ -3,7 +3,7 @@ import type { Click, Run } from '../history.js';
 import { describeRun, type Inquiry } from './inquiry.js';
 import { outcomeOf } from './reports.js';
 
-/** Nor does 'repeat' begin a tick again for which "Run again" has succeeded. */
+/** Nor does 'repeat' start a tick again for which "Run again" has succeeded. */
 export function checkRunAgain(inquiry: Inquiry, run: Run): void {
   const { runs } = inquiry.history;
   const last = runs.slice(0, runs.indexOf(run)).findLast(({ told }) => told.due === run.told.due);

@@ -1,4 +1,4 @@
-// When a run may begin.
+// When a run may start.
 import type { Run } from '../history.js';
 import { isSameRun } from '../job-servers.js';
 import { describeRun, type Inquiry } from './inquiry.js';
@@ -7,8 +7,8 @@ import { describeRun, type Inquiry } from './inquiry.js';
 export function checkNoOverlap(inquiry: Inquiry, run: Run): void {
   const what = describeRun(run);
 
-  if (!run.hadLock) inquiry.report('no overlap', 'a run begins without its lock', what);
-  if (run.start === undefined) inquiry.report('no overlap', 'a run begins without its entry', what);
+  if (!run.hadLock) inquiry.report('no overlap', 'a run starts without its lock', what);
+  if (run.start === undefined) inquiry.report('no overlap', 'a run starts before its start is recorded', what);
 
   for (const other of run.hadLock ? run.beside : []) {
     inquiry.report('no overlap', 'two holders', `${what}, and ${describeRun(other)}`, {
@@ -22,7 +22,7 @@ export function checkKnowsItself(inquiry: Inquiry, run: Run): void {
   const { told, start } = run;
   if (start === undefined) return;
 
-  // A start whose reply was lost is entered again, and may be another attempt by then.
+  // A start whose reply was lost is recorded again, and may be another attempt by then.
   const recorded = inquiry.history.writes.findLast((write) => write.at <= run.from && isSameRun(start.run, write.run));
   const isTrue = told.due === recorded?.run?.due && told.attempt === recorded.run.attempt;
   if (!isTrue) inquiry.report('knows itself', 'a run is not the one in the record', describeRun(run));
@@ -37,22 +37,22 @@ export function checkUnmet(inquiry: Inquiry, run: Run): void {
   const what = describeRun(run);
   const lateness = Math.floor(from + life.skew) - due;
   if (lateness > Math.max(catchUp, tolerance)) {
-    inquiry.report('only when owed', 'a run begins too late', `${what}, by ${lateness} ms`);
+    inquiry.report('only when due', 'a run starts too late', `${what}, by ${lateness} ms`);
   }
 
   // Only a replica that starts can learn of a tick before its own clock has reached it, and only to repeat it.
   const isFirstAttempt = run.start?.run.attempt === 1;
-  if (lateness < 0 && isFirstAttempt) inquiry.report('only when owed', 'a run begins too early', what);
+  if (lateness < 0 && isFirstAttempt) inquiry.report('only when due', 'a run starts too early', what);
 
   // "Catching up begins 2 s after the start of the app."
   const isFromBeforeStart = plan.scheduler === 'cron' && due < Math.floor(life.from + life.skew);
   if (isFromBeforeStart && from < life.from + plan.catchUpDelay - 1) {
-    inquiry.report('only when owed', 'a replica catches up within catchUpDelay', what);
+    inquiry.report('only when due', 'a replica catches up within catchUpDelay', what);
   }
 
   const later = history.runs.findLast((other) => (other.due ?? -Infinity) > due && other.from < from);
   if (later !== undefined) {
-    inquiry.report('only when owed', 'a run begins after a later tick', `${what}, after ${describeRun(later)}`, {
+    inquiry.report('only when due', 'a run starts after a later tick', `${what}, after ${describeRun(later)}`, {
       dateOutOfOrder: plan.scheduler === 'date' && catchUp === 0,
       twiceAfterDataLoss: inquiry.losesData(later.start?.at ?? later.from, from),
       unnoticedLoss: inquiry.isRobbed(run, from),

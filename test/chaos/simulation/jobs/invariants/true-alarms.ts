@@ -10,14 +10,15 @@ import {
   lastLossBefore,
   lastRivalBefore,
   noticedAt,
-  plannedAt,
+  followsScheduleAt,
   reactionOf,
 } from './noticing.js';
 import { outcomeOf } from './reports.js';
 
 /**
- * A tick for which a replica was called, and which no replica has begun, shows as overdue. It shows as missed once Redis
- * works and the longer of `minHold` and `catchUp` is over. From then on, a successful manual run ends the trouble.
+ * A tick for which a replica was called, and which no replica has started, shows as overdue. It shows as missed once
+ * Redis works and the longer of `minHold` and `catchUp` is over. From then on, a successful manual run ends the
+ * trouble.
  */
 export function checkCalledTick(inquiry: Inquiry, look: Look): void {
   const { history, plan, spread } = inquiry;
@@ -25,7 +26,7 @@ export function checkCalledTick(inquiry: Inquiry, look: Look): void {
   const call = latestCallOfWitness(inquiry, lately);
   if (call === undefined) return;
 
-  // The call of an interval may belong to a tick that another replica has begun.
+  // The call of an interval may belong to a tick that another replica has started.
   const since = hasTimer(plan) ? call.at - call.life.period + REACTION_MS / 6 : call.due - spread - 1;
   const starts = history.starts.filter(({ at }) => since <= at && at <= look.to);
   const isOver = missedAt(inquiry, call) < lately.from && !hasLaterTick(inquiry, call, look);
@@ -33,7 +34,7 @@ export function checkCalledTick(inquiry: Inquiry, look: Look): void {
   const report = (kind: string): void => inquiry.report('operator', kind, what, limitsOf(inquiry, call, look));
 
   if (starts.length === 0) {
-    if (!look.isInTrouble) report('a tick that was called and has not begun does not show');
+    if (!look.isInTrouble) report('a tick that was called and has not started does not show');
     else if (isOver && look.missedTick === undefined) report('a tick that cannot run any more does not show as missed');
     return;
   }
@@ -57,7 +58,7 @@ export function checkIdleInterval(inquiry: Inquiry, look: Look): void {
   const startedAt = start?.at ?? -Infinity;
   const isLost = lastLossBefore(inquiry, look.to) >= startedAt;
   const isUndisturbed = !isLost && lastRivalBefore(inquiry, period, look.to) < startedAt;
-  const due = Math.max(startedAt, isUndisturbed ? startedAt : plannedAt(inquiry, period, look.to)) + period;
+  const due = Math.max(startedAt, isUndisturbed ? startedAt : followsScheduleAt(inquiry, period, look.to)) + period;
 
   const calledAt = history.calls.find((call) => call.due === start?.run.due)?.at ?? -Infinity;
   const isAttended = history.lives.some((life) =>
@@ -106,17 +107,17 @@ function limitsOf(inquiry: Inquiry, { life, at, due }: Call, look: Look): Excuse
   const hadRedis = [at, Math.max(at, lostAt - 1)].some((time) => inquiry.works(life, { from: time, to: time }));
 
   const since = hasTimer(plan) ? due - life.period + REACTION_MS / 6 : due;
-  const entry = history.writes.find(({ watermark = -Infinity }) => watermark >= since);
+  const update = history.writes.find(({ watermark = -Infinity }) => watermark >= since);
   const oldClaims = history.claims.filter((claim) => claim.at < at && claim.life.period > life.period);
   const isKeyTaken = oldClaims.some((claim) => at < claim.at + 0.9 * claim.life.period);
 
-  // By clocks that differ by more than the `minHold` of an interval, a run may seem to have begun after a later tick.
+  // By clocks that differ by more than the `minHold` of an interval, a run may seem to have started after a later tick.
   const lastRun = history.runs.findLast(({ from }) => from < at);
   const lead = (lastRun?.life.skew ?? -Infinity) - Math.min(...plan.skews);
   const seemsLater = hasTimer(plan) && lead > 0.9 * life.period && at - life.period <= (lastRun?.from ?? 0) + lead;
   return {
     keyOfLongerPeriod: isKeyTaken && look.from < at + life.period,
-    reportAfterDataLoss: (isRecent && hadRedis) || (entry !== undefined && inquiry.forgets(entry.at, look.to)),
+    reportAfterDataLoss: (isRecent && hadRedis) || (update !== undefined && inquiry.forgets(update.at, look.to)),
     deletedWhileWaiting: isDeletedWhileWaiting(inquiry, look),
     reportOnQuorum: inquiry.hasMinorityWrite({ from: at, to: look.to }),
     changedSchedule: lastRivalBefore(inquiry, life.period, look.to) >= at,

@@ -1,8 +1,8 @@
-// What `catchUp` promises for the ticks of an interval. A later tick may run in place of the one that is owed.
+// What `catchUp` promises for the ticks of an interval. A later tick may run in place of the unmet one.
 import { meets, type Claim, type Life, type Span } from '../history.js';
 import { ttlOf } from '../plan.js';
 import { REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
-import { attends, lastRivalBefore, plannedAt, reactionOf } from './noticing.js';
+import { attends, lastRivalBefore, followsScheduleAt, reactionOf } from './noticing.js';
 import { isStruckAt } from './reports.js';
 
 /** "Ticks are at least minHold apart." If the key of a tick ends early, the next claim still belongs to that tick. */
@@ -39,14 +39,14 @@ export function checkWaitingTick(inquiry: Inquiry, { life, at, due }: Claim): vo
   const chance = findChance(inquiry, { from: at, to: until }, REACTION_MS, (time) => attends(inquiry, life, time));
   if (chance === undefined) return;
 
-  const what = `tick ${due}, ${life.name} could have begun it from ${chance.from.toFixed(0)}`;
-  inquiry.report('made up for', 'the waiting tick of an interval is not', what, {
+  const what = `tick ${due}, ${life.name} could have started it from ${chance.from.toFixed(0)}`;
+  inquiry.report('caught up', 'the waiting tick of an interval is not caught up', what, {
     ...limitsOf(inquiry, { from: calledAt, to: chance.to }),
     changedSchedule: lastRivalBefore(inquiry, life.period, chance.to) >= at - life.period,
   });
 }
 
-/** The tick that follows this one runs as soon as a replica is up, Redis works and the lock is free. */
+/** The tick that follows this one runs as soon as a replica is up, Redis is available and the lock is free. */
 export function checkFollowingTick(inquiry: Inquiry, previous: Claim): void {
   const { history, plan, catchUp } = inquiry;
   const { period } = previous.life;
@@ -69,12 +69,12 @@ export function checkFollowingTick(inquiry: Inquiry, previous: Claim): void {
   );
   const isMadeAnew = !hasWatermark && inquiry.losesData(lastWrite?.at ?? -Infinity, at);
   const hasRival = lastRivalBefore(inquiry, period, chance.to) >= at;
-  const what = `due at ${due.toFixed(0)}, a replica could have begun it from ${chance.from.toFixed(0)}`;
-  inquiry.report('made up for', 'a missed tick of an interval is not', what, {
+  const what = `due at ${due.toFixed(0)}, a replica could have started it from ${chance.from.toFixed(0)}`;
+  inquiry.report('caught up', 'a missed tick of an interval is not caught up', what, {
     ...limitsOf(inquiry, { from: earliest, to: chance.to }),
     abandonedClaim: hasAbandonedClaim(inquiry, { from: calledAt, to: chance.to }),
     noRecord: !isRecorded || isMadeAnew || inquiry.forgets(at, chance.to),
-    changedSchedule: hasRival && plannedAt(inquiry, period, chance.to) >= due,
+    changedSchedule: hasRival && followsScheduleAt(inquiry, period, chance.to) >= due,
   });
 }
 

@@ -1,4 +1,4 @@
-// "The mark only moves forward."
+// "A calendar's watermark only moves forward."
 import type { Write } from '../history.js';
 import { hasTimer } from '../plan.js';
 import type { Inquiry } from './inquiry.js';
@@ -8,7 +8,7 @@ export function checkWatermark(inquiry: Inquiry, write: Write): void {
   const readAt = inquiry.earliestReadFor(write);
   // A single server refuses a write whose read is out of date. A server of a quorum that is behind may accept it.
   const knownUntil = plan.servers === 1 ? write.at : readAt;
-  // The next record does not inherit the mark of a trace.
+  // The next record does not inherit the watermark of a tombstone.
   const known = history.writes.findLast(
     (each) => each.at < knownUntil && !each.isInTombstone && inquiry.hasMajority(each),
   );
@@ -17,13 +17,13 @@ export function checkWatermark(inquiry: Inquiry, write: Write): void {
   // A read may miss a write that is still on its way to a majority. No later read prefers the outranked write.
   if (inquiry.majorityAt(known) >= knownUntil && write.version < known.version) return;
 
-  // The ticks of a timer are by the clocks of different replicas. So a mark only counts as earlier if it comes back.
+  // Timer ticks come from different replicas' clocks. So a watermark only counts as earlier if it comes back.
   if (hasTimer(plan) && !history.writes.some(({ at, watermark }) => at < known.at && watermark === write.watermark))
     return;
 
   const span = { from: known.at, to: write.at };
   const what = `from ${known.watermark} to ${write.watermark}, by ${write.life.name} at ${write.at.toFixed(0)}`;
-  inquiry.report('mark', 'the mark moves back', what, {
+  inquiry.report('watermark', 'the watermark moves back', what, {
     twiceAfterDataLoss: inquiry.losesData(Math.min(known.at, readAt), write.at),
     reportOnQuorum: inquiry.hasMinorityWrite(span, write),
     undeletedRecord: inquiry.hasUndeletedRecord(write.at),

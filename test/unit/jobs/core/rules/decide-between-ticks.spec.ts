@@ -7,13 +7,13 @@ import { afterRun, CATCH_UP, HOUR, HOURLY, jobWith, MINUTE, T, TIMER, viewOf } f
 
 const SECOND = 1_000;
 
-/** The tick `T` is planned. */
+/** The next fire time is `T`. */
 const UNMET = afterRun(T - HOUR, 'succeeded');
 
-/** A replica with a more frequent schedule has planned a tick ten minutes before `T`. */
+/** A replica with a more frequent schedule has set the next fire time to ten minutes before `T`. */
 const FOREIGN = { ...UNMET, next: T - 10 * MINUTE };
 
-/** A replica with a less frequent schedule has planned the next tick. */
+/** A replica with a less frequent schedule has set the next fire time. */
 const LATER = { ...UNMET, next: T + 9 * HOUR };
 
 const LOST = { version: 0 };
@@ -47,9 +47,9 @@ function stepOf(schedule: KnownSchedule, job: Partial<Job>, view: RecordView, st
   };
 }
 
-const plans = (next: number) => ({ next, reports: [] });
+const setsNext = (next: number) => ({ next, reports: [] });
 const misses = (due: number) => ({ next: due + HOUR, reports: [{ kind: 'down', due }], missed: due });
-const entersMiss = { ...misses(T), reports: [] };
+const recordsMiss = { ...misses(T), reports: [] };
 const called = { openTick: T };
 const withoutRedis = { reportedHere: { from: T, to: T } };
 
@@ -60,32 +60,38 @@ describe('a replica with a calendar', () => {
   const drops = { next: T, reports: [{ kind: 'dropped', due: FOREIGN.next }] };
 
   it.each<Row>([
-    ['looks again after the planned tick', {}, viewOf(UNMET, T - HOUR), {}, { wait: T + SECOND }],
+    ['checks again after the next fire time', {}, viewOf(UNMET, T - HOUR), {}, { wait: T + SECOND }],
     ['leaves its own tick overdue', {}, viewOf(UNMET, T + MINUTE), {}, { wait: Infinity }],
-    ['brings back a record that was lost', {}, viewOf(LOST), {}, plans(T + HOUR)],
-    ['plans no tick there that may have run', {}, viewOf(LOST), called, plans(T + HOUR)],
-    ['plans none that has passed for Redis', {}, viewOf(LOST, T - SECOND, -MINUTE), {}, plans(T + HOUR)],
-    ['plans the tick that it has missed', {}, { ...viewOf(LOST), ...withoutRedis }, called, plans(T)],
-    ['does not if it has run it anyway', ANYWAY, { ...viewOf(LOST), ...withoutRedis }, called, plans(T + HOUR)],
-    ['does not once that was entered', {}, { ...viewOf(LOST), ...withoutRedis }, {}, plans(T + HOUR)],
-    ['replaces the old tick again', {}, viewOf(FOREIGN, T - HOUR), { replacedFireTime: FOREIGN.next }, plans(T)],
+    ['brings back a record that was lost', {}, viewOf(LOST), {}, setsNext(T + HOUR)],
+    ['restores it without a tick that may have run', {}, viewOf(LOST), called, setsNext(T + HOUR)],
+    ['skips a tick that has passed for Redis', {}, viewOf(LOST, T - SECOND, -MINUTE), {}, setsNext(T + HOUR)],
+    ['restores a tick that it has missed', {}, { ...viewOf(LOST), ...withoutRedis }, called, setsNext(T)],
+    ['does not if it has run it anyway', ANYWAY, { ...viewOf(LOST), ...withoutRedis }, called, setsNext(T + HOUR)],
+    ['does not once the miss is recorded', {}, { ...viewOf(LOST), ...withoutRedis }, {}, setsNext(T + HOUR)],
+    ['replaces the old tick again', {}, viewOf(FOREIGN, T - HOUR), { replacedFireTime: FOREIGN.next }, setsNext(T)],
     [
-      'looks again at that tick',
+      'checks again at that tick',
       {},
       viewOf(UNMET, T - HOUR),
       { replacedFireTime: FOREIGN.next },
       { wait: FOREIGN.next + SECOND },
     ],
-    ['replaces a later plan', {}, viewOf(LATER, T - MINUTE), {}, plans(T)],
+    ['replaces a later next fire time', {}, viewOf(LATER, T - MINUTE), {}, setsNext(T)],
     ['waits while others may run the tick of its call', {}, viewOf(UNMET, T + SECOND), called, { wait: final }],
     ['waits for catchUp too', CATCH_UP, viewOf(UNMET, final), called, { wait: T + CATCH_UP.catchUp + SECOND }],
     ['waits by the slower clock', {}, viewOf(UNMET, final, 9 * SECOND), called, { wait: final + 9 * SECOND }],
     ['then reports that tick', {}, viewOf(UNMET, final), called, misses(T)],
-    ['does not report it twice', {}, { ...viewOf(UNMET, final), ...withoutRedis }, called, entersMiss],
+    ['does not report it twice', {}, { ...viewOf(UNMET, final), ...withoutRedis }, called, recordsMiss],
     ['waits for the tick of another schedule', {}, viewOf(FOREIGN, FOREIGN.next), {}, { wait: FOREIGN.next + SECOND }],
-    ['plans its own tick after that', {}, passed, {}, plans(T)],
-    ['does so in time with a slow clock', {}, viewOf(FOREIGN, FOREIGN.next - 9 * SECOND, -10 * SECOND), {}, plans(T)],
-    ['says so if the tick was before its start', {}, passed, justStarted, drops],
+    ['then sets the next fire time to its own tick', {}, passed, {}, setsNext(T)],
+    [
+      'does so in time with a slow clock',
+      {},
+      viewOf(FOREIGN, FOREIGN.next - 9 * SECOND, -10 * SECOND),
+      {},
+      setsNext(T),
+    ],
+    ['says so if the tick was before its startup', {}, passed, justStarted, drops],
     ['leaves that tick alone during catchUpDelay', {}, passed, { ...justStarted, catchesUpAt: T }, { wait: T }],
     ['does not wait for an infinite catchUpDelay', {}, passed, { ...justStarted, catchesUpAt: Infinity }, drops],
   ])('%s', (_, job, view, state, step) => {
@@ -105,39 +111,39 @@ describe('a replica with an interval', () => {
   const waitsAPeriod = { wait: T + HOUR + SECOND };
 
   it.each<Row>([
-    ['looks again after the planned tick', {}, viewOf(UNMET, T - MINUTE), {}, { wait: T + SECOND }],
-    ['brings back a record that was lost', {}, viewOf(LOST), {}, plans(T - MINUTE + HOUR)],
-    ['does so after a removal too', {}, viewOf(tombstoneOf(UNMET)), {}, plans(T - MINUTE + HOUR)],
-    ['plans the tick there that it has missed', {}, { ...viewOf(LOST), ...withoutRedis }, called, plans(T)],
-    ['corrects the plan of a longer period', {}, viewOf(LATER, T - MINUTE), {}, plans(T)],
-    ['does so after its own period too', {}, viewOf(LATER, T + MINUTE), {}, plans(T + MINUTE + HOUR)],
-    ['corrects the plan of a shorter period', CATCH_UP, viewOf(FOREIGN, T - MINUTE), {}, plans(T)],
-    ['gives a late tick a second period', {}, late, {}, plans(T + HOUR)],
-    ['does so by the clock of Redis', {}, viewOf(UNMET, T + MINUTE + SECOND, MINUTE), {}, plans(T + HOUR)],
-    ['does so for the first tick', {}, viewOf({ version: 1, next: T }, T + SECOND), {}, plans(T + HOUR)],
-    ['does so after a missed tick', {}, viewOf(missed, T + HOUR + SECOND), {}, plans(T + 2 * HOUR)],
+    ['checks again after the next fire time', {}, viewOf(UNMET, T - MINUTE), {}, { wait: T + SECOND }],
+    ['brings back a record that was lost', {}, viewOf(LOST), {}, setsNext(T - MINUTE + HOUR)],
+    ['does so after a removal too', {}, viewOf(tombstoneOf(UNMET)), {}, setsNext(T - MINUTE + HOUR)],
+    ['restores a tick that it has missed', {}, { ...viewOf(LOST), ...withoutRedis }, called, setsNext(T)],
+    ['corrects the next fire time of a longer period', {}, viewOf(LATER, T - MINUTE), {}, setsNext(T)],
+    ['does so after its own period too', {}, viewOf(LATER, T + MINUTE), {}, setsNext(T + MINUTE + HOUR)],
+    ['corrects the next fire time of a shorter period', CATCH_UP, viewOf(FOREIGN, T - MINUTE), {}, setsNext(T)],
+    ['gives a late tick a second period', {}, late, {}, setsNext(T + HOUR)],
+    ['does so by the clock of Redis', {}, viewOf(UNMET, T + MINUTE + SECOND, MINUTE), {}, setsNext(T + HOUR)],
+    ['does so for the first tick', {}, viewOf({ version: 1, next: T }, T + SECOND), {}, setsNext(T + HOUR)],
+    ['does so after a missed tick', {}, viewOf(missed, T + HOUR + SECOND), {}, setsNext(T + 2 * HOUR)],
     ['gives no third period', {}, viewOf(postponed, T + HOUR + 2 * SECOND), {}, misses(T + HOUR)],
-    ['gives none if its own call has failed', {}, { ...late, ...withoutRedis }, {}, entersMiss],
-    ['takes the second period back if its call fails then', {}, afterOutage(postponed), called, plans(T)],
+    ['gives none if its own call has failed', {}, { ...late, ...withoutRedis }, {}, recordsMiss],
+    ['rolls back the second period if its call fails then', {}, afterOutage(postponed), called, setsNext(T)],
     ['does not if another replica has run the tick', {}, afterOutage(afterRun(T, 'succeeded')), called, waitsAPeriod],
-    ['does not once the miss is entered', {}, afterOutage(missed), called, waitsAPeriod],
+    ['does not once the miss is recorded', {}, afterOutage(missed), called, waitsAPeriod],
     [
-      'plans no tick within a period of a late call',
+      'sets no next fire time within a period of a late call',
       {},
       afterOutage(missedLate),
       called,
       { wait: T + MINUTE + SECOND },
     ],
-    ['does not report a failed call twice if it was early', {}, calledEarly, {}, entersMiss],
-    ['does not miss it if it has run anyway', ANYWAY, calledEarly, {}, plans(T - 5 + HOUR)],
-    ['leaves the plan alone until then', ANYWAY, { ...calledEarly, redisNow: T - 1 }, {}, { wait: T + SECOND }],
-    ['does not miss a postponed tick either', ANYWAY, calledLate, {}, plans(T + MINUTE + HOUR)],
-    ['leaves a tick from before its start to the others', {}, late, justStarted, { wait: T + 2 * SECOND }],
+    ['does not report a failed call twice if it was early', {}, calledEarly, {}, recordsMiss],
+    ['does not miss it if it has run anyway', ANYWAY, calledEarly, {}, setsNext(T - 5 + HOUR)],
+    ['writes nothing until then', ANYWAY, { ...calledEarly, redisNow: T - 1 }, {}, { wait: T + SECOND }],
+    ['does not miss a postponed tick either', ANYWAY, calledLate, {}, setsNext(T + MINUTE + HOUR)],
+    ['leaves a tick from before its startup to the others', {}, late, justStarted, { wait: T + 2 * SECOND }],
     ['reports that tick if there are none', {}, viewOf(UNMET, T + MINUTE), justStarted, misses(T)],
-    ['makes up for a tick with catchUp', CATCH_UP, late, {}, { call: T }],
+    ['catches up on a tick with catchUp', CATCH_UP, late, {}, { call: T }],
     ['does so after catchUpDelay', CATCH_UP, late, { catchesUpAt: T + MINUTE }, { wait: T + MINUTE }],
-    ['does so only once', CATCH_UP, late, { lastCatchUpAt: T + SECOND }, plans(T + HOUR)],
-    ['does not with an infinite catchUpDelay', CATCH_UP, late, { catchesUpAt: Infinity }, plans(T + HOUR)],
+    ['does so only once', CATCH_UP, late, { lastCatchUpAt: T + SECOND }, setsNext(T + HOUR)],
+    ['does not with an infinite catchUpDelay', CATCH_UP, late, { catchesUpAt: Infinity }, setsNext(T + HOUR)],
   ])('%s', (_, job, view, state, step) => {
     expect(stepOf(TIMER, job, view, state)).toEqual(step);
   });

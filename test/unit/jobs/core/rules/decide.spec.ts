@@ -82,12 +82,12 @@ describe('"Run again"', () => {
   )('%s', (_, row) => check(...row));
 });
 
-describe('a tick after the mark', () => {
+describe('a tick after the watermark', () => {
   it.each(
     table([
       ['needs the lock', {}, UNMET, {}, 'lock'],
-      ['begins under the lock', {}, UNMET, LOCKED, 'begin'],
-      ['begins without a record', {}, { version: 0 }, LOCKED, 'begin'],
+      ['starts under the lock', {}, UNMET, LOCKED, 'begin'],
+      ['starts without a record', {}, { version: 0 }, LOCKED, 'begin'],
       [
         'does not run again if its record was deleted',
         REPEAT,
@@ -97,7 +97,7 @@ describe('a tick after the mark', () => {
       ],
       ['is missed if the lock stays taken', {}, UNMET, TIMED_OUT, 'miss: overlap'],
       ['waits for the lock within catchUp', CATCH_UP, UNMET, TIMED_OUT, 'lock'],
-      ['begins if it gets the lock after a wait', CATCH_UP, UNMET, { ...TIMED_OUT, ...LOCKED }, 'begin'],
+      ['starts if it gets the lock after a wait', CATCH_UP, UNMET, { ...TIMED_OUT, ...LOCKED }, 'begin'],
       ['stops waiting for a later tick', CATCH_UP, UNMET, { ...TIMED_OUT, supersededBy: T + HOUR }, 'miss: overlap'],
       ['tries the lock once even if a later tick is here', CATCH_UP, UNMET, { supersededBy: T + HOUR }, 'lock'],
       ['is in time at the end of minHold', {}, UNMET, { ...LOCKED, now: T + MINUTE }, 'begin'],
@@ -160,7 +160,7 @@ describe('a tick whose time is over by a clock that is far ahead of Redis', () =
   )('%s', (_, row) => check(...row));
 });
 
-describe('the tick at the mark', () => {
+describe('the tick at the watermark', () => {
   it.each(
     table([
       ['does not run again', REPEAT, endedBy('succeeded'), LOCKED, 'leave: elsewhere'],
@@ -182,22 +182,22 @@ describe('the tick at the mark', () => {
         'leave: elsewhere',
       ],
       ['is not repeated during a shutdown', REPEAT, endedBy('crashed'), { isClosing: true }, 'leave: closed'],
-      ['begins within minHold if its run never began', {}, endedBy('not begun'), LOCKED, 'begin'],
+      ['starts within minHold if its run never started', {}, endedBy('not begun'), LOCKED, 'begin'],
     ]),
   )('%s', (_, row) => check(...row));
 });
 
-describe('a tick before the mark', () => {
+describe('a tick before the watermark', () => {
   const later = afterRun(T + 1_000, 'succeeded');
   const date = { tick: dateAt(T) };
 
   it.each(
     table([
       ['does not run', {}, later, LOCKED, 'leave: elsewhere'],
-      ['runs if the mark is in the future', {}, afterRun(T + HOUR, 'succeeded'), LOCKED, 'begin'],
+      ['runs if the watermark is in the future', {}, afterRun(T + HOUR, 'succeeded'), LOCKED, 'begin'],
       ['runs if it is a Date', {}, later, { ...date, ...LOCKED }, 'begin'],
       ['waits only once for the lock', {}, later, { ...date, ...TIMED_OUT }, 'leave: overlap'],
-      ['does not run a Date that has begun', {}, { ...later, begun: [T + 1_000, T] }, date, 'leave: elsewhere'],
+      ['does not run a Date that has started', {}, { ...later, begun: [T + 1_000, T] }, date, 'leave: elsewhere'],
       ['calls a Date late with catchUp', CATCH_UP, later, date, 'leave: late'],
       ['calls a Date late without its key', {}, later, { ...date, isClaimant: false }, 'leave: late'],
       ['calls a Date late if its key may have expired in Redis', {}, later, date, 'leave: late', -2 * MINUTE],
@@ -212,9 +212,9 @@ describe('a run in the record, for a call that holds the lock,', () => {
     table([
       ['is closed first', {}, running, LOCKED, 'close'],
       ['is closed by a manual call too', {}, running, { ...LOCKED, tick: undefined }, 'close'],
-      ['gets time to enter its end if it may be repeated', REPEAT, running, { ...LOCKED, now: T + 499 }, 'wait'],
+      ['gets time to record its outcome if it may be repeated', REPEAT, running, { ...LOCKED, now: T + 499 }, 'wait'],
       ['is closed after that time', REPEAT, running, { ...LOCKED, now: T + 500 }, 'close'],
-      ['begins if it is its own', {}, endedBy(undefined), { ...LOCKED, ownRunId: idOf(RUN) }, 'begin'],
+      ['starts if it is its own', {}, endedBy(undefined), { ...LOCKED, ownRunId: idOf(RUN) }, 'begin'],
     ]),
   )('%s', (_, row) => check(...row));
 });
@@ -227,7 +227,7 @@ it('a call closes a dead run before its own lock reaches a short maxHold', () =>
 describe('a manual call', () => {
   it.each(
     table([
-      ['begins whatever the mark is', {}, endedBy('succeeded'), { ...LOCKED, tick: undefined }, 'begin'],
+      ['starts whatever the watermark is', {}, endedBy('succeeded'), { ...LOCKED, tick: undefined }, 'begin'],
       ['waits only once', CATCH_UP, UNMET, { ...TIMED_OUT, tick: undefined }, 'leave: overlap'],
     ]),
   )('%s', (_, row) => check(...row));
@@ -268,22 +268,22 @@ describe('a replica that starts', () => {
   const yearly = { ...UNMET, next: T + 8_000 * HOUR };
 
   it.each<[string, Partial<Job>, JobRecord, now: number, step: unknown]>([
-    ['plans the first tick of a new job', CATCH_UP, { version: 0 }, T + 1, { next: T + HOUR, reports: [] }],
+    ['sets the next fire time of a new job', CATCH_UP, { version: 0 }, T + 1, { next: T + HOUR, reports: [] }],
     ['does nothing if all is well', CATCH_UP, UNMET, T - 1, 'nothing'],
-    ['corrects the plan of another schedule', {}, yearly, T - 1, { next: T, reports: [] }],
-    ['leaves a passed tick of another schedule to the watch', {}, { ...UNMET, next: T - MINUTE }, T - 1, 'nothing'],
-    ['does not plan a tick that a faster clock has run', {}, endedBy('succeeded'), T - 1, 'nothing'],
-    ['makes up for the latest tick', CATCH_UP, UNMET, T + HOUR + MINUTE, { call: T + HOUR }],
+    ['corrects the next fire time of another schedule', {}, yearly, T - 1, { next: T, reports: [] }],
+    ['leaves a past tick of another schedule to JobWatcher', {}, { ...UNMET, next: T - MINUTE }, T - 1, 'nothing'],
+    ['does not go back to a tick that a faster clock has run', {}, endedBy('succeeded'), T - 1, 'nothing'],
+    ['catches up on the latest tick', CATCH_UP, UNMET, T + HOUR + MINUTE, { call: T + HOUR }],
     ['leaves a tick to slower clocks within minHold', {}, UNMET, T + 1_000, { wait: T + MINUTE }],
     ['reports missed ticks after that', {}, UNMET, T + HOUR + MINUTE, { next: T + 2 * HOUR, reports: down(T) }],
     ['reports a tick after catchUp', CATCH_UP, UNMET, T + 40 * MINUTE, { next: T + HOUR, reports: down(T) }],
-    ['stands by for a run that may be repeated', REPEAT, endedBy(undefined), T + MINUTE, { call: T }],
+    ['waits as a standby for a run that may be repeated', REPEAT, endedBy(undefined), T + MINUTE, { call: T }],
     ['waits for any other run, which may have crashed', {}, endedBy(undefined), T + MINUTE, 'wait for the run'],
   ])('%s', (_, job, record, now, step) => {
     expect(startupStep(job, viewOf(record, now), HOURLY)).toEqual(step);
   });
 
-  it('only plans during catchUpDelay', () => {
+  it('sets the next fire time during catchUpDelay, but does not catch up', () => {
     const catchesUpAt = T + 2 * MINUTE;
     const stepFor = (record: JobRecord): unknown => startupStep(CATCH_UP, viewOf(record, T + 1), HOURLY, catchesUpAt);
 
@@ -292,7 +292,7 @@ describe('a replica that starts', () => {
   });
 
   it.each<[string, Partial<Job>, JobRecord, now: number, step: unknown]>([
-    ['leaves an owed tick to the watch of the plan', CATCH_UP, UNMET, T + MINUTE, 'nothing'],
+    ['leaves an unmet tick to JobWatcher', CATCH_UP, UNMET, T + MINUTE, 'nothing'],
     ['follows a shorter period', {}, yearly, T, { next: T + HOUR, reports: [] }],
   ])('with an interval %s', (_, job, record, now, step) => {
     expect(startupStep(job, viewOf(record, now), TIMER)).toEqual(step);

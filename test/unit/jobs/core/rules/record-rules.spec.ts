@@ -43,7 +43,7 @@ describe('a success', () => {
     ['of a call with a due is remembered', { manual }, true, true],
     ['of a repetition is remembered', { run: { ...success.run, attempt: 2 } }, true, true],
     ['that follows a manual run of its tick is remembered', { followsSameTick: true }, true, true],
-    ['that is entered late is remembered', {}, false, true],
+    ['that is recorded late is remembered', {}, false, true],
     ['of an ordinary tick needs no receipt', {}, true, false],
     ['is needed for a receipt', { manual, ending: 'failed' }, true, false],
   ])('%s', (_, end, holdsLock, isRemembered) => {
@@ -70,13 +70,13 @@ describe('a success', () => {
   });
 });
 
-describe('the mark', () => {
+describe('the watermark', () => {
   it.each<[string, JobRecord, Tick, firstMissed: number | undefined, reportedHere?: TickRange]>([
     ['passes nothing on its way to the next tick', DONE, tickAt(hours(1)), undefined],
     ['reports the first of the ticks that it passes', DONE, tickAt(hours(3)), hours(1)],
     ['passes nothing at the first tick of a job', { version: 0 }, tickAt(hours(3)), undefined],
-    ['passes the ticks since the first start', { version: 1, next: hours(2) }, tickAt(hours(3)), hours(2)],
-    ['owes nothing before the plan of the old schedule', { ...DONE, next: hours(24) }, tickAt(hours(3)), undefined],
+    ['passes the ticks since the first startup', { version: 1, next: hours(2) }, tickAt(hours(3)), hours(2)],
+    ['passes nothing before the stored next fire time', { ...DONE, next: hours(24) }, tickAt(hours(3)), undefined],
     ['knows no ticks between two Dates', { ...DONE, next: undefined }, tickAt(hours(3), DATES), undefined],
     ['lets a timer be late by less than a period', DONE, tickAt(hours(1.9), TIMER), undefined],
     ['reports a timer that is late by a period', DONE, tickAt(hours(2), TIMER), hours(1)],
@@ -106,7 +106,7 @@ describe('the start of a run', () => {
   const start = (record: JobRecord, tick: Tick | undefined): JobRecord =>
     startRun(JOB, viewOf(record), tick, { due: tick?.due ?? 1, owner: 'b', startedAt: 1 }).record;
 
-  it('moves the mark to its tick', () => {
+  it('advances the watermark to its tick', () => {
     const progress = { runId: 'b@1', attempt: 1, crashes: 0 };
     expect(start(DONE, tickAt(hours(1)))).toMatchObject({ watermark: hours(1), begun: [hours(1), T], progress });
   });
@@ -120,11 +120,11 @@ describe('the start of a run', () => {
     expect({ progress, run }).toMatchObject({ progress: { attempt: 2, crashes }, run: { due: T, attempt: 2 } });
   });
 
-  it('by hand changes nothing but the last run', () => {
+  it('for a manual call changes nothing but the last run', () => {
     expect(start(DONE, undefined)).toEqual({ ...DONE, run: expect.objectContaining({ owner: 'b' }) });
   });
 
-  it('of an overtaken tick leaves the mark, and is remembered', () => {
+  it('for a superseded tick leaves the watermark alone, and is remembered', () => {
     const { watermark, progress } = DONE;
     expect(start(DONE, tickAt(T - 1, DATES))).toMatchObject({ watermark, progress, begun: [T - 1, T] });
   });
@@ -136,7 +136,7 @@ describe('the end of a run', () => {
   const afterManualCall = { ...afterRun(T, 'crashed'), run: { ...RUN, owner: 'b' } };
 
   it.each<[string, JobRecord, RunEnd, Ending, state: string, reports: number]>([
-    ['is entered', RUNNING, succeeded, 'succeeded', 'succeeded', 0],
+    ['is recorded', RUNNING, succeeded, 'succeeded', 'succeeded', 0],
     ['reports an interruption', RUNNING, shutDown, 'shut down', 'interrupted', 1],
     ['does not report it twice, but corrects it', afterRun(T, 'crashed'), shutDown, 'shut down', 'interrupted', 0],
     ['corrects a crash that was none', afterRun(T, 'crashed'), succeeded, 'succeeded', 'succeeded', 0],
@@ -162,7 +162,7 @@ describe('a start that Redis has lost', () => {
     ['is put back if there is no record', { version: 0 }, { ...RUNNING, version: 0 }],
     ['replaces an older record', { ...afterRun(hours(-1), 'failed'), version: 2 }, { ...RUNNING, version: 2 }],
     [
-      'keeps a later mark',
+      'keeps a later watermark',
       { version: 1, watermark: hours(1) },
       { version: 1, watermark: hours(1), run: RUN, runFormat: 4 },
     ],
@@ -171,34 +171,34 @@ describe('a start that Redis has lost', () => {
     expect(restoreStart(viewOf(stored), RUNNING)).toEqual(restored);
   });
 
-  it('comes back without its mark once the next tick is due', () => {
+  it('comes back without its watermark once the next tick is due', () => {
     expect(restoreStart(viewOf({ version: 0 }, hours(1)), RUNNING)).toEqual({ version: 0, run: RUN, runFormat: 4 });
   });
 });
 
 it.each<[string, stored: Partial<JobRecord>, seen: JobRecord, isOlder: boolean]>([
-  ['is older if it plans the tick that has run', { next: T }, DONE, true],
-  ['is older if it plans that tick of a timer a little later', { next: T + 5 }, DONE, true],
-  ['is older if it has an earlier mark', afterRun(hours(-1), 'succeeded'), DONE, true],
+  ['is older if its next fire time is the tick that has run', { next: T }, DONE, true],
+  ['is older if its next fire time is just after a timer tick that has run', { next: T + 5 }, DONE, true],
+  ['is older if it has an earlier watermark', afterRun(hours(-1), 'succeeded'), DONE, true],
   ['is older if it lacks the end of the run', RUNNING, DONE, true],
-  ['is older if it plans a tick of a trace', { next: T }, { version: 10, begun: [T] }, true],
+  ['is older if its next fire time is a tick that the tombstone lists', { next: T }, { version: 10, begun: [T] }, true],
   ['is not older if it is empty', {}, DONE, false],
   ['is not older if it was made anew', { next: hours(1) }, DONE, false],
-  ['is not older if it has a later mark', { watermark: hours(1) }, DONE, false],
+  ['is not older if it has a later watermark', { watermark: hours(1) }, DONE, false],
   ['is not older if it has the end of the run', DONE, RUNNING, false],
 ])('a record with a smaller version %s', (_, stored, seen, isOlder) => {
   expect(isOlderThan({ ...stored, version: 1 }, seen)).toBe(isOlder);
 });
 
-describe('the tick at the mark', () => {
+describe('the tick at the watermark', () => {
   const missed = advanceWatermark(JOB, viewOf(RUNNING), tickAt(hours(1))).record;
   const ofOldReplica = updateForOldReplica(JOB, viewOf(DONE, hours(1)), tickAt(hours(1)))!.record;
 
   it.each<[string, JobRecord, number | undefined]>([
-    ['was missed if it has not begun', missed, hours(1)],
-    ['was missed if it is the first entry', advanceWatermark(JOB, viewOf({ version: 0 }), tickAt(T)).record, T],
-    ['was not missed if it has begun', DONE, undefined],
-    ['does not count after a later run by hand', { ...missed, run: { ...RUN, startedAt: hours(1.5) } }, undefined],
+    ['was missed if it has not started', missed, hours(1)],
+    ['was missed if no run was ever recorded', advanceWatermark(JOB, viewOf({ version: 0 }), tickAt(T)).record, T],
+    ['was not missed if it has started', DONE, undefined],
+    ['does not count after a later manual run', { ...missed, run: { ...RUN, startedAt: hours(1.5) } }, undefined],
     ['was not missed if a replica without records has claimed it', ofOldReplica, undefined],
     ['was not missed in format 3', { version: 1, watermark: T, run: { ...RUN, due: 1, startedAt: 1 } }, undefined],
   ])('%s', (_, record, missedTick) => {
@@ -209,8 +209,8 @@ describe('the tick at the mark', () => {
 it.each<[string, JobRecord, token: number | undefined, version: number]>([
   ['grows by one without the lock', DONE, undefined, 11],
   ['is the fencing token under the lock', DONE, 500, 500],
-  ['outranks a writer without the lock even if the token is smaller', DONE, 5, 12],
-  ['of a trace also outranks the removal of what that writer has left', { ...DONE, staysRemoved: true }, 5, 13],
+  ['exceeds that of a writer without the lock even if the token is smaller', DONE, 5, 12],
+  ['grows by three in a tombstone, to beat a rival write and its removal', { ...DONE, staysRemoved: true }, 5, 13],
   ['stays during a run of version 0.3.0', { ...RUNNING, runFormat: undefined }, undefined, 10],
 ])('the version of a record %s', (_, record, token, version) => {
   expect(nextVersion(record, token)).toBe(version);
@@ -221,11 +221,11 @@ describe.each([
   ['a timer', tickAt(T, TIMER)],
 ])('the tick of %s whose start was removed with the record', (_kind, tick) => {
   it.each<[string, JobRecord, ownRunId: string | undefined, position: string]>([
-    ['is still owed for the call that wrote the start', RUNNING, idOf(RUN), 'after the mark'],
-    ['has begun for a call that wrote another start', RUNNING, 'b:1:x#1@0', 'before the mark'],
-    ['has begun for a call that wrote no start', RUNNING, undefined, 'before the mark'],
-    ['has begun if another replica has closed the run', afterRun(T, 'crashed'), idOf(RUN), 'before the mark'],
-    ['has begun if it had an earlier attempt', afterRun(T, undefined, 1), idOf(RUN), 'before the mark'],
+    ['is still unmet for the call that wrote the start', RUNNING, idOf(RUN), 'after the mark'],
+    ['has started for a call that wrote another start', RUNNING, 'b:1:x#1@0', 'before the mark'],
+    ['has started for a call that wrote no start', RUNNING, undefined, 'before the mark'],
+    ['has started if another replica has closed the run', afterRun(T, 'crashed'), idOf(RUN), 'before the mark'],
+    ['has started if it had an earlier attempt', afterRun(T, undefined, 1), idOf(RUN), 'before the mark'],
   ])('%s', (_, removed, ownRunId, position) => {
     const view = { ...viewOf(tombstoneOf(removed)), removedRun: removed.run };
     expect(positionOf(JOB, withoutRemovedStart(view, ownRunId), tick)).toBe(position);
