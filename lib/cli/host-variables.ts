@@ -12,7 +12,7 @@ const REMEDIES = {
 
 export const HOST_VARIABLES = Object.keys(REMEDIES);
 
-/** Signs of a login beside the address: `user:secret@host`, `host,password=secret` or `host -a secret`. */
+/** Matches credentials in a host value: `user:secret@host`, `host,password=secret` or `host -a secret`. */
 const MAY_CONTAIN_LOGIN = /[@=]|\S\s+\S/u;
 
 /**

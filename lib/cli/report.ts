@@ -11,7 +11,7 @@ export const EXIT = {
   notReleased: 4,
 } as const;
 
-/** The result of a command. Its texts are raw: they are escaped when they are printed. */
+/** The result of a command. Its strings are raw: they are escaped when they are printed. */
 export interface Report {
   readonly exitCode: (typeof EXIT)[keyof typeof EXIT];
   /** The standard output with `--json`. */

@@ -18,7 +18,7 @@ export const MAX_PAUSE_MS = 7 * 24 * 3_600_000;
 /** How long a pause waits for the lock. That is enough for a short run, or for the pause of another operator. */
 const PAUSE_WAIT_MS = 500;
 
-/** How long a request waits for its run to begin. By then, a job with the default options has given up on Redis. */
+/** How long a request waits for its run to start. By then, a job with the default options has given up on Redis. */
 const START_WAIT_MS = DEFAULT_BACKEND_WAIT_MS + 1_000;
 
 /** How often that request reads the record. */
@@ -40,7 +40,7 @@ const PAUSE_OPTIONS: AcquireOptions = {
 };
 
 /**
- * `requested`: the run is neither known to have begun nor refused. `unknown`: this process does not have the job.
+ * `requested`: no start or refusal of the run was seen yet. `unknown`: this process does not have the job.
  * `changed`: the tick that was to run again has succeeded.
  */
 export type RunOutcome = 'started' | 'requested' | 'unknown' | 'changed' | JobSkipReason;
@@ -61,7 +61,7 @@ export class JobControl {
   constructor(private readonly locks: RedisLockService) {}
 
   /**
-   * Resolves when the run has begun or was refused, and does not wait for its end.
+   * Resolves when the run has started or was refused, and does not wait for its end.
    *
    * @param due - the tick to run again, in milliseconds since 1970.
    */
@@ -79,13 +79,13 @@ export class JobControl {
     do {
       const state = await Promise.race([call, sleep(START_POLL_MS, 'pending' as const)]);
       if (state !== 'pending' && state !== 'over') return state;
-      if (await this.#hasBegun(request)) return 'started';
+      if (await this.#hasStarted(request)) return 'started';
       if (state === 'over') break;
     } while (performance.now() < deadline);
     return 'requested';
   }
 
-  /** @throws {LockBackendError} when Redis does not work. */
+  /** @throws {LockBackendError} when Redis is unavailable. */
   async pause(name: string, ms: number, operator: string): Promise<PauseOutcome> {
     if (!(await this.#isJob(name))) return 'unknown';
 
@@ -99,7 +99,7 @@ export class JobControl {
     throw new LockBackendError(`Could not pause job "${name}": its lock was lost. Try again.`, { key: name });
   }
 
-  /** @throws {LockBackendError} when Redis does not work. */
+  /** @throws {LockBackendError} when Redis is unavailable. */
   async resume(name: string, operator: string): Promise<ResumeOutcome> {
     if (!(await this.#isJob(name))) return 'unknown';
 
@@ -132,8 +132,8 @@ export class JobControl {
     }
   }
 
-  /** Whether the record shows that this process has begun a run for the request. */
-  async #hasBegun({ name, due, requestedAt }: RunRequest): Promise<boolean> {
+  /** Whether the record shows that this process has started a run for the request. */
+  async #hasStarted({ name, due, requestedAt }: RunRequest): Promise<boolean> {
     const { jobs, engine } = this.locks.internals;
     const stored = await jobs.records.read(name).catch(() => undefined);
 

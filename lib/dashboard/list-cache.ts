@@ -7,7 +7,7 @@ const MIN_CACHE_MS = 2_000;
 /** Scanning a large database is work for Redis. So a list is cached for ten times as long as its scan took. */
 const CACHE_TIME_PER_SCAN_TIME = 10;
 
-/** The page calls a scan slow from this time on. A block of this process must not get it there. */
+/** The page reports a scan as slow if it takes this long, not counting event-loop stalls in this process. */
 const SLOW_SCAN_MS = 3_000;
 
 export interface ListReport {

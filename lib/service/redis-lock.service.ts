@@ -524,7 +524,8 @@ export class RedisLockService {
     const checker = this.internals.transactionChecker;
     if (checker?.isNeeded !== true) return this.#engine.acquire(keys, options);
 
-    // With a `then()`, this caller would begin after later ones that get their locks at the same time.
+    // Use a callback, because `then()` would add a microtask. This caller would then resume after later callers that
+    // get their locks at the same time.
     const onHeld = bindToContext((lock: Lock) => checker.onManualLock(lock as LockHandle));
     return this.#engine.acquire(keys, { ...options, onHeld });
   }

@@ -128,7 +128,8 @@ export class LeaseReleaser {
 
     for (const renewal of lease.renewalsInFlight ?? []) {
       void renewal.then(() => {
-        // After `keepUntil`, the repetition deletes the key. If it came first, the release would report a lost lock.
+        // After `keepUntil`, the repeated release deletes the key. It then has to wait for the original release, which
+        // would otherwise find no key and report a lost lock.
         if (steadyNow(this.clock) < task.keepUntil) repeat();
         else released.then(repeat, repeat);
       });
@@ -136,8 +137,8 @@ export class LeaseReleaser {
   }
 
   /**
-   * A replay that overtook the release would remove the key first, and the release would report a lost lock. So a
-   * release is only recorded for replays once it has settled.
+   * Records a settled release, to replay it after a failover. If it were recorded while in flight, its replay could
+   * remove the key first, and the original release would report a lost lock.
    */
   #onSettled(task: CleanupTask): void {
     this.#inFlight.done();

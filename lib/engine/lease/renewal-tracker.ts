@@ -10,7 +10,10 @@ const RENEWALS_PER_TTL = 3;
 const RETRIES_PER_TTL = 12;
 const MIN_RETRY_MS = 10;
 
-/** If a block leaves Redis less than this share of the `ttl` for a renewal, the loss says nothing about Redis. */
+/**
+ * The share of the `ttl` that Redis should get to confirm a renewal. If an event-loop stall left it less, a lost lease
+ * is blamed on the stall and not on Redis.
+ */
 const FAIR_SHARE_OF_TTL = 1 / 6;
 
 /** Whether a renewal only ever extends the lease, or also shortens a lease that is longer. */
@@ -52,7 +55,7 @@ export class RenewalTracker {
   validUntil: number;
   /**
    * Whether Redis may keep the key for longer than `ttl`, so that the next renewal has to shorten it. That happens when
-   * the holder has lowered the `ttl`, or when the clock of Redis was set back.
+   * the holder has lowered the `ttl`, or when the Redis clock was set back.
    */
   needsShortening: boolean;
 
@@ -104,14 +107,15 @@ export class RenewalTracker {
   /** Records a renewal that is about to be sent, and returns it with the `ttl` to send. */
   onSent(sentAt: number, requestedTtl: number, mode: RenewalMode): Renewal {
     const shortens = mode === 'exactly';
-    // A confirmation replaces the deadline. With a smaller `ttl` than an earlier renewal had, it would move it back.
+    // The confirmation will replace the deadline. Send at least the longest `ttl` so far, so that a renewal that should
+    // only extend the lease cannot make the deadline earlier.
     const ttl = shortens ? requestedTtl : Math.max(requestedTtl, this.longestTtl);
 
     this.longestTtl = Math.max(ttl, this.longestTtl);
     this.#lastSentSequence += 1;
     const renewal = { sequence: this.#lastSentSequence, sentAt, ttl, shortens };
 
-    // The reply may get lost, so a shortening counts from now on.
+    // Apply a shortening to the deadline right away, because Redis may execute it even if its reply is lost.
     if (shortens) {
       this.#pendingShortenings = [...this.#pendingShortenings, renewal];
       this.validUntil = Math.min(this.validUntil, leaseDeadline(sentAt, ttl));
@@ -147,7 +151,7 @@ export class RenewalTracker {
     this.#lastFailure = undefined;
     this.#initialTtl = undefined;
 
-    // The previous deadline is dropped even if it was later, because the clock of Redis may have been set since.
+    // The previous deadline is dropped even if it was later, because the Redis clock may have been set since.
     // Redis may execute a pending shortening before or after this renewal, so its `ttl` counts from the later one.
     this.validUntil = this.#pendingShortenings.reduce(
       (earliest, other) => Math.min(earliest, leaseDeadline(Math.max(sentAt, other.sentAt), other.ttl)),

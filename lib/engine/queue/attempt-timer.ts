@@ -1,7 +1,7 @@
 import type { EngineContext } from '../context/engine-context.interface.js';
 import { Stopwatch } from '../time/stopwatch.js';
 
-/** An attempt is timed for this long at most. With a longer limit, blocks would go unnoticed. */
+/** Caps the stopwatch's limit. With a longer one, it would sample too rarely to notice event-loop stalls. */
 const MAX_TIMED_MS = 5_000;
 
 /** A stopwatch, and how many of its attempts have no reply yet. */
@@ -11,10 +11,10 @@ export interface Timing {
 }
 
 /**
- * Notices the blocks of this process between an attempt and its reply.
+ * Measures event-loop stalls between an attempt and its reply, so that they are not blamed on Redis.
  *
- * Performance: attempts that are sent before the first look of a stopwatch share it. With a stopwatch for each, a burst
- * of 50,000 locks takes about 30 % more CPU time.
+ * Performance: attempts that are sent within a stopwatch's first sampling interval share that stopwatch. With one for
+ * each, a burst of 50,000 locks takes about 30 % more CPU time.
  */
 export class AttemptTimer {
   #last: Timing | undefined;

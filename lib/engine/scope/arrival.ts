@@ -35,7 +35,10 @@ class Burst {
     endBurstWithoutTick();
   }
 
-  /** Node runs a tick that a microtask has scheduled after all microtasks. Another tick may add a message first. */
+  /**
+   * Ends the burst once the microtask queue is empty, which is when Node runs a `nextTick()` callback scheduled from a
+   * microtask. If another such callback has added a message in the meantime, this waits again.
+   */
   #endWhenSettled(): void {
     inMicrotask(() => {
       const size = this.#size;
@@ -54,7 +57,10 @@ class Burst {
 let latestBurst: Burst | undefined;
 let isEndScheduled = false;
 
-/** Fake timers that were installed before this package was loaded never run the tick. The burst then ends a bit later. */
+/**
+ * Schedules a fallback that ends the burst slightly later. It is needed if fake timers were installed before this
+ * package was loaded, because the `nextTick()` callback then never runs.
+ */
 function endBurstWithoutTick(): void {
   if (isEndScheduled) return;
 
@@ -65,7 +71,7 @@ function endBurstWithoutTick(): void {
   });
 }
 
-/** The place of a message among those that arrive with it. Create it when the message arrives. */
+/** A message's position among those that arrive with it. Create it when the message arrives. */
 export class Arrival implements ScopeMarker {
   readonly lock = undefined;
   scope: Scope | undefined;

@@ -55,7 +55,7 @@ export class BlockFailure extends StoreFailure {
   }
 }
 
-/** Whether a caller has got this error because of a block, so that it says nothing about Redis. */
+/** True if the error was caused by an event-loop stall in this process, and not by Redis. */
 export function isDueToStall(error: unknown): boolean {
   return error instanceof LockBackendError && error.cause instanceof BlockFailure;
 }

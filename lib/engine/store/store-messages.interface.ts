@@ -11,7 +11,8 @@ export interface AcquireRequest {
   readonly minToken?: number;
   /**
    * Whether the attempt may wait for the end of the event loop's turn, to share its write with those of other requests.
-   * The app may block until then. So an attempt must not linger if it claims something that expires, such as a ticket.
+   * The event loop may stall before that write. So leave this off when claiming something that expires, such as a
+   * ticket.
    */
   readonly mayLinger?: boolean;
 }

@@ -24,7 +24,7 @@ export interface Clock {
   afterReads(callback: () => void): void;
   /** From now on, the clock keeps no native timer beyond its last timer. Timers still work. */
   close?(): void;
-  /** How often a `Stopwatch` looks at this clock within its limit. Default: often enough to notice blocks. */
+  /** How many times a `Stopwatch` samples this clock within its limit. Default: enough to notice event-loop stalls. */
   readonly looksPerLimit?: number;
 }
 

@@ -1,20 +1,23 @@
 import type { Clock, Timer } from './clock.js';
 
-/** A stopwatch looks at the clock this often within its limit, but no more often than timers can keep up with. */
+/** How many times a stopwatch samples the clock ("looks") within its limit, at least `MIN_INTERVAL_MS` apart. */
 const LOOKS_PER_LIMIT = 20;
 const MIN_INTERVAL_MS = 4;
 
-/** A look may be late by this share of its interval, but at least by the precision of timers. The rest is a block. */
+/**
+ * A sample may be late by this share of its interval, or by `MIN_TOLERANCE_MS` if that is more. Any further delay is
+ * treated as an event-loop stall.
+ */
 const TOLERANCE = 1 / 4;
 const MIN_TOLERANCE_MS = 2;
 
-/** Shorter blocks are part of a busy app's life, so errors do not mention them. */
+/** Shorter event-loop stalls are normal in a busy app, so error messages do not mention them. */
 const NOTABLE_STALL_MS = 100;
 
 export interface StopwatchInit {
   /** Called when `elapsedMs` has reached the limit, and the replies that have arrived by then were read. */
   readonly onLimit?: () => void;
-  /** Called with `elapsedMs` at each look. */
+  /** Called with `elapsedMs` each time the stopwatch samples the clock. */
   readonly onLook?: (elapsedMs: number) => void;
   /** As for `Clock.setTimer()`. Default: `'background'`. */
   readonly keepAlive?: 'process' | 'background';
@@ -23,18 +26,18 @@ export interface StopwatchInit {
 }
 
 /**
- * Measures the time that Redis has had for something: the time that has passed, without that for which this process was
- * blocked, frozen or suspended. A blocked process neither writes its commands nor reads their replies. So every limit
- * whose end counts against Redis runs on a stopwatch. Leases never do, because they also expire during a block.
+ * Measures elapsed time without event-loop stalls: the periods in which this process was blocked, frozen or suspended.
+ * A stalled process neither writes its commands nor reads their replies. So every timeout that would be blamed on Redis
+ * runs on a stopwatch. Leases never do, because they also expire during a stall.
  *
- * The stopwatch looks at the clock at short intervals. A look that comes late shows a block, and only counts as a
- * sixteenth of the limit. So the work gets about sixteen turns of the event loop, however long they take. A process that
- * is blocked in every turn still reaches the limit, and so notices a dead server.
+ * A timer samples the clock at short intervals. The code calls each sample a *look*. A late sample reveals a stall, and
+ * adds only a sixteenth of the limit to the elapsed time. So the work gets about sixteen turns of the event loop,
+ * however long they take. A process that stalls in every turn still reaches the limit, and so notices a dead server.
  *
- * It looks until `stop()`, or until its limit. After that, all time counts.
+ * Sampling ends at `stop()` or at the limit. After that, stalls are no longer subtracted.
  */
 export class Stopwatch {
-  /** The time between two looks. */
+  /** The time between two clock samples. */
   intervalMs: number;
   #countedMs = 0;
   #blockedMs = 0;
@@ -42,7 +45,7 @@ export class Stopwatch {
   #state: 'looking' | 'at the limit' | 'stopped' = 'looking';
   #timer: Timer;
 
-  /** @param limitMs The longest time that is of interest. Blocks of less than a tenth of it may go unnoticed. */
+  /** @param limitMs The longest time that is of interest. Stalls of less than a tenth of it may go unnoticed. */
   constructor(
     private readonly clock: Clock,
     readonly limitMs: number,
@@ -68,18 +71,18 @@ export class Stopwatch {
     return this.limitMs - this.elapsedMs;
   }
 
-  /** Ends the looks and cancels `onLimit`. The figures can still be read. Performance: pass `now` if it is known. */
+  /** Stops sampling and cancels `onLimit`. The figures can still be read. Performance: pass `now` if it is known. */
   stop(now = this.clock.now()): void {
-    const block = this.#stallIn(now - this.#lookedAt);
-    this.#blockedMs += block;
-    this.#lookedAt += block;
+    const stall = this.#stallIn(now - this.#lookedAt);
+    this.#blockedMs += stall;
+    this.#lookedAt += stall;
     this.#state = 'stopped';
     this.clock.clearTimer(this.#timer);
   }
 
   /**
-   * For blocks that are known to change nothing: all time counts until `at`, when no more than `leftMs` is left. If that
-   * time is still ahead, the stopwatch does not look before it.
+   * Advances the stopwatch so that at most `leftMs` remains at the time `at`, regardless of event-loop stalls. Use it
+   * when stalls make no difference, because Redis is known to be down until `at`. Sampling pauses until then.
    */
   countAllUntil(at: number, leftMs: number): void {
     const gainedMs = this.limitMs - leftMs - this.#countedMs;
@@ -89,7 +92,8 @@ export class Stopwatch {
     this.#countedMs += gainedMs;
     this.#blockedMs = Math.max(0, this.#blockedMs + skippedMs - gainedMs);
     this.#lookedAt += skippedMs;
-    // Redis may be back right then, and a new connection needs all its turns of the event loop.
+    // Redis may be back at `at`, and reconnecting takes several event-loop turns. So fit a full set of samples into the
+    // remaining time.
     this.intervalMs = this.#intervalFor(leftMs);
 
     this.clock.clearTimer(this.#timer);
@@ -101,7 +105,7 @@ export class Stopwatch {
     return Math.max(ms / (this.clock.looksPerLimit ?? LOOKS_PER_LIMIT), MIN_INTERVAL_MS);
   }
 
-  /** How much of the time since the last look was a block. */
+  /** Returns how much of `gap`, the time since the last sample, was an event-loop stall. */
   #stallIn(gap: number): number {
     if (this.#state !== 'looking') return 0;
 
@@ -120,10 +124,10 @@ export class Stopwatch {
 
     const now = this.clock.now();
     const gap = now - this.#lookedAt;
-    const block = this.#stallIn(gap);
+    const stall = this.#stallIn(gap);
     // Fake timers may fire although the clock has not moved.
-    this.#countedMs = Math.max(dueMs, this.#countedMs + gap - block);
-    this.#blockedMs += block;
+    this.#countedMs = Math.max(dueMs, this.#countedMs + gap - stall);
+    this.#blockedMs += stall;
     this.#lookedAt = now;
 
     if (this.#countedMs >= this.limitMs) this.#reachLimit();
@@ -143,18 +147,18 @@ export class Stopwatch {
   }
 }
 
-/** The words with which an error names a block. */
+/** Describes an event-loop stall for an error message. */
 export function describeStall(blockedMs: number): string {
   return `the event loop was blocked for ${Math.round(blockedMs)} ms`;
 }
 
-/** As `describeStall()`, if the block is long enough to be mentioned beside another cause. */
+/** Describes an event-loop stall, or returns `undefined` if it is too short to mention beside another cause. */
 export function notableStall(blockedMs: number): string | undefined {
   return blockedMs < NOTABLE_STALL_MS ? undefined : describeStall(blockedMs);
 }
 
-/** Adds a notable block to the message of a timeout. */
+/** Appends the event-loop stall to a timeout message, if the stall is long enough to mention. */
 export function withStall(message: string, blockedMs: number): string {
-  const block = notableStall(blockedMs);
-  return block === undefined ? message : `${message}, and ${block}`;
+  const stall = notableStall(blockedMs);
+  return stall === undefined ? message : `${message}, and ${stall}`;
 }

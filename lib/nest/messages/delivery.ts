@@ -14,15 +14,16 @@ import { runToEnd } from './shared-events.js';
 import { logUnhandled } from './unhandled-log.js';
 
 /**
- * One message of a microservice on its way through one handler, outside of all interceptors. It guarantees three things:
+ * Tracks one microservice message through one handler, wrapping all its interceptors. It guarantees three things:
  *
- * - It asks for its locks after the messages that arrived before it.
+ * - The message requests its locks after the messages that arrived before it.
  * - If a lock keeps the message from being handled, the log names the handler. Nest does not tell a handler whether a
- *   sender waits for its response, so that goes for requests too.
+ *   sender waits for its response, so requests are logged as well as events.
  * - While the handler waits for any lock, a Kafka consumer sends heartbeats.
  *
- * A wait continues even if the consumer loses its channel or its group, because a second delivery is never certain. The
- * message may expire, the broker may restart, a new group has no offset, and the app may drop what it has seen before.
+ * The handler keeps waiting for its lock even if the consumer loses its channel or its group, because redelivery is
+ * never certain: the message may expire, the broker may restart, a new group has no offset, and the app may drop
+ * duplicates.
  */
 export class Delivery extends WaitObserver {
   isOver = false;
@@ -61,7 +62,7 @@ export class Delivery extends WaitObserver {
     return this.handler.isSharedEvent ? runToEnd(watched, (error) => this.#onUnseenError(error)) : watched;
   }
 
-  /** Runs the pipes and the method. The error of a lock that they use is noted before an interceptor can replace it. */
+  /** Runs the pipes and the method. If they throw a lock error, records it before an interceptor can replace it. */
   runMethod(next: () => unknown): Promise<unknown> {
     this.#refusal = undefined;
     return Promise.resolve(next()).catch((error: unknown) => {
@@ -71,7 +72,11 @@ export class Delivery extends WaitObserver {
     });
   }
 
-  /** Performance: an async context slows down all promises, and only Kafka needs to know of the waits. */
+  /**
+   * Runs `body` so that its locks are requested in arrival order and, for Kafka, its lock waits call `beginWait()`.
+   *
+   * Performance: observing waits takes an async context, which slows down all promises. So other transports skip it.
+   */
   #inScope<T>(body: () => T): T {
     return this.arrival.run(this.heartbeats === undefined ? body : () => runWithMarker(this, body));
   }
@@ -116,12 +121,15 @@ export class Delivery extends WaitObserver {
 
   // The log
 
-  /** The handler has got its own lock, or its options have said what to do without one. */
+  /** Clears an earlier refusal: `@WithLock()` has now acquired the lock, or its options say how to do without it. */
   onDecided(): void {
     this.#refusal = undefined;
   }
 
-  /** A lock was refused. If Nest or an interceptor has unsubscribed, this comes when the delivery is over. */
+  /**
+   * Records why a lock was refused, to log it when the delivery ends. If the delivery has already ended, because Nest
+   * or an interceptor unsubscribed, the refusal is logged at once.
+   */
   onRefused(error: unknown): void {
     this.#refusal = lockErrorOf(error) ?? describeOtherRefusal(error);
     if (this.isOver) this.#log(this.#refusal);
@@ -140,7 +148,7 @@ export class Delivery extends WaitObserver {
   }
 }
 
-/** An error of the app is not quoted, because it may contain the data of the message. */
+/** The log text for a refusal that is not a lock error. It omits the app's error, which may contain message data. */
 function describeOtherRefusal(error: unknown): string {
   return error === CLIENT_GONE
     ? 'Its sender disconnected, or an interceptor gave up, while it waited for its lock.'
@@ -148,8 +156,9 @@ function describeOtherRefusal(error: unknown): string {
 }
 
 /**
- * Nest logs the error of each event, unless it is an `IntrinsicException`. It treats the event as failed either way.
- * Nest 10 lacks that class, so it is found as the parent of `HttpException`, which is `Error` there.
+ * Keeps Nest from logging an event's lock error a second time, by making it an `IntrinsicException`. Nest does not log
+ * those, but still treats the event as failed. Nest 10 lacks that class, so instead of importing it, this takes the
+ * parent of `HttpException`, which is plain `Error` in Nest 10.
  */
 function keepOutOfNestLog(error: unknown): void {
   const isErrorOfEvent = unconverted(error) !== error && Object.getPrototypeOf(error) === Error.prototype;

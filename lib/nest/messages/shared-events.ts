@@ -1,7 +1,7 @@
 /*
- * An event is shared if it has several handlers. Nest 10, and 11 and 12 up to at least 11.2.6 and 12.1.1, drop the
- * results of all of them as soon as one fails or ends without a value. A handler without interceptors runs anyway, but
- * one with an interceptor only runs while its result is subscribed.
+ * Keeps a locked handler running when its event has other handlers too. Nest 10, and 11 and 12 up to at least 11.2.6
+ * and 12.1.1, unsubscribe from all of an event's handlers as soon as one fails or ends without a value. A handler
+ * without interceptors runs anyway. But a locked handler has an interceptor, so it only runs while it has a subscriber.
  */
 import { defer, ReplaySubject, type Observable } from 'rxjs';
 // Before 7.2, rxjs exports its operators only from this path.
@@ -9,8 +9,8 @@ import { tap } from 'rxjs/operators';
 import { realSetImmediate } from '../../engine/time/real-time.js';
 
 /**
- * Starts `source` now, and lets it run to its end. The first subscriber joins that run. A later one, such as a transport
- * that retries, starts its own.
+ * Subscribes to `source` now, and lets it run to its end. The first subscriber to the result joins that run. A later
+ * one, such as a transport that retries, starts a new run.
  *
  * @param onUnseenError - gets an error that the first subscriber has missed.
  */

@@ -2,17 +2,17 @@ import { nativeClock as clock, type Timer } from '../../engine/time/clock.js';
 import { lockErrorOf } from '../../errors/lock-error-of.js';
 import { lockLog } from '../../events/redis-lock.logger.js';
 
-/** How many messages of a flood get a line of their own. */
+/** How many similar unhandled messages are logged one by one. Further ones are counted and logged as summaries. */
 const SINGLE_LINES = 3;
 
-/** The first count comes soon, because the process may be killed. Later ones come more rarely. */
+/** The delay before the first summary line. It is short because the process may be killed. Later delays grow. */
 const FIRST_PERIOD_MS = 1_000;
 const PERIOD_GROWTH = 4;
 const LONGEST_PERIOD_MS = 60_000;
 
 type Line = 'eventNotHandled' | 'messageNotHandled';
 
-/** Belongs to the process, as Nest's logger does. */
+/** The ongoing floods, by handler and error code. All apps in the process share them, as they share Nest's logger. */
 const floods = new Map<string, Flood>();
 
 /** Logs a message that `target` did not handle, or counts it for a later line. */
@@ -23,12 +23,12 @@ export function logUnhandled(line: Line, target: string, error: unknown): void {
   flood.add(error);
 }
 
-/** Logs all counts now. */
+/** Logs all pending summary lines now. */
 export function flushUnhandledLog(): void {
   for (const flood of floods.values()) flood.end();
 }
 
-/** The unhandled messages of one handler that have the same cause. It ends after a whole period without one. */
+/** A series of messages that one handler left unhandled for the same cause. It ends after a period with no new one. */
 class Flood {
   #total = 0;
   #unlogged = 0;

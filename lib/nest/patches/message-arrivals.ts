@@ -1,6 +1,7 @@
 /*
- * Finds the `Arrival` of a message. Usually, Nest calls the guards or the interceptors of a handler as soon as a message
- * has arrived. In two cases it calls them later, so the arrival is noted at an earlier step:
+ * Gives each message an `Arrival`: its position among the messages received together, which decides the order of their
+ * lock requests. Usually that happens when Nest calls the handler's guards or interceptors. In two cases Nest calls
+ * them too late to show the order, so this file hooks into an earlier step:
  *
  * - A request-scoped controller has to be created first, which also delays the later handlers of its event.
  * - Behind the pre-request hooks of Nest 12, a handler only starts when the transport subscribes to it.
@@ -16,18 +17,21 @@ interface ScopedMessage {
   readonly getPattern?: unknown;
 }
 
-/** The steps of one handler share their list of arguments. */
+/** Arrivals by argument array. Nest passes the same array to a handler's pre-request hooks, guards and interceptors. */
 const arrivalsByArgs = new WeakMap<object, Arrival>();
 const arrivalsByContext = new WeakMap<object, Arrival>();
 
-/** Like `arrive()`, for a step that others follow. They get the same arrival. */
+/** Returns the message's `Arrival`, and stores it so that the handler's later steps get the same one. */
 export function noteArrival(args: readonly unknown[]): Arrival {
   const arrival = arrive(args);
   arrivalsByArgs.set(args, arrival);
   return arrival;
 }
 
-/** Returns the arrival that was noted for a call. Without one, or if the call has waited for I/O since, it arrives now. */
+/**
+ * Returns the `Arrival` that an earlier step stored for this message. Creates a new one if there is none, or if it has
+ * expired because the message has since waited for I/O.
+ */
 export function arrive(args: readonly unknown[]): Arrival {
   const [, context] = args;
   return unlessOver(arrivalsByArgs.get(args)) ?? unlessOver(arrivalsByContext.get(context as object)) ?? new Arrival();
@@ -37,7 +41,10 @@ function unlessOver(arrival: Arrival | undefined): Arrival | undefined {
   return arrival?.isOver === false ? arrival : undefined;
 }
 
-/** Nest asks for the ID of a message's scope just before it creates a request-scoped controller. */
+/**
+ * Records each message's arrival before Nest creates a request-scoped controller for it. To do so, this patches
+ * `ContextIdFactory.getByRequest()`, which Nest calls just before.
+ */
 export function noteArrivalsBeforeScopes(): void {
   const { getByRequest } = ContextIdFactory as Partial<typeof ContextIdFactory>;
   if (getByRequest === undefined) return;
@@ -57,7 +64,10 @@ function isScopedMessage(request: ScopedMessage | undefined): request is ScopedM
 
 type PreRequestHook = (execution: ExecutionContext, next: () => unknown) => unknown;
 
-/** Only adds a hook if the app has one, because any hook makes all handlers wait for their subscription. */
+/**
+ * Prepends a pre-request hook that records each message's arrival. An app without such hooks gets none, because with
+ * any hook, Nest delays every handler until the transport subscribes to it.
+ */
 export function noteArrivalsBeforeHooks(): void {
   const config = ApplicationConfig.prototype as { getGlobalPreRequestHooks?: () => PreRequestHook[] };
   const { getGlobalPreRequestHooks } = config;
@@ -74,10 +84,12 @@ export function noteArrivalsBeforeHooks(): void {
 }
 
 /**
- * Runs the interceptors of a call that has no `Delivery`. Nest subscribes to an Observable later.
+ * Runs the interceptors (`step`) of a gRPC or WebSocket call inside its `Arrival`, so that it requests its locks in
+ * arrival order. If the result is an Observable, Nest's later subscription runs inside the `Arrival` too.
  *
- * A derived promise would delay the response by a microtask, and a later response could overtake it. Nest returns the
- * result from an async function, which adopts a thenable as fast as the original promise.
+ * This returns a thenable, because `pending.then()` would delay the response by a microtask, and a later response could
+ * be sent first. Nest returns the result from an async function, which adopts a thenable as fast as the original
+ * promise.
  */
 export function runInArrival(arrival: Arrival, step: () => unknown): unknown {
   if (!arrival.isBehindOthers) return step();

@@ -2,10 +2,17 @@ import type { ModulesContainer } from '@nestjs/core';
 import { controllersAndProvidersOf, isObject, type InstanceWrapper } from '../reflection/discovery.js';
 
 /**
- * Passes the instances of request-scoped classes to a listener, before Nest uses them. It may get an instance several
- * times, and also gets the empty objects that stand for missing instances.
+ * Calls a listener with each instance of a request-scoped controller or provider, before Nest uses it.
  *
- * @param listenerFor - gets the prototype of each such class, and returns `undefined` if the class is of no interest.
+ * `@WithLock()` needs this when a constructor binds a locked handler (`this.pay = this.pay.bind(this)`). Nest reads the
+ * guards from the bound function, so ../../with-lock/proxy-above.ts has to copy the metadata onto it. Singletons get
+ * their copy at startup, but request-scoped instances are created later, and Nest has no hook for that. So this patches
+ * `InstanceWrapper.getInstanceByContextId()`, through which Nest looks them up.
+ *
+ * The listener runs on every lookup, so it may see an instance several times. It also sees the empty placeholder
+ * objects that Nest keeps for instances that it has not constructed yet.
+ *
+ * @param listenerFor - returns the listener for the class with this prototype, or `undefined` to skip the class.
  */
 export function watchScopedInstances(
   modules: ModulesContainer,
@@ -28,4 +35,5 @@ export function watchScopedInstances(
   }
 }
 
+/** The wrappers that are already patched, so that a second call does not patch them again. */
 const watchedWrappers = new WeakSet<InstanceWrapper>();

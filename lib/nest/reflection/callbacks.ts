@@ -1,5 +1,6 @@
 /*
- * The methods that Nest calls outside of a request. It never subscribes to what they return.
+ * Recognises the methods that Nest calls outside of a request: lifecycle hooks, listeners, queue processors and
+ * scheduled methods. If one of them returns an Observable, Nest never subscribes to it.
  *
  * The keys of the metadata are not part of any API (internals.ts).
  */
@@ -22,7 +23,7 @@ export const BULLMQ_QUEUE_LISTENER = 'bullmq:queue_events_metadata';
 
 const QUEUE_LISTENERS = [BULL_LISTENER, BULLMQ_WORKER_LISTENER, BULLMQ_QUEUE_LISTENER];
 
-/** Some names only count in a class that has the metadata `classKey`. */
+/** Callbacks that Nest finds by method name. With `classKey`, only in a class that has that metadata key. */
 const BY_NAME = new Map<string | symbol, { readonly use: ResultUse; readonly classKey?: string }>([
   ['onModuleInit', { use: 'awaits' }],
   ['onApplicationBootstrap', { use: 'awaits' }],
@@ -36,7 +37,7 @@ const BY_NAME = new Map<string | symbol, { readonly use: ResultUse; readonly cla
   ['handleDisconnect', { use: 'ignores', classKey: GATEWAY }],
 ]);
 
-/** Returns `undefined` unless the method is such a callback. */
+/** Returns what Nest does with the method's result, or `undefined` if it is not a known hook, listener or job. */
 export function resultUseOf(
   type: object,
   name: string | symbol,
@@ -44,7 +45,7 @@ export function resultUseOf(
 ): ResultUse | undefined {
   const has = (key: string): boolean => Reflect.hasMetadata(key, method);
   if (QUEUE_LISTENERS.some(has)) return 'ignores';
-  // Bull 4 takes a second parameter for a `done` callback.
+  // If a processor has a second parameter, Bull 4 passes a `done` callback and ignores the return value.
   if (has(BULL_PROCESSOR)) return method.length > 1 ? 'ignores' : 'needs the outcome';
 
   const { use, classKey } = BY_NAME.get(name) ?? {};

@@ -21,7 +21,10 @@ export function getCoreProvider<T>(modules: ModulesContainer, type: Type<T>): T 
   return (coreModuleOf(modules)?.providers.get(type)?.instance as T | null | undefined) ?? undefined;
 }
 
-/** The app can do without any of its methods. check-internals.ts logs those that are missing. */
+/**
+ * Returns Nest's internal `ApplicationConfig`. The type is partial because a Nest release may drop any method. Callers
+ * skip a missing method, and ../version-checks/check-internals.ts warns about it.
+ */
 export function configOf(modules: ModulesContainer): Partial<ApplicationConfig> {
   return getCoreProvider(modules, ApplicationConfig) ?? {};
 }
@@ -44,13 +47,19 @@ export function controllersAndProvidersOf(modules: ModulesContainer): InstanceWr
   ]);
 }
 
-/** Returns the instance that a module provides and exports. A module that only provides the token has a copy. */
+/**
+ * Returns the token's instance from the module that both provides and exports it. A module that provides the token
+ * without exporting it only has a copy, and is skipped.
+ */
 export function exportedInstanceOf(modules: ModulesContainer, token: InjectionToken): unknown {
   const owner = [...modules.values()].find(({ providers, exports }) => exports.has(token) && providers.has(token));
   return owner?.providers.get(token)?.instance ?? undefined;
 }
 
-/** Whether Nest has an interceptor of this class for the handlers of a provider. If in doubt, it has. */
+/**
+ * True if the interceptor class is registered globally or in the provider's module, so that Nest can run it for the
+ * provider's handlers. Also true if Nest no longer has `Module.injectables` to check.
+ */
 export function canIntercept(modules: ModulesContainer, provider: object, interceptor: Type): boolean {
   const globals = configOf(modules).getGlobalInterceptors?.() ?? [];
   if (globals.some((each) => each instanceof interceptor)) return true;
@@ -86,22 +95,26 @@ export function singletonsOf(modules: ModulesContainer): ReadonlySet<object> {
   return new Set(singletons.map(({ instance }): unknown => instance).filter(isObject));
 }
 
-/** Only call this when the providers exist, because Nest would remember a premature answer. */
+/**
+ * True if the class, or something that it injects, is request-scoped. Call this only after Nest has created the
+ * providers: `isDependencyTreeStatic()` caches its result, which may be wrong before then.
+ */
 export function isRequestScoped(modules: ModulesContainer, prototype: object): boolean {
   const wrappers = controllersAndProvidersOf(modules).filter(({ metatype }) => metatype?.prototype === prototype);
   return wrappers.some((wrapper) => !wrapper.isDependencyTreeStatic());
 }
 
 /**
- * As `singletonsOf()`, but may be called while Nest still creates providers. Nest would remember a premature answer to
- * whether a provider is request-scoped. So the result also has the empty objects that stand for missing instances.
+ * Returns the instances of all controllers and providers, including Nest's empty placeholders for those it has not
+ * constructed. Unlike `singletonsOf()`, this is safe while Nest is still creating providers, because it avoids
+ * `isDependencyTreeStatic()`, which would cache a premature result.
  */
 export function instancesOf(modules: ModulesContainer): ReadonlySet<object> {
   const instances = controllersAndProvidersOf(modules).map(({ instance }): unknown => instance);
   return new Set(instances.filter(isObject));
 }
 
-/** The instances of the providers whose class has all these methods. Names of classes do not survive bundlers. */
+/** Returns the providers whose class has all these methods. Matching by class name would fail in a minified bundle. */
 export function providersWithMethods(modules: ModulesContainer, names: readonly string[]): unknown[] {
   const hasMethods = (prototype: Readonly<Record<string, unknown>> | undefined): boolean =>
     names.every((name) => typeof prototype?.[name] === 'function');
@@ -111,7 +124,10 @@ export function providersWithMethods(modules: ModulesContainer, names: readonly 
     .map(({ instance }): unknown => instance);
 }
 
-/** Reads no member, because the value may be a Proxy that throws, or a mock that has every property. */
+/**
+ * True if the value's prototype chain has all these members. No member is read, because the value may be a Proxy that
+ * throws, or a mock that fakes every property.
+ */
 export function inheritsMembers(value: unknown, names: readonly string[]): boolean {
   const prototype = isObject(value) ? Reflect.getPrototypeOf(value) : null;
   return prototype !== null && names.every((name) => name in prototype);
@@ -133,7 +149,7 @@ export function isObject(value: unknown): value is object {
 }
 
 /**
- * Whether something between `object` and `owner`, one of its prototypes, defines the property too.
+ * True if `owner[key]` is shadowed, by `object` itself or by a prototype between `object` and `owner`.
  *
  * Performance: `object` may be a Buffer with millions of keys, so its keys are not listed.
  */

@@ -17,12 +17,12 @@ export const PARAMETERS = '__routeArguments__';
 export const REQUEST = '0';
 export const RESPONSE = '1';
 const NEXT = '2';
-/** The body of a request. The other transports use this number for the message, and for the arguments of a query. */
+/** The kind of `@Body()`. Nest uses the same number for `@Payload()`, `@MessageBody()` and GraphQL's `@Args()`. */
 export const PAYLOAD = '3';
 export const QUERY = '4';
 export const ROUTE_PARAMS = '5';
 export const HEADERS = '6';
-/** The highest number of any kind, in all transports. */
+/** The highest number that Nest uses for a parameter kind, in any transport. */
 export const LAST_KIND = 15;
 
 export const PIPES = '__pipes__';
@@ -54,7 +54,7 @@ export function interceptorsOf(target: object): readonly unknown[] {
   return getMetadataList(target, INTERCEPTORS);
 }
 
-/** Only takes effect before Nest has created its routes. */
+/** Replaces the interceptors of a class or handler. Has no effect once Nest has created its routes. */
 export function setInterceptors(target: object, interceptors: readonly unknown[]): void {
   Reflect.defineMetadata(INTERCEPTORS, interceptors, target);
 }
@@ -94,8 +94,8 @@ export function catches(filter: object, exception: unknown): boolean {
 }
 
 /**
- * Whether the app wrote the filter for an error of its own that wraps a lock error. A filter that also catches the
- * lock error, such as a catch-all, does not count.
+ * True if the filter catches `error` but not the `lockError` that it wraps. The app then wrote the filter for its own
+ * error class. A catch-all filter matches both, so the result is false.
  */
 export function handlesDeliberately(filter: object, error: unknown, lockError: unknown): boolean {
   return catches(filter, error) && !catches(filter, lockError);
@@ -129,7 +129,10 @@ export function keyOfMethod(prototype: object | null, method: { readonly name: s
   return Reflect.ownKeys(prototype).find(isMethod) ?? keyOfMethod(Reflect.getPrototypeOf(prototype), method);
 }
 
-/** How many parameters a method declares. `length` misses those with a default, and all those behind a wrapper. */
+/**
+ * How many parameters a method declares. `method.length` alone is not enough: it stops at the first default value, and
+ * is 0 for a `(...args)` wrapper.
+ */
 export function parameterCountOf(
   prototype: object,
   name: string | symbol,

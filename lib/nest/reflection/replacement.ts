@@ -1,9 +1,9 @@
 /*
  * Creates the functions that replace methods. Other libraries must not be able to tell a replacement from its method.
  *
- * So a replacement cannot inherit the metadata of its method while the app runs, although `Reflect.getMetadata()`
- * searches the prototype chain: `@nestjs/observe` 0.3 takes a function with an unusual prototype for a field, and lets
- * it run on a Proxy that has no private members. The metadata is copied instead.
+ * That is why the method's metadata is copied to the replacement. `Reflect.getMetadata()` would also find it if the
+ * method were the replacement's prototype. But at runtime, `@nestjs/observe` 0.3 mistakes a function with an unusual
+ * prototype for a field, and lets it run on a Proxy that has no private members.
  */
 
 export type Method = (...args: any[]) => unknown;
@@ -13,7 +13,7 @@ export type PrototypeTrap = (method: Method) => object | null;
 
 interface Replaced {
   readonly method: Method;
-  /** The values that both functions had when they were last made equal, by their metadata keys. */
+  /** The metadata as last copied between the method and its replacement. A value that differs was written since. */
   readonly shared: Map<unknown, unknown>;
 }
 
@@ -32,17 +32,17 @@ export function isReplacement(method: object): boolean {
   return replaced.has(method);
 }
 
-/** The first function below a replacement that is not a replacement itself. */
+/** Unwraps all layers that `replacementOf()` has added, and returns the function inside. */
 export function originalOf(method: object): object {
   const below = replaced.get(method);
   return below === undefined ? method : originalOf(below.method);
 }
 
 /**
- * Gives a replacement and the methods below it the metadata that decorators have written on any of them since. If two
- * have a new value for one key, the upper one wins.
+ * Syncs metadata both ways between a replacement and the methods that it wraps, because decorators may have written to
+ * any of them since the last copy. If two have a new value for the same key, the outer function wins.
  *
- * @param ownKey - a key that describes each function itself, and is not copied down.
+ * @param ownKey - a metadata key that is never copied from a replacement to the method that it wraps.
  */
 export function shareMetadata(replacement: object, ownKey: unknown): void {
   copyMetadataUp(replacement);

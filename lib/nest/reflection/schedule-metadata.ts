@@ -28,7 +28,7 @@ export type MethodSchedule =
   | {
       readonly decorator: '@Interval()' | '@Timeout()';
       readonly options: { readonly timeout: unknown };
-      /** The name in the scheduler's registry, unless the scheduler makes one up. */
+      /** The name in `SchedulerRegistry`. If it is `undefined`, the scheduler generates one. */
       readonly name?: string | undefined;
     };
 
@@ -39,12 +39,13 @@ const DECORATORS = [
   { decorator: '@Interval()', key: INTERVAL_OPTIONS, type: 3 },
 ] as const;
 
-/** When the scheduler calls this method, or `undefined` if it does not. */
+/** Returns the method's `@Cron()`, `@Interval()` or `@Timeout()` schedule, or `undefined` if it has none. */
 export function scheduleOf(method: object): MethodSchedule | undefined {
   const type: unknown = Reflect.getMetadata(SCHEDULER_TYPE, method);
   if (typeof type !== 'number') return undefined;
 
-  // A release may renumber the types, so the number only decides between several decorators on one method.
+  // Identify the decorator by its options key, because a release may renumber the types. The type number only breaks
+  // the tie if the method has several schedule decorators.
   const applied = DECORATORS.filter(({ key }) => Reflect.hasMetadata(key, method));
   const active = applied.find((each) => each.type === type) ?? applied.at(0);
   if (active === undefined) return undefined;
@@ -57,8 +58,8 @@ export function scheduleOf(method: object): MethodSchedule | undefined {
 export const SWITCHES = { '@Cron()': 'cronJobs', '@Interval()': 'intervals', '@Timeout()': 'timeouts' } as const;
 
 /**
- * Whether the app has a scheduler, and has switched this kind of job off on purpose. The scheduler also treats
- * `undefined` as off, but that may be a variable that is not set.
+ * True if the `ScheduleModule` options explicitly disable this kind of job, as in `cronJobs: false`. The scheduler also
+ * treats `undefined` as off, but that may be an accident, such as an unset variable.
  */
 export function isSwitchedOff(modules: ModulesContainer, decorator: MethodSchedule['decorator']): boolean {
   const switches = [...modules.values()]

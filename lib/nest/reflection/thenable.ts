@@ -9,8 +9,8 @@ export function ignoreFailure(value: unknown): void {
 }
 
 /**
- * A lazy thenable, such as a query, runs each time its `then()` is called. This runs it once, and now. Any other value is
- * returned as it is.
+ * Starts a lazy thenable once, and returns a promise for its result. A lazy thenable, such as a query, would run again
+ * on each `then()` call. Any other value is returned unchanged.
  */
 export function startIfLazy<T>(value: T): T | Promise<unknown> {
   if (!isThenable(value) || value.then === Promise.prototype.then) return value;

@@ -21,8 +21,8 @@ const CONFLICT = { status: HttpStatus.CONFLICT, grpc: GrpcStatus.ABORTED };
 const UNAVAILABLE = { status: HttpStatus.SERVICE_UNAVAILABLE, grpc: GrpcStatus.UNAVAILABLE };
 
 /**
- * The handler has run, at least in part. Proxies and clients retry 409, 503, `ABORTED` and `UNAVAILABLE` automatically,
- * so none of those may be sent.
+ * The status for a handler that has already run, at least in part. It must not be 409, 503, `ABORTED` or `UNAVAILABLE`,
+ * because proxies and clients retry those automatically.
  */
 const INTERRUPTED = { status: HttpStatus.FAILED_DEPENDENCY, grpc: GrpcStatus.FAILED_PRECONDITION };
 

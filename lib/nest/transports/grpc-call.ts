@@ -30,8 +30,8 @@ export function grpcCallOf(host: ArgumentsHost): GrpcCall | undefined {
 }
 
 /**
- * The call of a handler under `@GrpcStreamCall()`. Such a handler receives the call as its argument, and responds
- * through it. Errors that the handler throws never reach the client.
+ * Returns the gRPC call if the handler uses `@GrpcStreamCall()`. That kind of handler receives the call as its first
+ * argument, and responds through it. Errors that it throws never reach the client.
  */
 export function rawCallOf(host: ArgumentsHost): GrpcCall | undefined {
   const call = host.getArgByIndex<unknown>(0);

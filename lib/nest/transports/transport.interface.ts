@@ -3,14 +3,17 @@ import type { HttpAdapterHost } from '@nestjs/core';
 import type { RedisLockError } from '../../errors/redis-lock.error.js';
 import type { LockKeyContext } from '../../interfaces/with-lock-options.interface.js';
 
-/** The first name in a part of a key template, such as `params` in `{params.id}`. Each transport has its own roots. */
+/** The first segment of a key template's placeholder, such as `params` in `{params.id}`. Each transport has its own. */
 export interface KeyRoot {
   /**
    * The kind of the handler parameters that receive this value, as `parametersOf()` reports it. Sources:
    * RouteParamtypes, RpcParamtype, WsParamtype and GqlParamtype.
    */
   readonly parameter?: string;
-  /** Whether clients choose its shape. Lists in it are rejected: `?id=1&id=1` must not bypass the lock of `?id=1`. */
+  /**
+   * True if the client controls the value's shape. Arrays in it are then rejected as key parts, because `?id=1&id=1`
+   * must not bypass the lock for `?id=1`.
+   */
   readonly isFromClient?: boolean;
   /** The fields that the route or schema declares for this call. A client cannot send any others. */
   namesIn?(execution: ExecutionContext): readonly string[] | undefined;
@@ -29,7 +32,7 @@ export interface Closable {
   off?(event: 'close', listener: () => void): unknown;
 }
 
-/** What the exception filter knows of its app. */
+/** What the exception filter passes to a transport, so that it can respond through the app's own filters. */
 export interface AppFilters {
   /** The first filter of the app that catches the exception. */
   filterFor(exception: unknown): ExceptionFilter | undefined;

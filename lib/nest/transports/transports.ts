@@ -38,7 +38,7 @@ export async function toTransportError(host: ArgumentsHost, error: unknown): Pro
   if (lockError === undefined) return error;
 
   try {
-    // Nest treats an `HttpException` as the common case, so that is the form for an unknown transport.
+    // For an unknown transport, fall back to an `HttpException`, which is Nest's most common kind.
     const exception = await (transportOf(host) ?? http).toException(lockError, host);
     // The `Delivery` logs the errors of events, and the exception filter logs those that were not converted.
     const needsLog = exception !== lockError && !handlesEvents((host as ExecutionContext).getHandler());
@@ -62,8 +62,8 @@ export function onClientClose(execution: ExecutionContext, callback: () => void)
 
   if (connection.destroyed) callback();
   if (transport === http) {
-    // Performance: a response serves only one call, so it needs no shared listener. The property for one would change
-    // its shape, and slow down all code that uses it.
+    // Performance: an HTTP response serves only one call, so it needs no shared listener. Adding `CLOSE_CALLBACKS`
+    // would change the response's V8 hidden class, and slow down all code that uses it.
     connection.once('close', callback);
     return () => connection.off?.('close', callback);
   }
@@ -74,7 +74,7 @@ export function onClientClose(execution: ExecutionContext, callback: () => void)
   return () => callbacks.delete(callback);
 }
 
-/** A connection may carry many calls at once, so all of them share one listener. */
+/** Returns a set of callbacks to run when the connection closes. Its many concurrent calls thus share one listener. */
 function listenTo(connection: Closable): Set<() => void> {
   const callbacks = new Set<() => void>();
   connection.once('close', () => callbacks.forEach((callback) => callback()));

@@ -1,9 +1,9 @@
 /*
- * For each internal of internals.ts, the sign that shows that it has changed.
+ * One check for each internal in ../reflection/internals.ts, which detects that a release has changed it.
  *
- * A healthy app must never get an alarm, although a package may be absent, old, mocked or minified. So the absence of
- * something proves nothing, and each sign needs a witness: the package has left one trace, but not the one next to it.
- * The optional packages are never imported.
+ * A check must never raise a false alarm, although a package may be absent, old, mocked or minified. So a missing key
+ * or member proves nothing by itself. Each check also needs a *witness*: something else that the package always defines
+ * along with it. The optional packages are never imported.
  */
 import {
   Body,
@@ -35,7 +35,7 @@ import { ownKeysOf, type MarkedMethod, type MetadataIndex } from './metadata-ind
 /** Whether the internal has changed. */
 type ChangeCheck = (app: MetadataIndex) => boolean;
 
-/** For an internal that only shows in a call, a key or a job. The code that uses it reports the change. */
+/** For an internal whose change cannot be detected from the app's modules. The code that uses it checks it instead. */
 const CHECKED_WHERE_USED: ChangeCheck = () => false;
 
 // Members of @nestjs/core
@@ -57,7 +57,7 @@ function configLacks(member: string): ChangeCheck {
   return () => !(member in ApplicationConfig.prototype);
 }
 
-/** The witness for what Nest 10 and 11 do not have yet. */
+/** Detects Nest 12 or later, so that checks can skip the internals that Nest 10 and 11 may not have. */
 function hasPreRequestHooks(): boolean {
   return 'registerPreRequestHook' in ApplicationConfig.prototype;
 }
@@ -70,7 +70,7 @@ function consumersLack(consumer: 'guardsConsumer' | 'interceptorsConsumer', meth
   };
 }
 
-// Metadata of @nestjs/common: its public decorators are applied to a probe, and read back.
+// Metadata of @nestjs/common. These checks apply a public decorator to a dummy class, and read its metadata back.
 
 interface Probe {
   readonly type: object;
@@ -79,7 +79,10 @@ interface Probe {
 
 const PROBED = 'handle';
 
-/** A decorator that writes nothing at all is the mock of a test. */
+/**
+ * Applies a decorator to a dummy class, and returns the class and its method. Returns `undefined` if the decorator
+ * wrote no metadata at all, which means that a test has mocked it.
+ */
 function probe(create: () => (...target: any[]) => unknown, on: 'class' | 'method' | 'parameter'): Probe | undefined {
   class Probed {
     [PROBED](): void {}
@@ -93,6 +96,7 @@ function probe(create: () => (...target: any[]) => unknown, on: 'class' | 'metho
   return written.flat().length === 0 ? undefined : { type: Probed, method: descriptor.value };
 }
 
+/** Returns a check that applies a decorator, and reports a change if `reads` does not find the expected metadata. */
 function misreads(
   ...[create, on, reads]: [...Parameters<typeof probe>, reads: (probe: Probe) => boolean]
 ): ChangeCheck {
@@ -115,7 +119,7 @@ function misreadsKey(create: () => MethodDecorator, key: string): ChangeCheck {
   return misreads(create, 'method', ({ method }) => Reflect.hasMetadata(key, method));
 }
 
-/** Passes as an interceptor, a pipe, a filter and the factory of a parameter. */
+/** A dummy function that Nest's decorators accept as an interceptor, a pipe, a filter or a parameter factory. */
 const ENHANCER = (): void => undefined;
 
 const KINDS = [
@@ -129,7 +133,10 @@ const KINDS = [
 
 // Metadata of the optional packages
 
-/** A decorator writes both keys. Another library may imitate a part of it, so one method with `key` is proof enough. */
+/**
+ * Detects that the metadata `key` was renamed. One decorator writes both `witness` and `key`, so they should appear
+ * together. Another library may write only `witness`, so a single method with `key` is enough to pass.
+ */
 function lacksCompanionKey(witness: string, key: string): ChangeCheck {
   return (app) => app.methodsWith(witness).length > 0 && app.methodsWith(key).length === 0;
 }
@@ -139,25 +146,34 @@ const GATEWAY_OPTIONS = 'websockets:gateway_options';
 const RESOLVER_NAME = 'graphql:resolver_name';
 const REQUEST_HANDLER = 1;
 
-/** Whether a class or a method has a name that comes with a type. Some versions leave `@Resolver()` without a name unmarked. */
+/**
+ * True if the app has a named GraphQL resolver class or operation, which should then have `RESOLVER_TYPE` metadata too.
+ * Field resolvers are ignored, because some versions write no type for their class if its `@Resolver()` has no name.
+ */
 function hasResolvers(app: MetadataIndex): boolean {
   const isOperation = ({ keys }: MarkedMethod): boolean => !keys.includes(metadata.FIELD_RESOLVER);
   return app.methodsWith(RESOLVER_NAME).some(isOperation) || app.classesWith(RESOLVER_NAME).length > 0;
 }
 
-/** Whether the key marks the method as a decorator of Nest would. A locked method has a mark of this package too. */
+/** True if the method's metadata for `key` is `true`, as Nest's flags are. This package's own flags are ignored. */
 function isFlag(key: unknown, { method }: MarkedMethod): boolean {
   return !String(key).includes('nestjs-redis-lock') && Reflect.getMetadata(key, method) === true;
 }
 
-/** `@SubscribeMessage()` writes a flag and the name of the message. */
+/**
+ * Detects that the flag of `@SubscribeMessage()` was renamed: a gateway method has a message name and some flag, but no
+ * method has the flag that we know.
+ */
 function hasUnknownMessageMark(app: MetadataIndex): boolean {
   const isHandler = (each: MarkedMethod): boolean =>
     Reflect.hasMetadata(GATEWAY_OPTIONS, each.type) && each.keys.some((key) => isFlag(key, each));
   return app.methodsWith('message').some(isHandler) && app.methodsWith(metadata.SOCKET_MESSAGE).length === 0;
 }
 
-/** `@ResolveReference()` writes a single flag, on a method of a resolver that usually has its name. */
+/**
+ * Detects that the flag of `@ResolveReference()` was renamed. The decorator writes nothing else, so this looks for an
+ * unknown flag on a resolver method with the conventional name `resolveReference`.
+ */
 function hasUnknownReferenceMark(app: MetadataIndex): boolean {
   const resolvesReferences = (each: MarkedMethod): boolean =>
     each.name === 'resolveReference' &&
@@ -178,7 +194,7 @@ const EVENT_BUS: Provider = ['EventBus', 'CqrsModule'];
 /** Both `@nestjs/bull` and `@nestjs/bullmq` have these names. */
 const QUEUE_ACCESSOR: Provider = ['BullMetadataAccessor', 'BullModule'];
 
-/** The event bus of the package finds the events of a class that lacks our key. */
+/** Detects a renamed `@EventsHandler()` key: the CQRS `EventBus` finds events on a class that lacks the known key. */
 function hasUnknownEventsHandler(app: MetadataIndex): boolean {
   const [bus] = app.providersNamed(...EVENT_BUS);
   if (bus === undefined) return false;
@@ -190,8 +206,9 @@ function hasUnknownEventsHandler(app: MetadataIndex): boolean {
 }
 
 /**
- * Several packages read their metadata in an accessor, which is a provider with a `Reflector`. Its method is called with a
- * reflector that only notes the keys.
+ * Detects that a package no longer reads its metadata from `key`. Several packages read metadata through an *accessor*,
+ * a provider with a `Reflector`. The check calls the accessor's `method` with a fake reflector, which records the keys
+ * that it is asked for.
  *
  * @param witness - a member that tells two packages apart whose accessors have the same names.
  */
@@ -212,7 +229,9 @@ function scheduleTypeOf({ method }: MarkedMethod): unknown {
   return Reflect.getMetadata(schedule.SCHEDULER_TYPE, method);
 }
 
-/** The methods with these options of a schedule. An app may switch a schedule off by clearing its type. */
+/**
+ * Returns the methods with schedule options under `key`, except those the app disabled by clearing `SCHEDULER_TYPE`.
+ */
 function scheduledWith(app: MetadataIndex, key: string): readonly MarkedMethod[] {
   return app.methodsWith(key).filter((each) => (scheduleTypeOf(each) ?? false) !== false);
 }
@@ -225,7 +244,10 @@ function misreadsSchedule(reader: string, key: string, field: string): ChangeChe
   };
 }
 
-/** Version 4.0 has neither the options nor their token. */
+/**
+ * Detects a renamed options token: `ScheduleModule` provides its options, but not under the token that we know.
+ * `@nestjs/schedule` 4.0 has no options at all, so it passes.
+ */
 function hasOptionsUnderOtherToken(app: MetadataIndex): boolean {
   const hasSwitches = (options: unknown): boolean =>
     Object.values(schedule.SWITCHES).every((name) => typeof Reflect.get(Object(options), name) === 'boolean');
@@ -238,7 +260,10 @@ function hasOptionsUnderOtherToken(app: MetadataIndex): boolean {
     );
 }
 
-/** The class has `witness`, and all of the members but one. */
+/**
+ * Detects a renamed member: the provider class called `name` has the `witness` member, which identifies the library,
+ * but lacks exactly one of `members`.
+ */
 function lacksOneOf(members: readonly string[], witness: string, name: string): ChangeCheck {
   const lacksOne = (prototype: object): boolean => members.filter((member) => !(member in prototype)).length === 1;
   return (app) => app.providersNamed(name).some(({ prototype }) => witness in prototype && lacksOne(prototype));
@@ -258,7 +283,7 @@ export const CHANGE_CHECKS: Readonly<Record<InternalName, ChangeCheck>> = {
   'Module.addProvider()': moduleLacks('addProvider'),
   'InstanceWrapper.hierarchyLevel': (app) => hasPreRequestHooks() && wrapperLacks('hierarchyLevel')(app),
 
-  // In a standalone context of Nest 10.0, the provider exists, but has no instance.
+  // Check the provider rather than its instance, which a standalone app on Nest 10.0 does not have.
   'the provider ApplicationConfig': ({ modules }) => coreModuleOf(modules)?.providers.has(ApplicationConfig) === false,
   'ApplicationConfig.useGlobalFilters()': configLacks('useGlobalFilters'),
   'ApplicationConfig.getGlobalFilters()': configLacks('getGlobalFilters'),

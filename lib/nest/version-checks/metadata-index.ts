@@ -3,7 +3,7 @@ import { getsMessages } from '../messages/message-handlers.js';
 import { classesOf, methodsOf, type ClassMethod, type Module } from '../reflection/discovery.js';
 
 /**
- * The traces that packages have left in an app: their metadata and their providers. change-checks.ts reads them.
+ * Looks up an app's classes and methods by metadata key, and its providers by class name, for change-checks.ts.
  *
  * Performance: a large app has thousands of methods, so each list is made only once.
  */
@@ -39,10 +39,10 @@ export class MetadataIndex {
   }
 
   /**
-   * The providers whose token is a class with this name. A test's override leaves the token alone.
+   * Returns the providers whose token is a class with this name. This also finds a provider that a test has overridden.
    *
-   * Apps copy the classes of packages, and reuse the names of their methods, so only the names of classes identify a
-   * package. A minified app has other names, and is not checked.
+   * Method names would not identify a package, because apps copy its classes and reuse those names. In a minified app
+   * the class names differ, so nothing is found and the check passes.
    */
   providersNamed(name: string, moduleName?: string): readonly ClassProvider[] {
     this.#providers ??= [...this.modules.values()].flatMap(classProvidersOf);
@@ -51,7 +51,10 @@ export class MetadataIndex {
     );
   }
 
-  /** This reads all methods anew, because an app may decorate its handlers late. So a sign asks it last. */
+  /**
+   * True if the app has a microservice or gateway handler. Not cached, because an app may decorate its handlers late.
+   * Each call scans all methods, so checks test this condition last.
+   */
   getsMessages(): boolean {
     return getsMessages([...methodsOf(this.modules)].map(([, , method]) => method));
   }

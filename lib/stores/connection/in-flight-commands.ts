@@ -3,15 +3,19 @@ import { realSetImmediate } from '../../engine/time/real-time.js';
 import { Stopwatch } from '../../engine/time/stopwatch.js';
 import type { Command } from './command.interface.js';
 
-/** A server that is silent for this share of the timeout is suspect. `WAIT` may block it for a quarter. */
+/**
+ * After this share of the command timeout without a reply, the socket may be dead. It is more than the quarter for
+ * which `WAIT` may block a healthy connection.
+ */
 const SUSPECT_AFTER = 1 / 2;
 
-/** The next look of the stopwatch is never further away than this share of the timeout. */
+/** The longest time between two stopwatch samples, as a share of the command timeout. */
 const MAX_LOOK = 1 / 10;
 
 /**
- * Each look may end a command, so it waits until the sockets were read. It waits for a real turn of the event loop, so a
- * test that advances its fake timers does not use up the time of a real server.
+ * A clock whose timers call back only after the event loop has read its sockets, so that a command whose reply has
+ * arrived does not time out. It uses the real `setImmediate()`, so a test that advances fake timers does not use up a
+ * real server's timeout.
  */
 const readingClock: Clock = {
   ...nativeClock,
@@ -30,12 +34,13 @@ export interface InFlightCommandsInit {
 /**
  * The commands of one session that have no reply yet, and their timeouts.
  *
- * Performance: all commands share one stopwatch, and are timed by its looks. It runs until a look finds no command.
+ * Performance: all commands share one stopwatch. Timeouts are checked each time it samples the clock, and it stops when
+ * a sample finds no command in flight.
  */
 export class InFlightCommands {
   /** The oldest first. Performance: a `Map` is slower than an array here, because it would become empty so often. */
   readonly #commands: Command[] = [];
-  /** What the stopwatches have counted up to the last look. */
+  /** The time base for command timeouts: the total that the stopwatches had measured at the last sample. */
   #nowMs = 0;
   #lastReceivedAtMs = 0;
   #stopwatch: Stopwatch | undefined;
@@ -68,7 +73,7 @@ export class InFlightCommands {
     return true;
   }
 
-  /** An upper bound on the command's round trip in ms, without blocks of this process. Unknown after a timeout. */
+  /** An upper bound on the command's round trip in ms, without event-loop stalls. Unknown after a timeout. */
   maxRoundTripOf({ sentAtMs = 0 }: Command): number {
     const timeout = this.init.commandTimeout();
     const age = this.#nowMs - sentAtMs;

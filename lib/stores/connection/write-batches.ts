@@ -44,8 +44,9 @@ export class WriteBatches {
   }
 
   /**
-   * The server may have nothing left to do, so no command lingers on. A command only lingers behind one that was
-   * written, so this also ends its wait if fake timers have replaced `setImmediate()`.
+   * Flushes the commands that were held for the end of the turn, because after this reply the server may be idle.
+   * Commands are only held while an earlier one is in flight. So this also flushes them if fake timers have replaced
+   * `setImmediate()`.
    */
   onReply(): void {
     if (this.#flushAt === 'end of turn') this.#flush();

@@ -128,7 +128,7 @@ export function decideForceReleased(votes: Votes<boolean[]>): boolean | undefine
   return votes.pending === 0 ? false : undefined;
 }
 
-/** A pending vote can change each verdict but `open`. */
+/** Decides whether quarantines block the quorum. Only `open` is returned early: a pending vote can change the rest. */
 export function decideQuarantine(votes: Votes<QuarantineState>): QuorumVerdict | undefined {
   const verdict = judgeQuorum([...votes.replies.values()], votes.majority);
   return verdict === 'open' || votes.pending === 0 ? verdict : undefined;

@@ -100,7 +100,8 @@ export class QuorumLock {
     command: (store: LockStore, request: AcquireRequest) => Promise<AcquireOutcome>,
   ): Promise<AcquireOutcome> {
     const { quorum, key, value } = this;
-    // It never lingers. During a block, an attempt that has only reached some servers would split the votes.
+    // `mayLinger` is left off, so the command is not delayed for batching. Otherwise an event-loop stall could leave
+    // the attempt sent to only some servers, which would split the votes.
     const request: AcquireRequest = { key, value, ttl, tokens, minToken: Math.max(minToken, quorum.floor.next()) };
     this.#ttl = Math.max(this.#ttl, ttl);
 
@@ -179,7 +180,10 @@ export class QuorumLock {
     }).catch(expiredIfDataLost);
   }
 
-  /** An operator has removed `storedValue` from a server. An undecided attempt may have counted that server's vote. */
+  /**
+   * Handles an operator's force-release of `storedValue` on one server. If it is this lock's value and the attempt is
+   * still undecided, rolls the attempt back, because it may have counted that server's vote.
+   */
   onForceReleased(storedValue: string): 'was held' | 'was not held' {
     if (storedValue !== this.value) return 'was not held';
 
@@ -188,8 +192,9 @@ export class QuorumLock {
   }
 
   /**
-   * A release may keep the key for longer than any lease before it. If a server of a bare majority has lost its data by
-   * then, the key is kept on a minority, and the quarantine of that server would end too early.
+   * Protects a key that must stay taken for `keepFor` after its release, if only a minority has confirmed that. Another
+   * server may have lost the key with its data. Its quarantine only covers the longest lease, and `keepFor` may be
+   * longer. So this prolongs the quarantine, or a majority could grant the key too early.
    */
   #keepTakenOnMajority(votes: Votes<ReleaseOutcome>, keepFor: number): void {
     const isOnMajority = votes.count((outcome) => outcome === 'released') >= votes.majority;
@@ -284,8 +289,9 @@ export class QuorumLock {
     if (isInDoubt) node.cleaner.markInDoubt(this.value);
     if (!this.#hasEnded) return;
 
-    // The reply is late: nobody holds what the server has just stored, or may still store. If the key stays taken, this
-    // server keeps it too. Otherwise it would be on a bare majority, and the restart of one server would free it.
+    // The lock ended before this reply, so clean up what the server has stored or may still store. If the key has to
+    // stay taken after its release, this server keeps it until then too. Otherwise it might be on a bare majority,
+    // where one restart would free it.
     const isGranted = !isFailure && reply.status === 'acquired';
     if (isGranted || node.cleaner.isInDoubt(this.value)) this.#cleanUpOn(node, this.#keepUntil);
   }
@@ -294,7 +300,7 @@ export class QuorumLock {
   #rollBack(votes?: Votes<AcquireOutcome>): void {
     if (this.#hasEnded) return;
 
-    // The release is silent, because a process that it woke would not get a majority either.
+    // Release without waking any waiting process, because it would not get a majority either.
     const keepUntil = steadyNow(this.quorum.clock) + SILENT_RELEASE_MS;
     this.#end('failed');
 

@@ -5,7 +5,7 @@ import { NO_LOCK } from './redis-keys.js';
 import { RefusalReports, type RefusalListener } from './refusal-reports.js';
 import { atNode } from './server-monitor.js';
 
-/** How often a server that refuses locks gets a trial. An idle process notices the repair this late. */
+/** How often to test whether a server still refuses locks. An idle process notices a recovery within this time. */
 const TRIAL_INTERVAL_MS = 2_000;
 
 /**
@@ -38,8 +38,9 @@ interface RefusingServer {
 /**
  * Knows which servers of a store reply, but refuse locks: because their memory is full, for example.
  *
- * A refusal begins when a command is refused, so healthy servers get no further commands. It ends when the server
- * passes a trial. The trials go on until then, because the process may need no more locks.
+ * A server is only tracked once it has refused a command, so healthy servers get no extra traffic. It then gets
+ * periodic *trials*, commands that test whether it would grant a lock, until one passes. Without them, a process that
+ * needs no more locks would never see the recovery.
  */
 export class RefusalWatch {
   /** By address. */
@@ -72,7 +73,7 @@ export class RefusalWatch {
     );
   }
 
-  /** Takes the failure of any command that a lock needs. Those that are not refusals are outages, or callers' errors. */
+  /** Records a failed lock command if the server refused it. Outages and callers' errors are ignored. */
   noteFailure(key: string, failure: unknown): void {
     if (this.#isStopped || !(failure instanceof StoreFailure)) return;
 
@@ -97,7 +98,10 @@ export class RefusalWatch {
     this.#reports.stop();
   }
 
-  /** A grant is only a reason for a trial, because a server whose memory is full still passes locks on to waiters. */
+  /**
+   * Sends a trial if a refusing server has granted a lock. The grant alone does not prove a recovery, because a server
+   * whose memory is full still passes locks on to waiters.
+   */
   #noteGrant(key: string): void {
     const address = this.init.addressOf(key);
     const server = this.#refusing.get(address);
@@ -112,7 +116,10 @@ export class RefusalWatch {
     if (!this.#keyTrials.has(address)) this.#keyTrials.set(address, this.#tryOtherKey(address, key, failure));
   }
 
-  /** A forbidden key only counts as a refusal if its server forbids another one too. Never rejects. */
+  /**
+   * After the ACL has forbidden `key`, tries an unrelated key. Only if that is refused too is the whole server marked
+   * as refusing locks. Never rejects.
+   */
   async #tryOtherKey(address: string, key: string, failure: ForbiddenKey): Promise<void> {
     const otherFailure = await this.init.sendTrial(this.#unusedKeyAt(address)).then(
       () => undefined,
@@ -129,14 +136,20 @@ export class RefusalWatch {
     }
   }
 
-  /** Each node of a Cluster has its own ACL. The numbers reach every slot, so the search ends. */
+  /**
+   * Returns an unused key that maps to this server, because each Cluster node has its own ACL. The numbered keys cover
+   * every hash slot, so the loop ends.
+   */
   #unusedKeyAt(address: string): string {
     let key = HEALTH_KEY;
     for (let number = 0; this.init.addressOf(key) !== address; number += 1) key = `${HEALTH_KEY}:${number}`;
     return key;
   }
 
-  /** After a failover, the trial reaches the successor of the server. Its refusal then replaces the old one. */
+  /**
+   * Tests whether the server grants locks again, and clears its refusal if so. After a failover, the trial goes to the
+   * new master. If that one refuses too, its refusal replaces the old server's.
+   */
   async #runTrial(address: string, server: RefusingServer): Promise<void> {
     const { key, isQuarantined } = server;
     const trial = isQuarantined ? this.init.checkQuarantine() : this.init.sendTrial(key);

@@ -3,7 +3,7 @@ import { checkWritable } from '../connection/check-writable.js';
 import type { ConnectionInit } from '../connection/connection.interface.js';
 import { Connection } from '../connection/connection.js';
 
-/** The backoff spreads this many dials over about seven seconds, which outlasts a passing fault. */
+/** How many refused subscriptions end the automatic redials. They take about 7 s, which outlasts a brief fault. */
 const MAX_REFUSALS = 8;
 
 /** The pause between further dials doubles from the first value up to the second. Some providers bill each command. */
@@ -42,7 +42,7 @@ export class Subscription {
       handshake: async (client) => {
         // A replica would also deliver messages, but not all of them in time.
         const server = await checkWritable(client, missingKey);
-        // The dial counts in advance, because the connection may give up on it before `subscribe()` settles.
+        // Count a refusal now and reset it on success, because the dial may be abandoned before `subscribe()` settles.
         if (server === 'working') this.#refusals += 1;
         await subscribe(client);
         this.#refusals = 0;

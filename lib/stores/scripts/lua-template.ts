@@ -8,7 +8,7 @@
  *
  * A missing tag means that there are no such names. The lists leave out what Lua and Redis provide, and the Lua that a
  * caller passes as an argument. A name that no fragment defines comes from the script itself, usually from its `keys`,
- * `args` or `replies`. `fragments.spec.ts` checks the tags against the Lua.
+ * `args` or `replies`. `test/unit/stores/scripts/fragments.spec.ts` checks the tags against the Lua.
  */
 
 /**
