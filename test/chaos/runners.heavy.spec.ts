@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { runBounded, type Ending } from '../support/run-bounded.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { WITH_TYPESCRIPT } from '../support/with-typescript.js';
 import { MutantCompiler } from './mutations/mutant-compiler.js';
 import { ROOT, searchFor } from './mutations/mutant.js';
@@ -55,10 +55,10 @@ describe('test:simulate', () => {
     });
   });
 
-  it('prints the same digests in each run, and another one for each world', async () => {
-    // The world of seed 41 has a quorum.
+  it.each(['all', 'jobs'])('prints a stable and distinct digest for each world of kind %s', async (kind) => {
+    // The lock world of seed 41 has a quorum.
     const digests = async (): Promise<string[]> =>
-      (await run('simulation/run.ts', '--digest', '--from', '38', '--seeds', '6')).output.match(
+      (await run('simulation/run.ts', '--digest', '--kind', kind, '--from', '38', '--seeds', '6')).output.match(
         /(?<=^\d+ )[\da-f]{16}$/gmu,
       ) ?? [];
     const first = await digests();

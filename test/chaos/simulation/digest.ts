@@ -1,29 +1,36 @@
 import { createHash } from 'node:crypto';
 import { ValueGenerator } from '../../../lib/engine/lease/value-generator.js';
-import { BaseWatcher } from './watchers/base-watcher.js';
 import { QuorumWatcher } from './quorum/quorum-watcher.js';
 import { SimulatedRedis } from './redis/simulated-redis.js';
+import { BaseWatcher } from './watchers/base-watcher.js';
 import { Watcher } from './watchers/watcher.js';
 
 /** The part of an owner token that differs from run to run: host, process and engine. */
 const ENGINE = new RegExp(`${new ValueGenerator().next().replace(/\w+#\w+$/u, '')}\\w+#`, 'gu');
 
+/** The `receipts` of a job record, and one random receipt in that list. The quotes are escaped, as JSON within JSON. */
+const RECEIPT_LIST = /(?<=receipts\\":)\[.*?\]/gu;
+const RANDOM_RECEIPT = /(?<=\\")[\w-]+(?=\\")/gu;
+
 /**
  * A hash of what happened in one world, and when: each script that a server ran, with its keys, arguments and reply, and
- * each lock, error, abort and release that a caller saw.
+ * each lock, error, abort and release that a caller saw. A world of jobs adds its whole history.
  *
  * It contains no trace line, error message, script name or Lua text. So rewording and renaming leave it as it is.
  */
 export class Digest {
   readonly #hash = createHash('sha256');
-  /** Servers, scripts and engines, numbered in the order of their first appearance. */
+  /** Servers, scripts, engines and receipts, numbered in the order of their first appearance. */
   readonly #numbers = new Map<unknown, number>();
 
   constructor(private readonly now: () => number) {}
 
   add(...facts: readonly unknown[]): void {
-    const text = JSON.stringify([this.now(), ...facts]);
-    this.#hash.update(text.replace(ENGINE, (engine) => `${this.numberOf(engine)}#`));
+    const toNumber = (random: string): string => `${this.numberOf(random)}#`;
+    const text = JSON.stringify([this.now(), ...facts], withoutNames)
+      .replace(ENGINE, toNumber)
+      .replace(RECEIPT_LIST, (list) => list.replace(RANDOM_RECEIPT, toNumber));
+    this.#hash.update(text);
   }
 
   numberOf(thing: unknown): number {
@@ -34,6 +41,12 @@ export class Digest {
   finish(): string {
     return this.#hash.digest('hex').slice(0, 16);
   }
+}
+
+/** Replaces each object with the list of its values, so that renaming a field leaves the digest as it is. */
+function withoutNames(_name: string, value: unknown): unknown {
+  if (value instanceof Map) return [...value];
+  return typeof value === 'object' && value !== null ? Object.values(value) : value;
 }
 
 /** Feeds the events of all worlds into the current digest. It wraps their methods, so runs without digests pay nothing. */

@@ -3,12 +3,12 @@ import { npmCommand, readNumber, rejectOptions } from '../../support/command-lin
 import { Digest, recordEvents } from './digest.js';
 import { JobSimulation } from './jobs/job-simulation.js';
 import { JOB_WEATHERS } from './jobs/job-weather.js';
-import { QuorumWorld } from './quorum/quorum-world.js';
 import { QUORUM_WEATHERS } from './quorum/quorum-weather.js';
-import { Trace, type Log } from './trace.js';
-import { TARGETED_WEATHERS, WEATHERS } from './world/weathers.js';
+import { QuorumWorld } from './quorum/quorum-world.js';
 import type { Finding, SimulationResult } from './simulate.js';
+import { Trace, type Log } from './trace.js';
 import type { Invariant, Violation } from './watchers/watched.js';
+import { TARGETED_WEATHERS, WEATHERS } from './world/weathers.js';
 import { World, type WorldOptions } from './world/world.js';
 
 const DEFAULT_PERMITS = '2,3,5,Infinity';
@@ -56,8 +56,6 @@ if (values.weather !== undefined && !ALL_WEATHERS.includes(values.weather)) {
 if (!KINDS.includes(values.kind)) rejectOptions(`There is no kind "${values.kind}". The kinds are:`, KINDS);
 if (values.invariant !== undefined && !values.json) rejectOptions('--invariant needs --json.');
 if (values.shrink && !hasJobs) rejectOptions('--shrink needs --kind jobs.');
-if (values.digest && hasJobs)
-  rejectOptions('Worlds of jobs have no digests, because their records have random receipts.');
 
 // Performance: each failed command makes errors, and their stacks would take a tenth of the time.
 if (hasJobs && !values.trace) Error.stackTraceLimit = 0;
@@ -154,6 +152,7 @@ for (let seed = from; seed < from + count && finding === undefined; seed += 1) {
   const violation = await findViolation(world);
   worlds += 1;
   granted += world.watcher.granted;
+  if (world instanceof JobSimulation) digest?.add('history', world.history);
   if (digest !== undefined) console.log(`${seed} ${digest.finish()}`);
   if (violation === undefined) continue;
 

@@ -1,5 +1,6 @@
 import type { Log } from '../trace.js';
 import type { Violation } from '../watchers/watched.js';
+import type { History } from './history.js';
 import { jobWeatherOf, planOf } from './job-weather.js';
 import { JobWorld } from './job-world.js';
 import type { Plan } from './plan.js';
@@ -25,6 +26,10 @@ export class JobSimulation {
     private readonly options: JobSimulationOptions,
   ) {
     this.weather = { name: jobWeatherOf(seed) };
+  }
+
+  get history(): History | undefined {
+    return this.#world?.stage.history;
   }
 
   async live(): Promise<Violation | undefined> {
