@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { decideAtStartup, type StartupStep } from '../../../../../lib/jobs/core/rules/decide-at-startup.js';
 import { decide, type CallState, type Step } from '../../../../../lib/jobs/core/rules/decide.js';
 import { DATES, type Job, type KnownSchedule, type Tick } from '../../../../../lib/jobs/core/rules/job.js';
-import type { RecordView } from '../../../../../lib/jobs/core/rules/record-rules.js';
 import { idOf, type Ending, type JobRecord } from '../../../../../lib/jobs/core/rules/record-format.js';
+import type { RecordView } from '../../../../../lib/jobs/core/rules/record-rules.js';
 import {
   afterRun,
   CATCH_UP,
@@ -65,9 +65,9 @@ describe('"Run again"', () => {
 
   it.each(
     table([
-      ['runs a tick that has failed', {}, endedBy('failed'), locked, 'begin'],
-      ['does so after a later tick', {}, later, locked, 'begin'],
-      ['does so after an earlier success', {}, { ...endedBy('failed'), receipts: [`done ${T}`] }, locked, 'begin'],
+      ['runs a tick that has failed', {}, endedBy('failed'), locked, 'start'],
+      ['does so after a later tick', {}, later, locked, 'start'],
+      ['does so after an earlier success', {}, { ...endedBy('failed'), receipts: [`done ${T}`] }, locked, 'start'],
       ['only decides under the lock', {}, endedBy('succeeded'), again, 'lock'],
       ['leaves a tick that has succeeded', {}, endedBy('succeeded'), locked, 'leave: elsewhere'],
       [
@@ -86,8 +86,8 @@ describe('a tick after the watermark', () => {
   it.each(
     table([
       ['needs the lock', {}, UNMET, {}, 'lock'],
-      ['starts under the lock', {}, UNMET, LOCKED, 'begin'],
-      ['starts without a record', {}, { version: 0 }, LOCKED, 'begin'],
+      ['starts under the lock', {}, UNMET, LOCKED, 'start'],
+      ['starts without a record', {}, { version: 0 }, LOCKED, 'start'],
       [
         'does not run again if its record was deleted',
         REPEAT,
@@ -97,13 +97,13 @@ describe('a tick after the watermark', () => {
       ],
       ['is missed if the lock stays taken', {}, UNMET, TIMED_OUT, 'miss: overlap'],
       ['waits for the lock within catchUp', CATCH_UP, UNMET, TIMED_OUT, 'lock'],
-      ['starts if it gets the lock after a wait', CATCH_UP, UNMET, { ...TIMED_OUT, ...LOCKED }, 'begin'],
+      ['starts if it gets the lock after a wait', CATCH_UP, UNMET, { ...TIMED_OUT, ...LOCKED }, 'start'],
       ['stops waiting for a later tick', CATCH_UP, UNMET, { ...TIMED_OUT, supersededBy: T + HOUR }, 'miss: overlap'],
       ['tries the lock once even if a later tick is here', CATCH_UP, UNMET, { supersededBy: T + HOUR }, 'lock'],
-      ['is in time at the end of minHold', {}, UNMET, { ...LOCKED, now: T + MINUTE }, 'begin'],
+      ['is in time at the end of minHold', {}, UNMET, { ...LOCKED, now: T + MINUTE }, 'start'],
       ['is late after minHold', {}, UNMET, { ...LOCKED, now: T + MINUTE + 1 }, 'miss: late'],
-      ['is not late within catchUp', CATCH_UP, UNMET, { ...LOCKED, now: T + 20 * MINUTE }, 'begin'],
-      ['is tried by its claimant during a shutdown', {}, UNMET, { ...LOCKED, isClosing: true }, 'begin'],
+      ['is not late within catchUp', CATCH_UP, UNMET, { ...LOCKED, now: T + 20 * MINUTE }, 'start'],
+      ['is tried by its claimant during a shutdown', {}, UNMET, { ...LOCKED, isClosing: true }, 'start'],
       [
         'is left by another replica during one',
         CATCH_UP,
@@ -122,10 +122,10 @@ describe('a tick that is far ahead of Redis', () => {
   it.each(
     table([
       ['is refused if the last run agreed with Redis', {}, UNMET, LOCKED, 'leave: clock', 5 * MINUTE],
-      ['runs if the last run was ahead too', {}, byWrongClock, LOCKED, 'begin', 5 * MINUTE],
-      ['runs if Redis is behind the last run', {}, UNMET, LOCKED, 'begin', 2 * HOUR],
-      ['runs if there was no run', {}, { version: 0 }, LOCKED, 'begin', 5 * MINUTE],
-      ['runs once the others have stopped', {}, afterRun(T - 2 * HOUR, 'succeeded'), LOCKED, 'begin', 5 * MINUTE],
+      ['runs if the last run was ahead too', {}, byWrongClock, LOCKED, 'start', 5 * MINUTE],
+      ['runs if Redis is behind the last run', {}, UNMET, LOCKED, 'start', 2 * HOUR],
+      ['runs if there was no run', {}, { version: 0 }, LOCKED, 'start', 5 * MINUTE],
+      ['runs once the others have stopped', {}, afterRun(T - 2 * HOUR, 'succeeded'), LOCKED, 'start', 5 * MINUTE],
       [
         'is refused if it is ahead of its own clock too',
         {},
@@ -169,9 +169,9 @@ describe('the tick at the watermark', () => {
       ['does not run after a forced release', REPEAT, endedBy('stopped'), LOCKED, 'leave: elsewhere'],
       ['is not repeated by default', CATCH_UP, endedBy('crashed'), LOCKED, 'leave: elsewhere'],
       ['is watched while it runs', REPEAT, endedBy(undefined), {}, 'lock'],
-      ['is repeated after a crash', REPEAT, endedBy('crashed'), LOCKED, 'begin'],
+      ['is repeated after a crash', REPEAT, endedBy('crashed'), LOCKED, 'start'],
       ['is not repeated after two crashes', REPEAT, endedBy('crashed', 1), LOCKED, 'leave: elsewhere'],
-      ['is repeated after a crash and a shutdown', REPEAT, endedBy('shut down', 1), LOCKED, 'begin'],
+      ['is repeated after a crash and a shutdown', REPEAT, endedBy('shut down', 1), LOCKED, 'start'],
       ['is not repeated after catchUp', REPEAT, endedBy('crashed'), { now: T + HOUR }, 'leave: elsewhere'],
       ['is not repeated beside its own run', REPEAT, endedBy('crashed'), { isRunningHere: true }, 'leave: elsewhere'],
       [
@@ -182,7 +182,7 @@ describe('the tick at the watermark', () => {
         'leave: elsewhere',
       ],
       ['is not repeated during a shutdown', REPEAT, endedBy('crashed'), { isClosing: true }, 'leave: closed'],
-      ['starts within minHold if its run never started', {}, endedBy('not begun'), LOCKED, 'begin'],
+      ['starts within minHold if its run never started', {}, endedBy('not begun'), LOCKED, 'start'],
     ]),
   )('%s', (_, row) => check(...row));
 });
@@ -194,8 +194,8 @@ describe('a tick before the watermark', () => {
   it.each(
     table([
       ['does not run', {}, later, LOCKED, 'leave: elsewhere'],
-      ['runs if the watermark is in the future', {}, afterRun(T + HOUR, 'succeeded'), LOCKED, 'begin'],
-      ['runs if it is a Date', {}, later, { ...date, ...LOCKED }, 'begin'],
+      ['runs if the watermark is in the future', {}, afterRun(T + HOUR, 'succeeded'), LOCKED, 'start'],
+      ['runs if it is a Date', {}, later, { ...date, ...LOCKED }, 'start'],
       ['waits only once for the lock', {}, later, { ...date, ...TIMED_OUT }, 'leave: overlap'],
       ['does not run a Date that has started', {}, { ...later, begun: [T + 1_000, T] }, date, 'leave: elsewhere'],
       ['calls a Date late with catchUp', CATCH_UP, later, date, 'leave: late'],
@@ -214,7 +214,7 @@ describe('a run in the record, for a call that holds the lock,', () => {
       ['is closed by a manual call too', {}, running, { ...LOCKED, tick: undefined }, 'close'],
       ['gets time to record its outcome if it may be repeated', REPEAT, running, { ...LOCKED, now: T + 499 }, 'wait'],
       ['is closed after that time', REPEAT, running, { ...LOCKED, now: T + 500 }, 'close'],
-      ['starts if it is its own', {}, endedBy(undefined), { ...LOCKED, ownRunId: idOf(RUN) }, 'begin'],
+      ['starts if it is its own', {}, endedBy(undefined), { ...LOCKED, ownRunId: idOf(RUN) }, 'start'],
     ]),
   )('%s', (_, row) => check(...row));
 });
@@ -227,7 +227,7 @@ it('a call closes a dead run before its own lock reaches a short maxHold', () =>
 describe('a manual call', () => {
   it.each(
     table([
-      ['starts whatever the watermark is', {}, endedBy('succeeded'), { ...LOCKED, tick: undefined }, 'begin'],
+      ['starts whatever the watermark is', {}, endedBy('succeeded'), { ...LOCKED, tick: undefined }, 'start'],
       ['waits only once', CATCH_UP, UNMET, { ...TIMED_OUT, tick: undefined }, 'leave: overlap'],
     ]),
   )('%s', (_, row) => check(...row));
@@ -239,10 +239,10 @@ describe('the call of a timer', () => {
 
   it.each(
     table([
-      ['runs after minHold', {}, ranAgo(MINUTE), timer, 'begin'],
+      ['runs after minHold', {}, ranAgo(MINUTE), timer, 'start'],
       ['is the same tick within minHold', {}, ranAgo(MINUTE - 1), timer, 'leave: elsewhere'],
       ['goes by the clock of Redis', {}, ranAgo(MINUTE), timer, 'leave: elsewhere', 1_000],
-      ['runs if the clock of Redis was set back', {}, ranAgo(-HOUR), timer, 'begin'],
+      ['runs if the clock of Redis was set back', {}, ranAgo(-HOUR), timer, 'start'],
       [
         'does not run a tick again that an old key names',
         {},

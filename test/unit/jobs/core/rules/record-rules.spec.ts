@@ -1,5 +1,14 @@
 import { describe, expect, it } from '@jest/globals';
 import { DATES, type Tick } from '../../../../../lib/jobs/core/rules/job.js';
+import { newReceipt, withReceipt } from '../../../../../lib/jobs/core/rules/receipts.js';
+import {
+  decodeRecord,
+  encodeRecord,
+  idOf,
+  tombstoneOf,
+  type Ending,
+  type JobRecord,
+} from '../../../../../lib/jobs/core/rules/record-format.js';
 import {
   startRun,
   crashOf,
@@ -15,17 +24,8 @@ import {
   stopRun,
   withoutRemovedStart,
 } from '../../../../../lib/jobs/core/rules/record-rules.js';
-import { updateForOldReplica } from '../../../../../lib/jobs/core/state/old-replicas.js';
-import { newReceipt, withReceipt } from '../../../../../lib/jobs/core/rules/receipts.js';
 import type { RunEnd, TickRange } from '../../../../../lib/jobs/core/rules/record-rules.js';
-import {
-  decodeRecord,
-  encodeRecord,
-  idOf,
-  tombstoneOf,
-  type Ending,
-  type JobRecord,
-} from '../../../../../lib/jobs/core/rules/record-format.js';
+import { updateForOldReplica } from '../../../../../lib/jobs/core/state/old-replicas.js';
 import { afterRun, HOUR, jobWith, RUN, T, tickAt, TIMER, viewOf } from '../sample-records.js';
 
 const JOB = jobWith();
@@ -221,11 +221,11 @@ describe.each([
   ['a timer', tickAt(T, TIMER)],
 ])('the tick of %s whose start was removed with the record', (_kind, tick) => {
   it.each<[string, JobRecord, ownRunId: string | undefined, position: string]>([
-    ['is still unmet for the call that wrote the start', RUNNING, idOf(RUN), 'after the mark'],
-    ['has started for a call that wrote another start', RUNNING, 'b:1:x#1@0', 'before the mark'],
-    ['has started for a call that wrote no start', RUNNING, undefined, 'before the mark'],
-    ['has started if another replica has closed the run', afterRun(T, 'crashed'), idOf(RUN), 'before the mark'],
-    ['has started if it had an earlier attempt', afterRun(T, undefined, 1), idOf(RUN), 'before the mark'],
+    ['is still unmet for the call that wrote the start', RUNNING, idOf(RUN), 'after the watermark'],
+    ['has started for a call that wrote another start', RUNNING, 'b:1:x#1@0', 'before the watermark'],
+    ['has started for a call that wrote no start', RUNNING, undefined, 'before the watermark'],
+    ['has started if another replica has closed the run', afterRun(T, 'crashed'), idOf(RUN), 'before the watermark'],
+    ['has started if it had an earlier attempt', afterRun(T, undefined, 1), idOf(RUN), 'before the watermark'],
   ])('%s', (_, removed, ownRunId, position) => {
     const view = { ...viewOf(tombstoneOf(removed)), removedRun: removed.run };
     expect(positionOf(JOB, withoutRemovedStart(view, ownRunId), tick)).toBe(position);
