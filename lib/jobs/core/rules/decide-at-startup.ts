@@ -2,16 +2,9 @@
 // next fire time, then catch up on or report the ticks that passed while no replica was up.
 import { repeatableUntil } from './decide.js';
 import { PREVIOUS_RUN_WAIT_MS, toleranceOf, type Job, type KnownSchedule, type Tick } from './job.js';
-import {
-  firstUnmetTick,
-  missTicks,
-  nextOpenTick,
-  nextFireTimeOf,
-  setNextFireTime,
-  tickAfter,
-  type RecordUpdate,
-  type RecordView,
-} from './record-rules.js';
+import type { RecordUpdate } from './record-update.js';
+import { firstUnmetTick, nextFireTimeOf, nextOpenTick, tickAfter, type RecordView } from './record-view.js';
+import { missTicks, setNextFireTime } from './tick-updates.js';
 
 /** The inputs of `decideAtStartup()` besides the record. Times are on this replica's clock. */
 export interface StartupState {

@@ -1,23 +1,19 @@
 // Pure functions that decide what a replica does for a job between ticks. They correct the record's next fire time if
 // it is missing or wrong, and handle a tick that has not started by that time.
 import { MIN_TOLERANCE_MS, toleranceOf, type Job, type KnownSchedule, type Tick } from './job.js';
+import type { RecordUpdate } from './record-update.js';
 import {
-  dropNextFireTime,
   firstUnmetTick,
   firstUnreportedTick,
   isOpen,
   lastTickOfTimer,
-  missOpenTicks,
-  missTicks,
-  nextOpenTick,
-  nextFireTimeOf,
   localNextFireTime,
-  setNextFireTime,
-  postponeTimer,
+  nextFireTimeOf,
+  nextOpenTick,
   tickAfter,
-  type RecordUpdate,
   type RecordView,
-} from './record-rules.js';
+} from './record-view.js';
+import { dropNextFireTime, missOpenTicks, missTicks, postponeTimer, setNextFireTime } from './tick-updates.js';
 
 /**
  * How long after the next fire time the replicas step in if the tick has not started. That is long enough for a normal

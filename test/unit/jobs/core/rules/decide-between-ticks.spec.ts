@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { decideBetweenTicks, type WatchState } from '../../../../../lib/jobs/core/rules/decide-between-ticks.js';
 import type { Job, KnownSchedule } from '../../../../../lib/jobs/core/rules/job.js';
 import { tombstoneOf, type JobRecord } from '../../../../../lib/jobs/core/rules/record-format.js';
-import type { RecordView } from '../../../../../lib/jobs/core/rules/record-rules.js';
+import type { RecordView } from '../../../../../lib/jobs/core/rules/record-view.js';
 import { afterRun, CATCH_UP, HOUR, HOURLY, jobWith, MINUTE, T, TIMER, viewOf } from '../sample-records.js';
 
 const SECOND = 1_000;

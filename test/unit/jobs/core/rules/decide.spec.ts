@@ -3,7 +3,7 @@ import { decideAtStartup, type StartupStep } from '../../../../../lib/jobs/core/
 import { decide, type CallState, type Step } from '../../../../../lib/jobs/core/rules/decide.js';
 import { DATES, type Job, type KnownSchedule, type Tick } from '../../../../../lib/jobs/core/rules/job.js';
 import { idOf, type Ending, type JobRecord } from '../../../../../lib/jobs/core/rules/record-format.js';
-import type { RecordView } from '../../../../../lib/jobs/core/rules/record-rules.js';
+import type { RecordView } from '../../../../../lib/jobs/core/rules/record-view.js';
 import {
   afterRun,
   CATCH_UP,

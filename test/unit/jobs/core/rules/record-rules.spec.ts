@@ -9,22 +9,24 @@ import {
   type Ending,
   type JobRecord,
 } from '../../../../../lib/jobs/core/rules/record-format.js';
+import { nextVersion, type RunEnd } from '../../../../../lib/jobs/core/rules/record-update.js';
 import {
-  startRun,
-  crashOf,
-  endRun,
   hasSucceeded,
   isOlderThan,
   missedTickOf,
-  advanceWatermark,
-  nextVersion,
   positionOf,
+  withoutRemovedStart,
+  type TickRange,
+} from '../../../../../lib/jobs/core/rules/record-view.js';
+import {
+  crashOf,
+  endRun,
   rememberSuccess,
   restoreStart,
+  startRun,
   stopRun,
-  withoutRemovedStart,
-} from '../../../../../lib/jobs/core/rules/record-rules.js';
-import type { RunEnd, TickRange } from '../../../../../lib/jobs/core/rules/record-rules.js';
+} from '../../../../../lib/jobs/core/rules/run-updates.js';
+import { advanceWatermark } from '../../../../../lib/jobs/core/rules/tick-updates.js';
 import { updateForOldReplica } from '../../../../../lib/jobs/core/state/old-replicas.js';
 import { afterRun, HOUR, jobWith, RUN, T, tickAt, TIMER, viewOf } from '../sample-records.js';
 

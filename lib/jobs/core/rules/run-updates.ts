@@ -1,0 +1,183 @@
+// Pure functions that build the record updates for a run's start and outcome.
+import type { JobRun } from '../../../interfaces/job.interface.js';
+import { LATE, type Job, type Tick } from './job.js';
+import { receiptOfSuccess, withReceipt } from './receipts.js';
+import { idOf, type JobRecord, type Progress } from './record-format.js';
+import type { RecordUpdate, RunEnd } from './record-update.js';
+import { crashesOf, positionOf, REMEMBERED_TICKS, type RecordView } from './record-view.js';
+import { advanceWatermark } from './tick-updates.js';
+
+/** The fields of a new run that do not depend on the record. `startRun()` fills in the rest. */
+export type NewRun = Pick<JobRun, 'due' | 'owner' | 'startedAt'>;
+
+/**
+ * Builds the update that records a run's start.
+ *
+ * @param tick - `undefined` for a manual call.
+ */
+export function startRun(
+  job: Job,
+  view: RecordView,
+  tick: Tick | undefined,
+  newRun: NewRun,
+): RecordUpdate & { run: JobRun } {
+  const first: JobRun = { ...newRun, endedAt: undefined, state: 'running', attempt: 1 };
+  if (tick === undefined) return withRun({ record: view.record, reports: [] }, first, view.record.progress);
+
+  const { progress } = view.record;
+  const ofRun = { runId: idOf(first), ...(job.repeatsInterrupted && { endsInTrace: true as const }) };
+  switch (positionOf(job, view, tick)) {
+    case 'after the watermark':
+      return withRun(advanceWatermarkForStart(job, view, tick), first, { ...ofRun, attempt: 1, crashes: 0 });
+    case 'at the watermark': {
+      const attempt = (progress?.attempt ?? 0) + 1;
+      const crashes = progress === undefined ? 0 : crashesOf(progress);
+      const again = { ...first, due: view.record.watermark ?? tick.due, attempt };
+      return withRun({ record: view.record, reports: [] }, again, { ...ofRun, attempt, crashes });
+    }
+    case 'before the watermark':
+      return withRun({ record: withBegun(view.record, tick), reports: [] }, first, progress);
+  }
+}
+
+/** Moves the watermark to `tick`, and adds the tick to the list of started ticks. */
+export function advanceWatermarkForStart(job: Job, view: RecordView, tick: Tick): RecordUpdate {
+  const { record, reports } = advanceWatermark(job, view, tick);
+  return { record: withBegun(record, tick), reports };
+}
+
+function withBegun(record: JobRecord, { due }: Tick): JobRecord {
+  // Ticks passed as `Date`s may start out of order. Sort so that a full list drops its earliest tick: `closedUpTo()`
+  // only keeps a dropped tick from running again if it is older than all the ticks that remain.
+  const others = [...(record.begun ?? [])].sort((one, other) => other - one);
+  return { ...record, begun: [due, ...others].slice(0, REMEMBERED_TICKS) };
+}
+
+function withRun(
+  { record, reports }: RecordUpdate,
+  run: JobRun,
+  progress: Progress | undefined,
+): RecordUpdate & { run: JobRun } {
+  return { record: { ...record, progress, run, runFormat: 4 }, reports, run };
+}
+
+/**
+ * Builds the update that records a run's outcome. If another replica has assumed a crash, the run's own process may
+ * overwrite that with the real outcome. Only the first replica to record an interruption reports it.
+ */
+export function endRun(record: JobRecord, end: RunEnd): RecordUpdate {
+  const runId = idOf(end.run);
+  const isLastRun = record.run !== undefined && idOf(record.run) === runId;
+  const isNewInterruption = isLastRun && record.run.state === 'running' && end.run.state === 'interrupted';
+
+  if (isNewInterruption && end.miss !== undefined) return rollBackStart(record, end.run, end.miss.previousRun);
+
+  // Never overwrite `stopped`. A process that missed the forced-release notification believes that its lease expired,
+  // and would record a crash, which could get the tick repeated.
+  const ending = record.progress?.ending === 'stopped' ? 'stopped' : end.ending;
+  const progress = record.progress?.runId === runId ? { ...record.progress, ending } : undefined;
+
+  return {
+    record: {
+      ...record,
+      run: isLastRun ? end.run : record.run,
+      progress: progress ?? progressAfterOtherRun(record, end),
+    },
+    reports: isNewInterruption ? [{ kind: 'interrupted', end, progress }] : [],
+  };
+}
+
+/**
+ * Returns `progress` after the end of a run that it does not track, such as a manual run. It only changes if an
+ * operator's "Run again" succeeded for the tick at the watermark, so that `'repeat'` does not run that tick once more.
+ */
+function progressAfterOtherRun(
+  { watermark, progress }: JobRecord,
+  { run, ending, manual }: RunEnd,
+): Progress | undefined {
+  const hasFinishedWatermarkTick = manual?.isAgain === true && ending === 'succeeded' && run.due === watermark;
+  return hasFinishedWatermarkTick ? { attempt: 1, crashes: 0, ...progress, runId: idOf(run), ending } : progress;
+}
+
+/**
+ * Adds a success receipt for the run's tick if an open dashboard page may still offer "Run again" for it. The receipt
+ * lets that request be refused even after later runs have replaced this one in the record. A tick's first run needs no
+ * receipt if its success is recorded under the lock, because it never appeared as failed or interrupted.
+ */
+export function rememberSuccess(record: JobRecord, end: RunEnd, holdsLock: boolean): JobRecord {
+  const { run, ending, manual, followsSameTick = false } = end;
+  const mayBeOffered = manual?.due !== undefined || run.attempt > 1 || followsSameTick || !holdsLock;
+  return ending === 'succeeded' && mayBeOffered ? withReceipt(record, receiptOfSuccess(run.due)) : record;
+}
+
+/** Rolls back the start of a run whose code was never called, and reports its tick as missed. The watermark stays. */
+function rollBackStart(record: JobRecord, run: JobRun, previousRun: JobRun | undefined): RecordUpdate {
+  const progress = record.progress?.runId === idOf(run) ? undefined : record.progress;
+  const begun = record.begun?.filter((due) => due !== run.due);
+  const reports = [{ kind: 'missed', due: run.due, skip: LATE } as const];
+  return { record: { ...record, run: previousRun, progress, begun }, reports };
+}
+
+/**
+ * Puts a run's start back into the record after a data loss or a job removal, so that its outcome can be recorded. A
+ * later run is never overwritten. The watermark is only restored if no later tick has fallen due, because that tick may
+ * already have been recorded or reported.
+ *
+ * @param started - the record that the run wrote at its start.
+ * @param repeats - true if the job has `'repeat'` and a shutdown cut the run off. False for a run that lost its lease,
+ *   because another replica may have repeated that run before the job was removed.
+ */
+export function restoreStart(view: RecordView, started: JobRecord | undefined, repeats = false): JobRecord {
+  if (!hasRun(started)) return view.record;
+
+  // A data loss lowers the record's version, but a removal does not.
+  const hasLostData = view.record.version < started.version;
+  return hasLostData ? restoreAfterDataLoss(view, started) : restoreAfterRemoval(view, started, repeats);
+}
+
+type RecordWithRun = JobRecord & { readonly run: JobRun };
+
+function hasRun(record: JobRecord | undefined): record is RecordWithRun {
+  return record?.run !== undefined;
+}
+
+/** Restores the whole record from the run's start. If a later tick has fallen due since then, restores only the run. */
+function restoreAfterDataLoss({ record, redisNow }: RecordView, started: RecordWithRun): JobRecord {
+  const { run, runFormat, watermark = -Infinity, next = Infinity } = started;
+  if ((record.run?.startedAt ?? -Infinity) >= run.startedAt) return record;
+
+  const hasLaterTick = (record.watermark ?? -Infinity) > watermark || next <= redisNow;
+  return hasLaterTick ? { ...record, run, runFormat } : { ...started, version: record.version };
+}
+
+/**
+ * If the job was removed and re-added during the run, copies the run into the new, blank record. That record keeps its
+ * own next fire time, and only inherits the watermark if the run has to be repeated.
+ */
+function restoreAfterRemoval({ record, redisNow }: RecordView, started: RecordWithRun, repeats: boolean): JobRecord {
+  const isBlank = record.watermark === undefined && record.run === undefined;
+  if (!isBlank) return record;
+
+  const { run, runFormat, watermark, calledAt, progress } = started;
+  const next = record.next ?? started.next;
+  const inheritsWatermark = repeats && progress?.runId === idOf(run) && (next ?? Infinity) > redisNow;
+  const inherited = inheritsWatermark ? { watermark, calledAt, progress, next } : {};
+  return { ...record, ...inherited, run, runFormat };
+}
+
+/** Returns the outcome `crashed`, which is assumed for a run that lost its lock without recording an outcome. */
+export function crashOf(run: JobRun): RunEnd {
+  return { run: { ...run, state: 'interrupted' }, ending: 'crashed' };
+}
+
+/**
+ * Records the running tick as `stopped` just before an operator force-releases the job lock, so that no replica repeats
+ * the tick. This does not end the run, which continues until it loses the lock. Returns `undefined` if no tick is
+ * running.
+ */
+export function stopRun(record: JobRecord): RecordUpdate | undefined {
+  const { progress } = record;
+  if (progress === undefined || progress.ending !== undefined) return undefined;
+
+  return { record: { ...record, progress: { ...progress, ending: 'stopped' } }, reports: [] };
+}
