@@ -141,48 +141,103 @@ function decideOnOverdueTick(job: Job, view: RecordView, unmet: number, state: W
  * ran the last tick is gone, the remaining timers fire up to one period after the record's next fire time.
  */
 function decideForTimer(job: Job, view: RecordView, state: WatchState): WatchStep {
-  const { schedule, now, startedAt, catchesUpAt, lastCatchUpAt } = state;
-  const { clockSkewMs } = view;
+  const { schedule, now } = state;
   const period = tickAfter(job, schedule, now) - now;
   const grace = job.catchUp > 0 ? Math.min(GRACE_MS, Math.ceil(RHYTHM_SHARE * period)) : GRACE_MS;
-  // Check again within about one period: another replica may run a tick right now, making the next one due by then.
-  const wait = (until: number): WatchStep => waitUntil(Math.min(until, now + period + grace));
+  const timer = { ...state, period, grace, fireTime: localNextFireTime(view, schedule) };
 
-  // 1. Wait for the next fire time. Correct it if it is missing, or was calculated with a longer or shorter period.
-  const fireTime = localNextFireTime(view, schedule);
-  const own = ownTickOfTimer(job, view, state);
-  if (own + GRACE_MS < fireTime) return write(setNextFireTime(view, own - clockSkewMs));
-  if (now < fireTime + grace) return wait(fireTime + grace);
+  const step = waitForFireTime(job, view, timer) ?? decideOnOverdueTimer(job, view, timer);
+  // Check again within about one period: another replica may run a tick right now, making the next one due by then.
+  return step.kind === 'wait' ? waitUntil(Math.min(step.until, now + period + grace)) : step;
+}
+
+interface TimerState extends WatchState {
+  readonly period: number;
+  /** How late a tick may be before this replica treats it as overdue. */
+  readonly grace: number;
+  /** The next fire time that is stored in the record. */
+  readonly fireTime: number;
+}
+
+interface OverdueTimer extends TimerState {
+  /** The most recent of the ticks that are overdue. */
+  readonly tick: Tick;
+  /** The time of the last tick that started or was recorded as missed. */
+  readonly previous: number;
+}
+
+/**
+ * Waits for the stored next fire time, or corrects it if it is missing or was calculated with another period. Returns
+ * `undefined` if that time is correct and its tick is overdue.
+ */
+function waitForFireTime(job: Job, view: RecordView, timer: TimerState): WatchStep | undefined {
+  const { schedule, now, grace, fireTime } = timer;
+
+  const own = ownTickOfTimer(job, view, timer);
+  if (own + GRACE_MS < fireTime) return write(setNextFireTime(view, own - view.clockSkewMs));
+  if (now < fireTime + grace) return waitUntil(fireTime + grace);
 
   const unmet = firstUnmetTick(job, view, schedule);
-  if (unmet > fireTime) return write(setNextFireTime(view, unmet - clockSkewMs));
+  return unmet > fireTime ? write(setNextFireTime(view, unmet - view.clockSkewMs)) : undefined;
+}
 
-  // 2. The tick is overdue. With `catchUp`, call the job now to keep the interval regular. Do so only once per tick:
-  // another decorator on the method may skip the call, which leaves the tick overdue and would cause a loop.
-  const due = schedule.lastBetween(unmet, now - grace) ?? unmet;
-  const shouldCatchUp = lastCatchUpAt < due && Math.max(now, catchesUpAt) < due + job.catchUp;
-  if (shouldCatchUp && now < catchesUpAt) return wait(catchesUpAt);
-  if (shouldCatchUp) return { kind: 'call', tick: { due, calledAt: now, schedule, isCatchUp: true } };
-
-  // 3. This replica's timer may have fired for the tick while Redis was unavailable. If the job ran anyway, move the
-  // next fire time on. If the miss was only reported locally, record it once `catchUp` has run out.
-  const unreported = firstUnreportedTick(job, view, schedule);
-  if (job.runsWithoutRedis && unreported > now) return write(setNextFireTime(view, unreported - clockSkewMs));
-
-  const last = { due, calledAt: due, schedule };
+function decideOnOverdueTimer(job: Job, view: RecordView, timer: TimerState): WatchStep {
+  const { schedule, now, period, grace, fireTime } = timer;
+  const due = schedule.lastBetween(fireTime, now - grace) ?? fireTime;
   const previous = lastTickOfTimer(view) ?? fireTime - period;
-  if (!job.runsWithoutRedis && (view.reportedHere?.to ?? -Infinity) >= previous + job.minHold) {
-    return now < due + job.catchUp ? wait(due + job.catchUp) : write(missOpenTicks(job, view, last));
+  const overdue = { ...timer, tick: { due, calledAt: due, schedule }, previous };
+
+  return (
+    catchUpOnce(job, overdue) ??
+    recordOutage(job, view, overdue) ??
+    postponeForOwnTimer(view, overdue) ??
+    reportMiss(job, view, overdue)
+  );
+}
+
+/**
+ * With `catchUp`, calls the job for an overdue tick to keep the interval regular. It does so only once per tick: another
+ * decorator on the method may skip the call, which leaves the tick overdue and would cause a loop.
+ */
+function catchUpOnce(job: Job, { tick, now, catchesUpAt, lastCatchUpAt }: OverdueTimer): WatchStep | undefined {
+  const shouldCatchUp = lastCatchUpAt < tick.due && Math.max(now, catchesUpAt) < tick.due + job.catchUp;
+  if (!shouldCatchUp) return undefined;
+
+  if (now < catchesUpAt) return waitUntil(catchesUpAt);
+  return { kind: 'call', tick: { ...tick, calledAt: now, isCatchUp: true } };
+}
+
+/**
+ * Updates the record if this replica's timer fired for the tick while Redis was unavailable. If the job ran anyway, the
+ * next fire time moves on. If the miss was only reported locally, it is recorded once `catchUp` has run out.
+ */
+function recordOutage(job: Job, view: RecordView, { tick, now, previous }: OverdueTimer): WatchStep | undefined {
+  if (job.runsWithoutRedis) {
+    const unreported = firstUnreportedTick(job, view, tick.schedule);
+    return unreported > now ? write(setNextFireTime(view, unreported - view.clockSkewMs)) : undefined;
   }
 
-  // 4. If this replica was already up at the fire time, its own timer will fire within one period. So postpone the tick
-  // instead of reporting a miss, but only until two periods after the previous tick.
-  const latest = previous + 2 * period;
-  if (startedAt <= fireTime && now < latest) return write(postponeTimer(view, previous, latest));
+  const isReportedHere = (view.reportedHere?.to ?? -Infinity) >= previous + job.minHold;
+  if (!isReportedHere) return undefined;
 
-  // 5. Report the miss. Wait one more grace time first, so that a replica that has been up longer can take step 4.
-  const reportsAt = Math.max(catchesUpAt, due + job.catchUp, fireTime + 2 * grace);
-  return now < reportsAt ? wait(reportsAt) : write(missTicks(job, view, unmet, last));
+  const recordsAt = tick.due + job.catchUp;
+  return now < recordsAt ? waitUntil(recordsAt) : write(missOpenTicks(job, view, tick));
+}
+
+/**
+ * Postpones an overdue tick if this replica was already up at the fire time, because its own timer will then fire within
+ * one period. The limit is two periods after the previous tick.
+ */
+function postponeForOwnTimer(view: RecordView, overdue: OverdueTimer): WatchStep | undefined {
+  const { now, startedAt, period, fireTime, previous } = overdue;
+  const latest = previous + 2 * period;
+  return startedAt <= fireTime && now < latest ? write(postponeTimer(view, previous, latest)) : undefined;
+}
+
+/** Records the overdue ticks as missed. It first waits, so that a replica that has been up longer can postpone them. */
+function reportMiss(job: Job, view: RecordView, { tick, now, catchesUpAt, grace, fireTime }: OverdueTimer): WatchStep {
+  const reportsAt = Math.max(catchesUpAt, tick.due + job.catchUp, fireTime + 2 * grace);
+  return now < reportsAt ? waitUntil(reportsAt) : write(missTicks(job, view, fireTime, tick));
 }
 
 /**
