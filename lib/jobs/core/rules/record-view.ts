@@ -2,7 +2,7 @@
 import type { JobRun } from '../../../interfaces/job.interface.js';
 import { DATES, isTimer, MIN_TOLERANCE_MS, toleranceOf, type Job, type Schedule, type Tick } from './job.js';
 import { hasReceipt, receiptOfSuccess } from './receipts.js';
-import { idOf, lastCallOf, type JobRecord, type Progress } from './record-format.js';
+import { idOf, lastCallOf, tombstoneOf, type JobRecord, type Progress } from './record-format.js';
 
 /** A tick is not repeated after this many crashes, so a job that kills its process cannot kill every replica. */
 const MAX_CRASHES = 2;
@@ -55,6 +55,18 @@ export function positionOf(
   const isNewTick = tick.calledAt - view.clockSkewMs >= lastCall + job.minHold;
   const wasClockSetBack = lastCall > view.redisNow + job.minHold;
   return isNewTick || wasClockSetBack ? 'after the watermark' : 'at the watermark';
+}
+
+/**
+ * Returns the part of a removed job's record that a reader may use: normally just the list of started ticks. If the job
+ * may repeat an unfinished tick and `takesOver()` accepts that tick, the result also has its run and the watermark.
+ */
+export function readTombstone(job: Job, stored: JobRecord, takesOver: (due: number) => boolean): JobRecord {
+  const { watermark, progress } = stored;
+  if (watermark === undefined || progress === undefined) return tombstoneOf(stored);
+
+  const mayRepeat = job.repeatsInterrupted && mayRunAgain(job, progress);
+  return mayRepeat && takesOver(watermark) ? stored : tombstoneOf(stored);
 }
 
 /**
