@@ -181,6 +181,7 @@ function waitForFireTime(job: Job, view: RecordView, timer: TimerState): WatchSt
   return unmet > fireTime ? write(setNextFireTime(view, unmet - view.clockSkewMs)) : undefined;
 }
 
+/** Decides what to do when the tick at the stored fire time has not started in time. The first rule that applies wins. */
 function decideOnOverdueTimer(job: Job, view: RecordView, timer: TimerState): WatchStep {
   const { schedule, now, period, grace, fireTime } = timer;
   const due = schedule.lastBetween(fireTime, now - grace) ?? fireTime;
