@@ -19,6 +19,14 @@ const dropped = new FinalizationRegistry(warnOnce);
  */
 const batches = new Map<LockedMethod, object>();
 
+const warnedMethods = new WeakSet<LockedMethod>();
+const subscriptionCounts = new WeakMap<LockedMethod, number>();
+
+/** How many times callers have subscribed to the Observables that direct calls of the method returned. */
+export function subscriptionCountOf(method: LockedMethod): number {
+  return subscriptionCounts.get(method) ?? 0;
+}
+
 /**
  * Warns if nobody subscribes to a locked method's Observable, because the method then never runs. That can be a
  * surprise: without `@WithLock()`, a method that returns `ClientProxy.emit()` sends even without a subscriber.
@@ -40,14 +48,14 @@ export class SubscriberWatch implements ObservableListener {
   }
 
   onAwait(): void {
-    if (this.#hasSubscriber || !this.method.state.mayWarnOfNoSubscriber) return;
+    if (this.#hasSubscriber || warnedMethods.has(this.method)) return;
     const { method } = this;
     this.#timer ??= nativeClock.setTimer(SUBSCRIBER_TIMEOUT_MS, () => warnOnce(method), 'background');
   }
 
   onSubscribe(subscriber: Subscriber<unknown>): TeardownLogic {
     this.#hasSubscriber = true;
-    this.method.state.subscriptions += 1;
+    subscriptionCounts.set(this.method, subscriptionCountOf(this.method) + 1);
     nativeClock.clearTimer(this.#timer);
     // Cancel the garbage-collection warning for all calls made together with this one. In `concat(save(1), save(2))`,
     // the second call rightly gets no subscriber if the first one fails.
@@ -66,7 +74,7 @@ function batchOf(method: LockedMethod): object {
   return batch;
 }
 
-function warnOnce({ state, target }: LockedMethod): void {
-  if (state.mayWarnOfNoSubscriber) lockLog.neverSubscribed(target);
-  state.mayWarnOfNoSubscriber = false;
+function warnOnce(method: LockedMethod): void {
+  if (!warnedMethods.has(method)) lockLog.neverSubscribed(method.target);
+  warnedMethods.add(method);
 }

@@ -1,0 +1,49 @@
+// Warns if a method's very first call has no valid key. A typo in its template or key function may make every call fail.
+import type { IncomingMessage } from 'node:http';
+import { isBug, LockKeyError } from '../../errors/lock-key.error.js';
+import { IF_FIELD_RESOLVER } from '../../errors/remedies.js';
+import { lockLog } from '../../events/redis-lock.logger.js';
+import type { LockKeyContext } from '../../interfaces/with-lock-options.interface.js';
+import { isFieldResolver } from '../../nest/transports/graphql.transport.js';
+import type { LockedMethod } from '../method/locked-method.js';
+
+/** The methods that have built a key or logged the warning. */
+const checkedMethods = new WeakSet<LockedMethod>();
+
+export function noteValidKey(method: LockedMethod): void {
+  checkedMethods.add(method);
+}
+
+export function warnIfFirstKeyFailed(method: LockedMethod, context: LockKeyContext, error: unknown): void {
+  const isKeyError = error instanceof LockKeyError || error instanceof TypeError;
+  if (!isKeyError || checkedMethods.has(method)) return;
+
+  checkedMethods.add(method);
+  lockLog.keyNeverMade(method.target, whyNoKey(method, context, error), mayNeedUpload(method, context));
+}
+
+function whyNoKey({ keys, original }: LockedMethod, { execution }: LockKeyContext, error: Error): string {
+  const isLoggedAsBug = execution !== undefined && isBug(error);
+  if (isLoggedAsBug) return 'see the error.';
+
+  // A template's error is safe to log: it names the placeholder, never what the client sent. A key function's error may
+  // contain anything, so its message is left out.
+  if (keys.text !== undefined) return error.message;
+
+  const lacksQuery = execution === undefined && isFieldResolver(original);
+  return `its key function failed.${lacksQuery ? ` ${IF_FIELD_RESOLVER}.` : ''}`;
+}
+
+/**
+ * True if the key may use the body of a multipart upload that has not been parsed yet. An interceptor such as
+ * `FileInterceptor` parses that body. If it is written above `@WithLock()`, it only runs after the key is built.
+ */
+function mayNeedUpload({ keys }: LockedMethod, context: LockKeyContext): boolean {
+  const mayUseBody = keys.text === undefined || keys.parts.some(({ root }) => root === 'body');
+
+  // Fastify wraps Node's request, and exposes it as `raw`.
+  const request = (context.request ?? {}) as Partial<IncomingMessage> & { readonly raw?: IncomingMessage };
+  const { headers, readableEnded } = request.raw ?? request;
+  const isUnreadUpload = /^multipart\//iu.test(headers?.['content-type'] ?? '') && readableEnded !== true;
+  return mayUseBody && isUnreadUpload;
+}
