@@ -1,7 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
-import { ROOT } from './exports.js';
-import { renderPages } from './generated-pages.js';
+import { ROOT } from '../../../tools/api-docs/exports.js';
+import { renderPages } from '../../../tools/api-docs/generated-pages.js';
 import { readSurface } from './read-surface.js';
 
 await writeFile(new URL('./surface.json', import.meta.url), await readSurface());

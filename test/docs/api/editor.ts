@@ -1,6 +1,6 @@
 import { join, normalize } from 'node:path';
 import ts from 'typescript';
-import { ENTRY_POINTS, readCompilerOptions, ROOT } from './exports.js';
+import { ENTRY_POINTS, readCompilerOptions, ROOT } from '../../../tools/api-docs/exports.js';
 
 /** This folder only exists in memory. */
 const DECLARATIONS = join(ROOT, 'declarations');

@@ -1,9 +1,9 @@
 import { expect, it } from '@jest/globals';
-import { OPTION_TABLES } from './api-sections.js';
-import type { ExportReader } from './exports.js';
-import { readPage, renderPages } from './generated-pages.js';
-import { anchorOf, headingsOf } from './markdown.js';
-import { asTable, fillInOptions } from './options.js';
+import { OPTION_TABLES } from '../../../tools/api-docs/api-sections.js';
+import type { ExportReader } from '../../../tools/api-docs/exports.js';
+import { readPage, renderPages } from '../../../tools/api-docs/generated-pages.js';
+import { anchorOf, headingsOf } from '../../../tools/api-docs/markdown.js';
+import { asTable, fillInOptions } from '../../../tools/api-docs/options.js';
 
 it.each([...renderPages()])('%s says what the docstrings say. After a change: npm run surface', (path, text) => {
   expect(readPage(path)).toBe(text);

@@ -1,11 +1,11 @@
-// examples.ts explains how to write an example.
+// tools/api-docs/examples.ts explains how to write an example.
 import { join } from 'node:path';
 import { describe, expect, it } from '@jest/globals';
 import ts from 'typescript';
+import { codeOf, examplesOf } from '../../../tools/api-docs/examples.js';
+import { ENTRY_POINTS, ExportReader, isPublic } from '../../../tools/api-docs/exports.js';
 import { openEditor } from './editor.js';
 import { toSourceFile } from './example-app.js';
-import { codeOf, examplesOf } from './examples.js';
-import { ENTRY_POINTS, ExportReader, isPublic } from './exports.js';
 
 const MODULE_METHODS = [
   'RedisLockModule.forRoot',

@@ -35,10 +35,10 @@ import { Test } from '@nestjs/testing';
 import { CronJob } from 'cron';
 import { lockKey } from 'nestjs-redis-lock';
 import request from 'supertest';
-import { OrderController } from '../../docs/examples/order.controller.js';
+import { OrderController } from '../examples/order.controller.js';
 import type { Providers } from './example-app.js';`;
 
-const APP_MODULE_IMPORT = "import { AppModule } from '../../docs/examples/app.module.js';";
+const APP_MODULE_IMPORT = "import { AppModule } from '../examples/app.module.js';";
 const IMPORT_LINE = /^import .*\n/gmu;
 
 /** Completes the code of an example, for a file in this folder. */

@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import { expect, it } from '@jest/globals';
 import ts from 'typescript';
-import { ENTRY_POINTS, readCompilerOptions, ROOT } from '../surface/exports.js';
+import { ENTRY_POINTS, readCompilerOptions, ROOT } from '../../../tools/api-docs/exports.js';
 
 const LIB = join(ROOT, 'lib');
 const entries = ENTRY_POINTS.map((entry) => join(LIB, entry));

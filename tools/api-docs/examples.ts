@@ -1,7 +1,8 @@
-// Reads the `@example` of a docstring. examples.long.spec.ts compiles each one, and checks what an editor receives.
+// Reads the `@example` of a docstring. test/docs/api compiles each one, and checks what an editor receives.
 //
 // An example is a `ts` code block: either class members, which may use `this.locks` and the other providers in
-// example-app.ts, or top-level code. It imports what it needs from this package, except `lockKey`. There are two traps:
+// test/docs/api/example-app.ts, or top-level code. It imports what it needs from this package, except `lockKey`.
+// There are two traps:
 //
 // 1. `*/` ends the comment, so a cron pattern cannot have a step such as `*/5`.
 // 2. TypeScript starts a new tag at an `@` that begins a line or follows a space, even in a code block. So a decorator

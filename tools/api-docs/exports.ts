@@ -4,7 +4,7 @@ import ts from 'typescript';
 /** Describes one export: its kind, then a line for each signature or member. */
 export type ExportedSymbol = readonly [kind: string, ...lines: string[]];
 
-export const ROOT = resolve(import.meta.dirname, '../../..');
+export const ROOT = resolve(import.meta.dirname, '../..');
 /** Paths in lib. */
 export const ENTRY_POINTS: readonly string[] = [
   'index.ts',
