@@ -181,7 +181,7 @@ function waitForFireTime(job: Job, view: RecordView, timer: TimerState): WatchSt
   return unmet > fireTime ? write(setNextFireTime(view, unmet - view.clockSkewMs)) : undefined;
 }
 
-/** Decides what to do when the tick at the stored fire time has not started in time. The first rule that applies wins. */
+/** Decides what to do when the tick at the stored fire time is overdue. The first rule that applies wins. */
 function decideOnOverdueTimer(job: Job, view: RecordView, timer: TimerState): WatchStep {
   const { schedule, now, period, grace, fireTime } = timer;
   const due = schedule.lastBetween(fireTime, now - grace) ?? fireTime;
@@ -197,8 +197,8 @@ function decideOnOverdueTimer(job: Job, view: RecordView, timer: TimerState): Wa
 }
 
 /**
- * With `catchUp`, calls the job for an overdue tick to keep the interval regular. It does so only once per tick: another
- * decorator on the method may skip the call, which leaves the tick overdue and would cause a loop.
+ * With `catchUp`, calls the job for an overdue tick to keep the interval regular. It does so only once per tick:
+ * another decorator on the method may skip the call, which leaves the tick overdue and would cause a loop.
  */
 function catchUpOnce(job: Job, { tick, now, catchesUpAt, lastCatchUpAt }: OverdueTimer): WatchStep | undefined {
   const shouldCatchUp = lastCatchUpAt < tick.due && Math.max(now, catchesUpAt) < tick.due + job.catchUp;
@@ -226,8 +226,8 @@ function recordOutage(job: Job, view: RecordView, { tick, now, previous }: Overd
 }
 
 /**
- * Postpones an overdue tick if this replica was already up at the fire time, because its own timer will then fire within
- * one period. The limit is two periods after the previous tick.
+ * Postpones an overdue tick if this replica was already up at the fire time, because its own timer will then fire
+ * within one period. The limit is two periods after the previous tick.
  */
 function postponeForOwnTimer(view: RecordView, overdue: OverdueTimer): WatchStep | undefined {
   const { now, startedAt, period, fireTime, previous } = overdue;

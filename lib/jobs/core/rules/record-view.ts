@@ -1,4 +1,4 @@
-// Pure functions that interpret a job record: which ticks are handled, which is next, and whether a run may be repeated.
+// Pure functions that interpret a job record: which ticks are handled, which is next, and whether a tick may run again.
 import type { JobRun } from '../../../interfaces/job.interface.js';
 import { DATES, isTimer, MIN_TOLERANCE_MS, toleranceOf, type Job, type Schedule, type Tick } from './job.js';
 import { hasReceipt, receiptOfSuccess } from './receipts.js';

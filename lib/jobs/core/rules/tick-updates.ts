@@ -50,7 +50,7 @@ export function setNextFireTime({ record }: RecordView, next: number): RecordUpd
 }
 
 /**
- * Returns an update that sets the next fire time when a re-added job's call takes over an unfinished tick from the
+ * Returns an update that sets the next fire time when a call takes over an unfinished tick from a removed job's
  * tombstone. `JobWatcher` would normally set it, but skips the job for as long as that call waits as a standby. Returns
  * `undefined` if there is nothing to set.
  */

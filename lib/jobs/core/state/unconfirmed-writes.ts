@@ -22,8 +22,8 @@ interface UnconfirmedWritesInit {
 }
 
 /**
- * Emits the logs and events of record writes that got no reply, but that Redis accepted anyway. Each write with something
- * to report stores a random ID, its *receipt*, in the record. This class looks for that receipt in the background.
+ * Emits the logs and events of record writes that got no reply, but that Redis accepted anyway. Each write with
+ * something to report stores a random ID, its *receipt*, in the record. This class looks for it in the background.
  */
 export class UnconfirmedWrites {
   /** The writes by job name. A job is listed only while a background loop is checking its writes. */
