@@ -67,7 +67,7 @@ export interface ExitBatch {
 /**
  * Stores the locks: on one Redis, a Cluster, a quorum of servers, or in memory. Every store guarantees:
  *
- * - If it is unavailable, its methods reject with a `StoreFailure`, and never with another error.
+ * - If it fails for any reason, its methods reject with a `StoreFailure`, and never with another error.
  * - Each method settles at most `commandTimeout` after its command was sent, as a `Stopwatch` counts. After a stall of
  *   the process behind Sentinel, a reply may also be held back until the master has been checked.
  * - A command only waits to be sent while the store connects, or behind a backlog that the server is working off.

@@ -23,7 +23,8 @@ export function getCoreProvider<T>(modules: ModulesContainer, type: Type<T>): T 
 
 /**
  * Returns Nest's internal `ApplicationConfig`. The type is partial because a Nest release may drop any method. Callers
- * skip a missing method, and ../version-checks/check-internals.ts warns about it.
+ * skip a missing method, and ../version-checks/check-internals.ts warns about it, except for the getters of global
+ * interceptors.
  */
 export function configOf(modules: ModulesContainer): Partial<ApplicationConfig> {
   return getCoreProvider(modules, ApplicationConfig) ?? {};

@@ -147,8 +147,9 @@ const RESOLVER_NAME = 'graphql:resolver_name';
 const REQUEST_HANDLER = 1;
 
 /**
- * True if the app has a named GraphQL resolver class or operation, which should then have `RESOLVER_TYPE` metadata too.
- * Field resolvers are ignored, because some versions write no type for their class if its `@Resolver()` has no name.
+ * True if a GraphQL resolver class or operation has the `RESOLVER_NAME` key, even with no value. It should then have
+ * `RESOLVER_TYPE` too. Field resolvers are ignored: they have no type of their own, and `@nestjs/graphql` 14.2 writes
+ * none for their class if its `@Resolver()` has no name.
  */
 function hasResolvers(app: MetadataIndex): boolean {
   const isOperation = ({ keys }: MarkedMethod): boolean => !keys.includes(metadata.FIELD_RESOLVER);

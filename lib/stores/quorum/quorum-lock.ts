@@ -100,8 +100,8 @@ export class QuorumLock {
     command: (store: LockStore, request: AcquireRequest) => Promise<AcquireOutcome>,
   ): Promise<AcquireOutcome> {
     const { quorum, key, value } = this;
-    // `mayLinger` is left off, so the command is not delayed for batching. Otherwise an event-loop stall could leave
-    // the attempt sent to only some servers, which would split the votes.
+    // `mayLinger` is left off, so the command does not wait for the end of the event-loop turn. Otherwise an event-loop
+    // stall could leave the attempt sent to only some servers, which would split the votes.
     const request: AcquireRequest = { key, value, ttl, tokens, minToken: Math.max(minToken, quorum.floor.next()) };
     this.#ttl = Math.max(this.#ttl, ttl);
 

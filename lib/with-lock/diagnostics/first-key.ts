@@ -1,4 +1,4 @@
-// Warns if a method's very first call has no valid key. A typo in its template or key function may make every call fail.
+// Warns if a method's first call has no valid key. A typo in its template or key function may make every call fail.
 import type { IncomingMessage } from 'node:http';
 import { isBug, LockKeyError } from '../../errors/lock-key.error.js';
 import { IF_FIELD_RESOLVER } from '../../errors/remedies.js';

@@ -12,8 +12,9 @@ type Values = AsyncIterable<unknown, unknown, unknown>;
 type Step = IteratorResult<unknown, unknown>;
 
 /**
- * Runs a method that returns an async iterable, and holds its lock for the whole iteration. The lock is acquired on the
- * first `next()`, which is when a generator's body starts. It is released when the iteration ends or the caller stops.
+ * Runs a method that returns an async iterable, and holds its lock for the whole iteration. `acquire` is called on the
+ * first `next()`, which is when a generator's body starts. A `LazyResult` passes in an acquisition that it has already
+ * started. The lock is released when the iteration ends or the caller stops.
  */
 export async function* iterateLocked(call: DirectCall, acquire = acquireForDirectCall): Iteration {
   const decision = await acquire(call);
