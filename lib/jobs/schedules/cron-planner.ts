@@ -5,7 +5,7 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 
-/** A daylight saving time (DST) change only affects `cron`'s results within this time before and after it. */
+/** A daylight saving time change only affects `cron`'s results from three hours before it to three hours after. */
 const REACH_OF_CHANGE_MS = 3 * HOUR_MS;
 
 /** The size limit of each planner's caches. It covers six hours of a pattern that fires every minute. */
@@ -37,7 +37,7 @@ export interface CronTime {
   readonly getNextDateFrom: (start: Date, zone?: Zone | string) => { toMillis(): number };
 }
 
-/** Two consecutive fire times of a `CronJob` whose timer keeps running, in milliseconds since 1970. */
+/** Two consecutive fire times (epoch milliseconds) of a `CronJob` that is not restarted in between. */
 export interface Step {
   readonly from: number;
   readonly to: number;
@@ -82,19 +82,22 @@ export class CronPlanner implements ForwardTicks {
   }
 
   nextAfter(time: number): number {
-    // A real `CronTime` always yields a zone. A custom implementation may fire at any millisecond, so skip the rounding
-    // and caching below.
+    // Only a custom implementation of `CronTime` has no zone. It may fire at any millisecond, so ask it directly,
+    // without rounding `time` or caching the answer.
     if (this.#zone === undefined) return this.#ask(time, this.#time.timeZone);
 
-    // Performance: `cron` searches second by second. If the pattern only fires on full minutes, every start within a
-    // minute gives the same result, so start at second 59. For other patterns, round down to the second.
+    // Performance: `cron` searches second by second. For a pattern that only fires on full minutes, a search from
+    // 12:00:59 finds the same time as a search from 12:00:03, but faster. So move `time` to second 59 of its minute.
+    // For other patterns, round it down to a whole second.
     const start = time - (time % this.resolution) + this.resolution - SECOND_MS;
     return remember(this.#replies, MAX_REPLIES, start, () => this.#planAt(start));
   }
 
   /**
-   * Returns the pairs of consecutive firings that span a daylight saving time change on or near the day of `time`, if
-   * there is one. Between two such firings, `cron`'s result may depend on where its search starts.
+   * Returns the fire times on either side of a daylight saving time change, as `{ from, to }` pairs. A `cron` search
+   * that starts between `from` and `to` may fail to find `to`.
+   *
+   * Only a change on or near the day of `time` counts. On other days, the array is empty.
    */
   stepsAtChangeNear(time: number): readonly Step[] {
     const day = Math.floor(time / DAY_MS);
@@ -104,9 +107,9 @@ export class CronPlanner implements ForwardTicks {
   /**
    * Returns the next fire time that `cron` would calculate if the current time were `start`.
    *
-   * When the clocks go back, a time such as 2:30 occurs twice. cron 4 picks the occurrence with the zone's current UTC
-   * offset, so its answer depends on the season in which it is asked. This method goes by the offset at `start`
-   * instead.
+   * When the clocks go back, a time such as 2:30 occurs twice, with two different UTC offsets. cron 4 picks the 2:30
+   * with today's offset, so it answers differently in summer and in winter. This method corrects that, and picks the
+   * 2:30 with the same offset as `start`.
    */
   #planAt(start: number): number {
     const next = this.#ask(start, this.#zone);
@@ -132,8 +135,9 @@ export class CronPlanner implements ForwardTicks {
     const change = this.#findClockChange(day * DAY_MS - REACH_OF_CHANGE_MS, (day + 1) * DAY_MS + REACH_OF_CHANGE_MS);
     if (change === undefined) return [];
 
-    // Also cover the hour before the change. Pacific/Chatham changes its clocks at 2:45, and cron 3 overlooks a tick at
-    // 2:00 there when it searches from as early as 1:45.
+    // `cron` can also be wrong in the hour before the clock change, so include the fire times around the start of that
+    // hour. For example, Pacific/Chatham changes its clocks at 2:45, and a cron 3 search from 1:45 already overlooks a
+    // tick at 2:00.
     return [this.#stepAcross(change - HOUR_MS), this.#stepAcross(change)];
   }
 
@@ -143,8 +147,8 @@ export class CronPlanner implements ForwardTicks {
   }
 
   /**
-   * Returns the first moment in the range at which the zone has a new UTC offset, if any. A binary search is enough,
-   * because no zone changes its clocks twice within two days.
+   * Returns the time between `from` and `to` at which the zone's UTC offset changes, or `undefined` if it stays the
+   * same. A binary search is enough, because no zone changes its clocks twice within two days.
    */
   #findClockChange(from: number, to: number): number | undefined {
     const oldOffset = this.#offsetAt(from);

@@ -8,11 +8,10 @@ export interface ForwardTicks {
 /** Eight years: the longest gap between two ticks of any cron pattern. `cron` limits its own search to this too. */
 export const LONGEST_GAP_MS = 8 * 366 * 24 * 3_600_000;
 
-/**
- * Returns the last tick between `from` and `to`, inclusive. The schedule can only search forward, so this doubles a
- * window that ends at `to` until it contains a tick, and then does a binary search.
- */
+/** Returns the last tick between `from` and `to`, inclusive. */
 export function findLastTick(ticks: ForwardTicks, from: number, to: number): number | undefined {
+  // The schedule can only search forward. So search from just before `to`, and double that distance until a tick is
+  // found. There may be later ticks, so `bisect()` then finds the last one.
   for (let span = ticks.resolution; ; span *= 2) {
     const start = Math.max(to - span, from - 1);
     const tick = ticks.nextAfter(start);
