@@ -5,7 +5,7 @@ import type { Report } from '../rules/record-update.js';
 import type { JobReporter } from './reporter.js';
 import type { StoredRecords } from './stored-records.js';
 
-/** A write that Redis may or may not have accepted. Its logs and events wait until the record shows its receipt. */
+/** A write that Redis may or may not have accepted. Its logs and events are held back until it is confirmed. */
 interface UnconfirmedWrite {
   readonly receipt: string;
   /** The record version that the write was meant to replace. */
@@ -22,8 +22,10 @@ interface UnconfirmedWritesInit {
 }
 
 /**
- * Emits the logs and events of record writes that got no reply, but that Redis accepted anyway. Each write with
- * something to report stores a random ID, its *receipt*, in the record. This class looks for it in the background.
+ * Finds out whether Redis accepted a record write whose reply was lost. If so, emits that write's logs and events.
+ *
+ * Each write that has logs or events stores a random ID, its *receipt*, in the job's record. This class reads the
+ * record in the background. If the ID is there, Redis accepted the write.
  */
 export class UnconfirmedWrites {
   /** The writes by job name. A job is listed only while a background loop is checking its writes. */
@@ -32,8 +34,8 @@ export class UnconfirmedWrites {
   constructor(private readonly init: UnconfirmedWritesInit) {}
 
   /**
-   * Finds out in the background whether Redis accepted an unconfirmed write. All such writes of a job share one loop,
-   * because each retry during an outage may add another.
+   * Starts checking in the background whether Redis accepted `write`. During an outage, each retry may add another
+   * write, so one loop per job checks them all.
    */
   add(job: Job, write: UnconfirmedWrite): void {
     const isChecking = this.#byJob.has(job.name);
@@ -52,8 +54,8 @@ export class UnconfirmedWrites {
   }
 
   /**
-   * Reads the record, and emits the reports of each write whose receipt is in it. Removes those writes from `writes`,
-   * along with the ones that Redis can no longer accept.
+   * Reads the record to see which of `writes` Redis has accepted, and emits their logs and events. A write is removed
+   * from the set once it is known to be accepted, or can no longer be accepted.
    */
   async #settleWrites(job: Job, writes: Set<UnconfirmedWrite>): Promise<void> {
     const { records, reporter, clock } = this.init;
@@ -66,7 +68,8 @@ export class UnconfirmedWrites {
       if (wasAccepted || record.version > write.base) writes.delete(write);
     }
 
-    // The remaining writes may still be in transit. Rewrite the record to raise its version, so Redis refuses them.
+    // The remaining writes may still be on their way to Redis. Write the record back unchanged, which raises its
+    // version. If one of them arrives later, its compare-and-set fails.
     const open = beforeRead.filter((write) => writes.has(write));
     if (open.length === 0 || (await records.tryReplace(job.name, record)) === undefined) return;
     for (const write of open) writes.delete(write);
