@@ -10,7 +10,7 @@ import { missTicks, setNextFireTime } from './tick-updates.js';
 export interface StartupState {
   readonly schedule: KnownSchedule;
   readonly now: number;
-  /** When `catchUpDelay` ends. Catching up waits until then, in case this process is only a short-lived script. */
+  /** The time at which `catchUpDelay` ends. The delay keeps short-lived scripts from running missed ticks. */
   readonly catchesUpAt: number;
 }
 
@@ -40,8 +40,8 @@ export function decideAtStartup(job: Job, view: RecordView, { schedule, now, cat
   if (catchesUpAt === Infinity) return { kind: 'nothing' };
   if (now < catchesUpAt) return { kind: 'wait', until: catchesUpAt };
 
-  // 2. Catch up on the latest tick if it never started, or if its run may need repeating. Timer ticks that never
-  // started are left to `decideBetweenTicks()`, because they occur at any time and not only at startup.
+  // 2. Catch up on the latest tick if it never started, or if its run may need repeating. An interval job can miss a
+  // tick even while replicas are up, so `decideBetweenTicks()` handles its missed ticks instead.
   const missed = schedule.kind === 'calendar' ? latestUnmet : undefined;
   if (missed !== undefined && now - missed < job.catchUp) return call(missed);
   const mayRepeat = latestUnmet === undefined && now < repeatableUntil(job, view, schedule);
@@ -51,7 +51,8 @@ export function decideAtStartup(job: Job, view: RecordView, { schedule, now, cat
   if (record.run?.state === 'running') return { kind: 'wait for the run' };
   if (missed === undefined) return { kind: 'nothing' };
 
-  // A recorded miss cannot be undone. Wait out the tolerance, since a replica with a slow clock may still run the tick.
+  // A replica whose clock is behind may still run the tick, and a recorded miss cannot be undone. So first wait until
+  // the tick is older than the allowed clock difference.
   const timeLeft = missed + toleranceOf(job) - Math.min(now, view.redisNow);
   if (timeLeft > 0) return { kind: 'wait', until: now + Math.max(timeLeft, PREVIOUS_RUN_WAIT_MS) };
   return { kind: 'write', recordUpdate: missTicks(job, view, firstUnmet, { due: missed, calledAt: missed, schedule }) };

@@ -16,14 +16,14 @@ import {
 import { dropNextFireTime, missOpenTicks, missTicks, postponeTimer, setNextFireTime } from './tick-updates.js';
 
 /**
- * How long after the next fire time the replicas step in if the tick has not started. That is long enough for a normal
- * scheduler delay, but ends before operators see the job as overdue.
+ * How late a tick may be before the replicas treat it as overdue. This is long enough for a normal scheduler delay, and
+ * short enough that they react before the job is shown as overdue to operators.
  */
 const GRACE_MS = MIN_TOLERANCE_MS;
 
 /**
- * For an interval with `catchUp`, the grace time is capped at this share of the period. A catch-up run only starts
- * after the grace time, so the full `GRACE_MS` would stretch a short interval too much.
+ * An interval job with `catchUp` waits at most this share of its period for a late tick, and then catches up on it.
+ * Waiting the full `GRACE_MS` (1 s) would stretch a 2 s interval to 3 s.
  */
 const RHYTHM_SHARE = 0.1;
 
@@ -31,13 +31,13 @@ const RHYTHM_SHARE = 0.1;
 export interface WatchState {
   readonly schedule: KnownSchedule;
   readonly now: number;
-  /** When this replica began to watch the job, usually at startup. */
+  /** The time at which this replica began to watch the job, usually at startup. */
   readonly startedAt: number;
-  /** When `catchUpDelay` ends. Catching up waits until then, in case this process is only a short-lived script. */
+  /** The time at which `catchUpDelay` ends. The delay keeps short-lived scripts from running missed ticks. */
   readonly catchesUpAt: number;
-  /** When this replica's scheduler last called the job. Equal to `startedAt` before the first call. */
+  /** The time at which this replica's scheduler last called the job. Until the first call, the time watching began. */
   readonly firedAt: number;
-  /** When this replica last called the job to catch up on a tick, without its scheduler having fired. */
+  /** The time at which this replica last called the job to catch up on a tick. */
   readonly lastCatchUpAt: number;
   /** The last tick for which this replica called the job. Cleared once the record's next fire time is past it. */
   readonly openTick: number | undefined;
@@ -56,9 +56,9 @@ export function decideBetweenTicks(job: Job, view: RecordView, state: WatchState
   const step = isTimer ? decideForTimer(job, view, state) : decideForCalendar(job, view, state);
   if (step.kind !== 'wait') return step;
 
-  // At startup, this replica may have overwritten a next fire time from the old schedule. In a rolling deploy, an old
-  // replica may write that time back and then exit, which would leave the job looking overdue. So until just after that
-  // time, keep checking the record, and overwrite the old time again if it is back.
+  // A rolling deploy may change the schedule, say from 10:00 to 11:00. This replica stores 11:00 as the next fire time
+  // at startup. An old replica may write 10:00 back and then exit, so the job would soon look overdue. To prevent that,
+  // keep checking the record until just after 10:00, and store 11:00 again if needed.
   const timeLeft = replacedFireTime + GRACE_MS - (isTimer ? now - view.clockSkewMs : Math.max(now, view.redisNow));
   if (timeLeft <= 0) return step;
 
@@ -68,11 +68,7 @@ export function decideBetweenTicks(job: Job, view: RecordView, state: WatchState
   return waitUntil(Math.min(step.until, now + timeLeft));
 }
 
-/**
- * Decides the next step for a cron or date job. During a deploy, replicas may have different schedules, and none can
- * tell which is newer. So the next fire time is the earliest tick of any replica: a time from another schedule may be
- * replaced by an earlier one, but otherwise stays until it has passed.
- */
+/** Decides the next step for a cron or date job. */
 function decideForCalendar(job: Job, view: RecordView, state: WatchState): WatchStep {
   const { schedule, now, startedAt, catchesUpAt } = state;
   const fireTime = nextFireTimeOf(view.record);
@@ -84,11 +80,14 @@ function decideForCalendar(job: Job, view: RecordView, state: WatchState): Watch
     if (next > firstUnmetTick(job, view, schedule)) return write(setNextFireTime(view, next));
   }
 
+  // During a deploy, replicas may have different schedules, and none can tell which is newer. So the earliest next tick
+  // wins. If this replica's tick is earlier than the stored time, store it. Otherwise, keep the stored time until it
+  // has passed.
   const own = ownTickOfCalendar(job, view, state);
   if (own < fireTime) return write(setNextFireTime(view, own));
 
-  // Give the tick time to start. Use the later of the two clocks: if this replica's clock is behind, an operator would
-  // otherwise see the job as overdue before the replica steps in.
+  // Give the tick time to start. Measure that time on the local clock or the Redis clock, whichever is ahead.
+  // Otherwise, a replica whose clock is behind would only react after operators already see the job as overdue.
   const timeLeft = fireTime + GRACE_MS - Math.max(now, view.redisNow);
   if (timeLeft > 0) return waitUntil(now + timeLeft);
 
@@ -96,34 +95,35 @@ function decideForCalendar(job: Job, view: RecordView, state: WatchState): Watch
   if (unmet <= fireTime) return decideOnOverdueTick(job, view, unmet, state);
   if (startedAt <= fireTime) return write(setNextFireTime(view, unmet));
 
-  // The stored tick passed before this replica's startup, and is not in its schedule. Wait for `catchUpDelay` before
-  // dropping it: the app may set its real cron pattern just after startup, and then has to catch up on the tick.
+  // The stored fire time passed before this replica started, and does not match the current schedule. But the app may
+  // set its real cron pattern just after startup, and would then have to catch up on that tick. So wait until
+  // `catchUpDelay` ends before dropping the stored time.
   const isStarting = now < catchesUpAt && catchesUpAt < Infinity;
   return isStarting ? waitUntil(catchesUpAt) : write(dropNextFireTime(view, unmet));
 }
 
-/**
- * Returns the next fire time that this replica proposes, normally its next future tick. A past tick is only proposed if
- * this replica missed it in an outage. Any other past tick may have run before Redis lost the record.
- */
+/** Returns what this replica would store as the next fire time of a cron or date job: normally its next tick. */
 function ownTickOfCalendar(job: Job, view: RecordView, state: WatchState): number {
   const { schedule, now, firedAt } = state;
   const { record } = view;
 
+  // Return a past tick only if this replica is known to have missed it during a Redis outage. Other past ticks may just
+  // look missed, because they ran and Redis then lost the record.
   const missed = tickMissedHere(job, view, state);
   const isStillUnmet = missed !== undefined && isOpen(record, missed) && schedule.nextAfter(missed - 1) === missed;
   if (isStillUnmet) return missed;
 
-  // Performance: `cron` needs milliseconds to find the tick after a time that it has not searched from before. So
-  // search from the last call first: unlike `now`, that time stays the same for all polls between two ticks.
+  // Performance: finding the next cron tick takes several milliseconds, unless the search starts from the same time as
+  // before. So first search from `firedAt`. Unlike `now`, it stays the same for all polls between two ticks.
   const afterLastCall = nextOpenTick(record, schedule, firedAt);
   const present = Math.max(now, view.redisNow);
   return afterLastCall > present ? afterLastCall : nextOpenTick(record, schedule, present);
 }
 
 /**
- * Records an overdue tick as missed, but only if this replica has already called the job for it. Any other overdue tick
- * is left to the scheduler, which may still fire, or to `decideAtStartup()`.
+ * Handles an overdue tick of a cron or date job. If this replica has already called the job for that tick, the tick is
+ * recorded as missed. If not, nothing is done here: the scheduler may still fire, and `decideAtStartup()` handles ticks
+ * from before startup.
  */
 function decideOnOverdueTick(job: Job, view: RecordView, unmet: number, state: WatchState): WatchStep {
   const { schedule, now, openTick = -Infinity } = state;
@@ -147,7 +147,8 @@ function decideForTimer(job: Job, view: RecordView, state: WatchState): WatchSte
   const timer = { ...state, period, grace, fireTime: localNextFireTime(view, schedule) };
 
   const step = waitForFireTime(job, view, timer) ?? decideOnOverdueTimer(job, view, timer);
-  // Check again within about one period: another replica may run a tick right now, making the next one due by then.
+  // Never wait much longer than one period. Another replica may be running a tick right now. The next tick would then
+  // be due one period from now, and this replica has to check that it starts.
   return step.kind === 'wait' ? waitUntil(Math.min(step.until, now + period + grace)) : step;
 }
 
@@ -167,8 +168,10 @@ interface OverdueTimer extends TimerState {
 }
 
 /**
- * Waits for the stored next fire time, or corrects it if it is missing or was calculated with another period. Returns
- * `undefined` if that time is correct and its tick is overdue.
+ * Decides the next step for an interval job that is not overdue: normally, to wait for the stored next fire time. A
+ * stored time that is missing, or based on a different period, is corrected first.
+ *
+ * Returns `undefined` if the job is overdue.
  */
 function waitForFireTime(job: Job, view: RecordView, timer: TimerState): WatchStep | undefined {
   const { schedule, now, grace, fireTime } = timer;
@@ -196,11 +199,10 @@ function decideOnOverdueTimer(job: Job, view: RecordView, timer: TimerState): Wa
   );
 }
 
-/**
- * With `catchUp`, calls the job for an overdue tick to keep the interval regular. It does so only once per tick:
- * another decorator on the method may skip the call, which leaves the tick overdue and would cause a loop.
- */
+/** Calls an interval job for its overdue tick if `catchUp` allows it, so that the runs stay evenly spaced. */
 function catchUpOnce(job: Job, { tick, now, catchesUpAt, lastCatchUpAt }: OverdueTimer): WatchStep | undefined {
+  // Try each tick only once. Another decorator on the job's method may skip the call. The tick would then stay overdue,
+  // and this replica would call the job in a loop.
   const shouldCatchUp = lastCatchUpAt < tick.due && Math.max(now, catchesUpAt) < tick.due + job.catchUp;
   if (!shouldCatchUp) return undefined;
 
@@ -208,16 +210,16 @@ function catchUpOnce(job: Job, { tick, now, catchesUpAt, lastCatchUpAt }: Overdu
   return { kind: 'call', tick: { ...tick, calledAt: now, isCatchUp: true } };
 }
 
-/**
- * Updates the record if this replica's timer fired for the tick while Redis was unavailable. If the job ran anyway, the
- * next fire time moves on. If the miss was only reported locally, it is recorded once `catchUp` has run out.
- */
+/** Brings the record up to date after a Redis outage during which this replica's interval fired. */
 function recordOutage(job: Job, view: RecordView, { tick, now, previous }: OverdueTimer): WatchStep | undefined {
+  // With `onBackendError: 'run'`, the job kept running during the outage. Move the next fire time past those runs.
   if (job.runsWithoutRedis) {
     const unreported = firstUnreportedTick(job, view, tick.schedule);
     return unreported > now ? write(setNextFireTime(view, unreported - view.clockSkewMs)) : undefined;
   }
 
+  // During the outage, this replica could only report a missed tick locally. If it did, record that miss in Redis too,
+  // once the tick's `catchUp` window has ended.
   const isReportedHere = (view.reportedHere?.to ?? -Infinity) >= previous + job.minHold;
   if (!isReportedHere) return undefined;
 
@@ -226,8 +228,9 @@ function recordOutage(job: Job, view: RecordView, { tick, now, previous }: Overd
 }
 
 /**
- * Postpones an overdue tick if this replica was already up at the fire time, because its own timer will then fire
- * within one period. The limit is two periods after the previous tick.
+ * Gives this replica's own interval time to fire before an overdue tick counts as missed. If the replica was already up
+ * when the tick was due, its interval fires at most one period later. So the next fire time is postponed to two periods
+ * after the previous tick, and no further.
  */
 function postponeForOwnTimer(view: RecordView, overdue: OverdueTimer): WatchStep | undefined {
   const { now, startedAt, period, fireTime, previous } = overdue;
@@ -235,44 +238,50 @@ function postponeForOwnTimer(view: RecordView, overdue: OverdueTimer): WatchStep
   return startedAt <= fireTime && now < latest ? write(postponeTimer(view, previous, latest)) : undefined;
 }
 
-/** Records the overdue ticks as missed. It first waits, so that a replica that has been up longer can postpone them. */
+/**
+ * Records an interval job's overdue ticks as missed, after a delay. Another replica's interval may be about to fire,
+ * and the delay gives that replica time to postpone the next fire time instead.
+ */
 function reportMiss(job: Job, view: RecordView, { tick, now, catchesUpAt, grace, fireTime }: OverdueTimer): WatchStep {
   const reportsAt = Math.max(catchesUpAt, tick.due + job.catchUp, fireTime + 2 * grace);
   return now < reportsAt ? waitUntil(reportsAt) : write(missTicks(job, view, fireTime, tick));
 }
 
 /**
- * Returns the next fire time that this replica proposes for an interval. That is the tick it missed in an outage, if
- * the record shows no tick in its place. Otherwise it is one period after the last recorded call, or after this
- * replica's own last call if none is recorded.
+ * Returns what this replica would store as the next fire time of an interval job. Normally that is one period after the
+ * last call in the record. If the record has no call, this replica's own last call is used.
  */
 function ownTickOfTimer(job: Job, view: RecordView, state: WatchState): number {
   const { schedule, now, firedAt } = state;
   const { watermark, calledAt = watermark } = view.record;
 
+  // This replica may have missed a tick during a Redis outage. If no other replica has recorded a tick in its place,
+  // the missed tick is still the next one to handle.
   const missed = tickMissedHere(job, view, state);
   if (missed !== undefined && isAPeriodAfterLastTick(job, view, schedule, missed)) return missed;
 
-  // If the last call was over a period ago, use one period from now. This replica's timer will have fired by then.
+  // The next tick is due one period after the last call. If that time has passed, use one period from now, because this
+  // replica's interval will have fired by then.
   const afterLastCall = tickAfter(job, schedule, calledAt === undefined ? firedAt : calledAt + view.clockSkewMs);
   return afterLastCall > now ? afterLastCall : tickAfter(job, schedule, now);
 }
 
-/**
- * True if `time` is at least one period after both the interval's last tick and its last recorded call. The two differ
- * if that tick was missed, and either may be the later one.
- */
+/** True if `time` is at least one period after the interval job's last tick. */
 function isAPeriodAfterLastTick(job: Job, view: RecordView, schedule: KnownSchedule, time: number): boolean {
   const lastTick = lastTickOfTimer(view);
   if (lastTick === undefined) return true;
 
+  // If the last tick was missed, the last recorded call may be earlier or later than that tick. Count the period from
+  // whichever is later.
   const { calledAt = lastTick } = view.record;
   return time >= tickAfter(job, schedule, Math.max(lastTick, calledAt + view.clockSkewMs));
 }
 
 /**
- * Returns the tick of this replica's last call, if it was reported as missed because Redis was unavailable. Single-date
- * jobs are excluded: another replica may have run the job and removed it, and its record must not be recreated.
+ * If this replica's last call missed its tick because Redis was unavailable, returns that tick.
+ *
+ * Always `undefined` for a job with a single date. Another replica may have run and removed that job, and storing the
+ * missed tick would recreate its record.
  */
 function tickMissedHere(
   job: Job,

@@ -8,7 +8,7 @@ import { PollQueue } from './poll-queue.js';
 import { SharedRetry } from './shared-retry.js';
 import { WatchedJob, type CheckResult, type ScheduledHere } from './watched-job.js';
 
-/** The delay before a job's record is first polled. It is below the 5 s after which a tick is shown as overdue. */
+/** The delay before a job's record is first polled. Operators see a tick as overdue after 5 s, so this is shorter. */
 const FIRST_POLL_MS = 4_000;
 
 /** Polls of a job's record back off to this interval. It is long because some Redis providers bill per command. */
@@ -28,9 +28,10 @@ export type Unwatch = () => Promise<void>;
 /**
  * The state of one job in `JobWatcher`:
  *
- * - `resting`: there is nothing to check until a call for a tick settles or Redis reconnects. No timer is set, so a
- *   test that runs all its fake timers does not loop forever.
- * - `waiting`: idle until the time that the last check asked for, or until the next poll.
+ * - `resting`: there is nothing to check, for example because the job is stopped. Checks resume after the job's next
+ *   scheduled call, or after a reconnect. No timer is set, so a test that runs all its fake timers does not loop
+ *   forever.
+ * - `waiting`: idle until the next scheduled check or the next poll.
  * - `checking`: a check is in progress.
  * - `outdated`: something changed during the check in progress, so another check will follow.
  * - `failed`: Redis was unavailable. The job waits until any job's retry succeeds, or until its own next poll.
@@ -46,11 +47,11 @@ interface Slot {
   readonly work: WaitGroup;
   state: State;
   timer: Timer;
-  /** When the next check is due regardless of polls, in milliseconds since 1970. Copied from the last `CheckResult`. */
+  /** The time of the job's next scheduled check, in milliseconds since 1970. Polls may check it earlier. */
   until: number;
   /**
-   * The start of the poll backoff: the longer ago, the less often the job is polled. It is set when the job is added,
-   * when its checks start to fail, and when a check overwrites a next fire time that has passed.
+   * The time at which the job was added or last had a problem. The longer ago that is, the less often the job is
+   * polled. A problem means that checks began to fail, or that a check had to replace an overdue next fire time.
    */
   quietSince: number;
   /** Whether a poll has written the record since the last reconnect. */
@@ -216,8 +217,8 @@ export class JobWatcher {
   }
 
   /**
-   * Queues the job's poll. The rate limit may delay that poll beyond `slot.until`, when a check is required, so that
-   * check gets its own timer.
+   * Queues the job's poll, which the rate limit may delay. A check that is scheduled for `slot.until` must still happen
+   * on time, so it gets its own timer.
    */
   #onPollDue(slot: Slot): void {
     if (waitsForRules(slot)) this.#setTimerOfRules(slot);
@@ -232,13 +233,14 @@ export class JobWatcher {
 
   /**
    * Polls one job. If its record needed a repair, the next batch of polls bypasses the rate limit, because data loss or
-   * a rollback rarely hits only one job. Each job triggers this only once between reconnects: a full Redis may evict
-   * one record for each that is repaired, so the polls would never slow down.
+   * a rollback in Redis rarely hits only one job.
    */
   async #poll(slot: Slot): Promise<void> {
     const result = await this.#check(slot);
     if (result === 'failed' || result?.written === undefined || slot.isRepaired) return;
 
+    // Each job may trigger an extra batch of polls only once between reconnects. If Redis is out of memory, each repair
+    // may evict another job's record, and the polls would never slow down.
     slot.isRepaired = true;
     this.#polls.serveBatch();
   }
