@@ -13,11 +13,11 @@ export interface RecordUpdate {
 export type Report =
   /** The job was called for this tick but could not run. `skip` says why. */
   | { readonly kind: 'missed'; readonly due: number; readonly skip: Skip }
-  /** No replica ran this tick, and perhaps some after it, typically because all replicas were down. */
+  /** No replica ran this tick, typically because all replicas were down. Later ticks may have been missed too. */
   | { readonly kind: 'down'; readonly due: number }
-  /** The schedule changed. This tick of the old schedule was overdue when a replica with the new one started up. */
+  /** A replica started up with a new schedule, and dropped this overdue tick of the old schedule. */
   | { readonly kind: 'dropped'; readonly due: number }
-  /** A run was interrupted. `progress` is only set if the run belongs to the tick at the watermark. */
+  /** A run was interrupted. `progress` is only set if the run belongs to the latest handled tick. */
   | { readonly kind: 'interrupted'; readonly end: RunEnd; readonly progress: Progress | undefined };
 
 /** A run that has ended, with everything needed to record its outcome. */
@@ -49,23 +49,27 @@ export function withKeepUntil(job: Job, record: JobRecord): JobRecord {
 /**
  * Returns the version with which to write the next update of this record.
  *
- * @param minVersion - the minimum version, if the writer holds the job lock. It starts at the lock's fencing token.
+ * @param minVersion - a lower bound for the new version, passed only by a writer that holds the job lock. For the first
+ *   write under a lock, it is the lock's fencing token.
  */
 export function nextVersion(
   { version, run, runFormat, staysRemoved }: JobRecord,
   minVersion: number | undefined,
 ): number {
-  // Keep the version while a replica on v0.3.0 is running the job. That replica will write its outcome with its
-  // start's version plus one, and Redis would refuse that write if the version had grown past it.
+  // Do not raise the record's version while a replica on v0.3.0 is running the job. If that replica recorded its start
+  // as version 7, it will write its outcome as version 8. Redis would refuse that write if the record had reached 9.
   const isOldReplicaRunning = run?.state === 'running' && runFormat === undefined;
   if (isOldReplicaRunning) return version;
 
   const versionWithoutLock = version + 1;
   if (minVersion === undefined) return versionWithoutLock;
 
-  // The lock holder adds at least 2, to beat a rival without the lock that read the same record and added 1. A tie is
-  // not enough: on a quorum, the rival's failed write can stay on a minority of servers and be read as the newest. And
-  // version 0.3.0 has no compare-and-set, so only a greater version stops its write.
-  // On a tombstone, the holder adds 3: the rival may recreate the record, and removing that again adds another 1.
+  // The lock holder's write must win over a writer without the lock. If both read version 7, the other writer sends 8,
+  // so the holder sends at least 9. A tie at 8 would cause two problems:
+  // - On a quorum, the other write can fail but remain on a minority of servers, and later be read as the newest.
+  // - A v0.3.0 replica has no compare-and-set, and overwrites a record with an equal version.
+  //
+  // If the job is removed, the holder sends at least 10. The other writer may recreate the record as version 8, and a
+  // second removal would raise that to 9.
   return Math.max(minVersion, versionWithoutLock + (staysRemoved ? 2 : 1));
 }

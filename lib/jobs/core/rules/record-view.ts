@@ -17,7 +17,7 @@ export interface RecordView {
   readonly isRemoved?: boolean;
   /** If the job was removed: its last run, which `record` may no longer include. */
   readonly removedRun?: JobRun | undefined;
-  /** True if Redis had reverted to an older record, and this read wrote back the newer one that it had seen before. */
+  /** True if this read found that Redis had reverted to an older record, and restored this process's newer copy. */
   readonly isRestored?: boolean;
   /** The time on the Redis clock when the record was read. */
   readonly redisNow: number;
@@ -33,7 +33,10 @@ export interface TickRange {
   readonly to: number;
 }
 
-/** Compares a tick with the watermark. A tick after it has neither started nor been reported missed. */
+/**
+ * Compares a tick with the watermark, which is the latest handled tick. "After the watermark" means that the tick has
+ * neither started nor been reported as missed.
+ */
 export function positionOf(
   job: Job,
   view: RecordView,
@@ -46,20 +49,22 @@ export function positionOf(
   const lastCall = lastCallOf(view.record);
   if (lastCall === undefined) return 'after the watermark';
 
-  // A timer call may take its `due` from the tick key. After the period was shortened, an old key may still be there
-  // and name a tick that ran long ago.
+  // An interval call may copy its `due` from the Redis key with which the tick was claimed. If the interval was
+  // shortened, say from 1 h to 1 min, an old key may still exist. `due` is then a tick that ran long ago.
   if (begun.includes(tick.due)) return 'before the watermark';
 
-  // Each replica's timer fires at different times, so `due` cannot be compared. Instead, a call is a new tick if it
-  // comes at least `minHold` after the last recorded call, on the Redis clock.
+  // An interval or a timeout fires at a different time on each replica, so due times cannot be compared. Instead, a
+  // call is a new tick if it comes at least `minHold` after the last recorded call, on the Redis clock.
   const isNewTick = tick.calledAt - view.clockSkewMs >= lastCall + job.minHold;
   const wasClockSetBack = lastCall > view.redisNow + job.minHold;
   return isNewTick || wasClockSetBack ? 'after the watermark' : 'at the watermark';
 }
 
 /**
- * Returns the part of a removed job's record that a reader may use: normally just the list of started ticks. If the job
- * may repeat an unfinished tick and `takesOver()` accepts that tick, the result also has its run and the watermark.
+ * Returns the part of a removed job's record that the caller may use. Normally, that is just the list of started ticks.
+ * A caller that may repeat an unfinished tick gets all of `stored`, including that tick's run.
+ *
+ * @param takesOver - returns true if the caller wants to take over the unfinished tick at `due`.
  */
 export function readTombstone(job: Job, stored: JobRecord, takesOver: (due: number) => boolean): JobRecord {
   const { watermark, progress } = stored;
@@ -70,43 +75,43 @@ export function readTombstone(job: Job, stored: JobRecord, takesOver: (due: numb
 }
 
 /**
- * Hides the caller's own unconfirmed start from a tombstone, so that the caller records the start again.
+ * Hides the caller's own run from a removed job's tombstone, so that the tick can still start.
  *
- * Suppose a call records its start, the reply is lost, and then the job is removed. The tombstone lists the tick as
- * started although the job's code never ran, so no call would run the tick or report it.
+ * Suppose a call writes "started" to Redis, but the reply is lost, so the job's code is not called yet. Then the job is
+ * removed. The call retries, and finds its tick listed as started. Without this function, no call would run the tick or
+ * report it.
  *
  * @param ownRunId - the run whose start the caller has tried to record.
  */
 export function withoutRemovedStart(view: RecordView, ownRunId: string | undefined): RecordView {
   const { record, removedRun: run } = view;
   const isOwnFirstStart = run?.state === 'running' && run.attempt === 1 && idOf(run) === ownRunId;
-  // With `'repeat'`, the tombstone still includes the run. The call recognizes it as its own, so nothing needs hiding.
+  // With `onInterrupted: 'repeat'`, the removed job's record still includes the run. The caller can then see that it
+  // started the tick itself, so the view needs no change.
   if (!isOwnFirstStart || record.run !== undefined) return view;
 
   const begun = record.begun?.filter((due) => due !== run.due);
   return { ...view, record: { ...record, begun, tracedCall: undefined } };
 }
 
-/**
- * True if a calendar tick has neither started nor been reported as missed. The watermark alone is not enough: after a
- * job is removed and re-added, `begun` may list started ticks that are ahead of the new watermark.
- */
+/** True if the cron or date tick at `due` has neither started nor been reported as missed. */
 export function isOpen(record: JobRecord, due: number): boolean {
+  // Check the list of started ticks too. A job that was removed and re-added keeps its old list, which may include
+  // ticks later than any that it has handled since.
   return due > closedUpTo(record) && record.begun?.includes(due) !== true;
 }
 
-/** Returns the first calendar tick after `time` that has neither started nor been reported as missed. */
+/** Returns the first cron or date tick after `time` that has neither started nor been reported as missed. */
 export function nextOpenTick(record: JobRecord, schedule: Schedule, time: number): number {
   let next = schedule.nextAfter(Math.max(time, closedUpTo(record)));
   while (record.begun?.includes(next) === true) next = schedule.nextAfter(next);
   return next;
 }
 
-/**
- * The time up to which all ticks are treated as handled, normally the watermark. If the `begun` list is full, older
- * started ticks may have dropped out of it, so everything up to its oldest tick is treated as handled too.
- */
+/** Returns the time up to which all ticks are treated as handled. */
 function closedUpTo({ watermark = -Infinity, begun = [] }: JobRecord): number {
+  // Normally, this is the watermark (the latest handled tick). But once the list of started ticks is full, older ticks
+  // may have dropped out of it. They must not run again, so treat everything up to the oldest listed tick as handled.
   return begun.length < REMEMBERED_TICKS ? watermark : Math.max(watermark, Math.min(...begun));
 }
 
@@ -119,8 +124,8 @@ export function firstUnmetTick(job: Job, { record, clockSkewMs }: RecordView, sc
   if (schedule.kind === 'timer') return Math.max(next ?? Infinity, tickAfter(job, schedule, calledAt)) + clockSkewMs;
   if (schedule === DATES) return nextFireTimeOf(record);
   if (schedule.isOneDate === true) {
-    // Unless the date is listed as started, return it, even if it is older than all ticks in a tombstone and so cannot
-    // start. The job must still be called for it, because that call reports it as late.
+    // A re-added job may have a date that is too old to start, because it is before all the started ticks in the old
+    // job's tombstone. Return that date anyway. The job is then called for it, and that call reports it as late.
     const date = schedule.nextAfter(watermark);
     return record.begun?.includes(date) === true ? Infinity : date;
   }
@@ -134,7 +139,7 @@ export function firstUnmetTick(job: Job, { record, clockSkewMs }: RecordView, sc
   return nextOpenTick(record, schedule, justBeforeNext);
 }
 
-/** The time of the last timer tick that started or was missed, on this replica's clock. */
+/** Returns the time of an interval job's latest tick, whether it started or was missed, on this replica's clock. */
 export function lastTickOfTimer({
   record: { watermark, calledAt, begun = [] },
   clockSkewMs,
@@ -151,8 +156,8 @@ export function missedTickOf({ watermark, progress, begun = [], run }: JobRecord
 }
 
 /**
- * True if the record shows that the latest run of the tick at `due` succeeded. It can only show that for the job's last
- * run, for the tick at the watermark, and for ticks with a success receipt.
+ * True if the record shows that the latest run of the tick at `due` succeeded. The record only covers the job's last
+ * run, the latest handled tick, and ticks saved by `rememberSuccess()`. For any other tick, the result is false.
  */
 export function hasSucceeded(record: JobRecord, due: number): boolean {
   const { run, watermark, progress } = record;
@@ -162,25 +167,25 @@ export function hasSucceeded(record: JobRecord, due: number): boolean {
   return hasWatermarkTickSucceeded || hasReceipt(record, receiptOfSuccess(due));
 }
 
-/** A calendar job's stored next fire time. `Infinity` if there is none, or if that tick was already handled. */
+/** A cron or date job's stored next fire time. `Infinity` if there is none, or if that tick was already handled. */
 export function nextFireTimeOf({ watermark = -Infinity, next = Infinity }: JobRecord): number {
   return next > watermark ? next : Infinity;
 }
 
-/** The stored next fire time on this replica's clock. A timer's is stored on the Redis clock, so it is converted. */
+/** Returns the stored next fire time on this replica's clock. Interval jobs store it on the Redis clock. */
 export function localNextFireTime({ record, clockSkewMs }: RecordView, { kind }: Schedule): number {
   return kind === 'timer' ? (record.next ?? Infinity) + clockSkewMs : nextFireTimeOf(record);
 }
 
-/** The tick that follows the one at `time`. Timer ticks are at least `minHold` apart, however short the period. */
+/** Returns the first tick after `time`. Interval ticks are at least `minHold` apart, however short the period. */
 export function tickAfter({ minHold }: Job, schedule: Schedule, time: number): number {
   const next = schedule.nextAfter(time);
   return schedule.kind === 'timer' ? Math.max(next, time + minHold) : next;
 }
 
 /**
- * True if the tick at the watermark may get another attempt. While the tick is running, true means that it might be
- * repeated after an interruption, so other replicas should wait as standbys.
+ * True if the latest handled tick may get another attempt. For a tick that is still running, true means that other
+ * replicas should keep waiting, because they may have to repeat the tick if the run is interrupted.
  */
 export function mayRunAgain({ repeatsInterrupted }: Job, progress: Progress): boolean {
   switch (progress.ending) {
@@ -225,11 +230,10 @@ function lastSettledTick({ watermark = -Infinity, begun = [] }: JobRecord): numb
   return Math.max(watermark, ...begun);
 }
 
-/**
- * True if the first record's next fire time is a tick that `seen` has already handled. A timer may fire slightly early,
- * so a call just before that time also qualifies, provided that `seen` has a later next fire time.
- */
+/** True if the record in the first argument is still waiting for a tick that the `seen` record has already handled. */
 function expectsTickSettledIn({ next = Infinity }: JobRecord, seen: JobRecord): boolean {
+  // An interval may fire slightly early: a call at 11:59:59.998 can handle the tick expected at 12:00. Accept such an
+  // early call if the `seen` record has moved on to a later next fire time.
   const isNearLastCall = next < (lastCallOf(seen) ?? -Infinity) + MIN_TOLERANCE_MS && next < (seen.next ?? -Infinity);
   return next <= lastSettledTick(seen) || isNearLastCall;
 }
@@ -246,15 +250,16 @@ export function firstUnreportedTick(job: Job, view: RecordView, schedule: Schedu
   const earliestCall = schedule.kind === 'timer' ? earliestCallOfTimer(job, view, schedule, first) : first;
   if (earliestCall > reportedHere.to) return first;
 
-  // A timer does not fire exactly at `first`. So treat `first` as reported if the reported range starts any time before
-  // the tick that follows it.
+  // An interval does not fire exactly on time: an hourly tick expected at 12:00 may have been reported as 12:20. So
+  // treat the `first` tick as reported if this process's reports begin before the following tick, at 13:00.
   const isReported = schedule.nextAfter(first) > reportedHere.from;
   return isReported ? Math.max(first, schedule.nextAfter(reportedHere.to)) : first;
 }
 
 /**
- * Returns the earliest time at which a timer call belongs to `tick`. The record expects `tick` one or two periods after
- * the previous tick, but any call at least `minHold` after the previous tick would run it.
+ * Returns the earliest time at which a call to an interval job would run `tick`. That is `minHold` after the previous
+ * tick, although `tick` is only expected after one or two periods. For example, an hourly job with a `minHold` of
+ * 50 min ran at 12:00. A call at 12:50 already runs the tick expected at 13:00.
  */
 function earliestCallOfTimer(job: Job, view: RecordView, schedule: Schedule, tick: number): number {
   const period = tickAfter(job, schedule, tick) - tick;

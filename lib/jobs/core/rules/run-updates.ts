@@ -40,15 +40,15 @@ export function startRun(
   }
 }
 
-/** Moves the watermark to `tick`, and adds the tick to the list of started ticks. */
+/** Makes `tick` the latest handled tick (the watermark), and adds it to the list of started ticks. */
 export function advanceWatermarkForStart(job: Job, view: RecordView, tick: Tick): RecordUpdate {
   const { record, reports } = advanceWatermark(job, view, tick);
   return { record: withBegun(record, tick), reports };
 }
 
 function withBegun(record: JobRecord, { due }: Tick): JobRecord {
-  // Ticks passed as `Date`s may start out of order. Sort so that a full list drops its earliest tick: `closedUpTo()`
-  // only keeps a dropped tick from running again if it is older than all the ticks that remain.
+  // Ticks passed as `Date`s may start out of order, so sort the list before cutting off its end. The tick that drops
+  // out must be the oldest. `closedUpTo()` then still treats that tick as handled, so it cannot run again.
   const others = [...(record.begun ?? [])].sort((one, other) => other - one);
   return { ...record, begun: [due, ...others].slice(0, REMEMBERED_TICKS) };
 }
@@ -87,30 +87,33 @@ export function endRun(record: JobRecord, end: RunEnd): RecordUpdate {
   };
 }
 
-/**
- * Returns `progress` after the end of a run that it does not track, such as a manual run. It only changes if an
- * operator's "Run again" succeeded for the tick at the watermark, so that `'repeat'` does not run that tick once more.
- */
+/** Returns the latest tick's `progress` after a separate run has ended, such as a manual run. */
 function progressAfterOtherRun(
   { watermark, progress }: JobRecord,
   { run, ending, manual }: RunEnd,
 ): Progress | undefined {
+  // If an operator's "Run again" succeeded for the latest tick, mark the tick as succeeded, so that
+  // `onInterrupted: 'repeat'` does not run it once more.
   const hasFinishedWatermarkTick = manual?.isAgain === true && ending === 'succeeded' && run.due === watermark;
   return hasFinishedWatermarkTick ? { attempt: 1, crashes: 0, ...progress, runId: idOf(run), ending } : progress;
 }
 
 /**
- * Adds a success receipt for the run's tick if an open dashboard page may still offer "Run again" for it. The receipt
- * lets that request be refused even after later runs have replaced this one in the record. A tick's first run needs no
- * receipt if its success is recorded under the lock, because it never appeared as failed or interrupted.
+ * Saves in the record that the run's tick succeeded. An outdated dashboard page may still offer "Run again" for that
+ * tick. A click on that button can then be refused, even after the job has run for later ticks.
  */
 export function rememberSuccess(record: JobRecord, end: RunEnd, holdsLock: boolean): JobRecord {
   const { run, ending, manual, followsSameTick = false } = end;
+  // The dashboard only offers "Run again" for a tick shown as missed, failed or interrupted. If a tick's first run
+  // succeeds and still holds the lock, the tick was never shown that way, so nothing needs saving.
   const mayBeOffered = manual?.due !== undefined || run.attempt > 1 || followsSameTick || !holdsLock;
   return ending === 'succeeded' && mayBeOffered ? withReceipt(record, receiptOfSuccess(run.due)) : record;
 }
 
-/** Rolls back the start of a run whose code was never called, and reports its tick as missed. The watermark stays. */
+/**
+ * Rolls back the start of a run whose code was never called, and reports its tick as missed. The tick remains marked as
+ * handled.
+ */
 function rollBackStart(record: JobRecord, run: JobRun, previousRun: JobRun | undefined): RecordUpdate {
   const progress = record.progress?.runId === idOf(run) ? undefined : record.progress;
   const begun = record.begun?.filter((due) => due !== run.due);
@@ -119,13 +122,12 @@ function rollBackStart(record: JobRecord, run: JobRun, previousRun: JobRun | und
 }
 
 /**
- * Puts a run's start back into the record after a data loss or a job removal, so that its outcome can be recorded. A
- * later run is never overwritten. The watermark is only restored if no later tick has fallen due, because that tick may
- * already have been recorded or reported.
+ * Puts a run's start back into the record, so that its outcome can be recorded. The start may be gone because Redis
+ * lost data, or because the job was removed. A later run is never overwritten.
  *
  * @param started - the record that the run wrote at its start.
- * @param repeats - true if the job has `'repeat'` and a shutdown cut the run off. False for a run that lost its lease,
- *   because another replica may have repeated that run before the job was removed.
+ * @param repeats - true if a shutdown cut the run off and the job has `onInterrupted: 'repeat'`. Pass false for a run
+ *   that lost its lease: another replica may already have repeated it before the job was removed.
  */
 export function restoreStart(view: RecordView, started: JobRecord | undefined, repeats = false): JobRecord {
   if (!hasRun(started)) return view.record;
@@ -141,18 +143,20 @@ function hasRun(record: JobRecord | undefined): record is RecordWithRun {
   return record?.run !== undefined;
 }
 
-/** Restores the whole record from the run's start. If a later tick has fallen due since then, restores only the run. */
+/** After Redis has lost data, restores the record that the run wrote at its start. */
 function restoreAfterDataLoss({ record, redisNow }: RecordView, started: RecordWithRun): JobRecord {
   const { run, runFormat, watermark = -Infinity, next = Infinity } = started;
   if ((record.run?.startedAt ?? -Infinity) >= run.startedAt) return record;
 
+  // If a later tick has fallen due, it may already have been recorded or reported. The old record would make that tick
+  // look unhandled again, so restore only the run.
   const hasLaterTick = (record.watermark ?? -Infinity) > watermark || next <= redisNow;
   return hasLaterTick ? { ...record, run, runFormat } : { ...started, version: record.version };
 }
 
 /**
- * If the job was removed and re-added during the run, copies the run into the new, blank record. That record keeps its
- * own next fire time, and only inherits the watermark if the run has to be repeated.
+ * Copies the run into the new, blank record of a job that was removed and re-added during the run. The new record keeps
+ * its own next fire time.
  */
 function restoreAfterRemoval({ record, redisNow }: RecordView, started: RecordWithRun, repeats: boolean): JobRecord {
   const isBlank = record.watermark === undefined && record.run === undefined;
@@ -160,6 +164,8 @@ function restoreAfterRemoval({ record, redisNow }: RecordView, started: RecordWi
 
   const { run, runFormat, watermark, calledAt, progress } = started;
   const next = record.next ?? started.next;
+  // If the run has to be repeated, also restore its tick as the latest handled tick (the watermark). Do not do that
+  // once the next tick is due, because the next tick may already have been recorded or reported.
   const inheritsWatermark = repeats && progress?.runId === idOf(run) && (next ?? Infinity) > redisNow;
   const inherited = inheritsWatermark ? { watermark, calledAt, progress, next } : {};
   return { ...record, ...inherited, run, runFormat };
