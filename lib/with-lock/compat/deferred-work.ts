@@ -1,5 +1,6 @@
-// Special case: a ts-rest or oRPC handler returns a function or a procedure, which the library's interceptor calls
-// later. The lock must cover this *deferred work*, even if that interceptor runs outside `WithLockInterceptor`.
+// Special case: a ts-rest or oRPC handler does not do its work itself. It returns a function or a procedure, which the
+// ts-rest or oRPC interceptor calls later. The lock must cover this *deferred work*, even if that interceptor runs
+// outside `WithLockInterceptor`.
 import type { ExecutionContext, NestInterceptor } from '@nestjs/common';
 // Before 7.2, rxjs exports its operators only from this path.
 import { finalize } from 'rxjs/operators';

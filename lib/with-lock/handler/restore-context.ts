@@ -6,19 +6,22 @@ import type { Lock } from '../../interfaces/lock.interface.js';
 import { ExpectedCall } from './expected-call.js';
 import { HandlerCall } from './handler-call.js';
 
-/** Runs `body` in the async context that `call` set up for its request, so that it sees that request's lock. */
+/** Runs `body` in the async context of the request that `call` handles, so that `body` sees the right lock. */
 export function restoreAfterInterceptors<T>(call: HandlerCall, body: () => T): T {
   return runAgain(call, isOfRequest, body);
 }
 
 /** Runs `body` in the async context that the request had before it entered the other decorators. */
 export function restoreAfterDecorators<T>(expected: ExpectedCall, body: () => T): T {
-  // One of those decorators may have acquired a lock of its own. Make the `@WithLock()` lock the innermost again, so
-  // that `locks.current()` returns it, as it does in a direct call.
+  // Another decorator on the method may have acquired a lock of its own, which `locks.current()` would now return. Add
+  // the `@WithLock()` lock to the context again, so that it takes precedence, as it does in a plain `this.pay()` call.
   return runAgain(expected, isOfRequest, () => runWithMarker(new LockOfCall(expected.call), body));
 }
 
-/** Makes a call's lock the innermost one in the async context. It uses a getter, as the lock may be acquired later. */
+/**
+ * An async context entry that makes `locks.current()` return the lock of `call`. `lock` is a getter, because the lock
+ * may be acquired after this entry is created.
+ */
 class LockOfCall implements ScopeMarker {
   readonly isOver = true;
   scope: Scope | undefined;
@@ -31,8 +34,8 @@ class LockOfCall implements ScopeMarker {
 }
 
 /**
- * True for the async context markers that belong to one request. `runAgain()` drops those that are newer than the
- * marker it restores, because they come from another request or an earlier attempt.
+ * True for the kinds of async context entry that belong to a single request. When a request's context is restored,
+ * newer entries of these kinds are dropped: another request or an earlier attempt has left them there.
  */
 function isOfRequest(marker: ScopeMarker): boolean {
   return [HandlerCall, ExpectedCall, LockOfCall, RequestMarker].some((type) => marker instanceof type);
