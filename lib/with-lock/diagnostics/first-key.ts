@@ -7,7 +7,7 @@ import type { LockKeyContext } from '../../interfaces/with-lock-options.interfac
 import { isFieldResolver } from '../../nest/transports/graphql.transport.js';
 import type { LockedMethod } from '../method/locked-method.js';
 
-/** The methods that have built a key or logged the warning. */
+/** The methods whose first call has been checked: either its key was valid, or the warning was logged. */
 const checkedMethods = new WeakSet<LockedMethod>();
 
 export function noteValidKey(method: LockedMethod): void {
@@ -35,8 +35,8 @@ function whyNoKey({ keys, original }: LockedMethod, { execution }: LockKeyContex
 }
 
 /**
- * True if the key may use the body of a multipart upload that has not been parsed yet. An interceptor such as
- * `FileInterceptor` parses that body. If it is written above `@WithLock()`, it only runs after the key is built.
+ * True if the key may have failed because a multipart body has not been parsed yet. This happens if `FileInterceptor`
+ * or a similar interceptor is written above `@WithLock()`. The key is then built first, and the body is parsed later.
  */
 function mayNeedUpload({ keys }: LockedMethod, context: LockKeyContext): boolean {
   const mayUseBody = keys.text === undefined || keys.parts.some(({ root }) => root === 'body');

@@ -4,7 +4,7 @@ import { currentRequest, type RequestMarker } from '../../engine/scope/client-re
 import { checkAtRelease } from './release-checks.js';
 
 interface ManualHold {
-  /** Weak, because a lock that the app forgot to release is detected when it is garbage-collected. */
+  /** The library detects a forgotten lock when it is garbage-collected. A strong reference would prevent that. */
   readonly lock: WeakRef<LockHandle>;
   readonly request: RequestMarker | undefined;
   /** The acquisition order: a later lock has a higher number. */
@@ -14,9 +14,10 @@ interface ManualHold {
 /**
  * Finds the locks held by the callers of the running code, across all lock services of one app.
  *
- * Most are found in the async context. A *manual* lock, from `acquire()`, is not stored there, so its holder is
- * unknown. It is assumed to cover all code that runs later in the same request. If it was acquired outside a request,
- * it is assumed to cover all later code outside a request.
+ * Most locks are stored in the async context. A *manual* lock, from `acquire()`, is not, so this class has to guess
+ * which code runs under it:
+ * - If it was acquired during a request: all later code in the same request.
+ * - If it was acquired outside a request: all later code that also runs outside a request.
  */
 export class OuterLocks {
   readonly #manualHolds = new Set<ManualHold>();
@@ -35,10 +36,10 @@ export class OuterLocks {
   }
 
   /**
-   * Returns an iterator over the locks that the current callers hold. It can be advanced later, from any async context,
-   * and skips locks that are no longer held by then.
+   * Returns an iterator over the locks that the callers of the running code hold now. The iterator can be read later,
+   * from any async context. It then skips the locks that are no longer held.
    *
-   * Performance: it is lazy because the first lock is usually enough, and an app may hold many thousands.
+   * Performance: this does not build an array, because the first lock is usually enough and an app may hold thousands.
    */
   ofCallers(): Iterator<LockHandle, void> {
     return this.#stillHeld(locksInScope(), currentRequest(), this.#lastSerial);
@@ -56,8 +57,8 @@ export class OuterLocks {
     for (const hold of this.#manualHolds) {
       if (hold.serial > lastSerial) return;
 
-      // Work that continues after its response has no current request, but may still hold a lock from that request. So
-      // code outside a request also matches the locks of finished requests.
+      // A handler may acquire a lock, send its response, and keep working. That work still holds the lock, but no
+      // longer has a current request. So if there is no current request, include the locks from finished requests.
       const isDetached = request === undefined && hold.request?.isOver === true;
       if (hold.request !== request && !isDetached) continue;
 

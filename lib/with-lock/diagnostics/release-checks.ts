@@ -5,7 +5,8 @@ const checksByLock = new WeakMap<LockHandle, Map<object, () => void>>();
 /**
  * Registers `check` to be called just before `lock` is released. `check` must not throw.
  *
- * @param topic - a new check replaces the previous one with this topic, so they do not pile up on a long-held lock.
+ * @param topic - any object that identifies the check. A lock keeps only the latest check for each topic, so that
+ *   checks do not pile up on a long-held lock.
  */
 export function checkAtRelease(lock: LockHandle, topic: object, check: () => void): void {
   const checks = checksByLock.get(lock) ?? new Map<object, () => void>();

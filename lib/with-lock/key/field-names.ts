@@ -13,8 +13,8 @@ const FIELD_NAME = /^(?:_id|[A-Za-z][A-Za-z_]{0,29}\d?)$/u;
 const ID_NAME = /^sub$|id$/iu;
 
 /**
- * Returns advice that lists a few fields that exist where the missing one was expected, ID-like names first. Returns
- * `undefined` if there are none. The advice never contains field values.
+ * Returns advice for a missing field, such as `use a name that exists ("sub", "email")` for `{user.id}`. Names that
+ * look like IDs come first, and values are never included. Returns `undefined` if there is no name to suggest.
  */
 export function suggestFields(part: PartPath, context: LockKeyContext): string | undefined {
   const names = namesInPlaceOf(part, context).filter((name) => FIELD_NAME.test(name));

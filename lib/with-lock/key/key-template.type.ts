@@ -6,7 +6,10 @@ type PartsOf<Template extends string> = Template extends `${string}{${infer Part
 /** Values that can be part of a key: primitives, and objects that serialise to one, such as `Date` and `ObjectId`. */
 type KeyPart = string | number | boolean | bigint | { toJSON(key?: any): string | number | boolean | null };
 
-/** The type of the argument at `Position`. If there is no such argument, `object`, which then fails the key check. */
+/**
+ * The type of the argument at `Position`. A position that does not exist gives `object`. That type is not allowed in a
+ * key, so `{2}` on a method with two parameters is a compile error.
+ */
 type ArgumentOf<Args extends readonly unknown[], Position extends number> = `${Position}` extends keyof Args
   ? Args[Position]
   : number extends Args['length']
@@ -33,14 +36,16 @@ type FieldOf<Value, Field extends string> = Field extends keyof Value
     : undefined;
 
 /**
- * Unwraps an array to its item type, so that `{0}` accepts an array argument, such as an Express wildcard's segments.
- * Not applied to fields: an array such as `{0.ids}` usually needs one lock per item, so it is a compile error.
+ * Unwraps an array to its item type. This lets `{0}` accept an array, such as the path segments of an Express wildcard.
+ *
+ * Only whole arguments are unwrapped. An array in a field, as in `{0.ids}`, stays a compile error, because the app
+ * usually needs one lock per item there.
  */
 type ItemOf<Value> = Value extends readonly (infer Item)[] ? Item : Value;
 
 /**
- * `unknown` if the type at `Path` can be used in a key, otherwise `never`. So `X extends Fitting<…>` tests the path:
- * every type extends `unknown`.
+ * Tests whether the type at `Path` can be used in a key. The result is `unknown` for yes and `never` for no. It is
+ * meant for the right side of `extends`, where `unknown` accepts every type and `never` rejects it.
  */
 type Fitting<Value, Path extends string> =
   unknown extends At<Value, Path> ? unknown : [Extract<At<Value, Path>, KeyPart>] extends [never] ? never : unknown;
@@ -55,11 +60,11 @@ type Missing<Part extends string> =
 type MissingRemedy = 'Check its spelling, or name a property, as in {0.id}';
 
 /**
- * `Yes` if the type at `Path` in `Argument` can be used in a key, otherwise `No`. In a union, one usable member is
- * enough.
+ * Resolves to `Yes` if the type at `Path` in `Argument` can be used in a key, otherwise to `No`. If that type is a
+ * union, one usable member is enough.
  *
- * The `Value` parameter makes the conditional type distributive. Only then does the compiler resolve a class's type
- * parameter, such as `Id extends string`, to its constraint.
+ * `Value` is needed for generic classes, where an argument may have a type such as `Id extends string`. The compiler
+ * only treats `Id` as `string` in a distributive conditional type, and `Value extends …` makes this one distributive.
  */
 type IfFits<Argument, Path extends string, Yes, No, Value = NonNullable<Argument>> = Value extends
   | Fitting<Value, Path>
