@@ -10,11 +10,11 @@ const MAX_KEPT_VALUES = 1_000;
 type Message = ObservableNotification<unknown>;
 
 /**
- * One call of an Observable method that Nest uses as a callback, such as a `@Cron()` method. Nest never subscribes to
- * the result, so this class subscribes when the result is awaited. See ../observable-callbacks.ts.
+ * Runs the Observable from one call of a locked method that Nest never subscribes to, such as a `@Cron()` method. This
+ * class subscribes in Nest's place, as soon as the Observable is awaited. See ../observable-callbacks.ts.
  *
- * The app may call the same method, await the result and then subscribe. The method must not run twice, so the first
- * subscriber joins the run in progress and receives the values that it missed.
+ * The app may also call the method, await the Observable and then subscribe. The `await` has already started the
+ * method, which must not run twice. So the first subscriber joins that run, and receives the values that it missed.
  */
 export class CallbackRun implements ObservableListener {
   #status: 'idle' | 'unobserved' | 'overflowed' | 'subscribed' = 'idle';

@@ -56,11 +56,11 @@ export function serviceOf({ method, self }: Pick<DirectCall, 'method' | 'self'>)
 }
 
 /**
- * Checks that a method returned a thenable, and starts it if it is lazy, like a query that only runs on `then()`. Call
- * this in the lock's async context, so that the query runs in that context too.
+ * Checks that a method returned a promise or another thenable. Some thenables, such as ORM queries, only start on
+ * `then()`, so this function starts them. Call it in the lock's async context, so that the query runs there too.
  *
- * @throws {RedisLockOptionsError} for any other result. Locking would turn a synchronous result into a promise, which
- *   the method's callers do not expect.
+ * @throws {RedisLockOptionsError} if the result is not a thenable. Locking would turn a synchronous result into a
+ *   promise, which the method's callers do not expect.
  */
 export function awaitable(method: LockedMethod, result: unknown): PromiseLike<unknown> {
   if (isThenable(result)) return startIfLazy(result);

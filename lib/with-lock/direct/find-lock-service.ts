@@ -42,8 +42,8 @@ function appsFor(instance: object): readonly AppLifecycle[] {
   const openOwners = owners.filter((owner) => open.includes(owner));
   if (openOwners.length > 0) return openOwners;
 
-  // If only closed apps provide the instance, return the last of them, so that its closed service rejects the call. The
-  // instance must not get a lock from an unrelated app that is still open.
+  // Any app that owns the instance is closed by now. Return the last owner anyway, so that its lock service rejects the
+  // call. An unrelated open app must not grant the lock. Only an instance without an owner may use the open apps.
   return owners.length > 0 ? owners.slice(-1) : open;
 }
 

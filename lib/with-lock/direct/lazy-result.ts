@@ -12,33 +12,33 @@ import { watchMissingMembers } from './missing-members.js';
 import { isRefusal, refuseObservable } from './undeclared-observable.js';
 
 /**
- * The generators that callers receive when they `await` a locked method that returns a non-thenable async iterable. The
- * lock is released when that `await` ends, so the generator wraps the iterable and reacquires the lock to iterate.
+ * The generators that we have returned in place of a method's own async iterable.
+ *
+ * In `const rows = await this.rows()`, the lock is released before the caller iterates `rows`. So if the method returns
+ * a non-thenable async iterable, the caller gets a generator that acquires the lock again while it iterates.
  */
 const standIns = new WeakSet<object>();
 
 /**
- * What a direct call returns if the locked method is neither `async` nor `async *`, and does not declare an Observable.
+ * A result that is both a promise and an async iterator. The app gets one from a locked method whose kind of result is
+ * unknown: the method is neither `async` nor `async *`, and does not declare an Observable. The call must return at
+ * once, but the real result only exists after the lock is acquired.
  *
- * The call must return at once, but the method only runs after the lock is acquired. So it is not yet known whether the
- * method returns a promise or an async iterable. This object is both: callers can await it, or iterate it with
- * `for await`. They can do both if the method's result allows both, as Stripe lists, Mongoose queries and execa
- * processes do. Each use acquires the lock, but the method runs only once.
+ * Callers can use `await` or `for await`. They can use both if the real result allows it, as Stripe lists, Mongoose
+ * queries and execa processes do. Each use acquires the lock, but the method runs only once.
  *
- * A tracing wrapper treats this object as a promise, and returns `result.then(…)` to the caller. To keep `for await`
- * working, `then()` also returns a `LazyResult`, which iterates the value that it resolves with.
- *
- * Other members of the method's result, such as `cancel()` or `autoPagingToArray()`, are only available inside the
- * method. If the method returns an Observable, the call is refused (undeclared-observable.ts).
+ * Limits:
+ * - Callers cannot use other members of the real result, such as `cancel()` or `autoPagingToArray()`.
+ * - If the real result is an Observable, the call fails (undeclared-observable.ts).
  */
 export class LazyResult extends Promise<unknown> implements Iteration {
   /** Starts the locked call that settles this promise. Cleared on first use, so that the call starts only once. */
   #run: (() => void) | undefined;
   #iterate: (() => Iteration) | undefined;
   #iteration: Iteration | undefined;
-  /** The method's name, for the log. Only set if its return type is unknown, so it might return an Observable. */
+  /** The method's name, for the log. Only set for a method of unknown return type, which might return an Observable. */
   #undeclared: string | undefined;
-  /** True once a rejection needs no logging: the caller awaited or iterated this result, or it was logged. */
+  /** True once the caller has awaited or iterated this result, or its error was logged. No further log is needed. */
   #isHandled = false;
 
   static {
@@ -66,8 +66,8 @@ export class LazyResult extends Promise<unknown> implements Iteration {
     };
     const awaitedBody: MethodBody = (lock) => {
       const result = bodyOnce(lock);
-      // The method returned another locked method's result. If that resolves to a stand-in generator, return our own
-      // stand-in instead, so that iterating reacquires this method's lock as well as the inner one.
+      // This method returned the result of another locked method. That result may resolve to a generator that acquires
+      // only the other method's lock. Replace it with our own generator, so that iterating holds both locks.
       if (result instanceof LazyResult) {
         return result.then((value) => (standIns.has(value as object) ? standIn() : value));
       }
@@ -97,6 +97,10 @@ export class LazyResult extends Promise<unknown> implements Iteration {
     return lazy;
   }
 
+  /**
+   * Returns another `LazyResult`, because a tracing decorator may hand `result.then(…)` to a caller that uses
+   * `for await`. The loop then iterates the value that the new promise resolves with.
+   */
   override then<Value = unknown, Reason = never>(
     onValue?: ((value: unknown) => Value | PromiseLike<Value>) | null,
     onError?: ((reason: unknown) => Reason | PromiseLike<Reason>) | null,
@@ -137,8 +141,8 @@ export class LazyResult extends Promise<unknown> implements Iteration {
   }
 
   /**
-   * Suppresses the unhandled rejection if the call failed because the method returned an undeclared Observable. The
-   * caller expects an Observable and attaches no `catch()`, so the rejection would crash the process.
+   * Prevents an unhandled rejection for one error: the method returned an Observable without declaring that return
+   * type. Its caller expects an Observable and attaches no `catch()`, so the rejection would crash the process.
    */
   #ignoreIfRefusal(reason: unknown): void {
     if (isRefusal(reason)) this.#ignoreFailure();
@@ -147,9 +151,9 @@ export class LazyResult extends Promise<unknown> implements Iteration {
   /**
    * Logs a rejection that the caller does not handle, instead of letting it crash the process.
    *
-   * Called when the caller reads `pipe` or `subscribe`, which suggests that it expects an Observable and will never
-   * await this promise. `#ignoreIfRefusal()` is not enough: the call can fail before the method returns its Observable,
-   * for example because the lock is already held.
+   * A caller that reads `pipe` or `subscribe` triggers this. That caller probably mistakes this promise for an
+   * Observable, and will never await it. So every error must be caught, even one from before the method runs, such as
+   * "the lock is already held".
    */
   #logFailureIfUnused(): void {
     const target = this.#undeclared;
@@ -192,14 +196,17 @@ class EarlyRequest {
     ignoreFailure(this.#unused);
   }
 
-  /** Returns the acquisition that the constructor started, the first time. After that, starts a new one each time. */
+  /** Acquires the lock. The first call reuses the attempt that the constructor started. Later calls start a new one. */
   readonly acquire = (call: DirectCall): Promise<CallDecision> => {
     const decided = this.#unused ?? this.asCaller(() => acquireForDirectCall(call));
     this.#unused = undefined;
     return decided;
   };
 
-  /** Releases the lock if `acquire` was never called, as when the caller closes the iterator before any `next()`. */
+  /**
+   * Releases the lock that the constructor requested in advance, if nothing has used it. For example, the caller may
+   * close the iterator before the first `next()`, so that the method never runs.
+   */
   releaseIfUnused(): void {
     const release = (decision: CallDecision): unknown =>
       decision.action === 'run' && decision.lock !== undefined ? releaseAfterCall(decision.lock) : undefined;

@@ -12,9 +12,10 @@ type Values = AsyncIterable<unknown, unknown, unknown>;
 type Step = IteratorResult<unknown, unknown>;
 
 /**
- * Runs a method that returns an async iterable, and holds its lock for the whole iteration. `acquire` is called on the
- * first `next()`, which is when a generator's body starts. A `LazyResult` passes in an acquisition that it has already
- * started. The lock is released when the iteration ends or the caller stops.
+ * Runs a method that returns an async iterable, and holds its lock until the iteration ends or the caller stops. As in
+ * any generator, nothing here runs before the first `next()`.
+ *
+ * @param acquire - acquires the lock. Override it to reuse an acquisition that has already started.
  */
 export async function* iterateLocked(call: DirectCall, acquire = acquireForDirectCall): Iteration {
   const decision = await acquire(call);

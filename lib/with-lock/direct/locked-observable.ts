@@ -30,16 +30,12 @@ export function asObservable(value: unknown): Observable<unknown> {
 }
 
 /**
- * One subscription to a locked method. It holds the lock until the method's Observable ends or is unsubscribed from.
- *
- * `await firstValueFrom(…)` continues at the first value, without waiting for completion. As after any awaited call,
- * the lock should be released by then, and a lost lock reported. So the latest value is held back for one microtask. If
- * the Observable completes in that time, the value is only emitted after the release.
+ * One subscription to a locked method. It holds the lock until the method's Observable ends or the subscriber leaves.
  */
 class LockedSubscription {
   /**
-   * The locks that the subscriber held when it subscribed. Values are emitted in this scope, so that the subscriber is
-   * not mistaken for the holder of the method's lock. If it acquires the same key, it waits like any other caller.
+   * The locks that the subscriber held when it subscribed. We put this list back into the async context to emit each
+   * value. Otherwise the subscriber would seem to hold the method's lock, and could not wait for it like other callers.
    */
   readonly #scopeOfSubscriber: Scope | undefined = currentScope();
   readonly #heldBack: unknown[] = [];
@@ -57,7 +53,8 @@ class LockedSubscription {
 
     const body = (lock: Lock | undefined): Promise<unknown> => this.#run(lock);
     callLocked({ ...call, body }, () => asCaller(() => acquireForDirectCall(call, cancellation))).then(
-      // `rest` is an Observable of the held-back last value or, if the call was skipped, the fallback.
+      // Emit what is left. Normally `rest` is an Observable with the last value, if that was delayed until the release.
+      // If the method was skipped, `rest` is the fallback result.
       (rest) => asObservable(rest).subscribe(subscriber),
       (error: unknown) => subscriber.error(error),
     );
@@ -72,8 +69,8 @@ class LockedSubscription {
     const result = asCaller(() => call.body(lock));
     const source = asObservable(isThenable(result) ? await result : result);
 
-    // The source's teardown, such as `finalize()`, runs while the lock is still held. Trigger it in the lock's async
-    // context, even if the subscriber unsubscribes from outside, so that the teardown is recognised as the holder.
+    // Unsubscribing runs the method's cleanup code, such as `finalize()`, while the lock is still held. The subscriber
+    // may unsubscribe from any async context. Switch to the lock's context, so the cleanup code is seen as the holder.
     const scopeOfLock = currentScope();
     const left = new Observable<void>((end) => subscriber.add(() => runInScope(scopeOfLock, () => end.next())));
     const failIfLost = (): void => {
@@ -90,6 +87,13 @@ class LockedSubscription {
     });
   }
 
+  /**
+   * Delays the newest value by one microtask, in case it is the last. If the Observable completes in that time, the
+   * lock is released first, and the value is emitted afterwards.
+   *
+   * This is for `await firstValueFrom(…)`, which resumes as soon as it gets a value. Without the delay, the caller
+   * would resume before the release, and could miss the error for a lost lock.
+   */
   #holdBack(value: unknown): void {
     this.#heldBack.push(value);
     this.#emitAllBut(1);

@@ -14,8 +14,9 @@ const SUBSCRIBER_TIMEOUT_MS = 1_000;
 const dropped = new FinalizationRegistry(warnOnce);
 
 /**
- * For each method, the `FinalizationRegistry` unregister token shared by all its calls until the next microtask. A
- * subscription to one of those calls unregisters them all.
+ * Each method's current batch: the calls made before the next microtask. The value is their shared unregister token for
+ * the `FinalizationRegistry`, which warns about Observables that never had a subscriber. So one subscription cancels
+ * that warning for the whole batch.
  */
 const batches = new Map<LockedMethod, object>();
 
