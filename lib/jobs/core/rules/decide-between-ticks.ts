@@ -239,8 +239,8 @@ function postponeForOwnTimer(view: RecordView, overdue: OverdueTimer): WatchStep
 }
 
 /**
- * Records an interval job's overdue ticks as missed, after a delay. Another replica's interval may be about to fire,
- * and the delay gives that replica time to postpone the next fire time instead.
+ * Records an interval job's overdue ticks as missed, after a delay. On a replica that has been up longer, the interval
+ * may be about to fire. The delay gives that replica time to postpone the next fire time instead.
  */
 function reportMiss(job: Job, view: RecordView, { tick, now, catchesUpAt, grace, fireTime }: OverdueTimer): WatchStep {
   const reportsAt = Math.max(catchesUpAt, tick.due + job.catchUp, fireTime + 2 * grace);

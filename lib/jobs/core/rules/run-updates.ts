@@ -105,7 +105,8 @@ function progressAfterOtherRun(
 export function rememberSuccess(record: JobRecord, end: RunEnd, holdsLock: boolean): JobRecord {
   const { run, ending, manual, followsSameTick = false } = end;
   // The dashboard only offers "Run again" for a tick shown as missed, failed or interrupted. If a tick's first run
-  // succeeds and still holds the lock, the tick was never shown that way, so nothing needs saving.
+  // succeeds and still holds the lock, nothing needs saving. The exception is a manual run with a `due`, which may be
+  // the first run of a missed tick.
   const mayBeOffered = manual?.due !== undefined || run.attempt > 1 || followsSameTick || !holdsLock;
   return ending === 'succeeded' && mayBeOffered ? withReceipt(record, receiptOfSuccess(run.due)) : record;
 }
