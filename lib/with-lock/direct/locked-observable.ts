@@ -53,8 +53,8 @@ class LockedSubscription {
 
     const body = (lock: Lock | undefined): Promise<unknown> => this.#run(lock);
     callLocked({ ...call, body }, () => asCaller(() => acquireForDirectCall(call, cancellation))).then(
-      // Emit what is left. Normally `rest` is an Observable with the last value, if that was delayed until the release.
-      // If the method was skipped, `rest` is the fallback result.
+      // The method's last value may have been held back until the lock was released, so emit it now. If the method was
+      // skipped, `rest` is the fallback result instead.
       (rest) => asObservable(rest).subscribe(subscriber),
       (error: unknown) => subscriber.error(error),
     );

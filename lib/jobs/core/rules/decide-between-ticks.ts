@@ -147,8 +147,8 @@ function decideForTimer(job: Job, view: RecordView, state: WatchState): WatchSte
   const timer = { ...state, period, grace, fireTime: localNextFireTime(view, schedule) };
 
   const step = waitForFireTime(job, view, timer) ?? decideOnOverdueTimer(job, view, timer);
-  // Never wait much longer than one period. Another replica may be running a tick right now. The next tick would then
-  // be due one period from now, and this replica has to check that it starts.
+  // Read the record again after about one period at the latest. Another replica may run the job right now and then die.
+  // The next tick would be due one period from now, and this replica must notice if it does not start.
   return step.kind === 'wait' ? waitUntil(Math.min(step.until, now + period + grace)) : step;
 }
 

@@ -31,7 +31,7 @@ export interface RunEnd {
    * and `previousRun` becomes the last run again.
    */
   readonly miss?: { readonly previousRun: JobRun | undefined } | undefined;
-  /** The options of `runNow()`, if the run came from there. */
+  /** If `runNow()` started this run: the options that were passed to it. */
   readonly manual?: ManualCall | undefined;
   /** Whether the run before this one had the same `due`, as when `runNow()` ran a tick ahead of time. */
   readonly followsSameTick?: boolean;

@@ -1,4 +1,5 @@
-// Pure functions that build the record updates for ticks: advancing the watermark, misses, and the next fire time.
+// Pure functions that build the record updates for ticks. They mark a tick as handled by advancing the watermark,
+// report missed ticks, and set the next fire time.
 import { isTimer, type Job, type Skip, type Tick } from './job.js';
 import type { RecordUpdate } from './record-update.js';
 import { firstUnreportedTick, nextFireTimeOf, nextOpenTick, tickAfter, type RecordView } from './record-view.js';

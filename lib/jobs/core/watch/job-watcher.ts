@@ -119,8 +119,8 @@ export class JobWatcher {
 
   onCallSettled({ name, lock }: Job, tick: Tick): void {
     for (const slot of this.#slotsOf(name)) {
-      // Ignore the tick of an aborted call. Its job may have been removed, and this slot may belong to a new job with
-      // the same name.
+      // `removeJob()` aborts a job's calls. Ignore the tick of an aborted call, because the job that is watched under
+      // this name may be a new one by now.
       if (lock.signal?.aborted !== true) slot.job.noteCall(tick);
 
       if (!waitsForRules(slot)) this.#wake(slot);
