@@ -1,0 +1,21 @@
+# The apps in test/package and the benchmarks pin their versions on purpose, so they are not listed.
+version: 2
+updates:
+  - package-ecosystem: npm
+    directories: [/, /tools/docs-site, /tools/docstrings]
+    schedule: { interval: weekly }
+    # The ranges of the published package stay as wide as they are.
+    versioning-strategy: increase-if-necessary
+    groups:
+      # Nest's packages are peers of each other, so they only install together.
+      nest:
+        patterns: ['@nestjs/*']
+    # "Packages" in MAINTAINING.md has the reasons.
+    ignore:
+      - { dependency-name: '@nestjs/platform-fastify', versions: ['>=12.6.0'] }
+      - { dependency-name: dotenv, update-types: ['version-update:semver-major'] }
+      - { dependency-name: '@types/node', update-types: ['version-update:semver-major'] }
+
+  - package-ecosystem: github-actions
+    directory: /
+    schedule: { interval: monthly }
