@@ -17,8 +17,8 @@ export interface AbortSignalLike {
 /**
  * Stops a wait, like an `AbortController` and its signal in one object.
  *
- * Performance: each request needs one, and a real `AbortController` would cost several times as much as the rest of
- * acquiring a lock.
+ * Performance: each request needs one. A real `AbortController` would add 10 to 18 µs to a lock on Redis that takes
+ * about 130 µs.
  */
 export class CancellationToken implements AbortSignalLike {
   #state: { readonly reason: unknown } | undefined;

@@ -1,6 +1,7 @@
 /*
  * The metadata that Nest's decorators write on classes and methods. Its keys are not part of Nest's API, so all of them
- * are in this file, and have a row in internals.ts.
+ * are in this file. Each has a row in internals.ts, except those of `@Render()`, `@Redirect()` and `@Next()`, on which
+ * no lock depends, and the compiler's `design:` keys.
  */
 
 export const PATH = 'path';
