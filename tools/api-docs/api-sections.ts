@@ -42,8 +42,8 @@ export const OPAQUE_TYPES: ReadonlySet<string> = new Set([
   'OnOneReplicaDecorator',
 ]);
 
-/** Where in `docs` the options of these types are described. options.ts writes the tables. */
-export const OPTION_TABLES: Readonly<Record<string, string>> = {
+/** Where in `docs` the options of these types are described. options.ts writes those sections. */
+export const OPTION_PAGES: Readonly<Record<string, string>> = {
   RedisLockModuleOptions: 'options.md#the-module',
   RedisLockModuleExtras: 'options.md#the-module',
   LockOptions: 'options.md#a-lock',
@@ -140,3 +140,13 @@ export const API_SECTIONS: readonly ApiSection[] = [
     names: 'RedisLockExceptionFilter WithLockInterceptor WithLockDecorator WithLockDecoratorFor',
   },
 ];
+
+export const namesOf = ({ names }: ApiSection): string[] => names.split(/\s+/u);
+
+export const EXPORTED: ReadonlySet<string> = new Set(API_SECTIONS.flatMap(namesOf));
+
+export const isInputType = (name: string): boolean => name.endsWith('Input');
+
+/** Whether the properties of this type are options that an app passes. */
+export const isOptionType = (name: string): boolean =>
+  name.endsWith('Options') || ['LockQuantum', 'ClusterConnection'].includes(name);

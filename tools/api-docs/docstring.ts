@@ -20,7 +20,7 @@ export function tagsOf(node: ts.Node): readonly ts.JSDocTag[] {
   throw new Error(`A docstring in ${node.getSourceFile().fileName} has the unknown tag @${unknown.tagName.text}.`);
 }
 
-/** The text of a property for a table, with its links to the manual. */
+/** The text of a property, with its links to the manual. */
 export function meaningOf(property: ts.PropertySignature): string {
   const text = textOf(property);
   if (text === '') throw new Error(`The public member ${property.name.getText()} has no docstring.`);
@@ -36,18 +36,10 @@ export function commentOf(part: ts.JSDoc | ts.JSDocTag | undefined): string {
   return (ts.getTextOfJSDocComment(part?.comment) ?? '').split('\n\n').map(unwrap).join('\n\n');
 }
 
-export function hasDefault(property: ts.PropertySignature): boolean {
-  return defaultTagOf(property) !== undefined;
-}
-
 export function defaultOf(property: ts.PropertySignature): string {
-  const tag = defaultTagOf(property);
+  const tag = tagsOf(property).find(({ tagName }) => tagName.text === 'default');
   if (tag === undefined) return property.questionToken ? 'none' : 'required';
   return commentOf(tag).replace(LEADING_LITERAL, '`$&`');
-}
-
-function defaultTagOf(node: ts.Node): ts.JSDocTag | undefined {
-  return tagsOf(node).find(({ tagName }) => tagName.text === 'default');
 }
 
 /** One sentence that links to the pages in `docs` that the docstring's `see` tags name, or nothing. */

@@ -4,14 +4,11 @@
 //   <!-- end of options -->
 import ts from 'typescript';
 import { defaultOf, meaningOf, textOf } from './docstring.js';
-import { isPublic, type ExportReader } from './exports.js';
-import { table } from './markdown.js';
+import { isPublic, print, type ExportReader } from './exports.js';
+import { linkToType } from './links.js';
 
 const REGION = /(<!-- options of (.+) -->\n)(?:(?!<!--)[\s\S])*(<!-- end of options -->)/gu;
 const MARKER = /<!--.*(?:options of|end of)/gu;
-
-/** The last paragraph of a docstring states the range if it is not a sentence. */
-const RANGE = /^[^-].*[^.]$/u;
 
 type Layout = (options: readonly ts.PropertySignature[]) => string;
 
@@ -27,22 +24,43 @@ export function fillInOptions(page: string, layout: Layout, reader: ExportReader
 }
 
 /** The whole docstring of each option, for the manual. */
-export const asTable: Layout = (options) => {
-  const rows = options.map((option) => [`\`${option.name.getText()}\``, defaultOf(option), meaningOf(option)]);
-  return table(['Option', 'Default', 'Meaning'], rows);
-};
+export const asSections: Layout = (options) =>
+  options.map((option) => `### \`${option.name.getText()}\`\n\n${describeOption(option, 'api.md')}`).join('\n\n');
 
 /** The first paragraph of each docstring, its list of choices and its range, for llms.txt. */
 export const asList: Layout = (options) => {
   const items = options.map((option) => {
     const [summary, ...details] = textOf(option).split('\n\n');
     const choices = details.filter((paragraph) => paragraph.startsWith('- '));
-    const range = RANGE.test(details.at(-1) ?? '') ? ` ${details.at(-1)}` : '';
-    const head = `- \`${option.name.getText()}\` (default: ${defaultOf(option)}): ${summary}${range}`;
-    return [head, ...choices.map((list) => list.replaceAll(/^/gmu, '  '))].join('\n');
+    const head = `- \`${option.name.getText()}\` (default: ${defaultOf(option)}): ${summary} ${rangeOf(option) ?? ''}`;
+    return [head.trimEnd(), ...choices.map((list) => list.replaceAll(/^/gmu, '  '))].join('\n');
   });
   return items.join('\n');
 };
+
+/** The text below an option's heading. `apiPath` leads from its page to docs/api.md. */
+export function describeOption(option: ts.PropertySignature, apiPath = ''): string {
+  const range = rangeOf(option);
+  const facts = [
+    `**Type:** ${linkToType(typeOf(option), apiPath)}`,
+    option.questionToken ? `**Default:** ${defaultOf(option)}` : '**Required**',
+    ...(range === undefined ? [] : [`**Range:** ${range}`]),
+  ];
+  const paragraphs = meaningOf(option).split('\n\n');
+  return [facts.join(' · '), ...paragraphs.filter((paragraph) => paragraph !== range)].join('\n\n');
+}
+
+/** The last paragraph of a docstring states the range if it is not a sentence. */
+function rangeOf(option: ts.PropertySignature): string | undefined {
+  return /^[^-].*[^.]$/u.exec(textOf(option).split('\n\n').slice(1).at(-1) ?? '')?.[0];
+}
+
+/** A time is declared as a number, but the module, the service and the decorators accept any `Duration` for it. */
+function typeOf(option: ts.PropertySignature): string {
+  if (option.type === undefined) throw new Error(`The option ${option.name.getText()} has no declared type.`);
+  const isTime = rangeOf(option)?.startsWith('Milliseconds');
+  return isTime ? 'Duration' : print(option.type).replace(/ \| undefined$/u, '');
+}
 
 /** The options that an interface declares itself. */
 export function optionsOf(type: ts.Symbol): ts.PropertySignature[] {

@@ -1,20 +1,20 @@
 import { expect, it } from '@jest/globals';
-import { OPTION_TABLES } from '../../../tools/api-docs/api-sections.js';
+import { OPTION_PAGES } from '../../../tools/api-docs/api-sections.js';
 import type { ExportReader } from '../../../tools/api-docs/exports.js';
 import { readPage, renderPages } from '../../../tools/api-docs/generated-pages.js';
 import { anchorOf, headingsOf } from '../../../tools/api-docs/markdown.js';
-import { asTable, fillInOptions } from '../../../tools/api-docs/options.js';
+import { asSections, fillInOptions } from '../../../tools/api-docs/options.js';
 
 it.each([...renderPages()])('%s says what the docstrings say. After a change: npm run surface', (path, text) => {
   expect(readPage(path)).toBe(text);
 });
 
-it.each(Object.entries(OPTION_TABLES))('the table of %s is where docs/api.md links to', (type, target) => {
+it.each(Object.entries(OPTION_PAGES))('the options of %s are where docs/api.md links to', (type, target) => {
   const [page, anchor] = target.split('#');
-  const [beforeTable, afterTable] = readPage(`docs/${page}`).split(new RegExp(`<!-- options of .*\\b${type}\\b`, 'u'));
+  const [before, after] = readPage(`docs/${page}`).split(new RegExp(`<!-- options of .*\\b${type}\\b`, 'u'));
 
-  expect(afterTable).toBeDefined();
-  expect(headingsOf(beforeTable!).map(anchorOf).at(-1)).toBe(anchor);
+  expect(after).toBeDefined();
+  expect(headingsOf(before!).map(anchorOf).at(-1)).toBe(anchor);
 });
 
 it.each([
@@ -23,8 +23,8 @@ it.each([
     '<!-- options of A -->\n<!-- end of option -->\nText\n<!-- options of B -->\n<!-- end of options -->',
   ],
   ['its start is mistyped', '<!-- options of A --> \n<!-- end of options -->'],
-])('a table is neither skipped nor written over other text if %s', (_, page) => {
-  expect(() => fillInOptions(page, asTable, {} as ExportReader)).toThrow('mistyped');
+])('options are neither skipped nor written over other text if %s', (_, page) => {
+  expect(() => fillInOptions(page, asSections, {} as ExportReader)).toThrow('mistyped');
 });
 
 it('docs/api.md covers each entry point of the package', () => {
