@@ -130,7 +130,7 @@ describe('docs/errors.md', () => {
   const page = readExample('docs/errors.md');
 
   it.each(LOCK_CODES)('has the status of %s', (code) => {
-    const [, http, grpc] = new RegExp(`\\| \`${code}\` \\| ([^|]+) \\| ([^|]+) \\|`, 'u').exec(page) ?? [];
+    const [, http, grpc] = new RegExp(`^\\| \`${code}\` \\| ([^|]+) \\| ([^|]+) \\|`, 'mu').exec(page) ?? [];
     for (const [index, { title, by, status }] of ROWS.entries()) {
       if (status === undefined) continue;
       const value = at(received[index]?.[code], status) as number;

@@ -36,8 +36,11 @@ const UPDATES = [
 jest.setTimeout(HEAVY_WORK_LIMIT_MS);
 
 describe('the install commands', () => {
-  it('are the same in the README', () => {
-    expect(blockBelow('README.md', 'nestjs-redis-lock')).toBe(commandsFor('npm').install);
+  it.each([
+    ['README.md', 'nestjs-redis-lock'],
+    ['docs/getting-started.md', 'Install'],
+  ])('are the same in %s', (page, heading) => {
+    expect(blockBelow(page, heading)).toBe(commandsFor('npm').install);
   });
 
   it.each(MANAGERS)('survive a commit, a clone and updates, although git ignores *.tgz: $release', async (manager) => {
