@@ -1,14 +1,16 @@
 // The site is made from the Markdown files where they are, so they need no syntax that a git host would not render.
 import { fileURLToPath } from 'node:url';
+import { tasklist } from '@mdit/plugin-tasklist';
 import { slug } from 'github-slugger';
 import { defineConfig } from 'vitepress';
+import { miniSearch } from './search.js';
 import { readSidebar } from './sidebar.js';
 
 const pathOf = (relative) => fileURLToPath(new URL(relative, import.meta.url));
 const ROOT = pathOf('../../..');
 
-/** Mermaid, and what VitePress 1.6 prebundles. Without an alias, Vite would look for them in the repository's root. */
-const PACKAGES = ['mermaid', 'vue', '@vue/devtools-api', '@vueuse', 'mark.js', 'minisearch'];
+/** What the theme imports, and what VitePress 1.6 prebundles. Without an alias, Vite would look for them in the repository's root. */
+const PACKAGES = ['mermaid', 'stemmer', 'vue', '@vue/devtools-api', '@vueuse', 'mark.js', 'minisearch'];
 
 export default defineConfig({
   title: 'nestjs-redis-lock',
@@ -25,13 +27,14 @@ export default defineConfig({
     anchor: { slugify: slug },
     // Otherwise a key template such as {0} at the end of a line would become an HTML attribute.
     attrs: { disable: true },
-    config: (markdown) => markdown.use(linkReadmeToHome).use(drawDiagrams),
+    config: (markdown) =>
+      markdown.use(tasklist, { disabled: false }).use(linkReadmeToHome).use(drawDiagrams).use(shortenOutline),
   },
 
   themeConfig: {
     sidebar: readSidebar(ROOT),
-    outline: [2, 3],
-    search: { provider: 'local', options: { miniSearch: { searchOptions: { boostDocument: weightOf } } } },
+    outline: [2, 4],
+    search: { provider: 'local', options: { miniSearch } },
   },
 
   vite: {
@@ -40,18 +43,10 @@ export default defineConfig({
     resolve: {
       alias: PACKAGES.map((name) => ({ find: name, replacement: pathOf(`../node_modules/${name}`) })),
     },
-    optimizeDeps: { include: ['mermaid'], entries: [] },
+    optimizeDeps: { include: ['mermaid', 'stemmer'], entries: [] },
     server: { watch: { ignored: [`${ROOT}.cache/**`, `${ROOT}dist/**`] } },
   },
 });
-
-/**
- * Ranks pages that explain a term above those that only mention it. VitePress sends this function's source to the
- * browser, so it cannot use other variables.
- */
-function weightOf(url) {
-  return /\/(?:api|benchmarks|design|CHANGELOG)\.html/u.test(url) ? 0.5 : 1;
-}
 
 /** `rewrites` moves a page, but not the links to it. */
 function linkReadmeToHome(markdown) {
@@ -67,4 +62,23 @@ function drawDiagrams({ renderer: { rules }, utils }) {
       ? `<MermaidDiagram source="${utils.escapeHtml(content)}" />`
       : fence(tokens, index, ...rest);
   };
+}
+
+/**
+ * The outline is too narrow for `RedisLockService.forceRelease()`, and already lists each member below its type. So the
+ * type in a member's heading gets the class that VitePress leaves out of the outline.
+ */
+function shortenOutline({ core }) {
+  core.ruler.push('shorten-outline', ({ tokens, Token }) => {
+    const headings = tokens.filter((token, index) => token.type === 'inline' && tokens[index - 1].tag === 'h4');
+    for (const { children } of headings) {
+      const [, type, member] = /^(\w+\.)(.+)/u.exec(children[0].content) ?? [];
+      if (type === undefined) continue;
+
+      children[0].content = member;
+      children.unshift(
+        Object.assign(new Token('html_inline', '', 0), { content: `<span class="ignore-header">${type}</span>` }),
+      );
+    }
+  });
 }

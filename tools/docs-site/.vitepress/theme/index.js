@@ -1,4 +1,5 @@
 import DefaultTheme from 'vitepress/theme';
+import '../search.js';
 import MermaidDiagram from './MermaidDiagram.vue';
 import './style.css';
 
