@@ -1,23 +1,25 @@
 // Follows the advice about jobs and shutdowns, beside the mistake that it prevents.
-import { beforeEach, describe, expect, it } from '@jest/globals';
-import { Injectable, type Type } from '@nestjs/common';
+import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { Injectable, type Provider, type Type } from '@nestjs/common';
 import { Cron, ScheduleModule } from '@nestjs/schedule';
-import {
-  LockBackendError,
-  LockLostError,
-  OnOneReplica,
-  RedisLockService,
-  WithLock,
-  type Lock,
-} from 'nestjs-redis-lock';
+import type { TestingModule } from '@nestjs/testing';
+import { LockBackendError, LockLostError, OnOneReplica, RedisLockService, type Lock } from 'nestjs-redis-lock';
+import { RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { PriceImport } from '../../../sample/recipes/nightly-job/price-import.js';
 import { Warehouse } from '../../../sample/recipes/nightly-job/warehouse.js';
 import { Checkpoint } from '../../support/checkpoint.js';
+import { cleanUp } from '../../support/clean-up.js';
 import { eventually } from '../../support/eventually.js';
 import { startContext, type NestContextOptions } from '../../support/nest-context.js';
 import { startRedis } from '../../support/redis-server.js';
+import { startModule } from '../../support/start-module.js';
+import { WARM_UP } from '../../support/timeouts.mjs';
 import { uniqueKey } from '../../support/unique-key.js';
 import { untilWaiting } from '../../support/until-waiting.js';
+import { Rates, RatesJob } from '../examples/rates-job.js';
+import { ReportJobs, ReportWriter } from '../examples/report-jobs.js';
+
+const MINUTE = 60_000;
 
 let work: Checkpoint;
 let done: string[];
@@ -37,6 +39,17 @@ async function writeReport(name: string, signal?: AbortSignal): Promise<void> {
 function startReplica(providers: NestContextOptions['providers'] = [], lock: NestContextOptions['lock'] = {}) {
   const imports = [ScheduleModule.forRoot({ cronJobs: false })];
   return startContext({ imports, providers, lock: { keyPrefix, shutdownGrace: 60_000, ...lock } });
+}
+
+/** Sets a fake clock to a minute before the full hour, for the tests of the enclosing block. */
+function useFakeClock(): void {
+  beforeEach(() => void jest.useFakeTimers({ now: new Date('2030-01-01T11:59:00Z') }));
+  afterEach(() => void jest.useRealTimers());
+}
+
+/** Starts an app whose cron jobs fire. Its locks are in memory, because Redis does not follow a fake clock. */
+async function startScheduler(providers: Provider[]): Promise<TestingModule> {
+  return startModule({ imports: [ScheduleModule.forRoot(), RedisLockTestingModule.forRoot()], providers });
 }
 
 describe('a deploy during a job', () => {
@@ -120,25 +133,11 @@ describe('a deploy during locked work', () => {
 });
 
 describe('two jobs with a common key', () => {
-  @Injectable()
-  class Reports {
-    @Cron('0 3 * * *', { timeZone: 'UTC' })
-    @OnOneReplica('daily-report', { ttl: '2m' })
-    @WithLock('reports', { ttl: '2m', wait: '1h', backendWait: '1h' })
-    async daily(): Promise<void> {
-      await writeReport('daily');
-    }
-
-    @Cron('0 3 * * 1', { timeZone: 'UTC' })
-    @OnOneReplica('weekly-report')
-    @WithLock('reports', { wait: '1h' })
-    async weekly(): Promise<void> {
-      await writeReport('weekly');
-    }
-  }
+  const reports = [ReportJobs, { provide: ReportWriter, useValue: { write: writeReport } }];
 
   it('both run, one at a time, with their own names and the lock below', async () => {
-    const [first, second] = [await startReplica([Reports]), await startReplica([Reports])];
+    const [first, second] = [await startReplica(reports), await startReplica(reports)];
+    cleanUp(() => work.open());
     const daily = first.locks.runNow('daily-report');
     await work.arrived();
 
@@ -153,30 +152,142 @@ describe('two jobs with a common key', () => {
   it('keep waiting through a Redis restart that outlasts the default backendWait', async () => {
     const redis = await startRedis({ args: ['--appendonly', 'yes', '--appendfsync', 'always'] });
     const other = await startReplica([], { connection: redis.url });
-    const { locks } = await startReplica([Reports], { connection: redis.url, defaults: { backendWait: 2_000 } });
+    const { locks } = await startReplica(reports, { connection: redis.url, defaults: { backendWait: 2_000 } });
     const holder = await other.locks.acquire('reports');
-    const daily = locks.runNow('daily-report');
-    await untilWaiting(locks, 'reports');
+    cleanUp(() => work.open());
+    const runs = [locks.runNow('daily-report'), locks.runNow('weekly-report')];
+    await untilWaiting(locks, 'reports', 2);
 
     await redis.kill();
     await expect(locks.acquire('reports')).rejects.toThrow(LockBackendError);
     await redis.restart();
     await eventually(() => other.locks.inspect('reports'));
     work.open();
-    await Promise.all([holder.release(), daily]);
+    await Promise.all([holder.release(), ...runs]);
 
-    expect(done).toEqual(['daily']);
+    expect([done.toSorted(), work.mostInside]).toEqual([['daily', 'weekly'], 1]);
   });
 
   it('lose a tick if one has the key as its name', async () => {
-    const { locks } = await startReplica([Reports]);
+    const { locks } = await startReplica(reports);
     const daily = locks.runNow('daily-report');
     await work.arrived();
 
-    await locks.runOnce('reports', { due: new Date() }, () => writeReport('weekly'));
+    await locks.runOnce('reports', { due: new Date() }, () => done.push('weekly'));
     work.open();
     await daily;
 
     expect(done).toEqual(['daily']);
+  });
+});
+
+describe('a job that also runs at startup', () => {
+  const ratesJob = (download = () => writeReport('rates')) => [RatesJob, { provide: Rates, useValue: { download } }];
+  const longLease = { defaults: { ...WARM_UP, ttl: 10 * MINUTE } };
+
+  it('runs again on each replica of a rolling deploy', async () => {
+    work.open();
+    const first = await startReplica(ratesJob(), longLease);
+    await eventually(async () => done.length === 1 && !(await first.locks.inspect('rates')));
+
+    await startReplica(ratesJob(), longLease);
+
+    await eventually(() => done.length === 2);
+  });
+
+  it('is skipped with a warning while another replica runs it', async () => {
+    await startReplica(ratesJob(), longLease);
+    await work.arrived();
+
+    const { log } = await startReplica(ratesJob(), longLease);
+    cleanUp(() => work.open());
+    await eventually(() => log.at('warn').some((line) => line.includes('"rates"')));
+
+    expect(work.arrivals).toBe(1);
+  });
+
+  it('lets the app start while Redis is down, and runs when Redis is back', async () => {
+    work.open();
+    const redis = await startRedis();
+    await redis.kill();
+
+    const { locks } = await startReplica(ratesJob(), { connection: redis.url, defaults: { backendWait: 100 } });
+    await expect(locks.acquire('other', { backendWait: 2_000 })).rejects.toThrow(LockBackendError);
+    expect(done).toEqual([]);
+    await redis.restart();
+
+    await eventually(() => done.length === 1);
+  });
+
+  it('does not hold up a shutdown while it waits for Redis', async () => {
+    const redis = await startRedis();
+    await redis.kill();
+    const { app, locks } = await startReplica(ratesJob(), { connection: redis.url, shutdownGrace: 10 * MINUTE });
+    await expect(locks.acquire('other', { backendWait: 100 })).rejects.toThrow(LockBackendError);
+
+    await app.close();
+
+    expect(work.arrivals).toBe(0);
+  });
+
+  it('logs its error, and the app keeps running', async () => {
+    const { locks, log } = await startReplica(
+      ratesJob(() => Promise.reject(new Error('no rates today'))),
+      longLease,
+    );
+
+    await eventually(() => log.at('error').includes('no rates today'));
+
+    await eventually(async () => (await locks.lastRun('rates'))?.state === 'failed');
+  });
+
+  describe('on a fake clock', () => {
+    useFakeClock();
+
+    it('runs a tick that is due meanwhile afterwards', async () => {
+      await startScheduler(ratesJob());
+
+      await jest.advanceTimersByTimeAsync(5 * MINUTE);
+      expect(work.arrivals).toBe(1);
+      work.open();
+      await jest.advanceTimersByTimeAsync(MINUTE);
+
+      expect([done, work.mostInside]).toEqual([['rates', 'rates'], 1]);
+    });
+  });
+});
+
+describe('a deploy during a job that ignores run.signal', () => {
+  useFakeClock();
+
+  it.each([
+    { outcome: 'ends after shutdownGrace', waitForCompletion: false, isCutOff: true },
+    { outcome: 'waits for a job with waitForCompletion', waitForCompletion: true, isCutOff: false },
+  ])('$outcome', async ({ waitForCompletion, isCutOff }) => {
+    @Injectable()
+    class Export {
+      signals: Record<string, AbortSignal | undefined> = {};
+
+      constructor(private readonly locks: RedisLockService) {}
+
+      @Cron('0 * * * *', { timeZone: 'UTC', waitForCompletion })
+      @OnOneReplica('export')
+      async run(): Promise<void> {
+        this.signals = { run: this.locks.currentRun()?.signal, lock: this.locks.current('export')?.signal };
+        await writeReport('export');
+      }
+    }
+    const app = await startScheduler([Export]);
+    await jest.advanceTimersByTimeAsync(2 * MINUTE);
+    const { run, lock } = app.get(Export).signals;
+
+    const onClosed = jest.fn();
+    const closed = app.close().then(onClosed);
+    await jest.advanceTimersByTimeAsync(MINUTE);
+    const seen = { run: run?.aborted, lock: lock?.aborted, isClosed: onClosed.mock.calls.length > 0 };
+    work.open();
+    await Promise.all([closed, jest.advanceTimersByTimeAsync(MINUTE)]);
+
+    expect(seen).toEqual({ run: true, lock: isCutOff, isClosed: isCutOff });
   });
 });
