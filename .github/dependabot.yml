@@ -6,10 +6,16 @@ updates:
     schedule: { interval: weekly }
     # The ranges of the published package stay as wide as they are.
     versioning-strategy: increase-if-necessary
+    # The packages in a group depend on each other's versions.
     groups:
-      # Nest's packages are peers of each other, so they only install together.
       nest:
         patterns: ['@nestjs/*']
+      opentelemetry:
+        patterns: ['@opentelemetry/*']
+      jest:
+        patterns: [jest, 'jest-*', '@jest/*']
+      oxlint:
+        patterns: ['oxlint*']
     # "Packages" in MAINTAINING.md has the reasons.
     ignore:
       - { dependency-name: '@nestjs/platform-fastify', versions: ['>=12.6.0'] }

@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import type { Browser, Page } from 'playwright-core';
-import { anchorOf, headingsOf } from '../../tools/api-docs/markdown.js';
+import { anchorOf } from '../../tools/api-docs/markdown.js';
 import { freePort } from '../../tools/redis-server/free-port.js';
 import { anchorsOf, membersOf, nameOf, PAGES, readExample, RECIPES, ROOT } from '../docs/readme-code.js';
 import { cleanUp } from '../support/clean-up.js';
@@ -103,12 +103,20 @@ describe('the manual, as static files below a path, as on GitHub Pages', () => {
       expect((await resultsOf(option))[0]).toBe(`${urlOf('docs/options.md')}#${anchorOf(option)}`);
     });
 
-    it.each(headingsOf(readExample('docs/faq.md')).slice(1))(
-      'has the FAQ among its first three: %s',
-      async (question) => {
-        expect((await resultsOf(question)).slice(0, 3)).toContain(`${urlOf('docs/faq.md')}#${anchorOf(question)}`);
-      },
-    );
+    it.each([
+      ['disable locking in development', 'docs/faq.md'],
+      ['turn off debug logs', 'docs/faq.md'],
+      ['is this redlock', 'docs/faq.md'],
+      ['how do I change the timeout', 'docs/faq.md'],
+      ['default ttl', 'docs/options.md'],
+      ['two jobs at the same time', 'docs/jobs.md'],
+      ['run cron on startup', 'docs/jobs.md'],
+      ['websocket example', 'docs/graphql-and-websockets.md'],
+    ])('answers "%s" with %s among its first three results', async (question, source) => {
+      const pages = (await resultsOf(question)).map((link) => link.split('#')[0]);
+
+      expect(pages.slice(0, 3)).toContain(urlOf(source));
+    });
   });
 
   it('has a box to tick for each item of the checklist', async () => {

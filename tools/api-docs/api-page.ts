@@ -16,7 +16,7 @@ import { codeOf, examplesOf } from './examples.js';
 import { ENTRY_POINTS, isOfLib, isPublic, nameOf, print, type ExportReader } from './exports.js';
 import { headingOf, link, linkToExport, linkToType } from './links.js';
 import { codeBlock, table } from './markdown.js';
-import { describeOption, optionsOf } from './options.js';
+import { declaredTypeOf, describeOption, optionsOf } from './options.js';
 
 /** Longer signatures and unions are printed with one part on each line. */
 const LINE_LENGTH = 110;
@@ -149,10 +149,12 @@ function renderProperties(owner: ts.Symbol, properties: readonly ts.Symbol[], ch
   if (properties.length === 0) return inherited;
 
   if (isOptionType(owner.name)) {
-    const options = properties.flatMap((property) => [
-      `#### \`${owner.name}.${property.name}\``,
-      describeOption(declarationOf(property)),
-    ]);
+    const options = properties
+      .map(declarationOf)
+      .flatMap((option) => [
+        `#### \`${owner.name}.${option.name.getText()}\``,
+        describeOption(option, linkToType(declaredTypeOf(option))),
+      ]);
     return [...inherited, ...options];
   }
 

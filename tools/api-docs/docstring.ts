@@ -38,7 +38,7 @@ export function commentOf(part: ts.JSDoc | ts.JSDocTag | undefined): string {
 
 export function defaultOf(property: ts.PropertySignature): string {
   const tag = tagsOf(property).find(({ tagName }) => tagName.text === 'default');
-  if (tag === undefined) return property.questionToken ? 'none' : 'required';
+  if (tag === undefined) return property.questionToken ? 'none' : 'none, the option is required';
   return commentOf(tag).replace(LEADING_LITERAL, '`$&`');
 }
 

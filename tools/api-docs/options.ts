@@ -24,8 +24,13 @@ export function fillInOptions(page: string, layout: Layout, reader: ExportReader
 }
 
 /** The whole docstring of each option, for the manual. */
-export const asSections: Layout = (options) =>
-  options.map((option) => `### \`${option.name.getText()}\`\n\n${describeOption(option, 'api.md')}`).join('\n\n');
+export const asSections: Layout = (options) => {
+  const sections = options.flatMap((option) => [
+    `### \`${option.name.getText()}\``,
+    describeOption(option, linkToType(acceptedTypeOf(option), 'api.md')),
+  ]);
+  return sections.join('\n\n');
+};
 
 /** The first paragraph of each docstring, its list of choices and its range, for llms.txt. */
 export const asList: Layout = (options) => {
@@ -38,13 +43,13 @@ export const asList: Layout = (options) => {
   return items.join('\n');
 };
 
-/** The text below an option's heading. `apiPath` leads from its page to docs/api.md. */
-export function describeOption(option: ts.PropertySignature, apiPath = ''): string {
+/** The text below an option's heading. `type` is Markdown. */
+export function describeOption(option: ts.PropertySignature, type: string): string {
   const range = rangeOf(option);
   const facts = [
-    `**Type:** ${linkToType(typeOf(option), apiPath)}`,
-    option.questionToken ? `**Default:** ${defaultOf(option)}` : '**Required**',
-    ...(range === undefined ? [] : [`**Range:** ${range}`]),
+    `**Type:** ${type}`,
+    `**Default:** ${defaultOf(option)}`,
+    ...(range === undefined ? [] : [`**Accepts:** ${range}`]),
   ];
   const paragraphs = meaningOf(option).split('\n\n');
   return [facts.join(' · '), ...paragraphs.filter((paragraph) => paragraph !== range)].join('\n\n');
@@ -56,10 +61,13 @@ function rangeOf(option: ts.PropertySignature): string | undefined {
 }
 
 /** A time is declared as a number, but the module, the service and the decorators accept any `Duration` for it. */
-function typeOf(option: ts.PropertySignature): string {
+function acceptedTypeOf(option: ts.PropertySignature): string {
+  return rangeOf(option)?.startsWith('Milliseconds') ? 'Duration' : declaredTypeOf(option);
+}
+
+export function declaredTypeOf(option: ts.PropertySignature): string {
   if (option.type === undefined) throw new Error(`The option ${option.name.getText()} has no declared type.`);
-  const isTime = rangeOf(option)?.startsWith('Milliseconds');
-  return isTime ? 'Duration' : print(option.type).replace(/ \| undefined$/u, '');
+  return print(option.type).replace(/ \| undefined$/u, '');
 }
 
 /** The options that an interface declares itself. */

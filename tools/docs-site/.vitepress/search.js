@@ -8,7 +8,7 @@ import { stemmer } from 'stemmer';
 const STOP_WORDS = new Set(
   `a about am an and any are as at be but by can could did do does for from get gets got has have how i if in instead
   into is it its me my of on or our should so some something that the their them then there these they this to use
-  using vs was we what when where which while who why will with would you your`.split(/\s+/u),
+  vs was we what when where which while who why will with would you your`.split(/\s+/u),
 );
 
 /** The manual's word for a word that people type instead. */
