@@ -4,11 +4,12 @@
 // `searchTermOf()` is a global, and the theme imports this file to define it in the browser too.
 import { stemmer } from 'stemmer';
 
-/** People type whole questions, and these words would favor the longest sections. */
+/** People type whole questions, and these words would favor long sections, or titles such as "Add alerts". */
 const STOP_WORDS = new Set(
-  `a about am an and any are as at be but by can could did do does for from get gets got has have how i if in instead
-  into is it its me my of on or our should so some something that the their them then there these they this to use
-  vs was we what when where which while who why will with would you your`.split(/\s+/u),
+  `a about add am an and any are as at be but by can could did do does example for from get gets getting got has
+  have how i if in instead into is it its make me much my need of on only or our should so some something that the
+  their them then there these they this to use vs was we what when where which while who why will with work
+  working works would you your`.split(/\s+/u),
 );
 
 /** The manual's word for a word that people type instead. */
