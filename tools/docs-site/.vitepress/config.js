@@ -9,7 +9,10 @@ import { readSidebar } from './sidebar.js';
 const pathOf = (relative) => fileURLToPath(new URL(relative, import.meta.url));
 const ROOT = pathOf('../../..');
 
-/** What the theme imports, and what VitePress 1.6 prebundles. Without an alias, Vite would look for them in the repository's root. */
+/**
+ * What the theme imports, and what VitePress 1.6 prebundles. Without an alias, Vite would look for them in the
+ * repository's root.
+ */
 const PACKAGES = ['mermaid', 'stemmer', 'vue', '@vue/devtools-api', '@vueuse', 'mark.js', 'minisearch'];
 
 export default defineConfig({
