@@ -49,11 +49,13 @@ function entriesOf({ tunedPoll, isOursOnly }) {
   return { ours: ['ours 0'], ...(!isOursOnly && rivals), ...ofClones };
 }
 
+const useOwnKeys = (worker, key) => worker.ask('useOwnKeys', { key, callers: 50, ms: 500 });
+
 /** The crews take turns, so none of them has been idle for long when the first round begins. */
-async function warmUp(crews) {
-  const useOwnKeys = (worker) => worker.ask('useOwnKeys', { key: `bench:${(serial += 1)}`, callers: 50, ms: 500 });
+async function warmUp(crews, exercise = useOwnKeys) {
+  const takeTurn = (worker) => exercise(worker, `bench:${(serial += 1)}`);
   const endAt = now() + WARM_UP_MS;
-  while (now() < endAt) for (const crew of crews.values()) await Promise.all(crew.map(useOwnKeys));
+  while (now() < endAt) for (const crew of crews.values()) await Promise.all(crew.map(takeTurn));
 }
 
 /** Resolves with the figures of all rounds, for each entry. */
@@ -71,7 +73,7 @@ async function play(scene, entries) {
     for (const contestant of new Set(entries.map((entry) => entry.split(' ')[0]))) {
       crews.set(contestant, await Promise.all(Array.from({ length: scene.processes }, () => startWorker(contestant))));
     }
-    await warmUp(crews);
+    await warmUp(crews, scene.warmUp);
 
     return await playInTurns(entries, rounds, (entry) => {
       const [contestant, poll] = entry.split(' ');

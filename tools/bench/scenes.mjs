@@ -7,6 +7,7 @@ const BARRIER_MS = 20;
 
 /** What the scenes measure. Only the first figure of a scene decides which other library is the best. */
 export const FIGURES = {
+  time: { title: 'time per lock, ms' },
   rate: { title: 'locks a second', isMoreBetter: true },
   cpu: { title: 'CPU of the app per lock, µs' },
   slowest: { title: 'p99 of the wait, ms' },
@@ -22,9 +23,19 @@ export const FIGURES = {
  * - `tunedPoll`: the polling interval of the other libraries when they are tuned, in ms. Without it, no caller waits
  * - `isNear`: Redis is on loopback, without the proxy
  * - `isOursOnly`: no other library plays
+ * - `warmUp(worker, key)`: one turn of the warm-up. By default, 50 callers acquire and release a key each
  * - `play({ key, poll, workers, startWorker, server })`: plays one round, and resolves with its figures
  */
 export const SCENES = {
+  request: {
+    title: '`withLock()` on a free key, one caller who pauses for 10 ms, Redis on loopback',
+    processes: 1,
+    isNear: true,
+    warmUp: (worker, key) => worker.ask('timeCalls', { key, pauseMs: 0, ms: 500 }),
+    async play({ key, workers: [worker] }) {
+      return { time: median(await worker.ask('timeCalls', { key, pauseMs: 10, ms: 1_000 })) };
+    },
+  },
   'keys-1': ownKeys(1),
   'keys-20': ownKeys(20),
   'keys-50': ownKeys(50),

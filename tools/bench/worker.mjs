@@ -23,10 +23,19 @@ const client = new Redis(url).on('error', () => undefined);
 // A build that `--before` names plays under its package name.
 const isClone = !(contestant in CONTESTANTS);
 const { setup } = await import(`./contestants/${isClone ? 'ours' : contestant}.mjs`);
-const acquire = await (isClone ? setup(client, contestant) : setup(client));
+const { acquire, withLock = acquireAround } = await (isClone ? setup(client, contestant) : setup(client));
 
 const sleepUntil = (time) => sleep(Math.max(0, time - now()));
 const crowdOf = (callers, caller) => Promise.all(Array.from({ length: callers }, (_, index) => caller(index)));
+
+async function acquireAround(key, terms, callback) {
+  const release = await acquire(key, terms);
+  try {
+    return await callback();
+  } finally {
+    await release();
+  }
+}
 
 /** Resolves with when the caller asked for the lock, and from when until when it worked. */
 async function work(key, { workMs, wait = LONG_MS, poll }) {
@@ -54,6 +63,20 @@ answer({
     });
     const { user, system } = process.cpuUsage(cpuBefore);
     return { locks, tookMs: now() - begin, cpuUs: user + system };
+  },
+
+  /** One caller locks a new key around an empty callback, again and again. Resolves with the duration of each call. */
+  async timeCalls({ key, pauseMs, ms }) {
+    const endAt = now() + ms;
+    const times = [];
+
+    while (now() < endAt) {
+      if (pauseMs > 0) await sleep(pauseMs);
+      const calledAt = now();
+      await withLock(`${key}:${times.length}`, { ttl: LONG_MS, wait: 1_000, poll: 10 }, async () => undefined);
+      times.push(now() - calledAt);
+    }
+    return times;
   },
 
   /** All callers want one key, again and again. A caller that still waits when the round ends gives up. */

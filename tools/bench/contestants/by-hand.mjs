@@ -6,9 +6,11 @@ const COMPARE_AND_DELETE =
 /** The least that a lock can cost if nobody waits for it. It has no renewal, deadline, fencing token or queue. */
 export function setup(client) {
   client.defineCommand('compareAndDelete', { numberOfKeys: 1, lua: COMPARE_AND_DELETE });
-  return async (key, { ttl }) => {
-    const token = randomUUID();
-    if ((await client.set(key, token, 'PX', ttl, 'NX')) !== 'OK') throw new Error('taken');
-    return () => client.compareAndDelete(key, token);
+  return {
+    async acquire(key, { ttl }) {
+      const token = randomUUID();
+      if ((await client.set(key, token, 'PX', ttl, 'NX')) !== 'OK') throw new Error('taken');
+      return () => client.compareAndDelete(key, token);
+    },
   };
 }

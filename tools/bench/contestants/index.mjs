@@ -1,6 +1,8 @@
 /**
- * What takes part. The module with the same name exports `setup(client)`, which resolves with `acquire(key, { ttl, wait, poll })`.
- * That acquires the lock and resolves with a function that releases it. Times are in ms.
+ * What takes part. The module with the same name exports `setup(client)`, which resolves with these functions:
+ *
+ * - `acquire(key, { ttl, wait, poll })` acquires the lock, and resolves with a function that releases it. Times are in ms.
+ * - `withLock(key, terms, callback)` is optional. Without it, the worker acquires and releases around the callback.
  *
  * `poll` is the default polling interval of the version in package.json.
  */

@@ -7,8 +7,11 @@ export async function setup(connection, packageName = 'nestjs-redis-lock') {
   const module = RedisLockModule.forRoot({ connection });
   const app = await NestFactory.createApplicationContext(module, { logger: ['error', 'warn'] });
   const locks = app.get(RedisLockService);
-  return async (key, { ttl, wait }) => {
-    const lock = await locks.acquire(key, { ttl, wait });
-    return () => lock.release();
+  return {
+    async acquire(key, { ttl, wait }) {
+      const lock = await locks.acquire(key, { ttl, wait });
+      return () => lock.release();
+    },
+    withLock: (key, { ttl, wait }, callback) => locks.withLock(key, { ttl, wait }, callback),
   };
 }

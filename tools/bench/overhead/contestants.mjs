@@ -13,7 +13,7 @@ function byHand() {
   let acquire;
   return {
     imports({ url }) {
-      acquire = setupByHand(new Redis(url));
+      acquire = setupByHand(new Redis(url)).acquire;
       return [];
     },
     lockById:
