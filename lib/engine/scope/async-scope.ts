@@ -10,8 +10,12 @@ export interface ScopeMarker {
   readonly lock: Lock | undefined;
   /** Set by `runWithMarker()`, for `runAgain()`. */
   scope: Scope | undefined;
-  /** Called before nested code acquires a key of `lock`. The call may release `lock` for that code. */
-  onReentry?(): void;
+  /**
+   * Called before nested code acquires a key of `lock`. The call may release `lock` for that code.
+   *
+   * @param willWait - whether that code waits if `lock` stays held, instead of sharing it or failing.
+   */
+  onReentry?(willWait: boolean): void;
 }
 
 /** One level of the async context. It holds a lock or a marker, and links to the level around it. */
@@ -125,8 +129,8 @@ export function findMarker<T extends ScopeMarker>(matches: (marker: ScopeMarker)
 }
 
 /** Notifies the running call whose lock this is, if there is one. */
-export function notifyOfReentry(lock: Lock): void {
-  findMarker((marker): marker is ScopeMarker => marker.lock === lock && !marker.isOver)?.onReentry?.();
+export function notifyOfReentry(lock: Lock, willWait: boolean): void {
+  findMarker((marker): marker is ScopeMarker => marker.lock === lock && !marker.isOver)?.onReentry?.(willWait);
 }
 
 /** The innermost lock of the engine that has all `keys` and is not released. */

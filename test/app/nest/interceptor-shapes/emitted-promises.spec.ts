@@ -21,6 +21,7 @@ import { Checkpoint } from '../../../support/checkpoint.js';
 import { eventually } from '../../../support/eventually.js';
 import { PLATFORMS, startHttpApp, type HttpApp } from '../../../support/http-app.js';
 import { startHybridApp } from '../../../support/hybrid-app.js';
+import { untilWaiting } from '../../../support/until-waiting.js';
 import { lazy } from './shapes.js';
 
 let app: HttpApp;
@@ -205,6 +206,51 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     afterwards = () => app.locks.withLock('shop', () => 'audited');
     await start([AsyncMap, WithLock('shop'), WithLock('order:{0}')]);
     expect(await paid()).toBe('audited');
+  });
+
+  it.each([
+    ['shop', 'order:{0}'],
+    ['order:{0}', 'shop'],
+  ])('map(async …) does not deadlock with a request that waits for the stacked keys %s and %s', async (...keys) => {
+    afterwards = () => commit.pass().then(() => app.locks.withLock('shop', () => 'audited'));
+    await start([AsyncMap, ...keys.map((key) => WithLock(key))]);
+    const first = paid();
+    await commit.arrived();
+    const second = paid();
+    await untilWaiting(app.locks, 'shop');
+
+    commit.open();
+    expect(await Promise.all([first, second])).toEqual(['audited', 'audited']);
+  });
+
+  describe('before its first await, map(async …)', () => {
+    const ImmediateMap = Intercept((next) => next.handle().pipe(map((value) => afterwards(value))));
+
+    it.each(['order:{0}', 'order:{params.id}'])("can lock the key %s again with reentry: 'wait'", async (key) => {
+      afterwards = () => app.locks.withLock('order:7', () => 'audited', { reentry: 'wait' });
+      await start([ImmediateMap, WithLock(key)]);
+      expect(await paid()).toBe('audited');
+    });
+
+    it("can share the handler's lock, which stays held", async () => {
+      afterwards = () =>
+        app.locks.withLock('order:7', () => nextTurn(), { reentry: 'share' }).then(() => app.takenKeys());
+      await start([ImmediateMap, WithLock('order:{0}')]);
+      expect(await (await pay()).json()).toEqual(['order:7']);
+    });
+  });
+
+  it('map(async …) below the decorator runs after the release, and outside an outer timeout', async () => {
+    const timeout = new Subject<void>();
+    const outer = Intercept((next) => next.handle().pipe(takeUntil(timeout)));
+    await start([WithLock('order:{0}'), AsyncMap, outer]);
+    const response = paid();
+    await commit.arrived();
+    timeout.error(new Error('timeout'));
+    expect(await app.takenKeys()).toEqual([]);
+
+    commit.open();
+    expect(await response).toBe('paid');
   });
 
   it.each(['shop', 'order:7'])('map(async …) only gets %s once a handler with @Res() has responded', async (key) => {
