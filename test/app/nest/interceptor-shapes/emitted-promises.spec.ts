@@ -277,6 +277,21 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     expect(await (await pay()).json()).toEqual(['LOCK_REENTRY', 'order:7']);
   });
 
+  it('a transaction keeps its lock if background work for the same key is queued just before it', async () => {
+    let background: Promise<number> | undefined;
+    const interceptor = Intercept((next) => {
+      background = app.locks.withLock('orders', () => commit.inside, { reentry: 'wait' });
+      return of(commit.pass().then(() => lastValueFrom(next.handle())));
+    });
+    await start([interceptor, WithLock('orders')]);
+    const response = paid();
+    await commit.arrived();
+    expect(await app.locks.inspect('orders')).toMatchObject({ waiting: 1 });
+
+    commit.open();
+    expect([await response, await background]).toEqual(['paid', 0]);
+  });
+
   it('a lazy query only runs if it is the last value', async () => {
     const ran: string[] = [];
     const queries = ['first', 'last'].map((name) => lazy(async () => ran.push(name)));
