@@ -27,6 +27,10 @@ export function headline() {
       ['40 callers on four processes want one key: p99 of the wait, in ms', ...ofSpeed('hot-key', 'tuned', 'slowest')],
       ['40 callers on four processes want one key: commands per lock', ...ofSpeed('hot-key', 'tuned', 'commands')],
       ['50 callers have a key each, and do no work: locks a second', ...ofSpeed('keys-50', 'atDefaults', 'rate')],
+      [
+        'One `withLock()` on a free key, after a pause: time per lock, in ms',
+        ...ofSpeed('request', 'atDefaults', 'time'),
+      ],
       ['A locked route with an empty handler, on Node 24: CPU time per request, in µs', ...ofRoute],
     ],
   );
