@@ -157,6 +157,21 @@ describe('the checker of the torture', () => {
     expect(found.map(([kind]) => kind)).toEqual(kinds);
   });
 
+  it.each<[string, number, Partial<History>]>([
+    ['after a loss', 0, { losses: [loss] }],
+    ['without a loss', 1, {}],
+  ])('a refused write %s, whose worker is killed before its next beat: finds %i', (_what, findings, more) => {
+    const [killed, next] = [section('a', 0, 0), section('b', 120, 200)];
+    const refusals = [{ ...refusalAt(150), section: killed.id, causedBy: next.id }];
+    const history = historyOf([killed, next], { refusals, ...more });
+
+    history.note('a', { type: 'refusedWhileHeld', section: killed.id, phase: 'end' });
+
+    const { refusedWhileHeld, overlaps } = check(history);
+    expect(refusedWhileHeld).toHaveLength(findings);
+    expect(overlaps).toHaveLength(findings);
+  });
+
   it('names the time of a refused write, and the holder that caused it', () => {
     const [finding] = check(historyOf([refused, newer], { refusedWhileHeld: [refusalAt(50)] })).refusedWhileHeld;
     expect(finding).toMatchObject({

@@ -302,7 +302,10 @@ export class History {
   }
 
   #refusedWhileHeld({ section, phase }: Message): void {
-    this.refusedWhileHeld.push(...this.refusals.filter((one) => one.section === section && one.phase === phase));
+    const refusals = this.refusals.filter((one) => one.section === section && one.phase === phase);
+    this.refusedWhileHeld.push(...refusals);
+    // If the worker is killed before its next beat, only this message says that it still believed in its lock.
+    for (const { at } of refusals) this.#held(section, at);
   }
 
   #held(id: string, at: number): void {
