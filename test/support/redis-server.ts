@@ -21,6 +21,7 @@ export interface RedisServerOptions extends Omit<RedisProcessOptions, 'configFil
 /** A real server for one test or one suite. It keeps its port and its files until `stop()`, so it can be restarted. */
 export interface RedisServer extends RedisProcess {
   readonly host: string;
+  readonly password: string | undefined;
   readonly state: 'running' | 'frozen' | 'dead';
   /** A Sentinel keeps all that it knows in this file. */
   readonly configFile: string;
@@ -65,6 +66,7 @@ export async function startRedis({
   const server: RedisServer = {
     host: '127.0.0.1',
     port,
+    password: options.password,
     url,
     configFile,
     get state() {

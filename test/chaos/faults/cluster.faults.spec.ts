@@ -1,3 +1,3 @@
 import { describeFaults } from './support/describe-faults.js';
 
-describeFaults('cluster');
+describeFaults('cluster', { tls: true, roundTripMs: 2 });

@@ -1,3 +1,3 @@
 import { describeFaults } from './support/describe-faults.js';
 
-describeFaults('sentinel');
+describeFaults('sentinel', { tls: true, roundTripMs: 4 });

@@ -1,3 +1,3 @@
 import { describeFaults } from './support/describe-faults.js';
 
-describeFaults('single');
+describeFaults('single', { tls: true, roundTripMs: 2, replicaRoundTripMs: 10 });

@@ -1,5 +1,6 @@
 import { beforeAll, describe, expect, it } from '@jest/globals';
 import { faultsOn } from '../../harness/faults/faults.js';
+import type { Conditions } from '../../harness/servers/conditions.js';
 import type { TopologyName } from '../../harness/servers/start-topology.js';
 import { STAGES } from './stages.js';
 import { strikeApps, type Violations } from './strike-apps.js';
@@ -12,13 +13,15 @@ import { startOpener, type Opener } from './world.js';
  * - a taken lock is not reported as a broken Redis
  * - a holder still has its key, or was notified once and in time
  * - nothing is left in Redis, and the next caller gets the lock
+ *
+ * The conditions apply to the first kind of client. So each fault also strikes an app without them.
  */
-export function describeFaults(topology: TopologyName): void {
+export function describeFaults(topology: TopologyName, conditions: Conditions = {}): void {
   describe(`faults on the topology "${topology}"`, () => {
     let open: Opener;
 
     beforeAll(async () => {
-      open = await startOpener(topology);
+      open = await startOpener(topology, conditions);
     });
 
     describe.each(faultsOn(topology))('$name', (fault) => {

@@ -1,4 +1,4 @@
-import { Redis } from 'ioredis';
+import { Redis, type RedisOptions } from 'ioredis';
 import { Redis as Redis5 } from 'ioredis5';
 import type { Connection } from 'nestjs-redis-lock';
 import { createCluster, createSentinel } from 'redis';
@@ -32,7 +32,7 @@ const OPTIONS: Kind = { name: 'options', open: (connection) => connection };
  */
 export const KINDS: { readonly [Name in TopologyName]: readonly Kind<TopologyOf<Name>['connection']>[] } = {
   single: [
-    { name: 'ioredis 6', open: (url) => useAppClient(new Redis(url, { disconnectTimeout: 100 })) },
+    { name: 'ioredis 6', open: clientOfIoredis },
     {
       name: 'ioredis 5, settings that do not suit locks',
       keyPrefix: UNSUITABLE.keyPrefix,
@@ -44,12 +44,24 @@ export const KINDS: { readonly [Name in TopologyName]: readonly Kind<TopologyOf<
     OPTIONS,
     {
       name: 'node-redis',
-      open: ({ cluster, options: { natMap } = { natMap: {} } }) =>
-        createCluster({ rootNodes: cluster.map((socket) => ({ socket })), nodeAddressMap: natMap }),
+      open: ({ cluster, options: { natMap = {}, redisOptions = {} } = {} }) =>
+        createCluster({
+          rootNodes: cluster.map((socket) => ({ socket })),
+          nodeAddressMap: natMap,
+          defaults: redisOptions,
+        }),
     },
   ],
   quorum: [OPTIONS, { name: 'ioredis 5', open: (urls) => urls.map((url) => useAppClient(new Redis5(url))) }],
 };
+
+/** Behind a relay, the connection is an object. */
+function clientOfIoredis(connection: string | Pick<RedisOptions, 'host' | 'port' | 'password' | 'tls'>): Connection {
+  const options = { disconnectTimeout: 100 };
+  return useAppClient(
+    typeof connection === 'string' ? new Redis(connection, options) : new Redis({ ...connection, ...options }),
+  );
+}
 
 export function sentinelOfNodeRedis(connection: TopologyOf<'sentinel'>['connection']): Connection {
   const { name, sentinels, password, sentinelPassword, natMap = {} } = connection;

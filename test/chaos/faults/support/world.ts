@@ -1,9 +1,10 @@
 import type { Redis } from 'ioredis';
-import type { Connection, RedisLockService } from 'nestjs-redis-lock';
+import type { RedisLockModuleOptions, RedisLockService } from 'nestjs-redis-lock';
 import type { Fault } from '../../harness/faults/fault.js';
 import { addUser, FIRST_USER } from '../../harness/faults/of-the-server.js';
 import type { Site } from '../../harness/faults/strike.js';
-import { STARTS, type TopologyName } from '../../harness/servers/start-topology.js';
+import { startUnder, type Conditions, type Setup } from '../../harness/servers/conditions.js';
+import type { TopologyName } from '../../harness/servers/start-topology.js';
 import type { Topology } from '../../harness/servers/topology.js';
 import { startFaultProxy, type FaultProxy } from '../../../support/fault-proxy.js';
 import { startContext, type NestContext } from '../../../support/nest-context.js';
@@ -50,16 +51,17 @@ export interface World extends Site {
 export type Opener = (fault: Fault) => Promise<World>;
 
 /** The servers, and for each kind an app outside the faults. */
-interface Surroundings {
-  readonly topology: Topology;
+interface Surroundings extends Setup {
   readonly outside: readonly NestContext[];
 }
 
 /** Starts the servers. All worlds of a spec use them, because they recover after each fault. */
-export async function startOpener(name: TopologyName): Promise<Opener> {
-  const topology = await STARTS[name](DOWN_AFTER_MS);
-  const connectionOf = ({ keyPrefix }: Kind): object | string =>
-    keyPrefix === undefined ? topology.connection : { port: topology.nodes[0]?.port, keyPrefix };
+export async function startOpener(name: TopologyName, conditions: Conditions): Promise<Opener> {
+  const setup = await startUnder(name, conditions, DOWN_AFTER_MS);
+  const { topology } = setup;
+  const { port, password } = topology.nodes[0] as RedisServer;
+  const connectionOf = ({ keyPrefix }: Kind): Topology['connection'] =>
+    keyPrefix === undefined ? topology.connection : { port, password, keyPrefix };
   const startOutside = (kind: Kind) =>
     startContext({ lock: { connection: connectionOf(kind), keyPrefix: PREFIX, shutdownGrace: CLOSE_GRACE } });
   const outside = await Promise.all(KINDS[name].map(startOutside));
@@ -70,31 +72,34 @@ export async function startOpener(name: TopologyName): Promise<Opener> {
     const { setInterval } = globalThis;
     if (isSilent) globalThis.setInterval = (work: () => void) => setInterval(work, LOOK_MS);
     const user = needs === 'login' ? FIRST_USER : undefined;
-    return openWorld(name, { topology, outside, proxies, user }).finally(() => (globalThis.setInterval = setInterval));
+    return openWorld(name, { ...setup, outside, proxies, user }).finally(() => (globalThis.setInterval = setInterval));
   };
 }
 
 async function openWorld(
   name: TopologyName,
-  { topology, outside, proxies, user }: Surroundings & Pick<Required<Site>, 'proxies'> & { user: string | undefined },
+  surroundings: Surroundings & Pick<Required<Site>, 'proxies'> & { user: string | undefined },
 ): Promise<World> {
+  const { topology, optionsFor, outside, proxies, user } = surroundings;
   const contexts: NestContext[] = [];
   const appClients: Redis[] = [];
   const logIn = (username: string): void =>
     appClients.forEach(({ options }) => Object.assign(options, { username, password: 'any' }));
-  const open = async (connection: Connection | readonly Connection[], shutdownGrace: number): Promise<NestContext> => {
+  const open = async (options: RedisLockModuleOptions, shutdownGrace: number): Promise<NestContext> => {
     const context = await startContext({
-      lock: { connection, keyPrefix: PREFIX, shutdownGrace, commandTimeout: COMMAND_TIMEOUT },
+      lock: { ...options, keyPrefix: PREFIX, shutdownGrace, commandTimeout: COMMAND_TIMEOUT },
     });
     contexts.push(context);
     await warmUp(context.locks, `warm ${contexts.length}`);
     return context;
   };
   const openApp = async (kind: Kind, index: number): Promise<App> => {
-    const connection = kind.open(throughProxies(topology.connection, proxies));
-    appClients.push(connection as Redis);
+    const plain = { connection: throughProxies(topology.connection, proxies) };
+    const given = index === 0 ? await optionsFor(plain.connection) : plain;
+    const options = { ...given, connection: kind.open(given.connection) };
+    appClients.push(options.connection as Redis);
     if (user !== undefined) logIn(user);
-    const [{ locks }, leaving] = [await open(connection, CLOSE_GRACE), await open(connection, LEAVE_GRACE)];
+    const [{ locks }, leaving] = [await open(options, CLOSE_GRACE), await open(options, LEAVE_GRACE)];
     return { kind, locks, leaving, outside: (outside[index] as NestContext).locks };
   };
   const apps = await Promise.all(KINDS[name].map(openApp));
@@ -132,12 +137,14 @@ export function throughProxies(connection: any, proxies: ReadonlyMap<RedisServer
   const natMap = Object.fromEntries(
     [...proxies].map(([node, { url }]) => [`${node.host}:${node.port}`, { host, port: Number(new URL(url).port) }]),
   );
-  const urls = Object.values(natMap).map(({ port }) => `redis://${host}:${port}`);
+  const urls = [...proxies].map(([node, { url }]) =>
+    node.url.replace(`${node.host}:${node.port}`, `${host}:${new URL(url).port}`),
+  );
   if (typeof connection === 'string') return urls[0];
   if (Array.isArray(connection)) return urls;
   return 'sentinels' in connection
     ? { ...connection, natMap }
-    : { cluster: Object.values(natMap), options: { natMap } };
+    : { cluster: Object.values(natMap), options: { ...connection.options, natMap } };
 }
 
 async function valueAt(topology: Topology, stored: string): Promise<string | null> {

@@ -110,7 +110,7 @@ const FAULTS: readonly NetworkFault[] = named({
     losesData: 'all',
     isSilent: true,
     begin: async (proxy, { server }) => {
-      proxy.leadTo((await startRedis({ password: new URL(server.url).password || undefined })).port);
+      proxy.leadTo((await startRedis({ password: server.password })).port);
       proxy.cut();
       return () => proxy.leadTo(undefined);
     },

@@ -6,8 +6,8 @@ export interface IndependentServers extends Topology {
 }
 
 /** Starts independent servers for a quorum. After a kill, `restart()` brings a server back without its data. */
-export async function startIndependentServers(count = 3): Promise<IndependentServers> {
-  const nodes = await Promise.all(Array.from({ length: count }, () => startRedis()));
+export async function startIndependentServers(count = 3, password?: string): Promise<IndependentServers> {
+  const nodes = await Promise.all(Array.from({ length: count }, () => startRedis({ password })));
   return {
     nodes,
     connection: nodes.map(({ url }) => url),

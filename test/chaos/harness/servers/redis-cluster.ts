@@ -12,6 +12,7 @@ export interface ClusterOptions {
   readonly replicas?: number;
   /** After this many milliseconds of silence, the others consider a node down. Default: longer than any test stops one. */
   readonly nodeTimeoutMs?: number | undefined;
+  readonly password?: string | undefined;
 }
 
 /** A node, as the Cluster describes it. */
@@ -28,7 +29,7 @@ export interface ClusterNode {
 }
 
 export async function startCluster(options: ClusterOptions = {}): Promise<TestCluster> {
-  const { masters = 3, replicas = 3, nodeTimeoutMs = 60_000 } = options;
+  const { masters = 3, replicas = 3, nodeTimeoutMs = 60_000, password } = options;
   const settings = [
     'cluster-enabled yes',
     `cluster-node-timeout ${nodeTimeoutMs}`,
@@ -36,9 +37,10 @@ export async function startCluster(options: ClusterOptions = {}): Promise<TestCl
     'cluster-migration-barrier 9', // Replicas stay with their masters.
     'repl-diskless-sync yes',
     'repl-diskless-sync-delay 0',
+    `masterauth "${password ?? ''}"`,
   ];
   const count = masters + replicas;
-  const start = () => startRedis({ settings });
+  const start = () => startRedis({ settings, password });
   const cluster = new TestCluster(await Promise.all(Array.from({ length: count }, start)));
   await join(cluster, masters);
   return cluster;
@@ -76,14 +78,18 @@ async function join(cluster: TestCluster, masters: number): Promise<void> {
 export class TestCluster implements Topology {
   readonly connection: {
     readonly cluster: { host: string; port: number }[];
-    readonly options?: { readonly natMap: NatMap };
+    readonly options?: { readonly natMap?: NatMap; readonly redisOptions?: { readonly password: string } };
   };
   /** One slot of each master: a present one, or the last one that it had. */
   readonly #lastSlots = new Map<RedisServer, number>();
 
   /** The first of the nodes were the masters at the start. */
   constructor(readonly nodes: readonly RedisServer[]) {
-    this.connection = { cluster: nodes.map(({ host, port }) => ({ host, port })) };
+    const password = nodes[0]?.password;
+    this.connection = {
+      cluster: nodes.map(({ host, port }) => ({ host, port })),
+      ...(password !== undefined && { options: { redisOptions: { password } } }),
+    };
   }
 
   /** Returns the nodes as a running node describes them. Default: a node with which most others agree. */

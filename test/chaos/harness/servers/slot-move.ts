@@ -25,7 +25,8 @@ export class SlotMove {
   /** Moves all keys, or `count` of them, and returns their names. */
   async moveKeys(count = Infinity): Promise<string[]> {
     const { slot, source, target } = this;
-    const { host, port } = target.node;
+    const { host, port, password } = target.node;
+    const login = password === undefined ? [] : ['AUTH', password];
     const moved: string[] = [];
     while (moved.length < count) {
       const limit = Math.min(count - moved.length, 100);
@@ -33,7 +34,7 @@ export class SlotMove {
       if (keys.length === 0) break;
       // On a busy machine, the target may not answer in time. Then the keys may be on both servers.
       await eventually(
-        () => source.node.command('MIGRATE', host, port, '', 0, MIGRATE_MS, 'REPLACE', 'KEYS', ...keys),
+        () => source.node.command('MIGRATE', host, port, '', 0, MIGRATE_MS, 'REPLACE', ...login, 'KEYS', ...keys),
         HANG_TIMEOUT_MS,
       );
       moved.push(...keys);

@@ -17,6 +17,8 @@ export interface WorkerOptions {
   readonly shutdownGrace?: number;
   /** For the option `commandTimeout` of the module. */
   readonly commandTimeout?: number;
+  /** For the option `minReplicas` of the module. */
+  readonly minReplicas?: number;
   /** For the option `defaults` of the module. */
   readonly defaults?: object;
   /** The module that starts its callers. Default: `crowd.mjs`. */
@@ -43,10 +45,11 @@ export class WorkerProcess {
 
   constructor(options: WorkerOptions) {
     const { name, library, connection, shutdownGrace = 0, commandTimeout, defaults = {}, settings, history } = options;
-    const { role = new URL('./crowd.mjs', import.meta.url).href } = options;
+    const { minReplicas, role = new URL('./crowd.mjs', import.meta.url).href } = options;
     this.#options = options;
     this.name = name;
-    const init = JSON.stringify({ name, library, connection, shutdownGrace, commandTimeout, defaults, role, settings });
+    const ofModule = { connection, shutdownGrace, commandTimeout, minReplicas, defaults };
+    const init = JSON.stringify({ name, library, role, settings, ...ofModule });
     this.child = fork(WORKER, [init], { stdio: ['ignore', 2, 2, 'ipc'], execArgv: [] });
     this.pid = this.child.pid ?? 0;
     // The worker ends with this process at the latest.

@@ -1,0 +1,96 @@
+import type { TlsOptions } from 'node:tls';
+import { contentOf, makeCertificates } from '../../../support/certificates.js';
+import { cleanUpSince } from '../../../support/clean-up.js';
+import { startRelay } from '../../../support/relay.js';
+import { STARTS, type TopologyName } from './start-topology.js';
+import type { NatMap, Topology } from './topology.js';
+
+const PASSWORD = 'of-the-servers';
+
+/** What production has, and loopback lacks. Unlike a fault, a condition lasts for the whole run and excuses nothing. */
+export interface Conditions {
+  /** Apps connect with TLS, and the servers require a password. */
+  readonly tls?: boolean | undefined;
+  /** Between an app and each server or Sentinel. */
+  readonly roundTripMs?: number | undefined;
+  /** Apps set `minReplicas: 1`, and the server has a replica this far away. Only for one server. */
+  readonly replicaRoundTripMs?: number | undefined;
+}
+
+/** Options of the module. They are plain data, so they can be sent to other processes. */
+export interface AppOptions {
+  readonly connection: Topology['connection'];
+  readonly minReplicas?: number;
+}
+
+export interface Setup {
+  /** Its own `connection` has neither TLS nor distance. */
+  readonly topology: Topology;
+  /** Puts an app under the conditions. `connection` is that of the topology, or one that leads through fault proxies. */
+  optionsFor(connection: Topology['connection']): Promise<AppOptions>;
+}
+
+/** Starts the servers of a topology. After `downAfterMs` of silence, a replica takes over. */
+export async function startUnder(name: TopologyName, conditions: Conditions, downAfterMs?: number): Promise<Setup> {
+  const { tls = false, roundTripMs, replicaRoundTripMs } = conditions;
+  const hasReplica = replicaRoundTripMs !== undefined;
+  if (hasReplica && name !== 'single') throw new Error('Only the topology "single" can have a distant replica.');
+
+  const topology = await STARTS[name](downAfterMs, { password: tls ? PASSWORD : undefined, replicaRoundTripMs });
+  const ends = tls ? await makeTlsEnds() : undefined;
+  const relay: Relay = async ({ host, port }) => ({
+    host,
+    port: await startRelay(port, { roundTripMs, tls: ends?.server }),
+  });
+
+  const needsRelays = tls || roundTripMs !== undefined;
+  return {
+    topology,
+    optionsFor: async (connection) => ({
+      connection: needsRelays ? await throughRelays(connection, topology, relay, ends?.client) : connection,
+      ...(hasReplica && { minReplicas: 1 }),
+    }),
+  };
+}
+
+type Address = NatMap[string];
+/** Starts a relay to this address, and returns the relay's address. */
+type Relay = (to: Address) => Promise<Address>;
+
+/** The TLS options of the relays and of the apps. The certificate fits whichever host an app dials. */
+async function makeTlsEnds(): Promise<{ readonly server: TlsOptions; readonly client: object }> {
+  const removeFiles = cleanUpSince();
+  const { ca, elsewhere } = makeCertificates();
+  const ends = { server: contentOf(elsewhere), client: { ca: String(contentOf(ca).cert), servername: 'localhost' } };
+  await removeFiles();
+  return ends;
+}
+
+/** The same connection, with a relay in front of each address that an app may dial. */
+async function throughRelays(connection: any, { nodes }: Topology, relay: Relay, tls: object | undefined) {
+  const toServer = async (url: string) => {
+    const { hostname, port, password } = new URL(url);
+    return { ...(await relay({ host: hostname, port: Number(port) })), ...(password && { password }), tls };
+  };
+  if (typeof connection === 'string') return toServer(connection);
+  if (Array.isArray(connection)) return Promise.all(connection.map(toServer));
+
+  // Sentinels and Cluster nodes report each other's real addresses, which would lead an app around the relays.
+  const { sentinels, options } = connection;
+  const given: NatMap = connection.natMap ?? options?.natMap ?? {};
+  const natMap: NatMap = {};
+  const relays = new Map<number, Address>();
+  const relayOf = async (to: Address): Promise<Address> => {
+    const address = relays.get(to.port) ?? (await relay(to));
+    relays.set(to.port, address);
+    return address;
+  };
+  const seeds: Address[] = sentinels ?? connection.cluster;
+  const direct = [...nodes, ...seeds].map(({ host, port }) => [`${host}:${port}`, { host, port }] as const);
+  for (const [reported, to] of [...direct, ...Object.entries(given)]) natMap[reported] = await relayOf(to);
+
+  const relayedSeeds = await Promise.all(seeds.map(relayOf));
+  return sentinels === undefined
+    ? { cluster: relayedSeeds, options: { natMap, redisOptions: { ...options?.redisOptions, tls } } }
+    : { ...connection, sentinels: relayedSeeds, natMap, tls, sentinelTLS: tls };
+}
