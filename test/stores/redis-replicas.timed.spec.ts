@@ -1,12 +1,15 @@
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
+import { Checkpoint } from '../support/checkpoint.js';
 import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
 import { startFaultProxy, type FaultProxy } from '../support/fault-proxy.js';
 import { clientsLike } from '../support/clients-like.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore } from '../support/redis-store.js';
-import { follow } from '../support/until-followed.js';
+import { startRelay } from '../support/relay.js';
+import { follow, untilFollowed } from '../support/until-followed.js';
 import { rejection } from '../support/watch.js';
 
 const COMMAND_TIMEOUT = 2_000;
@@ -96,6 +99,42 @@ describe('a store with minReplicas', () => {
     expect(await store.renew('held', 'mine held', 60_000)).toBe('renewed');
   });
 
+  it('has one WAIT in flight, so a renewal does not queue behind one for each attempt', async () => {
+    await acquire('held');
+    replica.freeze();
+    let waits = 0;
+    cleanUp(proxy.onCommand('\r\nwait\r\n', () => (waits += 1)));
+
+    const attempts = [];
+    for (let index = 0; index < 50; index += 1) {
+      attempts.push(rejection(acquire(`key-${index}`)));
+      await nextTurn();
+    }
+    expect(await store.renew('held', 'mine held', 60_000)).toBe('renewed');
+
+    for (const failure of await Promise.all(attempts)) expect(failure).toMatchObject(tooFew());
+    expect(waits).toBe(2);
+  });
+
+  it('judges each lock by the WAIT that follows it, and not by an earlier or a later one', async () => {
+    await acquire('warm');
+    // The replica confirms the first lock, and is gone before the master gets the second one.
+    const stop = proxy.onCommand('lock:second', () => replica.freeze());
+    cleanUp(stop);
+    const replies = new Checkpoint();
+    const hasWaited = proxy.passed('\r\nwait\r\n');
+    proxy.holdReplies(replies);
+    const first = acquire('first');
+    await hasWaited;
+    await eventually(async () => /blocked_clients:0/u.test(String(await master.command('INFO', 'clients'))));
+
+    const second = rejection(acquire('second'));
+    await eventually(async () => (await master.command('EXISTS', 'lock:second')) === 1);
+    replies.open();
+    expect(await first).toMatchObject({ status: 'acquired' });
+    expect(await second).toMatchObject(tooFew());
+  });
+
   it('does not need the replica for a taken lock, a renewal, a hand-over or a release', async () => {
     await acquire('a');
     replica.freeze();
@@ -144,4 +183,23 @@ describe('a store with minReplicas', () => {
       message: expect.stringMatching(/^minReplicas needs WAIT, which failed: /),
     });
   });
+});
+
+it('a store with minReplicas acquires locks as soon as a distant replica is back', async () => {
+  const [master, replica] = await Promise.all([
+    startRedis({ args: ['--repl-diskless-sync-delay', '0'] }),
+    startRedis(),
+  ]);
+  // Redis notices the timeout of a WAIT at its next tick, which by default comes up to 100 ms late.
+  await master.command('CONFIG', 'SET', 'hz', 500);
+  await replica.command('REPLICAOF', '127.0.0.1', await startRelay(master.port, { roundTripMs: WAIT_MS / 5 }));
+  await untilFollowed(master, [replica]);
+  const store = makeRedisStore({ clients: clientsLike(master.url), commandTimeout: COMMAND_TIMEOUT, minReplicas: 1 });
+  const acquire = (key: string) => store.acquire({ key, value: 'mine', ttl: 60_000, tokens: 1 });
+
+  await acquire('before');
+  replica.freeze();
+  await rejection(acquire('during'));
+  replica.resume();
+  expect(await acquire('after')).toMatchObject({ status: 'acquired' });
 });

@@ -10,56 +10,89 @@ import { Refusal } from '../connection/refusals.js';
 const WAIT_SHARE = 1 / 4;
 
 /**
- * While replicas are missing, each `WAIT` runs into its timeout, and a series of them would block the connection. So
+ * While replicas are missing, each `WAIT` runs into its timeout, and the connection would be blocked all the time. So
  * `WAIT` then gets a tenth of its time, and all of it only once per interval.
  */
-const DEGRADED_WAIT_SHARE = WAIT_SHARE / 10;
+const DEGRADED_SHARE = 1 / 10;
 const FULL_WAIT_INTERVAL_MS = 2_000;
+
+/** A tenth may be too short for distant replicas that are back. They get this many times what they last needed. */
+const DEGRADED_WAIT_FACTOR = 2;
+
+/** Ties one attempt to the `WAIT` that follows it. */
+export interface Confirmation {
+  /** To be called each time the attempt is written, because a `WAIT` only covers the writes of its own session. */
+  readonly onSent: (session: OpenSession) => void;
+  /** Settles like the attempt, but rejects if too few replicas have the acquired lock. */
+  confirm<Outcome extends { readonly status: string }>(attempt: Promise<Outcome>): Promise<Outcome>;
+}
 
 /**
  * Implements `minReplicas`. `WAIT` reports how many replicas have the earlier writes of the same session. It is
- * pipelined behind the commands that acquire locks, so it adds the round trip from the master to its replicas, but no
- * further round trip to the master.
+ * pipelined behind the commands that acquire locks, so it adds the round trip from the master to its replicas.
+ *
+ * Redis executes no other command of the session during a `WAIT`. With one for each attempt, the commands would pile
+ * up. So only one is in flight, and all attempts that are sent meanwhile share the next one.
  */
 export class ReplicaWait {
+  /** The outcome of the `WAIT` that was scheduled last. */
   #latestWait: Promise<void> = Promise.resolve();
-  /** The session on which a `WAIT` is about to be sent. */
+  /** The session of that `WAIT`, until it is sent. */
   #scheduledFor: OpenSession | undefined;
-  /** Until when `WAIT` only gets its degraded share, by the monotonic clock. */
+  /** Until when `WAIT` only gets its degraded time, by the monotonic clock. */
   #degradedUntil = 0;
+  /** The time from sending the last successful attempt until the replicas had its lock. */
+  #lastConfirmationMs = 0;
 
   constructor(
     private readonly minReplicas: number,
     private readonly commandTimeout: () => number,
   ) {}
 
-  /**
-   * Schedules one `WAIT` for all commands that the session is sending now. The session writes the first of them at once
-   * and collects the others at least until the next tick, so `WAIT` follows one tick after that.
-   */
-  readonly sendWait = (session: OpenSession): void => {
-    if (this.#scheduledFor === session) return;
+  newConfirmation(): Confirmation {
+    let wait: Promise<void> | undefined;
+    let sentAt = 0;
 
+    return {
+      onSent: (session) => {
+        wait = this.#scheduleWait(session);
+        sentAt = performance.now();
+      },
+      confirm: async (attempt) => {
+        const outcome = await attempt;
+        if (outcome.status !== 'acquired') return outcome;
+
+        await wait;
+        this.#lastConfirmationMs = performance.now() - sentAt;
+        return outcome;
+      },
+    };
+  }
+
+  /**
+   * Returns the outcome of a `WAIT` that follows all commands that the session is sending now. The session writes the
+   * first of them at once and collects the others at least until the next tick, so `WAIT` follows one tick after that.
+   */
+  #scheduleWait(session: OpenSession): Promise<void> {
+    if (this.#scheduledFor === session) return this.#latestWait;
+
+    const send = (): Promise<void> =>
+      new Promise((resolve) => realNextTick(() => realNextTick(() => resolve(this.#wait(session)))));
     this.#scheduledFor = session;
-    this.#latestWait = new Promise((resolve) => realNextTick(() => realNextTick(() => resolve(this.#wait(session)))));
+    this.#latestWait = this.#latestWait.then(send, send);
     // If the lock turns out to be taken, no caller awaits this promise.
     this.#latestWait.catch(() => undefined);
-  };
-
-  /** Settles like the attempt, but rejects if too few replicas have the acquired lock. */
-  async confirm<Outcome extends { readonly status: string }>(attempt: Promise<Outcome>): Promise<Outcome> {
-    const outcome = await attempt;
-    // The latest `WAIT` was sent after the attempt, so its reply covers this lock.
-    if (outcome.status === 'acquired') await this.#latestWait;
-    return outcome;
+    return this.#latestWait;
   }
 
   async #wait(session: OpenSession): Promise<void> {
     if (this.#scheduledFor === session) this.#scheduledFor = undefined;
 
     const isDegraded = performance.now() < this.#degradedUntil;
+    const fullMs = this.commandTimeout() * WAIT_SHARE;
+    const degradedMs = Math.max(fullMs * DEGRADED_SHARE, this.#lastConfirmationMs * DEGRADED_WAIT_FACTOR);
     // Rounded up, because `WAIT` takes 0 to mean forever.
-    const timeoutMs = Math.ceil(this.commandTimeout() * (isDegraded ? DEGRADED_WAIT_SHARE : WAIT_SHARE));
+    const timeoutMs = Math.ceil(isDegraded ? Math.min(degradedMs, fullMs) : fullMs);
     const reply = runCommand(session, (client) => client.wait(this.minReplicas, timeoutMs), { isIdempotent: false });
     const replicas = await reply.catch((error: unknown) => {
       const cause = toStoreFailure(error);
