@@ -33,6 +33,9 @@ export const KEEP_SETTINGS = 'Keep your login, database and TLS settings';
 
 export const LOCALHOST_IS_LOCAL = 'Locks on localhost do not exclude processes on other machines';
 
+/** The errors of a host name that has no address, or whose resolver does not reply. */
+export const LOOKUP_FAILURE = /\b(?:ENOTFOUND|EAI_AGAIN|DNS lookup)\b/u;
+
 export const AVOID_EVICTION =
   'Set maxmemory-policy noeviction, unless this Redis is also a cache, which would then refuse writes once it is full. ' +
   `In that case, use a separate Redis for the locks, and ${STOP_FIRST}`;

@@ -1,5 +1,5 @@
 import { quoted } from '../errors/print-value.js';
-import { AVOID_EVICTION, remedyFor, type RemedyTable } from '../errors/remedies.js';
+import { AVOID_EVICTION, LOOKUP_FAILURE, remedyFor, type RemedyTable } from '../errors/remedies.js';
 import { logAt } from './log-at.js';
 
 /** One server of a quorum. */
@@ -17,6 +17,7 @@ const CHECK_LOGIN = 'Check the user name and password in the "connection" option
 const CHECK_SERVER = 'Check that the server is running, and that the "connection" option points to it.';
 const SETUP_REMEDIES: RemedyTable = [
   ['database', 'Check the database number in the "connection" option, and that the user may run SELECT.'],
+  [LOOKUP_FAILURE, 'Check the host name in the "connection" option, and that DNS works on this machine.'],
 ];
 
 function effectOnQuorum({ hasMajority }: Member): string {

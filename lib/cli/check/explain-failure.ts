@@ -1,5 +1,5 @@
 import { quoted } from '../../errors/print-value.js';
-import { remedyFor, type RemedyTable } from '../../errors/remedies.js';
+import { LOOKUP_FAILURE, remedyFor, type RemedyTable } from '../../errors/remedies.js';
 import { ConnectionDown } from '../../stores/connection/redis-failure.js';
 import { SERVERNAME_ADVICE } from '../../stores/connection/socket.js';
 import { problem, type Finding } from './finding.js';
@@ -65,10 +65,11 @@ const REMEDIES: RemedyTable = [
   ['database', 'Check the database number in the URL, and grant +select to the user.'],
   [/certificate required|bad certificate|unknown ca/iu, 'Pass a client certificate as --tls-cert and --tls-key.'],
   [/certificate/iu, "If the server's certificate comes from a private CA, pass that CA as --tls-ca."],
+  [/TLS handshake \(ETIMEDOUT\)/u, `Check that the server is not overloaded. ${CHECK_SCHEME}`],
   ['tls', CHECK_SCHEME],
   [/TLS|SSL/u, CHECK_SCHEME],
   [/\bDENIED\b/u, 'Set a password on the server, because it is in protected mode.'],
-  [/ENOTFOUND|EAI_AGAIN/u, 'Check the host name: the host cannot be reached.'],
+  [LOOKUP_FAILURE, 'Check the host name, and that DNS works on this machine.'],
   [/ECONNREFUSED|ENOENT/u, 'Check the address, and that the server is running and accepts connections.'],
 ];
 
