@@ -245,11 +245,11 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
         expect(await token('b')).toBeGreaterThan(last);
       });
 
-      it('restores the value, and shortens the lease by as much as it had grown, once', async () => {
+      it('restores the value, and only ever shortens the lease', async () => {
         await acquire('a');
         await replace('a', 'b');
-        await store.replace?.(key, 'b', 'a', { shortenBy: TTL / 2 });
-        await store.replace?.(key, 'b', 'a', { shortenBy: TTL / 2 });
+        await store.replace?.(key, 'b', 'a', { maxTtl: TTL / 2 });
+        await store.replace?.(key, 'b', 'a', { maxTtl: TTL });
         expect((await store.inspect(key))?.value).toBe('a');
         expect(await remaining()).toBeLessThanOrEqual(TTL / 2);
         expect(await remaining()).toBeGreaterThan(0.3 * TTL);

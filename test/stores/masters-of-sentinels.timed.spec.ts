@@ -24,11 +24,16 @@ const SETUPS: Record<string, (options: Options) => ClientFactory> = {
     clientsLike(createSentinel({ name, sentinelRootNodes: sentinels })),
 };
 
+/** How many open sessions of the present connection have broken or were replaced. */
+let disconnects = 0;
+
 async function connect(clients: ClientFactory): Promise<Connection> {
+  disconnects = 0;
   const connection = new Connection({
     createClient: clients.createClient,
     handshake: (commands) => commands.eval('return 1', 0),
     isBackground: true,
+    onDisconnect: () => void (disconnects += 1),
   });
   connection.open();
   cleanUp(() => connection.close());
@@ -68,7 +73,7 @@ describe.each(Object.entries(SETUPS))('a connection to the master that Sentinels
       // Sentinels tell each other of a failover within two seconds.
       const [first, second] = round < 2 ? sentinels : sentinels.toReversed();
       first?.announce(master);
-      await eventually(() => connection.disconnects === round + 1);
+      await eventually(() => disconnects === round + 1);
       expect(await port()).toBe(master);
       second?.announce(master);
     }
@@ -83,7 +88,7 @@ describe.each(Object.entries(SETUPS))('a connection to the master that Sentinels
     await eventually(() => first.masterQueries > before);
 
     expect(await port()).toBe(master.port);
-    expect(connection.disconnects).toBe(0);
+    expect(disconnects).toBe(0);
   });
 
   it('ignores the failover of a master with another name', async () => {
@@ -97,13 +102,13 @@ describe.each(Object.entries(SETUPS))('a connection to the master that Sentinels
     await eventually(() => second.masterQueries > before);
 
     expect(await port()).toBe(master.port);
-    expect(connection.disconnects).toBe(0);
+    expect(disconnects).toBe(0);
   });
 
   it('stays open after a stall of the process', async () => {
     blockEventLoop(1_200);
     expect(await port()).toBe(servers[0].port);
-    expect(connection.disconnects).toBe(0);
+    expect(disconnects).toBe(0);
   });
 
   it('is made again if the process has missed a failover during a stall', async () => {

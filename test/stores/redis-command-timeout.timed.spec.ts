@@ -51,6 +51,15 @@ describe('RedisStore.commandTimeout', () => {
     expect(subject.store.commandTimeout).toBeLessThan(3_000);
   });
 
+  it('does not take a pause of the server for a long round trip', async () => {
+    await open();
+    server.freeze();
+    await Promise.allSettled(Array.from({ length: 100 }, inspect));
+    server.resume();
+    await eventually(() => inspect().then(() => true));
+    expect(subject.store.commandTimeout).toBeLessThan(2_500);
+  });
+
   it('is the option of the user, if it is set', async () => {
     await open(70);
     proxy.delay(200);

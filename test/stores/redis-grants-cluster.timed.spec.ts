@@ -1,6 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
 import { Cluster, type ClusterOptions } from 'ioredis';
-import type { Grant } from '../../lib/engine/store/lock-store.interface.js';
 import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
 import { startCluster } from '../chaos/harness/servers/redis-cluster.js';
 import { startBareCluster } from '../support/bare-cluster.js';
@@ -34,11 +33,11 @@ describe('a lock of a Cluster that is released while a process waits', () => {
     return { store, received: await openSubscriber(store) };
   };
   const acquireOrQueue = ({ store }: Process, key: string) => {
-    const offer = { value: 'next', tokens: 1, attempt: (attempts += 1) };
+    const offer = { value: 'next', attempt: (attempts += 1) };
     return store.acquireOrQueue({ key, value: 'next', ttl: TTL, tokens: 1, nextPollInMs: undefined, offer });
   };
   const hold = ({ store }: Process, key: string) => store.acquire({ key, value: 'holder', ttl: TTL, tokens: 1 });
-  const nextMessage = async ({ received }: Process): Promise<string | Grant> => {
+  const nextMessage = async ({ received }: Process): Promise<Received[number]> => {
     await eventually(() => received.length > 0);
     return received.shift() ?? '';
   };
@@ -57,7 +56,7 @@ describe('a lock of a Cluster that is released while a process waits', () => {
     await hold(holder, 'a');
     await acquireOrQueue(waiter, 'a');
     await holder.store.release('a', 'holder', 0);
-    expect(await nextMessage(waiter)).toMatchObject({ key: 'a', value: 'next', attempt: attempts, isTrusted: true });
+    expect(await nextMessage(waiter)).toEqual({ granted: 'a' });
     expect(await server.command('GET', 'lock:a')).toBe('next');
   });
 
@@ -67,7 +66,6 @@ describe('a lock of a Cluster that is released while a process waits', () => {
     const master = () => cluster.ownerOf('lock:a');
     const isMasterNotifying = async (): Promise<boolean> =>
       ((await (await master()).command('PUBSUB', 'CHANNELS', '*inbox*')) as string[]).length > 0;
-    /** A process that learns of a new master meanwhile does not rely on the grant, but sends an attempt. */
     const isGranted = async (): Promise<boolean> => {
       await eventually(async () => (await hold(holder, 'a')).status === 'acquired');
       expect(await acquireOrQueue(waiter, 'a')).toMatchObject({ status: 'taken' });
@@ -81,7 +79,7 @@ describe('a lock of a Cluster that is released while a process waits', () => {
       expect(await acquireOrQueue(waiter, 'a')).toMatchObject({ status: 'acquired' });
       await waiter.store.release('a', 'next', 0);
       waiter.received.splice(0);
-      return typeof message === 'object' && message.isTrusted;
+      return typeof message === 'object';
     };
     await eventually(isGranted, HANG_TIMEOUT_MS);
     const before = await master();

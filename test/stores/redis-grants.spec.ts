@@ -1,6 +1,6 @@
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
-import type { Grant, LockStore, Offer } from '../../lib/engine/store/lock-store.interface.js';
+import type { LockStore, Offer } from '../../lib/engine/store/lock-store.interface.js';
 import { GRANT_MS } from '../../lib/redis-lock.constants.js';
 import { keyOf } from '../../lib/stores/redis/redis-keys.js';
 import { QUEUE_MS } from '../../lib/stores/scripts/lock-format.js';
@@ -23,7 +23,7 @@ const acquireOrQueue = (store: LockStore, key: string, value: string, offer?: Pa
     ttl: TTL,
     tokens: 1,
     nextPollInMs: undefined,
-    offer: offer && { value, tokens: 1, attempt: 7, ...offer },
+    offer: offer && { value, attempt: 7, ...offer },
   });
 
 /** The simulation shows when a lock is granted. */
@@ -48,12 +48,10 @@ describe('a lock that is granted to a waiting process', () => {
     const outcomes = keys.map((each) => holder.store.release(each, 'holder', 0));
     return Promise.all([holder.store.inspectAll(keys), ...outcomes]);
   };
-  /** Waits for the message with this number. It has to be a grant. */
-  const granted = async (count = 1): Promise<Grant> => {
-    await eventually(() => received.length >= count);
-    const last = received.at(-1);
-    if (last === undefined || typeof last === 'string') throw new Error('The waiter was only woken.');
-    return last;
+  /** Waits for the first message, which has to be a grant of the key. */
+  const granted = async (): Promise<void> => {
+    await eventually(() => received.length > 0);
+    expect(received).toEqual([{ granted: key }]);
   };
 
   beforeAll(async () => {
@@ -72,16 +70,30 @@ describe('a lock that is granted to a waiting process', () => {
     await eventually(async () => ((await command('PUBSUB', 'CHANNELS')) as string[]).length === 0);
   });
 
-  it('has the value and the number of tokens that the process has offered, and a short lease', async () => {
-    expect(await acquireOrQueue(waiter.store, key, 'first', { tokens: 5 })).toMatchObject({ status: 'taken' });
+  it('has the value that the process has offered, and a short lease until its next attempt', async () => {
+    expect(await acquireOrQueue(waiter.store, key, 'first', {})).toMatchObject({ status: 'taken' });
     const offerEnds = Number(await command('PTTL', part('offers')));
     expect([offerEnds > QUEUE_MS / 2, offerEnds <= QUEUE_MS]).toEqual([true, true]);
     const [[stored]] = await release(key);
-    const { fencingToken, ...rest } = await granted();
-    expect(rest).toEqual({ key, value: 'first', attempt: 7, isTrusted: true });
-    expect(stored).toMatchObject({ value: 'first', lastToken: fencingToken + 4 });
+    await granted();
+    expect(stored).toMatchObject({ value: 'first' });
     expect(stored?.ttl).toBeGreaterThan(GRANT_MS / 2);
     expect(stored?.ttl).toBeLessThanOrEqual(GRANT_MS);
+    expect(await acquireOrQueue(waiter.store, key, 'first', {})).toMatchObject({ status: 'acquired' });
+    expect(await command('PTTL', `lock:${key}`)).toBeGreaterThan(TTL / 2);
+  });
+
+  it('has as many fencing tokens as a process of version 0.9.0 has offered, which uses them', async () => {
+    const listener = useAppClient(new Redis(server.url));
+    const published: string[] = [];
+    listener.on('message', (_, message: string) => void published.push(message));
+    await listener.subscribe(inbox);
+    await acquireOrQueue(waiter.store, key, 'first', {});
+    await command('HSET', part('offers'), inbox, '5 first 7.0.0');
+    const [[stored]] = await release(key);
+    await eventually(() => published.length === 2);
+    expect(published[1]).toBe(`\u001ffirst 7.0.0 ${Number(stored?.lastToken) - 4} lock:${key}`);
+    await listener.quit();
   });
 
   describe('is released without an error, like other locks in the same batch, if the offers are replaced by', () => {
@@ -108,60 +120,30 @@ describe('a lock that is granted to a waiting process', () => {
     });
 
     it('an offer with an impossible number of tokens: the next tokens follow the clock', async () => {
-      await acquireOrQueue(waiter.store, key, 'first', { tokens: 1 });
+      await acquireOrQueue(waiter.store, key, 'first', {});
       const stamp = String(await command('HGET', part('offers'), inbox))
         .split(' ')
         .at(-1);
       await command('HSET', part('offers'), inbox, `9${'9'.repeat(30)} first ${stamp}`);
-      await holder.store.release(key, 'holder', 0);
-      const { fencingToken } = await granted();
+      const before = await acquire('holder');
+      await release(key);
+      await granted();
       await waiter.store.release(key, 'first', 0);
       const next = await acquire('next');
-      expect(next).toBeGreaterThan(fencingToken);
+      expect(next).toBeGreaterThan(before);
       expect(Number.isSafeInteger(next)).toBe(true);
     });
   });
 
-  describe('is marked as uncertain if a connection has broken since the offer:', () => {
-    it('that of the subscriber', async () => {
-      await acquireOrQueue(waiter.store, key, 'first', {});
-      // Redis forgets a connection before it replies, so the next one that listens is new.
-      await command('CLIENT', 'KILL', 'TYPE', 'pubsub');
-      await eventually(async () => ((await command('PUBSUB', 'NUMSUB', inbox)) as number[])[1] === 1);
-      await holder.store.release(key, 'holder', 0);
-      expect(await granted()).toMatchObject({ value: 'first', isTrusted: false });
-    });
-
-    it('that for commands', async () => {
-      await acquireOrQueue(waiter.store, key, 'first', {});
-      await command('CLIENT', 'KILL', 'TYPE', 'normal', 'SKIPME', 'yes');
-      await eventually(() => waiter.store.inspect(key).then(() => true));
-      await holder.store.release(key, 'holder', 0);
-      expect(await granted()).toMatchObject({ value: 'first', isTrusted: false });
-      await acquireOrQueue(waiter.store, key, 'first', {});
-      await waiter.store.release(key, 'first', 0);
-      await acquire('holder');
-      await acquireOrQueue(waiter.store, key, 'again', {});
-      await holder.store.release(key, 'holder', 0);
-      expect(await granted(2)).toMatchObject({ value: 'again', isTrusted: true });
-    });
-  });
-
-  it.each([
-    '',
-    ' ',
-    'x',
-    'first 7.0.0 12',
-    'first 7.0.0 12 ',
-    'first 7.0.0 x lock:a',
-    'first x 12 lock:a',
-    ' 7.0.0 12 lock:a',
-  ])('is not granted by a malformed message that ends with %j', async (rest) => {
-    await command('PUBLISH', inbox, `\u001f${rest}`);
-    await command('PUBLISH', inbox, 'lock:next');
-    await eventually(() => received.length > 0);
-    expect(received).toEqual(['next']);
-  });
+  it.each(['', ' ', 'x', 'first 7 12', 'first 7 12 ', 'first 7 x lock:a', 'first x 12 lock:a', ' 7 12 lock:a'])(
+    'is not granted by a malformed message that ends with %j',
+    async (rest) => {
+      await command('PUBLISH', inbox, `\u001f${rest}`);
+      await command('PUBLISH', inbox, 'lock:next');
+      await eventually(() => received.length > 0);
+      expect(received).toEqual(['next']);
+    },
+  );
 
   it.each(['', 'holder'])('is not released by leaveQueue() without a value if its value is %j', async (held) => {
     await command('SET', `lock:${key}`, held, 'PX', TTL);
@@ -199,8 +181,9 @@ describe('a lock that is granted to a waiting process', () => {
       // After a planned failover, a process may still listen on the old master.
       await command('ZADD', part('queue'), 1, astray);
       await command('HSET', part('offers'), astray, `1 ${mark}astray 7.0.0`);
-      await holder.store.release(key, 'holder', 0);
-      expect(await granted()).toMatchObject({ value: `${mark}second` });
+      const [[stored]] = await release(key);
+      await granted();
+      expect(stored?.value).toContain(`${mark}second`);
       await command('PUBLISH', astray, 'end');
       await eventually(() => published.at(-1) === 'end');
       expect(published.filter((message) => message.includes('astray'))).toEqual([]);
@@ -245,11 +228,11 @@ describe('a lock that is granted to a waiting process', () => {
   );
 
   it('may have a key with spaces, and with a text that looks like part of a grant', async () => {
-    key = `${uniqueKey()} with spaces \u{1f512} a 7.0.0 12`;
+    key = `${uniqueKey()} with spaces \u{1f512} a 7 12`;
     await acquire('holder');
     await acquireOrQueue(waiter.store, key, 'first', {});
     await holder.store.release(key, 'holder', 0);
-    expect(await granted()).toMatchObject({ key, value: 'first' });
+    await granted();
   });
 });
 
@@ -264,7 +247,7 @@ describe('a waiting process makes no offer', () => {
     expect(await acquireOrQueue(store, 'a', 'mine', {})).toMatchObject({ status: 'taken' });
   };
 
-  it('with minReplicas, because only an acquire waits for the replicas', async () => {
+  it('with minReplicas', async () => {
     const server = await startRedis();
     await server.command('CONFIG', 'SET', 'repl-diskless-sync-delay', 0);
     const replica = await startRedis();

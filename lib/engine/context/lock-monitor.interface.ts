@@ -6,7 +6,7 @@ export type HandOver =
   | 'asked'
   /** By an attempt after a wake-up. */
   | 'woken'
-  /** By a grant, when another process released the key. */
+  /** By an attempt after a grant, when another process released the key. */
   | 'granted'
   /** From another caller of the same process, without a command. */
   | 'local';

@@ -63,21 +63,17 @@ export class RenewalTracker {
   #lastConfirmedSequence = 0;
   /** Renewals that shorten the lease, and that Redis may still execute. */
   #pendingShortenings = NO_RENEWALS;
-  /** How long Redis keeps a key that came from a grant or a ticket. Cleared by the first confirmed renewal. */
-  #initialTtl: number | undefined;
+  /** The `ttl` of the last command that Redis has confirmed. */
+  #confirmedTtl: number;
   /** Cleared by the next confirmed renewal. */
   #lastFailure: StoreFailure | undefined;
 
-  constructor({ ttl, initialTtl, sentAt }: LeaseInit) {
+  constructor({ ttl, initialTtl = ttl, sentAt }: LeaseInit) {
     this.ttl = ttl;
-    this.longestTtl = Math.max(ttl, initialTtl ?? 0);
-    this.needsShortening = this.longestTtl > ttl;
-    this.#initialTtl = initialTtl;
-    this.validUntil = leaseDeadline(sentAt, this.#effectiveTtl);
-  }
-
-  get isConfirmed(): boolean {
-    return this.#initialTtl === undefined;
+    this.longestTtl = initialTtl;
+    this.needsShortening = initialTtl > ttl;
+    this.#confirmedTtl = initialTtl;
+    this.validUntil = leaseDeadline(sentAt, initialTtl);
   }
 
   get hasUnconfirmedRenewal(): boolean {
@@ -94,8 +90,10 @@ export class RenewalTracker {
 
   /** By how many ms the confirmation of a renewal is overdue, or 0. */
   lagAt(now: number): number {
-    const lastRenewedAt = this.validUntil - leaseDeadline(0, this.ttl);
-    return Math.max(0, now - lastRenewedAt - this.ttl / RENEWALS_PER_TTL);
+    // A longer `ttl`, such as that of a hand-off, only moves the deadline once Redis has confirmed it.
+    const ttl = Math.min(this.ttl, this.#confirmedTtl);
+    const lastRenewedAt = this.validUntil - leaseDeadline(0, ttl);
+    return Math.max(0, now - lastRenewedAt - ttl / RENEWALS_PER_TTL);
   }
 
   /** Sets the `ttl` of later renewals. */
@@ -149,7 +147,7 @@ export class RenewalTracker {
 
     this.#lastConfirmedSequence = sequence;
     this.#lastFailure = undefined;
-    this.#initialTtl = undefined;
+    this.#confirmedTtl = ttl;
 
     // The previous deadline is dropped even if it was later, because the Redis clock may have been set since.
     // Redis may execute a pending shortening before or after this renewal, so its `ttl` counts from the later one.
@@ -174,14 +172,14 @@ export class RenewalTracker {
   explainLoss(autoRenews: boolean, sinceDue: Pick<Stopwatch, 'elapsedMs' | 'blockedMs'> | undefined): Loss {
     const failure = this.#lastFailure;
     const cause = failure?.cause ?? failure;
-    const expired: Loss = { reason: 'expired', failure: `the lease was ${this.#effectiveTtl} ms`, cause };
+    const expired: Loss = { reason: 'expired', failure: `the lease was ${this.ttl} ms`, cause };
     if (!autoRenews) return { ...expired, detail: 'not renewed' };
 
     // If every renewal was confirmed, the process did not get to send the next one.
     const stoodStill: Loss = { ...expired, detail: 'stood still' };
     if (sinceDue === undefined) return stoodStill;
 
-    const fairMs = this.#effectiveTtl * FAIR_SHARE_OF_TTL;
+    const fairMs = this.ttl * FAIR_SHARE_OF_TTL;
     const wasBlocked = failure === undefined && sinceDue.blockedMs >= fairMs;
     if (wasBlocked && sinceDue.elapsedMs < fairMs) return stoodStill;
 
@@ -191,16 +189,11 @@ export class RenewalTracker {
 
   /** A fraction of the `ttl`, or half of the time that is left if that is less. A minimum prevents a tight loop. */
   #delayAt(now: number, renewalsPerTtl: number): number {
-    const ttl = this.#effectiveTtl;
+    const { ttl } = this;
     const delay = Math.min(ttl / renewalsPerTtl, (this.validUntil - now) / 2);
 
     const shortestTtl = this.#pendingShortenings.reduce((shortest, other) => Math.min(shortest, other.ttl), ttl);
     return Math.max(delay, shortestTtl / RETRIES_PER_TTL, MIN_RETRY_MS);
-  }
-
-  /** How long the lease lasts without another renewal, in ms. */
-  get #effectiveTtl(): number {
-    return this.#initialTtl ?? this.ttl;
   }
 }
 

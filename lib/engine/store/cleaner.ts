@@ -33,8 +33,8 @@ export interface CleanupTask {
 
 export interface TicketToRestore {
   readonly value: string;
-  /** By how many ms redeeming the ticket has extended the key. */
-  readonly excess: number;
+  /** When the ticket expires, in `steadyNow()` time. If that is unknown, the key keeps its present expiry. */
+  readonly expiresAt?: number;
 }
 
 /**
@@ -125,11 +125,16 @@ export class Cleaner {
     if (isQueued) return this.store.leaveQueue(key, value);
 
     if (ticketToRestore !== undefined) {
-      return this.store.replace?.(key, value, ticketToRestore.value, { shortenBy: ticketToRestore.excess });
+      const { expiresAt } = ticketToRestore;
+      const change = expiresAt === undefined ? { minTtl: 0 } : { maxTtl: Math.max(1, this.#msUntil(expiresAt)) };
+      return this.store.replace?.(key, value, ticketToRestore.value, change);
     }
 
-    const keepFor = Math.max(0, Math.ceil(keepUntil - steadyNow(this.clock)));
-    return this.store.release(key, value, keepFor);
+    return this.store.release(key, value, Math.max(0, this.#msUntil(keepUntil)));
+  }
+
+  #msUntil(time: number): number {
+    return Math.ceil(time - steadyNow(this.clock));
   }
 
   #sleep(ms: number): Promise<void> {

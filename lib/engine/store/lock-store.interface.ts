@@ -3,7 +3,6 @@ import type { RecordStore } from './record-store.interface.js';
 import type {
   AcquireOutcome,
   AcquireRequest,
-  Grant,
   LeaseChange,
   QueueingRequest,
   RenewOutcome,
@@ -21,7 +20,7 @@ export * from './store-messages.interface.js';
  * - The queue of a key lists the processes that wait for it. A process is woken by a message, or it polls.
  * - A reservation keeps a free key for one process, until that process has had time to send an attempt.
  * - An offer is a value that a waiting process leaves with its queue entry. The store may put it into the key as soon
- *   as that is free. This is a grant, and saves the process a round trip.
+ *   as that is free. This is a grant. Its lease is short, and the next attempt of that process extends it.
  * - A quantum is the time, and the range of fencing tokens, within which a process passes a key among its own callers.
  */
 
@@ -38,8 +37,8 @@ export const IGNORE_WAITERS = -1;
 export interface WakeListener {
   /** The key may be free for this process, which should send an attempt. */
   onWake(key: string): void;
-  /** This process has got the key. Only stores that make grants call it. */
-  onGranted?(grant: Grant): void;
+  /** Like `onWake()`, but the key has got the value that this process offered. Only stores that make grants call it. */
+  onGranted?(key: string): void;
   /** The holders with this value were force-released. At least their own processes get this call. */
   onForceReleased?(key: string, value: string): void;
   /** Wake-ups arrive from now on. Earlier ones are lost. */

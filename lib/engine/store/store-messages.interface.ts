@@ -17,26 +17,11 @@ export interface AcquireRequest {
   readonly mayLinger?: boolean;
 }
 
-/** The value that Redis may put into the key for a process that waits, and its fencing tokens. */
+/** The value that Redis may put into the key for a process that waits, with a lease of `GRANT_MS`. */
 export interface Offer {
   readonly value: string;
-  readonly tokens: number;
   /** The number of the attempt that made the offer. */
   readonly attempt: number;
-}
-
-/** Redis has accepted an offer: this process got the key while it waited, with a lease of `GRANT_MS`. */
-export interface Grant {
-  readonly key: string;
-  readonly value: string;
-  readonly attempt: number;
-  /** The first of the tokens that the offer requested. */
-  readonly fencingToken: number;
-  /**
-   * Whether no connection has broken since that attempt. Otherwise the grant may come from a server that no longer
-   * knows it.
-   */
-  readonly isTrusted: boolean;
 }
 
 /** One attempt of a process that waits. */
@@ -93,7 +78,7 @@ export interface Tie {
 export interface AcquiredOutcome extends MaybeResent {
   readonly status: 'acquired';
   readonly fencingToken: number;
-  /** How many milliseconds the lease lasts, if that is not the `ttl`. */
+  /** How many milliseconds the lease lasts, if that may be longer than the `ttl`. */
   readonly lasts?: number;
 }
 
@@ -103,8 +88,8 @@ export type AcquireOutcome = AcquiredOutcome | TakenOutcome;
 export type LeaseChange =
   /** The lease lasts at least this long from now. */
   | { readonly minTtl: number }
-  /** The lease gets shorter by this much, to undo an earlier replacement. A resent command does not shorten it again. */
-  | { readonly shortenBy: number };
+  /** The lease lasts at most this long from now, which is above 0. This undoes an earlier replacement. */
+  | { readonly maxTtl: number };
 
 export type ReplaceOutcome =
   | {

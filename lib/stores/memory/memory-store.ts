@@ -136,13 +136,11 @@ export class MemoryStore implements LockStore {
 
   replace(key: string, from: string, value: string, change: LeaseChange): Promise<ReplaceOutcome> {
     return this.#executeOnKey<ReplaceOutcome>(key, value, (lock, newValueEnd, now) => {
-      // If the key holds the new value already, this command is a repetition, and must not shorten the lease again.
       const end = newValueEnd ?? lock.endOf(from);
       if (end === undefined) return lock.holders.length === 0 ? { status: 'free' } : this.#takenOutcome(lock, now);
 
-      const { minTtl, shortenBy } = { minTtl: 0, shortenBy: 0, ...change };
       lock.remove(from);
-      lock.hold(value, Math.max(newValueEnd ?? end - shortenBy, now + minTtl));
+      lock.hold(value, 'minTtl' in change ? Math.max(end, now + change.minTtl) : Math.min(end, now + change.maxTtl));
       return { status: 'replaced', fencingToken: this.#reserveTokens(lock, 1), left: end - now };
     });
   }

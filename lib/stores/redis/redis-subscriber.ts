@@ -25,8 +25,11 @@ const MAX_BACKOFF_MS = 5_000;
 /** The listener is notified after this many failed dials in a row. */
 const FAILURES_BEFORE_REPORT = 5;
 
-/** A grant has the value, the attempt's ID, the first fencing token, and the lock's key, which may contain spaces. */
-const GRANT = new RegExp(`^${GRANTED}(\\S+) (\\d+\\.\\d+\\.\\d+) (\\d+) ([^]+)$`, 'u');
+/** A grant has the value, the attempt's number, a fencing token, and the lock's key, which may contain spaces. */
+const GRANT = new RegExp(`^${GRANTED}\\S+ \\d+ \\d+ ([^]+)$`, 'u');
+
+/** The fencing tokens of a grant are not used, because the attempt that follows it gets new ones. */
+const OFFERED_TOKENS = 1;
 
 /** An empty message only tests whether a process is subscribed. */
 const PING = '';
@@ -54,8 +57,6 @@ export class RedisSubscriber {
   readonly #pingKey = randomName();
   #subscription: Subscription | undefined;
   #listener: WakeListener | undefined;
-  /** The topology's `disconnects` when the last ping succeeded. NaN until the first ping. */
-  #disconnectsAtLastPing = NaN;
   /** What the listener was last notified of, as the reason why no messages arrive. */
   #reported: 'nothing' | 'failing dials' | 'forbidden' = 'nothing';
 
@@ -90,7 +91,7 @@ export class RedisSubscriber {
     if (offer === undefined) return permitsPrefixOf(value) || EXCLUSIVE_OFFER;
 
     this.init.topology.subscribeToGrants?.(key, this.channel, (message) => this.#onGrant(message));
-    return `${offer.tokens} ${offer.value} ${this.#attemptId(offer.attempt)}`;
+    return `${OFFERED_TOKENS} ${offer.value} ${offer.attempt}`;
   }
 
   /** Opens the connection. Later calls do nothing. */
@@ -165,7 +166,6 @@ export class RedisSubscriber {
 
     const subscribers = await topology.runOn(this.#pingKey, (connection) => runScript(connection, call));
     if (subscribers === 0) throw notSentFailure('SUBSCRIBE and PUBLISH reach different servers', { transient: false });
-    this.#disconnectsAtLastPing = topology.disconnects;
   }
 
   #onMessage(message: string, listener: WakeListener): void {
@@ -183,29 +183,9 @@ export class RedisSubscriber {
   }
 
   #onGrant(message: string): void {
-    const [, value, attemptId = '', token, key = ''] = GRANT.exec(message) ?? [];
+    const [, key] = GRANT.exec(message) ?? [];
     // An empty grant only tests whether this process listens. Any other mismatch does not come from our scripts.
-    if (value === undefined) return;
-
-    const { topology, keySpace } = this.init;
-    const attempt = Number.parseInt(attemptId, 10);
-
-    // If a connection has broken since the offer or since the last ping, the grant may come from a former master.
-    const isOnCommandServer = this.#connection?.isOpen === true && this.#disconnectsAtLastPing === topology.disconnects;
-    const isTrusted = isOnCommandServer && attemptId === this.#attemptId(attempt);
-
-    this.#listener?.onGranted?.({
-      key: userKey(keySpace, key),
-      value,
-      attempt,
-      fencingToken: Number(token),
-      isTrusted,
-    });
-  }
-
-  /** The attempt's number with both counts of disconnects. A grant repeats it, which reveals a disconnect since. */
-  #attemptId(attempt: number): string {
-    return `${attempt}.${this.init.topology.disconnects}.${this.#connection?.disconnects ?? 0}`;
+    if (key !== undefined) this.#listener?.onGranted?.(userKey(this.init.keySpace, key));
   }
 }
 

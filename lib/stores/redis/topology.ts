@@ -13,10 +13,7 @@ import { WHOLE_STORE, type ServerMonitor } from './server-monitor.js';
  * The servers that have the locks of a store: one server, or the masters of a Cluster. A topology owns the connections
  * for commands, and offers the members of `Connection` for all of them together.
  */
-export interface Topology extends Pick<
-  Connection,
-  'isOpen' | 'disconnects' | 'effectiveTimeout' | 'open' | 'beginExit' | 'close'
-> {
+export interface Topology extends Pick<Connection, 'isOpen' | 'effectiveTimeout' | 'open' | 'beginExit' | 'close'> {
   /** Calls `send` with the connection to the server of this lock. On a Cluster, a redirection calls it again. */
   runOn<T>(key: string, send: (connection: Connection) => Promise<T>): Promise<T>;
   /** The address of the master that has this lock, or `WHOLE_STORE` if there is only one or it is unknown. */
@@ -54,10 +51,6 @@ export class SingleServerTopology implements Topology {
 
   get isOpen(): boolean {
     return this.#connection.isOpen;
-  }
-
-  get disconnects(): number {
-    return this.#connection.disconnects;
   }
 
   get effectiveTimeout(): number {

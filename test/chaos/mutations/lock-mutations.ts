@@ -96,12 +96,6 @@ export const LOCK_MUTATIONS = mutations({
     replace: '',
     weather: 'a server that is replaced behind its connections',
   },
-  'the lease of a grant counts from the message, not from the last attempt': {
-    invariant: 'notified in time',
-    file: 'engine/queue/acquirer.ts',
-    find: 'sentAt, tokenCount, fencingToken: grant.fencingToken',
-    replace: 'sentAt: now, tokenCount, fencingToken: grant.fencingToken',
-  },
   'the fencing token of several keys may be smaller than the last one of a key': {
     invariant: 'fencing',
     file: 'engine/multi-key-acquirer.ts',

@@ -47,8 +47,6 @@ export class ClusterTopology implements Topology {
   #hasFailedSinceRefresh = false;
   /** A slot for which no master was found. The outage lasts until one is, even if no lock needs that slot again. */
   #slotWithoutMaster: number | undefined;
-  /** The disconnects of the connections that were dropped, so that the total never decreases. */
-  #formerDisconnects = 0;
   #isClosed = false;
 
   constructor(
@@ -62,10 +60,6 @@ export class ClusterTopology implements Topology {
 
   get isOpen(): boolean {
     return this.#masters.some(({ isOpen }) => isOpen);
-  }
-
-  get disconnects(): number {
-    return this.#masters.reduce((sum, { disconnects }) => sum + disconnects, this.#formerDisconnects);
   }
 
   /** Leaves time to find a master or to follow a redirection, on top of the command itself. */
@@ -124,8 +118,8 @@ export class ClusterTopology implements Topology {
   }
 
   /**
-   * A master only grants a lock to a process that is subscribed on that master. Any other process is woken and has to
-   * send an attempt, which costs a round trip. So this process subscribes on each master where it waits for a lock.
+   * A master only grants a lock to a process that is subscribed on that master. Any other process only gets a reservation,
+   * which is much shorter than a grant. So this process subscribes on each master where it waits for a lock.
    */
   subscribeToGrants(key: string, channel: string, onMessage: (message: string) => void): void {
     const slot = this.#slotOf(key);
@@ -271,7 +265,6 @@ export class ClusterTopology implements Topology {
       void this.#grantSubscribers.get(address)?.connection.close();
       this.#grantSubscribers.delete(address);
 
-      this.#formerDisconnects += connection.disconnects + 1;
       this.init.monitor.markAvailable(address);
       void connection.close();
     }

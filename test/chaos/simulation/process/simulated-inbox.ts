@@ -1,6 +1,6 @@
 import type { WakeListener } from '../../../../lib/engine/store/lock-store.interface.js';
 import { Pipe } from './pipe.js';
-import type { InboxInit } from './simulated-link.js';
+import type { LinkInit } from './simulated-link.js';
 import type { Message, SimulatedRedis } from '../redis/simulated-redis.js';
 
 const RETRY_MS = 50;
@@ -15,7 +15,7 @@ type Answer = 'subscribed' | 'refused' | 'error';
 
 /** The connection on which a process receives messages. If it breaks, it opens again, but messages are lost meanwhile. */
 export class SimulatedInbox {
-  #init: InboxInit;
+  #init: LinkInit;
   readonly #listener: WakeListener;
   readonly #isRefused: boolean;
   #pipe: Pipe;
@@ -23,9 +23,8 @@ export class SimulatedInbox {
   #state: 'opening' | 'open' | 'refused' | 'closed' = 'opening';
   /** The number of errors in a row. */
   #errors = 0;
-  #breaks = 0;
 
-  constructor(init: InboxInit, listener: WakeListener) {
+  constructor(init: LinkInit, listener: WakeListener) {
     this.#init = init;
     this.#listener = listener;
     this.#isRefused = init.random() < init.weather().inboxRefusals;
@@ -39,11 +38,6 @@ export class SimulatedInbox {
 
   get isRefused(): boolean {
     return this.#state === 'refused';
-  }
-
-  /** How many open connections have broken. */
-  get breaks(): number {
-    return this.#breaks;
   }
 
   /** The connection breaks. The server may notice before or after the client. */
@@ -135,24 +129,20 @@ export class SimulatedInbox {
   }
 
   #onMessage({ key, granted, takenAway }: Message): void {
-    const { process, log, stamp, server, time } = this.#init;
+    const { process, log, server, time } = this.#init;
     if (takenAway !== undefined) {
       if (process.made(takenAway)) server.ledger.tell(key, takenAway, time.now());
       return this.#listener.onForceReleased?.(key, takenAway);
     }
     log?.(process.name, granted === undefined ? `woken for ${key}` : `granted ${key} ${granted.value}`);
     if (granted === undefined) return this.#listener.onWake(key);
-    const { value, fencingToken } = granted;
-    const attempt = Number.parseInt(granted.stamp, 10);
-    const isTrusted = this.#state === 'open' && granted.stamp === `${attempt}.${stamp()}`;
-    this.#listener.onGranted?.({ key, value, attempt, fencingToken, isTrusted });
+    this.#listener.onGranted?.(key);
   }
 
   #onClose(): void {
     if (this.#state === 'refused' || this.#state === 'closed') return;
     const wasOpen = this.#state === 'open';
     this.#state = 'opening';
-    if (wasOpen) this.#breaks += 1;
     if (wasOpen) this.#listener.onClosed();
     this.#retry(RETRY_MS);
   }

@@ -50,11 +50,6 @@ export interface LinkInit extends ConnectionInit {
   readonly marker?: string;
 }
 
-export interface InboxInit extends LinkInit {
-  /** Changes when a connection of the process breaks. */
-  readonly stamp: () => string;
-}
-
 /** Reads a reply. If the script was resent, the server may have run it twice. */
 type Decode<T> = (reply: unknown, isResent: boolean) => T;
 
@@ -152,7 +147,7 @@ export class SimulatedLink implements LockStore {
   }
 
   subscribe(listener: WakeListener): void {
-    this.#inbox ??= new SimulatedInbox({ ...this.#init, stamp: () => this.#stamp }, listener);
+    this.#inbox ??= new SimulatedInbox(this.#init, listener);
   }
 
   /** Only reports a move to another server. */
@@ -204,15 +199,11 @@ export class SimulatedLink implements LockStore {
     this.#inbox?.fallSilent();
   }
 
-  get #stamp(): string {
-    return `${this.#connection.reconnects}.${this.#inbox?.breaks ?? 0}`;
-  }
-
   /** Like the real store, makes no offers to a server of a quorum. */
   #offerOf({ value, offer }: QueueingRequest): string {
     if (this.#init.marker) return NO_OFFER;
 
-    return offer ? `${offer.tokens} ${offer.value} ${offer.attempt}.${this.#stamp}` : permitsPrefixOf(value) || '-';
+    return offer ? `1 ${offer.value} ${offer.attempt}` : permitsPrefixOf(value) || '-';
   }
 
   /** Runs a script for one lock. */

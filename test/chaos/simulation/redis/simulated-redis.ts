@@ -43,8 +43,8 @@ interface Holder {
 /** What a server publishes. */
 export interface Message {
   readonly key: string;
-  /** The offer that is now in the key. Without it the key is only reserved. `stamp`: as in the offer. */
-  readonly granted?: { readonly value: string; readonly stamp: string; readonly fencingToken: number };
+  /** The offer that is now in the key. Without it the key is only reserved. */
+  readonly granted?: { readonly value: string; readonly fencingToken: number };
   /** The former value of a lock that was taken away. This message goes to every process. */
   readonly takenAway?: string | undefined;
 }
@@ -302,6 +302,6 @@ export function readMessage(text: string): Message {
     return { key, takenAway };
   }
   if (!text.startsWith(GRANTED)) return { key: text };
-  const [value = '', stamp = '', token, key = ''] = text.slice(GRANTED.length).split(' ');
-  return { key, granted: { value, stamp, fencingToken: Number(token) } };
+  const [value = '', , token, key = ''] = text.slice(GRANTED.length).split(' ');
+  return { key, granted: { value, fencingToken: Number(token) } };
 }

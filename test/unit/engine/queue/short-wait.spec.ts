@@ -43,7 +43,7 @@ describe.each([0, 1, 49, 70])('a caller with wait: %d, and a round trip of 50 ms
     const ticket = await first.value?.handOff();
 
     const next = watch(world.acquire('a', { wait, ticket }));
-    await world.clock.advance(ROUND_TRIP_MS);
+    await world.clock.advance(2 * ROUND_TRIP_MS);
     expect(next.value?.isContinued).toBe(true);
   });
 
