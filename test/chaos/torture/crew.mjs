@@ -6,13 +6,12 @@ import { WorkerProcess } from '../harness/workers/worker-process.ts';
 import { longKeysOf } from './keys.mjs';
 import { Dice } from '../../support/random.mjs';
 import { Tickets } from './tickets.mjs';
+import { BEHIND_PROXY } from './topologies/single.mjs';
 
 const ROLE = new URL('worker/role.mjs', import.meta.url).href;
 const CALLERS = 16;
 const LONG_WAIT_CALLERS = 6;
 const READY_POLL_MS = 20;
-/** The index of the worker behind the proxy. */
-const BEHIND_PROXY = 1;
 /** How long a worker may take to end after SIGTERM. */
 const OBEY_MS = 10_000;
 /** Longer than `OBEY_MS`, so a worker whose leader is not asked to finish does not end in time. */
@@ -31,7 +30,7 @@ export class Crew {
   killedPids = new Set();
   started = 0;
 
-  /** `context`: connectionOf, proxy, libraries, options, history, register. */
+  /** `context`: workerOptions, proxy, libraries, options, history, register. */
   constructor(context) {
     this.#context = context;
     this.#random = new Dice(context.options.seed + 1);
@@ -95,14 +94,14 @@ export class Crew {
   }
 
   #startWorker(index) {
-    const { proxy, libraries, options, history, register } = this.#context;
+    const { workerOptions, proxy, libraries, options, history, register } = this.#context;
     const isBehindProxy = proxy !== undefined && index === BEHIND_PROXY;
-    const connection = isBehindProxy ? proxy.url : this.#context.connectionOf(index);
     const library = libraries[index % libraries.length];
     this.started += 1;
     const name = `${index}.${this.started}`;
     const worker = new WorkerProcess({
-      ...{ name, library, connection, history, register, shutdownGrace: SHUTDOWN_GRACE_MS, role: ROLE },
+      ...workerOptions[index],
+      ...{ name, library, history, register, shutdownGrace: SHUTDOWN_GRACE_MS, role: ROLE },
       commandTimeout: COMMAND_TIMEOUT_MS,
       defaults: { ttl: 500, wait: 2_000, backendWait: options.backendWait },
       settings: {

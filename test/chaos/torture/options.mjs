@@ -26,6 +26,9 @@ export function readTortureOptions() {
     processes: { takes: 'NUMBER', help: 'worker processes; default: 8, or 4 beside several servers' },
     keys: { takes: 'NUMBER', help: 'different keys, a few of them hot; default: 200, or 60 with several servers' },
     permits: { takes: 'NUMBER', help: 'up to this many callers hold a lock at once; not on a quorum' },
+    tls: { help: 'workers connect with TLS and a password' },
+    distance: { takes: 'NUMBER', help: 'ms of a round trip between the workers and each server or Sentinel' },
+    replica: { takes: 'NUMBER', help: 'workers set minReplicas, with a replica this many ms away; only on one server' },
     seed: { takes: 'NUMBER', help: 'repeats the choices of a run, not its timing' },
     history: { takes: 'FOLDER', help: 'where a failing run saves its history; default: the temporary folder' },
     package: { takes: 'VERSION', help: 'the workers use this commit, or the package that was built in this folder' },
@@ -42,6 +45,7 @@ export function readTortureOptions() {
   const { processes, keys, longTtl, backendWait } = topology === 'single' ? oneServer : SEVERAL_SERVERS;
   return {
     ...{ ...given, topology, seed, longTtl, backendWait },
+    conditions: { tls: given.tls, roundTripMs: given.distance, replicaRoundTripMs: given.replica },
     processes: given.processes ?? processes,
     keys: given.keys ?? keys,
     shortTtl: permits === undefined ? SHORT_TTL_MS : GRANTED_TTL_MS,

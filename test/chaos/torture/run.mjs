@@ -30,11 +30,12 @@ const history = new History();
 const register = new Register();
 const keys = allKeys(options.keys, options.processes);
 const isShared = options.permits !== undefined;
-const server = await startServers(options.topology, { history, keys, processes: options.processes });
+const { topology, permits, seed, processes, conditions } = options;
+const server = await startServers(topology, { history, keys, processes, conditions });
 const libraries = [built.library, built.otherLibrary];
-const { connectionOf, proxy } = server;
-const crew = new Crew({ connectionOf, proxy, libraries, options, history, register });
-const faults = new Faults({ crew, server, history, keyCount: options.keys, processes: options.processes });
+const { workerOptions, proxy } = server;
+const crew = new Crew({ workerOptions, proxy, libraries, options, history, register });
+const faults = new Faults({ crew, server, history, keyCount: options.keys, processes });
 // Workers and servers end with this process.
 process.once('exit', built.remove);
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
@@ -127,7 +128,6 @@ const longestFreeForLongWaits = findLongestFree(history, 'long waits');
 const waits = { beyond: findLongestWait(history, false), tries: findLongestWait(history, true) };
 const failOvers = measureFailOvers(history);
 const figures = summarize(found, { longestFree, longestFreeForLongWaits, waits, failOvers, left, commandsPerLock });
-const { topology, permits, seed, processes } = options;
 const outcomes = Object.fromEntries(Object.entries(history.counts).sort(([, one], [, other]) => other - one));
 const results = {
   topology,

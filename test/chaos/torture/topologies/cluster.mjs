@@ -8,7 +8,7 @@ import { useClient } from './use-client.mjs';
  * Leaves a master that does not answer as soon as it has a successor. Without `commandTimeout`, because ioredis does not
  * handle the errors of its own commands.
  */
-const READER = { slotsRefreshInterval: 200, retryDelayOnFailover: 20, redisOptions: { disconnectTimeout: 20 } };
+const READER = { slotsRefreshInterval: 200, retryDelayOnFailover: 20 };
 const READ_TIMEOUT_MS = 400;
 const LOOK_MS = 500;
 
@@ -16,7 +16,8 @@ const LOOK_MS = 500;
 export async function openCluster({ servers, topology, history, keys }) {
   const slots = new Map();
   for (const key of keys) slots.set(key, await topology.slotOf(STORED_PREFIX + key));
-  const reader = new Cluster(topology.connection.cluster, READER);
+  const redisOptions = { disconnectTimeout: 20, password: topology.nodes[0].password };
+  const reader = new Cluster(topology.connection.cluster, { ...READER, redisOptions });
   reader.on('error', () => undefined);
 
   /** Commands with one key. Each is sent once, to the node that has the slot. */

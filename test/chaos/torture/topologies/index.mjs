@@ -1,4 +1,5 @@
-import { STARTS, TOPOLOGIES } from '../../harness/servers/start-topology.ts';
+import { startUnder } from '../../harness/servers/conditions.ts';
+import { TOPOLOGIES } from '../../harness/servers/start-topology.ts';
 import { openCluster } from './cluster.mjs';
 import { NodeClients } from './node-clients.mjs';
 import { openQuorum } from './quorum.mjs';
@@ -12,14 +13,14 @@ const OPENERS = { single: openSingle, sentinel: openSentinel, cluster: openClust
 
 /**
  * Starts the servers of a run. On each topology, `read()` returns the values of all keys, and `use()` lets another
- * program change them.
+ * program change them. `workerOptions` has the module's options for each worker.
  */
-export async function startServers(name, { history, keys, processes }) {
-  const topology = await STARTS[name]();
+export async function startServers(name, { history, keys, processes, conditions = {} }) {
+  const { topology, optionsFor } = await startUnder(name, conditions);
   const clients = new NodeClients(topology.nodes);
   const servers = {
     ...{ name, topology, clients, connection: topology.connection },
-    /** The option `connection` of the worker with this index. */
+    /** Where the worker with this index connects to, before the conditions apply. */
     connectionOf: () => topology.connection,
     isFailingOver: false,
     isWhole: async () => true,
@@ -27,5 +28,8 @@ export async function startServers(name, { history, keys, processes }) {
     /** Runs `action` on each master, and returns all answers. */
     everywhere: async (action) => Promise.all((await topology.masters()).map(({ url }) => useClient(url, action))),
   };
-  return Object.assign(servers, await OPENERS[name]({ servers, topology, clients, history, keys, processes }));
+  Object.assign(servers, await OPENERS[name]({ servers, topology, clients, history, keys, processes }));
+
+  const connections = Array.from({ length: processes }, (_, index) => servers.connectionOf(index));
+  return Object.assign(servers, { workerOptions: await Promise.all(connections.map(optionsFor)) });
 }
