@@ -33,7 +33,7 @@ describe('a lock of a Cluster that is released while a process waits', () => {
     return { store, received: await openSubscriber(store) };
   };
   const acquireOrQueue = ({ store }: Process, key: string) => {
-    const offer = { value: 'next', attempt: (attempts += 1) };
+    const offer = { value: 'next', tokens: 1, attempt: (attempts += 1) };
     return store.acquireOrQueue({ key, value: 'next', ttl: TTL, tokens: 1, nextPollInMs: undefined, offer });
   };
   const hold = ({ store }: Process, key: string) => store.acquire({ key, value: 'holder', ttl: TTL, tokens: 1 });

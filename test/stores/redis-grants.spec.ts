@@ -23,7 +23,7 @@ const acquireOrQueue = (store: LockStore, key: string, value: string, offer?: Pa
     ttl: TTL,
     tokens: 1,
     nextPollInMs: undefined,
-    offer: offer && { value, attempt: 7, ...offer },
+    offer: offer && { value, tokens: 1, attempt: 7, ...offer },
   });
 
 /** The simulation shows when a lock is granted. */
@@ -83,13 +83,12 @@ describe('a lock that is granted to a waiting process', () => {
     expect(await command('PTTL', `lock:${key}`)).toBeGreaterThan(TTL / 2);
   });
 
-  it('has as many fencing tokens as a process of version 0.9.0 has offered, which uses them', async () => {
+  it('is announced with the offered number of fencing tokens, which versions up to 0.9.0 use', async () => {
     const listener = useAppClient(new Redis(server.url));
     const published: string[] = [];
     listener.on('message', (_, message: string) => void published.push(message));
     await listener.subscribe(inbox);
-    await acquireOrQueue(waiter.store, key, 'first', {});
-    await command('HSET', part('offers'), inbox, '5 first 7.0.0');
+    await acquireOrQueue(waiter.store, key, 'first', { tokens: 5 });
     const [[stored]] = await release(key);
     await eventually(() => published.length === 2);
     expect(published[1]).toBe(`\u001ffirst 7.0.0 ${Number(stored?.lastToken) - 4} lock:${key}`);
@@ -135,15 +134,21 @@ describe('a lock that is granted to a waiting process', () => {
     });
   });
 
-  it.each(['', ' ', 'x', 'first 7 12', 'first 7 12 ', 'first 7 x lock:a', 'first x 12 lock:a', ' 7 12 lock:a'])(
-    'is not granted by a malformed message that ends with %j',
-    async (rest) => {
-      await command('PUBLISH', inbox, `\u001f${rest}`);
-      await command('PUBLISH', inbox, 'lock:next');
-      await eventually(() => received.length > 0);
-      expect(received).toEqual(['next']);
-    },
-  );
+  it.each([
+    '',
+    ' ',
+    'x',
+    'first 7.0.0 12',
+    'first 7.0.0 12 ',
+    'first 7.0.0 x lock:a',
+    'first x 12 lock:a',
+    ' 7.0.0 12 lock:a',
+  ])('is not granted by a malformed message that ends with %j', async (rest) => {
+    await command('PUBLISH', inbox, `\u001f${rest}`);
+    await command('PUBLISH', inbox, 'lock:next');
+    await eventually(() => received.length > 0);
+    expect(received).toEqual(['next']);
+  });
 
   it.each(['', 'holder'])('is not released by leaveQueue() without a value if its value is %j', async (held) => {
     await command('SET', `lock:${key}`, held, 'PX', TTL);
@@ -228,7 +233,7 @@ describe('a lock that is granted to a waiting process', () => {
   );
 
   it('may have a key with spaces, and with a text that looks like part of a grant', async () => {
-    key = `${uniqueKey()} with spaces \u{1f512} a 7 12`;
+    key = `${uniqueKey()} with spaces \u{1f512} a 7.0.0 12`;
     await acquire('holder');
     await acquireOrQueue(waiter.store, key, 'first', {});
     await holder.store.release(key, 'holder', 0);

@@ -158,7 +158,7 @@ it('an idle process subscribes by itself after a long outage, even if its comman
 it('on a Cluster, a process stops dialing for grants once the permission is revoked', async () => {
   const server = await startBareCluster();
   const store = clusterStoreOn({ cluster: [{ host: '127.0.0.1', port: server.port }] });
-  const offer = { value: 'mine', attempt: 1 };
+  const offer = { value: 'mine', tokens: 1, attempt: 1 };
   const stat = async (pattern: RegExp): Promise<number> =>
     Number(pattern.exec(String(await server.command('INFO', 'all')))?.[1]);
   const refusals = (): Promise<number> => stat(/cmdstat_subscribe:.*rejected_calls=(\d+)/u);

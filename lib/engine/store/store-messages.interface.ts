@@ -20,6 +20,7 @@ export interface AcquireRequest {
 /** The value that Redis may put into the key for a process that waits, with a lease of `GRANT_MS`. */
 export interface Offer {
   readonly value: string;
+  readonly tokens: number;
   /** The number of the attempt that made the offer. */
   readonly attempt: number;
 }

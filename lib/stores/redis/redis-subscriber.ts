@@ -25,11 +25,11 @@ const MAX_BACKOFF_MS = 5_000;
 /** The listener is notified after this many failed dials in a row. */
 const FAILURES_BEFORE_REPORT = 5;
 
-/** A grant has the value, the attempt's number, a fencing token, and the lock's key, which may contain spaces. */
-const GRANT = new RegExp(`^${GRANTED}\\S+ \\d+ \\d+ ([^]+)$`, 'u');
+/** A grant has the value, the attempt's ID, the first fencing token, and the lock's key, which may contain spaces. */
+const GRANT = new RegExp(`^${GRANTED}\\S+ \\d+\\.\\d+\\.\\d+ \\d+ ([^]+)$`, 'u');
 
-/** The fencing tokens of a grant are not used, because the attempt that follows it gets new ones. */
-const OFFERED_TOKENS = 1;
+/** In the stored format, an attempt's number is followed by two counters. Only versions up to 0.9.0 use them. */
+const UNUSED_COUNTERS = '.0.0';
 
 /** An empty message only tests whether a process is subscribed. */
 const PING = '';
@@ -91,7 +91,7 @@ export class RedisSubscriber {
     if (offer === undefined) return permitsPrefixOf(value) || EXCLUSIVE_OFFER;
 
     this.init.topology.subscribeToGrants?.(key, this.channel, (message) => this.#onGrant(message));
-    return `${OFFERED_TOKENS} ${offer.value} ${offer.attempt}`;
+    return `${offer.tokens} ${offer.value} ${offer.attempt}${UNUSED_COUNTERS}`;
   }
 
   /** Opens the connection. Later calls do nothing. */

@@ -11,6 +11,9 @@ import type { Explanation } from './compare.js';
 export const V0_4_0 = '138295a8';
 export const V0_5_0 = '3328d1e4';
 export const V0_6_0 = '6ab52155';
+const V0_7_0 = '8ee1688d';
+const V0_8_0 = '31f22317';
+const V0_9_0 = 'e8022aa0';
 
 const WITH_LOCK = 'constant, argument, function';
 const ABOVE_THE_LOCK = 'NLM, NML, MNL';
@@ -326,6 +329,15 @@ const RELEASED_BREAKS: readonly Explanation[] = [
 export const OF_BEHAVIOUR: readonly Explanation[] = [...CORRECTED_RESULTS, ...CONFLICTS, ...RELEASED_BREAKS];
 
 export const OF_COST: readonly Explanation[] = [
+  {
+    kind: 'corrected result',
+    reason:
+      'A caller that had waited began with less than its ttl. Its process now sends an attempt instead of a renewal, ' +
+      'and that script runs more commands inside Redis.',
+    releases: [V0_4_0, V0_5_0, V0_6_0, V0_7_0, V0_8_0, V0_9_0],
+    cases: ['a holder and its waiter'],
+    changes: [['commands', '42', 49]],
+  },
   {
     kind: 'released break',
     reason: 'Since 0.5.0, a job is not overdue after a deploy. For that, each job reads its record between its ticks.',

@@ -203,7 +203,7 @@ export class SimulatedLink implements LockStore {
   #offerOf({ value, offer }: QueueingRequest): string {
     if (this.#init.marker) return NO_OFFER;
 
-    return offer ? `1 ${offer.value} ${offer.attempt}` : permitsPrefixOf(value) || '-';
+    return offer ? `${offer.tokens} ${offer.value} ${offer.attempt}.0.0` : permitsPrefixOf(value) || '-';
   }
 
   /** Runs a script for one lock. */
