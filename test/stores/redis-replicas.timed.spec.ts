@@ -9,7 +9,7 @@ import { clientsLike } from '../support/clients-like.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { makeRedisStore } from '../support/redis-store.js';
 import { startRelay } from '../support/relay.js';
-import { follow, untilFollowed } from '../support/until-followed.js';
+import { follow } from '../support/until-followed.js';
 import { rejection } from '../support/watch.js';
 
 const COMMAND_TIMEOUT = 2_000;
@@ -193,11 +193,10 @@ it('a store with minReplicas acquires locks as soon as a distant replica is back
   // Redis notices the timeout of a WAIT at its next tick, which by default comes up to 100 ms late.
   await master.command('CONFIG', 'SET', 'hz', 500);
   await replica.command('REPLICAOF', '127.0.0.1', await startRelay(master.port, { roundTripMs: WAIT_MS / 5 }));
-  await untilFollowed(master, [replica]);
   const store = makeRedisStore({ clients: clientsLike(master.url), commandTimeout: COMMAND_TIMEOUT, minReplicas: 1 });
   const acquire = (key: string) => store.acquire({ key, value: 'mine', ttl: 60_000, tokens: 1 });
 
-  await acquire('before');
+  await eventually(() => acquire('before'));
   replica.freeze();
   await rejection(acquire('during'));
   replica.resume();

@@ -34,7 +34,8 @@ const WORLDS = 40;
  * - no false refusal: a caller is refused only if there was no room for it at some moment of its call, or Redis failed.
  *   On a Cluster, a dead process in the queue counts as waiting for two seconds after the first such refusal. On a quorum, a
  *   tie leaves room. While servers fail, a value that stays on one of them for 100 ms counts as a holder.
- * - no false loss: a lock is lost only if it could not be renewed in time, was deleted, or was taken by force.
+ * - no false loss: a lock is lost only if it could not be renewed in time, was deleted, or was taken by force. A caller
+ *   begins with its whole `ttl`, or with half of it if the lease may come from another caller of its process.
  * - no crash: nothing throws or rejects except the documented errors.
  */
 it(

@@ -32,6 +32,21 @@ export class LossWatch {
     }
   }
 
+  /** A caller begins with its whole `ttl`, or with half of it after a hand-over inside its process. */
+  onGranted(holding: Holding): void {
+    const { weather, report } = this.init;
+    const { lock, terms, process, grantedAt } = holding;
+    // The lease counts from the sending of the command. The first of several keys is taken long before the last one.
+    const mayBeOld = !isLinkReliable(weather) || process.lastPauseAt >= grantedAt - terms.ttl || lock.keys.length > 1;
+    if (mayBeOld) return;
+
+    const mayBeHandedOver = terms.renew && terms.metadata === undefined && !lock.isContinued;
+    const least = (mayBeHandedOver ? terms.ttl / 2 : terms.ttl) * KEPT - ROUND_TRIPS * 2 * longestWay(weather);
+    const left = lock.expiresAt - process.clock.epoch();
+    if (left < least - TOLERANCE_MS)
+      report('no false loss', `${name(holding)} begins with ${left.toFixed(0)} ms of its ttl of ${terms.ttl} ms`);
+  }
+
   /** The holder is notified that it has lost the lock, perhaps by the reply to its release. */
   onLost(holding: Holding, { reason, message }: LockLostError): void {
     const { now, report } = this.init;

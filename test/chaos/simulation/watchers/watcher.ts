@@ -83,6 +83,7 @@ export class Watcher extends BaseWatcher {
   protected override onGranted(holding: Holding): void {
     this.#keys.onGranted(holding.lock.keys);
     this.handOffs.onGranted(holding);
+    this.#losses.onGranted(holding);
   }
 
   /** A server with full memory only refuses new holders. */
