@@ -32,7 +32,8 @@ export interface Confirmation {
  * pipelined behind the commands that acquire locks, so it adds the round trip from the master to its replicas.
  *
  * Redis executes no other command of the session during a `WAIT`. With one for each attempt, the commands would pile
- * up. So only one is in flight, and all attempts that are sent meanwhile share the next one.
+ * up. So only one is in flight, and all attempts that are sent meanwhile share the next one. That costs them up to one
+ * more round trip to the master.
  */
 export class ReplicaWait {
   /** The outcome of the `WAIT` that was scheduled last. */

@@ -36,6 +36,16 @@ describe('the default command timeout', () => {
     },
   );
 
+  it('keeps ahead of a burst that the server works off in 5 s, and comes back with the next reply', () => {
+    for (let ms = 5; ms <= 5_000; ms += 5) {
+      expect(timeouts.commandTimeout).toBeGreaterThan(ms);
+      timeouts.recordRoundTrip(ms, now + ms);
+    }
+    now += 5_000;
+    exchange(1);
+    expect(timeouts.commandTimeout).toBe(COMMAND_TIMEOUT_MS);
+  });
+
   it('stays below the default wait behind a queue that fills whatever time it gets', () => {
     for (let round = 0; round < 100; round += 1) exchange(0.9 * timeouts.commandTimeout, 100);
     expect(timeouts.commandTimeout).toBeLessThan(DEFAULT_OPTIONS.wait);
