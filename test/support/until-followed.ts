@@ -7,9 +7,23 @@ type Server = Pick<RedisServer, 'command'>;
 /** Written to see whether it is replicated. */
 const MARK = 'followed';
 
+/** If a write has not reached a distant replica by then, its link may have broken, so another one is tried. */
+const DISTANT_WRITE_MS = 1_000;
+
 /** Waits until the replicas receive new data. */
 export async function untilFollowed(master: Server, replicas: readonly Server[]): Promise<void> {
   await eventually(() => tryReplicate(master, replicas), HANG_TIMEOUT_MS);
+}
+
+/** Like `untilFollowed()`, for a replica that gets each write some milliseconds late. */
+export async function untilDistantReplicaFollows(master: Server, replica: Server): Promise<void> {
+  await eventually(async () => {
+    // A write before the link works would arrive with the full synchronisation, and prove nothing.
+    if (!(await hasReached(replica, 0))) return false;
+
+    const written = await write(master, MARK);
+    return eventually(() => hasReached(replica, written), DISTANT_WRITE_MS);
+  }, HANG_TIMEOUT_MS);
 }
 
 /**
@@ -19,14 +33,21 @@ export async function untilFollowed(master: Server, replicas: readonly Server[])
  * @param key - on a Cluster, a key in a slot of this master.
  */
 export async function tryReplicate(master: Server, replicas: readonly Server[], key = MARK): Promise<boolean> {
-  await master.command('EVAL', "redis.call('SET', KEYS[1], 1) redis.call('DEL', KEYS[1])", 1, key);
-  const [, written] = (await master.command('ROLE')) as [role: string, offset: number];
+  const written = await write(master, key);
+  return (await Promise.all(replicas.map((replica) => hasReached(replica, written)))).every(Boolean);
+}
 
-  const hasIt = async (replica: Server): Promise<boolean> => {
-    const [role, , , , offset] = (await replica.command('ROLE')) as [string, string, number, string, number];
-    return role === 'slave' && offset >= written;
-  };
-  return (await Promise.all(replicas.map(hasIt))).every(Boolean);
+/** Resolves with the master's replication offset after the write. */
+async function write(master: Server, key: string): Promise<number> {
+  await master.command('EVAL', "redis.call('SET', KEYS[1], 1) redis.call('DEL', KEYS[1])", 1, key);
+  const [, offset] = (await master.command('ROLE')) as [role: string, offset: number];
+  return offset;
+}
+
+/** A replica without a link reports the offset -1. */
+async function hasReached(replica: Server, wanted: number): Promise<boolean> {
+  const [role, , , , offset] = (await replica.command('ROLE')) as [string, string, number, string, number];
+  return role === 'slave' && offset >= wanted;
 }
 
 /** Makes a server a replica of another one, and waits until it receives new data. */

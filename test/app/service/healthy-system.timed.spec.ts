@@ -91,12 +91,18 @@ const ROWS = [2, 30].flatMap((roundTripMs): Row[] => [
   { topology: 'sentinel', roundTripMs, minReplicas: 1 },
 ]);
 
-async function checkHealth({ app }: Replica): Promise<RedisLockHealth> {
-  return (await app.get(RedisLockHealthIndicator).check()).locks;
+/** Adds the report to `unhealthy` unless it is `up`. */
+async function checkHealth({ app }: Replica, unhealthy: RedisLockHealth[]): Promise<RedisLockHealth> {
+  const { locks: health } = await app.get(RedisLockHealthIndicator).check();
+  if (health.status !== 'up') unhealthy.push(health);
+  return health;
 }
 
-/** Resolves when both replicas are connected and subscribed. Until then, the health check rightly reports `degraded`. */
-async function startFleet({ topology: name, minReplicas, ...conditions }: Row): Promise<Fleet> {
+/** Resolves when both replicas are connected and subscribed. Their health is checked while they subscribe. */
+async function startFleet(
+  { topology: name, minReplicas, ...conditions }: Row,
+  unhealthy: RedisLockHealth[],
+): Promise<Fleet> {
   const { topology, optionsFor } = await startUnder(name, { ...conditions, tls: true }, DOWN_AFTER_MS);
   const options = { ...(await optionsFor(topology.connection)), ...(minReplicas && { minReplicas }) };
   const fleet = new Fleet(() => RedisLockModule.forRoot(options), { schedule: Cron('* * * * * *') });
@@ -104,17 +110,19 @@ async function startFleet({ topology: name, minReplicas, ...conditions }: Row): 
 
   for (const key of ['first', 'second']) {
     const replica = await fleet.add({}, [Orders, RedisLockHealthIndicator]);
-    await replica.locks.withLock(key, () => eventually(async () => (await checkHealth(replica)).wakeUps === 'open'));
+    await replica.locks.withLock(key, () =>
+      eventually(async () => (await checkHealth(replica, unhealthy)).wakeUps === 'open'),
+    );
   }
   return fleet;
 }
 
 it.each(ROWS)('a healthy system loses no lock, stays up and logs no warning: %j', async (row) => {
-  const fleet = await startFleet(row);
+  const unhealthy: RedisLockHealth[] = [];
+  const fleet = await startFleet(row, unhealthy);
   const [first, second] = fleet.replicas as [Replica, Replica];
   const kinds = Object.entries(row.topology === 'quorum' ? EXCLUSIVE_KINDS : ALL_KINDS);
   const lost: string[] = [];
-  const unhealthy: RedisLockHealth[] = [];
   const failures: string[] = [];
   const rounds = new Map<string, number>();
   const loops: Promise<unknown>[] = [];
@@ -135,10 +143,7 @@ it.each(ROWS)('a healthy system loses no lock, stays up and logs no warning: %j'
     const other = replica === first ? second : first;
     replica.locks.events$.subscribe((event) => event.type === 'lost' && lost.push(event.error.message));
     for (const [kind, round] of kinds) start(`${kind} ${index}`, () => round(replica, other, `${kind} ${index}`));
-    start(`the health check ${index}`, async () => {
-      const health = await checkHealth(replica);
-      if (health.status !== 'up') unhealthy.push(health);
-    });
+    start(`the health check ${index}`, () => checkHealth(replica, unhealthy));
   }
 
   // If that takes too long, the assertion says what has not run.

@@ -1,6 +1,6 @@
 import { startRedis, type RedisServer } from '../../../support/redis-server.js';
 import { startRelay } from '../../../support/relay.js';
-import { untilFollowed } from '../../../support/until-followed.js';
+import { untilDistantReplicaFollows } from '../../../support/until-followed.js';
 import { startIndependentServers } from './independent-servers.js';
 import { startCluster } from './redis-cluster.js';
 import { startSentinels } from './redis-sentinel.js';
@@ -21,7 +21,7 @@ async function startSingleServer({ password, replicaRoundTripMs }: ServerOptions
 > {
   const node = await startRedis({ settings: [...KEEPS_DATA, 'repl-diskless-sync-delay 0'], password });
   const replica = replicaRoundTripMs === undefined ? undefined : await startReplica(node, replicaRoundTripMs);
-  const untilSettled = async (): Promise<void> => replica && untilFollowed(node, [replica]);
+  const untilSettled = async (): Promise<void> => replica && untilDistantReplicaFollows(node, replica);
   await untilSettled();
   return {
     nodes: [node],
