@@ -36,7 +36,7 @@ describe('the health indicator', () => {
     blackHole.set('black-hole');
     proxy.leadTo(Number(new URL(blackHole.url).port));
     watch(locks.acquire('a', { wait: Infinity, backendWait: Infinity }));
-    await eventually(async () => (await check()).wakeUps !== 'unopened');
+    await eventually(async () => (await check()).status !== 'up');
     expect(await check()).toMatchObject({ status: 'degraded', reasons: ['wakeUps'], wakeUps: 'opening' });
 
     proxy.leadTo(undefined);

@@ -1,5 +1,5 @@
-// Two replicas use each kind of lock and run a job, with TLS and a distant Redis, while nothing goes wrong. They keep the
-// module's default timeouts, and their health checks are polled all the time.
+// Two replicas use each kind of lock and run a job, with TLS and a distant Redis, while nothing goes wrong. They keep
+// the module's default timeouts, and their health checks are polled all the time.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { Inject, Injectable } from '@nestjs/common';

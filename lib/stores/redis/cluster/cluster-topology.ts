@@ -118,8 +118,8 @@ export class ClusterTopology implements Topology {
   }
 
   /**
-   * A master only grants a lock to a process that is subscribed on that master. Any other process only gets a reservation,
-   * which is much shorter than a grant. So this process subscribes on each master where it waits for a lock.
+   * A master only grants a lock to a process that is subscribed on that master. Any other process only gets a
+   * reservation, which is much shorter than a grant. So this process subscribes on each master where it waits.
    */
   subscribeToGrants(key: string, channel: string, onMessage: (message: string) => void): void {
     const slot = this.#slotOf(key);

@@ -26,7 +26,7 @@ export interface AppOptions {
 export interface Setup {
   /** Its own `connection` has neither TLS nor distance. */
   readonly topology: Topology;
-  /** Puts an app under the conditions. `connection` is that of the topology, or one that leads through fault proxies. */
+  /** Puts an app under the conditions. `connection` is the topology's, or one that leads through fault proxies. */
   optionsFor(connection: Topology['connection']): Promise<AppOptions>;
 }
 

@@ -28,8 +28,8 @@ export async function startServers(name, { history, keys, processes, conditions 
     /** Runs `action` on each master, and returns all answers. */
     everywhere: async (action) => Promise.all((await topology.masters()).map(({ url }) => useClient(url, action))),
   };
-  Object.assign(servers, await OPENERS[name]({ servers, topology, clients, history, keys, processes }));
+  const opened = Object.assign(servers, await OPENERS[name]({ servers, topology, clients, history, keys, processes }));
 
-  const connections = Array.from({ length: processes }, (_, index) => servers.connectionOf(index));
-  return Object.assign(servers, { workerOptions: await Promise.all(connections.map(optionsFor)) });
+  const connections = Array.from({ length: processes }, (_, index) => opened.connectionOf(index));
+  return Object.assign(opened, { workerOptions: await Promise.all(connections.map(optionsFor)) });
 }
