@@ -113,7 +113,8 @@ function replayOf(seed: number): string {
 }
 
 let unhandled: unknown;
-process.on('unhandledRejection', (reason) => (unhandled ??= reason));
+const onUnhandled = (reason: unknown): unknown => (unhandled ??= reason);
+process.on('unhandledRejection', onUnhandled);
 
 type AnyWorld = World | QuorumWorld | JobSimulation;
 
@@ -124,10 +125,14 @@ function worldOf(seed: number, logTo: (() => Log) | undefined): AnyWorld {
 
 async function findViolation(world: AnyWorld): Promise<Violation | undefined> {
   unhandled = undefined;
-  const violation = await world.live();
-  // Node reports unhandled rejections when the event loop turns.
-  await new Promise((resolve) => setImmediate(resolve));
-  if (unhandled !== undefined) return { invariant: 'no crash', what: `unhandled rejection: ${inspect(unhandled)}` };
+  // An error in an abort listener is an uncaught exception. Outside a world, such an error has to end this program.
+  process.on('uncaughtException', onUnhandled);
+  const violation = await world.live().finally(async () => {
+    // Node reports both kinds of errors when the event loop turns.
+    await new Promise((resolve) => setImmediate(resolve));
+    process.off('uncaughtException', onUnhandled);
+  });
+  if (unhandled !== undefined) return { invariant: 'no crash', what: `unhandled error: ${inspect(unhandled)}` };
   return world.watcher.violations.find(({ invariant }) => invariant === values.invariant) ?? violation;
 }
 
