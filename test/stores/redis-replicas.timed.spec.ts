@@ -1,6 +1,7 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { afterEach, beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
 import type { RedisStore } from '../../lib/stores/redis/redis-store.js';
+import { blockEventLoop } from '../support/block-event-loop.js';
 import { Checkpoint } from '../support/checkpoint.js';
 import { cleanUp } from '../support/clean-up.js';
 import { eventually } from '../support/eventually.js';
@@ -114,6 +115,19 @@ describe('a store with minReplicas', () => {
 
     for (const failure of await Promise.all(attempts)) expect(failure).toMatchObject(tooFew());
     expect(waits).toBe(2);
+  });
+
+  it('shortens WAIT while the replica is gone, also if a stall has delayed the last lock', async () => {
+    await acquire('quick');
+    const delayed = acquire('delayed');
+    blockEventLoop(WAIT_MS);
+    await delayed;
+
+    replica.freeze();
+    let fullWaits = 0;
+    cleanUp(proxy.onCommand(`\r\nwait\r\n$1\r\n1\r\n$3\r\n${WAIT_MS}\r\n`, () => (fullWaits += 1)));
+    for (const key of ['a', 'b']) await rejection(acquire(key));
+    expect(fullWaits).toBe(1);
   });
 
   it('judges each lock by the WAIT that follows it, and not by an earlier or a later one', async () => {

@@ -58,6 +58,8 @@ export class RenewalTracker {
    * the holder has lowered the `ttl`, or when the Redis clock was set back.
    */
   needsShortening: boolean;
+  /** Whether the key may still have the later expiry of a ticket. Cleared by the first confirmed renewal. */
+  hasTicketExpiry: boolean;
 
   #lastSentSequence = 0;
   #lastConfirmedSequence = 0;
@@ -71,7 +73,8 @@ export class RenewalTracker {
   constructor({ ttl, initialTtl = ttl, sentAt }: LeaseInit) {
     this.ttl = ttl;
     this.longestTtl = initialTtl;
-    this.needsShortening = initialTtl > ttl;
+    this.hasTicketExpiry = initialTtl > ttl;
+    this.needsShortening = this.hasTicketExpiry;
     this.#confirmedTtl = initialTtl;
     this.validUntil = leaseDeadline(sentAt, initialTtl);
   }
@@ -148,6 +151,7 @@ export class RenewalTracker {
     this.#lastConfirmedSequence = sequence;
     this.#lastFailure = undefined;
     this.#confirmedTtl = ttl;
+    this.hasTicketExpiry = false;
 
     // The previous deadline is dropped even if it was later, because the Redis clock may have been set since.
     // Redis may execute a pending shortening before or after this renewal, so its `ttl` counts from the later one.

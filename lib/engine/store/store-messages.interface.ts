@@ -81,6 +81,8 @@ export interface AcquiredOutcome extends MaybeResent {
   readonly fencingToken: number;
   /** How many milliseconds the lease lasts, if that may be longer than the `ttl`. */
   readonly lasts?: number;
+  /** When the command that set the lease was sent, if the attempt may take several. On the monotonic clock. */
+  readonly sentAt?: number;
 }
 
 export type AcquireOutcome = AcquiredOutcome | TakenOutcome;

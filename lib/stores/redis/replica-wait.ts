@@ -16,7 +16,7 @@ const WAIT_SHARE = 1 / 4;
 const DEGRADED_SHARE = 1 / 10;
 const FULL_WAIT_INTERVAL_MS = 2_000;
 
-/** A tenth may be too short for distant replicas that are back. They get this many times what they last needed. */
+/** A tenth may be too short for distant replicas that are back. They get this many times their quickest time. */
 const DEGRADED_WAIT_FACTOR = 2;
 
 /** Ties one attempt to the `WAIT` that follows it. */
@@ -42,8 +42,8 @@ export class ReplicaWait {
   #scheduledFor: OpenSession | undefined;
   /** Until when `WAIT` only gets its degraded time, by the monotonic clock. */
   #degradedUntil = 0;
-  /** The time from sending the last successful attempt until the replicas had its lock. */
-  #lastConfirmationMs = 0;
+  /** The shortest time from sending an attempt until the replicas had its lock. A longer one may include a stall. */
+  #quickestConfirmationMs: number | undefined;
 
   constructor(
     private readonly minReplicas: number,
@@ -64,7 +64,7 @@ export class ReplicaWait {
         if (outcome.status !== 'acquired') return outcome;
 
         await wait;
-        this.#lastConfirmationMs = performance.now() - sentAt;
+        this.#quickestConfirmationMs = Math.min(this.#quickestConfirmationMs ?? Infinity, performance.now() - sentAt);
         return outcome;
       },
     };
@@ -91,7 +91,7 @@ export class ReplicaWait {
 
     const isDegraded = performance.now() < this.#degradedUntil;
     const fullMs = this.commandTimeout() * WAIT_SHARE;
-    const degradedMs = Math.max(fullMs * DEGRADED_SHARE, this.#lastConfirmationMs * DEGRADED_WAIT_FACTOR);
+    const degradedMs = Math.max(fullMs * DEGRADED_SHARE, (this.#quickestConfirmationMs ?? 0) * DEGRADED_WAIT_FACTOR);
     // Rounded up, because `WAIT` takes 0 to mean forever.
     const timeoutMs = Math.ceil(isDegraded ? Math.min(degradedMs, fullMs) : fullMs);
     const reply = runCommand(session, (client) => client.wait(this.minReplicas, timeoutMs), { isIdempotent: false });

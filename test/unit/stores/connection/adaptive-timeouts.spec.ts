@@ -19,22 +19,30 @@ describe('the default command timeout', () => {
     exchange(1);
   });
 
-  it.each([1, 1_000])('outgrows a round trip of 2 s after two of them, with %d commands in flight', (commands) => {
-    exchange(2_000, commands);
-    exchange(2_000, commands);
+  it('outgrows a round trip of 2 s after four replies, however many commands are in flight', () => {
+    exchange(2_000, 4);
     expect(timeouts.commandTimeout).toBeGreaterThan(2_000);
   });
 
+  it('does not grow after one slow reply, so a dead socket is still found in time', () => {
+    exchange(0.9 * COMMAND_TIMEOUT_MS);
+    expect(timeouts.commandTimeout).toBe(COMMAND_TIMEOUT_MS);
+  });
+
   it.each([1, 1_000])(
-    'hardly grows when a minute-long pause of Redis delays %d commands, and comes back',
+    'comes back with the next reply after a minute-long pause has delayed %d commands',
     (commands) => {
       exchange(60_000, commands);
-      expect(timeouts.commandTimeout).toBeLessThan(2.5 * COMMAND_TIMEOUT_MS);
-
-      for (let reply = 0; reply < 3; reply += 1) exchange(1);
+      exchange(1);
       expect(timeouts.commandTimeout).toBe(COMMAND_TIMEOUT_MS);
     },
   );
+
+  it('stays long on a slow network, although one reply is quick', () => {
+    for (let reply = 0; reply < 30; reply += 1) exchange(2_000);
+    exchange(1);
+    expect(timeouts.commandTimeout).toBeGreaterThan(2_000);
+  });
 
   it('keeps ahead of a burst that the server works off in 5 s, and comes back with the next reply', () => {
     for (let ms = 5; ms <= 5_000; ms += 5) {
