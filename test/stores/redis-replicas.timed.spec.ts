@@ -117,11 +117,15 @@ describe('a store with minReplicas', () => {
     expect(waits).toBe(2);
   });
 
-  it('shortens WAIT while the replica is gone, also if a stall has delayed the last lock', async () => {
-    await acquire('quick');
+  it.each([
+    ['a stall', () => blockEventLoop(WAIT_MS)],
+    ['the way to the master', () => proxy.delay(WAIT_MS / 2)],
+  ])('shortens WAIT while the replica is gone, also if %s has delayed the last lock', async (_, delay) => {
+    await store.inspect('connects');
     const delayed = acquire('delayed');
-    blockEventLoop(WAIT_MS);
+    delay();
     await delayed;
+    proxy.delay(0);
 
     replica.freeze();
     let fullWaits = 0;

@@ -16,7 +16,7 @@ const WAIT_SHARE = 1 / 4;
 const DEGRADED_SHARE = 1 / 10;
 const FULL_WAIT_INTERVAL_MS = 2_000;
 
-/** A tenth may be too short for distant replicas that are back. They get this many times their quickest time. */
+/** A tenth may be too short for distant replicas that are back. They get this many times what they last needed. */
 const DEGRADED_WAIT_FACTOR = 2;
 
 /** Ties one attempt to the `WAIT` that follows it. */
@@ -42,8 +42,8 @@ export class ReplicaWait {
   #scheduledFor: OpenSession | undefined;
   /** Until when `WAIT` only gets its degraded time, by the monotonic clock. */
   #degradedUntil = 0;
-  /** The shortest time from sending an attempt until the replicas had its lock. A longer one may include a stall. */
-  #quickestConfirmationMs: number | undefined;
+  /** How long after the reply to the last successful attempt the replicas had its lock. */
+  #lastReplicationMs = 0;
 
   constructor(
     private readonly minReplicas: number,
@@ -52,19 +52,18 @@ export class ReplicaWait {
 
   newConfirmation(): Confirmation {
     let wait: Promise<void> | undefined;
-    let sentAt = 0;
 
     return {
       onSent: (session) => {
         wait = this.#scheduleWait(session);
-        sentAt = performance.now();
       },
       confirm: async (attempt) => {
         const outcome = await attempt;
         if (outcome.status !== 'acquired') return outcome;
 
+        const repliedAt = performance.now();
         await wait;
-        this.#quickestConfirmationMs = Math.min(this.#quickestConfirmationMs ?? Infinity, performance.now() - sentAt);
+        this.#lastReplicationMs = performance.now() - repliedAt;
         return outcome;
       },
     };
@@ -91,7 +90,7 @@ export class ReplicaWait {
 
     const isDegraded = performance.now() < this.#degradedUntil;
     const fullMs = this.commandTimeout() * WAIT_SHARE;
-    const degradedMs = Math.max(fullMs * DEGRADED_SHARE, (this.#quickestConfirmationMs ?? 0) * DEGRADED_WAIT_FACTOR);
+    const degradedMs = Math.max(fullMs * DEGRADED_SHARE, this.#lastReplicationMs * DEGRADED_WAIT_FACTOR);
     // Rounded up, because `WAIT` takes 0 to mean forever.
     const timeoutMs = Math.ceil(isDegraded ? Math.min(degradedMs, fullMs) : fullMs);
     const reply = runCommand(session, (client) => client.wait(this.minReplicas, timeoutMs), { isIdempotent: false });
