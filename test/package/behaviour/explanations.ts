@@ -336,7 +336,7 @@ export const OF_COST: readonly Explanation[] = [
       'and that script runs more commands inside Redis.',
     releases: [V0_4_0, V0_5_0, V0_6_0, V0_7_0, V0_8_0, V0_9_0],
     cases: ['a holder and its waiter'],
-    changes: [['commands', '42', 49]],
+    changes: [['commands', '42', '49']],
   },
   {
     kind: 'released break',
