@@ -37,6 +37,7 @@ const PAUSE_OPTIONS: AcquireOptions = {
   label: 'job pause',
   metadata: 'paused on the dashboard',
   isForgettable: true,
+  expectsRefusal: true,
 };
 
 /**

@@ -19,6 +19,14 @@ const RECENT_MS = 10 * MINUTE_MS;
 /** The server caches the lists for longer if a scan is slow. From this time on, the page says so. */
 const STALE_MS = 30000;
 
+/**
+ * Only a process whose callers gave up can say that a lock may be stuck, and that it no longer is. The operator may
+ * have stopped that very process, so its word only counts for this long.
+ */
+const STUCK_VALID_MS = 20000;
+
+const MAX_NAMES = 3;
+
 /** Incidents of jobs are left out, because the status of a job says whether it is still in trouble. */
 const ALARMS: Record<Exclude<Incident['what'], 'job'>, [one: string, several: string]> = {
   lost: ['A lock was lost', 'Locks were lost'],
@@ -36,6 +44,28 @@ function findOutages(): Line[] {
 /** The lists may look fine while Redis refuses new locks. */
 function findRefusal(): Line[] {
   return seen?.lockingProblem === undefined ? [] : [[seen.lockingProblem]];
+}
+
+function findStuckLocks(): Line[] {
+  const responses = [...processes.values()];
+  const latestAt = Math.max(...responses.map(({ at }) => at));
+  const valid = responses.filter(({ at }) => latestAt - at < STUCK_VALID_MS);
+  const keys = [...new Set(valid.flatMap(({ contention }) => contention?.stuck ?? []))].sort();
+  if (keys.length === 0) return [];
+
+  const names = listNames(keys.slice(0, MAX_NAMES), keys.length);
+  return [[`${count(keys.length, 'lock', 'locks')} may be stuck: `, ...names]];
+}
+
+/** Not trouble by itself, because an app may turn callers away on purpose. */
+function findGiveUps(): Line[] {
+  const all = [...processes.values()].flatMap(({ contention }) => contention?.givenUp ?? []);
+  const [last] = all.sort((one, other) => other.at - one.at);
+  if (last === undefined) return [];
+
+  // Sorted by name, so that the line does not change whenever two keys take turns.
+  const keys = [...new Set(all.map(({ key }) => key))].slice(0, MAX_NAMES).sort();
+  return [[`Callers gave up waiting, most recently at ${clock(last.at)}: `, ...listNames(keys, keys.length)]];
 }
 
 function findJobsInTrouble(): Line[] {
@@ -88,16 +118,19 @@ function describeChecks({ jobs, process }: Seen): Line {
 
 function judge(): Verdict {
   const outages = findOutages();
-  const troubles = [...findRefusal(), ...findJobsInTrouble(), ...findIncidents()];
+  const stuck = findStuckLocks();
+  const troubles = [...findRefusal(), ...stuck, ...findJobsInTrouble(), ...findIncidents()];
   if (outages.length > 0) return { tone: 'trouble', lines: [...outages, describeLastRead(), ...troubles] };
   if (seen === undefined) return { tone: 'loading', lines: [['Loading…']] };
 
   const doubts = findDoubts(seen);
   const paused = seen.jobs.list?.summary.paused ?? 0;
   const pause = `${count(paused, 'job is', 'jobs are')} paused.`;
-  const lines = [...troubles, ...doubts, ...(paused > 0 ? [[pause]] : [])];
+  const giveUps = stuck.length > 0 ? [] : findGiveUps();
+  const lines = [...troubles, ...doubts, ...giveUps, ...(paused > 0 ? [[pause]] : [])];
   if (troubles.length > 0) return { tone: 'trouble', lines };
   if (doubts.length > 0) return { tone: 'doubt', lines };
+  if (giveUps.length > 0) return { tone: paused > 0 ? 'paused' : 'well', lines };
   if (paused > 0) return { tone: 'paused', lines: [[`Nothing is wrong, but ${pause}`], describeChecks(seen)] };
   return { tone: 'well', lines: [['Nothing is wrong.'], describeChecks(seen)] };
 }

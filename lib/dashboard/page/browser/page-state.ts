@@ -1,5 +1,4 @@
 // What the page knows about the app. Other modules read the variables, and only this one writes them.
-import type { ProcessView } from '../../last-hour.js';
 import { nameOf } from './format.js';
 import type { JobList, LockList, PollResult, Snapshot } from './requests.js';
 
@@ -18,8 +17,8 @@ export interface Seen extends Omit<Snapshot, 'redis' | 'jobs'> {
 /** A process without a response for this long counts as gone. */
 const GONE_MS = 120000;
 
-/** By host and pid. Behind a load balancer, each response may come from another process. */
-export const processes = new Map<string, { readonly process: ProcessView; readonly at: number }>();
+/** The last response of each process, by host and pid. Behind a load balancer, each may come from another one. */
+export const processes = new Map<string, Pick<Snapshot, 'process' | 'contention'> & { readonly at: number }>();
 
 /** The latest response. While Redis is down, it has the locks and jobs that were known before. */
 export let seen: Seen | undefined;
@@ -56,7 +55,8 @@ function remember(snapshot: Snapshot): void {
   seen = { ...seen, ...snapshot, lockingProblem: snapshot.lockingProblem, redis, jobs: latestJobs(snapshot) };
   if (problem === undefined && seen.jobs.problem === undefined) lastReadAt = Date.now();
 
-  processes.set(nameOf(snapshot.process), { process: snapshot.process, at: Date.now() });
+  const { process, contention } = snapshot;
+  processes.set(nameOf(process), { process, contention, at: Date.now() });
   for (const [name, { at }] of processes) if (Date.now() - at >= GONE_MS) processes.delete(name);
 }
 

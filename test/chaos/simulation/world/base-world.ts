@@ -138,6 +138,7 @@ export abstract class BaseWorld<W extends Weather> {
       releaseUnconfirmed: () => undefined,
       forceReleased: () => undefined,
       dropped: () => undefined,
+      mayBeStuck: () => undefined,
       wakeUpsFail: () => undefined,
       wakeUpsRefused: () => {
         if (!isInboxRefused())
