@@ -5,7 +5,7 @@ import { LONG_MS, type LockRow } from './lock-table.js';
 export interface Contention {
   /** The keys of the locks that may be stuck. */
   readonly stuck: readonly string[];
-  /** The latest few keys on which callers gave up in the last ten minutes, the latest first. */
+  /** A few other keys on which callers gave up in the last ten minutes, the latest first. */
   readonly givenUp: readonly GivenUp[];
 }
 
@@ -20,10 +20,11 @@ const MAX_GIVEN_UP = 3;
 /** @param locks - all locks that were read from Redis, whatever the filter is. */
 export function contentionOf(refused: readonly RefusedKey[], locks: readonly LockRow[]): Contention {
   const byKey = new Map(refused.map((each) => [each.key, each]));
-  const latest = refused.filter(({ mayBeLimit }) => !mayBeLimit).slice(0, MAX_GIVEN_UP);
+  const stuck = new Set(locks.filter((lock) => mayBeStuck(lock, byKey.get(lock.key))).map(({ key }) => key));
+  const latest = refused.filter(({ key, mayBeLimit }) => !mayBeLimit && !stuck.has(key)).slice(0, MAX_GIVEN_UP);
 
   return {
-    stuck: locks.filter((lock) => mayBeStuck(lock, byKey.get(lock.key))).map(({ key }) => key),
+    stuck: [...stuck],
     givenUp: latest.map(({ key, agoMs: [lastAgoMs = 0] }) => ({ key, at: Math.round(Date.now() - lastAgoMs) })),
   };
 }

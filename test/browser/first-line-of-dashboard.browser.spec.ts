@@ -141,6 +141,43 @@ describe('the first line of the dashboard, on a phone', () => {
     await expectFirstLine('well', /Nothing is wrong/u);
   });
 
+  it('names a key on which callers gave up, and then that its lock may be stuck, until it is released', async () => {
+    const key = `<b>order</b>:${'4'.repeat(300)}`;
+    await app.locks.acquire(key);
+    await open();
+    await expectFirstLine('well', /Nothing is wrong/u);
+
+    await Promise.all(Array.from({ length: 5 }, () => app.locks.tryAcquire(key, { wait: 1_000 })));
+    await expectFirstLine('well', /gave up.*<b>order<\/b>:4/u);
+
+    await page.getByRole('searchbox').fill('another key');
+    await expectFirstLine('trouble', /stuck.*<b>order<\/b>:4/u);
+    expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(PHONE.width);
+    expect(await violationsInBothColours(page)).toEqual([]);
+
+    await app.locks.forceRelease(key);
+    await expectFirstLine('well', /gave up/u);
+  });
+
+  it('stops naming a stuck lock when the process that reported it has been replaced', async () => {
+    let change = (data: DashboardData): object => ({
+      process: { ...data.process, pid: 1 },
+      contention: { stuck: ['order:1'], givenUp: [] },
+    });
+    await page.clock.install();
+    await changeData((data) => change(data));
+    await open();
+    await expectFirstLine('trouble', /stuck.*order:1/u);
+
+    // An older version reports nothing about callers.
+    change = () => ({ contention: undefined });
+    await page.getByRole('combobox', { name: 'Process' }).waitFor();
+    await expectFirstLine('trouble', /stuck.*order:1/u);
+
+    await page.clock.fastForward(30_000);
+    await expectFirstLine('well', /Nothing is wrong/u);
+  });
+
   it('says that Redis is down', async () => {
     await open();
     await expectFirstLine('well', /Nothing is wrong/u);

@@ -80,10 +80,11 @@ it('does not repeat work that an inner lock has failed', async () => {
   expect(steps).toEqual(['packed']);
 });
 
-it('adds no second job when the purchase is repeated', async () => {
+it('adds no second job and leaves the order free when the purchase is repeated', async () => {
   await queue.resume();
   await untilJobIs('completed');
   await nest.app.get(Orders).buy(7);
 
   expect(await queue.getJobCountByTypes('waiting', 'active', 'delayed', 'completed')).toBe(1);
+  expect(await nest.locks.inspect('order:7')).toBeNull();
 });

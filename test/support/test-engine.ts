@@ -1,4 +1,3 @@
-import type { StuckLock } from '../../lib/engine/context/lock-log.interface.js';
 import { LockEngine, type AcquireOptions, type EngineInit } from '../../lib/engine/lock-engine.js';
 import type { LockLostError } from '../../lib/errors/lock-lost.error.js';
 import type { LockHandle } from '../../lib/engine/lock/lock-handle.js';
@@ -16,8 +15,6 @@ export interface TestEngine {
   /** The logged losses. */
   readonly losses: LockLostError[];
   readonly unconfirmed: unknown[];
-  /** The logged locks that may be stuck. */
-  readonly stuck: StuckLock[];
   acquire(key: string | readonly [string, ...string[]], options?: Partial<AcquireOptions>): Promise<LockHandle>;
 }
 
@@ -37,13 +34,12 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
   store.givesUp = true;
   const losses: LockLostError[] = [];
   const unconfirmed: unknown[] = [];
-  const stuck: StuckLock[] = [];
   const log = {
     lost: (error: LockLostError) => void losses.push(error),
     releaseUnconfirmed: (_key: string, cause: unknown) => void unconfirmed.push(cause),
     forceReleased: () => undefined,
     dropped: () => undefined,
-    mayBeStuck: (lock: StuckLock) => void stuck.push(lock),
+    mayBeStuck: () => undefined,
     wakeUpsRefused: () => undefined,
     wakeUpsFail: () => undefined,
   };
@@ -52,7 +48,7 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
     engine.acquire(typeof key === 'string' ? [key] : key, { ...DEFAULT_OPTIONS, ...options });
   const occupy: TestEngine['occupy'] = (key = 'a', ttl = 600_000) =>
     store.inner.acquire({ key, value: 'foreign', ttl, tokens: 1 });
-  return { clock, store, engine, losses, unconfirmed, stuck, acquire, occupy };
+  return { clock, store, engine, losses, unconfirmed, acquire, occupy };
 }
 
 /** Creates two engines that share their keys and receive each other's messages. */

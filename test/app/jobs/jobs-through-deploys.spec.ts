@@ -85,6 +85,31 @@ describe('after a tick for which all replicas were down,', () => {
   });
 });
 
+it('a new replica runs a tick that an old one has claimed but not begun, even without catchUp', async () => {
+  const fleet = await startAtNight({ schedule: nightly(), options: { ttl: 3_000 }, module: { catchUpDelay: 0 } });
+  const { app, locks } = fleet.replicas[0]!;
+  const control = app.get(LockTestControl);
+  await pass(HOUR - 1_000);
+
+  // The old replica records the start of its run. Before it calls the job, its lease ends and it shuts down.
+  const { records } = locks.internals.store;
+  const write = records.write.bind(records);
+  jest.spyOn(records, 'write').mockImplementationOnce(async (start) => {
+    const outcome = await write(start);
+    control.fail();
+    await new Promise((resolve) => setTimeout(resolve, 4_000));
+    control.recover();
+    void app.close();
+    return outcome;
+  });
+  await pass(10_000);
+  expect(fleet.runs).toEqual([]);
+
+  const successor = await fleet.add();
+  await pass(1_000);
+  expect(fleet.runs.map((replica) => replica === successor)).toEqual([true]);
+});
+
 describe('a daily interval', () => {
   const daily = Interval('poll', 24 * HOUR);
 

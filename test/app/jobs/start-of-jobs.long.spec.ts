@@ -100,6 +100,9 @@ describe('an app is warned at its start', () => {
       ],
       ['of nothing if the lock above never waits', [WithLock('catalog', { wait: '0s' }), job], 0],
       ['of nothing if the lock is below', [job, WithLock('catalog')], 0],
+      ['of a lock below the job that has its name', [job, WithLock('job')], 1],
+      ['of a lock below the job that has its name among several keys', [job, WithLock(['catalog', 'job'])], 1],
+      ["of nothing if that lock shares the job's lock", [job, WithLock('job', { reentry: 'share' })], 0],
     ])('%s', async (_, decorators, count) => {
       const { log } = await start(jobsWith(schedule, ...decorators));
       expect(log.at('warn')).toEqual(Array(count).fill(expect.stringContaining('Jobs.run')));

@@ -118,15 +118,14 @@ function describeChecks({ jobs, process }: Seen): Line {
 
 function judge(): Verdict {
   const outages = findOutages();
-  const stuck = findStuckLocks();
-  const troubles = [...findRefusal(), ...stuck, ...findJobsInTrouble(), ...findIncidents()];
+  const troubles = [...findRefusal(), ...findStuckLocks(), ...findJobsInTrouble(), ...findIncidents()];
   if (outages.length > 0) return { tone: 'trouble', lines: [...outages, describeLastRead(), ...troubles] };
   if (seen === undefined) return { tone: 'loading', lines: [['Loading…']] };
 
   const doubts = findDoubts(seen);
   const paused = seen.jobs.list?.summary.paused ?? 0;
   const pause = `${count(paused, 'job is', 'jobs are')} paused.`;
-  const giveUps = stuck.length > 0 ? [] : findGiveUps();
+  const giveUps = findGiveUps();
   const lines = [...troubles, ...doubts, ...giveUps, ...(paused > 0 ? [[pause]] : [])];
   if (troubles.length > 0) return { tone: 'trouble', lines };
   if (doubts.length > 0) return { tone: 'doubt', lines };

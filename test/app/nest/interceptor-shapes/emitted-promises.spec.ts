@@ -15,9 +15,10 @@ import {
   type CallHandler,
 } from '@nestjs/common';
 import { WithLock } from 'nestjs-redis-lock';
-import { concatMap, from, lastValueFrom, map, of, Subject, takeUntil, type Observable } from 'rxjs';
+import { concatMap, finalize, from, lastValueFrom, map, of, Subject, takeUntil, type Observable } from 'rxjs';
 import { applyDecorators } from '../../../support/apply-decorators.js';
 import { Checkpoint } from '../../../support/checkpoint.js';
+import { deferred } from '../../../support/deferred.js';
 import { eventually } from '../../../support/eventually.js';
 import { PLATFORMS, startHttpApp, type HttpApp } from '../../../support/http-app.js';
 import { startHybridApp } from '../../../support/hybrid-app.js';
@@ -275,6 +276,32 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
       app.locks.withLock('order:7', () => 'audited').catch(async ({ code }) => [code, ...(await app.takenKeys())]);
     await start([Transaction, WithLock('order:{0}')]);
     expect(await (await pay()).json()).toEqual(['LOCK_REENTRY', 'order:7']);
+  });
+
+  it('a running handler keeps its lock if it shares that lock after an interceptor has emitted its promise', async () => {
+    const [started, emitted] = [deferred(), deferred()];
+    const interceptor = UseInterceptors({
+      async intercept(_, next) {
+        const result = lastValueFrom(next.handle());
+        await started.promise;
+        return of(result).pipe(finalize(emitted.resolve));
+      },
+    });
+    @Controller()
+    class Orders {
+      @Get(':id')
+      @interceptor
+      @WithLock('order:{0}')
+      async pay(@Param('id') _id: string): Promise<unknown> {
+        started.resolve();
+        await emitted.promise;
+        await app.locks.withLock('order:7', () => undefined, { reentry: 'share' });
+        return app.takenKeys();
+      }
+    }
+    app = await startHttpApp({ adapter, controllers: [Orders] });
+
+    expect(await (await pay()).json()).toEqual(['order:7']);
   });
 
   it('a transaction keeps its lock if background work for the same key is queued just before it', async () => {
