@@ -85,7 +85,7 @@ describe.each<[string, Wiring]>([
     await pass(3 * MINUTE + SECOND);
 
     expect(runs).toBe(ticks);
-    expect(log.at('warn', 'error').filter((line) => !line.includes('instances'))).toEqual([]);
+    expect(log.at('warn', 'error').filter((line) => !line.includes('Jobs.run'))).toEqual([]);
   });
 
   it.each([
