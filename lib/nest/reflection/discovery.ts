@@ -96,14 +96,6 @@ export function singletonsOf(modules: ModulesContainer): ReadonlySet<object> {
   return new Set(singletons.map(({ instance }): unknown => instance).filter(isObject));
 }
 
-/** The controllers and providers that are not request-scoped, and whose instance has the same class as `object`. */
-export function singletonsLike(modules: ModulesContainer, object: object): InstanceWrapper[] {
-  const prototype = Reflect.getPrototypeOf(object);
-  return controllersAndProvidersOf(modules)
-    .filter(({ instance }) => isObject(instance) && Reflect.getPrototypeOf(instance) === prototype)
-    .filter((wrapper) => wrapper.isDependencyTreeStatic());
-}
-
 /**
  * True if the class, or something that it injects, is request-scoped. Call this only after Nest has created the
  * providers: `isDependencyTreeStatic()` caches its result, which may be wrong before then.

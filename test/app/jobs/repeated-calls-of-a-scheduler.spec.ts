@@ -1,6 +1,6 @@
 // A scheduler may call a job more than once for one tick. Only a call from the app's own code is a manual call.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { Injectable, type DynamicModule, type ModuleMetadata, type Type } from '@nestjs/common';
+import { Injectable, type DynamicModule, type ModuleMetadata, type Provider, type Type } from '@nestjs/common';
 import { Cron, Interval, ScheduleModule, SchedulerRegistry, Timeout } from '@nestjs/schedule';
 import { CronJob } from 'cron';
 import { OnOneReplica, RedisLockService } from 'nestjs-redis-lock';
@@ -17,11 +17,12 @@ type Wiring = (Jobs: JobClass) => ModuleMetadata;
 let server: LockTestServer;
 let log: RecordingLogger;
 let runs: number;
+let ranOn: object[];
 let work: () => unknown;
 
 beforeEach(() => {
   jest.useFakeTimers({ now: new Date('2030-01-01T12:00:00.500Z') });
-  [server, log, runs, work] = [new LockTestServer(), new RecordingLogger(), 0, () => 'done'];
+  [server, log, runs, ranOn, work] = [new LockTestServer(), new RecordingLogger(), 0, [], () => 'done'];
 });
 
 afterEach(() => void jest.useRealTimers());
@@ -35,6 +36,7 @@ async function startReplica(schedule: MethodDecorator, wiring: Wiring = (Jobs) =
   @Injectable()
   class Jobs {
     async run(): Promise<unknown> {
+      ranOn.push(this);
       return run();
     }
   }
@@ -104,12 +106,26 @@ it('the app is warned of a class in two modules, and names its method once', asy
   expect(log.at('warn').map((line) => line.match(/Jobs\.run/gu))).toEqual([['Jobs.run']]);
 });
 
-it('each subclass that inherits a @Timeout() still runs', async () => {
-  await startReplica(Timeout(MINUTE), (Jobs) => ({
-    providers: [class Orders extends Jobs {}, class Prices extends Jobs {}],
-  }));
+it.each<[string, (Jobs: JobClass) => Provider[]]>([
+  ['subclasses', (Jobs) => [class Orders extends Jobs {}, class Prices extends Jobs {}]],
+  ['values', (Jobs) => ['eu', 'us'].map((provide) => ({ provide, useValue: new Jobs() }))],
+  ['factories', (Jobs) => ['eu', 'us'].map((provide) => ({ provide, useFactory: () => new Jobs() }))],
+  [
+    'classes, of which one is listed twice,',
+    (Jobs) => [Jobs, class Prices extends Jobs {}, { provide: 'copy', useClass: Jobs }],
+  ],
+])('two %s that have the same @Timeout() both run, because their work may differ', async (_, providersOf) => {
+  await startReplica(Timeout(MINUTE), (Jobs) => ({ providers: providersOf(Jobs) }));
   await pass(2 * MINUTE);
-  expect(runs).toBe(2);
+  expect(new Set(ranOn).size).toBe(providersOf(class {} as JobClass).length);
+});
+
+it('an instance whose method has lost its schedule does not use up a manual call', async () => {
+  const { call } = await startReplica(Timeout(MINUTE), (Jobs) => ({
+    providers: [Jobs, { provide: 'stub', useValue: Object.assign(new Jobs(), { run: () => undefined }) }],
+  }));
+  await pass(MINUTE);
+  expect([await call(), runs]).toEqual(['done', 2]);
 });
 
 describe('if the second scheduler starts 5 s later', () => {

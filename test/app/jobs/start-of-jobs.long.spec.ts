@@ -102,6 +102,7 @@ describe('an app is warned at its start', () => {
       ['of nothing if the lock is below', [job, WithLock('catalog')], 0],
       ['of a lock below the job that has its name', [job, WithLock('job')], 1],
       ['of a lock below the job that has its name among several keys', [job, WithLock(['catalog', 'job'])], 1],
+      ['of nothing if its key only contains the name', [job, WithLock('job, catalog')], 0],
       ["of nothing if that lock shares the job's lock", [job, WithLock('job', { reentry: 'share' })], 0],
     ])('%s', async (_, decorators, count) => {
       const { log } = await start(jobsWith(schedule, ...decorators));
