@@ -58,7 +58,7 @@ export class GiveUps {
   /**
    * The caller's `wait` has elapsed, or its signal has aborted, while the key was held.
    *
-   * @param isHeldLocally - whether a caller of this process holds the key, which rules out that only `minHold` keeps it.
+   * @param isHeldLocally - whether this process holds the key. If not, it may be that only `minHold` keeps it.
    */
   onGaveUp(request: WaitRequest, isHeldLocally: boolean): void {
     const now = steadyNow(this.context.clock);

@@ -120,6 +120,24 @@ it.each<[string, (Jobs: JobClass) => Provider[]]>([
   expect(new Set(ranOn).size).toBe(providersOf(class {} as JobClass).length);
 });
 
+it('each registration of a dynamic module runs its @Timeout(), because their options may differ', async () => {
+  class Tenant {}
+  const register = (Jobs: JobClass, useValue: string) => ({
+    module: Tenant,
+    providers: [Jobs, { provide: 'region', useValue }],
+  });
+  await startReplica(Timeout(MINUTE), (Jobs) => ({ imports: [register(Jobs, 'eu'), register(Jobs, 'us')] }));
+  await pass(2 * MINUTE);
+  expect(new Set(ranOn).size).toBe(2);
+});
+
+it('a named @Timeout() with two schedulers runs once, and a manual call runs too', async () => {
+  await startReplica(Timeout('warm-up', MINUTE), twoSchedulers);
+  const { call } = await startReplica(Timeout('warm-up', MINUTE), twoSchedulers);
+  await pass(MINUTE);
+  expect([await call(), runs]).toEqual(['done', 2]);
+});
+
 it('an instance whose method has lost its schedule does not use up a manual call', async () => {
   const { call } = await startReplica(Timeout(MINUTE), (Jobs) => ({
     providers: [Jobs, { provide: 'stub', useValue: Object.assign(new Jobs(), { run: () => undefined }) }],

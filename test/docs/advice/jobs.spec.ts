@@ -149,6 +149,19 @@ describe('two jobs with a common key', () => {
     expect([done, work.mostInside]).toEqual([['daily', 'weekly'], 1]);
   });
 
+  it("only the common key's signal shows that this lock is lost", async () => {
+    let aborted: unknown[] = [];
+    const write = async (): Promise<void> => {
+      const signals = ['reports', 'daily-report'].map((key) => locks.current(key)?.signal);
+      await locks.forceRelease('reports');
+      aborted = signals.map((signal) => signal?.aborted);
+    };
+    const { locks } = await startReplica([ReportJobs, { provide: ReportWriter, useValue: { write } }]);
+    await locks.runNow('daily-report');
+
+    expect(aborted).toEqual([true, false]);
+  });
+
   it('keep waiting through a Redis restart that outlasts the default backendWait', async () => {
     const redis = await startRedis({ args: ['--appendonly', 'yes', '--appendfsync', 'always'] });
     const other = await startReplica([], { connection: redis.url });
