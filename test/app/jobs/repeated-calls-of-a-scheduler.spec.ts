@@ -1,6 +1,13 @@
 // A scheduler may call a job more than once for one tick. Only a call from the app's own code is a manual call.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { Injectable, type DynamicModule, type ModuleMetadata, type Provider, type Type } from '@nestjs/common';
+import {
+  applyDecorators as compose,
+  Injectable,
+  type DynamicModule,
+  type ModuleMetadata,
+  type Provider,
+  type Type,
+} from '@nestjs/common';
 import { Cron, Interval, ScheduleModule, SchedulerRegistry, Timeout } from '@nestjs/schedule';
 import { CronJob } from 'cron';
 import { OnOneReplica, RedisLockService } from 'nestjs-redis-lock';
@@ -9,6 +16,7 @@ import { applyDecorators } from '../../support/apply-decorators.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { RecordingLogger } from '../../support/recording-logger.js';
 import { startModule } from '../../support/start-module.js';
+import { around } from './support/fleet.js';
 import { MINUTE, pass, SECOND } from './support/monitored-fleet.js';
 
 type JobClass = Type<{ run(): Promise<unknown> }>;
@@ -135,6 +143,16 @@ it('a named @Timeout() with two schedulers runs once, and a manual call runs too
   await startReplica(Timeout('warm-up', MINUTE), twoSchedulers);
   const { call } = await startReplica(Timeout('warm-up', MINUTE), twoSchedulers);
   await pass(MINUTE);
+  expect([await call(), runs]).toEqual(['done', 2]);
+});
+
+it("a manual call runs after a decorator has dropped the second timer's call", async () => {
+  let running: Promise<unknown> | undefined;
+  const SingleFlight = around((call) => (running ??= call().finally(() => (running = undefined))));
+  const { call } = await startReplica(compose(SingleFlight, Timeout(MINUTE)), twoSchedulers);
+  jest.advanceTimersByTime(MINUTE);
+  await pass(2 * SECOND);
+
   expect([await call(), runs]).toEqual(['done', 2]);
 });
 
