@@ -240,8 +240,8 @@ describe('the log', () => {
   );
 });
 
-describe('docs/high-availability.md: the command that shortens the quarantine', () => {
-  const page = readFileSync(join(import.meta.dirname, '../../../../docs/high-availability.md'), 'utf8');
+describe('docs/troubleshooting.md: the command that shortens the quarantine', () => {
+  const page = readFileSync(join(import.meta.dirname, '../../../../docs/troubleshooting.md'), 'utf8');
   const command = /```sh\n(redis-cli .*?)```/su.exec(page)?.[1] ?? '';
 
   /** A shell runs the text of the page. `redis-cli` may not be installed, so the test sends its arguments itself. */
