@@ -11,11 +11,11 @@ const PAID = { id: 'paid', orderId: '7' };
 let url: string;
 let locks: LockTestControl;
 let handled: string[];
-let events: OrderEvents;
+let events: Pick<OrderEvents, 'handleOnce'>;
 
 beforeEach(async () => {
   handled = [];
-  events = { isHandled: async (id) => handled.includes(id), handle: async ({ id }) => void handled.push(id) };
+  events = { handleOnce: async ({ id }) => void handled.push(id) };
   const module = await Test.createTestingModule({
     imports: [RedisLockTestingModule.forRoot({ defaults: { backendWait: 50 } })],
     controllers: [WebhookController],
@@ -38,7 +38,7 @@ it('responds with 503 while Redis is down', async () => {
 });
 
 it('handles the retry of an event that has failed', async () => {
-  jest.spyOn(events, 'handle').mockRejectedValueOnce(new Error('the database is down'));
+  jest.spyOn(events, 'handleOnce').mockRejectedValueOnce(new Error('the database is down'));
 
   expect(await deliver(url, PAID)).toBe(500);
   expect(await deliver(url, PAID)).toBe(200);

@@ -11,7 +11,7 @@ import { untilWaiting } from '../support/until-waiting.js';
 let redis: RedisServer;
 let nest: NestContext;
 let queue: Queue<Shipment>;
-let shop: Shop;
+let shop: Pick<Shop, 'pay' | 'ship'>;
 let steps: string[];
 
 // Order 7 is paid, and its job waits in a paused queue on another Redis.

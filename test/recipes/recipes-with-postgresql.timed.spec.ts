@@ -10,6 +10,8 @@ import { startContext, type NestContext } from '../support/nest-context.js';
 import { startPostgres } from '../support/postgres.js';
 import { Accounts } from '../../sample/recipes/fencing-in-postgresql/accounts.js';
 import { show as showFencing } from '../../sample/recipes/fencing-in-postgresql/main.js';
+import { OrderEvents } from '../../sample/recipes/webhook/order-events.js';
+import type { Orders } from '../../sample/recipes/webhook/orders.js';
 import { deferred } from '../support/deferred.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { untilWaiting } from '../support/until-waiting.js';
@@ -59,6 +61,47 @@ it('the next guest waits for the commit, not only for the insert', async () => {
   commit.open();
   expect(await booked).toEqual([true, false]);
   expect((await pool.query('select guest from booking')).rows).toEqual([{ guest: 'Ada' }]);
+});
+
+describe("a webhook's event", () => {
+  const PAID = { id: 'paid', orderId: '7' };
+  let db: Pool;
+
+  beforeAll(async () => {
+    db = connect();
+    await db.query('create table handled_event (id text primary key); create table order_change (event text)');
+  });
+  beforeEach(async () => {
+    await db.query('truncate handled_event, order_change');
+  });
+
+  function eventsThat(afterChange: () => Promise<void>): OrderEvents {
+    const orders: Orders = {
+      apply: (sql, { id }) => sql.query('insert into order_change values ($1)', [id]).then(afterChange),
+    };
+    return new OrderEvents(new Database(db), orders);
+  }
+  const changes = async () => (await db.query('select event from order_change')).rows;
+
+  it('changes the order once, even if its duplicate arrives while no lock keeps them apart', async () => {
+    const commit = new Checkpoint();
+    cleanUp(() => commit.open());
+    const first = eventsThat(() => commit.pass()).handleOnce(PAID);
+    await commit.arrived();
+    const duplicate = eventsThat(async () => {}).handleOnce(PAID);
+    commit.open();
+
+    await Promise.all([first, duplicate]);
+    expect(await changes()).toEqual([{ event: 'paid' }]);
+  });
+
+  it('changes the order once if it fails halfway and is sent again', async () => {
+    const failing = eventsThat(() => Promise.reject(new Error('The second write failed.')));
+    await expect(failing.handleOnce(PAID)).rejects.toThrow('The second write failed.');
+
+    await eventsThat(async () => {}).handleOnce(PAID);
+    expect(await changes()).toEqual([{ event: 'paid' }]);
+  });
 });
 
 describe('fencing in PostgreSQL', () => {

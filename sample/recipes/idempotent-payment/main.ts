@@ -14,7 +14,7 @@ export async function show(redisUrl: string, say: (line: string) => void): Promi
   const redis = new Redis(redisUrl);
   const connection = new AbortController();
   const cards: CardProvider = {
-    async charge(_payment, cents) {
+    async charge(cents) {
       say(`the card is charged: ${cents} cents`);
       connection.abort();
       await sleep(200);

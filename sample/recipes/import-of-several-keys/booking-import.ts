@@ -18,7 +18,7 @@ export class BookingImport {
   /** Books the whole file or nothing. */
   async book(bookings: readonly Booking[]): Promise<void> {
     if (bookings.length === 0) return; // a lock needs at least one key
-    const names = [...new Set(bookings.flatMap(({ from, to }) => [from, to]))];
+    const names = [...new Set(bookings.flatMap(({ from, to }) => [from, to]))]; // duplicates would count as keys
     const keys = names.map((name) => lockKey`account:${name}`);
     await this.locks.withLock(keys, { wait: 60_000 }, async ({ signal }) => {
       const balances = await this.accounts.read(names);
@@ -27,7 +27,7 @@ export class BookingImport {
         balances.set(to, (balances.get(to) ?? 0) + cents);
       }
       signal.throwIfAborted(); // if the lock is lost, write nothing
-      await this.accounts.write(balances);
+      await this.accounts.write(balances); // one statement or one transaction
     });
   }
 

@@ -3,14 +3,17 @@ import { BullModule } from '@nestjs/bullmq';
 import { NestFactory } from '@nestjs/core';
 import { Queue } from 'bullmq';
 import { RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
-import { Orders, Shipments, Shop } from './orders.js';
+import { Backend, Orders, Shipments, Shop, type OrderState } from './orders.js';
 
 /** A customer buys order 7, and the worker that ships it starts later. */
 export async function show(redisUrl: string, say: (line: string) => void): Promise<void> {
   const events = new EventEmitter();
-  const shop: Shop = {
-    pay: async (order) => say(`order ${order} is paid`),
-    ship: async (order) => {
+  const states = new Map<number, OrderState>();
+  const backend: Backend = {
+    loadState: async (order) => states.get(order) ?? 'open',
+    saveState: async (order, state) => void states.set(order, state),
+    charge: async (order) => say(`order ${order} is paid`),
+    sendParcel: async (order) => {
       say(`order ${order} is shipped`);
       events.emit('shipped');
     },
@@ -22,7 +25,8 @@ export async function show(redisUrl: string, say: (line: string) => void): Promi
       BullModule.forRoot(queueOptions),
       BullModule.registerQueue({ name: 'shipments' }),
     ];
-    const module = { module: class ShopModule {}, imports, providers: [service, { provide: Shop, useValue: shop }] };
+    const providers = [service, Shop, { provide: Backend, useValue: backend }];
+    const module = { module: class ShopModule {}, imports, providers };
     return NestFactory.createApplicationContext(module, { logger: ['error', 'warn'] });
   };
   const apps = [await start(Orders)];

@@ -12,8 +12,11 @@ export class TenantReports {
 
   schedule(tenantId: string, pattern: string): void {
     const cronJob = CronJob.from({ cronTime: pattern, timeZone: 'UTC', onTick: () => {} });
-    const options = { catchUp: '6h', label: 'report' } as const;
-    this.locks.addJob(lockKey`report:${tenantId}`, cronJob, options, () => this.warehouse.sendReport(tenantId));
+    const options = { catchUp: '6h', label: 'report' } as const; // without a label, each tenant gets its own time series
+    this.locks.addJob(lockKey`report:${tenantId}`, cronJob, options, async () => {
+      // The tenant may have left before this replica has removed the job.
+      if (await this.warehouse.hasTenant(tenantId)) await this.warehouse.sendReport(tenantId);
+    });
   }
 
   async reschedule(tenantId: string, pattern: string): Promise<void> {

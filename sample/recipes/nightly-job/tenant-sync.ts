@@ -1,5 +1,6 @@
 import { Injectable, Logger, type OnApplicationBootstrap } from '@nestjs/common';
 import { Interval } from '@nestjs/schedule';
+import { CronTime } from 'cron';
 import { TenantReports } from './tenant-reports.js';
 import { Warehouse } from './warehouse.js';
 
@@ -17,12 +18,21 @@ export class TenantSync implements OnApplicationBootstrap {
     return this.sync();
   }
 
+  /** Call this when a tenant signs up or changes its pattern. */
+  async savePattern(tenantId: string, pattern: string): Promise<void> {
+    new CronTime(pattern).sendAt(); // throws for an invalid pattern, which would leave the tenant without a job
+    await this.warehouse.saveReportPattern(tenantId, pattern);
+  }
+
   @Interval(60_000) // no @OnOneReplica(): every replica needs the jobs
   async sync(): Promise<void> {
     if (this.isSyncing) return;
     this.isSyncing = true;
     try {
       await this.apply(await this.warehouse.reportPatterns());
+    } catch (error) {
+      // The next poll tries again. In a message listener, a rejection would end the process.
+      Logger.error(`Could not load the patterns: ${String(error)}`, 'TenantSync');
     } finally {
       this.isSyncing = false;
     }

@@ -11,5 +11,7 @@ export abstract class Warehouse {
   abstract fillCache(): Promise<void>;
   /** The cron pattern of each tenant's report, by the tenant's ID. */
   abstract reportPatterns(): Promise<Map<string, string>>;
+  abstract saveReportPattern(tenantId: string, pattern: string): Promise<void>;
+  abstract hasTenant(tenantId: string): Promise<boolean>;
   abstract sendReport(tenantId: string): Promise<void>;
 }

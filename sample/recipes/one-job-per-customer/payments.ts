@@ -8,7 +8,7 @@ export interface Payment {
 }
 
 export abstract class Bank {
-  abstract collect(payment: Payment): Promise<void>;
+  abstract collect(payment: Payment, options: { idempotencyKey: string }): Promise<void>;
 }
 
 @Processor('payments')
@@ -23,11 +23,15 @@ export class Payments extends WorkerHost {
     throw new DelayedError();
   }
 
-  /** Skipped if the lock is already held, Redis is down or the app has shut down. It then returns `undefined`. */
+  /**
+   * Skipped if the lock is already held, Redis is down or the app has shut down. It then returns `undefined`.
+   * Without 'skip', the job would fail. On `process()`, 'skip' would complete the job without its work.
+   */
   @WithLock('customer:{0.customer}', { wait: 0, onBusy: 'skip', onBackendError: 'skip' })
   async tryCollect(payment: Payment): Promise<true | undefined> {
-    await this.bank.collect(payment);
-    return true;
+    // BullMQ runs a job again if its worker dies, freezes or loses Redis before the job is marked as completed.
+    await this.bank.collect(payment, { idempotencyKey: `invoice-${payment.invoice}` });
+    return true; // on every path, or the job runs again
   }
 
   /** In a deploy, the running jobs have to finish before your database closes in `onApplicationShutdown()`. */

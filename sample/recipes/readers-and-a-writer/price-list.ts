@@ -11,7 +11,7 @@ export abstract class Files {
 export class PriceList {
   constructor(private readonly files: Files) {}
 
-  @WithLock('prices', { shared: true, onLost: 'reject' }) // together with other readers
+  @WithLock('prices', { shared: true, onLost: 'reject' }) // with other readers; a lost lock is an error
   async quote(): Promise<number> {
     const price = await this.files.read('price');
     return price - (await this.files.read('discount'));

@@ -1,7 +1,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { NestFactory } from '@nestjs/core';
 import { RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
-import { OrderEvents, type OrderEvent } from './order-events.js';
+import { OrderEvents } from './order-events.js';
+import type { OrderEvent } from './orders.js';
 import { sign } from './signature.guard.js';
 import { WebhookController } from './webhook.controller.js';
 
@@ -15,9 +16,10 @@ export async function deliver(appUrl: string, event: Partial<OrderEvent>, signat
 /** One event arrives twice at the same time, and another arrives while its order is locked. */
 export async function show(redisUrl: string, say: (line: string) => void): Promise<void> {
   const handled = new Set<string>();
-  const events: OrderEvents = {
-    isHandled: async (id) => handled.has(id),
-    async handle({ id }) {
+  // The IDs are kept in memory, so that this program needs no PostgreSQL.
+  const events: Pick<OrderEvents, 'handleOnce'> = {
+    async handleOnce({ id }) {
+      if (handled.has(id)) return;
       await sleep(50);
       handled.add(id);
       say(`the event "${id}" is handled`);

@@ -1,6 +1,7 @@
 import { Body, Controller, HttpCode, Post, ServiceUnavailableException, UseGuards } from '@nestjs/common';
 import { WithLock } from 'nestjs-redis-lock';
-import { OrderEvents, type OrderEvent } from './order-events.js';
+import { OrderEvents } from './order-events.js';
+import type { OrderEvent } from './orders.js';
 import { SignatureGuard } from './signature.guard.js';
 
 @Controller('webhooks')
@@ -11,13 +12,13 @@ export class WebhookController {
   @HttpCode(200)
   @UseGuards(SignatureGuard) // runs before the lock is acquired
   @WithLock('order:{0.orderId}', {
-    wait: '2s', // well below the sender's timeout
+    wait: '2s', // together with the work, this has to stay below the sender's timeout
+    // Never 'skip', here or for onBackendError: the sender would get a 200, and would not retry.
     onBusy: () => {
       throw new ServiceUnavailableException('Send this event again later.');
     },
   })
   async receive(@Body() event: OrderEvent): Promise<void> {
-    if (await this.events.isHandled(event.id)) return; // a duplicate gets a 200 too
-    await this.events.handle(event);
+    await this.events.handleOnce(event); // a duplicate gets a 200 too
   }
 }

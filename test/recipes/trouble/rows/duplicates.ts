@@ -2,7 +2,9 @@ import { Reports, Warehouse } from '../../../../sample/recipes/fill-a-cache/repo
 import { CardProvider } from '../../../../sample/recipes/idempotent-payment/card-provider.js';
 import { PaymentController } from '../../../../sample/recipes/idempotent-payment/payment.controller.js';
 import { Receipts } from '../../../../sample/recipes/idempotent-payment/receipts.js';
+import { Database } from '../../../../sample/recipes/webhook/database.js';
 import { OrderEvents } from '../../../../sample/recipes/webhook/order-events.js';
+import { Orders } from '../../../../sample/recipes/webhook/orders.js';
 import { sign } from '../../../../sample/recipes/webhook/signature.guard.js';
 import { WebhookController } from '../../../../sample/recipes/webhook/webhook.controller.js';
 import { accepted, atMost, nothingLost, nothingRepeated, unlessLockIsLost } from '../checks.js';
@@ -40,7 +42,7 @@ export const DUPLICATE_ROWS: readonly Row[] = [
     page: 'recipes/idempotent-payment.md',
     module: ({ work, task }) => {
       const cards: CardProvider = {
-        charge: (payment, cents) => work({ id: idOf(task()), resource: payment }).then(() => ({ id: payment, cents })),
+        charge: (cents, { idempotencyKey: id }) => work({ id: idOf(task()), resource: id }).then(() => ({ id, cents })),
       };
       return { controllers: [PaymentController], providers: [Receipts, { provide: CardProvider, useValue: cards }] };
     },
@@ -50,16 +52,13 @@ export const DUPLICATE_ROWS: readonly Row[] = [
   {
     name: 'a webhook',
     page: 'recipes/webhook.md',
-    tables: 'create table handled (id text primary key)',
-    module: ({ work, db }) => {
-      const events: OrderEvents = {
-        isHandled: async (id) => (await db.query('select from handled where id = $1', [id])).rowCount === 1,
-        async handle({ id, orderId }) {
-          await work({ id, resource: orderId });
-          await db.query('insert into handled values ($1) on conflict do nothing', [id]);
-        },
+    tables: 'create table handled_event (id text primary key)',
+    module: ({ work }) => {
+      const orders: Orders = { apply: (_sql, { id, orderId }) => work({ id, resource: orderId }) };
+      return {
+        controllers: [WebhookController],
+        providers: [OrderEvents, Database, { provide: Orders, useValue: orders }],
       };
-      return { controllers: [WebhookController], providers: [{ provide: OrderEvents, useValue: events }] };
     },
     route: (task) => {
       const body = { id: idOf(task), orderId: 'hooked' };

@@ -1,7 +1,13 @@
 import { BullModule, getQueueToken, Processor } from '@nestjs/bullmq';
 import { Queue } from 'bullmq';
 import { WithLock } from 'nestjs-redis-lock';
-import { Orders, Shipments, Shop } from '../../../../sample/recipes/lock-for-a-worker/orders.js';
+import {
+  Backend,
+  Orders,
+  Shipments,
+  Shop,
+  type OrderState,
+} from '../../../../sample/recipes/lock-for-a-worker/orders.js';
 import { Bank, Payments, type Payment } from '../../../../sample/recipes/one-job-per-customer/payments.js';
 import { atMost, EXACTLY_ONCE, isDone } from '../checks.js';
 import type { Check, History, Row } from '../row.js';
@@ -73,14 +79,25 @@ export const QUEUE_ROWS: readonly Row[] = [
   {
     name: 'a lock for a worker',
     page: 'recipes/lock-for-a-worker.md',
-    module: ({ work, queueWork }) => {
-      const shop: Shop = {
-        pay: (order) => work({ resource: String(order) }),
-        ship: (order) => queueWork({ id: `shipment ${order}`, resource: String(order) }),
+    tables: 'create table order_state (id integer primary key, state text)',
+    module: ({ work, queueWork, db }) => {
+      const backend: Backend = {
+        async loadState(order) {
+          const { rows } = await db.query<{ state: OrderState }>('select state from order_state where id = $1', [
+            order,
+          ]);
+          return rows[0]?.state ?? 'open';
+        },
+        async saveState(order, state) {
+          const query = 'insert into order_state values ($1, $2) on conflict (id) do update set state = $2';
+          await db.query(query, [order, state]);
+        },
+        charge: (order) => work({ resource: String(order) }),
+        sendParcel: (order) => queueWork({ id: `shipment ${order}`, resource: String(order) }),
       };
       return {
         imports: [BullModule.registerQueue({ name: 'shipments' })],
-        providers: [Orders, ParallelShipments, { provide: Shop, useValue: shop }],
+        providers: [Orders, ParallelShipments, Shop, { provide: Backend, useValue: backend }],
       };
     },
     call: (order, { app }) => app().get(Orders).buy(order),

@@ -88,6 +88,7 @@ export const SCHEDULE_ROWS: readonly Row[] = [
     module: ({ work }) => {
       const warehouse: Partial<Warehouse> = {
         reportPatterns: async () => tenantPatterns(),
+        hasTenant: async () => true,
         sendReport: (id) => work({ id }),
       };
       const sync = rescheduled(TenantSync, 'sync', Interval(1_000));

@@ -1,0 +1,1 @@
+export { Database } from '../around-a-transaction/database.js';
