@@ -141,10 +141,10 @@ describe('catching up', () => {
   beforeEach(() => jest.setSystemTime(at('01T21:59')));
 
   it.each([
-    { back: '02T03:59', days: [[TICK]] },
+    { back: '02T03:59', days: [[TICK, 'north']] },
     { back: '02T04:01', days: [] },
   ])('catches up on a tick only within catchUp: the replicas are back at $back', async ({ back, days }) => {
-    const exportDay = jest.fn(async (_day: Date) => {});
+    const exportDay = jest.fn(async (_day: Date, _shop: string) => {});
     await stop(await start(DailyExport, { exportDay }));
 
     await advanceTo(back);
@@ -167,15 +167,32 @@ describe('catching up', () => {
   it('repeats an interrupted run on another replica, for the same day', async () => {
     const first = await start(DailyExport, { exportDay: hangs });
     await advanceTo('01T22:01');
-    const exportDay = jest.fn(async (_day: Date) => {});
+    const exportDay = jest.fn(async (_day: Date, _shop: string) => {});
     const second = await start(DailyExport, { exportDay });
 
     await stop(first);
     await advanceTo('01T22:05');
 
-    expect(exportDay.mock.calls).toEqual([[TICK]]);
+    expect(exportDay.mock.calls).toEqual([[TICK, 'north']]);
     const lastRun = await second.get(RedisLockService).lastRun('daily-export');
     expect(lastRun).toMatchObject({ due: TICK.getTime(), state: 'succeeded', attempt: 2 });
+  });
+
+  it('stops between two shops at a shutdown, and another replica exports all of them', async () => {
+    const shops = async () => ['north', 'south', 'west'];
+    const exported: string[] = [];
+    const exportOn = (replica: string) => async (_day: Date, shop: string) => {
+      await takes(3_000);
+      exported.push(`${replica} ${shop}`);
+    };
+    const first = await start(DailyExport, { shops, exportDay: exportOn('old') });
+    await advanceTo('01T22:00:01');
+    await start(DailyExport, { shops, exportDay: exportOn('new') });
+
+    await stop(first);
+    await advanceTo('01T22:05');
+
+    expect(exported).toEqual(['old north', 'new north', 'new south', 'new west']);
   });
 
   it('does not repeat a run that throws, whose error the scheduler logs', async () => {
@@ -385,9 +402,10 @@ describe('the reference', () => {
 });
 
 async function start(job: Type | Type[], warehouse: Partial<Warehouse>): Promise<TestingModule> {
+  const useValue = { shops: async () => ['north'], hasTenant: async () => true, ...warehouse };
   const builder = Test.createTestingModule({
     imports: [ScheduleModule.forRoot(), RedisLockTestingModule.forRoot({ server })],
-    providers: [...[job].flat(), { provide: Warehouse, useValue: warehouse }],
+    providers: [...[job].flat(), { provide: Warehouse, useValue }],
   });
   const replica = await builder.setLogger(log).compile();
   running.push(await replica.init());

@@ -8,9 +8,11 @@ export class DailyExport {
   constructor(private readonly warehouse: Warehouse) {}
 
   @Cron('0 22 * * *', { timeZone: 'UTC' })
-  @OnOneReplica('daily-export', { catchUp: '6h', onInterrupted: 'repeat', recordErrorMessage: true })
+  @OnOneReplica('daily-export', { catchUp: '6h', onInterrupted: 'repeat' })
   async run(@CurrentRun() run: RunningJob): Promise<void> {
-    // A late run may begin after midnight, so the day comes from the tick and not from the clock.
-    await this.warehouse.exportDay(run.due);
+    for (const shop of await this.warehouse.shops()) {
+      run.signal.throwIfAborted(); // stops between two shops
+      await this.warehouse.exportDay(run.due, shop); // replaces an earlier export of that day
+    }
   }
 }

@@ -1,8 +1,9 @@
 /** Stands in for the work done by the jobs in docs/jobs.md. */
 export abstract class Warehouse {
   abstract exportOrders(): Promise<void>;
-  /** Exports the orders of one day, and replaces an earlier export of that day. */
-  abstract exportDay(day: Date): Promise<void>;
+  abstract shops(): Promise<string[]>;
+  /** Exports a shop's orders of one day, and replaces an earlier export of that day. */
+  abstract exportDay(day: Date, shop: string): Promise<void>;
   /** Archives a few old orders, and returns whether more are left. */
   abstract archiveBatch(): Promise<boolean>;
   abstract importPrices(signal?: AbortSignal): Promise<void>;

@@ -22,6 +22,8 @@ import { deferred } from '../../../support/deferred.js';
 import { eventually } from '../../../support/eventually.js';
 import { PLATFORMS, startHttpApp, type HttpApp } from '../../../support/http-app.js';
 import { startHybridApp } from '../../../support/hybrid-app.js';
+import { startContext } from '../../../support/nest-context.js';
+import { uniqueKey } from '../../../support/unique-key.js';
 import { untilWaiting } from '../../../support/until-waiting.js';
 import { lazy } from './shapes.js';
 
@@ -52,7 +54,7 @@ const pay = (): Promise<Response> => fetch(`${app.url}/7`);
 const paid = async (): Promise<string> => (await pay()).text();
 
 describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
-  async function start(decorators: unknown[], result: unknown = 'paid'): Promise<void> {
+  async function start(decorators: unknown[], result: unknown = 'paid', lock = {}): Promise<void> {
     @Controller()
     class Orders {
       async pay(@Param('id') _id: string): Promise<unknown> {
@@ -60,7 +62,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
       }
     }
     applyDecorators(Orders.prototype, 'pay', [Get(':id'), ...(decorators as MethodDecorator[])]);
-    app = await startHttpApp({ adapter, controllers: [Orders] });
+    app = await startHttpApp({ adapter, controllers: [Orders], lock });
   }
 
   describe.each([
@@ -201,6 +203,19 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     afterwards = () => Promise.all([increment(), increment(), increment()]);
     await start([AsyncMap, WithLock('order:{0}')]);
     expect(await (await pay()).json()).toEqual([1, 2, 3]);
+  });
+
+  it.each([
+    { until: 'complete', outcome: 'refused' },
+    { until: 'return', outcome: 'audited' },
+  ] as const)("another app that map(async …) awaits is $outcome with until: '$until'", async ({ until, outcome }) => {
+    const lock = { keyPrefix: `${uniqueKey('app')}:` };
+    await start([AsyncMap, WithLock('order:{0}', { until })], 'paid', lock);
+    const other = await startContext({ lock });
+    const wait = until === 'return' ? Infinity : 0;
+    afterwards = () => other.locks.withLock('order:7', { wait }, () => 'audited').catch(() => 'refused');
+
+    expect(await paid()).toBe(outcome);
   });
 
   it('map(async …) can lock the upper of two stacked keys again', async () => {
