@@ -54,8 +54,12 @@ const HEADERS = {
 };
 
 const NOT_ALLOWED: Record<keyof Permissions, string> = {
-  allowForceRelease: 'This page is read-only for locks: the app does not allow it to take locks away.',
-  allowJobControl: 'This page is read-only for jobs: the app does not allow it to run, pause or resume them.',
+  allowForceRelease:
+    'This page is read-only for locks: the app does not allow it to take locks away. ' +
+    'To allow that, pass allowForceRelease: true to RedisLockDashboardModule.forRoot().',
+  allowJobControl:
+    'This page is read-only for jobs: the app does not allow it to run, pause or resume them. ' +
+    'To allow that, pass allowJobControl: true to RedisLockDashboardModule.forRoot().',
 };
 const NO_JOB = 'The request does not name a job. The app has to parse JSON: see its option bodyParser.';
 const NO_LOCK = 'The request does not name a lock. The app has to parse JSON: see its option bodyParser.';

@@ -17,6 +17,11 @@ export function quoted({ name, message }: Error): string {
   return (message || name).replace(/\.$/u, '');
 }
 
+/** Ends text that a user may have written with a full stop, unless it has one, so that another sentence can follow. */
+export function asSentence(text: string): string {
+  return /[.!?]$/u.test(text) ? text : `${text}.`;
+}
+
 /**
  * Prints a value for an error message: short, on one line, and without the credentials of a URL. A long value is cut
  * first, because clients send values of any length.

@@ -21,6 +21,9 @@ export const STOP_JOB_ON_LOSS = 'make the job stop when locks.current(jobName)?.
 
 export const IF_KEY_CHANGES = 'If the key is already deployed, read docs/keys.md#change-a-key first';
 
+export const CHECK_REDELIVERY =
+  'Check whether your transport redelivers it: see docs/microservices.md#when-the-lock-is-refused';
+
 export const IF_FROM_CLIENT =
   'If a client has sent the value, validate it with a pipe, such as ParseIntPipe for a number';
 
