@@ -97,7 +97,6 @@ export class RedisLockModule extends BaseLockModule {
    *
    * @param options - see `RedisLockModuleOptions` for the defaults. They are checked when the app starts. Values may be
    *   strings, such as environment variables.
-   * @returns the module, for `imports`.
    * @throws {RedisLockOptionsError} when an option is invalid, or two modules have the same name.
    */
   static override forRoot<Text extends string = never>(
@@ -131,7 +130,6 @@ export class RedisLockModule extends BaseLockModule {
    *
    * @param options - exactly one of `useFactory`, `useClass` and `useExisting`, and its dependencies. Of the module's
    *   options, only `name` and `isGlobal` belong here. Others are ignored, with a warning at startup.
-   * @returns the module, for `imports`.
    * @throws {RedisLockOptionsError} when an option is invalid, or two modules have the same name.
    */
   static override forRootAsync<Text extends string = never>(

@@ -80,7 +80,6 @@ export class RedisLockTelemetryModule implements OnApplicationShutdown {
    * > ```
    *
    * @param options - the providers. `true` means the global one, which is the default. Booleans may be strings.
-   * @returns the module, for `imports`.
    * @throws {RedisLockOptionsError} when an option is invalid.
    */
   static forRoot(options: Switches<string> = {}): DynamicModule {

@@ -17,6 +17,9 @@ import { ENTRY_POINTS, isOfLib, isPublic, nameOf, print, type ExportReader } fro
 import { headingOf, link, linkToExport, linkToType } from './links.js';
 import { codeBlock, table } from './markdown.js';
 import { declaredTypeOf, describeOption, optionsOf } from './options.js';
+import { plainTypeOf } from './plain-types.js';
+
+type Generic = { readonly typeParameters?: readonly ts.TypeParameterDeclaration[] | undefined };
 
 /** Longer signatures and unions are printed with one part on each line. */
 const LINE_LENGTH = 110;
@@ -47,8 +50,8 @@ function renderSection(section: ApiSection, reader: ExportReader): string[] {
     if (symbol === undefined) throw new Error(`lib/${entryOf(section)} does not export ${name}.`);
     return isInputType(name) ? [] : [`### ${headingOf(name)}`, ...renderExport(symbol, reader.checker)];
   });
-  const introduction = `Import these from \`nestjs-redis-lock${section.path}\`. See ${section.guide}.`;
-  return [`## ${section.title}`, introduction, ...exports, ...renderInputTypes(section)];
+  const importHint = section.path === '' ? '' : `Import these from \`nestjs-redis-lock${section.path}\`. `;
+  return [`## ${section.title}`, `${importHint}See ${section.guide}.`, ...exports, ...renderInputTypes(section)];
 }
 
 function renderInputTypes(section: ApiSection): string[] {
@@ -187,13 +190,11 @@ function renderInherited(owner: ts.Symbol, checker: ts.TypeChecker): string[] {
 function renderFunction(symbol: ts.Symbol): string[] {
   const all = (symbol.declarations ?? []).filter((each) => ts.isFunctionLike(each));
   const overloads = all.length > 1 ? all.filter((each) => !('body' in each) || each.body === undefined) : all;
-  const signatures = overloads.filter(isPublic).map(signatureOf);
 
-  // An overload that only repeats an earlier one with numbers exists for mocks.
-  const withNumbers = signatures.map((signature) => signature.replaceAll('OptionsInput', 'Options'));
-  const distinct = signatures.filter((_, index) => withNumbers.indexOf(withNumbers[index]!) === index);
+  // Some overloads only exist for mocks or for the compiler, and have the same plain types as another.
+  const signatures = new Set(overloads.filter(isPublic).map(signatureOf));
 
-  return [codeBlock(distinct), textOf(all[0]!), ...renderTags(all[0]!)];
+  return [codeBlock([...signatures]), textOf(all[0]!), ...renderTags(all[0]!)];
 }
 
 /** Only the base class of the errors documents `code`. errors.md has the code of each class. */
@@ -221,10 +222,13 @@ function signatureOf(declaration: ts.SignatureDeclaration): string {
   const name = ts.isConstructorDeclaration(declaration)
     ? `new ${declaration.parent.name?.text}`
     : `${isStatic ? 'static ' : ''}${declaration.name?.getText() ?? ''}`;
-  const start = `${name}${typeParametersOf(declaration)}(`;
-  const end = declaration.type ? `): ${print(declaration.type).replace('[ ]', '[]')}` : ')';
-
   const parameters = declaration.parameters.map(parameterOf);
+  const end = declaration.type ? `): ${plainTypeOf(declaration.type).replace('[ ]', '[]')}` : ')';
+
+  const words = new Set([...parameters, end].join().match(/\w+/gu));
+  const typeParameters = declaration.typeParameters?.filter((each) => words.has(each.name.text));
+  const start = `${name}${typeParametersOf({ typeParameters })}(`;
+
   const oneLine = start + parameters.join(', ') + end;
   return oneLine.length <= LINE_LENGTH
     ? oneLine
@@ -234,11 +238,11 @@ function signatureOf(declaration: ts.SignatureDeclaration): string {
 function parameterOf({ name, type, dotDotDotToken, questionToken, initializer }: ts.ParameterDeclaration): string {
   const label = `${dotDotDotToken ? '...' : ''}${ts.isIdentifier(name) ? name.text : 'options'}`;
   if (type === undefined) return initializer ? `${label} = ${print(initializer)}` : label;
-  return `${label}${(questionToken ?? initializer) ? '?' : ''}: ${print(type)}`;
+  return `${label}${(questionToken ?? initializer) ? '?' : ''}: ${plainTypeOf(type)}`;
 }
 
-function typeParametersOf({ typeParameters }: ts.DeclarationWithTypeParameterChildren): string {
-  return typeParameters === undefined ? '' : `<${typeParameters.map(print).join(', ')}>`;
+function typeParametersOf({ typeParameters = [] }: Generic): string {
+  return typeParameters.length === 0 ? '' : `<${typeParameters.map(print).join(', ')}>`;
 }
 
 /** The parameters, result and errors of a docstring as one list, then its examples and its links to the manual. */

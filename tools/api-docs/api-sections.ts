@@ -11,19 +11,17 @@ export interface ApiSection {
 
 export const API_INTRODUCTION = `# API reference
 
-This page lists every export of the package with its types and errors. It is generated from the source, so your editor shows the same text.
+This page lists every export of the package with its types and errors. Import them from \`nestjs-redis-lock\`, unless a section names another path. The text is generated from the source, so your editor shows it too.
 
-* **Times** are milliseconds. Options also accept [durations](options.md#durations) such as \`'30s'\`.
-* **\`InputOf<T>\`** widens any type as [the \`…Input\` types](#the-input-types) do. \`DurationSetting\` and \`DurationArgument\` stand for a \`Duration\` that the compiler checks.
-* **\`LockBody<T>\`** is the function that runs under a lock: \`(lock: Lock) => T | PromiseLike<T>\`.
-* **Other types without an entry** come from Nest, ioredis or OpenTelemetry, or only help the compiler. For example, \`ArgsOf<Method>\` is the decorated method's argument list.
-* **In the examples,** \`this.locks\` is an injected \`RedisLockService\`. Providers such as \`this.orders\` stand for your own code.
-* **A member with \`?\`** is optional.`;
+* **Signatures show the plain option types,** in which times are milliseconds. Options also accept [durations](options.md#durations) such as \`'30s'\`, and strings from environment variables. To keep such options in a variable, use [an \`…Input\` type](#the-input-types).
+* **\`LockBody<T>\`** is the function that runs under a lock: \`(lock: Lock) => T | PromiseLike<T>\`. \`JobBody<T>\` also gets the \`RunningJob\`, as its second argument.
+* **Other types without an entry** come from Nest, ioredis or OpenTelemetry, or only help the compiler.
+* **In the examples,** \`this.locks\` is an injected \`RedisLockService\`. Providers such as \`this.orders\` stand for your own code.`;
 
 /** The types whose names end in `Input` share this entry, because they all differ from their base in the same way. */
 export const INPUT_TYPES = {
   heading: 'The `…Input` types',
-  text: `Each of these is the type without that suffix, widened to accept durations such as \`'30s'\` and strings from environment variables. Use them for options that you keep in a variable.
+  text: `Each of these is the type without that suffix, widened to accept durations such as \`'30s'\` and strings from environment variables.
 
 \`RedisLockModuleOptionsInput\` and \`RedisLockModuleAsyncOptionsInput\` accept any string as a time. Write \`RedisLockModuleOptionsInput<Duration>\` to have the compiler check the strings. A class for \`useClass\` implements \`RedisLockOptionsFactory<RedisLockModuleOptionsInput>\`.
 
@@ -65,7 +63,7 @@ export const API_SECTIONS: readonly ApiSection[] = [
     title: 'Decorator',
     path: '',
     guide: '[the decorator](decorator.md) and [keys](keys.md)',
-    names: 'WithLock WithLockOptions CurrentLock LockKey LockKeyContext LockBusyContext lockKey',
+    names: 'WithLock WithLockOptions CurrentLock LockKey LockKeyContext LockBusyContext lockKey WithLockInterceptor',
   },
   {
     title: 'Service',
@@ -137,7 +135,7 @@ export const API_SECTIONS: readonly ApiSection[] = [
     title: 'Rarely needed',
     path: '',
     guide: '[the decorator](decorator.md) and [errors](errors.md#custom-responses)',
-    names: 'RedisLockExceptionFilter WithLockInterceptor WithLockDecorator WithLockDecoratorFor',
+    names: 'RedisLockExceptionFilter WithLockDecorator WithLockDecoratorFor',
   },
 ];
 

@@ -27,7 +27,7 @@ export interface Providers {
 /** The imports that examples leave out. */
 const IMPORTS = `
 import { expect } from '@jest/globals';
-import { ConflictException, Module, Param, ParseIntPipe, Post } from '@nestjs/common';
+import { ConflictException, Controller, Module, Param, ParseIntPipe, Post, UseInterceptors } from '@nestjs/common';
 import { ConfigModule, ConfigService } from '@nestjs/config';
 import { NestFactory } from '@nestjs/core';
 import { Cron } from '@nestjs/schedule';
@@ -36,6 +36,7 @@ import { CronJob } from 'cron';
 import { lockKey } from 'nestjs-redis-lock';
 import request from 'supertest';
 import { OrderController } from '../examples/order.controller.js';
+import { TransactionInterceptor } from '../transactions/openers.js';
 import type { Providers } from './example-app.js';`;
 
 const APP_MODULE_IMPORT = "import { AppModule } from '../examples/app.module.js';";

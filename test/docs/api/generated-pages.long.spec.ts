@@ -27,6 +27,12 @@ it.each([
   expect(() => fillInOptions(page, asSections, {} as ExportReader)).toThrow('mistyped');
 });
 
+it('the signatures in docs/api.md have no wrapper that tools/api-docs/plain-types.ts has missed', () => {
+  const signatures = readPage('docs/api.md').match(/```typescript\n.*?```/gsu)!;
+
+  expect(signatures.filter((code) => /Input|Duration\w|\bText\b|ArgsOf|TemplateOf/u.test(code))).toEqual([]);
+});
+
 it('docs/api.md covers each entry point of the package', () => {
   const page = readPage('docs/api.md');
   const paths = Object.keys((JSON.parse(readPage('package.json')) as { readonly exports: object }).exports);
