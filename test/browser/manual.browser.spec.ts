@@ -117,6 +117,21 @@ describe('the manual, as static files below a path, as on GitHub Pages', () => {
 
       expect(pages.slice(0, 3)).toContain(urlOf(source));
     });
+
+    it.each([
+      ['retry acquiring the lock', 'how-do-i-retry'],
+      ['retry when the lock is held', 'how-do-i-retry'],
+      ['number of retries', 'how-do-i-retry'],
+      ['retry with backoff', 'how-do-i-retry'],
+      ['prevent duplicate form submit', 'how-do-i-prevent-a-duplicate'],
+      ['avoid double submission', 'how-do-i-prevent-a-duplicate'],
+      ['user clicks twice', 'how-do-i-prevent-a-duplicate'],
+      ['block duplicate requests', 'how-do-i-prevent-a-duplicate'],
+    ])('answers "%s" with the FAQ\'s #%s… among its first three results', async (question, anchor) => {
+      const links = await resultsOf(question);
+
+      expect(links.slice(0, 3)).toContainEqual(expect.stringContaining(`${urlOf('docs/faq.md')}#${anchor}`));
+    });
   });
 
   it('has a box to tick for each item of the checklist', async () => {

@@ -1,9 +1,21 @@
 // Follows the answers in docs/faq.md whose code no other page shows.
-import { expect, it, jest } from '@jest/globals';
-import { Controller, Get, Logger, type LogLevel } from '@nestjs/common';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { describe, expect, it, jest } from '@jest/globals';
+import {
+  BadRequestException,
+  Controller,
+  Get,
+  Logger,
+  Post,
+  UseGuards,
+  type CanActivate,
+  type LogLevel,
+} from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { RedisLockService, WithLock } from 'nestjs-redis-lock';
+import { LockTestControl, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { cleanUp } from '../../support/clean-up.js';
+import { RootModule } from '../../support/root-module.js';
 import { AppModule } from '../examples/by-url.module.js';
 import { readExample } from '../readme-code.js';
 
@@ -19,6 +31,42 @@ class ReportController {
   async read() {
     return 'the report';
   }
+}
+
+const logIn: CanActivate = {
+  canActivate(context) {
+    context.switchToHttp().getRequest<{ user?: object }>().user = { id: 7 };
+    return true;
+  },
+};
+
+@Controller()
+@UseGuards(logIn)
+class CheckoutController {
+  work = async (): Promise<unknown> => undefined;
+
+  @Post('form')
+  @WithLock('checkout:{user.id}', { wait: 0 })
+  async form() {
+    await this.work();
+  }
+
+  @Post('held-form')
+  @WithLock('checkout:{user.id}', { wait: 0, minHold: '5s' })
+  async heldForm() {
+    await this.work();
+  }
+}
+
+async function startShop() {
+  const root = { module: RootModule, imports: [RedisLockTestingModule.forRoot()], controllers: [CheckoutController] };
+  const app = await NestFactory.create(root, { logger: false });
+  cleanUp(() => app.close());
+  await app.listen(0, '127.0.0.1');
+
+  const url = await app.getUrl();
+  const submit = async (path: string) => (await fetch(`${url}/${path}`, { method: 'POST' })).status;
+  return { app, submit };
 }
 
 /** Starts the app of docs/getting-started.md with the FAQ's setting for development. */
@@ -62,4 +110,39 @@ it.each<{ levels: LogLevel[]; logsRefusal: boolean }>([
   expect(lines.some((line) => line.includes(KEY))).toBe(logsRefusal);
   // Locks in memory cause a warning at startup.
   expect(lines).toContainEqual(expect.stringMatching(/WARN.*RedisLock/u));
+});
+
+describe('a form that is submitted twice', () => {
+  it('gets a 409 while the first submission is running, and runs again later', async () => {
+    const { app, submit } = await startShop();
+    const statuses: number[] = [];
+    app.get(CheckoutController).work = async () => statuses.length === 0 && statuses.push(await submit('form'));
+
+    statuses.push(await submit('form'));
+    statuses.push(await submit('form'));
+
+    expect(statuses).toEqual([409, 201, 201]);
+  });
+
+  it('with minHold, gets a 409 even after the first submission has failed', async () => {
+    const { app, submit } = await startShop();
+    app.get(CheckoutController).work = () => Promise.reject(new BadRequestException());
+
+    expect([await submit('held-form'), await submit('held-form')]).toEqual([400, 409]);
+  });
+});
+
+it('a caller needs no retry loop to outlast an outage and another holder', async () => {
+  const { app } = await startShop();
+  const control = app.get(LockTestControl);
+  control.busy(KEY);
+  control.fail();
+
+  const result = app.get(RedisLockService).withLock(KEY, { wait: '1m', backendWait: '1m' }, () => 'done');
+  await sleep(50);
+  control.recover();
+  await sleep(50);
+  control.free(KEY);
+
+  expect(await result).toBe('done');
 });
