@@ -3,7 +3,7 @@
 import assert from 'node:assert';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { copyFile, cp, mkdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { copyFile, cp, mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import '@swc-node/register/esm-register';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
@@ -205,15 +205,17 @@ async function addResource(cwd) {
   assert.match(text, /TS1270.*Add async/u);
 }
 
-/** Replaces the app's files with those that the README shows, and pays one order on two processes. */
+/** Pastes the README's files next to the generated ones, runs the generated test, and pays one order on two processes. */
 async function pasteReadme(cwd, redisUrl) {
   const readme = await readFile(join(SAMPLE, '../README.md'), 'utf8');
-  await rm(join(cwd, 'src'), { recursive: true });
-  await mkdir(join(cwd, 'src'));
+  for (const file of await readdir(join(cwd, 'src'))) {
+    const isGenerated = ['app.controller.ts', 'app.service.ts'].includes(file);
+    if (!isGenerated) await rm(join(cwd, 'src', file), { recursive: true });
+  }
   for (const [, file, code] of readme.matchAll(/^\*\*(src\/\S+)\*\*$.*?```ts\n(.*?)```/gmsu))
     await writeFile(join(cwd, file), code.replace('redis://localhost:6379', redisUrl));
   await edit(join(cwd, 'src/main.ts'), { '?? 3000);': "$& console.log('listens on', await app.getUrl());" });
-  await mustRun('npm', ['run', 'build'], { cwd });
+  for (const script of ['build', 'test:e2e']) await mustRun('npm', ['run', script], { cwd });
 
   await withReplica(cwd, 'main', (first) =>
     withReplica(cwd, 'main', async (second) => {
