@@ -22,7 +22,10 @@ it('the route of the admin responds with a 409 while the job runs on another rep
   const replica = {
     lock: { keyPrefix: `${uniqueKey('app')}:` },
     imports: [withoutTicks()],
-    providers: [DailyExport, { provide: Warehouse, useValue: { shops: async () => ['north'], exportDay: () => exporting.pass() } }],
+    providers: [
+      DailyExport,
+      { provide: Warehouse, useValue: { shops: async () => ['north'], exportDay: () => exporting.pass() } },
+    ],
   };
   const { locks: other } = await startContext(replica);
   const { url } = await startHttpApp({ ...replica, controllers: [ExportController] });

@@ -67,17 +67,17 @@ it('delays a job with an outdated ticket until the lock is free', async () => {
   expect(steps).toEqual(['shipped']);
 });
 
-it('does not repeat work that an inner lock has failed', async () => {
+it('counts a refused inner lock as a failed attempt, and not as a delay', async () => {
   const printer = await nest.locks.acquire('printer');
   shop.ship = async () => {
     steps.push('packed');
-    await nest.locks.withLock('printer', { wait: 0 }, () => steps.push('labelled'));
+    await nest.locks.withLock('printer', { wait: 0 }, () => steps.push('labelled')).finally(() => printer.release());
   };
   await queue.resume();
 
-  await untilJobIs('failed');
-  await printer.release();
-  expect(steps).toEqual(['packed']);
+  await untilJobIs('completed');
+  expect(steps).toEqual(['packed', 'packed', 'labelled']);
+  expect((await queue.getJob('order-7'))?.attemptsMade).toBe(2);
 });
 
 it('adds no second job and leaves the order free when the purchase is repeated', async () => {

@@ -1,5 +1,6 @@
 import { beforeAll, expect, it, beforeEach, describe } from '@jest/globals';
 import { readFile } from 'node:fs/promises';
+import { LockLostError } from 'nestjs-redis-lock';
 import { Pool, type PoolClient } from 'pg';
 import { Database } from '../../sample/recipes/around-a-transaction/database.js';
 import { show as showTransaction } from '../../sample/recipes/around-a-transaction/main.js';
@@ -61,6 +62,20 @@ it('the next guest waits for the commit, not only for the insert', async () => {
   commit.open();
   expect(await booked).toEqual([true, false]);
   expect((await pool.query('select guest from booking')).rows).toEqual([{ guest: 'Ada' }]);
+});
+
+it('a booking that has lost its lock is rolled back', async () => {
+  const pool = connect();
+  await pool.query('create table if not exists booking (event text, guest text)');
+  const { app, locks } = await startContext({
+    providers: [Seats, { provide: Database, useValue: new Database(pool) }],
+  });
+  const seats = app.get(Seats);
+  const take = seats.take.bind(seats);
+  seats.take = (...args) => take(...args).finally(() => locks.forceRelease('event:circus'));
+
+  await expect(seats.book('circus', 'Ada')).rejects.toThrow(LockLostError);
+  expect((await pool.query("select guest from booking where event = 'circus'")).rows).toEqual([]);
 });
 
 describe("a webhook's event", () => {

@@ -160,8 +160,6 @@ describe('a lock for a worker', () => {
     state = 'paid';
     jest.spyOn(backend, 'saveState').mockRejectedValueOnce(DATABASE_ERROR);
     await buy();
-    await untilJobIs('failed');
-    await queue.retryJobs();
 
     await untilJobIs('completed');
     expect([state, provider.executed]).toEqual(['shipped', ['parcel']]);

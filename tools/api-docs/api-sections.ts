@@ -13,7 +13,7 @@ export const API_INTRODUCTION = `# API reference
 
 This page lists every export of the package with its types and errors. Import them from \`nestjs-redis-lock\`, unless a section names another path. The text is generated from the source, so your editor shows it too.
 
-* **Signatures show the plain option types,** in which times are milliseconds. Options also accept [durations](options.md#durations) such as \`'30s'\`, and strings from environment variables. To keep such options in a variable, use [an \`…Input\` type](#the-input-types).
+* **Signatures show the plain option types,** in which times are milliseconds. Options also accept [durations](options.md#durations) such as \`'30s'\`, and a module's options accept [environment variables](options.md#environment-variables). To keep such options in a variable, use [an \`…Input\` type](#the-input-types).
 * **\`LockBody<T>\`** is the function that runs under a lock: \`(lock: Lock) => T | PromiseLike<T>\`. \`JobBody<T>\` also gets the \`RunningJob\`, as its second argument.
 * **Other types without an entry** come from Nest, ioredis or OpenTelemetry, or only help the compiler.
 * **In the examples,** \`this.locks\` is an injected \`RedisLockService\`. Providers such as \`this.orders\` stand for your own code.`;

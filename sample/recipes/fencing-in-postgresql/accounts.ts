@@ -2,7 +2,7 @@ import { ConflictException, Injectable } from '@nestjs/common';
 import { lockKey, RedisLockService } from 'nestjs-redis-lock';
 import { Pool } from 'pg';
 
-// The read stores the token, or an earlier holder could still write between this read and its write.
+// The read stores the token. Otherwise an earlier holder could still write between this read and its write.
 // It compares with <=, because a holder that changes the row twice has the same token both times.
 const READ = 'update account set token = $2 where id = $1 and token <= $2 returning balance';
 const WRITE = 'update account set balance = $3 where id = $1 and token = $2';
