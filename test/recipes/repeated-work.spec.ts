@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { BullModule, getQueueToken } from '@nestjs/bullmq';
 import { ConflictException } from '@nestjs/common';
-import type { Queue } from 'bullmq';
+import { UnrecoverableError, type Queue } from 'bullmq';
 import { CardProvider } from '../../sample/recipes/idempotent-payment/card-provider.js';
 import { PaymentController } from '../../sample/recipes/idempotent-payment/payment.controller.js';
 import { Receipts, type Receipt } from '../../sample/recipes/idempotent-payment/receipts.js';
@@ -154,6 +154,17 @@ describe('a lock for a worker', () => {
 
     await untilJobIs('completed');
     expect([state, provider.executed]).toEqual(['shipped', ['charge', 'parcel']]);
+  });
+
+  it('ships when an operator retries a job that has no attempts left', async () => {
+    state = 'paid';
+    jest.spyOn(backend, 'sendParcel').mockRejectedValueOnce(new UnrecoverableError('The address is invalid.'));
+    await buy();
+    await untilJobIs('failed');
+    await queue.retryJobs();
+
+    await untilJobIs('completed');
+    expect([state, provider.executed]).toEqual(['shipped', ['parcel']]);
   });
 
   it('sends one parcel if the shipment could not be saved', async () => {
