@@ -10,15 +10,15 @@ import { CardTerminal } from '../src/shop/card-terminal.js';
 import { SalesReportJob } from '../src/shop/sales-report.job.js';
 import { ShopModule } from '../src/shop/shop.module.js';
 import { StockStore } from '../src/shop/stock-store.js';
-import { RemoteStockStore } from './surroundings/remote-stock-store.js';
-import { SHOP_NAME } from './surroundings/shop-name.js';
-import { StagedReportJob } from './surroundings/staged-report.job.js';
-import { StagedTerminal } from './surroundings/staged-terminal.js';
-import { SurroundingsModule } from './surroundings/surroundings.module.js';
+import { RemoteStockStore } from './shop-adapters/remote-stock-store.js';
+import { SHOP_NAME } from './shop-adapters/shop-name.js';
+import { DemoReportJob } from './shop-adapters/demo-report.job.js';
+import { DemoTerminal } from './shop-adapters/demo-terminal.js';
+import { ShopAdaptersModule } from './shop-adapters/shop-adapters.module.js';
 
 const locks = RedisLockModule.forRoot({
   connection: REDIS_URL,
-  // These suit the faults of the demo.
+  // These times are chosen for the demo's faults.
   defaults: {
     metadata: SHOP_NAME, // The dashboard shows it next to the lock.
     ttl: '3s', // How long the others wait after a holder has died.
@@ -28,14 +28,14 @@ const locks = RedisLockModule.forRoot({
 });
 
 const shop = await Test.createTestingModule({
-  imports: [locks, ScheduleModule.forRoot(), ShopModule, SurroundingsModule],
+  imports: [locks, ScheduleModule.forRoot(), ShopModule, ShopAdaptersModule],
 })
   .overrideProvider(StockStore)
   .useClass(RemoteStockStore)
   .overrideProvider(CardTerminal)
-  .useClass(StagedTerminal)
+  .useClass(DemoTerminal)
   .overrideProvider(SalesReportJob)
-  .useClass(StagedReportJob)
+  .useClass(DemoReportJob)
   .compile();
 const app = shop.createNestApplication<NestExpressApplication>({
   logger: ['error'], // The launcher reports an outage of Redis, once for all shops.

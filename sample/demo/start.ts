@@ -6,7 +6,7 @@ import { openBackend } from './redis/open-backend.js';
 try {
   const port = await choosePort(process.env.PORT);
   const backend = await openBackend();
-  // Not earlier, so that ctrl-c ends the download of a server at once.
+  // Signals are only handled from here on, so that ctrl-c still ends a Redis download at once.
   const interruption = interrupted();
   console.log(backend.description);
   await launch(backend, port, interruption).finally(() => backend.close());

@@ -10,7 +10,7 @@ import { openBrowser } from '../support/open-browser.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 
-/** Knows the operator by a cookie, as most apps do. */
+/** Authenticates the operator by a cookie, as most apps do. */
 class OperatorGuard implements CanActivate {
   canActivate(context: ExecutionContext): boolean {
     return context.switchToHttp().getRequest().headers.cookie === 'operator=alice';
@@ -236,7 +236,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
   it('sends no requests while it is hidden, and one as soon as it is visible', async () => {
     await page.clock.install();
     await open();
-    // Counts in the page, from the moment of the change, because the page may poll just before it.
+    // The page may poll just before its visibility changes. So requests are counted inside the page, from that change.
     const setHidden = (isHidden: boolean): Promise<number> =>
       page.evaluate(`
         globalThis.realFetch ??= fetch;

@@ -1,5 +1,5 @@
-// One replica of an app with a daily export, the admin's route of the manual, and the dashboard. SIGUSR2 does what
-// the timer of the job did at LAST_NIGHT, when the disk was full.
+// One replica of an app with a daily export, the manual's admin route, and the dashboard. SIGUSR2 fires the job's tick
+// for the time in LAST_NIGHT. That run fails with a full disk.
 import 'reflect-metadata';
 import { Injectable, Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';

@@ -2,7 +2,7 @@ import type { BrowserContext, Locator, Page } from 'playwright-core';
 import { eventually } from '../support/eventually.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 
-/** Runs in the page before its own scripts. While `held` is a list, the events of the sample wait in it. */
+/** Runs in the page before its own scripts. While the gate is closed, the sample's events queue up in `held`. */
 const GATE = /* js */ `
   let held;
 

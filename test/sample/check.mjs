@@ -90,7 +90,7 @@ async function checkSample(variables, shops, ...texts) {
   }
 }
 
-/** The process of npm ends before those of the shop. */
+/** npm exits before the shop processes do, so its exit does not show that the sample has ended. */
 function hasEnded(sample) {
   return sample.output().includes('Closed.') && !sample.shopPids.some(isAlive);
 }
@@ -101,14 +101,14 @@ async function answers(url) {
   assert.ok(reply.ok, `It answers ${reply.status}.`);
 }
 
-/** The fencing token keeps the count right even if a slow machine lets a lease of the sample expire. */
+/** Runs a sale with the lock. Even if a slow machine lets a lease expire, the fencing token keeps the count exact. */
 async function checkSale(url) {
   const page = await openEvents(`${url}/events`);
   try {
     assert.equal((await postTo(`${url}/sales/locked`)).status, 204);
     const sale = await eventually(() => salesOf(page)[0], HANG_TIMEOUT_MS);
 
-    const { delivered, sold, stock } = only(sale, 'books').at(-1).ledger;
+    const { delivered, sold, stock } = only(sale, 'ledger').at(-1).ledger;
     assert.deepStrictEqual({ delivered, sold, stock }, { delivered: 10, sold: 10, stock: 0 });
   } finally {
     page.close();
@@ -121,7 +121,7 @@ const scratch = mkdtempSync(join(tmpdir(), 'sample-'));
 process.once('exit', () => rmSync(scratch, { recursive: true, force: true }));
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(1));
 
-// Outside the copy, so that a server in the cache is not downloaded again.
+// Finds the server before entering the copy. The copy's cache is empty, so it would download the server again.
 const server = requireRedisServer();
 enterCopy();
 

@@ -8,11 +8,11 @@ import { sendCommand } from './send-command.js';
 export interface SampleProcess {
   readonly url: string;
   readonly shopPids: readonly number[];
-  /** The process of the Redis that it started. */
+  /** The process ID of the Redis that the sample started. */
   redisPid(): Promise<number>;
-  /** Freezes the first processes of the shops while `work` runs. A sale that opens meanwhile stays open. */
+  /** Freezes the processes in `shopPids` while `work` runs. A sale that opens meanwhile stays open. */
   whileShopsAreFrozen(work: () => Promise<void>): Promise<void>;
-  /** What it has printed so far. */
+  /** Everything that the sample has printed so far. */
   output(): string;
   /** Returns the exit code. */
   stop(signal?: NodeJS.Signals): Promise<number | null>;

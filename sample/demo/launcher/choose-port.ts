@@ -3,7 +3,7 @@ import { freePort } from '../../../tools/redis-server/free-port.js';
 
 const DEFAULT_PORT = 3000;
 
-/** The port that `PORT` names. Without `PORT`, the default one, or any free port if another program has it. */
+/** Returns the port in `PORT`. Without `PORT`, returns the default port, or any free port if the default is in use. */
 export async function choosePort(wanted: string | undefined): Promise<number> {
   if (wanted === undefined || wanted === '') return (await isFree(DEFAULT_PORT)) ? DEFAULT_PORT : freePort();
   const port = Number(wanted);
@@ -13,12 +13,12 @@ export async function choosePort(wanted: string | undefined): Promise<number> {
   return port === 0 ? freePort() : port;
 }
 
-/** Browsers try both addresses of localhost, and could reach another program at the second one. */
+/** Checks IPv4 and IPv6. Browsers try both addresses of localhost, and could reach another program at the second. */
 async function isFree(port: number): Promise<boolean> {
   return (await canListen(port, '127.0.0.1')) && (await canListen(port, '::1'));
 }
 
-/** Whether no other program has the port. */
+/** False if another program uses the port, or if this user may not listen on it. */
 export function canListen(port: number, host: string): Promise<boolean> {
   return new Promise((resolve) => {
     const probe = createServer();

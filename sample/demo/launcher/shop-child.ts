@@ -1,13 +1,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { guard } from '../../../tools/redis-server/guardian.js';
-import type { ShopSetting } from '../shop-setting.js';
+import type { ShopSettings } from '../shop-settings.js';
 import { startShop, type RunningShop } from './start-shop.js';
 import type { Status } from './status.js';
 
 const STOP_MS = 15_000;
 const RETRY_MS = 1_000;
 
-/** A shop, as the launcher sees it. If its process dies, a new one replaces it. */
+/** Supervises one shop's child process, and starts a new process if it dies. */
 export class ShopChild {
   readonly name: string;
   private running: RunningShop;
@@ -16,14 +16,14 @@ export class ShopChild {
   private isClosing = false;
 
   constructor(
-    private readonly setting: ShopSetting,
+    private readonly settings: ShopSettings,
     private readonly status: Status,
   ) {
-    this.name = setting.name;
-    this.running = startShop(setting);
+    this.name = settings.name;
+    this.running = startShop(settings);
   }
 
-  /** The address of the current process. Pending while that starts. */
+  /** The address of the current process. The promise is pending while the process starts. */
   get url(): Promise<string> {
     return this.running.url;
   }
@@ -51,10 +51,10 @@ export class ShopChild {
     await this.revived;
   }
 
-  /** Pauses the process: it keeps its connections, and its lock until the lease expires. Returns how to resume it. */
+  /** Pauses the process, which keeps its connections and does not release its lock. Returns a function to resume it. */
   freeze(): () => void {
     const { child } = this.running;
-    // A paused process would not notice that the launcher has died.
+    // If the launcher dies, a paused process cannot notice that and exit. The guardian then ends it.
     const guardian = guard(child.pid as number, '');
     child.kill('SIGSTOP');
     this.status.set('frozen');
@@ -77,7 +77,7 @@ export class ShopChild {
   private async revive(): Promise<void> {
     await this.restartAfter;
     while (!this.isClosing) {
-      this.running = startShop(this.setting);
+      this.running = startShop(this.settings);
       try {
         return await this.opened();
       } catch {

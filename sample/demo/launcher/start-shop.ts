@@ -1,7 +1,7 @@
 import { fork, type ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
-import type { ShopSetting } from '../shop-setting.js';
+import type { ShopSettings } from '../shop-settings.js';
 
 const ENTRY = fileURLToPath(import.meta.resolve('../shop-process.js'));
 
@@ -13,17 +13,17 @@ export interface RunningShop {
   readonly exited: Promise<unknown>;
 }
 
-/** Starts a process of the shop. It ends with this one. */
-export function startShop(setting: ShopSetting): RunningShop {
-  const { name, stageUrl, redisUrl = 'memory:' } = setting;
-  const env = { ...process.env, REDIS_URL: redisUrl, SHOP_NAME: name, STAGE_URL: stageUrl };
-  // It has its own session: on a ctrl-c in the terminal, the launcher ends the shops in order.
+/** Starts a shop process, which exits when the launcher does. */
+export function startShop(settings: ShopSettings): RunningShop {
+  const { name, controlUrl, redisUrl = 'memory:' } = settings;
+  const env = { ...process.env, REDIS_URL: redisUrl, SHOP_NAME: name, CONTROL_URL: controlUrl };
+  // The child is detached, so that ctrl-c only reaches the launcher, which then shuts the shops down in order.
   const child = fork(ENTRY, { env, detached: true });
   const exited = once(child, 'exit');
   const url = Promise.race([
     once(child, 'message').then(([port]) => `http://127.0.0.1:${port as number}`),
     exited.then(() => Promise.reject(new Error(`${name} did not start.`))),
   ]);
-  url.catch(() => undefined); // Not every caller uses it.
+  url.catch(() => undefined); // Avoids an unhandled rejection if no caller awaits `url`.
   return { child, url, exited };
 }

@@ -1,7 +1,7 @@
-import type { PartState } from '../stage/shop-event.js';
-import type { News } from '../stage/news.js';
+import type { ProcessState } from '../control/shop-event.js';
+import type { EventFeed } from '../control/event-feed.js';
 
-const TOLD: Readonly<Record<PartState, string>> = {
+const MESSAGES: Readonly<Record<ProcessState, string>> = {
   up: 'is back.',
   silent: 'does not respond.',
   frozen: 'is frozen.',
@@ -10,17 +10,17 @@ const TOLD: Readonly<Record<PartState, string>> = {
 
 /** The state of a process. Reports each change once to the page and to the terminal. */
 export class Status {
-  private state: PartState | undefined;
+  private state: ProcessState | undefined;
 
   constructor(
     private readonly name: string,
-    private readonly news: News,
+    private readonly feed: EventFeed,
   ) {}
 
-  set(state: PartState): void {
+  set(state: ProcessState): void {
     if (state === this.state) return;
-    if (this.state !== undefined) console.log(`${this.name} ${TOLD[state]}`);
+    if (this.state !== undefined) console.log(`${this.name} ${MESSAGES[state]}`);
     this.state = state;
-    void this.news.report({ type: 'part', name: this.name, state });
+    void this.feed.report({ type: 'process', name: this.name, state });
   }
 }

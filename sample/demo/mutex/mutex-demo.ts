@@ -13,22 +13,22 @@ export class MutexDemo {
   /** @returns whether every step had the expected result. */
   async run(print: (line: string) => void): Promise<boolean> {
     let failures = 0;
-    const tell = (step: string, must: string, went: string): void => {
-      if (went !== must) failures++;
-      print(went === must ? `ok      ${step}: ${went}` : `FAILED  ${step}: ${went}, should be ${must}`);
+    const check = (step: string, expected: string, actual: string): void => {
+      if (actual !== expected) failures++;
+      print(actual === expected ? `ok      ${step}: ${actual}` : `FAILED  ${step}: ${actual}, should be ${expected}`);
     };
 
     const first = await this.locks.tryAcquire(KEY);
-    tell('1. the first acquire', 'acquired', outcome(first));
+    check('1. the first acquire', 'acquired', outcome(first));
     const second = await this.locks.tryAcquire(KEY);
-    tell('2. a second on the same key', 'refused', outcome(second));
+    check('2. a second on the same key', 'refused', outcome(second));
     await sleep(PAUSE_MS);
     const third = await this.locks.tryAcquire(KEY);
-    tell('3. a third, after a pause', 'refused', outcome(third));
-    tell('4. release', 'released', (await first?.release()) ?? 'nothing to release');
+    check('3. a third, after a pause', 'refused', outcome(third));
+    check('4. release', 'released', (await first?.release()) ?? 'nothing to release');
     const fourth = await this.locks.tryAcquire(KEY);
-    tell('5. a fourth acquire', 'acquired', outcome(fourth));
-    tell('6. release', 'released', (await fourth?.release()) ?? 'nothing to release');
+    check('5. a fourth acquire', 'acquired', outcome(fourth));
+    check('6. release', 'released', (await fourth?.release()) ?? 'nothing to release');
 
     await second?.release();
     await third?.release();

@@ -1,20 +1,20 @@
-import { advance, newAct } from './act.js';
+import { advance, newSale } from './sale-state.js';
 import { highlight } from './highlight.js';
-import { drawJob } from './job.js';
-import { drawParts, drawStory } from './surroundings.js';
-import { ActView } from './view.js';
+import { drawJob } from './job-view.js';
+import { drawProcesses, drawLog } from './status-view.js';
+import { SaleView } from './sale-view.js';
 
-const ACTS = {
-  without: { view: new ActView(document.querySelector('#without')) },
-  with: { view: new ActView(document.querySelector('#with')) },
+const SALES = {
+  without: { view: new SaleView(document.querySelector('#without')) },
+  with: { view: new SaleView(document.querySelector('#with')) },
 };
 const saleButtons = [...document.querySelectorAll('[data-sale]')];
 const killButton = document.querySelector('#job button');
 const NO_RUNS = { runs: [], kill: 'idle' };
 const NARROW = '(max-width: 859px)'; // As in style.css.
 const message = document.querySelector('#message');
-const parts = new Map(); // The states of the processes, by name.
-let scene; // From the first connection.
+const processes = new Map(); // The states of the processes, by name.
+let config; // The demo's configuration, which is the first message of a connection.
 let current; // The sale that is on, between `opened` and `closed`.
 let job = NO_RUNS;
 let isLive = false;
@@ -27,22 +27,22 @@ listen();
 
 function listen() {
   const events = new EventSource('events');
-  events.onmessage = ({ data }) => take(JSON.parse(data));
+  events.onmessage = ({ data }) => onEvent(JSON.parse(data));
   events.onerror = () => {
     isLive = false;
-    parts.clear();
-    say('The sample does not respond. Is npm start still running? Trying again…');
+    processes.clear();
+    showMessage('The sample does not respond. Is npm start still running? Trying again…');
     drawSoon();
     // The browser reconnects by itself, unless another program answered.
     if (events.readyState === EventSource.CLOSED) setTimeout(listen, 2_000);
   };
 }
 
-function take(event) {
-  if (event.type === 'scene') return setScene(event);
+function onEvent(event) {
+  if (event.type === 'config') return setConfig(event);
   if (event.type === 'job') return setJob(event);
-  if (event.type === 'part' && !isNews(event)) return;
-  if (event.type === 'opened') current = event.withLock ? ACTS.with : ACTS.without;
+  if (event.type === 'process' && !recordState(event)) return;
+  if (event.type === 'opened') current = event.withLock ? SALES.with : SALES.without;
   if (current !== undefined) current.state = advance(current.state, event);
   if (event.type === 'delivery') drawDelivery(current.state.deliveries);
   if (event.type === 'closed') current = undefined;
@@ -50,16 +50,16 @@ function take(event) {
 }
 
 /** The first message of each connection. All earlier events follow, so the page starts from scratch. */
-function setScene(event) {
-  if (scene !== undefined && JSON.stringify(scene) !== JSON.stringify(event)) return document.location.reload();
-  if (scene === undefined) build(event);
-  scene = event;
+function setConfig(event) {
+  if (config !== undefined && JSON.stringify(config) !== JSON.stringify(event)) return document.location.reload();
+  if (config === undefined) build(event);
+  config = event;
   current = undefined;
   job = NO_RUNS;
   isLive = true;
-  parts.clear();
-  for (const act of Object.values(ACTS)) act.state = newAct();
-  say('');
+  processes.clear();
+  for (const sale of Object.values(SALES)) sale.state = newSale();
+  showMessage('');
   drawSoon();
 }
 
@@ -68,13 +68,13 @@ function setJob(event) {
   drawSoon();
 }
 
-function build({ shops, pieces, buyers, inMemory, obstacles }) {
-  for (const { view } of Object.values(ACTS)) view.build(shops, buyers);
-  const processes = shops.length > 1 ? `${shops.length} processes on one Redis` : 'one process, without Redis';
-  const texts = { pieces, buyers, processes };
-  for (const element of document.querySelectorAll('[data-scene]')) element.textContent = texts[element.dataset.scene];
+function build({ shops, pieces, buyers, inMemory, unavailableFaults }) {
+  for (const { view } of Object.values(SALES)) view.build(shops, buyers);
+  const deployment = shops.length > 1 ? `${shops.length} processes on one Redis` : 'one process, without Redis';
+  const texts = { pieces, buyers, processes: deployment };
+  for (const element of document.querySelectorAll('[data-config]')) element.textContent = texts[element.dataset.config];
   document.querySelector('#notice').hidden = !inMemory;
-  for (const [fault, why] of Object.entries(obstacles)) {
+  for (const [fault, why] of Object.entries(unavailableFaults)) {
     for (const hint of document.querySelectorAll(`#${fault}, [data-needs='${fault}']`)) {
       hint.textContent = `Not available. ${why}`;
       hint.previousElementSibling.dataset.never = '';
@@ -82,9 +82,10 @@ function build({ shops, pieces, buyers, inMemory, obstacles }) {
   }
 }
 
-function isNews({ name, state }) {
-  const before = parts.get(name);
-  parts.set(name, state);
+/** Stores the state of a process, and returns whether it has changed. */
+function recordState({ name, state }) {
+  const before = processes.get(name);
+  processes.set(name, state);
   drawSoon();
   return state !== (before ?? 'up');
 }
@@ -100,29 +101,29 @@ async function killRunningShop() {
 }
 
 async function post(path) {
-  say('');
+  showMessage('');
   try {
     const answer = await fetch(path, { method: 'POST' });
-    if (!answer.ok) say((await answer.json()).message);
+    if (!answer.ok) showMessage((await answer.json()).message);
   } catch {
     // `events.onerror` reports it.
   }
 }
 
-/** Scrolls to the sale. A narrow screen cannot show it together with the fault buttons, so the story moves up to it. */
+/** Scrolls to the sale. A narrow screen cannot show it together with the fault buttons, so the log moves up to it. */
 function showResult(button) {
   const isFault = button.closest('#faults') !== null;
-  const act = button.closest('.act') ?? document.querySelector('#with');
-  const story = document.querySelector('.story');
-  const storyFollowsSale = isFault && matchMedia(NARROW).matches;
+  const sale = button.closest('.sale') ?? document.querySelector('#with');
+  const log = document.querySelector('.log');
+  const logFollowsSale = isFault && matchMedia(NARROW).matches;
 
-  const home = storyFollowsSale ? act : document.querySelector('#faults');
-  if (story.parentElement !== home) home.append(story);
-  document.querySelector('.acts').classList.toggle('with-story', storyFollowsSale);
+  const home = logFollowsSale ? sale : document.querySelector('#faults');
+  if (log.parentElement !== home) home.append(log);
+  document.querySelector('.sales').classList.toggle('with-log', logFollowsSale);
 
-  if (storyFollowsSale) act.scrollIntoView({ block: 'start' });
-  else if (isFault) act.querySelector('.verdict').scrollIntoView({ block: 'start' });
-  else act.scrollIntoView({ block: 'nearest' });
+  if (logFollowsSale) sale.scrollIntoView({ block: 'start' });
+  else if (isFault) sale.querySelector('.verdict').scrollIntoView({ block: 'start' });
+  else sale.scrollIntoView({ block: 'nearest' });
 }
 
 function drawSoon() {
@@ -130,12 +131,12 @@ function drawSoon() {
   isDrawing = true;
   requestAnimationFrame(() => {
     isDrawing = false;
-    for (const { view, state } of Object.values(ACTS)) if (state !== undefined) view.draw(state, parts);
-    drawParts(parts);
-    drawStory(ACTS.with.state?.story ?? []);
+    for (const { view, state } of Object.values(SALES)) if (state !== undefined) view.draw(state, processes);
+    drawProcesses(processes);
+    drawLog(SALES.with.state?.log ?? []);
     drawJob(job);
 
-    // `disabled` would remove the focus.
+    // The buttons use `aria-disabled`, because `disabled` would remove their focus.
     const isReady = isLive && current === undefined && job.kill === 'idle';
     for (const button of [...saleButtons, killButton]) {
       button.ariaDisabled = String(!isReady || button.dataset.never !== undefined);
@@ -148,7 +149,7 @@ function drawDelivery(deliveries) {
   document.querySelector('#delivery').textContent = `Last delivery: ${done.sort().join(', ')}.`;
 }
 
-function say(text) {
+function showMessage(text) {
   message.textContent = text;
   message.hidden = text === '';
 }

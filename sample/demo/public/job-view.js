@@ -1,0 +1,30 @@
+const KILL_PHASES = {
+  idle: '',
+  'waiting for a run': 'Waiting for the next run, to kill its shop…',
+  killed: 'The shop is dead. The other one takes over after the lease.',
+};
+
+/** Draws the job's last runs, and the progress of the kill button. */
+export function drawJob({ runs, kill }) {
+  document.querySelector('#runs').replaceChildren(...runs.map(row));
+
+  const status = document.querySelector('#job-status');
+  const text = kill === 'idle' && runs.length === 0 ? 'The first tick comes within ten seconds.' : KILL_PHASES[kill];
+  // A screen reader reads the status after every write, so only changes are written.
+  if (status.textContent !== text) status.textContent = text;
+}
+
+function row(run) {
+  const element = document.createElement('tr');
+  element.dataset.state = run.state;
+
+  for (const text of [new Date(run.due).toLocaleTimeString('en-GB'), run.shop, describe(run)]) {
+    element.insertCell().textContent = text;
+  }
+  return element;
+}
+
+function describe({ state, attempt }) {
+  if (attempt === 1 || state === 'interrupted') return state;
+  return state === 'running' ? 'repeating' : 'repeated';
+}

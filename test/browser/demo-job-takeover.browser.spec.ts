@@ -1,0 +1,136 @@
+import { isDeepStrictEqual } from 'node:util';
+import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
+import type { Browser, Page } from 'playwright-core';
+import type { FeedEvent } from '../../sample/demo/control/event-feed.js';
+import { violationsInBothColours } from '../support/accessibility.js';
+import { eventually } from '../support/eventually.js';
+import { isAlive } from '../support/is-alive.js';
+import { openBrowser } from '../support/open-browser.js';
+import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
+import { startSample, type SampleProcess } from '../support/sample-process.js';
+import { only, postTo } from '../support/sample-sales.js';
+import { openEvents, type EventStream } from '../support/server-sent-events.js';
+import { allowSteps, inSteps } from './in-steps.js';
+
+const KILL = { name: 'Kill the shop that runs it' };
+
+let browser: Browser;
+
+beforeAll(async () => {
+  browser = await openBrowser();
+});
+afterAll(() => browser.close());
+
+describe('the job of the sample, on two processes', () => {
+  let sample: SampleProcess;
+  let page: Page;
+  /** The test's own event stream. Unlike the page, it gets each event at once, even if the browser is slow. */
+  let feed: EventStream<FeedEvent>;
+
+  beforeAll(async () => {
+    sample = await startSample();
+    [page, feed] = await Promise.all([open(sample), openEvents<FeedEvent>(`${sample.url}/events`)]);
+  });
+  afterAll(() => sample.stop());
+
+  it('runs a tick on one process, and the page names it', async () => {
+    await page.locator('#runs').getByText('finished').first().waitFor();
+
+    const runs = await runsOn(page);
+    const finished = runs.find(({ state }) => state === 'finished');
+    expect(finished?.shop).toMatch(/^shop-[12]$/u);
+    expect(runs.filter(({ tick }) => tick === finished?.tick)).toHaveLength(1);
+  });
+
+  it('kills no shop during a sale', async () => {
+    let sale: Promise<Response> | undefined;
+    await sample.whileShopsAreFrozen(async () => {
+      sale = postTo(`${sample.url}/sales/locked`);
+      await eventually(() => only(feed.events, 'opened').length > 0, HANG_TIMEOUT_MS);
+      expect((await postTo(`${sample.url}/job/kill`)).status).toBe(409);
+    });
+
+    expect((await sale)?.status).toBe(204);
+  });
+
+  it('is repeated by the other process when a visitor kills the one that runs it', async () => {
+    await page
+      .locator('#with')
+      .getByText(/^Sold out/u)
+      .waitFor();
+    const runs = await inSteps(page, async (stepUntil) => {
+      await page.getByRole('button', KILL).click();
+      await stepUntil(page.locator('#job-status').getByText('The shop is dead.'));
+      await stepUntil(page.locator('#runs').getByText('repeated'));
+      return runsOn(page);
+    });
+
+    const killed = runs.find(({ state }) => state === 'interrupted');
+    const survivor = killed?.shop === 'shop-1' ? 'shop-2' : 'shop-1';
+    expect(runs.filter(({ tick }) => tick === killed?.tick)).toEqual([
+      { tick: killed?.tick, shop: survivor, state: 'repeated' },
+      killed,
+    ]);
+    expect(sample.shopPids.map(isAlive)).toEqual([survivor === 'shop-1', survivor === 'shop-2']);
+
+    await page.locator('#processes').getByText(`${killed?.shop} is up`).waitFor();
+    await eventually(() => page.getByRole('button', KILL).isEnabled(), HANG_TIMEOUT_MS);
+  });
+
+  it('shows the same runs to a later visitor, and is accessible', async () => {
+    const later = await open(sample);
+    await eventually(async () => isDeepStrictEqual(await runsOn(later), await runsOn(page)), HANG_TIMEOUT_MS);
+    await later.context().close();
+
+    expect(await violationsInBothColours(page)).toEqual([]);
+  });
+
+  it('refuses a sale and a second kill while it kills a shop, and shuts down cleanly then', async () => {
+    const before = feed.events.length;
+    const hasKilled = () => only(feed.events.slice(before), 'job').some((event) => event.kill === 'killed');
+    const kill = postTo(`${sample.url}/job/kill`).catch(() => undefined);
+    await eventually(hasKilled, HANG_TIMEOUT_MS);
+    feed.close();
+
+    const refusals = await Promise.all(['sales', 'job/kill'].map((path) => postTo(`${sample.url}/${path}`)));
+    expect(refusals.map(({ status }) => status)).toEqual([409, 409]);
+
+    expect(await sample.stop()).toBe(0);
+    await kill;
+    expect(sample.output()).not.toMatch(/error|unexpected/iu);
+  });
+});
+
+describe('the job of the sample, without Redis', () => {
+  let sample: SampleProcess;
+
+  beforeAll(async () => {
+    sample = await startSample({ REDIS_SERVER_BIN: '/nowhere/redis-server' });
+  });
+  afterAll(() => sample.stop());
+
+  it('runs on the only process, which cannot be killed', async () => {
+    const page = await open(sample);
+    await page.locator('#runs').getByText('shop-1').first().waitFor();
+
+    expect(await page.locator('#kill-job').innerText()).toBe('Not available. This needs a second shop, and so Redis.');
+    expect(await page.getByRole('button', KILL).isDisabled()).toBe(true);
+    expect((await postTo(`${sample.url}/job/kill`)).status).toBe(409);
+  });
+});
+
+async function open({ url }: SampleProcess): Promise<Page> {
+  const context = await browser.newContext({ reducedMotion: 'reduce' });
+  context.setDefaultTimeout(HANG_TIMEOUT_MS);
+  await allowSteps(context);
+
+  const page = await context.newPage();
+  await page.goto(url);
+  return page;
+}
+
+/** The rows of the table, with the latest run first. */
+async function runsOn(page: Page): Promise<Record<'tick' | 'shop' | 'state', string | undefined>[]> {
+  const rows = await page.locator('#runs tr').allInnerTexts();
+  return rows.map((row) => row.split('\t')).map(([tick, shop, state]) => ({ tick, shop, state }));
+}
