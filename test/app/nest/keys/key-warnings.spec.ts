@@ -1,0 +1,218 @@
+// oxlint-disable no-template-curly-in-string -- the mistake that is tested
+import { describe, expect, it } from '@jest/globals';
+import { Injectable, Module, type Type } from '@nestjs/common';
+import { LazyModuleLoader } from '@nestjs/core';
+import { CronJob } from 'cron';
+import { getRedisLockToken, lockKey, RedisLockService, WithLock, type LockKey } from 'nestjs-redis-lock';
+import { RedisLockTestingModule } from 'nestjs-redis-lock/testing';
+import { DISTANT_PATTERN } from '../../../support/distant-tick.js';
+import { startContext } from '../../../support/nest-context.js';
+import { RecordingLogger } from '../../../support/recording-logger.js';
+import { startModule } from '../../../support/start-module.js';
+
+const RAW = 'export:Acme Ltd';
+const nothing = (): void => undefined;
+
+/** A warning that names the remedy and this text. */
+const about = (text: string): unknown => ({
+  asymmetricMatch: (line: string) => line.includes('lockKey') && line.includes(text),
+});
+
+function lockedBy(key: LockKey, name?: string): Type<{ run(...values: unknown[]): Promise<void> }> {
+  @Injectable()
+  class Exports {
+    @WithLock(key, name === undefined ? {} : { name })
+    async run(..._values: unknown[]): Promise<void> {}
+  }
+  return Exports;
+}
+
+const startWith = (...keys: LockKey[]) => startContext({ providers: keys.map((key) => lockedBy(key)) });
+
+describe('a key that a template would have escaped', () => {
+  it.each<[string, (locks: RedisLockService, key: string) => unknown]>([
+    ['acquire()', async (locks, key) => (await locks.acquire(key)).release()],
+    ['tryAcquire()', async (locks, key) => (await locks.tryAcquire(key))?.release()],
+    ['withLock()', (locks, key) => locks.withLock(key, nothing)],
+    ['an array', (locks, key) => locks.withLock(['a', key, 'z'], nothing)],
+    [
+      'lead()',
+      (locks, key) => {
+        const stop = new AbortController();
+        return locks.lead(key, { signal: stop.signal }, () => stop.abort());
+      },
+    ],
+    ['runOnce()', (locks, key) => locks.runOnce(key, { due: new Date(), catchUp: '1h' }, nothing)],
+    ['addJob()', (locks, key) => locks.addJob(key, new CronJob(DISTANT_PATTERN, nothing), {}, nothing)],
+    ['current()', (locks, key) => locks.current(key)],
+    ['assertLocked()', (locks, key) => expect(() => locks.assertLocked(key)).toThrow()],
+    ['inspect()', (locks, key) => locks.inspect(key)],
+    ['forceRelease()', (locks, key) => locks.forceRelease(key)],
+  ])('causes a warning in %s', async (_name, use) => {
+    const { locks, log } = await startWith('export:{0}');
+    await use(locks, lockKey`export:${'Acme Ltd'}`);
+    expect(log.at('warn')).toEqual([]);
+
+    await use(locks, RAW);
+    expect(log.at('warn')).toEqual([about(RAW)]);
+  });
+
+  it('is locked as it is, and causes one warning for each template', async () => {
+    const { locks, log } = await startWith('export:{0}', ['export:{0}', 'export:{1}:{0}'], 'trip:{0}-to-{1}');
+    for (const key of ['export:a b:c', 'export:a b:c', RAW, 'export:#1', 'trip:a-b-to-c', 'trip:d-e-to-f']) {
+      expect(await locks.withLock(key, (lock) => lock.key)).toBe(key);
+    }
+    expect(log.at('warn')).toEqual([about('export:a b:c'), about('trip:a-b-to-c')]);
+  });
+
+  it('is not confused with a key that adds segments to a key of the template', async () => {
+    const { locks, log } = await startWith('tenant:{0}');
+    await locks.withLock('tenant:7:import:Q4 sales.csv', nothing);
+    expect(log.at('warn')).toEqual([]);
+
+    await locks.withLock('tenant:Acme Ltd', nothing);
+    expect(log.at('warn')).toEqual([about('tenant:Acme Ltd')]);
+  });
+
+  it.each(['{0}', '{0}:pdf', 'export{0}'])('causes a warning with the template %s', async (template) => {
+    const { locks, log } = await startWith(template);
+    await locks.withLock('export:a b:pdf', nothing);
+    expect(log.at('warn')).toEqual([about('export:a b:pdf')]);
+  });
+
+  it.each<[string, LockKey]>([
+    ['a key', ({ args: [name] }) => `export:${name}`],
+    ['an array', ({ args: [name] }) => ['a', `export:${name}`]],
+  ])('causes a warning if a key function returns %s', async (_name, key) => {
+    const ByFunction = lockedBy(key);
+    const { app, log } = await startContext({ providers: [ByFunction, lockedBy('export:{0}')] });
+    await app.get(ByFunction).run('Acme Ltd');
+    expect(log.at('warn')).toEqual([about(RAW)]);
+  });
+
+  it('causes a warning before the app has started', async () => {
+    const early = {
+      provide: 'early',
+      inject: [RedisLockService],
+      useFactory: (locks: RedisLockService) => locks.withLock(RAW, () => true),
+    };
+    const { log } = await startContext({ providers: [early, lockedBy('export:{0}')] });
+    expect(log.at('warn')).toEqual([about(RAW)]);
+  });
+
+  it('causes a warning once a module with the template is loaded', async () => {
+    @Module({ providers: [lockedBy('export:{0}')] })
+    class Lazy {}
+
+    const { app, locks, log } = await startWith();
+    await locks.withLock(RAW, nothing);
+    expect(log.at('warn')).toEqual([]);
+
+    await app.get(LazyModuleLoader).load(() => Lazy);
+    await locks.withLock(RAW, nothing);
+    expect(log.at('warn')).toEqual([about(RAW)]);
+  });
+
+  it('causes a warning once an instance that is not a provider has used the template', async () => {
+    const { locks, log } = await startWith();
+    await new (lockedBy('export:{0}'))().run('acme');
+    await locks.withLock(RAW, nothing);
+    expect(log.at('warn')).toEqual([about(RAW)]);
+  });
+
+  it.each([false, true])('causes a warning in the testing module (passThrough: %s)', async (passThrough) => {
+    const log = new RecordingLogger();
+    const imports = [RedisLockTestingModule.forRoot({ passThrough })];
+    const module = await startModule({ imports, providers: [lockedBy('export:{0}')] }, log);
+    await module.get(RedisLockService).withLock(RAW, nothing);
+    expect(log.at('warn')).toEqual([about(RAW)]);
+  });
+
+  it('cannot forge a line of the log', async () => {
+    const { locks, log } = await startWith('export:{0}');
+    await locks.withLock('export:a\u2028"b\u202e', nothing);
+    expect(log.at('warn')).toEqual([about(String.raw`"export:a\u2028\"b\u202e"`)]);
+  });
+});
+
+describe('no warning', () => {
+  it('is logged for harmless keys', async () => {
+    const { locks, log } = await startWith('export:{0}', 'export:all customers', 'export:{0} as pdf');
+    const keys = ['export:acme', 'export:a:b', 'export:Acme%20Ltd', 'export:all customers', 'export:a as pdf'];
+    await locks.withLock([...keys, 'nightly report', '{user:7}:cart', '{42}', 'order:id', 'a::b'], nothing);
+    expect(log.at('warn')).toEqual([]);
+  });
+
+  it('is logged for keys of lockKey', async () => {
+    const { locks, log } = await startWith('import:{0}');
+    const keys = [
+      lockKey`import:${'a b'}:first draft`,
+      lockKey`import:${'a-b'}-${'c'}`,
+      lockKey`import:{${42}}`,
+      lockKey`{${0}}:stock`,
+      lockKey`import:${'a b'.repeat(200)}`,
+      lockKey`import:${'a b'.repeat(150)}:last draft`,
+    ];
+    await locks.withLock(keys, nothing);
+    expect(log.at('warn')).toEqual([]);
+  });
+
+  it('is logged for the keys of templates', async () => {
+    const Exports = lockedBy(['export:{0}', 'export:{0}-{1} draft', 'dir:{1}:id']);
+    const { app, log } = await startContext({ providers: [Exports] });
+    for (const value of ['a-b c', '{0}', ['a', 'b'], 'a b'.repeat(150)]) await app.get(Exports).run(value, '/tmp/');
+    expect(log.at('warn')).toEqual([]);
+  });
+
+  it('is logged for a template of another app', async () => {
+    const Exports = lockedBy('export:{0}');
+    await (await startContext({ providers: [Exports] })).app.get(Exports).run('acme');
+    const { locks, log } = await startWith();
+    await locks.withLock(RAW, nothing);
+    expect(log.at('warn')).toEqual([]);
+  });
+
+  it('is logged for a template of another lock module', async () => {
+    const imports = [RedisLockTestingModule.forRoot({ name: 'other' })];
+    const { app, locks, log } = await startContext({ imports, providers: [lockedBy('export:{0}', 'other')] });
+    await locks.withLock(RAW, nothing);
+    expect(log.at('warn')).toEqual([]);
+
+    await app.get<RedisLockService>(getRedisLockToken('other')).withLock(RAW, nothing);
+    expect(log.at('warn')).toEqual([about(RAW)]);
+  });
+
+  it('is logged when an operator looks at the lock of another program', async () => {
+    const lock = { keyPrefix: `${crypto.randomUUID()}:` };
+    const other = await startContext({ lock });
+    const { locks, log } = await startContext({ lock, providers: [lockedBy('export:{0}')] });
+    await other.locks.withLock(RAW, async () => {
+      expect(await locks.inspect(RAW)).not.toBeNull();
+      expect(await locks.forceRelease(RAW)).toBe(true);
+    });
+    expect(log.at('warn')).not.toContainEqual(about(RAW));
+  });
+});
+
+describe('a placeholder that is not filled in', () => {
+  it.each(['o:{0}', 'o:{body.id}', 'o:${id}', 'o/:id'])('causes one warning in the key %s', async (key) => {
+    const { locks, log } = await startWith('o:{0}');
+    for (const each of [key, key, `${key}:2`]) expect(await locks.withLock(each, (lock) => lock.key)).toBe(each);
+    expect(log.at('warn')).toEqual([about(key)]);
+  });
+
+  it.each(['o/:id', 'o:${0}'])('causes one warning at the start in the template %s', async (template) => {
+    const Exports = lockedBy(template);
+    const { app, log } = await startContext({ providers: [Exports] });
+    expect(log.at('warn')).toEqual([about(template)]);
+
+    await app.get(Exports).run(7);
+    expect(log.at('warn')).toHaveLength(1);
+  });
+
+  it('cannot flood the log', async () => {
+    const { locks, log } = await startWith();
+    for (let index = 0; index < 1_000; index++) locks.current(`o:\${name${index}}`);
+    expect(log.at('warn')).toHaveLength(10);
+  });
+});
