@@ -54,3 +54,8 @@ export function afterRun(due: number, ending: Ending | undefined, crashes = 0): 
   const progress = { runId: idOf(run), attempt, crashes, ending };
   return { version: 10, watermark: due, calledAt: due, next: due + HOUR, begun: [due], progress, run, runFormat: 4 };
 }
+
+export const endedBy = (ending: Ending | undefined, crashes = 0): JobRecord => afterRun(T, ending, crashes);
+
+/** The previous tick has succeeded, and the next fire time is `T`. */
+export const UNMET = afterRun(T - HOUR, 'succeeded');

@@ -3,12 +3,9 @@ import { decideBetweenTicks, type WatchState } from '../../../../../lib/jobs/cor
 import type { Job, KnownSchedule } from '../../../../../lib/jobs/core/rules/job.js';
 import { tombstoneOf, type JobRecord } from '../../../../../lib/jobs/core/rules/record-format.js';
 import type { RecordView } from '../../../../../lib/jobs/core/rules/record-view.js';
-import { afterRun, CATCH_UP, HOUR, HOURLY, jobWith, MINUTE, T, TIMER, viewOf } from '../sample-records.js';
+import { afterRun, CATCH_UP, HOUR, HOURLY, jobWith, MINUTE, T, TIMER, UNMET, viewOf } from '../sample-records.js';
 
 const SECOND = 1_000;
-
-/** The next fire time is `T`. */
-const UNMET = afterRun(T - HOUR, 'succeeded');
 
 /** A replica with a more frequent schedule has set the next fire time to ten minutes before `T`. */
 const FOREIGN = { ...UNMET, next: T - 10 * MINUTE };

@@ -2,8 +2,8 @@ import { describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
 import type { RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { createClient } from 'redis';
-import { endpointOf } from '../../../lib/options/connection/connection-option.js';
-import { locationOf } from '../../../lib/options/connection/lock-location.js';
+import { endpointOf } from '../../../../lib/options/connection/connection-option.js';
+import { locationOf } from '../../../../lib/options/connection/lock-location.js';
 
 const locate = (connection: unknown) => locationOf(endpointOf({ connection } as RedisLockModuleOptions), 'lock:');
 const urlOf = (host: string): string => `rediss://secret-user:secret@${host}`;

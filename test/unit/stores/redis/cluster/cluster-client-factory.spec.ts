@@ -1,11 +1,11 @@
 import { expect, it } from '@jest/globals';
 import { Cluster, type ClusterOptions, type Redis } from 'ioredis';
 import { createCluster } from 'redis';
-import { toAppCluster, type ClusterClient } from '../../../../lib/options/connection/cluster-option.js';
-import { toNodeRedisEndpoint } from '../../../../lib/options/connection/node-redis-option.js';
-import { ClusterClientFactory } from '../../../../lib/stores/redis/cluster/cluster-client-factory.js';
-import type { ClusterEndpoint } from '../../../../lib/stores/connection/endpoint.js';
-import type { Session } from '../../../../lib/stores/connection/session.js';
+import { toAppCluster, type ClusterClient } from '../../../../../lib/options/connection/cluster-option.js';
+import { toNodeRedisEndpoint } from '../../../../../lib/options/connection/node-redis-option.js';
+import { ClusterClientFactory } from '../../../../../lib/stores/redis/cluster/cluster-client-factory.js';
+import type { ClusterEndpoint } from '../../../../../lib/stores/connection/endpoint.js';
+import type { Session } from '../../../../../lib/stores/connection/session.js';
 
 /** As if the client had found a node that is not in its options, after the app had passed it in. */
 async function startClients(client: Cluster, password?: string): Promise<readonly Redis[]> {

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { afterEach, expect, it, jest } from '@jest/globals';
-import { Arrival } from '../../../lib/engine/scope/arrival.js';
+import { Arrival } from '../../../../lib/engine/scope/arrival.js';
 
 afterEach(() => void jest.useRealTimers());
 
@@ -37,7 +37,7 @@ it('an acquisition that is held back keeps its async context, and its caller get
 it('a burst ends under fake timers that were installed before the package was loaded', async () => {
   jest.useFakeTimers();
   await jest.isolateModulesAsync(async () => {
-    const { Arrival: Type } = await import('../../../lib/engine/scope/arrival.js');
+    const { Arrival: Type } = await import('../../../../lib/engine/scope/arrival.js');
     const order: number[] = [];
     await Promise.all([30, 20, 10].map((steps, id) => deliver(steps, async () => order.push(id), Type)));
     expect(order).toEqual([0, 1, 2]);

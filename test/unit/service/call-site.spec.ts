@@ -1,6 +1,6 @@
 import { expect, it } from '@jest/globals';
-import { CallSite } from '../../lib/service/call-site.js';
-import { eventually } from '../support/eventually.js';
+import { CallSite } from '../../../lib/service/call-site.js';
+import { eventually } from '../../support/eventually.js';
 
 function acquire(): CallSite {
   return CallSite.sample(acquire);

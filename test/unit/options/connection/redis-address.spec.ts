@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { Redis, type RedisOptions } from 'ioredis';
-import { endpointOf } from '../../../lib/options/connection/connection-option.js';
-import { refusalOf } from '../../support/refusal.js';
+import { endpointOf } from '../../../../lib/options/connection/connection-option.js';
+import { refusalOf } from '../../../support/refusal.js';
 
 const SECRET = 'hunter2';
 

@@ -1,11 +1,11 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
-import { LockKeyError } from '../../../lib/errors/lock-key.error.js';
-import { toKey } from '../../../lib/options/lock-keys.js';
-import { callContext } from '../../../lib/with-lock/key/key-context.js';
-import { compileKey } from '../../../lib/with-lock/key/key-template.js';
-import { SEED } from '../../support/seed.js';
+import { LockKeyError } from '../../../../lib/errors/lock-key.error.js';
+import { toKey } from '../../../../lib/options/lock-keys.js';
+import { callContext } from '../../../../lib/with-lock/key/key-context.js';
+import { compileKey } from '../../../../lib/with-lock/key/key-template.js';
+import { SEED } from '../../../support/seed.js';
 
 const SEPARATORS = [':', '/', '-', '.', '_', '|', ', ', '::', ',', ';%,', 'a', '2', '#', 'é', '€', '🎉', '🎊', ' '];
 

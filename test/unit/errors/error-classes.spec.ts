@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import * as library from '../../lib/index.js';
-import { ERROR_RESPONSES } from '../../lib/nest/transports/error-responses.js';
+import * as library from '../../../lib/index.js';
+import { ERROR_RESPONSES } from '../../../lib/nest/transports/error-responses.js';
 
 const { RedisLockError } = library;
 const CAUSE = new Error('the cause');

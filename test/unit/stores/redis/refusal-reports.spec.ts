@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it, jest } from '@jest/globals';
-import { RefusalReports } from '../../../lib/stores/redis/refusal-reports.js';
+import { RefusalReports } from '../../../../lib/stores/redis/refusal-reports.js';
 
 let lines: string[];
 let reports: RefusalReports;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { Redis } from 'ioredis';
-import { endpointOf } from '../../../lib/options/connection/connection-option.js';
-import { withoutCommand } from '../../../lib/stores/connection/redis-failure.js';
+import { endpointOf } from '../../../../lib/options/connection/connection-option.js';
+import { withoutCommand } from '../../../../lib/stores/connection/redis-failure.js';
 
 describe('a URL in the place of a host or a socket path', () => {
   it.each([

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { createClient, createCluster, createSentinel } from 'redis';
-import { toNodeRedisEndpoint } from '../../../lib/options/connection/node-redis-option.js';
-import type { ClusterEndpoint } from '../../../lib/stores/connection/endpoint.js';
+import { toNodeRedisEndpoint } from '../../../../lib/options/connection/node-redis-option.js';
+import type { ClusterEndpoint } from '../../../../lib/stores/connection/endpoint.js';
 
 const NODE = { host: '127.0.0.1', port: 1 };
 

@@ -1,13 +1,13 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { LeaderElection } from '../../lib/engine/leader-election.js';
-import { RedisLockService } from '../../lib/service/redis-lock.service.js';
-import { EventPublisher } from '../../lib/events/event-publisher.js';
-import { AppJobs } from '../../lib/jobs/app-jobs.js';
-import { JobRunner } from '../../lib/jobs/core/runner.js';
-import { lockLog } from '../../lib/events/redis-lock.logger.js';
-import { DEFAULT_OPTIONS } from '../../lib/options/lock-options.js';
-import { testEngine, type TestEngine } from '../support/test-engine.js';
-import { rejection } from '../support/watch.js';
+import { LeaderElection } from '../../../lib/engine/leader-election.js';
+import { RedisLockService } from '../../../lib/service/redis-lock.service.js';
+import { EventPublisher } from '../../../lib/events/event-publisher.js';
+import { AppJobs } from '../../../lib/jobs/app-jobs.js';
+import { JobRunner } from '../../../lib/jobs/core/runner.js';
+import { lockLog } from '../../../lib/events/redis-lock.logger.js';
+import { DEFAULT_OPTIONS } from '../../../lib/options/lock-options.js';
+import { testEngine, type TestEngine } from '../../support/test-engine.js';
+import { rejection } from '../../support/watch.js';
 
 describe('RedisLockService', () => {
   let world: TestEngine;

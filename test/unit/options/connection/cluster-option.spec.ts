@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import { toCluster } from '../../../lib/options/connection/cluster-option.js';
+import { toCluster } from '../../../../lib/options/connection/cluster-option.js';
 
 const CA = { ca: 'certificate' };
 

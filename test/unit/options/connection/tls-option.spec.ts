@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
 import { Cluster, Redis } from 'ioredis';
 import { createCluster, createSentinel } from 'redis';
-import { endpointOf } from '../../../lib/options/connection/connection-option.js';
-import { refusalOf } from '../../support/refusal.js';
+import { endpointOf } from '../../../../lib/options/connection/connection-option.js';
+import { refusalOf } from '../../../support/refusal.js';
 
 const NODE = { host: '127.0.0.1', port: 1 };
 const SENTINELS = { name: 'main', sentinels: [NODE] };

@@ -1,7 +1,7 @@
 import { describe, expect, it } from '@jest/globals';
-import { lockErrorOf } from '../../lib/errors/lock-error-of.js';
-import { LockLostError } from '../../lib/errors/lock-lost.error.js';
-import { LockNotAcquiredError } from '../../lib/errors/lock-not-acquired.error.js';
+import { lockErrorOf } from '../../../lib/errors/lock-error-of.js';
+import { LockLostError } from '../../../lib/errors/lock-lost.error.js';
+import { LockNotAcquiredError } from '../../../lib/errors/lock-not-acquired.error.js';
 
 const loss = new LockLostError({ key: 'k', reason: 'expired' });
 const because = (cause: unknown): Error => new Error('failed', { cause });

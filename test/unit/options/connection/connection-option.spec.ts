@@ -7,9 +7,9 @@ import {
   createCluster as createCluster5,
   createSentinel as createSentinel5,
 } from 'redis5';
-import { endpointOf } from '../../../lib/options/connection/connection-option.js';
-import type { ClusterEndpoint, RedisEndpoint } from '../../../lib/stores/connection/endpoint.js';
-import { refusalOf } from '../../support/refusal.js';
+import { endpointOf } from '../../../../lib/options/connection/connection-option.js';
+import type { ClusterEndpoint, RedisEndpoint } from '../../../../lib/stores/connection/endpoint.js';
+import { refusalOf } from '../../../support/refusal.js';
 
 const SENTINEL = { name: 'main', sentinelRootNodes: [{ host: 'h', port: 1 }] };
 

@@ -1,7 +1,7 @@
 import { expect, it, jest } from '@jest/globals';
-import { Refusal } from '../../../lib/stores/connection/refusals.js';
-import { RefusalWatch } from '../../../lib/stores/redis/refusal-watch.js';
-import { cleanUp } from '../../support/clean-up.js';
+import { Refusal } from '../../../../lib/stores/connection/refusals.js';
+import { RefusalWatch } from '../../../../lib/stores/redis/refusal-watch.js';
+import { cleanUp } from '../../../support/clean-up.js';
 
 it('reports the end of a refusal only when all masters grant locks again', async () => {
   const refusal = new Refusal('OOM', { transient: true, applied: 'no' });

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
-import { endpointOf } from '../../../lib/options/connection/connection-option.js';
-import { refusalOf } from '../../support/refusal.js';
+import { endpointOf } from '../../../../lib/options/connection/connection-option.js';
+import { refusalOf } from '../../../support/refusal.js';
 
 const resolve = (connection: unknown) => endpointOf({ connection: connection as string });
 const master = (name: string, port: number) => ({ name, sentinels: [{ host: 'a.example', port }] });
