@@ -31,7 +31,8 @@ export type DurationArgument<Text extends string> = Text extends unknown
       : Duration
   : never;
 
-type DurationName =
+/** The options that are durations. `RulesFor` refuses a duration rule for an option that is missing here. */
+export type DurationName =
   | 'ttl'
   | 'wait'
   | 'backendWait'

@@ -1,6 +1,7 @@
 import { durationHint, parseDuration } from '../engine/time/duration.js';
 import { hasControlCharacters, printValue } from '../errors/print-value.js';
 import { invalidValues, RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
+import type { DurationName } from '../interfaces/duration.interface.js';
 import { MAX_TIMER_MS } from '../redis-lock.constants.js';
 import { IS_IT_SET, parseCount, parseFlag, parseWord } from './text-values.js';
 import { describeUnknownOption } from './unknown-option.js';
@@ -21,8 +22,18 @@ export interface OptionRule {
   readonly isMisplaced?: true;
 }
 
+/** A rule that reads durations. Its option has to be in `DurationName`, or the public types would accept any string. */
+export interface DurationRule extends OptionRule {
+  /** Never set. It only lets `RulesFor` recognise such a rule. */
+  readonly kind?: 'duration';
+}
+
 /** The table for a type of options. An option without a rule would be refused as unknown, so each one is required. */
-export type RulesFor<Options> = { readonly [Name in keyof Options]-?: OptionRule };
+export type RulesFor<Options> = {
+  readonly [Name in keyof Options]-?: Name extends DurationName
+    ? DurationRule
+    : OptionRule & { kind?: 'list each duration in DurationName' };
+};
 
 /** Any table. */
 type OptionRules = Readonly<Record<string, OptionRule>>;
@@ -202,7 +213,7 @@ export function integer(min: number, max = Number.MAX_SAFE_INTEGER, unit = ''): 
 }
 
 /** An integer number of milliseconds within the range of a timer, or such a duration as text. */
-export function milliseconds(min: number): OptionRule {
+export function milliseconds(min: number): DurationRule {
   return withText(integer(min, MAX_TIMER_MS, ' number of milliseconds'), parseDuration, durationHint);
 }
 
@@ -225,18 +236,18 @@ export function oneOf(...allowed: readonly string[]): OptionRule {
   return withText(rule(isAllowed, remedy), parse);
 }
 
-export function orNull(base: OptionRule): OptionRule {
-  return withText((value) => (value === null ? undefined : base(value)), base.parse, base.hint);
+export function orNull<Rule extends OptionRule>(base: Rule): Rule {
+  return withText((value) => (value === null ? undefined : base(value)), base.parse, base.hint) as Rule;
 }
 
-export function orInfinity(base: OptionRule): OptionRule {
+export function orInfinity<Rule extends OptionRule>(base: Rule): Rule {
   const check: OptionRule = (value) => (value === Infinity ? undefined : base(value)?.concat(', or Infinity'));
   const parse = (text: string): unknown => (parseWord(text) === 'infinity' ? Infinity : base.parse?.(text));
-  return withText(check, parse, base.hint);
+  return withText(check, parse, base.hint) as Rule;
 }
 
-export function orFunction(base: OptionRule): OptionRule {
+export function orFunction<Rule extends OptionRule>(base: Rule): Rule {
   const check: OptionRule = (value) =>
     typeof value === 'function' ? undefined : base(value)?.concat(', or a function');
-  return withText(check, base.parse, base.hint);
+  return withText(check, base.parse, base.hint) as Rule;
 }
