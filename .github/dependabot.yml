@@ -2,7 +2,7 @@
 version: 2
 updates:
   - package-ecosystem: npm
-    directories: [/, /tools/docs-site, /tools/docstrings]
+    directories: [/, /tools/docs-site]
     schedule: { interval: weekly }
     # The ranges of the published package stay as wide as they are.
     versioning-strategy: increase-if-necessary

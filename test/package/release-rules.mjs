@@ -29,7 +29,8 @@ export function refuseTag({ version, head, tagged }) {
     throw new Error(`v${version} is already the tag of ${tagged}: give package.json a new version`);
 }
 
-export function refuseChangelog({ version, changelog }, today = Date.now()) {
+export function refuseChangelog({ version, changelog }) {
+  const today = Date.now();
   const titles = [...changelog.matchAll(/^## (.+)$/gmu)].map(([, title]) => title);
   const [first = 'nothing'] = titles;
   const [, named, date] = /^(\d\S*) \((\d{4}-\d\d-\d\d)\)$/u.exec(first) ?? [];

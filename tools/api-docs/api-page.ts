@@ -11,7 +11,7 @@ import {
   OPTION_PAGES,
   type ApiSection,
 } from './api-sections.js';
-import { commentOf, meaningOf, seeAlsoOf, tagsOf, textOf } from './docstring.js';
+import { commentOf, meaningOf, requireText, seeAlsoOf, tagsOf, textOf } from './docstring.js';
 import { codeOf, examplesOf } from './examples.js';
 import { ENTRY_POINTS, isOfLib, isPublic, nameOf, print, type ExportReader } from './exports.js';
 import { headingOf, link, linkToExport, linkToType } from './links.js';
@@ -48,6 +48,7 @@ function renderSection(section: ApiSection, reader: ExportReader): string[] {
   const exports = namesOf(section).flatMap((name) => {
     const symbol = symbols.find((each) => each.name === name);
     if (symbol === undefined) throw new Error(`lib/${entryOf(section)} does not export ${name}.`);
+    requireText(symbol.declarations![0]!);
     return isInputType(name) ? [] : [`### ${headingOf(name)}`, ...renderExport(symbol, reader.checker)];
   });
   const importHint = section.path === '' ? '' : `Import these from \`nestjs-redis-lock${section.path}\`. `;
@@ -208,7 +209,7 @@ function isMethod(symbol: ts.Symbol): boolean {
 
 /** Leaves out the constructors and methods that only Nest or the module can call. */
 function isForUsers(declaration: ts.Declaration): boolean {
-  return isPublic(declaration) && !/^Called by (?:the module|Nest)(?:\.|, when)/u.test(textOf(declaration));
+  return isPublic(declaration) && !/^Called by (?:the module|Nest)(?:\.|, when)/u.test(requireText(declaration));
 }
 
 function headOf(declaration: ts.ClassDeclaration | ts.InterfaceDeclaration): string {

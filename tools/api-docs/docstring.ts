@@ -20,11 +20,18 @@ export function tagsOf(node: ts.Node): readonly ts.JSDocTag[] {
   throw new Error(`A docstring in ${node.getSourceFile().fileName} has the unknown tag @${unknown.tagName.text}.`);
 }
 
+/** The text of an export or a public member, which must have one. */
+export function requireText(declaration: ts.Declaration): string {
+  const text = textOf(declaration);
+  if (text !== '') return text;
+
+  const name = ts.getNameOfDeclaration(declaration)?.getText() ?? 'A constructor';
+  throw new Error(`${name} in ${declaration.getSourceFile().fileName} is public, so give it a docstring.`);
+}
+
 /** The text of a property, with its links to the manual. */
 export function meaningOf(property: ts.PropertySignature): string {
-  const text = textOf(property);
-  if (text === '') throw new Error(`The public member ${property.name.getText()} has no docstring.`);
-  return [text, ...seeAlsoOf(property)].join('\n\n');
+  return [requireText(property), ...seeAlsoOf(property)].join('\n\n');
 }
 
 /** Joins the lines of each paragraph and list item. Code keeps its lines, and is marked as the signatures are. */
