@@ -29,7 +29,7 @@ afterEach(() => {
   Object.assign(stage, { work: new Checkpoint(), seen: [] });
 });
 
-/** Apollo's context contains the response of Express, but only the socket of Fastify. */
+/** On Express, Apollo's context has the response. On Fastify, it only has the socket. */
 describe.each([
   { platform: 'Express', driver: 'Apollo' },
   { platform: 'Fastify', driver: 'Apollo' },

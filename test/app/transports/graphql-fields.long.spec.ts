@@ -87,7 +87,7 @@ class OrderResolver extends StockResolver {
 type Enhancers = NonNullable<GqlModuleOptions['fieldResolverEnhancers']>;
 
 const apollo = (fieldResolverEnhancers: Enhancers): DynamicModule =>
-  // With stack traces, as the driver sends them if NODE_ENV is not set.
+  // Includes stack traces, as the driver does if NODE_ENV is not set.
   GraphQLModule.forRoot<ApolloDriverConfig>({
     driver: ApolloDriver,
     autoSchemaFile: true,

@@ -65,7 +65,7 @@ const registry = (): SchedulerRegistry => nest.app.get(SchedulerRegistry);
 
 it.each<[string, () => unknown]>([
   ['@Cron()', () => registry().getCronJob('cron').fireOnTick()],
-  // An internal method of Node's timers.
+  // `_onTimeout()` is the internal callback of a Node timer.
   ['@Interval()', () => registry().getInterval<{ _onTimeout(): Promise<unknown> }>('interval')._onTimeout()],
   ['@OnEvent()', () => nest.app.get(EventEmitter2).emitAsync('paid', { id: 7 })],
   ['@CommandHandler()', () => nest.app.get(CommandBus).execute(new Pay(7))],

@@ -22,7 +22,7 @@ class LockedGuard {
   }
 }
 
-/** How many messages the lines stand for. */
+/** The number of refused messages that these log lines report. A summary line begins with its count. */
 const totalOf = (lines: string[]): number => lines.reduce((sum, line) => sum + Number(/^\d+/u.exec(line) ?? 1), 0);
 
 describe.each([
@@ -84,7 +84,7 @@ describe.each([
     expect([await server.deliver('paid'), lines()]).toEqual([undefined, []]);
   });
 
-  it('is counted in a flood, and still fails', async () => {
+  it('is counted in a few summary lines during a flood, and still fails', async () => {
     const { server, lines } = await start([refusing()]);
     const results = await Promise.allSettled(Array.from({ length: 500 }, () => server.deliver('paid')));
     expect(results.filter(({ status }) => status === 'rejected')).toHaveLength(500);

@@ -23,7 +23,7 @@ class Orders {
   }
 }
 
-/** Leaves the result to the test. Nest 10, which `test/package` runs, drops it when one handler fails. */
+/** Does not subscribe to the handlers' result. Nest 10, which `test/package` runs, drops it if one handler fails. */
 async function startWaiting(data: object, providers: Provider[] = []) {
   const consumer = await startConsumer({ controllers: [Orders], providers });
   const lock = await consumer.locks.acquire('order');

@@ -14,7 +14,7 @@ class Orders {
   async pay(): Promise<void> {}
 }
 
-it('waits for the last responses before the providers are destroyed, because new work still arrives', async () => {
+it('a shutdown waits for the last responses before it destroys providers, because new work still arrives', async () => {
   const step = jest.fn();
   const providers = [{ provide: 'database', useValue: { onModuleDestroy: () => step('destroyed') } }];
   const { app, server, locks } = await startConsumer({ controllers: [Orders], providers });
@@ -25,7 +25,7 @@ it('waits for the last responses before the providers are destroyed, because new
   expect(step.mock.calls.flat()).toEqual(['responded', 'destroyed']);
 });
 
-it('ends that wait under fake timers that were installed before the package was loaded', async () => {
+it('the wait for the last responses ends under fake timers that were installed before the import', async () => {
   const program = `
     require('node:test').mock.timers.enable({ apis: ['setTimeout'] });
     require('node:module').syncBuiltinESMExports();

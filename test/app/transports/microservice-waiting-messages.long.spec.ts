@@ -73,7 +73,7 @@ describe.each(['event', 'request', 'nested'])('a message that waits for a lock (
   });
 });
 
-it('stops a synchronous stream when the transport unsubscribes', async () => {
+it('a synchronous stream stops when the transport unsubscribes', async () => {
   const { server } = await startConsumer({ controllers: [Stock] });
   const work = jest.fn();
   await firstValueFrom(await server.getHandlerByPattern('stream')?.(work, {}));

@@ -69,7 +69,7 @@ class EventController extends Events {
   }
 }
 
-describe.each(PLATFORMS)('an error in a stream of events, on $platform', ({ adapter }) => {
+describe.each(PLATFORMS)('an error in server-sent events, on $platform', ({ adapter }) => {
   let http: HttpApp;
 
   beforeAll(async () => {

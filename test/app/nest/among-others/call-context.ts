@@ -3,7 +3,7 @@ import { AsyncLocalStorage } from 'node:async_hooks';
 
 export interface CallContext {
   readonly call: string;
-  /** The caller, the consumer of the result, or a layer. */
+  /** Says who has set this context: the caller, the consumer of the result, or a layer. */
   readonly setBy: string;
   /** The positions in the stack of the decorators that are retrying with another key. */
   readonly retriedBy: readonly number[];

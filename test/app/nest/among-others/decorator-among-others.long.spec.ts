@@ -33,7 +33,7 @@ it.each([
   ['a handler', handlers, SCENARIOS],
   ['a handler that is retried', retriedHandlers, SCENARIOS / 2],
   ["a provider's method", providers, SCENARIOS],
-])(`%s under @WithLock() is right among other decorators (SEED=${SEED})`, async (_, scenarios, count) => {
+])(`%s under @WithLock() behaves like its twin among other decorators (SEED=${SEED})`, async (_, scenarios, count) => {
   await forAll(scenarios, count, compareWithTwin);
 });
 
@@ -62,7 +62,7 @@ async function compareAmongBareWrappers(stage: Stage, scenario: Scenario): Promi
   const twin = await stage.playInTurns('twin');
   const round = await stage.playTogether();
 
-  // The lock may show Nest interceptors that a wrapper hides in the twin.
+  // With the lock, Nest may also run interceptors that a wrapper hides in the twin.
   for (const [call, { outcome, interceptors, runs }] of twin.calls) {
     expect(round.calls.get(call)).toMatchObject({
       outcome,
@@ -98,7 +98,7 @@ async function checkInApp(scenario: Scenario, check: Check): Promise<void> {
   }
 }
 
-/** What must not depend on `@WithLock()`: `this`, the arguments, the async context, the locks of neighbours, and the outcome. */
+/** `@WithLock()` must not change these: `this`, the arguments, the async context, neighbours' locks and the outcome. */
 function seenIn({ calls }: History, scenario: Scenario): unknown {
   const isOfNeighbour = (index: number): boolean =>
     is('locks')(scenario.stack[index] ?? {}) && !manual.queueHidesLock(scenario, index);
@@ -141,7 +141,7 @@ function expectOwnLocks({ calls }: History, scenario: Scenario): void {
 
 /** Calls with the same keys begin in the order in which they asked, and each before its rival. */
 function expectOrder({ calls, asked, begun }: History, scenario: Scenario): void {
-  // Calls that pass such a queue first do not ask for the lock in the order in which they were made.
+  // Behind a queue that reorders, calls do not ask for the lock in the order in which they were made.
   const steps = stepsOf(scenario);
   if (steps.slice(0, steps.findIndex(isLock)).some(is('reorders'))) return;
 
@@ -151,7 +151,7 @@ function expectOrder({ calls, asked, begun }: History, scenario: Scenario): void
     expect(callsThatBegan.filter(hasId)).toEqual(asked.filter(hasId));
   }
 
-  // A neighbour that makes the call wait may do so before the call has asked.
+  // A neighbour may delay the call before it asks for the lock, so its rival may begin first.
   if (scenario.stack.some(is(...WAITS)) || manual.asksAgainToIterate(scenario)) return;
   for (const call of asked) expect(begun.find((turn) => turn.call === call)).toEqual({ call, by: 'call' });
 }

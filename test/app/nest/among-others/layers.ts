@@ -17,7 +17,7 @@ export interface Surroundings {
   /** Whether the guard at this position lets the current call pass. */
   admits(index: number): boolean;
   onIntercept(index: number): void;
-  /** The key function of the lock at this position runs. In the twin, it would run now. */
+  /** Called when the key function of the lock at this position runs, or when it would run in the twin. */
   onKey(index: number): void;
 }
 
@@ -130,7 +130,7 @@ function neighbourOf(layer: Layer, index: number, app: Surroundings): MethodDeco
 type Wait = (job: () => unknown) => Promise<unknown>;
 
 function waitOf(kind: DecoratorKind | undefined, index: number, app: Surroundings): Wait {
-  // A queue may run this in the async context of the holder.
+  // A queue may run this in the async context of the lock's holder, so it needs `reentry: 'wait'`.
   if (kind === 'locks') return (job) => app.locks.withLock(`layer-${index}`, job, { reentry: 'wait', wait: WAIT });
 
   const queue = kind === 'batches' ? new Batches() : new Queue(kind === 'reorders' ? 'newest first' : 'oldest first');

@@ -27,7 +27,7 @@ const INTERCEPTORS = ['sets the context', 'retries', 'times out', 'calls twice',
 
 const PROMISES = ['async', 'promise', 'lazy query'] as const;
 const ITERABLES = ['generator', 'iterable'] as const;
-/** Their work continues after the method has returned. */
+/** With these results, the work continues after the method has returned. */
 const RESPONSES = ['download', 'own response', 'function', 'procedure'] as const;
 
 export type KeyKind = 'constant' | (typeof KEYS_OF_ARGUMENTS)[number] | (typeof KEYS_OF_REQUEST)[number];
@@ -88,7 +88,7 @@ export function isAsync(layer: Layer): boolean {
   return layer.decorator !== undefined && is('awaits', 'times out', ...RETRIES, ...WAITS)(layer);
 }
 
-/** Whether a layer that is `upper` stands above one that is `lower`. */
+/** Whether a layer that matches `upper` is above one that matches `lower`. */
 export function isAbove(stack: readonly Layer[], upper: (layer: Layer) => boolean, lower: typeof upper): boolean {
   return stack.some(upper) && stack.findIndex(upper) < stack.findLastIndex(lower);
 }
@@ -110,7 +110,7 @@ export function stepsOf({ host, stack }: Scenario): readonly Layer[] {
   ];
 }
 
-/** Objects of fast-check have no prototype otherwise, which clutters a counterexample. */
+/** By default, fast-check also creates objects without a prototype, which clutter a counterexample. */
 const record = <T>(model: { [K in keyof T]: fc.Arbitrary<T[K]> }): fc.Arbitrary<T> =>
   fc.record<T>(model, { noNullPrototype: true });
 
@@ -160,7 +160,7 @@ function worksWithoutLocks({ host, stack, result, parameters, heritage, ...scena
 
   const flaws = [
     scenario.hasPrivateMember && scenario.instrument === 'bare Proxy',
-    // An override is not a route.
+    // An overriding method does not inherit the route.
     host !== 'provider' && heritage === 'called through super',
     hasWork && count('does the work') === 0,
     result === 'own response' && abandonsRuns,
@@ -193,7 +193,7 @@ export const handlers = scenariosOf(
   [...PROMISES, 'observable', ...RESPONSES],
 );
 
-/** A request has the most states under these neighbours. `handlers` rarely draws several of them together. */
+/** Retries, timeouts and queues put a request through the most states. `handlers` rarely draws several together. */
 export const retriedHandlers = scenariosOf(
   ['serverless handler'],
   stacksOf(

@@ -65,7 +65,7 @@ export class CallRecord {
   ) {}
 }
 
-/** Who has asked or begun: a call, or the rival that asked for one of its keys right after it. */
+/** The start of work under a lock: by a call, or by the rival that asked for its first key right after it. */
 export interface Turn {
   readonly call: string;
   readonly by: 'call' | 'rival';
@@ -86,7 +86,7 @@ export class Stage implements Witness {
   readonly #types: Record<Version, Type<Subject>>;
   #app!: INestApplication;
   #history = new History();
-  /** Set while calls run together. */
+  /** The pending rivals. Only set during `playTogether()`. */
   #rivals: Promise<unknown>[] | undefined;
   readonly #working = new Set<{ readonly name: string; readonly keys: readonly string[] }>();
 
@@ -202,7 +202,7 @@ export class Stage implements Witness {
   onRequest(call: string, response: ServerResponse): void {
     this.#recordOf(call).response = response;
     this.#history.asked.push(call);
-    // Nest reaches the lock through promises alone. So this is as early as the next message on a socket can be.
+    // Nest reaches the lock within microtasks. The rival asks in the next turn, as a socket's next message could.
     this.#sendRival(call, nextTurn());
   }
 

@@ -93,7 +93,7 @@ export function asksAgainToIterate(scenario: Scenario): boolean {
   return isIterated(scenario) && (scenario.instrument === 'tracer' || scenario.stack.some(isAsync));
 }
 
-/** "Decorators that wrap the method": a bare wrapper hides metadata. A Proxy around a lock shows what is below that lock. */
+/** "Decorators that wrap the method": a bare wrapper hides metadata, unless it is a Proxy around a lock. */
 export function wrapperHidesLayer({ stack }: Scenario, index: number): boolean {
   const replacesMethod = (layer: Layer): boolean => isLock(layer) || layer.decorator !== undefined;
   const isProxyOfLock = (layer: Layer, at: number): boolean =>

@@ -119,7 +119,7 @@ class Body {
   }
 }
 
-/** The kind of a function matters to the decorator, so the async ones are written out. */
+/** The decorator checks whether a method is `async` or `async *`, so these two cannot use `returning()`. */
 function methodOf(result: ResultKind, witness: Witness): Subject['run'] {
   const returning = (make: (body: Body) => unknown): Subject['run'] =>
     function (this: object, ...args) {

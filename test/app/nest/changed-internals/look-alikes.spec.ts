@@ -1,4 +1,4 @@
-// Healthy apps with code that resembles a changed package. Each has a locked Observable, so most alarms would stop it.
+// Healthy apps whose code resembles a changed package. Each has a locked Observable, so most false alarms fail a start.
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it, jest } from '@jest/globals';
 import { assignMetadata, Controller, Get, SetMetadata, type ModuleMetadata } from '@nestjs/common';

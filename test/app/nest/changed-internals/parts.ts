@@ -51,7 +51,7 @@ class Worker {
 
 export interface Part extends Pick<ModuleMetadata, 'imports' | 'controllers' | 'providers'> {
   beforeStart?(app: INestApplication): unknown;
-  /** Each asks for one run of the work. */
+  /** Each caller asks for one run of the work. */
   readonly callers?: readonly ((app: INestApplication) => unknown)[];
 }
 
@@ -102,7 +102,7 @@ const http: CreatePart = (hasLocks) => {
     (app) => app.get(Payments).pay(7),
     async (app) => {
       await post(app, 'orders', { id: 7 });
-      // A list would make another key, so it must not run.
+      // A list as `id` would produce another key, so the handler must not run for it.
       if (hasLocks) await post(app, 'orders', { id: [7, 7] });
     },
   ];

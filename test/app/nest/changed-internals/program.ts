@@ -69,5 +69,5 @@ async function run(hasLocks: boolean): Promise<Outcome> {
   return { tally, lines };
 }
 
-// The clients stay connected.
+// The clients stay connected, so the process has to exit explicitly.
 process.stdout.write(`OUTCOME ${JSON.stringify(await run(true))}\n`, () => process.exit());

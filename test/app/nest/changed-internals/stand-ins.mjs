@@ -1,6 +1,6 @@
 // The parts of packages that are not installed here. This file is loaded like a package, so that edits apply to it.
 
-/** Of `@nestjs/bull`. */
+/** Stands in for the class of `@nestjs/bull`. */
 export class BullMetadataAccessor {
   isQueueComponent(target) {
     return !!this.reflector.get('bull:module_queue', target);
@@ -15,7 +15,7 @@ export class BullMetadataAccessor {
   }
 }
 
-/** Of `@nestjs-cls/transactional`. */
+/** Stands in for the class of `@nestjs-cls/transactional`. */
 export class TransactionHost {
   get tx() {
     return undefined;
@@ -26,7 +26,7 @@ export class TransactionHost {
   withoutTransaction() {}
 }
 
-/** Of MikroORM. */
+/** Stands in for the class of MikroORM. */
 export class EntityManager {
   getContext() {
     return this;

@@ -39,7 +39,7 @@ class OrderController {
 }
 
 describe('the message says what to do after', () => {
-  // Before any app has started, as in a spec of its own.
+  // Keep this test first in the file, so that no app has started yet, as in a user's unit test.
   it('a service that a spec has made with new', async () => {
     await expect(new OrderService().pay('1')).rejects.toThrow(
       /OrderService\.pay has no lock service.*nestjs-redis-lock\/testing.*RedisLockTestingModule\.forRoot\(\)/u,

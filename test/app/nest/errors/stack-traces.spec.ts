@@ -73,7 +73,7 @@ let locks: RedisLockService;
 let orders: Orders;
 
 beforeEach(async () => {
-  // Jest raises the limit.
+  // Jest raises the limit on stack frames, so this restores the default that an app has.
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = NODE_DEFAULT;
   cleanUp(() => void (Error.stackTraceLimit = stackTraceLimit));
@@ -89,7 +89,7 @@ const useFactory = () => ({ ...WRONG, connection: 'memory:' });
 const nothing = (): void => undefined;
 const holding = (work: () => unknown): Promise<unknown> => locks.withLock('order:7', work);
 
-/** Each mistake is made in the line that has its name. */
+/** Keep each mistake on the same line as its name: the test looks for the name in the lines that the stack shows. */
 const MISTAKES: Readonly<Record<string, () => unknown>> = {
   'a wrong key for acquire()': () => locks.acquire(['order:7', '']),
   'a wrong key for runOnce()': () => locks.runOnce('', { every: 1_000 } as never, nothing),

@@ -44,7 +44,7 @@ describe.each(PLACES)('an unknown option in %s', (_place, pass, timeout) => {
     for (const name of suggestions) expect(() => pass({ [name]: 200 })).not.toThrow();
   });
 
-  it('gets the time limit that this place has', () => {
+  it('named "timeout" gets the suggestion that fits this place', () => {
     expect(suggestionFor('timeout')).toBe(timeout);
   });
 
@@ -68,7 +68,7 @@ describe('a number without a unit', () => {
   it.each([
     ['a lock', 30, (options: object) => checkLockOptions(options)],
     ['a job', 5_000, (options: object) => decorateWith(OnOneReplica('export', options))],
-  ])('in place of the options of %s only gets examples that are accepted', (_what, given, pass) => {
+  ])('in place of the options of %s causes an error whose examples are valid', (_what, given, pass) => {
     const examples = [...refusalOf(() => pass(given as never)).message.matchAll(/\{ (\w+): (\S+) \}/gu)];
 
     expect(examples).not.toEqual([]);

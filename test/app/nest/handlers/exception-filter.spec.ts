@@ -31,10 +31,10 @@ import { rejection } from '../../../support/watch.js';
 
 const KEY = 'order:secret';
 
-/** An error of the app, which says what it was doing. */
+/** An app's own error, which wraps the original error as its `cause`. */
 class PaymentError extends Error {}
 
-/** What handlers throw when their work has ended with this `AbortError`, because its lock was lost. */
+/** The errors that a handler may throw after a lost lock has aborted its work. `cause` is the `AbortError`. */
 const LOSSES: Readonly<Record<string, (cause: unknown) => unknown>> = {
   itself: (cause) => cause,
   payment: (cause) => new PaymentError('not paid', { cause }),
@@ -78,7 +78,7 @@ class LockingGuard implements CanActivate {
 
 const nothing = (): void => undefined;
 
-/** A controller whose work loses its lock. The decorator is for the method `service()`. */
+/** A controller whose work loses its lock. `ofMethod` decorates its method `service()`. */
 function ordersWith(ofMethod: MethodDecorator = nothing): Type {
   @Controller()
   class Orders {
@@ -141,7 +141,7 @@ const PLACES: readonly [string, paths: readonly string[], (filter: Type<Exceptio
   ],
 ];
 
-/** What clients get if the app has this filter. */
+/** The response that a client gets for each filter and failure. */
 const CAUGHT: readonly [Type<ExceptionFilter>, failure: string, answer: object][] = [
   [BusyFilter, 'taken', { by: 'BusyFilter', code: 'LOCK_NOT_ACQUIRED', waitedMs: expect.any(Number) }],
   [HttpFilter, 'taken', { by: 'HttpFilter', code: 'LOCK_NOT_ACQUIRED', status: 409 }],
@@ -150,7 +150,7 @@ const CAUGHT: readonly [Type<ExceptionFilter>, failure: string, answer: object][
   [PaymentFilter, 'itself', { http: 424, code: 'LOCK_LOST' }],
 ];
 
-/** `test/docs/error-responses.long.spec.ts` has the answers for each error and transport. */
+/** `test/docs/error-responses.long.spec.ts` has the responses for each error and transport. */
 describe.each(PLATFORMS)('an error because a lock is taken or lost, on $platform', ({ adapter }) => {
   let http: HttpApp;
 
@@ -209,9 +209,9 @@ describe.each(PLATFORMS)('an error because a lock is taken or lost, on $platform
     expect([await ask('guarded'), await ask('service')]).toMatchObject([{ http: 409 }, { by: 'HttpFilter' }]);
   });
 
-  it('is left to Nest with `exceptionFilter: false`, except for that of the decorator', async () => {
+  it('is left to Nest with `exceptionFilter: false`, unless the decorator throws it', async () => {
     const controllers = [ordersWith(UseFilters(HttpFilter))];
-    // Another app of this process has the same classes, and the filter.
+    // An earlier app in this process uses the same controller, with the module's filter enabled.
     await start({ controllers });
     await http.close();
     await start({ controllers, lock: { exceptionFilter: false } });

@@ -86,7 +86,7 @@ interface Way {
   readonly isBound?: boolean;
 }
 
-/** Calls a method as a package does that creates contexts of this type. */
+/** Calls a method through Nest's `ExternalContextCreator`, as a package with this context type does. */
 function callAs(type: string, method: keyof OrderConsumer, args: readonly unknown[], way: Way = {}): Promise<unknown> {
   const { interceptors = true, parameters, isBound = false } = way;
   const consumer = nest.app.get(OrderConsumer);

@@ -20,7 +20,7 @@ import { untilWaiting } from '../../../support/until-waiting.js';
 
 const stage = { pipe: new Checkpoint(), work: new Checkpoint(), finished: 0, guarded: 0, timeUp: new Subject<void>() };
 
-/** Could stop all waiting requests. */
+/** Provides the decorator's `signal` option. No test aborts it. */
 const shutter = new AbortController();
 
 /** Like an interceptor with `timeout()`, but the test chooses the time. */

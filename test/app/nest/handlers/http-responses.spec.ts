@@ -130,7 +130,7 @@ describe.each(PLATFORMS)('the response when a handler does not get or keep its l
     const lock = await second;
     const response = await get('busy/known/plain');
     await lock.release();
-    // Not 30 seconds, the rest of the lease.
+    // Retry-After follows the measured hold time, not the 30 seconds that remain of the lease.
     expect([response.status, Number(response.headers.get('retry-after'))]).toEqual([409, expect.closeTo(1, -1)]);
   });
 
@@ -214,7 +214,7 @@ function sendHeaders(_: IncomingMessage, response: ServerResponse, next: () => v
 describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
   let http: HttpApp;
 
-  it('without Redis, onBackendError skips the handler or runs it without a lock, and requests can fail before', async () => {
+  it('without Redis, onBackendError skips the handler or runs it unlocked, but keys and guards still refuse', async () => {
     http = await startHttpApp({
       adapter,
       controllers: [BrokenController],

@@ -19,7 +19,7 @@ async function toText(): Promise<string> {
   return text;
 }
 
-/** The response object, as far as Express and Fastify have the same one. */
+/** The members of the Express and Fastify response objects that these handlers use. */
 interface OwnResponse {
   readonly raw?: NodeJS.WritableStream;
   send(body: unknown): unknown;

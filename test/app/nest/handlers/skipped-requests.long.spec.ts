@@ -33,7 +33,7 @@ function respond(execution: ExecutionContext | undefined): void {
   execution?.switchToHttp().getResponse<Reply>().status(429).send('later');
 }
 
-/** Stands for I/O. */
+/** Waits for a few turns of the event loop, as I/O would. */
 async function someTurns(): Promise<void> {
   for (let turn = 0; turn < 10; turn += 1) await nextTurn();
 }
@@ -42,7 +42,7 @@ function afterHandler(step: (execution: ExecutionContext) => unknown): NestInter
   return { intercept: (execution, next) => next.handle().pipe(concatMap(async () => step(execution))) };
 }
 
-/** The lock `hook:7` is taken. */
+/** Starts an app whose lock `hook:7` is already held elsewhere. */
 async function serve(
   decorators: Parameters<typeof applyDecorators>[2],
   options: HttpAppOptions,

@@ -14,7 +14,7 @@ import { eventually } from '../../../support/eventually.js';
 import { startHttpApp, type HttpApp, type Platform } from '../../../support/http-app.js';
 import { appContext, type Shape, type Tools } from './shapes.js';
 
-/** Where an interceptor is applied. "After ours" means that the app applies `WithLockInterceptor` there too, and first. */
+/** Where an interceptor is applied. "After ours" means that the app first applies `WithLockInterceptor` there. */
 export const OUTSIDE_LOCK = ['global', 'class', 'below the lock'] as const;
 export const INSIDE_LOCK = ['above the lock', 'global, after ours', 'class, after ours'] as const;
 export type Place = (typeof OUTSIDE_LOCK | typeof INSIDE_LOCK)[number];
@@ -30,7 +30,7 @@ export type Handler = 'unlocked' | 'beforePipes' | 'afterPipes';
 const SCHEMA = 'type Query { unlocked(id: ID): String, beforePipes(id: ID): String, afterPipes(id: ID): String }';
 
 export interface Case {
-  /** One for each place of the app. */
+  /** One shape for each of the app's `places`. */
   readonly shapes: readonly Shape[];
   readonly transport: keyof typeof TRANSPORTS;
   /** With `'key is held'`, the unlocked handler throws a 409 in place of the lock. */

@@ -24,7 +24,7 @@ import {
 } from 'rxjs';
 import { named } from '../../../support/named.js';
 
-/** Handlers include its value in their response. */
+/** Handlers include the value of this storage in their response. */
 export const appContext = new AsyncLocalStorage<string>();
 
 export interface Tools {
@@ -44,7 +44,7 @@ export interface Shape {
   readonly awaitsCommit?: true;
   /** Nest awaits an emitted promise for HTTP and GraphQL, but not in a microservice. */
   readonly emitsPromise?: true;
-  /** It works around any other shape: it waits for the completion, and does not drop or delay an emitted promise. */
+  /** The shape can wrap any other: it waits for the completion, and does not drop or delay an emitted promise. */
   readonly wrapsAny?: true;
   readonly needsHttp?: true;
   readonly skipsHandler?: true;
@@ -58,7 +58,7 @@ async function begin(next: CallHandler): Promise<Observable<unknown>> {
   return next.handle();
 }
 
-/** Like a query builder, it runs each time that it is awaited. */
+/** Like a query builder, the result runs again each time it is awaited. */
 export function lazy(run: () => Promise<unknown>): PromiseLike<unknown> {
   return { then: (onValue, onError) => run().then(onValue, onError) };
 }

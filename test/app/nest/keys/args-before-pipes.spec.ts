@@ -59,7 +59,7 @@ it('a key function that counts the arguments gets their real number', async () =
 });
 
 describe('a function that does not choose the lock keeps the result of its catch', () => {
-  /** As a logger does it. */
+  /** Serializes the arguments and swallows any error, as a logger does. */
   function print({ args }: { readonly args: readonly unknown[] }): string {
     try {
       return JSON.stringify(args);

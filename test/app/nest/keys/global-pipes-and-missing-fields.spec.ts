@@ -1,4 +1,4 @@
-// What the log says about keys beside global pipes, logins and generated controllers.
+// The hints in logs and errors about keys: values that a global pipe converts, `:id` in a template, and missing fields.
 import { describe, expect, it } from '@jest/globals';
 import { Body, Controller, Param, ParseIntPipe, Post, Query, Req, type INestApplication } from '@nestjs/common';
 import { lockKey, WithLock, type LockKey, type RedisLockService } from 'nestjs-redis-lock';

@@ -16,7 +16,7 @@ function controllerWith(key: string) {
   return Orders;
 }
 
-describe('a key template that may never make a key', () => {
+describe('a key template whose value is missing from a request', () => {
   let http: HttpApp;
 
   const start = async (options: HttpAppOptions): Promise<HttpApp> => (http = await startHttpApp(options));

@@ -13,7 +13,7 @@ import { startModule } from '../../../support/start-module.js';
 const RAW = 'export:Acme Ltd';
 const nothing = (): void => undefined;
 
-/** A warning that names the remedy and this text. */
+/** Matches a warning that recommends `lockKey` and contains `text`. */
 const about = (text: string): unknown => ({
   asymmetricMatch: (line: string) => line.includes('lockKey') && line.includes(text),
 });

@@ -16,10 +16,10 @@ import { lockKey, LockKeyError, RedisLockService, WithLock, type LockKey } from 
 import { applyDecorators } from '../../../support/apply-decorators.js';
 import { PLATFORMS, startHttpApp, type HttpApp } from '../../../support/http-app.js';
 
-/** What the guards of an app put on a request. */
+/** Stands in for the user that an app's guard puts on the request. */
 const User = createParamDecorator(() => ({ id: 1 }));
 
-/** A controller whose method gets these values, and has this key. */
+/** Creates a controller whose method has these parameter decorators, and is locked with `key` if there is one. */
 function orders(key: LockKey | undefined, parameters: readonly ParameterDecorator[] = [], work = async () => {}): Type {
   class Orders {
     async pay(..._args: unknown[]): Promise<void> {
@@ -33,7 +33,7 @@ function orders(key: LockKey | undefined, parameters: readonly ParameterDecorato
   return Orders;
 }
 
-/** What the key needs, with the key and the decorators of the parameters. */
+/** Each case is named after the value that its key needs. It lists the key, and then the parameter decorators. */
 type Cases = Readonly<Record<string, readonly [key: LockKey, ...parameters: ParameterDecorator[]]>>;
 
 const MISSING = undefined as unknown as string;
@@ -57,7 +57,7 @@ describe.each(PLATFORMS)('a request whose key cannot be made, on $platform', ({ 
     'a value of the app': ['{user.id}'],
     'a field of such a value': ['{0.idd}', User()],
     'a route parameter in a function': [({ params }) => lockKey`order:${params.idd}`],
-    'a route parameter in a text of a function': [({ request }) => `order:${request.params.idd}`],
+    'a route parameter in a template literal': [({ request }) => `order:${request.params.idd}`],
     'an argument in a function': [({ args: [id] }) => lockKey`order:${id}`, Param('idd')],
     'a route parameter as a key': [({ params }) => params.idd],
     'a missing value that no client sends': [() => lockKey`order:${MISSING}`],
@@ -89,10 +89,10 @@ describe.each(PLATFORMS)('a request whose key cannot be made, on $platform', ({ 
     'a header': ['{0}', Headers('x-customer')],
     'a field of the request': ['{0.body.customer}', Req()],
     'a field of the body in a function': [({ body }) => lockKey`customer:${body.customer}`],
-    'a header in a text of a function': [({ headers }) => `customer:${headers['x-customer']}`],
+    'a header in a template literal': [({ headers }) => `customer:${headers['x-customer']}`],
     'a header as a key': [({ headers }) => headers['x-customer']],
     'an argument in a function': [({ args: [dto] }) => lockKey`customer:${dto.customer}`, Body()],
-    'what the function asks for': [
+    'a value for which the key function throws': [
       () => {
         throw new LockKeyError('Pass a customer.');
       },
@@ -109,7 +109,7 @@ describe.each(PLATFORMS)('a request whose key cannot be made, on $platform', ({ 
     expect(http.log.at('error')).toEqual([]);
   });
 
-  it('is a bug in the app if a service has the key', async () => {
+  it('is a bug in the app if the key belongs to a method of a provider', async () => {
     @Injectable()
     class Customers {
       @WithLock('customer:{0.customerId}')

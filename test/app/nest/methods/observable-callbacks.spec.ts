@@ -48,7 +48,7 @@ async function start(type: Type): Promise<NestContext & { events: EventEmitter2;
   return { ...nest, events: nest.app.get(EventEmitter2), flush: () => nest.app.get(type).flush() };
 }
 
-/** Callers take turns, so each run that has started is over when this one gets the lock. */
+/** Checks that the method has run `count` times. Acquiring its lock first waits for any run that has started. */
 async function expectRuns({ locks }: Pick<NestContext, 'locks'>, count: number): Promise<void> {
   await eventually(() => runs.length >= count);
   await nextTurn();

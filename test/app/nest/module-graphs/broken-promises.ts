@@ -17,7 +17,7 @@ import { randomGraph, type Hook } from './random-graph.js';
 const GRAPHS = Number(process.env.GRAPHS ?? 40);
 const APPS_AT_ONCE = 20;
 
-/** Starts and closes one random app for each seed from `firstSeed` on. Returns a line for each promise that one broke. */
+/** Starts and closes one random app for each seed from `firstSeed` on. Returns a line for each broken promise. */
 export async function brokenPromises(redisUrl: string, firstSeed: number): Promise<string[]> {
   const redis = new Redis(redisUrl);
   const seeds = Array.from({ length: GRAPHS }, (_, index) => firstSeed + index).values();

@@ -29,7 +29,7 @@ interface GraphNode {
 }
 
 /**
- * Draws what decides the order of Nest's hooks: which modules are global, which inject from which, the order of imports,
+ * Draws what decides the order of Nest's hooks: which modules are global, which inject from which, the import order,
  * and where the lock module and the scheduler are imported and get their options. Returns the root module.
  */
 export function randomGraph(dice: Dice, parts: GraphParts): Type {

@@ -89,7 +89,7 @@ async function start(env: Variables): Promise<INestApplication> {
 }
 
 describe.each(Object.entries(LOADERS))('a .env file that is read by %s', (_loader, load) => {
-  it.each(Object.entries(STYLES))('means what it says with %s', async (_style, style) => {
+  it.each(Object.entries(STYLES))('configures the module (values: %s)', async (_style, style) => {
     const { port } = await startRedis();
     const app = await start(await load(writeFile({ ...SETTINGS, PORT: String(port) }, style)));
     const client = new Redis({ host: '127.0.0.1', port, db: 2 });

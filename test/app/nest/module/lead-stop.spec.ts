@@ -30,7 +30,7 @@ class Feed implements OnApplicationBootstrap, OnModuleDestroy {
   }
 }
 
-/** If an app waits this long, its test fails. */
+/** Longer than a test's time limit, so a shutdown that waits for the whole grace period fails the test. */
 const shutdownGrace = 600_000;
 
 describe.each<[string, () => DynamicModule]>([

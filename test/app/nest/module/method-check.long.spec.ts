@@ -8,7 +8,7 @@ import { applyDecorators, naive } from '../../../support/apply-decorators.js';
 import { startContext } from '../../../support/nest-context.js';
 import { rejection } from '../../../support/watch.js';
 
-/** Handlers, and the template parts that a call of each has. */
+/** Each kind of handler, and the placeholders that its key template may use. */
 const HANDLERS: readonly (readonly [
   handler: string,
   decorators: readonly MethodDecorator[],
@@ -140,7 +140,7 @@ describe('the check of all methods at start-up', () => {
     expect(log.at('warn').filter((text) => !text.includes('memory:'))).toEqual([
       expect.stringMatching(/Orders\.read.*Move @WithLock\(\) above/),
     ]);
-    // Nest no longer knows the lock, but the method still takes it.
+    // The wrapper hides the lock from Nest, but the method still acquires it.
     expect(await app.get(Orders).read('7')).toBe('orders');
   });
 

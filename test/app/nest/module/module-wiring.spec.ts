@@ -20,7 +20,7 @@ import { rejection } from '../../../support/watch.js';
 
 const connection = 'memory:';
 
-/** Its default `ttl` shows that a service has these options. */
+/** The tests recognize these options by their unusual default `ttl`. */
 @Injectable()
 class Settings implements RedisLockOptionsFactory {
   static made = 0;

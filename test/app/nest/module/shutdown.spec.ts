@@ -61,7 +61,7 @@ it.each<[string, () => ModuleMetadata]>([
   const root = { module: class RootModule {}, ...metadata() };
   const app = await NestFactory.createApplicationContext(root, { logger: false });
   const { results } = app.get(Worker, { strict: false });
-  // Two signals cause two calls.
+  // A process that gets two signals calls `close()` twice.
   await Promise.all([app.close(), app.close()]);
   expect(results.slice(0, 2)).toEqual(['of the service', 'of the decorator']);
   expect(await rejection(app.get(RedisLockService).acquire('job'))).toMatchObject({ code: 'LOCK_CLOSED' });
@@ -137,7 +137,7 @@ it('a holder gets the locks of another module until it has finished', async () =
   const { app } = await startContext({ imports, providers: [LateWorker] });
   const closed = app.close();
   await stage.work.arrived();
-  // Meanwhile, the idle module could close.
+  // Gives the idle `stock` module a chance to close too early.
   await afterPromises();
   stage.work.open();
   expect(await job).toBe('took both');
@@ -188,7 +188,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     { order: 'before', imports: () => [DrainModule, locks()] },
     { order: 'after', imports: () => [locks(), DrainModule] },
   ])(
-    'requests get locks as long as the app serves, but soon do not wait for them any more (imported $order the locks)',
+    'requests get free locks while the app still serves, but their waits are cut short (imported $order the locks)',
     async ({ imports }) => {
       const root = { module: class RootModule {}, imports: imports(), controllers: [Orders] };
       const app = await NestFactory.create(root, adapter(), { logger: false });

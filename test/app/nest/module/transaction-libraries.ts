@@ -16,7 +16,7 @@ export interface Library {
 
 const stores = new AsyncLocalStorage<{ tx: object | undefined }>();
 
-/** Its transactions do not show their end, like those of Prisma. */
+/** As with Prisma, a transaction object of this host has no member that says whether it has ended. */
 export class TransactionHost {
   get tx(): unknown {
     return stores.getStore()?.tx ?? 'the connection';

@@ -94,7 +94,7 @@ describe.each(LIBRARIES)('with $name', (library) => {
       ['other lock transaction', []],
       ['lock other lock transaction', []],
       ['share transaction share', []],
-    ])('with the decorators "%s" is judged by their order', async (stack, expected) => {
+    ])('with the decorators "%s" warns or not, depending on their order', async (stack, expected) => {
       const { pay, warnings } = await start(stack);
 
       expect(await Promise.all([pay(), pay()])).toEqual(['paid', 'paid']);
@@ -430,7 +430,7 @@ it('a testing module warns without having started', async () => {
   expect(log.at('warn')).toEqual([OF_SERVICE]);
 });
 
-it('a lock in a factory hides neither a library nor the scope of a provider that Nest creates later', async () => {
+it('a lock in a factory breaks neither the warning nor the scope of a provider that Nest creates later', async () => {
   @Injectable({ scope: Scope.REQUEST })
   class User {}
   @Injectable()
@@ -457,7 +457,7 @@ it('a lock in a factory hides neither a library nor the scope of a provider that
   expect((await app.resolve(Basket)).user).toBeInstanceOf(User);
 });
 
-it('a lock of acquire() does not excuse the transaction of a request that has not acquired it', async () => {
+it('a lock that unrelated code has acquired does not suppress the warning for a request', async () => {
   const controllers = [defineWallet('route lock interceptor')];
   const { url, locks, log } = await startHttpApp({ controllers, providers: [EntityManager] });
   const unrelated = await locks.acquire('bank');
@@ -467,7 +467,7 @@ it('a lock of acquire() does not excuse the transaction of a request that has no
   await unrelated.release();
 });
 
-it.each(['bank', 'bank:{0}'])('a handler that holds %s until the commit excuses the locks inside it', async (key) => {
+it.each(['bank', 'bank:{0}'])('locks inside a handler do not warn if it holds %s until the commit', async (key) => {
   @Controller()
   class Bank {
     constructor(@Inject(RedisLockService) private readonly locks: RedisLockService) {}
@@ -527,7 +527,7 @@ it.each([
 it.each([
   ['transaction lock', [OF_METHOD]],
   ['other lock transaction', []],
-])('judges "%s" alike if MikroORM only flushes a fork, and opens no transaction', async (stack, warnings) => {
+])('treats "%s" the same way if MikroORM only flushes a fork, and opens no transaction', async (stack, warnings) => {
   class FlushingEntityManager extends EntityManager {
     override getTransactionContext(): undefined {}
 

@@ -40,7 +40,7 @@ interface ReplicaOptions extends HttpAppOptions {
   readonly dashboard?: Partial<RedisLockDashboardOptions>;
 }
 
-/** Replicas that are started with the same result share their jobs. */
+/** Creates module options with a new key prefix. Replicas that start with the same options share their jobs. */
 const sharedStore = (more: RedisLockModuleOptions = {}): RedisLockModuleOptions => ({
   keyPrefix: `${uniqueKey('app')}:`,
   defaults: { ...WARM_UP, ttl: HOUR_MS },
@@ -200,7 +200,7 @@ describe.each(Object.keys(BACKENDS))('a job whose locks are in %s', (backend) =>
 });
 
 describe('"Run again" for a tick that has failed', () => {
-  /** Each request is for that tick, and resolves when the lock of the job is free again. */
+  /** Fails one tick. The returned `request()` asks to run that tick again, and waits until the job lock is free. */
   async function afterFailure() {
     const lock = sharedStore();
     const work = jest.fn<Work>();
@@ -240,7 +240,7 @@ describe('"Run again" for a tick that has failed', () => {
     expect([await request(one), await request(other)]).toEqual(['started', 'changed']);
   });
 
-  it('is refused once runNow() has finished that tick, which runNow() itself is not', async () => {
+  it('is refused once runNow() has finished that tick, but runNow() can still repeat it', async () => {
     const { one, other, due, request } = await afterFailure();
     await one.locks.runNow('export', { due: new Date(due) });
     await runLaterTick(one);
@@ -251,7 +251,7 @@ describe('"Run again" for a tick that has failed', () => {
 });
 
 describe('a run from the dashboard', () => {
-  it('belongs to the tick that the request names, and ends the trouble', async () => {
+  it('belongs to the tick that the request names, and clears the status "missed"', async () => {
     const runs: unknown[] = [];
     const app = await start({ providers: [exporter(() => runs.push(app.locks.currentRun()))] });
     await untilRecorded(app, 'export');
@@ -301,7 +301,7 @@ describe('a run from the dashboard', () => {
     expect(await app.locks.lastRun('export')).toMatchObject({ state: 'failed' });
   });
 
-  it('is only requested while a decorator holds it back, and reaches the log if it is refused later', async () => {
+  it('has the outcome "requested" while a decorator delays it, and is logged if it is refused later', async () => {
     const [heldBack, work] = [new Checkpoint(), jest.fn()];
     const app = await start({ providers: [exporter(work, (call) => heldBack.pass().then(call))] });
     await untilRecorded(app, 'export');
@@ -411,7 +411,7 @@ describe('a pause from the dashboard', () => {
       await addJob(app);
       await outcomeOf(app, 'pause');
 
-      // The request has seen the pause, and its release is on the way.
+      // Holds up the resume request after it has seen the pause, and before it releases the key.
       const { store } = app.locks.internals;
       const forceRelease = store.forceRelease.bind(store);
       store.forceRelease = (...args) => releasing.pass().then(() => forceRelease(...args));

@@ -42,7 +42,7 @@ describe('the jobs on the dashboard', () => {
     return (await response.json()) as DashboardData;
   };
 
-  it('are those of other apps, with their last run and next tick, and without owner tokens', async () => {
+  it('include those of other apps, with their last run and next tick, and without owner tokens', async () => {
     const { locks } = await startContext({ lock, imports: [ScheduleModule.forRoot()], providers: [Reports] });
     const due = new Date();
     const [started, finish] = [deferred(), deferred()];
@@ -168,13 +168,13 @@ describe('the jobs on the dashboard', () => {
     expect(Number(scripts)).toBeLessThan(3 * count);
   });
 
-  it('have a problem while Redis is down', async () => {
+  it('are replaced by an error message while Redis is down', async () => {
     await redis.stop('SIGKILL');
 
     expect((await look()).jobs).toMatchObject({ problem: expect.stringContaining('Could not list jobs'), jobs: [] });
   });
 
-  it('count in the last hour if a tick was missed, or a run failed or was interrupted', async () => {
+  it('appear among recent troubles if a tick was missed, or a run failed or was interrupted', async () => {
     const { locks } = app;
     const due = new Date();
     await locks.runOnce('fine', { due }, () => undefined);

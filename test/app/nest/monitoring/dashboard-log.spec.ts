@@ -1,4 +1,4 @@
-// The log names an operator for what was done on the dashboard, and the app's code for what that has done.
+// The log attributes an action on the dashboard to the operator, and a call from the app to the app's code.
 import { describe, expect, it } from '@jest/globals';
 import { Injectable } from '@nestjs/common';
 import { Cron, ScheduleModule } from '@nestjs/schedule';
@@ -123,7 +123,7 @@ it('a wrapper around forceRelease() can refuse the release of an operator', asyn
   expect(await locks.inspect('invoice')).not.toBeNull();
 });
 
-it.each(['order:a b', 'order:{id}'])('the key %s of a click is not taken for a mistake in the code', async (key) => {
+it.each(['order:a b', 'order:{id}'])('releasing the key %s on the dashboard causes no key warning', async (key) => {
   const { press, log } = await start();
 
   expect(await press('release', { key, turn: '' })).toBe('free');

@@ -128,7 +128,7 @@ describe.each(PLATFORMS)('nestjs-redis-lock/dashboard on $platform', ({ adapter 
       {
         key: 'order:1',
         holders: [{ process: { pid: process.pid }, metadata: 'POST /orders/1' }],
-        // As in 0.1.0.
+        // Programs written for 0.1.0 read `holder` and `metadata`.
         holder: { pid: process.pid },
         metadata: 'POST /orders/1',
         isHeldLonger: false,
@@ -162,7 +162,7 @@ describe.each(PLATFORMS)('nestjs-redis-lock/dashboard on $platform', ({ adapter 
     expect(JSON.stringify(locks)).not.toMatch(/:\d+:\w+#/u);
     for (const text of texts)
       expect((await look('locks/data', text.toUpperCase())).redis.locks).toMatchObject([{ key: 'export' }]);
-    // A script need not encode it as the page does.
+    // The page URL-encodes the filter, but a script may send it unencoded.
     const answer = await get('locks/data', { ...ALICE, 'x-filter': 'C++ & 5%' });
     expect(await answer.json()).toMatchObject({ redis: { total: 1 } });
     await Promise.all(held.map((lock) => lock.release()));
@@ -282,7 +282,7 @@ describe.each(PLATFORMS)('nestjs-redis-lock/dashboard on $platform', ({ adapter 
     expect((await look('stock/data')).redis.locks).toMatchObject([{ key: 'item:1' }]);
     expect((await look()).redis.locks).toEqual([]);
     await lock.release();
-    // A new minute may have begun.
+    // A new minute may have begun during the test, so this adds up all minutes.
     const { minutes } = (await look('stock/data')).process;
     expect(minutes.reduce((sum, { held }) => sum + held.count, 0)).toBe(1);
     expect((await look()).process.minutes).toEqual([]);

@@ -111,7 +111,7 @@ describe('events$', () => {
     );
   });
 
-  it('makes the engine monitor only while it has subscribers', async () => {
+  it('makes the engine report events only while it has subscribers', async () => {
     const { locks } = await startContext({});
     const other = await startContext({});
     const spies = (['acquiring', 'held', 'released'] as const).map((method) =>

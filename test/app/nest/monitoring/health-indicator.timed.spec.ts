@@ -32,7 +32,7 @@ class HealthController {
   }
 }
 
-/** What a load balancer sees, and what an operator reads. */
+/** The HTTP status that a load balancer sees, and the details that an operator reads. */
 interface Report {
   readonly http: number;
   readonly status: string;
@@ -145,7 +145,7 @@ describe('nestjs-redis-lock/terminus', () => {
     proxy.refuse(undefined);
     const key = uniqueKey();
     const lock = await app.locks.acquire(key, { ttl });
-    // The inbox may not be open yet.
+    // The connection for wake-ups may not be open yet.
     await eventually(async () => {
       expect(await report()).toMatchObject({ locks: up });
       return true;

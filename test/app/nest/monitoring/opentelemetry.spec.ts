@@ -160,7 +160,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     expect(seconds).toBeLessThanOrEqual(Date.now() / 1_000);
   });
 
-  it('counts a lock once whose release finds another owner', async () => {
+  it('counts a lock once if its release finds another owner', async () => {
     const lock = await nest.locks.acquire(key, { label: 'order', ttl: 60_000 });
     await sendCommand(url, 'SET', `lock:${key}`, 'a stranger', 'PX', 60_000);
     expect(await lock.release()).toBe('stolen');
@@ -251,7 +251,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     expect([(await pointsOf('calls')).length, spans('').length]).toEqual(missing === 'meterProvider' ? [0, 2] : [1, 0]);
   });
 
-  it('reads booleans from text', async () => {
+  it('accepts booleans as strings', async () => {
     await nest.app.close();
     trace.setGlobalTracerProvider(tracerProvider);
     for (const text of ['false', '"TRUE"']) {

@@ -24,7 +24,7 @@ const hang = (): Promise<void> => new Promise(() => {});
 let log: RecordingLogger;
 let dashboard: Dashboard;
 let control: LockTestControl;
-/** The process that is watched, and another one. */
+/** The tests read the dashboard of `locks`. `other` stands for a second process. */
 let locks: RedisLockService;
 let other: RedisLockService;
 

@@ -8,7 +8,7 @@ import { untilWaiting } from '../../../support/until-waiting.js';
 
 const REQUESTS = 20;
 
-/** Lasts as long as the app. */
+/** This signal lives as long as the app, so listeners could pile up on it. */
 const lasting = new AbortController();
 let work: Checkpoint;
 
@@ -53,7 +53,7 @@ it('the signal of a decorator has one listener for all waiting requests, and end
   expect((await holder).status).toBe(200);
 });
 
-it('the signal of a lock is only made if it is read, because that takes longer than a free lock', async () => {
+it('lock.signal is only created when it is read, because that is slower than acquiring a free lock', async () => {
   const { AbortController: Original } = globalThis;
   let made = 0;
   globalThis.AbortController = class extends Original {

@@ -83,13 +83,13 @@ it('jobs take durations', async () => {
   );
 });
 
-it('isGlobal means what its text says', () => {
+it('isGlobal accepts "true" and "false" as strings', () => {
   expect(RedisLockModule.forRoot({ isGlobal: 'false' }).global).toBe(false);
   expect(RedisLockModule.forRootAsync({ isGlobal: '"TRUE"', useFactory: () => ({}) }).global).toBe(true);
   expect(() => RedisLockModule.forRoot({ isGlobal: '' })).toThrow('Option "isGlobal" is "": pass true or false');
 });
 
-it.each(['RedisLockTestingModule', 'useLocksInMemory()'])('%s takes durations and text', async (way) => {
+it.each(['RedisLockTestingModule', 'useLocksInMemory()'])('%s takes durations and booleans as strings', async (way) => {
   const options = { passThrough: 'false', defaults: { ttl: '5h' } } as const;
   const isModule = way === 'RedisLockTestingModule';
   const imports = [

@@ -51,7 +51,7 @@ afterEach(async () => expect(await http.takenKeys()).toEqual([]));
 /** Resolves when all earlier commands have been answered. */
 const answered = (): Promise<unknown> => http.locks.inspect('a');
 
-/** Returns for how many of the two replies of Redis, to the acquisition and to the release, a call waits. */
+/** Counts the Redis replies that a call waits for: 1 for the acquisition alone, or 2 with that of the release. */
 async function repliesFor(call: () => Promise<unknown>): Promise<number> {
   const replies = new Checkpoint();
   proxy.holdReplies(replies);
@@ -73,7 +73,7 @@ it.each<[string, Options, defaults: Options, replies: number]>([
   ["'sent' for all locks", {}, { release: 'sent' }, 1],
   // The method can only return after Redis has confirmed that the lock was held to the end.
   ["'sent' and `onLost: 'reject'`", { release: 'sent', onLost: 'reject' }, { release: 'sent' }, 2],
-])('with %s, calls of every kind wait for %j %j %i of the two replies', async (_, options, defaults, replies) => {
+])('with %s (options %j, defaults %j), calls wait for %i of two replies', async (_, options, defaults, replies) => {
   proxy = await startFaultProxy(Number(new URL(process.env.TEST_REDIS_URL ?? '').port));
   const noteAnswer: NestInterceptor = {
     intercept: (_context, next) => next.handle().pipe(tap({ complete: () => (isAnswered = true) })),
@@ -94,7 +94,7 @@ it.each<[string, Options, defaults: Options, replies: number]>([
     for await (const _row of orders.rows());
   };
   for (const call of [...requests, () => orders.plain(), iterate]) expect(await repliesFor(call)).toBe(replies);
-  // Its caller wants to know the outcome.
+  // An explicit `release()` returns the outcome, so it always waits for the reply.
   const { onLost: _onLost, ...terms } = options;
   expect(await repliesFor(async () => (await locks.acquire('a', terms)).release())).toBe(2);
 });

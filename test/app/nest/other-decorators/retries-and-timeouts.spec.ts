@@ -1,4 +1,4 @@
-// What among-others rarely or never draws: a request ends, is repeated or is passed on at an awkward moment.
+// A request ends, is retried or is passed on at an awkward moment. The generator in among-others rarely draws these.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { once } from 'node:events';
 import type { Server, ServerResponse } from 'node:http';
@@ -22,7 +22,7 @@ const impatient: NestInterceptor = { intercept: (_, next) => race(next.handle(),
 
 const retrying: NestInterceptor = { intercept: (_, next) => next.handle().pipe(retry(1)) };
 
-/** It stays subscribed to the handler after a timeout. */
+/** An interceptor that stays subscribed to the handler after an outer interceptor has timed out. */
 const awaiting: NestInterceptor = { intercept: (_, next) => defer(() => lastValueFrom(next.handle())) };
 
 /** Nest runs the pipes again for each attempt. */
@@ -320,7 +320,7 @@ describe.each(PLATFORMS)('a request under @WithLock(), on $platform', ({ adapter
     timeUp.next();
     expect((await response).status).toBe(408);
     expect(subscriptions).toBe(row.subscribers);
-    // This command follows a release on the same connection.
+    // `inspect()` uses the same connection, so Redis runs it after any release that was already sent.
     expect((await http.locks.inspect('room:1')) !== null).toBe(row.subscribers > 0);
 
     work.open();

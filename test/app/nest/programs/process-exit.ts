@@ -35,7 +35,7 @@ class FailsToStart implements OnModuleInit {
 const SCENES: Readonly<Record<string, () => Promise<void>>> = {
   // A testing module that does not compile cannot be closed, so nothing in it may keep the process alive.
   'an app that does not compile': async () => {
-    // Loaded in advance, so the time that takes does not count.
+    // Loads ioredis in advance, so that loading it does not count as idle time.
     await import('ioredis');
     await Test.createTestingModule({ imports: [rootWith(TEST_REDIS_URL)], providers: [NeedsWhatIsMissing] })
       .compile()
@@ -67,5 +67,5 @@ const SCENES: Readonly<Record<string, () => Promise<void>>> = {
 
 await SCENES[SCENE]?.();
 const since = performance.eventLoopUtilization();
-// Only counts the time in which the process waits for something, not for a processor.
+// Counts only the event loop's idle time, so a busy CPU does not add to it.
 process.once('exit', () => console.log(`idle for ${Math.round(performance.eventLoopUtilization(since).idle)} ms`));

@@ -136,7 +136,7 @@ describe('LockTestControl', () => {
     expect(await both.get(RedisLockService).tryAcquire('a')).not.toBeNull();
   });
 
-  it('is not made for a server that is not a LockTestServer', () => {
+  it('the testing module refuses a server that is not a LockTestServer', () => {
     const { message } = refusalOf(() => RedisLockTestingModule.forRoot({ server: {} as never }));
     expect(message).toMatch(/"server".*pass a new LockTestServer\(\)/u);
   });

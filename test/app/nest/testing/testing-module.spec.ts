@@ -92,7 +92,7 @@ describe('a test of a whole app', () => {
     const app = await builder.setLogger(new RecordingLogger()).compile();
     const lock = await app.get(RedisLockService).acquire('a');
 
-    // The default of an app is ten seconds.
+    // Outside of tests, `shutdownGrace` defaults to ten seconds.
     jest.useFakeTimers({ doNotFake: ['nextTick', 'setImmediate', 'queueMicrotask'] });
     cleanUp(() => void jest.useRealTimers());
     const closing = watch(app.close());
@@ -138,10 +138,10 @@ describe('a mock in place of the service', () => {
 
   it.each([
     ['without acquire()', {}],
-    // As a mocker makes it.
+    // Automatic mockers create such objects.
     ['whose members are all functions', { internals: { isPassThrough: jest.fn() }, acquire: jest.fn() }],
     ['that returns no lock', { acquire: () => Promise.resolve({ release: jest.fn(), signal: jest.fn() }) }],
-  ])('one %s causes an error in direct calls and requests, and the method does not run', async (_, mock) => {
+  ])('%s causes an error in direct calls and requests, and the method does not run', async (_, mock) => {
     const app = await start(mock);
     const orders = app.get(OrderController);
     const error = await rejection(orders.order());
@@ -151,7 +151,7 @@ describe('a mock in place of the service', () => {
     expect(orders.runs).toBe(0);
   });
 
-  it('one works if it returns a lock with keys and a dispose method', async () => {
+  it('works if it returns a lock with keys and a dispose method', async () => {
     const lock = { keys: ['order'], [Symbol.asyncDispose]: jest.fn() };
     const app = await start({ acquire: () => Promise.resolve(lock) });
     expect(await app.get(OrderController).order()).toBe('done');

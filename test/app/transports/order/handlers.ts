@@ -1,4 +1,4 @@
-// The handlers that the specs of the order combine. None has a guard, pipe or interceptor that waits for anything.
+// The handlers that the specs in this folder combine. None has a guard, pipe or interceptor that waits for anything.
 import { Controller, Inject, Injectable, Scope, UseGuards, UseInterceptors, type Type } from '@nestjs/common';
 import { RedisLockService, WithLock, type LockKeyContext } from 'nestjs-redis-lock';
 import { defer, EMPTY } from 'rxjs';

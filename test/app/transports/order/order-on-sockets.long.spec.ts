@@ -30,8 +30,8 @@ it.each([
   expect(begun.map(({ id }) => id)).toEqual([...events.keys()]);
 });
 
-// With one more microtask, a later message could overtake it.
-it('a handler without a lock begins and responds as early behind another message as alone', async () => {
+// If the handler began one microtask later, a later message could overtake it.
+it('a handler without a lock begins and responds equally early, alone or behind another message', async () => {
   let jobs = 0;
   const steps: string[] = [];
   const note = (step: unknown): void => void steps.push(`${String(step)} after ${jobs} microtasks`);

@@ -95,7 +95,7 @@ describe('with a fallback, the first messages after a start keep their order', (
   });
 });
 
-describe('if the function only logs, the lock covers', () => {
+describe('if the key function only logs `args`, the lock covers', () => {
   interface Neighbour {
     readonly parameter?: ParameterDecorator;
     readonly above?: MethodDecorator;
