@@ -6,7 +6,7 @@ import { uniqueKey } from '../support/unique-key.js';
 
 const url = process.env.TEST_REDIS_URL ?? '';
 
-it('if the process that computes a report is killed, one of those that wait computes it once for all', async () => {
+it('if the process that computes a report is killed, one waiting process computes it for all callers', async () => {
   const keyPrefix = `${uniqueKey('cache')}:`;
   const start = (env = {}) =>
     runProgram('recipes/programs/report-reader.ts', { REDIS_URL: url, KEY_PREFIX: keyPrefix, ...env });

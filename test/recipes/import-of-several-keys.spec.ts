@@ -57,7 +57,7 @@ it.each([0, 500])('books a file of %i lines for up to 100 accounts', async (line
   expect(stored.get('Bob') ?? 0).toBe(lines);
 });
 
-it('keeps a deposit during an import of 150 accounts, if both take the common key', async () => {
+it('does not lose a deposit during an import of 150 accounts, if both take the common key', async () => {
   const booked = nest.app.get(LargeImport).book(toBob(149, 149));
   await afterRead.arrived();
   const deposited = nest.app.get(LargeImport).deposit('Bob', 1_000);

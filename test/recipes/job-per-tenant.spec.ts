@@ -5,7 +5,7 @@ import { TenantSync } from '../../sample/recipes/nightly-job/tenant-sync.js';
 import { Warehouse } from '../../sample/recipes/nightly-job/warehouse.js';
 import { startContext, type NestContext } from '../support/nest-context.js';
 
-/** Half a year away, so that only the tests start the jobs. */
+/** The next tick is half a year away, so the jobs only run when a test starts them. */
 const PATTERN = `0 0 1 ${((new Date().getUTCMonth() + 6) % 12) + 1} *`;
 
 let patterns: Map<string, string>;

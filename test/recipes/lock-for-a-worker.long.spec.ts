@@ -37,7 +37,7 @@ beforeEach(async () => {
 
 const untilJobIs = (state: string) => eventually(async () => (await queue.getJobState('order-7')) === state);
 
-it('ships ahead of a waiting caller', async () => {
+it('the worker ships the order before a waiting caller gets the lock', async () => {
   const changed = nest.locks.withLock('order:7', { wait: '1m' }, () => steps.push('changed'));
   await untilWaiting(nest.locks, 'order:7');
   await queue.resume();

@@ -22,14 +22,14 @@ const url = process.env.TEST_REDIS_URL ?? '';
 
 beforeAll(() => installPackagesOf('from-other-decorators'));
 
-describe('the move from redlock', () => {
+describe('a migration from redlock', () => {
   const startBoth = async (urls: readonly string[]): Promise<[Redlock, NestContext]> => {
     const clients = urls.map((each) => useAppClient(new Redis(each)));
     const context = await startContext({ lock: { connection: urls.length > 1 ? urls : url, keyPrefix: '' } });
     return [new Redlock(clients, { retryCount: -1, retryDelay: 5, retryJitter: 5 }), context];
   };
 
-  it('has mutual exclusion between both packages, also by one of several keys', async () => {
+  it('has mutual exclusion between both packages, even if two locks share only one of their keys', async () => {
     const [redlock, { locks }] = await startBoth([url]);
     const [a, b, c] = [uniqueKey(), uniqueKey(), uniqueKey()];
     const old = await redlock.acquire([a, b], 30_000);
@@ -69,7 +69,7 @@ describe('the move from redlock', () => {
   });
 });
 
-describe('the move of a cron job from redlock', () => {
+describe('the migration of a cron job from redlock', () => {
   const plainLock = (key: string) => [WithLock(key)];
   const oneReplica = (key: string) => [OnOneReplica(key)];
   const withCatchUp = (key: string) => [OnOneReplica(key, { catchUp: '1h' })];
@@ -78,7 +78,7 @@ describe('the move of a cron job from redlock', () => {
     WithLock(key, { wait: 0, minHold: '10s', onBusy: 'skip' }),
   ];
 
-  /** Starts two new replicas with these decorators below `@Cron()`, beside old ones with redlock's defaults. */
+  /** Starts two new replicas with these decorators below `@Cron()`. A default redlock client plays the old ones. */
   async function startRollOut(decoratorsFor: (key: string) => (MethodDecorator | PropertyDecorator)[]) {
     const key = uniqueKey();
     const work = new Checkpoint();
@@ -158,7 +158,7 @@ describe('the move of a cron job from redlock', () => {
   });
 });
 
-describe('the move from murlock', () => {
+describe('a migration from murlock', () => {
   interface Order {
     readonly id?: string | null;
   }
@@ -204,7 +204,7 @@ describe('the move from murlock', () => {
     expect(outcome).toBe('refused');
   });
 
-  it.each([{ id: null }, { id: '' }])('needs a fallback for %j, which then has the key of murlock', async (order) => {
+  it.each([{ id: null }, { id: '' }])('needs a fallback to get the same key as murlock for %j', async (order) => {
     const server = await startRedis();
     const { app } = await startContext({ lock: { connection: server.url, keyPrefix: '' }, providers: [Orders] });
     const orders = app.get(Orders);
@@ -217,7 +217,7 @@ describe('the move from murlock', () => {
   });
 });
 
-describe('the move from other decorators', () => {
+describe('a migration from other decorators', () => {
   let lines: string[];
 
   // murlock loads Nest by require(). Before Node 24, this does not work in jest.
@@ -239,7 +239,7 @@ describe('the move from other decorators', () => {
     expect(lines[2]).toBe('key function: true');
   });
 
-  it('can take two steps, with both decorators after the first one', () => {
+  it('can change a key in two deploys, if the first one has both decorators', () => {
     expect(lines.slice(3)).toEqual(['both decorators: true, true', 'without them: false']);
   });
 });

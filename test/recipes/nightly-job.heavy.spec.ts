@@ -17,7 +17,7 @@ import { uniqueKey } from '../support/unique-key.js';
 /** Only the tests start these jobs, whatever the time of day is. */
 const withoutTicks = () => ScheduleModule.forRoot({ cronJobs: false });
 
-it('the route of the admin responds with a 409 while the job runs on another replica, and runs it otherwise', async () => {
+it('the admin route responds with a 409 while the job runs on another replica, and runs it otherwise', async () => {
   const exporting = new Checkpoint();
   const replica = {
     lock: { keyPrefix: `${uniqueKey('app')}:` },

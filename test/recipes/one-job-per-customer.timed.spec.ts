@@ -12,7 +12,7 @@ import { runProgram } from '../support/run-program.js';
 
 const url = process.env.TEST_REDIS_URL ?? '';
 
-/** Looks for stalled jobs often. By default, that takes half a minute. */
+/** Checks for stalled jobs every 200 ms. BullMQ's default is 30 s. */
 @Processor('payments', { concurrency: 4, stalledInterval: 200 })
 class QuickPayments extends Payments {}
 

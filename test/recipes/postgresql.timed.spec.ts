@@ -185,7 +185,7 @@ describe('fencing in PostgreSQL', () => {
     expect(await balance()).toBe(80);
   });
 
-  it('explains that it needs a server', async () => {
+  it('the recipe explains that it needs a PostgreSQL server if it has none', async () => {
     delete process.env.POSTGRES_URL;
     await expect(showFencing(redis.url, () => undefined)).rejects.toThrow(
       /^This recipe needs a PostgreSQL server.*POSTGRES_URL=.*$/,

@@ -88,7 +88,7 @@ it.each(Object.entries(RUNS))('%s: prints what its page says', async (path, expe
   expect(lines).toEqual(expected);
 });
 
-it("Nest's overrideModule() changes nothing, as the page of tests says", async () => {
+it("Nest's overrideModule() changes nothing, as the testing page says", async () => {
   @Module({ imports: [RedisLockModule.forRoot({ connection: 'redis://127.0.0.1:1' })] })
   class AppModule {}
   const module = await Test.createTestingModule({ imports: [AppModule] })

@@ -29,7 +29,7 @@ const SERVER = `echo "$1" > "$HOME/settings"; exec "$0" --config.file="$HOME/set
 /** Starts a Prometheus that reads `/metrics` at `target` every second. It ends with this process at the latest. */
 export async function startPrometheus(target: string): Promise<Query> {
   const settings = {
-    // The timeout is also one second, because a busy machine may need that.
+    // A busy machine may need the whole interval for one scrape.
     global: { scrape_interval: '1s', scrape_timeout: '1s' },
     scrape_configs: [{ job_name: 'shop', static_configs: [{ targets: [target] }] }],
   };

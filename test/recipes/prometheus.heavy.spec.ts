@@ -61,7 +61,7 @@ describe('prometheus', () => {
     expect([...new Set([...fired].map(([, name]) => name))].sort()).toEqual(alerts.sort());
   });
 
-  describe('after everything that can happen to a lock', () => {
+  describe('after each kind of lock event has occurred', () => {
     let redis: RedisServer;
     let one: NestContext;
     let two: NestContext;
@@ -102,7 +102,7 @@ describe('prometheus', () => {
       expect(onDashboard).toEqual(expect.arrayContaining(typed));
     });
 
-    it.each(['grafana-dashboard.json', 'alerts.yaml'])('%s only uses names that are at /metrics', (file) => {
+    it.each(['grafana-dashboard.json', 'alerts.yaml'])('%s only uses names that /metrics exposes', (file) => {
       const names = namesIn(read(file));
       expect(names.length).toBeGreaterThan(5);
       expect(namesIn(page)).toEqual(expect.arrayContaining(names));
@@ -130,7 +130,7 @@ describe('prometheus', () => {
   });
 });
 
-/** The first process passes the lock on to the second one, although its own callers wait. */
+/** Makes the first process pass a lock to the second one while one of its own callers is still waiting. */
 async function passOn(one: NestContext, two: NestContext): Promise<void> {
   const first = await one.locks.acquire('hot', { label: 'hot' });
   const elsewhere = two.locks.acquire('hot', { label: 'hot', wait: Infinity });

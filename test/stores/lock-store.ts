@@ -8,7 +8,7 @@ export interface StoreUnderTest {
   readonly store: LockStore;
   /** Ends the lease of a key as if its time had passed. */
   expire(key: string): Promise<void>;
-  /** Leaves less than half of `TTL` of the lease of a key. */
+  /** Shortens a key's lease to less than half of `TTL`, as if time had passed. */
   age(key: string): Promise<void>;
 }
 
@@ -44,7 +44,7 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
       /** As great as a fencing token, which Lua would print with an exponent. */
       const VERSION = 1_800_000_000_000_001;
 
-      it('keeps the text with the greatest version, and accepts a write twice', async () => {
+      it('keeps the text with the greatest version, and accepts a second write of that version', async () => {
         expect(await read()).toBeNull();
         expect([await write(VERSION, 'a'), await write(VERSION, 'ä b')]).toEqual(['written', 'written']);
         expect(await write(VERSION - 1, 'c')).toBe('outdated');
@@ -75,7 +75,7 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
         ['keepUntil has passed', { tick: 0, keepUntil: -TTL }, false],
         ['it has no keepUntil, and its tick is recent', { tick: -1 }, true],
         ['it has no keepUntil, and its tick is old', { tick: -2 * TTL }, false],
-      ])('decides on the copy of a removed record if %s', async (_, offsets, isKept) => {
+      ])('keeps or drops the copy of a removed record if %s', async (_, offsets, isKept) => {
         const { now } = await store.records.read(key);
         const times = Object.entries(offsets).map(([field, ms]) => [field, now + ms]);
         await write(VERSION, JSON.stringify(Object.fromEntries(times)));
@@ -83,7 +83,7 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
         expect((await read()) !== null).toBe(isKept);
       });
 
-      it('accepts one of two writes that have read the same version, also if that one is sent again', async () => {
+      it('accepts one of two writes that have read the same version, and accepts it again if it is resent', async () => {
         await write(VERSION, 'a');
         const replace = (text: string) => write(VERSION + 1, text, { base: VERSION });
         expect([await replace('b'), await replace('c'), await replace('b')]).toEqual([
@@ -164,7 +164,7 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
       await acquire('a', keys[1]);
       expect(await store.reserve?.(keys, 'b')).toBe(keys[1]);
       expect(await holders()).toEqual([undefined, 'a']);
-      // As a copy of a late command, which must not shorten the lease. Sent together, because a reservation ends soon.
+      // A reservation that arrives late must not shorten the lease. Reservations expire soon, so send all at once.
       const sent = [Promise.resolve(store.reserve?.(keys, 'a')), holders(), acquire('b', keys[0])];
       expect(await Promise.all(sent)).toMatchObject([null, ['a', 'a'], { status: 'taken' }]);
       expect((await store.inspect(keys[1]))?.ttl).toBeGreaterThan(0.8 * TTL);
@@ -311,7 +311,7 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
         return [...found].sort();
       };
 
-      it('find all locks whose keys begin with a text, and take that text literally', async () => {
+      it('find all locks whose keys begin with a prefix, and take that prefix literally', async () => {
         const keys = ['', '1', '*', '[a]', '?', '\\', '{}', 'é🔒', '{a}b'].map((end) => `${key}${end}`).sort();
         for (const of of keys) await acquire('a', of);
         await acquire('a', `x${key}`);
@@ -376,7 +376,7 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
           ['a', 'release of a', 'acquire for b', ['released', 'acquired']],
           ['a', 'release of a', 'inspect', ['released', null]],
           ['a', 'release of a', 'forceRelease', ['released', false]],
-          // A quorum first reads what it force-releases.
+          // A quorum reads the value before it force-releases it, so the second call could overtake the first.
           ...(isQuorum ? [] : forcedFirst),
         ])('held by "%s": %s, then %s', async (holder, first, second, replies) => {
           if (holder !== '') await acquire(holder);

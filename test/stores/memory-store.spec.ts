@@ -46,7 +46,7 @@ describe('MemoryStores of one process', () => {
     expect(await one.inspect('a')).toMatchObject({ value: 'theirs', processes: 0 });
   });
 
-  it('wake the first one in a queue if another one leaves, because the lease may end earlier than it knows', async () => {
+  it('wake the first store in a queue when another store leaves it, because the lease may have become shorter', async () => {
     await acquire(one, 'mine');
     await contend(other, 'theirs');
     await one.release('a', 'mine', 1);

@@ -29,7 +29,7 @@ beforeEach(async () => {
   await grant(server, LEAST_ACL.server);
 });
 
-it('a lock after a check of the address takes one script', async () => {
+it('an acquire after a periodic endpoint check still costs only one script call', async () => {
   await open({ recheckAfter: 100 });
   await resetCommandCounts(server.url);
   // Each check deletes its probe.
@@ -42,7 +42,7 @@ it('a lock after a check of the address takes one script', async () => {
 });
 
 // Acquiring a free lock needs none of these commands, so only the check can notice that one is missing.
-describe('a permission that is revoked fails locks', () => {
+describe('a revoked permission makes acquires fail', () => {
   it('on a new connection', async () => {
     await open();
     await setRule('-zadd');
@@ -62,7 +62,7 @@ describe('a permission that is revoked fails locks', () => {
     await expect(acquire()).rejects.toThrow(`+${command} `);
   });
 
-  it.each(['zadd', 'eval'])('after the interval, until %s is allowed again', async (command) => {
+  it.each(['zadd', 'eval'])('after the next ACL check, until %s is allowed again', async (command) => {
     await open({ recheckAclAfter: 100 });
     await setRule(`-${command}`);
 

@@ -11,7 +11,7 @@ import { watch } from '../support/watch.js';
 
 const KEYS = ['a', 'b', 'c'];
 const VALUE = 'mine';
-/** If `close()` does not wait for replies that take this long, it is done before them. */
+/** Replies are delayed this long, so a `close()` that did not wait for them would finish first. */
 const ON_THE_WIRE_MS = 50;
 
 /** In `single.faults.spec.ts`, apps shut down while servers are frozen, disconnect or forget their scripts. */
@@ -58,7 +58,7 @@ describe('closing a RedisStore', () => {
   });
 
   // On a Cluster, a shutdown and a new slot map can both close the connection to a frozen master.
-  it('ends if a connection to a frozen server is closed a second time meanwhile', async () => {
+  it('finishes if it is closed a second time while it waits for a frozen server', async () => {
     await reopen(1_000);
     server.freeze();
     cleanUp(() => server.kill());

@@ -28,7 +28,7 @@ beforeEach(async () => {
   await eventually(() => client.status === 'ready', HANG_TIMEOUT_MS);
 });
 
-/** A Cluster has the same store as a server, so this is all that is special about it. */
+/** A Cluster uses the same store as a single server, so this spec only tests what differs. */
 it('the commands of one turn of the event loop reach each node of a Cluster in a few writes', async () => {
   /** How often the nodes have read from a connection. */
   const reads = async (): Promise<number> => {

@@ -60,7 +60,7 @@ describe('RedisStore.commandTimeout', () => {
     expect(subject.store.commandTimeout).toBeLessThan(2_500);
   });
 
-  it('is the option of the user, if it is set', async () => {
+  it('equals the commandTimeout option if that is set', async () => {
     await open(70);
     proxy.delay(200);
     await expect(inspect()).rejects.toMatchObject({ message: 'Redis timed out after 70 ms' });

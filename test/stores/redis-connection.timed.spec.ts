@@ -65,7 +65,7 @@ describe('the connection of a RedisStore', () => {
     expect(new Set(contexts)).toEqual(new Set([undefined]));
   });
 
-  it('lets the process end after it was given up', async () => {
+  it('does not keep the process alive after it was abandoned', async () => {
     await open();
     const program = runProgram('app/service/programs/cut-connection.ts', { REDIS_URL: server.url });
     await program.printed(/has given it up/u);
@@ -75,7 +75,7 @@ describe('the connection of a RedisStore', () => {
     expect(outcome).toEqual({ code: 0, signal: null });
   });
 
-  it('resends commands without a reply after it broke, and each caller gets its reply', async () => {
+  it('resends unanswered commands after it broke, and each caller gets its reply', async () => {
     await open();
     await acquire('a');
     await acquire('b');

@@ -31,7 +31,7 @@ class Tokens {
   password = 'first';
   beforeLogin: () => Promise<unknown> = () => Promise.resolve();
   isAsked = true;
-  /** Those of a provider that names a new login from time to time, as that of `@redis/entraid` does. */
+  /** The subscribers of the streaming provider, which pushes new credentials as `@redis/entraid` does. */
   readonly listeners = new Set<Listener>();
 
   readonly onDemand = {
@@ -110,7 +110,7 @@ describe('the login of a client', () => {
     Number(/cmdstat_auth:calls=(\d+)/.exec(String(await server.command('INFO', 'commandstats')))?.[1]);
 
   beforeEach(async () => {
-    // Clients of one server can use it too.
+    // A one-node Cluster also works for the clients that expect a single server.
     server = await startBareCluster();
     sentinel = await startFakeSentinel(server.port);
     await setPassword('first');
@@ -152,7 +152,7 @@ describe('the login of a client', () => {
     },
   );
 
-  it('is that of a connection that looks up names as the client does, and comes from its address', async () => {
+  it('is sent over a connection that uses the lookup and localAddress options of the client', async () => {
     const names: string[] = [];
     const lookup = (
       name: string,

@@ -130,7 +130,7 @@ describe('a database that the server does not have', () => {
     ['the server lacks it', startRedis],
     // Other processes, with another user, may have their locks there.
     ['the user may not select it, on a node of a Cluster', startBareCluster],
-  ])('is refused by name if %s, and the locks are in no other', async (_, startServer) => {
+  ])('is named in the error if %s, and no other database is used', async (_, startServer) => {
     server = await startServer();
     await server.command('ACL', 'SETUSER', 'locks', 'on', '>hunter2', '~*', '&*', '+@all', '-select');
     await start(startServer === startRedis ? server.url : server.url.replace('//', '//locks:hunter2@'));
@@ -140,7 +140,7 @@ describe('a database that the server does not have', () => {
   });
 
   it.each(['SELECT is not allowed in cluster mode', 'DB index is out of range'])(
-    'is database 0 on a node of a Cluster, as for all other clients, also if its version says %j',
+    'falls back to database 0 on a Cluster node, as for other clients, if SELECT fails with %j',
     async (words) => {
       server = await startBareCluster();
       const proxy = await startFaultProxy(server.port);

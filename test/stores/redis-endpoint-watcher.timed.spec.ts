@@ -15,16 +15,16 @@ import { makeRedisStore } from '../support/redis-store.js';
 import { rejection } from '../support/watch.js';
 
 const TTL = 60_000;
-/** In place of 25 s. */
+/** The interval between endpoint checks, which is 25 s by default. */
 const RECHECK_AFTER = 100;
-/** Processes of older versions take turns with this key, and believe the note beside it. */
+/** In older versions, only the process that holds this key runs the check. The others trust its `-note` key. */
 const TURN = `${keyOf({ clientPrefix: '', prefix: 'lock:' }, '', 'offers')}-turn`;
 
 describe('the endpoint watcher of a connected RedisStore', () => {
   let server: RedisServer;
-  /** The name of the server. */
+  /** Stands in for the server's host name. */
   let proxy: FaultProxy;
-  /** Where it leads. */
+  /** The server to which the proxy currently forwards new connections. */
   let behind: RedisServer;
   let stores: RedisStore[];
   let events: string[];

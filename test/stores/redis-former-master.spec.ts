@@ -35,7 +35,7 @@ const CALLS: [what: string, call: Call, outcome: unknown][] = [
   ['an inspection of a released lock', (store) => store.inspect('stale'), null],
   ['a read of a record', (store) => store.records.read('job'), expect.objectContaining({ record: null })],
   ['a write of a record', (store) => store.records.write(record(1)), 'written'],
-  ['a question for the node ID', (store) => store.identify({ longestTtl: TTL }), null],
+  ['a request for the node ID', (store) => store.identify({ longestTtl: TTL }), null],
 ];
 
 describe.each(['ioredis 5', 'ioredis 6'])('RedisStore with %s, still connected to a former master', (library) => {

@@ -8,7 +8,7 @@ const TTL = 60_000;
 let server: RedisServer;
 let holder: TestRedisStore;
 let waiter: TestRedisStore;
-/** Gets the errors. A store reconnects after OOM, and reports a command that this cuts short as resent. */
+/** A separate store gets the OOM errors, because they make a store reconnect and report commands as resent. */
 let newcomer: TestRedisStore;
 
 beforeAll(async () => {
@@ -30,7 +30,7 @@ it('while the memory of the server is full, a holder with permits keeps its lock
   await server.command('FLUSHALL');
 });
 
-/** The simulation shows that holders can renew, extend and release their locks meanwhile. */
+/** The simulation checks that holders can renew, extend and release their locks while the memory is full. */
 it.each(['host:2:c#1', '.5.host:2:c#1'])(
   'while the memory of the server is full, a process can wait with the value %j, and gets the next free lock',
   async (value) => {

@@ -26,7 +26,7 @@ const acquireOrQueue = (store: LockStore, key: string, value: string, offer?: Pa
     offer: offer && { value, tokens: 1, attempt: 7, ...offer },
   });
 
-/** The simulation shows when a lock is granted. */
+/** These tests cover the details of a grant. The simulation checks when a lock is granted. */
 describe('a lock that is granted to a waiting process', () => {
   let server: RedisServer;
   let holder: TestRedisStore;
@@ -43,7 +43,7 @@ describe('a lock that is granted to a waiting process', () => {
     if (outcome.status !== 'acquired') throw new Error('The key is taken.');
     return outcome.fencingToken;
   };
-  /** Releases locks, and reads in the same batch what their keys hold then: that ends within two seconds. */
+  /** Releases locks and inspects their keys in the same batch, because a grant expires within two seconds. */
   const release = (...keys: string[]) => {
     const outcomes = keys.map((each) => holder.store.release(each, 'holder', 0));
     return Promise.all([holder.store.inspectAll(keys), ...outcomes]);
@@ -257,7 +257,7 @@ describe('a waiting process makes no offer', () => {
     await server.command('CONFIG', 'SET', 'repl-diskless-sync-delay', 0);
     const replica = await startRedis();
     await follow(replica, server);
-    // A busy machine may need long to confirm.
+    // On a busy machine, the replica may take a long time to confirm the lock.
     await wait(makeRedisStore({ clients: clientsLike(server.url), commandTimeout: 20_000, minReplicas: 1 }));
     expect(await offersOf(server)).toBe(0);
   });

@@ -35,7 +35,7 @@ const USER_KEYS = [
 const CLIENT_PREFIXES = ['', 'app:', '{app}:', 'app}:', 'app{', '}app{', '{app}x{y'];
 const PREFIXES = ['lock:', '', '{lock}:', 'lo}ck:', '{lock'];
 
-/** A server in cluster mode says in which slot a key is. */
+/** These tests ask a server in cluster mode for the slot of each key. */
 describe('the keys of one lock', () => {
   let slotOf: (key: string) => Promise<unknown>;
 
@@ -84,7 +84,7 @@ describe('the keys of one lock', () => {
     },
   );
 
-  it.each(CLIENT_PREFIXES)('show the key of the user, if the client has the keyPrefix %j', (clientPrefix) => {
+  it.each(CLIENT_PREFIXES)('map back to the user key, if the client has the keyPrefix %j', (clientPrefix) => {
     for (const { keySpace, key } of locks(clientPrefix))
       expect(userKey(keySpace, keyOf(keySpace, key, 'key'))).toBe(key);
   });

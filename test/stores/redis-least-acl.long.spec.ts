@@ -40,7 +40,7 @@ for (const [name, clientsOf] of Object.entries(APP_CLIENTS)) {
 /** Puts all keys into one slot, so one command can acquire several of them. */
 const TAG = '{all}';
 
-// `connection-option.spec.ts` has the clients from which the module reads the same options.
+// `connection-option.spec.ts` checks that the module reads the same options from an app's Cluster client.
 describeLockStore('RedisStore on a Cluster under the least permissions', async () => {
   const redisOptions = { username: 'locks', password: PASSWORD };
   const connection = { cluster: [{ port: cluster.port }], options: { keyPrefix: TAG, redisOptions } };

@@ -52,7 +52,7 @@ describe('a store with minReplicas', () => {
     await master.command('FLUSHALL');
   });
 
-  it('only acquires locks that are on the replica: one, one for which it waited, and many at once', async () => {
+  it('only returns locks that have reached the replica: by acquire(), by acquireOrQueue(), and many at once', async () => {
     expect(await acquire('a')).toMatchObject({ status: 'acquired' });
     expect(await acquireOrQueue('b')).toMatchObject({ status: 'acquired' });
     const many = Array.from({ length: 300 }, (_, index) => `many-${index}`);
@@ -70,7 +70,7 @@ describe('a store with minReplicas', () => {
     expect(waits).toHaveLength(1);
   });
 
-  it('fails for each lock that too few replicas have, with both numbers, and leaves the key for the clean-up', async () => {
+  it('fails if too few replicas have a lock, says how many have it, and leaves the key for the clean-up', async () => {
     replica.freeze();
     const all = [acquire('a'), acquireOrQueue('b'), acquire('c')];
     for (const each of all) expect(await rejection(each)).toMatchObject(tooFew());
@@ -100,7 +100,7 @@ describe('a store with minReplicas', () => {
     expect(await store.renew('held', 'mine held', 60_000)).toBe('renewed');
   });
 
-  it('has one WAIT in flight, so a renewal does not queue behind one for each attempt', async () => {
+  it('has at most one WAIT in flight, so a renewal does not queue behind a WAIT for each attempt', async () => {
     await acquire('held');
     replica.freeze();
     let waits = 0;
@@ -119,7 +119,7 @@ describe('a store with minReplicas', () => {
 
   it.each([
     ['a stall', () => blockEventLoop(WAIT_MS)],
-    ['the way to the master', () => proxy.delay(WAIT_MS / 2)],
+    ['network latency', () => proxy.delay(WAIT_MS / 2)],
   ])('shortens WAIT while the replica is gone, also if %s has delayed the last lock', async (_, delay) => {
     await store.inspect('connects');
     const delayed = acquire('delayed');

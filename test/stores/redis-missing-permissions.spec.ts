@@ -15,7 +15,7 @@ const PERMISSIONS = grants(LEAST_ACL.server);
 /** Only other processes need these permissions once a lock is held. */
 const OF_OTHERS = PERMISSIONS.filter((permission) => /^\+(?:z|h|publish)/u.test(permission));
 
-describe('a permission that is missing takes no lock from its holder', () => {
+describe('a missing permission never makes a holder lose its lock', () => {
   let server: RedisServer;
   let other: TestRedisStore;
 

@@ -7,7 +7,7 @@ import { uniqueKey } from '../support/unique-key.js';
 
 const TTL = '600000';
 
-/** Details that neither `lock-store.ts` nor the simulation show, which runs these scripts too. */
+/** `lock-store.ts` and the simulation also run these scripts. This spec has the details that they do not check. */
 describe('the scripts on a real server', () => {
   let client: Redis;
   let lock: string;

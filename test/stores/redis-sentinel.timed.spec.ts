@@ -95,7 +95,7 @@ describe.each(Object.entries(SETUPS))('a connection to the master that Sentinels
     const [master, other] = servers;
     for (const sentinel of sentinels) sentinel.announceOther('main-2', other.port);
 
-    // A Sentinel that goes away makes the process query again. It has read the earlier message of that Sentinel by then.
+    // Closing a Sentinel triggers a new query, which shows that the process has read that Sentinel's message.
     const [first, second] = sentinels;
     const before = second.masterQueries;
     first.close();
@@ -111,7 +111,7 @@ describe.each(Object.entries(SETUPS))('a connection to the master that Sentinels
     expect(disconnects).toBe(0);
   });
 
-  it('is made again if the process has missed a failover during a stall', async () => {
+  it('reconnects if the process has missed a failover during a stall', async () => {
     const [, next] = servers;
     for (const sentinel of sentinels) sentinel.learn(next.port);
     blockEventLoop(2_000);
@@ -128,7 +128,7 @@ describe.each(Object.entries(SETUPS))('a connection to the master that Sentinels
         if ((await port()) !== present) connection.reconnect();
         return (await port()) === present;
       });
-      // Otherwise, it would query again and again for five seconds.
+      // A connection that distrusted the Sentinel would keep querying it for five seconds.
       expect(late.masterQueries - before).toBeLessThan(4);
     }
   });

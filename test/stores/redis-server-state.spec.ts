@@ -31,8 +31,8 @@ describe('RedisStore, depending on the state of its server', () => {
 
   it.each([
     ['no script', async () => void (await loadScripts(), await acquire(), await forgetScripts())],
-    // As at the first hand-over of a process.
-    ['only that of the acquire', () => acquire()],
+    // This is the state at a process's first hand-over.
+    ['only the acquire script', () => acquire()],
   ])('keeps the order of a release and an acquire if the server knows %s', async (_, prepare) => {
     await prepare();
     expect(await Promise.all([subject.store.release('a', 'mine', 0), acquire('next')])).toMatchObject([

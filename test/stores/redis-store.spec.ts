@@ -7,7 +7,7 @@ import { describeLockStore } from './lock-store.js';
 
 const url = process.env.TEST_REDIS_URL ?? '';
 
-/** `redis-least-acl.long.spec.ts` runs the suite with clients of all majors, on one server and on a Cluster. */
+/** `redis-least-acl.long.spec.ts` runs the suite with each major client version, on one server and on a Cluster. */
 const SETTINGS: Record<string, ClientSettings> = {
   'an ordinary client': {},
   'a client with a keyPrefix, and with settings that must not reach the store': {

@@ -12,14 +12,14 @@ import { HANG_TIMEOUT_MS, LONG_TIMEOUTS } from '../support/timeouts.mjs';
 import { openSubscriber } from './open-subscriber.js';
 
 const SUBSCRIBE = '\r\nsubscribe\r\n';
-/** Ends the arguments of the ping: its only key, and its channel. */
+/** Matches the script that pings the subscriber's channel, by the end of its key and the start of the channel. */
 const PUBLISH = 'offers\r\n$25\r\nlock:inbox:';
 const REQUEST = { key: 'a', value: 'mine', ttl: 600_000, tokens: 1 };
 
-/** How many refused dials a subscriber makes by itself. */
+/** An idle subscriber stops dialing after this many refusals. */
 const OWN_DIALS = 8;
 
-/** Longer than any backoff. No condition can show that a dial does not come. */
+/** To show that no more dials come, the tests have to wait longer than any backoff. */
 const QUIET_MS = 7_000;
 
 const REFUSALS: Record<string, (proxy: FaultProxy) => void> = {

@@ -59,7 +59,7 @@ describe('if one address leads to several servers, the subscriber of a RedisStor
     expect(await listensOn(other)).toBe(false);
   });
 
-  it('does not stay on another master than the commands', async () => {
+  it('reconnects if it has reached a different master than the commands', async () => {
     let dials = 0;
     leadsTo = (isSubscriber) => (isSubscriber && (dials += 1) === 1 ? other : one);
     listen();

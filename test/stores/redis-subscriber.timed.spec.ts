@@ -136,7 +136,7 @@ describe('the subscriber of a RedisStore', () => {
     await untilEvent('open');
     await server.stop('SIGKILL');
     await untilEvent('closed');
-    // Time for more failed attempts than the inbox otherwise accepts.
+    // Wait for so many failed attempts that the subscriber would normally report trouble.
     const until = performance.now() + 2_000;
     await eventually(() => performance.now() > until);
     expect(events).toEqual(['open', 'closed']);
@@ -165,8 +165,8 @@ describe('the subscriber of a RedisStore', () => {
       // Long enough for all other commands on a busy machine.
       listen(undefined, 10 * COMMAND_TIMEOUT);
       await untilEvent('open');
-      // Before this reply, the store has learned that its channel has a listener. Otherwise it would replace the connection
-      // at once.
+      // Once this reply arrives, the store knows that its channel has a subscriber. Without that knowledge, it would
+      // replace the connection at once.
       await store.acquire({ key: 'c', value: 'mine', ttl: 60_000, tokens: 1 });
       proxy.halfOpen('subscribers');
       await contendUntil(() => events.length === 3);

@@ -24,7 +24,7 @@ const TTL = 60_000;
 const VALUE = 'host:1:a#1';
 const RECORD = '{lock:job}lock:job\u001fjob';
 
-/** It has no PEXPIRETIME, so its scripts cannot read the time without TIME. */
+/** Redis 6 has no PEXPIRETIME, so its scripts cannot read the time without TIME. */
 const isRedis6 = String(await sendCommand(process.env.TEST_REDIS_URL ?? '', 'INFO')).includes('redis_version:6.');
 
 const attempt = (key: string, value = VALUE, tokens = 1) => ({ key, value, ttl: TTL, tokens });
@@ -51,7 +51,7 @@ function underTest(store: LockStore, servers: readonly Server[], clientPrefix = 
 }
 
 describe('a server that allows TIME', () => {
-  it('is never asked for an expiry in its place', async () => {
+  it('never gets the PEXPIRETIME fallback', async () => {
     const server = await startRedis();
     const { store } = await openRedisStore(server.url);
     await store.acquire(attempt('a', '.2.host:1:a#1'));
@@ -71,7 +71,7 @@ describe('a server that allows TIME', () => {
   });
 });
 
-it('a server on which scripts can read no clock refuses locks for good, and keeps no key', async () => {
+it('a server on which scripts can read no clock refuses locks permanently, and keeps no key', async () => {
   const clocks = isRedis6 ? ['TIME'] : ['TIME', 'PEXPIRETIME'];
   const server = await startRedis({ args: clocks.flatMap((name) => ['--rename-command', name, `OLD${name}`]) });
   const { store } = await openRedisStore(server.url);
@@ -172,7 +172,7 @@ if (!isRedis6) {
       expect(token).toBeLessThanOrEqual((await timeOf(server)) * 1_000);
     });
 
-    it('wakes the process that joined the queue in the earliest millisecond', async () => {
+    it('wakes the process that joined the queue first', async () => {
       await store.acquire(attempt('a'));
       const inboxes: Received[] = [];
       for (const value of ['host:5:a#1', 'host:4:a#1', 'host:3:a#1', 'host:2:a#1']) {
@@ -199,7 +199,7 @@ if (!isRedis6) {
     });
 
     it.each([VALUE, '.2.host:1:a#1'])('with full memory, serves the holder %j and admits no new one', async (value) => {
-      // A store reconnects after OOM, and reports a command that this cuts short as resent. So another one gets the errors.
+      // A separate store gets the OOM errors, because they make a store reconnect and report commands as resent.
       const { store: newcomer } = await openRedisStore(server.url);
       await store.acquire(attempt('a', value));
       await fillMemory();

@@ -11,7 +11,7 @@ import { rejection } from '../support/watch.js';
 const TOKEN = new ValueGenerator().next(undefined);
 const PREFIXED = `${uniqueKey('app')}:order:1`;
 
-describe('the search for leaks', () => {
+describe('LeakWatch', () => {
   it.each<[string, Channel, string]>([
     ['a token', 'log lines', `held by ${TOKEN}`],
     ['a password', 'log lines', 'redis://:anything@redis.example'],

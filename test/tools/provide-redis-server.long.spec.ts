@@ -1,4 +1,4 @@
-// Scripts play the package managers here, so that downloads can fail, hang and overlap. check.mjs uses the real ones.
+// Shell scripts mock the package managers, so that downloads can fail, hang and overlap. check.mjs uses the real ones.
 import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -36,7 +36,7 @@ function addProgram(name: string, script: string): string {
 
 const addServer = (name: string, version = '7.2.0'): string => addProgram(name, `echo 'Redis server v=${version}'`);
 
-/** Notes its arguments, writes into its home as the real ones do, unpacks a server, and then runs `atTheEnd`. */
+/** Adds a mock conda, which logs its arguments, writes into `$HOME`, unpacks a server, and then runs `atTheEnd`. */
 function addConda(name: string, { version = '9.0.0', atTheEnd = '' } = {}): void {
   const server = addServer('packaged', version);
   addProgram(
@@ -137,7 +137,7 @@ describe('a download', () => {
     expect(readdirSync(cache)).toEqual(['conda-forge']);
   });
 
-  it('that another process overtakes keeps the server of that process', async () => {
+  it('that finishes after that of another process keeps the server that is already in the cache', async () => {
     const gate = join(home, 'gate');
     writeFileSync(gate, '');
     addConda('mamba', { atTheEnd: `touch '${home}/waits'; while [ -e '${gate}' ]; do sleep 0.05; done` });

@@ -1,4 +1,4 @@
-// Prints the server that it gets with the cache in the given folder.
+// Prints the path of the server that `provideRedisServer()` returns. The argument is the cache folder.
 import { provideRedisServer } from '../../tools/redis-server/provide-redis-server.js';
 import { ServerCache } from '../../tools/redis-server/server-cache.js';
 

@@ -8,7 +8,7 @@ import { expectLinear } from '../support/linear.js';
 import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import { keyOf as storedKeyOf } from '../../lib/stores/redis/redis-keys.js';
 
-/** Texts that are costly for some patterns and escapes. */
+/** Strings that are slow to match or to escape when they are repeated many times. */
 const UNITS = ['/', '//@', 'redis://u:p@', ':', '%', '\ud83c', '🎉', '\0', ' ', '[object ', '_null'].map((unit) => ({
   unit,
   shape: JSON.stringify(unit),

@@ -5,7 +5,7 @@ import { Bank, Payments } from '../../../sample/recipes/one-job-per-customer/pay
 
 const { REDIS_URL: url = '', KEY_PREFIX: keyPrefix = '', PREFIX: prefix = '' } = process.env;
 
-/** If this worker dies, its jobs are stalled after a second. Its `stalledInterval` limits how often others look. */
+/** If this worker dies, its jobs stall after a second. A long `stalledInterval` would delay other workers' checks. */
 @Processor('payments', { lockDuration: 1_000, stalledInterval: 200 })
 class KilledPayments extends Payments {}
 

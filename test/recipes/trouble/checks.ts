@@ -38,13 +38,13 @@ export const refusalsDoNothing: Check = (history) =>
 export const noServerErrors: Check = ({ replies }) =>
   replies.filter(({ status }) => status === 500).map(({ task }) => `task ${task} got a 500`);
 
-/** For what a page only promises of work that keeps its lock. */
+/** Applies a check only to the runs that finished without losing their lock. */
 export const unlessLockIsLost =
   (check: Check): Check =>
   (history) =>
     check({ ...history, runs: history.runs.filter(keptLock) });
 
-/** For what a page only promises of work that ends within `shutdownGrace`. */
+/** Skips a check if the work outlasts `shutdownGrace`, because the recipe promises nothing in that case. */
 export const unlessGraceEnds =
   (check: Check): Check =>
   (history) =>

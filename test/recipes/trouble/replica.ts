@@ -26,7 +26,7 @@ const tasks = new AsyncLocalStorage<number>();
 const task = (): number => tasks.getStore() ?? NaN;
 const locks = (): RedisLockService => app.get(RedisLockService);
 
-// A signal also reaches a replica that has closed its server. Nest's shutdown hooks ignore this one.
+// The spec pauses work with a signal, which still arrives after the HTTP server has closed. Nest ignores SIGURG.
 let isPaused = false;
 process.on('SIGURG', () => {
   isPaused = !isPaused;

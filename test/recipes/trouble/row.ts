@@ -19,7 +19,7 @@ export interface World {
   readonly queueWork: World['work'];
 }
 
-/** What became of one row in one kind of trouble. */
+/** The runs and replies that one row has recorded during one kind of trouble. */
 export interface History {
   readonly runs: readonly Run[];
   readonly replies: readonly Reply[];
@@ -47,11 +47,11 @@ export interface Row {
   readonly tables?: string;
   /** The recipe's classes, and the stand-ins for what they call. */
   readonly module: (world: World) => ModuleMetadata;
-  /** One task of the load, if the recipe is a controller. */
+  /** Returns the HTTP request that a client sends for this task. For a recipe that is a controller. */
   readonly route?: (task: number) => RouteCall;
-  /** One task of the load, if the recipe is a provider. It runs in a request. */
+  /** Calls the recipe for this task, inside an HTTP request. For a recipe that is a provider. */
   readonly call?: (task: number, world: World) => Promise<unknown>;
-  /** Whether work that continues after its response has ended. */
+  /** Whether the row has finished its background work, such as queued jobs. */
   readonly isIdle?: (history: History) => boolean | Promise<boolean>;
   readonly checks: readonly Check[];
 }

@@ -54,7 +54,7 @@ describe('LastHour', () => {
     ]);
   });
 
-  it('groups the failures of all further labels, to limit its memory', () => {
+  it('merges the failures of all labels beyond MAX_KINDS into one group, to limit its memory', () => {
     for (let label = 0; label < 10 * MAX_KINDS; label += 1) publish('lost', { reason: 'expired', label: `${label}` });
     const { troubles } = hour.snapshot();
     expect(troubles).toHaveLength(MAX_KINDS + 1);

@@ -83,7 +83,7 @@ describe('LockListCache', () => {
   });
 });
 
-it('rankRows() puts locks first for which processes wait, then those that are held for long, and sorts the others by key', () => {
+it('rankRows() puts locks with waiting processes first, then long-held locks, and sorts the rest by key', () => {
   const row = (key: string, heldMs: number, waitingProcesses = 0): LockRow =>
     ({ key, heldMs, waitingProcesses }) as LockRow;
   const rows = [row('d', 5), row('c', 9_000), row('f', 20_000), row('e', 30_000), row('b', 1, 1), row('a', 90_000, 2)];

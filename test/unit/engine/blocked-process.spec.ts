@@ -12,7 +12,7 @@ const STALL_MS = 60_000;
 describe('a process that is blocked', () => {
   let world: TestEngine;
 
-  /** Redis executes the command at once, or when it arrives. */
+  /** Delays the reply by `ms`. Redis executes the command before or after that delay. */
   const replyAfter =
     (ms: number, executes: 'before' | 'after' = 'before'): Rule =>
     async (_, run) => {
@@ -150,7 +150,7 @@ describe('a process that is blocked', () => {
     },
   );
 
-  it('leaves Redis many turns after a certain failure, however little time is left', async () => {
+  it('still gives Redis many event loop turns after a certain failure, however little of backendWait is left', async () => {
     const failure = broken({ certainUntil: world.clock.now() + 1_800 });
     world.store.intercept('acquire', () => Promise.reject(failure));
     const call = watch(world.acquire('a', { wait: Infinity, backendWait: 2_000 }));
@@ -198,7 +198,7 @@ describe('a process that is blocked', () => {
     expect(call.value?.signal.reason).toMatchObject({ reason: 'expired', message: expect.stringContaining('blocked') });
   });
 
-  it('blames a Redis that has had the time for a renewal', async () => {
+  it('blames Redis for a lost lock if Redis had enough time to renew it before the stall', async () => {
     world.store.intercept('renew', silence);
     const call = watch(world.acquire('a', { ttl: TTL }));
     await world.clock.advance((2 * TTL) / 3);
@@ -207,7 +207,7 @@ describe('a process that is blocked', () => {
     expect(call.value?.signal.reason).toMatchObject({ reason: 'unreachable' });
   });
 
-  it('does not say that Redis has lost a key whose release it has held back', async () => {
+  it('does not blame Redis if a key expires while the stall delays its release', async () => {
     world.store.intercept('release', replyAfter(ROUND_TRIP_MS, 'after'));
     const call = watch(world.acquire('a', { ttl: TTL }));
     await world.clock.advance(ROUND_TRIP_MS);

@@ -89,7 +89,7 @@ describe('LeaderElection: candidates', () => {
     expect(log.leaderReturned.mock.calls).toEqual(length < 1_000 ? [['a']] : []);
   });
 
-  it('call a function that loses its lock at once at most once a second', async () => {
+  it('call a function at most once a second if it loses its lock immediately', async () => {
     const fn = jest.fn(() => world.engine.forceRelease('a'));
     lead(fn);
     await world.clock.advance(10_100);

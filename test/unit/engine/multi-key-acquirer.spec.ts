@@ -94,9 +94,9 @@ describe('a lock on several keys', () => {
   });
 });
 
-it('a signal ends the wait for several keys, even during the last step', async () => {
+it('a signal ends the wait for several keys, even while it requests their common fencing token', async () => {
   const { clock, store, acquire } = testEngine();
-  // All keys are taken by then.
+  // The caller sends `renewQuantum` only after it has acquired all keys.
   store.intercept('renewQuantum', silence);
   const controller = new AbortController();
   const lock = watch(acquire(['a', 'b'], { wait: 5_000, signal: controller.signal }));
@@ -107,7 +107,7 @@ it('a signal ends the wait for several keys, even during the last step', async (
   expect(lock.error).toBe('given up');
 });
 
-it('a failure during the last step costs an attempt, not the lock', async () => {
+it('a failed request for the common fencing token is retried, and the caller gets the lock', async () => {
   const { store, acquire } = testEngine();
   let failures = 0;
   store.intercept('renewQuantum', (_, run) => ((failures += 1) === 1 ? Promise.reject(broken()) : run()));
@@ -116,9 +116,9 @@ it('a failure during the last step costs an attempt, not the lock', async () => 
 });
 
 it.each([
-  [0, 'LOCK_BACKEND', 'Redis has the time for a command'],
-  [100, 'LOCK_NOT_ACQUIRED', 'its first try has that time too'],
-])('if the last step gets no reply, a caller with wait: %d gets %s: %s', async (wait, code) => {
+  [0, 'LOCK_BACKEND', 'it waits for one commandTimeout'],
+  [100, 'LOCK_NOT_ACQUIRED', 'its first try also gets a whole commandTimeout'],
+])('if the request for the fencing token gets no reply, a caller with wait: %d gets %s: %s', async (wait, code) => {
   const { clock, store, acquire } = testEngine();
   store.intercept('renewQuantum', silence);
   const lock = watch(acquire(['a', 'b'], { wait }));
@@ -151,7 +151,7 @@ it.each([
   expect(locks.map(({ state }) => state).sort()).toEqual(['fulfilled', 'rejected']);
 });
 
-it.each([0, 10_000])('a failed attempt keeps nobody from a free key, with wait: %d', async (wait) => {
+it.each([0, 10_000])('a failed attempt does not block others from its free key, with wait: %d', async (wait) => {
   const [one, other] = twoProcesses();
   const { clock } = one;
   await one.occupy('b');

@@ -36,7 +36,7 @@ describe('a nested acquire', () => {
       });
     });
 
-    it('knows the context of a query that only starts when it is awaited', async () => {
+    it('sees the outer lock from a lazy query that only starts when it is awaited', async () => {
       const key = await holding('a', () => {
         const query = { then: (resolve: (key?: string) => void) => resolve(world.engine.current()?.key) };
         return query as unknown as Promise<string | undefined>;
@@ -117,7 +117,7 @@ describe('a nested acquire', () => {
       }
     });
 
-    it('ends with its own release, while the other one keeps the lock', async () => {
+    it('can be released before or after the outer call, which does not affect the other holder', async () => {
       await holding('a', async (outer) => {
         const inner = await world.acquire('a', share);
         await inner.release();

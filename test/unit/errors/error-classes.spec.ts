@@ -5,7 +5,7 @@ import { ERROR_RESPONSES } from '../../../lib/nest/transports/error-responses.js
 const { RedisLockError } = library;
 const CAUSE = new Error('the cause');
 
-/** `surface.json` has the codes. */
+/** One error of each class. Their codes are recorded in `surface.json`. */
 const ERRORS = [
   () => new library.LockNotAcquiredError({ key: 'k', waitedMs: 5, retryAfterMs: 7, cause: CAUSE }),
   () => new library.LockLostError({ key: 'k', reason: 'expired', cause: CAUSE }),
@@ -19,15 +19,15 @@ const ERRORS = [
 ].map((make) => ({ error: make(), name: make().name }));
 
 const classOf = (name: string): any => (library as Record<string, unknown>)[name];
-/** The errors of whose classes this is an instance. */
+/** Returns the names of the error classes of which `error` is an instance. */
 const classesOf = (error: unknown): string[] =>
   ERRORS.map(({ name }) => name).filter((name) => error instanceof classOf(name));
 
 describe.each(ERRORS)('$name', ({ error, name }) => {
-  it('is an instance of its class and of the base, and of no sibling, also if another copy has made it', () => {
+  it('is an instance of its class and of the base, and of no sibling, even from another copy of the package', () => {
     const { code } = classOf(name);
     expect(error).toMatchObject({ name, code, key: 'k' });
-    // An error of another copy has another class, but the same mark.
+    // An error from another copy of the package has a different class, but the same symbol property.
     const foreign = Object.defineProperty(new Error('foreign'), Symbol.for('nestjs-redis-lock:code'), { value: code });
     for (const each of [error, foreign]) {
       expect(each).toBeInstanceOf(RedisLockError);
@@ -46,7 +46,7 @@ describe.each(ERRORS)('$name', ({ error, name }) => {
 });
 
 describe('errors', () => {
-  it('this spec knows all of them', () => {
+  it('are all listed in this spec', () => {
     const exported = Object.keys(library).filter((name) => name.endsWith('Error'));
     expect(exported.sort()).toEqual(['RedisLockError', ...ERRORS.map(({ name }) => name)].sort());
   });
@@ -76,8 +76,8 @@ describe('errors', () => {
     expect(new library.LockNotAcquiredError({ ...taken, leaseMs: Infinity }).message).toMatch(/ Its key has no expiry/);
   });
 
-  /** got, axios-retry, undici, Envoy and so Istio repeat calls after these answers. So do programs that wait for a lock. */
-  it('of lost locks have a response after which no client repeats the call, because the handler has run', () => {
+  /** got, axios-retry, undici, Envoy (and so Istio) retry these statuses, as do clients that wait for a lock. */
+  it('of lost locks map to a status that clients do not retry, because the handler has already run', () => {
     const { status, grpc } = ERROR_RESPONSES.LOCK_LOST;
     expect([408, 409, 413, 425, 429]).not.toContain(status);
     expect(status).toBeLessThan(500);

@@ -25,7 +25,7 @@ const throwing = Object.defineProperty(new Error('other'), 'cause', {
   },
 });
 
-/** `test/docs/error-responses.long.spec.ts` has an `AbortError` of Node. */
+/** `test/docs/error-responses.long.spec.ts` covers a loss that is wrapped in Node's `AbortError`. */
 describe('lockErrorOf()', () => {
   it.each<[string, unknown]>([
     ['the cause of a cause', because(because(loss))],

@@ -13,7 +13,7 @@ const naming = (...names: string[]): unknown => ({
   asymmetricMatch: (text: string) => names.every((name) => text.includes(`"${name}"`)),
 });
 
-describe('an option in the connection', () => {
+describe('an ignored option in the connection', () => {
   it.each<[string, string, unknown]>([
     ['one server', 'connection', { ...node, stray: SECRET }],
     ['a URL', 'connection', `redis://:${SECRET}@${host}?stray=${SECRET}`],
@@ -109,7 +109,7 @@ describe('an option of a cache or a queue', () => {
     for (const remedy of remediesFor(name)) expect(remedy).toMatch(expected);
   });
 
-  it.each(['shared', 'permits', 'signal', 'ticket'])('is not sent to the defaults, which refuse %s', (name) => {
+  it.each(['shared', 'permits', 'signal', 'ticket'])('is not advised for defaults, which refuse %s', (name) => {
     expect(remediesFor(name).join()).not.toContain('defaults');
   });
 
@@ -156,7 +156,7 @@ describe('nothing is ignored in', () => {
   });
 });
 
-describe('an option beside the factory', () => {
+describe('an ignored option of forRootAsync()', () => {
   it.each([
     ['global', 'isGlobal'],
     ['import', 'imports'],

@@ -10,7 +10,7 @@ const resolve = (options: object) => resolveOptions(options);
 const read = (connection: unknown) => (resolve({ connection }).endpoint as RedisEndpoint).read();
 const errorFor = (options: object) => refusalOf(() => resolve(options)).message;
 
-/** A value as it may arrive from a file that nothing has parsed. */
+/** The forms in which a value may arrive from an unparsed env file: with quotes, spaces or a carriage return. */
 const spellingsOf = (text: string): string[] => [text, `"${text}"`, `'${text}'`, ` ${text} `, `"${text}"\r`];
 
 describe('a duration', () => {
@@ -78,13 +78,13 @@ describe('a duration', () => {
   });
 });
 
-it('options without text are not copied', () => {
+it('options that need no conversion are not copied', () => {
   const options = { ttl: 5_000, release: 'sent', metadata: '30s' } as const;
   expect(checkLockOptions(options)).toBe(options);
 });
 
-describe('text in the options of the module', () => {
-  it('means what it says', () => {
+describe('a string in the module options', () => {
+  it('is converted to the type of its option', () => {
     const options = {
       defaults: { ttl: '15000', backendWait: '1s', maxHold: '1h', minHold: '2s', renew: 'FALSE', release: '"Sent"' },
       quantum: { handOvers: '10', ms: '5ms' },
@@ -119,14 +119,14 @@ describe('text in the options of the module', () => {
     expect(errorFor({ [name]: 'undefined' })).toContain(`Option "${name}" is "undefined": pass `);
   });
 
-  it('stays as it is where any character may be meant', () => {
+  it('stays unchanged in usernames, passwords and prefixes, which may contain any character', () => {
     const connection = { host: 'a', username: '"1"', password: ' "true" ', keyPrefix: '"a"' };
     expect(read(connection)).toEqual(connection);
     expect(resolve({ keyPrefix: '"app:"' }).keyPrefix).toBe('"app:"');
   });
 });
 
-describe('text in a connection', () => {
+describe('a string in the connection', () => {
   const TEXT = { host: '"a"\r', port: '"6380"', db: '2\r', tls: 'False', family: '6', enableReadyCheck: 'false' };
   const READ = { host: 'a', port: 6_380, db: 2, tls: false, family: 6, enableReadyCheck: false };
 

@@ -6,7 +6,7 @@ function acquire(): CallSite {
   return CallSite.sample(acquire);
 }
 
-/** test/app/service/no-crash.timed.spec.ts shows that the warning names the right function. */
+/** test/app/service/dropped-locks.timed.spec.ts shows that the dropped-lock warning names the right function. */
 it('recording a call site leaves the length of other stack traces as it was', async () => {
   const { stackTraceLimit } = Error;
 

@@ -48,7 +48,7 @@ describe('RedisLockService', () => {
     expect(result).toBe('result');
   });
 
-  it('inspect() and forceRelease() take the key of any lock that another program can hold', async () => {
+  it('inspect() and forceRelease() accept a key that acquire() would reject, since another program may hold it', async () => {
     const key = `order:${undefined}`;
     const lock = await world.engine.acquire([key], DEFAULT_OPTIONS);
     expect(await locks.inspect(key)).toMatchObject({ key });

@@ -109,7 +109,7 @@ export const DATA_ROWS: readonly Row[] = [
     tables: `create table file (name text, value integer);
       insert into file values ('price', ${NET_PRICE}), ('discount', 0)`,
     module: ({ work, db }) => {
-      // The work happens between the two files.
+      // Reads and writes do their work after the price file and before the discount file.
       const files: Files = {
         async read(name) {
           if (name === 'discount') await work({ resource: 'read' });

@@ -20,7 +20,7 @@ const callersGetTheirReport: Check = (history) =>
     .filter(({ task, result }) => result !== `report of ${idOf(task)}`)
     .map(({ task }) => `task ${task} got a wrong report`);
 
-/** Not every sender retries a 4xx. */
+/** A webhook must not fail with a 4xx status, because some senders do not retry those. */
 const failuresAreRetried: Check = ({ replies }) =>
   replies
     .filter(({ status }) => status >= 400 && status < 500)

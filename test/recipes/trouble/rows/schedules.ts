@@ -40,7 +40,7 @@ function tenantPatterns(): Map<string, string> {
   );
 }
 
-/** The gaps between the first report that met the trouble and the latest report. */
+/** Returns the tenants that got no report, from the first paused report to the latest report. */
 function tenantsWithoutReport({ runs }: History): number[] {
   const tenants = runs.map(({ id }) => Number(id));
   const first = Number(runs.find(({ isPaused }) => isPaused)?.id);

@@ -14,7 +14,7 @@ describe('sharing a key with other processes', () => {
     world = testEngine();
   });
 
-  it('no caller waits for Redis if the time of a quantum ends before its tokens do', async () => {
+  it('no caller waits for Redis if a quantum runs out of time before it runs out of tokens', async () => {
     const sleep = (ms: number) => new Promise<void>((resolve) => world.clock.setTimer(ms, resolve));
     world.store.intercept('renewQuantum', (_, run) => sleep(3).then(run));
 
@@ -113,7 +113,7 @@ describe('the number of fencing tokens that a process reserves', () => {
     expect(tokenCountFor(QUANTUM, 5, 800)).toBe(1_001);
   });
 
-  it('does not grow with a crowd whose callers do not return', () => {
+  it('stays limited for thousands of waiting callers if the last lease used few tokens', () => {
     expect(tokenCountFor(QUANTUM, 5_000, 10)).toBeLessThanOrEqual(128);
   });
 

@@ -16,7 +16,7 @@ describe('owner tokens', () => {
   });
 
   it.each(['plain', 'a:b', 'host:pid:instance:1', ' ', '', 'with space', '{"json":1}'])(
-    'the whole value %p of another program is the owner',
+    'that another program has written, such as %p, are read whole as the owner',
     (value) => {
       expect(parseOwner(value)).toEqual({ owner: value, metadata: undefined });
     },

@@ -71,7 +71,7 @@ describe('extend()', () => {
       const lock = await world.acquire(key, { ttl: TTL, permits });
       loseReplies('a');
       expect(await rejection(lock.extend(ttl))).toMatchObject({ code: 'LOCK_BACKEND', key: 'a' });
-      // Less than the rest of the lease.
+      // The lease has more time left than this.
       await world.clock.advance(TTL / 2);
       expect(lock.isHeld).toBe(true);
       world.store.intercept('renew');
@@ -99,7 +99,7 @@ describe('extend()', () => {
       expect(lock.isHeld).toBe(true);
     });
 
-    it('does not affect the next caller, who has the lease by then', async () => {
+    it('does not affect the next caller, who has taken over the lease meanwhile', async () => {
       const lock = await world.acquire('a', { ttl: TTL });
       const next = world.acquire('a', { ttl: TTL });
       const arrival = deferred();

@@ -20,7 +20,7 @@ describe('the release after a call', () => {
     const lock = await world.acquire(key, { ttl: TTL, release: 'sent', ...options });
     return world.engine.hold(lock, body);
   };
-  /** The state of a promise after all work that needs no time. */
+  /** Returns the state of a promise after all pending work has run, without advancing the clock. */
   const settled = async <T>(work: Promise<T>): Promise<Watched<T>> => {
     const watched = watch(work);
     await world.clock.settle();

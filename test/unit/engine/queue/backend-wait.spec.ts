@@ -5,7 +5,7 @@ import { broken, silence, type Rule } from '../../../support/tapped-store.js';
 import { testEngine, type TestEngine } from '../../../support/test-engine.js';
 import { watch } from '../../../support/watch.js';
 
-/** The state of the store from then on, and for how many ms. */
+/** How the store behaves during one phase of a test, and how long that phase lasts. */
 type Phase = readonly [state: 'fails' | 'silent' | 'works', ms: number];
 
 const RULES: Readonly<Record<Phase[0], Rule | undefined>> = {
@@ -30,7 +30,7 @@ describe('backendWait', () => {
   });
 
   it.each<[string, Partial<AcquireOptions>, isTaken: boolean, readonly Phase[], state: string]>([
-    ['has not ended before its time', { wait: 10_000 }, false, [['fails', 1_999]], 'pending'],
+    ['does not end early', { wait: 10_000 }, false, [['fails', 1_999]], 'pending'],
     ['ends while the store fails', { wait: 10_000 }, false, [['fails', 2_000]], 'LOCK_BACKEND'],
     ['ends while the store is silent', {}, false, [['silent', 2_000]], 'LOCK_BACKEND'],
     ['may be shorter', { wait: Infinity, backendWait: 500 }, false, [['fails', 500]], 'LOCK_BACKEND'],

@@ -37,7 +37,7 @@ describe('callers of one process that want the same key', () => {
     world.store.intercept('acquire');
     await world.occupy();
     expect(await codes()).toEqual(['LOCK_NOT_ACQUIRED', 'LOCK_NOT_ACQUIRED']);
-    // The engine removes values that the silent store may have received some more times.
+    // The silent store may have written the values, so the engine repeats their removal for a few seconds.
     await world.clock.advance(6_000);
     expect(world.clock.pending).toBe(0);
   });

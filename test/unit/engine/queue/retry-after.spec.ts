@@ -2,14 +2,14 @@ import { beforeEach, describe, expect, it } from '@jest/globals';
 import { testEngine, type TestEngine } from '../../../support/test-engine.js';
 import { rejection, watch } from '../../../support/watch.js';
 
-describe('the estimate when to try again', () => {
+describe('retryAfterMs', () => {
   let world: TestEngine;
   let permits: number;
 
   const estimate = async (): Promise<number | undefined> =>
     (await rejection(world.acquire('a', { wait: 0, permits }))).retryAfterMs as number | undefined;
 
-  /** Callers hold the key for these times, one after the other, while the next ones wait. Returns the last lock, which is still held. */
+  /** Lets queued callers hold the key for these times, one after the other. Returns one more lock, still held. */
   async function holds(...lengths: readonly number[]): Promise<{ release(): Promise<unknown> }> {
     const callers = [...lengths, 0].map(() => watch(world.acquire('a', { wait: Infinity, permits })));
     await world.clock.settle();

@@ -47,7 +47,7 @@ describe.each([0, 1, 49, 70])('a caller with wait: %d, and a round trip of 50 ms
     expect(next.value?.isContinued).toBe(true);
   });
 
-  it('learns that a key is taken as soon as the reply is there and its time is up', async () => {
+  it('learns that a key is taken as soon as the reply has arrived and its wait is over', async () => {
     await world.occupy();
     const lock = watch(world.acquire('a', { wait }));
     await world.clock.advance(Math.max(wait, ROUND_TRIP_MS));

@@ -7,10 +7,10 @@ import { watch, type Watched } from '../../../support/watch.js';
 
 const READER: Partial<AcquireOptions> = { permits: Infinity };
 const ONCE: Partial<AcquireOptions> = { wait: 0 };
-/** How long a command or its reply takes. */
+/** The one-way network latency. */
 const WAY_MS = 20;
 
-describe('a caller is only rejected if there was no room since its call:', () => {
+describe('simultaneous calls for one key:', () => {
   let one: TestEngine;
   let other: TestEngine;
 
@@ -41,7 +41,7 @@ describe('a caller is only rejected if there was no room since its call:', () =>
     ['a plain lock', {}],
     ['a reader', READER],
     ['one of two permits', { permits: 2 }],
-  ])('a reply that is older than the call does not count (%s)', async (_, options) => {
+  ])('a caller is not rejected because of a reply that is older than its call (%s)', async (_, options) => {
     const lock = await other.acquire('a');
     moveAway(one.store);
     const [first] = calls(1, { ...options, ...ONCE });

@@ -78,7 +78,7 @@ describe('a caller that waits for a key', () => {
     expect(await other.store.inner.inspect('a')).toMatchObject({ processes: 0 });
   });
 
-  it('leaves a queue in which it no longer waits when it is woken, because a late command may have put it there', async () => {
+  it('leaves the queue again if it is woken after giving up, because a late command may have queued it', async () => {
     await world.occupy();
     const waiter = watch(world.acquire('a', { wait: 100 }));
     await world.clock.advance(100);

@@ -4,14 +4,14 @@ import { Arrival } from '../../../../lib/engine/scope/arrival.js';
 
 afterEach(() => void jest.useRealTimers());
 
-/** Lets a message arrive that reaches its lock after `steps` microtasks. */
+/** Simulates an incoming message whose handler asks for its lock after `steps` microtasks. */
 async function deliver(steps: number, acquire: () => Promise<unknown>, Type = Arrival): Promise<unknown> {
   const arrival = new Type();
   for (let step = 0; step < steps; step += 1) await Promise.resolve();
   return arrival.isBehindOthers ? arrival.holdBack(acquire) : acquire();
 }
 
-it('messages that arrive in ticks of their own acquire in order, and before the next I/O', async () => {
+it('messages that arrive in separate ticks acquire in order, and before the next I/O', async () => {
   const order: unknown[] = [];
   const deliverInTick = (id: number, steps: number): void =>
     process.nextTick(() => void deliver(steps, async () => order.push(id)));

@@ -47,7 +47,7 @@ describe('Cleaner and LeaseReleaser', () => {
     expect(store.of('release')).toHaveLength(MAX_REMOVALS);
   });
 
-  it('removes at most 10,000 values that are in doubt again', async () => {
+  it('repeats the removal of at most 10,000 values that are in doubt', async () => {
     for (let count = 0; count < MAX_REMOVALS + 50; count += 1) {
       cleaner.markInDoubt(`value-${count}`);
       if (count % MAX_REMOVALS === 0) await clock.settle();
@@ -79,21 +79,21 @@ describe('Cleaner and LeaseReleaser', () => {
     expect(store.of('release')).toHaveLength(1);
   });
 
-  it('leaves the queue once, because the process may be in it again when a value in doubt is removed again', async () => {
+  it('leaves the queue only with the first removal of a value, because the process may queue again later', async () => {
     cleaner.markInDoubt('mine');
     cleaner.remove({ ...mine, isQueued: true });
     await clock.advance(5_000);
     expect(store.calls.map(({ method }) => method)).toEqual(['leaveQueue', 'release', 'release']);
   });
 
-  it('puts a ticket back, with the time that it had', async () => {
+  it('restores the value of a ticket in its key, with the original expiry', async () => {
     await store.inner.acquire({ ...mine, tokens: 1 });
     cleaner.remove({ ...mine, ticketToRestore: { value: 'ticket', expiresAt: clock.now() + 5_000 } });
     await clock.settle();
     expect(await store.inner.inspect('a')).toMatchObject({ value: 'ticket', ttl: 5_000 });
   });
 
-  it('also repeats a release after a failover that the old master confirmed late', async () => {
+  it('repeats a release after a failover, even if the old master only confirmed it on a retry', async () => {
     await rejection(releaser.release(leaseWhoseReleaseFails()));
     await clock.settle();
     store.calls.length = 0;
@@ -111,7 +111,7 @@ describe('Cleaner and LeaseReleaser', () => {
     expect(store.of('release')).toHaveLength(removals);
   });
 
-  it('does not let a late command keep a lock that was handed off for longer than its ticket', async () => {
+  it('does not let a late command keep a handed-off lock beyond the expiry of its ticket', async () => {
     cleaner.markInDoubt('mine');
     releaser.handOff(leaseWith(), 2_000);
     await clock.advance(5_000);
@@ -131,7 +131,7 @@ describe('Cleaner and LeaseReleaser', () => {
     expect(store.of('release')[1]).toMatchObject({ ms: 59_000 });
   });
 
-  it('treats a value that stays in its key as in doubt if its release was not confirmed', async () => {
+  it('sends an unconfirmed release with a minHold twice more, each time with the time that is left', async () => {
     await rejection(releaser.release(leaseWhoseReleaseFails(), 60_000));
     await clock.advance(5_000);
     expect(store.of('release').map(({ ms }) => ms)).toEqual([60_000, 59_000, 55_000]);

@@ -13,7 +13,7 @@ describe('a time limit for Redis', () => {
     return { clock, reply, result: watch(withTimeout(clock, LIMIT_MS, reply.promise)) };
   };
 
-  it('accepts a reply that is unread when it ends', async () => {
+  it('accepts a reply that has arrived but is still unread when the time is up', async () => {
     const { clock, reply, result } = start();
     await clock.advance(LIMIT_MS - 1);
 

@@ -66,7 +66,7 @@ describe('SingleTimerClock', () => {
     );
   });
 
-  it('needs one timer of Node for all timers', () => {
+  it('uses one Node timer for all its timers', () => {
     const timers = Array.from({ length: 1_000 }, (_, index) => timerIn(1_000 - index, () => undefined));
     expect(jest.getTimerCount()).toBe(1);
     timers.forEach((timer) => clock.clearTimer(timer));
@@ -86,7 +86,7 @@ describe('SingleTimerClock', () => {
     }
   });
 
-  it('fires a timer that was due while the machine was suspended within a second after that', () => {
+  it('fires a timer that became due while the machine was suspended within a second of resuming', () => {
     const callback = jest.fn();
     timerIn(8_000, callback);
     jest.advanceTimersByTime(500);
@@ -157,7 +157,7 @@ describe('SingleTimerClock', () => {
 
 it('a cleared timer does not keep its caller in memory until the next full garbage collection', async () => {
   const program = new URL('../../../support/cleared-timers.ts', import.meta.url).pathname;
-  // With little room for young objects, V8 soon moves those that survive to the old ones.
+  // With a small young generation, V8 soon promotes surviving objects to the old generation.
   const args = ['--max-semi-space-size=1', '--min-semi-space-size=1', ...WITH_TYPESCRIPT, program];
   const { printed } = startProgram('cleared-timers.ts', args, {});
   expect(Number(await printed(/(?<=kept )\d+(?= bytes)/u))).toBeLessThan(50);
@@ -170,7 +170,7 @@ describe.each<[string, () => Clock]>([
   /** Node only lists timers that keep the process alive. */
   const keepers = (): number => process.getActiveResourcesInfo().filter((name) => name === 'Timeout').length;
 
-  it('accepts a longer delay than a timer of Node', () => {
+  it('accepts a delay beyond the limit of Node timers', () => {
     jest.useFakeTimers();
     const callback = jest.fn();
     open().setTimer(Infinity, callback, 'process');

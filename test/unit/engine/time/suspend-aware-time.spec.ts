@@ -50,7 +50,7 @@ describe('SuspendAwareTime', () => {
     },
   );
 
-  it('knows how much of it may come from a clock that was set forward', () => {
+  it('reports in jumpedMs how much of its time may come from a wall clock that was set forward', () => {
     jest.advanceTimersByTime(100);
     for (const step of [60_000, -90_000, 70, 30]) {
       setWallClock(step);

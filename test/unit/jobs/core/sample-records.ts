@@ -40,7 +40,7 @@ export function tickAt(due: number, schedule: Schedule = HOURLY): Tick {
   return { due, calledAt: due, schedule };
 }
 
-/** `now` is by the clock of the replica, which is ahead of that of Redis by `clockSkewMs`. */
+/** `now` is on the replica's clock, which is `clockSkewMs` ahead of the Redis clock. */
 export function viewOf(record: JobRecord, now = T, clockSkewMs = 0): RecordView {
   return { record, redisNow: now - clockSkewMs, clockSkewMs };
 }

@@ -91,7 +91,7 @@ function expectTicksAt({ job }: Pick<Replica, 'job'>, ticks: readonly number[], 
 }
 
 export function describeTicksOf(version: typeof CronJob, effort: 'quick' | 'thorough'): void {
-  /** `minutes` count from the change. They are the starts of searches, and the first one is that of a second replica. */
+  /** Searches for ticks at each of these `minutes` after the clock change. A second replica starts at the first. */
   function expectNight(timeZone: ZoneName, direction: Direction, pattern: string, minutes: readonly number[]): void {
     const change = Date.parse(CHANGES[timeZone][direction]);
     const times = minutes.map((minute) => change + minute * MINUTE);
@@ -152,7 +152,7 @@ export function describeTicksOf(version: typeof CronJob, effort: 'quick' | 'thor
     });
   });
 
-  // Each case has a pattern of its own, so that no earlier reply is reused.
+  // Each case has a pattern of its own, so that no cached result is reused.
   it.each<[ZoneName, string, string, number]>([
     ['Australia/Lord_Howe', '41 1 * * *', 'winter', 2 * HOUR],
     ['Australia/Lord_Howe', '42 1 * * *', 'summer', 2 * HOUR],

@@ -55,11 +55,11 @@ describe('the due time of a firing is the time that cron has planned', () => {
     ['Europe/Berlin', 'ends', '2027-10-31T01:00:00Z'],
     ['America/New_York', 'begins', '2027-03-14T07:00:00Z'],
     ['America/New_York', 'ends', '2027-11-07T06:00:00Z'],
-    // Its clocks move by half an hour.
+    // On Lord Howe Island, the clocks move by half an hour.
     ['Australia/Lord_Howe', 'begins', '2027-10-02T15:30:00Z'],
     ['Australia/Lord_Howe', 'ends', '2027-04-03T15:00:00Z'],
   ])('in %s, when summer time %s', (timeZone, _, change) => {
-    // The daily ones name times of day that are left out, or that occur twice.
+    // The daily patterns name times that the clock change skips or repeats.
     it.each(['*/20 * * * *', '0 * * * *', '30 1 * * *', '0 2 * * *', '15 2 * * *'])('with %s', (pattern) => {
       const watched = new WatchedJob(pattern, { timeZone }, Date.parse(change) - 2 * HOUR - 1);
 
@@ -141,8 +141,8 @@ it('fireOnTick() is not a tick, before or after a firing', async () => {
   expect(watched.computed).toEqual(['none', iso(NOON + HOUR), 'none']);
 });
 
-it(`lastBetween() finds the tick at which stepping forward ends (SEED=${SEED})`, () => {
-  // Each with a span that has a few ticks.
+it(`lastBetween() finds the same tick as stepping through all ticks (SEED=${SEED})`, () => {
+  // Each pattern comes with a time span that contains a few of its ticks.
   const patterns = fc.constantFrom<[string, number]>(
     ['* * * * * *', 10_000],
     ['0,1,2,59 * * * * *', 3 * MINUTE],
@@ -153,7 +153,7 @@ it(`lastBetween() finds the tick at which stepping forward ends (SEED=${SEED})`,
   );
   const zones = fc.constantFrom<Zone>({ timeZone: 'UTC' }, { timeZone: 'Asia/Kathmandu' }, { utcOffset: -210 });
   const permille = fc.integer({ min: 0, max: 1_000 });
-  // Most faults are at the bounds, so these are moved onto a tick, or beside it.
+  // Most bugs are at the bounds of the range, so move the bounds onto a tick, or 1 ms beside it.
   const nudge = fc.constantFrom(undefined, -1, 0, 1);
   const bounds = fc.record({ start: fc.integer({ min: 0, max: 365 * DAY }), length: permille, from: nudge, to: nudge });
 

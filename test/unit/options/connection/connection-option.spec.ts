@@ -16,7 +16,7 @@ const SENTINEL = { name: 'main', sentinelRootNodes: [{ host: 'h', port: 1 }] };
 const resolve = (connection: unknown) => endpointOf({ connection: connection as string });
 const optionsOf = (connection: unknown) => (resolve(connection) as RedisEndpoint).read();
 
-describe('the option connection', () => {
+describe('the connection option', () => {
   it('accepts undefined options if there is a host or a port', () => {
     for (const connection of [
       { host: 'h', password: undefined, path: undefined },
@@ -37,7 +37,7 @@ describe('the option connection', () => {
       (options) => (options.socket = { host: 'other', port: 2 }),
     ],
   ])(
-    'copies the options of a client of %s once, as it changes some for itself, and reads its login',
+    'keeps the first address of a client of %s, which may change it later, but reads its current login',
     (_, make, move) => {
       const client = make();
       const endpoint = resolve(client) as RedisEndpoint;
@@ -100,7 +100,7 @@ describe('the option connection', () => {
     client.disconnect();
   });
 
-  // With most of these, ioredis would connect to localhost.
+  // With most of these values, ioredis would silently connect to localhost.
   it.each([
     ['null', null, /redis:\/\/ URL/],
     ["'memory:' with more text", 'memory:stock', /'memory:' with text after it/],

@@ -9,7 +9,7 @@ const locate = (connection: unknown) => locationOf(endpointOf({ connection } as 
 const urlOf = (host: string): string => `rediss://secret-user:secret@${host}`;
 const sentinels = [{ host: 'a.example' }, { host: 'b.example' }];
 
-describe('where the locks are', () => {
+describe('the location of the locks', () => {
   it.each<[string, unknown, RegExp]>([
     ['a URL', urlOf('a.example:6380'), /^a\.example:6380$/u],
     ['a password in the query', 'redis://a.example?password=secret', /^a\.example:6379$/u],

@@ -5,7 +5,7 @@ import { refusalOf } from '../../../support/refusal.js';
 
 const SECRET = 'hunter2';
 
-/** A variable in a text, not replaced by its value. */
+/** Returns `${name}`, as it appears in a config file whose variables were not expanded. */
 const variable = (name: string): string => `\${${name}}`;
 
 const read = (connection: unknown): RedisOptions => {
@@ -80,7 +80,7 @@ describe('the address of Redis', () => {
     './redis.sock',
     '~/redis.sock',
     'run/redis.sock',
-  ])('of a Unix socket is its path alone, which the error for %j says', (connection) => {
+  ])('of a Unix socket must be a plain path, as the error for %j explains', (connection) => {
     expect(refusalOf(() => read(connection)).message).toContain("as in '/run/redis.sock'");
     expect(read('/run/redis.sock')).toEqual({ path: '/run/redis.sock' });
   });
@@ -90,7 +90,7 @@ describe('the address of Redis', () => {
     ['redis-cluster://host:6379', 'pass { cluster: ['],
     ['host1:6379,host2:6379', 'pass { cluster: ['],
     ['redis://host1:6379,redis://host2:6379', 'or an array of independent servers'],
-  ])('cannot be that of several servers: for %j, the error says what to pass', (connection, remedy) => {
+  ])('cannot name several servers: for %j, the error says what to pass', (connection, remedy) => {
     expect(refusalOf(() => read(connection)).message).toContain(remedy);
   });
 

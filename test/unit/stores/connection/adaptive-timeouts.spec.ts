@@ -30,7 +30,7 @@ describe('the default command timeout', () => {
   });
 
   it.each([1, 1_000])(
-    'comes back with the next reply after a minute-long pause has delayed %d commands',
+    'returns to normal with the next reply after a minute-long pause has delayed %d commands',
     (commands) => {
       exchange(60_000, commands);
       exchange(1);
@@ -44,7 +44,7 @@ describe('the default command timeout', () => {
     expect(timeouts.commandTimeout).toBeGreaterThan(2_000);
   });
 
-  it('keeps ahead of a burst that the server works off in 5 s, and comes back with the next reply', () => {
+  it('keeps ahead of a burst that the server works off in 5 s, and returns to normal with the next reply', () => {
     for (let ms = 5; ms <= 5_000; ms += 5) {
       expect(timeouts.commandTimeout).toBeGreaterThan(ms);
       timeouts.recordRoundTrip(ms, now + ms);
@@ -54,7 +54,7 @@ describe('the default command timeout', () => {
     expect(timeouts.commandTimeout).toBe(COMMAND_TIMEOUT_MS);
   });
 
-  it('stays below the default wait behind a queue that fills whatever time it gets', () => {
+  it('stays below the default wait, even if each round trip takes 90 % of the current timeout', () => {
     for (let round = 0; round < 100; round += 1) exchange(0.9 * timeouts.commandTimeout, 100);
     expect(timeouts.commandTimeout).toBeLessThan(DEFAULT_OPTIONS.wait);
   });

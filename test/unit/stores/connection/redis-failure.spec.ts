@@ -47,7 +47,7 @@ describe('toStoreFailure', () => {
     expect(toStoreFailure(reply(message))).toMatchObject({
       transient: true,
       applied: 'unknown',
-      // Without the additions of servers to errors in scripts.
+      // The message lacks the script name and line number that servers add to errors in scripts.
       message: message
         .replace(/^.*user_script: ?\d+: |^(?=-)| script: a0b1.*$/g, '')
         .replace(/^-/, '')
@@ -69,7 +69,7 @@ describe('toStoreFailure', () => {
       'ERR Error running script (call to f_a0b1): @user_script:12: WRONGTYPE Operation against a key holding the wrong kind of value ',
       /another type.*choose another key/,
     ],
-    // Valkey 9.1. The line differs between scripts, and would make each of them a reason of its own in the log.
+    // Valkey 9.1 adds this line number. It differs between scripts, so the log would count each as a new reason.
     ['OOM command not allowed. script: on @user_script:98.', /^OOM command not allowed\.$/],
     ['NOPERM No permissions to access database', /^NOPERM No permissions to access database$/],
     // The address may lead to the master of this key by the next attempt.

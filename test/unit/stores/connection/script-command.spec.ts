@@ -9,7 +9,7 @@ import { readLuaScripts } from '../../../package/surface/lua-scripts.js';
 
 const SKIPPING: readonly Script[] = [INSPECT, RELEASE, RENEW];
 
-/** These include `RENEW_QUANTUM`, which has the name of `RENEW` but issues fencing tokens. */
+/** The scripts that wait for the check. `RENEW_QUANTUM` has the same name as `RENEW`, but issues fencing tokens. */
 const waiting = ((await readLuaScripts()) as readonly Script[]).filter((script) => !SKIPPING.includes(script));
 
 function commandFor(script: Script): Promise<Command> {

@@ -56,14 +56,14 @@ describe('commands of different ticks that may linger', () => {
     expect(sizes).toEqual([2]);
   });
 
-  it('leave with a command that may not', async () => {
+  it('are written together with a command that may not linger', async () => {
     const { sizes, send } = await sendThree();
     send();
     await nextTick();
     expect(sizes).toEqual([3]);
   });
 
-  it('leave when a reply arrives', async () => {
+  it('are written when a reply arrives', async () => {
     const { sizes, batches } = await sendThree();
     batches.onReply();
     expect(sizes).toEqual([2]);

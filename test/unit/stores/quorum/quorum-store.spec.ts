@@ -10,7 +10,7 @@ import { rejection, watch } from '../../../support/watch.js';
 const TTL = 10_000;
 const random = randomFrom(SEED);
 
-/** What neither `stores/lock-store.ts` nor the simulated quorums show. */
+/** The cases that neither `test/stores/lock-store.ts` nor the quorum simulation covers. */
 describe('QuorumStore', () => {
   let clock: FakeClock;
   let nodes: [TappedStore, TappedStore, TappedStore];
@@ -215,7 +215,7 @@ describe('QuorumStore', () => {
     expect(await token('b', make())).toBeGreaterThan(fencingToken + 7);
   });
 
-  it('a majority decides about another quantum, and a frozen server cannot delay that', async () => {
+  it('renewQuantum() does not wait for a frozen server if the others have no majority for another quantum', async () => {
     await token();
     await nodes[1].inner.forceRelease('k');
     nodes[2].intercept('inspect', silence);
@@ -239,7 +239,7 @@ describe('QuorumStore', () => {
     expect(await store.renew('k', 'a', TTL)).toBe('renewed');
   });
 
-  it('a process that has the key leaves the queue on the minority', async () => {
+  it('a process that has acquired the key leaves the queue on the servers that had refused it', async () => {
     await occupy(nodes[1]);
     await store.acquireOrQueue({ ...request(), nextPollInMs: undefined });
     await clock.settle();

@@ -6,7 +6,7 @@ import { readFragments, type Fragment } from './read-fragments.js';
 /** A Lua expression that adds no name to those of the fragment. */
 const ANY = 'ARGV[1]';
 
-/** The arguments for each fragment that is a function. Where it has a choice, they select the text with all names. */
+/** Arguments for the fragments that are functions. They select the variant that uses all of the fragment's names. */
 const ARGUMENTS: Readonly<Record<string, readonly unknown[]>> = {
   compareWithLongest: [ANY],
   failIfReadOnly: [ANY],
@@ -43,7 +43,7 @@ describe('a script', () => {
   });
 });
 
-describe('the search for names', () => {
+describe('namesInLua()', () => {
   it.each([
     ['clock[1] * 1000', { reads: ['clock'] }],
     ["redis.call('GET', KEYS[1]) -- key", {}],

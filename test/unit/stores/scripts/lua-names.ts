@@ -7,7 +7,7 @@ export interface LuaNames {
   readonly assigns: readonly string[];
 }
 
-/** What Lua and Redis provide, as far as the scripts use it. */
+/** The globals of Lua and Redis that the scripts use. */
 const BUILT_INS = new Set(['ARGV', 'KEYS', 'ipairs', 'math', 'pcall', 'redis', 'string', 'table', 'tonumber', 'type']);
 
 /** Finds the names in Lua statements, or in one expression. Throws if the text is neither. */

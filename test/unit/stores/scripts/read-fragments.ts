@@ -8,7 +8,7 @@ export interface Fragment {
   readonly name: string;
   /** The Lua, or the function that returns it. */
   readonly value: string | ((...args: readonly unknown[]) => string);
-  /** What the tags of its comment say. */
+  /** The names in the fragment's `@reads`, `@defines` and `@assigns` tags. */
   readonly declared: LuaNames;
 }
 

@@ -38,7 +38,7 @@ describe('a replica that starts', () => {
     ['does not go back to a tick that a faster clock has run', {}, endedBy('succeeded'), T - 1, 'nothing'],
     ['catches up on the latest tick', CATCH_UP, UNMET, T + HOUR + MINUTE, { call: T + HOUR }],
     ['leaves a tick to slower clocks within minHold', {}, UNMET, T + 1_000, { wait: T + MINUTE }],
-    ['reports missed ticks after that', {}, UNMET, T + HOUR + MINUTE, { next: T + 2 * HOUR, reports: down(T) }],
+    ['reports missed ticks after minHold', {}, UNMET, T + HOUR + MINUTE, { next: T + 2 * HOUR, reports: down(T) }],
     ['reports a tick after catchUp', CATCH_UP, UNMET, T + 40 * MINUTE, { next: T + HOUR, reports: down(T) }],
     ['waits as a standby for a run that may be repeated', REPEAT, endedBy(undefined), T + MINUTE, { call: T }],
     ['waits for any other run, which may have crashed', {}, endedBy(undefined), T + MINUTE, 'wait for the run'],

@@ -20,7 +20,7 @@ import {
 
 const TAKEN = new Error('The lock is taken.');
 
-/** By default, the claimant of the tick `T` at that very time, without the lock of the job. */
+/** The default call: it has claimed the tick `T` right on time, and does not hold the job's lock yet. */
 const CALL: CallState = {
   tick: tickAt(T),
   now: T,
@@ -63,18 +63,18 @@ describe('"Run again"', () => {
   it.each(
     table([
       ['runs a tick that has failed', {}, endedBy('failed'), locked, 'start'],
-      ['does so after a later tick', {}, later, locked, 'start'],
-      ['does so after an earlier success', {}, { ...endedBy('failed'), receipts: [`done ${T}`] }, locked, 'start'],
+      ['runs a tick after a later one has run', {}, later, locked, 'start'],
+      ['reruns a success that then failed', {}, { ...endedBy('failed'), receipts: [`done ${T}`] }, locked, 'start'],
       ['only decides under the lock', {}, endedBy('succeeded'), again, 'lock'],
       ['leaves a tick that has succeeded', {}, endedBy('succeeded'), locked, 'leave: elsewhere'],
       [
-        'does so after another manual call',
+        'leaves a tick that has succeeded, even after another manual call',
         {},
         { ...endedBy('succeeded'), run: later.run },
         locked,
         'leave: elsewhere',
       ],
-      ['does so by its receipt', {}, { ...later, receipts: [`done ${T}`] }, locked, 'leave: elsewhere'],
+      ['leaves a tick that has a receipt', {}, { ...later, receipts: [`done ${T}`] }, locked, 'leave: elsewhere'],
     ]),
   )('%s', (_, row) => check(...row));
 });
@@ -102,7 +102,7 @@ describe('a tick after the watermark', () => {
       ['is not late within catchUp', CATCH_UP, UNMET, { ...LOCKED, now: T + 20 * MINUTE }, 'start'],
       ['is tried by its claimant during a shutdown', {}, UNMET, { ...LOCKED, isClosing: true }, 'start'],
       [
-        'is left by another replica during one',
+        'is left by any other replica during a shutdown',
         CATCH_UP,
         UNMET,
         { isClosing: true, isClaimant: false },
@@ -134,7 +134,7 @@ describe('a tick that is far ahead of Redis', () => {
   )('%s', (_, row) => check(...row));
 });
 
-describe('a tick whose time is over by a clock that is far ahead of Redis', () => {
+describe('a tick that looks too late to a replica whose clock is far ahead of Redis', () => {
   const byWrongClock = { ...UNMET, calledAt: T - 3 * HOUR };
   const later = { now: T + 2 * HOUR };
 
@@ -195,9 +195,9 @@ describe('a tick before the watermark', () => {
       ['runs if it is a Date', {}, later, { ...date, ...LOCKED }, 'start'],
       ['waits only once for the lock', {}, later, { ...date, ...TIMED_OUT }, 'leave: overlap'],
       ['does not run a Date that has started', {}, { ...later, begun: [T + 1_000, T] }, date, 'leave: elsewhere'],
-      ['calls a Date late with catchUp', CATCH_UP, later, date, 'leave: late'],
-      ['calls a Date late without its key', {}, later, { ...date, isClaimant: false }, 'leave: late'],
-      ['calls a Date late if its key may have expired in Redis', {}, later, date, 'leave: late', -2 * MINUTE],
+      ['treats a Date as late with catchUp', CATCH_UP, later, date, 'leave: late'],
+      ['treats a Date as late without its key', {}, later, { ...date, isClaimant: false }, 'leave: late'],
+      ['treats a Date as late if its key may have expired', {}, later, date, 'leave: late', -2 * MINUTE],
     ]),
   )('%s', (_, row) => check(...row));
 });

@@ -31,7 +31,7 @@ describe('a success', () => {
     ['that follows a manual run of its tick is remembered', { followsSameTick: true }, true, true],
     ['that is recorded late is remembered', {}, false, true],
     ['of an ordinary tick needs no receipt', {}, true, false],
-    ['is needed for a receipt', { manual, ending: 'failed' }, true, false],
+    ['is not remembered for a run that has failed', { manual, ending: 'failed' }, true, false],
   ])('%s', (_, end, holdsLock, isRemembered) => {
     expect(hasSucceeded(rememberSuccess(later, { ...success, ...end }, holdsLock), T)).toBe(isRemembered);
   });
@@ -92,8 +92,8 @@ describe('the end of a run', () => {
   it.each<[string, JobRecord, RunEnd, Ending, state: string, reports: number]>([
     ['is recorded', RUNNING, succeeded, 'succeeded', 'succeeded', 0],
     ['reports an interruption', RUNNING, shutDown, 'shut down', 'interrupted', 1],
-    ['does not report it twice, but corrects it', afterRun(T, 'crashed'), shutDown, 'shut down', 'interrupted', 0],
-    ['corrects a crash that was none', afterRun(T, 'crashed'), succeeded, 'succeeded', 'succeeded', 0],
+    ['corrects a reported crash silently', afterRun(T, 'crashed'), shutDown, 'shut down', 'interrupted', 0],
+    ['corrects a crash to a success', afterRun(T, 'crashed'), succeeded, 'succeeded', 'succeeded', 0],
     ['leaves a later manual call alone', afterManualCall, shutDown, 'shut down', 'running', 0],
     ['leaves a later tick alone', afterRun(hours(1), 'failed'), shutDown, 'failed', 'failed', 0],
     ['stays "stopped"', stopRun(RUNNING)!.record, crashOf(RUN), 'stopped', 'interrupted', 1],

@@ -27,8 +27,8 @@ describe('the watermark', () => {
       { ...tickAt(hours(1), TIMER), calledAt: hours(3) },
       undefined,
     ],
-    ['reports what came after that', DONE, tickAt(hours(3)), hours(2), { from: hours(1), to: hours(1) }],
-    ['reports what came before that', DONE, tickAt(hours(3)), hours(1), { from: hours(2), to: hours(2) }],
+    ['reports ticks after a reported one', DONE, tickAt(hours(3)), hours(2), { from: hours(1), to: hours(1) }],
+    ['reports ticks before a reported one', DONE, tickAt(hours(3)), hours(1), { from: hours(2), to: hours(2) }],
   ])('%s', (...[, record, tick, firstMissed, reportedHere]) => {
     const recordUpdate = advanceWatermark(JOB, { ...viewOf(record, tick.due), reportedHere }, tick);
 
@@ -36,7 +36,7 @@ describe('the watermark', () => {
     expect(recordUpdate.record).toMatchObject({ watermark: tick.due, progress: undefined });
   });
 
-  it('of a timer has the times of Redis', () => {
+  it('of a timer is stored by the Redis clock', () => {
     const { record } = advanceWatermark(JOB, viewOf(DONE, hours(2), 5_000), tickAt(hours(2), TIMER));
     expect(record).toMatchObject({ calledAt: hours(2) - 5_000, next: hours(3) - 5_000 });
   });

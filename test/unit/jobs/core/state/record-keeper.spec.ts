@@ -17,7 +17,7 @@ it("a holder's next write outranks its refused one", async () => {
   const job = jobWith();
   await using lock = await engine.acquire([job.name], job.lock);
 
-  // A writer without the lock is faster.
+  // Another replica writes the record first, without the lock.
   const running = afterRun(T, undefined);
   const stored = await records.tryReplace(job.name, running);
   const write = jest.spyOn(store, 'write');
