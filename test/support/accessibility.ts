@@ -1,10 +1,10 @@
 import axe from 'axe-core';
 import type { Page } from 'playwright-core';
 
-/** The rules that depend on colours. One colour scheme is enough for all others. */
-const RULES_OF_COLOUR = ['color-contrast', 'link-in-text-block'];
+/** The axe rules that depend on colours. Only these need to be checked again in the dark colour scheme. */
+const COLOUR_RULES = ['color-contrast', 'link-in-text-block'];
 
-/** Returns the elements that are not accessible, with the rules of axe that they break. */
+/** Returns the page's accessibility violations, each as the axe rule and the element that breaks it. */
 export async function violations(page: Page, rules?: readonly string[]): Promise<string[]> {
   await page.evaluate(axe.source);
   const options = rules === undefined ? {} : { runOnly: rules };
@@ -16,5 +16,5 @@ export async function violationsInBothColours(page: Page): Promise<string[]> {
   await page.emulateMedia({ colorScheme: 'light' });
   const found = await violations(page);
   await page.emulateMedia({ colorScheme: 'dark' });
-  return [...found, ...(await violations(page, RULES_OF_COLOUR))];
+  return [...found, ...(await violations(page, COLOUR_RULES))];
 }

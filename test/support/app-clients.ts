@@ -5,7 +5,7 @@ import { createClient as createClient5 } from 'redis5';
 import type { ClientFactory } from '../../lib/stores/connection/client-factory.js';
 import { clientsLike } from './clients-like.js';
 
-/** The clients that a store derives from an app's client, by library and version. The app's client never connects. */
+/** For each client library, a factory that copies an app client's settings. The app client itself never connects. */
 export const APP_CLIENTS: Record<string, (url: string) => ClientFactory> = {
   'ioredis 6': (url) => clientsLike(new Redis(url, { lazyConnect: true })),
   'ioredis 5': (url) => clientsLike(new Redis5(url, { lazyConnect: true })),

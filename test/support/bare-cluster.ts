@@ -4,12 +4,9 @@ import { startRedis, type RedisServer } from './redis-server.js';
 
 const SLOTS = Array.from({ length: 16_384 }, (_, slot) => slot);
 
-/**
- * Starts a Cluster of one server, which has all slots. Also works with Redis 6.2. `args`: for the server; `port`:
- * default a free one.
- */
+/** Starts a Cluster of one server that owns all slots. Also works on Redis 6.2. `args` go to the server. */
 export async function startBareCluster(args: readonly string[] = [], port?: number): Promise<RedisServer> {
-  // The server does not know its own address, because no other node has reported it.
+  // A lone node cannot learn its own address from other nodes, so pass it explicitly.
   const cluster = ['--cluster-enabled', 'yes', '--cluster-announce-ip', '127.0.0.1'];
   const server = await startRedis({ args: [...cluster, ...args], ...(port !== undefined && { port }) });
   await server.command('CLUSTER', 'ADDSLOTS', ...SLOTS);

@@ -1,4 +1,4 @@
-/** Nothing else in this process runs for this long. Uses no processor time, which other processes may need. */
+/** Blocks the event loop for `ms`. Sleeps instead of spinning, to leave the CPU to other processes. */
 export function blockEventLoop(ms: number): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
 }

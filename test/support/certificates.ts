@@ -6,7 +6,7 @@ import { cleanUp } from './clean-up.js';
 import { findExecutable } from './find-executable.js';
 import { requireProgram, type Program } from './require-program.js';
 
-/** Makes certificates for servers and clients, because Node cannot sign any. */
+/** OpenSSL creates the test certificates, because Node cannot sign certificates. */
 const OPENSSL_PROGRAM: Program = {
   what: 'OpenSSL (openssl)',
   find: () => findExecutable('OPENSSL_BIN', 'openssl'),
@@ -23,14 +23,14 @@ export interface Certificate {
 /** A private certificate authority, and the certificates that it has signed. */
 export interface Certificates {
   readonly ca: Certificate;
-  /** For 127.0.0.1. */
+  /** A server certificate that is valid for 127.0.0.1. */
   readonly server: Certificate;
-  /** For two names, one of which is `localhost`, and for no address. */
+  /** A server certificate that is valid for `localhost` and `redis.example`, but not for any IP address. */
   readonly elsewhere: Certificate;
   readonly client: Certificate;
 }
 
-/** In a folder of their own. */
+/** Creates the certificates in a temporary folder, which is deleted after the test. */
 export function makeCertificates(): Certificates {
   const openssl = requireProgram(OPENSSL_PROGRAM);
   const folder = mkdtempSync(join(tmpdir(), 'certificates-'));
@@ -61,12 +61,12 @@ export function makeCertificates(): Certificates {
   };
 }
 
-/** What a client is given of them. */
+/** Reads a certificate and its key, for use as a client's TLS options. */
 export function contentOf({ cert, key }: Certificate): { readonly cert: Buffer; readonly key: Buffer } {
   return { cert: readFileSync(cert), key: readFileSync(key) };
 }
 
-/** Arguments of a server that speaks TLS at `port`, with this certificate. */
+/** The command-line arguments that make a Redis server accept TLS on `port`, with the given certificate. */
 export function tlsArgs(port: number, certificates: Certificates, { cert, key } = certificates.server): string[] {
   const files = ['--tls-cert-file', cert, '--tls-key-file', key, '--tls-ca-cert-file', certificates.ca.cert];
   return ['--tls-port', `${port}`, ...files];

@@ -1,7 +1,7 @@
 import { deferred, type Deferred } from './deferred.js';
 import { eventually } from './eventually.js';
 
-/** A place in the code under test where each visitor is counted, and waits until the test lets it continue. */
+/** A barrier for the code under test. Each caller of `pass()` is counted, and waits until the test lets it continue. */
 export class Checkpoint {
   readonly #gates: Deferred[] = [];
   #isOpen = false;
@@ -9,7 +9,7 @@ export class Checkpoint {
   #mostInside = 0;
   #arrivals = 0;
 
-  /** How many visitors have arrived so far. */
+  /** How many times `pass()` has been called so far. */
   get arrivals(): number {
     return this.#arrivals;
   }
@@ -18,7 +18,7 @@ export class Checkpoint {
     return this.#inside;
   }
 
-  /** The greatest number of visitors at one time. */
+  /** The largest number of callers that were inside `pass()` at the same time. */
   get mostInside(): number {
     return this.#mostInside;
   }
@@ -41,12 +41,12 @@ export class Checkpoint {
     await eventually(() => this.#arrivals >= count);
   }
 
-  /** Lets the visitor that has waited longest continue. */
+  /** Lets the longest-waiting caller continue. */
   letOne(): void {
     this.#gates.shift()?.resolve();
   }
 
-  /** Lets all visitors continue, now and later. */
+  /** Lets all waiting callers continue, and lets future callers through without waiting. */
   open(): void {
     this.#isOpen = true;
     for (const gate of this.#gates.splice(0)) gate.resolve();

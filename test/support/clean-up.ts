@@ -1,14 +1,14 @@
 const ends: (() => unknown)[] = [];
 
 /**
- * Calls `end` after the present test, or after the last test of the file if none is running, as in `beforeAll()`. All
- * helpers that start something call this. What was started last ends first.
+ * Calls `end` after the current test. Outside a test, as in `beforeAll()`, calls it after the file's last test. Every
+ * helper that starts something uses this. Clean-ups run in reverse order.
  */
 export function cleanUp(end: () => unknown): void {
   ends.push(end);
 }
 
-/** Returns a function that ends everything that was started since this call. */
+/** Returns a function that runs all clean-ups that are registered after this call. */
 export function cleanUpSince(): () => Promise<void> {
   const from = ends.length;
   return async () => {

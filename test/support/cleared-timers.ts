@@ -2,11 +2,11 @@ import { getHeapSpaceStatistics } from 'node:v8';
 import type { Clock, Timer } from '../../lib/engine/time/clock.js';
 import { SingleTimerClock } from '../../lib/engine/time/single-timer-clock.js';
 
-/** How many callers wait at once, and how many come one after the other. */
+/** How many callers wait at the same time, and how many callers one pass creates in total. */
 const WAITING = 500;
 const CALLERS = 200_000;
 
-/** A caller whose timer is cleared when its turn comes. */
+/** Simulates a caller that waits for a lock: it sets a timeout, and clears it on leaving. */
 class Caller {
   readonly data = new Map<string, string>();
   readonly timer: Timer;
@@ -23,7 +23,7 @@ class Caller {
 const clock = new SingleTimerClock();
 const waiting = Array.from({ length: WAITING }, () => new Caller(clock));
 
-/** Lets callers come and go. Returns how many bytes of each of them reached V8's old space. */
+/** Creates and removes many callers. Returns the bytes per caller that were promoted to V8's old space. */
 function pass(): number {
   let kept = 0;
   let last = oldBytes();
@@ -33,7 +33,7 @@ function pass(): number {
     waiting[index] = new Caller(clock);
     if (index > 0) continue;
     const now = oldBytes();
-    // A full collection makes the space smaller.
+    // Only count growth, because a full garbage collection shrinks the old space.
     kept += Math.max(0, now - last);
     last = now;
   }
@@ -44,6 +44,6 @@ function oldBytes(): number {
   return getHeapSpaceStatistics().find(({ space_name: name }) => name === 'old_space')?.space_used_size ?? 0;
 }
 
-// V8 decides during the first pass where it puts new objects.
+// The first pass is a warm-up, in which V8 decides where to allocate new objects.
 pass();
 console.log(`kept ${pass()} bytes`);

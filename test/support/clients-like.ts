@@ -3,6 +3,6 @@ import { endpointOf } from '../../lib/options/connection/connection-option.js';
 import { clientFactoryWith, type ClientFactory } from '../../lib/stores/connection/client-factory.js';
 import type { ServerEndpoint } from '../../lib/stores/connection/endpoint.js';
 
-/** The clients that a store makes for a connection to one server. It does not ask Redis for the database. */
+/** Creates the client factory for a single-server `connection` option, without asking Redis which database to use. */
 export const clientsLike = (connection: unknown): ClientFactory =>
   clientFactoryWith(endpointOf({ connection: connection as Connection }) as ServerEndpoint);

@@ -3,7 +3,7 @@ import { readFile } from 'node:fs/promises';
 import { createRequire } from 'node:module';
 import { build } from 'esbuild';
 
-// The compiler of `npm run ts`, which only CommonJS can load. esbuild's own emits no metadata for decorators.
+// Compile with SWC, like `npm run ts`, because esbuild emits no decorator metadata. These modules need `require()`.
 const require = createRequire(import.meta.url);
 const { compile } = require('@swc-node/register/register');
 const { readDefaultTsConfig } = require('@swc-node/register/read-default-tsconfig');

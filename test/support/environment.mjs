@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { TestEnvironment } from 'jest-environment-node';
 
-/** The storages that the present spec file has used. */
+/** The `AsyncLocalStorage` instances that the current spec file has used. */
 const used = new Set();
 
 for (const name of ['run', 'enterWith']) {
@@ -13,8 +13,8 @@ for (const name of ['run', 'enterWith']) {
 }
 
 /**
- * Each spec file loads its modules anew, and with them storages of their own. Before Node 24, every promise of the
- * process copies all storages that were ever used, until they are disabled.
+ * Disables a spec file's `AsyncLocalStorage` instances when the file ends. Each file creates new ones, and before Node
+ * 24, every promise in the process pays for copying all instances that are still enabled.
  */
 export default class extends TestEnvironment {
   async teardown() {

@@ -1,7 +1,7 @@
 import type { Clock } from '../../lib/engine/time/clock.js';
 
-/** Code that reads the time this often without letting it pass has an endless loop, which would block the test for good. */
-const MOST_READS = 200_000;
+/** After this many reads of the same time, `now()` throws. Otherwise an endless loop would hang the test forever. */
+const MAX_READS = 200_000;
 
 interface TimerEntry {
   readonly at: number;
@@ -10,12 +10,12 @@ interface TimerEntry {
 }
 
 /**
- * A clock that only moves when the test moves it. Timers fire in the order of their times. The work that one of them
- * causes is done before the next one rings.
+ * A clock that only moves when the test moves it. Timers fire in time order, and the async work that one timer causes
+ * finishes before the next timer fires.
  */
 export class FakeClock implements Clock {
   jumpedMs = 0;
-  /** The last one fires first. Cleared timers stay until they are the next. */
+  /** Timers, sorted so that the next to fire is last. A cleared timer is only removed once it reaches the end. */
   readonly #entries: TimerEntry[] = [];
   #pending = 0;
   #now = 5_000;
@@ -24,7 +24,7 @@ export class FakeClock implements Clock {
   now(): number {
     if (this.#reads.at !== this.#now) this.#reads = { at: this.#now, count: 0 };
     this.#reads.count += 1;
-    if (this.#reads.count > MOST_READS) throw new Error('An endless loop: the time is read again and again.');
+    if (this.#reads.count > MAX_READS) throw new Error('An endless loop: the time is read again and again.');
     return this.#now;
   }
 
@@ -65,7 +65,7 @@ export class FakeClock implements Clock {
     return this.#pending;
   }
 
-  /** Lets time pass. Timers fire, and the work that they cause is done. */
+  /** Advances the clock by `ms`. Fires the timers that become due, and waits for the async work they cause. */
   async advance(ms: number): Promise<void> {
     const end = this.#now + ms;
     await this.settle();
@@ -73,10 +73,7 @@ export class FakeClock implements Clock {
     this.#now = end;
   }
 
-  /**
-   * Fires the next timer, if there is one up to `end`. Returns whether there was one. `settle()` does the work that it
-   * causes.
-   */
+  /** Fires the next timer if it is due by `end`, and returns whether it did. Call `settle()` afterwards. */
   ring(end: number): boolean {
     while (this.#entries.length > 0 && this.#entries.at(-1)?.callback === undefined) this.#entries.pop();
     const entry = this.#entries.at(-1);
@@ -88,15 +85,15 @@ export class FakeClock implements Clock {
     return true;
   }
 
-  /** Lets time pass while the event loop is blocked, so no timer fires. */
+  /** Advances the clock without firing timers, as if the event loop were blocked. */
   block(ms: number): void {
     this.#now += ms;
   }
 
-  /** Waits until all work is done that needs no time to pass. */
+  /** Waits for all pending promise callbacks, without advancing the clock. */
   async settle(): Promise<void> {
     await Promise.resolve();
-    // A tick that is requested in a microtask runs after all microtasks, including new ones.
+    // A `nextTick()` callback that is queued from a microtask runs after all microtasks, including new ones.
     await new Promise<void>((resolve) => process.nextTick(resolve));
   }
 }

@@ -11,52 +11,46 @@ import { FaultySession, type Faults } from './faulty-session.js';
  * - `drop-replies`: requests pass, but replies do not.
  * - `black-hole`: connections open, but nothing passes.
  *
- * A connection that has lost data cannot be used afterwards, so cut it.
+ * After a connection has dropped data, its replies no longer match its commands. Call `cut()` before continuing.
  */
 type Mode = 'forward' | 'drop-replies' | 'black-hole';
 
-/**
- * A TCP proxy in front of a Redis server, which simulates faults of the network. It parses the protocol, so a fault can
- * affect a single command.
- */
+/** A TCP proxy in front of Redis that simulates network faults. It parses RESP, so a fault can hit a single command. */
 export interface FaultProxy {
   readonly url: string;
-  /** Sets the mode of present and future connections. Lost data does not come back. */
+  /** Sets the mode of current and future connections. Data that was dropped is not sent later. */
   set(mode: Mode): void;
   /** Breaks all open connections. */
   cut(): void;
-  /** Delays all data by `ms` milliseconds in each direction. 0 ends that. */
+  /** Delays all data by `ms` in each direction. 0 turns the delay off. */
   delay(ms: number): void;
-  /** Lets each new connection wait this many ms for its first reply. 0 ends that. */
+  /** Holds back replies on each new connection for its first `ms`. 0 turns the delay off. */
   delayHandshake(ms: number): void;
-  /** Lets new connections lead to another server, and with `undefined` to the first one again. Open ones stay. */
+  /** Sends new connections to another port, or with `undefined` to the original one. Open connections stay. */
   leadTo(port: number | undefined): void;
-  /** Lets each reply wait at the checkpoint before it passes. */
+  /** Makes each reply wait at the checkpoint before it is forwarded to the client. */
   holdReplies(at: Checkpoint): void;
-  /**
-   * Breaks the server's end of all open connections, or only of those with subscriptions. The clients' ends stay open,
-   * but get no replies.
-   */
+  /** Closes the server side of all connections, or only of subscribers. Clients stay connected, but get no replies. */
   halfOpen(whose?: 'all' | 'subscribers'): void;
   /** The server executes the next `count` commands that contain `text`, but the connection breaks before the reply. */
   loseReplies(count: number, text: string): void;
   /** The server executes the next `count` commands that contain `text` twice. The client gets one reply. */
   duplicate(count: number, text: string): void;
-  /** Replies to commands that contain `text` with this error, without executing them. `undefined` ends that. */
+  /** Answers commands that contain `text` with this error, without executing them. `undefined` turns this off. */
   refuse(error: string | undefined, text?: string): void;
   /** Replies to commands that contain `text` with this reply, without executing them. */
   replyWith(reply: unknown, text: string): void;
   /**
-   * Lets the address lead to another server with the same data. On the connections that are open now, the old server
-   * stays, and replies to each script and each `SET` with this error.
+   * Simulates a server that was replaced behind the same address. Connections that are already open get `error` for
+   * every script and `SET`, as if they still led to the old server. New connections work normally.
    */
   replaceServer(error: string): void;
   /**
-   * Calls `listener` before a command that contains `text` passes. Faults that are set there already affect the
-   * command. Returns a function that ends it.
+   * Calls `listener` just before a command that contains `text` is forwarded. A fault that the listener sets already
+   * applies to that command. Returns a function that removes the listener.
    */
   onCommand(text: string, listener: (command: string) => void): () => void;
-  /** Resolves when a command that contains `text` passes. */
+  /** Resolves when the proxy receives a command that contains `text`. */
   passed(text: string): Promise<void>;
   /** How many connections are open. */
   readonly connections: number;
@@ -64,7 +58,7 @@ export interface FaultProxy {
 
 const WRITES = ['eval', '\r\nset\r\n'];
 
-/** `port`: of the server, or a function that returns it for each new connection. */
+/** `port` is the Redis server's port, or a function that returns the port for each new connection. */
 export async function startFaultProxy(port: number | (() => number)): Promise<FaultProxy> {
   const faults: Faults = {
     mode: 'forward',

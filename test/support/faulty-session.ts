@@ -2,14 +2,14 @@ import { connect, type Socket } from 'node:net';
 import type { Checkpoint } from './checkpoint.js';
 import { RespFrames } from './resp-frames.js';
 
-/** The faults of all connections of a proxy. */
+/** The current fault settings, shared by all connections of a proxy. */
 export interface Faults {
   mode: 'forward' | 'drop-replies' | 'black-hole';
-  /** Milliseconds, in each direction. */
+  /** The delay of all data, in ms for each direction. */
   delay: number;
-  /** Milliseconds from the begin of a connection to its first reply. */
+  /** How many ms a new connection has to wait for its first reply. */
   handshakeDelay: number;
-  /** Replies wait here before they pass. */
+  /** If set, each reply waits at this checkpoint before it is forwarded. */
   replies: Checkpoint | undefined;
   lost: Count;
   doubled: Count;
@@ -17,7 +17,7 @@ export interface Faults {
   readonly listeners: Set<{ readonly text: string; readonly notify: (command: string) => void }>;
 }
 
-/** What commands with one of these texts get instead of their reply. */
+/** A reply that the proxy sends in place of the server's, for commands that contain one of `texts`. */
 interface FakeReply {
   readonly reply: string;
   readonly texts: readonly string[];
@@ -29,15 +29,15 @@ interface Count {
   readonly text: string;
 }
 
-/** What happens to a reply. `lose`: the connection breaks instead. */
+/** What the proxy does with a reply: forward it, break the connection (`lose`), or send a replacement. */
 type Fate = 'pass' | 'lose' | { readonly replacement: string };
 
-/** Sent in place of a command to which the proxy replies. Its reply is replaced, so replies stay in the order of the commands. */
+/** Sent to Redis in place of a command with a fake reply. Replacing the PONG keeps all replies in order. */
 const PING = '*1\r\n$4\r\nPING\r\n';
 
-/** One connection of a client through the proxy. */
+/** One client connection through the proxy, together with its connection to Redis. */
 export class FaultySession {
-  /** Only of this connection, until its end. */
+  /** A fake reply for this connection only. It overrides the shared one until the connection closes. */
   fakeReply: FakeReply | undefined;
   readonly #client: Socket;
   readonly #upstream: Socket;
@@ -57,10 +57,10 @@ export class FaultySession {
       new Lane(client, faults, performance.now() + faults.handshakeDelay),
     ];
     client.on('data', (chunk) =>
-      inOnePiece(this.#upstream, () => requests.push(chunk).forEach((frame) => this.#onRequest(frame, toServer))),
+      inOneChunk(this.#upstream, () => requests.push(chunk).forEach((frame) => this.#onRequest(frame, toServer))),
     );
     this.#upstream.on('data', (chunk) =>
-      inOnePiece(client, () => replies.push(chunk).forEach((frame) => this.#onReply(frame, toClient))),
+      inOneChunk(client, () => replies.push(chunk).forEach((frame) => this.#onReply(frame, toClient))),
     );
     for (const socket of [client, this.#upstream]) {
       socket.on('error', () => undefined);
@@ -101,9 +101,9 @@ export class FaultySession {
       this.#fates.push({ replacement: fakeReply.reply });
       return toServer.send(PING);
     }
-    this.#fates.push(meets(lost, command) ? 'lose' : 'pass');
+    this.#fates.push(tryHit(lost, command) ? 'lose' : 'pass');
     toServer.send(frame);
-    if (!meets(doubled, command)) return;
+    if (!tryHit(doubled, command)) return;
     this.#fates.push({ replacement: '' });
     toServer.send(frame);
   }
@@ -149,20 +149,20 @@ class Lane {
   }
 }
 
-/** Forwards a chunk as one chunk. Otherwise the receiver might read its commands in several turns of the event loop. */
-function inOnePiece(socket: Socket, send: () => void): void {
+/** Batches all writes of `send` into one chunk, so that the receiver reads them in one turn of the event loop. */
+function inOneChunk(socket: Socket, send: () => void): void {
   socket.cork();
   send();
   socket.uncork();
 }
 
-/** Sets no timer for data that is due, because each timer would take at least a millisecond. */
+/** Waits until `due`. Sets no timer if that time has passed, because a timer takes at least a millisecond. */
 function until(due: number): Promise<void> | undefined {
   const left = due - performance.now();
   return left <= 0 ? undefined : new Promise((resolve) => void setTimeout(resolve, left));
 }
 
-function meets(fault: Count, command: string): boolean {
+function tryHit(fault: Count, command: string): boolean {
   if (fault.count === 0 || !command.includes(fault.text.toLowerCase())) return false;
   fault.count -= 1;
   return true;

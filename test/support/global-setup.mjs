@@ -1,15 +1,15 @@
-// Node loads this file by itself, outside of jest's module system, so it needs a loader for TypeScript.
+// Node loads this file directly, outside Jest's module system, so it needs its own TypeScript loader.
 import '@swc-node/register/esm-register';
 
 /**
- * Starts a Redis server for each worker of jest, so a spec can count its commands. use-own-server.ts sets
- * `TEST_REDIS_URL`. Specs that disturb their server start their own.
+ * Starts one Redis server per Jest worker, so that a spec can count its own commands. use-own-server.ts puts the
+ * worker's URL in `TEST_REDIS_URL`. Specs that disrupt a server start their own.
  */
 export default async function globalSetup({ maxWorkers }) {
   const { requireRedisServer } = await import('../../tools/redis-server/provide-redis-server.ts');
   const { startRedis } = await import('./redis-server.ts');
 
-  // The workers, and the processes that they start, use the same program without another search.
+  // Pass the path on through the environment, so that workers and their child processes need not search for it again.
   process.env.REDIS_SERVER_BIN = requireRedisServer();
   console.log(`Starting Redis for the tests: ${process.env.REDIS_SERVER_BIN}`);
 

@@ -24,14 +24,14 @@ export interface GrpcCall<T> {
 
 export interface GrpcClient {
   call(method: string, id: string): GrpcCall<{ readonly key: string }>;
-  /** The messages of a stream, and the error that ended it. */
+  /** Calls a streaming method. The response is the list of all messages, or rejects with the stream's error. */
   stream(method: string, id: string): GrpcCall<unknown[]>;
   close(): void;
 }
 
 type Callback = (error: ServiceError | null, response: { readonly key: string }) => void;
 
-/** A client of Google's gRPC library, which does not use Nest. */
+/** Creates a plain `@grpc/grpc-js` client, without Nest's client wrapper. */
 export function grpcClient(url: string): GrpcClient {
   const { orders } = loadPackageDefinition(loadSync(PROTO.protoPath)) as any;
   const client = new orders.Orders(url, credentials.createInsecure());
@@ -65,11 +65,11 @@ export function grpcClient(url: string): GrpcClient {
 }
 
 function refusal({ code, details, metadata }: ServiceError): Error & GrpcRefusal {
-  return Object.assign(new Error(details), { status: code, metadata: own(metadata) });
+  return Object.assign(new Error(details), { status: code, metadata: appMetadata(metadata) });
 }
 
-/** Leaves out the metadata of the protocol. */
-function own(metadata: Metadata): Record<string, unknown> {
+/** Returns the metadata that the app has set, without the standard `content-type` and `date` headers. */
+function appMetadata(metadata: Metadata): Record<string, unknown> {
   const { 'content-type': _type, date: _date, ...others } = metadata.getMap();
   return others;
 }

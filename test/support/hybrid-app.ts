@@ -18,9 +18,9 @@ import { closeLater, RootModule } from './root-module.js';
 import { SOCKET_PLATFORMS } from './transport-sockets.js';
 import { uniqueKey } from './unique-key.js';
 
-/** A call, for which a new client connects. */
+/** One request to the app, made by a new client. */
 export interface ClientCall {
-  /** What the client receives. Rejects if its library throws the error. */
+  /** The response that the client receives. Rejects if the client library turns an error response into an exception. */
   readonly response: Promise<unknown>;
   /** Disconnects the client. */
   leave(): unknown;
@@ -39,7 +39,7 @@ export interface HybridApp {
 export interface HybridOptions {
   readonly platform: keyof typeof PLATFORMS;
   readonly driver: keyof typeof DRIVERS;
-  /** The work of each handler. Gets the text that the client sends. */
+  /** The body of every handler. Receives the text that the client sent. */
   readonly run: (text: string) => Promise<string>;
   /** Applied to each handler, above all other decorators unless `place` says otherwise. */
   readonly decorator?: MethodDecorator;
@@ -118,7 +118,7 @@ export async function startHybridApp(options: HybridOptions): Promise<HybridApp>
 
 function request(url: string, sent?: object): ClientCall & { response: Promise<{ body: any }> } {
   const client = new AbortController();
-  // Otherwise, an app that closes would wait until the client closes the connection.
+  // Without `connection: close`, the app's shutdown would wait for this keep-alive connection.
   const headers = { connection: 'close', 'content-type': 'application/json' };
   const init = sent === undefined ? {} : { method: 'POST', body: JSON.stringify(sent) };
   const response = fetch(url, { ...init, headers, signal: client.signal }).then(async (received) => {

@@ -1,6 +1,6 @@
 import type { JobRun, RedisLockService } from 'nestjs-redis-lock';
 
-/** Writes the record that a replica has left behind. Its run succeeded an hour ago, unless `run` says otherwise. */
+/** Writes a job record as if a replica had run the job. By default, that run succeeded an hour ago. */
 export async function leaveJobRecord(
   locks: RedisLockService,
   name: string,

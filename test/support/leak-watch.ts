@@ -2,40 +2,40 @@ import { Socket, type Server } from 'node:net';
 
 export type Channel = 'responses' | 'log lines' | 'errors';
 
-/** Secrets that no channel may contain: tokens of holders, and the passwords of tests. */
-const NOWHERE: readonly (readonly [what: string, form: RegExp])[] = [
+/** Secrets that must not appear in any response, log line or error: lock owner tokens and test passwords. */
+const SECRETS: readonly (readonly [what: string, form: RegExp])[] = [
   ['a token', /[\w.-]{1,64}:\d{1,7}:[a-z0-9]{6,13}#[a-z0-9]/],
   ['a password', /hunter2|rediss?:\/\/[^\s/@]{0,64}:(?!\*)[^\s/@]{1,64}@/],
 ];
 
 /**
- * Secrets that clients must not get: keys with the prefix of an app. Tests may send their own keys, which have no
- * prefix. The dashboard's title shows the prefix to operators.
+ * Clients must not see full Redis keys, which start with the app's prefix. Keys without the prefix are allowed, because
+ * tests send those themselves. So is the dashboard's title, which shows the prefix to operators.
  */
-const NOT_TO_CLIENTS: typeof NOWHERE = [['a key', /(?<!"location":\{"keyPrefix":")\bapp-[0-9a-f]{8}-[0-9a-f-]{27}:/]];
+const SERVER_SECRETS: typeof SECRETS = [['a key', /(?<!"location":\{"keyPrefix":")\bapp-[0-9a-f]{8}-[0-9a-f-]{27}:/]];
 
-/** Finds fields that our errors must not have in responses to clients. */
-const FIELDS_OF_ERRORS = /"code":"LOCK_.*"(key|keys|cause)":|"(key|keys|cause)":.*"code":"LOCK_/s;
+/** Matches a lock error in JSON that still has its `key`, `keys` or `cause` field. Clients must not see those. */
+const INTERNAL_ERROR_FIELDS = /"code":"LOCK_.*"(key|keys|cause)":|"(key|keys|cause)":.*"code":"LOCK_/s;
 
-/** Longer texts are cut, because hostile clients may get long responses. */
+/** Only this many characters of a text are scanned, because tests with hostile input can get huge responses. */
 const MAX_LENGTH = 100_000;
 
-/** Proxies between a client and Redis. They send no responses of their own. */
+/** Test proxies and fake Redis servers. Their traffic is not an app's response, so it is not scanned for leaks. */
 const relays = new WeakSet<Server>();
 
 export function isRelay(server: Server): void {
   relays.add(server);
 }
 
-/** Checks everything that one spec file sends and logs, and collects the leaks. */
+/** Scans everything that the apps of one spec file send and log, and collects the leaked secrets it finds. */
 export class LeakWatch {
   readonly #found: string[] = [];
 
   look(channel: Channel, whole: string): void {
     const text = whole.slice(0, MAX_LENGTH);
-    const forms = channel === 'log lines' ? NOWHERE : [...NOWHERE, ...NOT_TO_CLIENTS];
+    const forms = channel === 'log lines' ? SECRETS : [...SECRETS, ...SERVER_SECRETS];
     const leaks = forms.filter(([, form]) => form.test(text)).map(([what]) => what);
-    if (channel !== 'log lines' && FIELDS_OF_ERRORS.test(text)) leaks.push('a field of an error');
+    if (channel !== 'log lines' && INTERNAL_ERROR_FIELDS.test(text)) leaks.push('a field of an error');
     if (leaks.length > 0) this.#found.push(`${leaks.join(' and ')} among the ${channel}: ${text.slice(0, 2_000)}`);
   }
 
@@ -45,7 +45,7 @@ export class LeakWatch {
   }
 }
 
-/** Checks all data that the servers of this process send over sockets. Returns a function that ends it. */
+/** Scans all data that this process's servers write to sockets. Returns a function that stops scanning. */
 export function watchServers(watch: LeakWatch): () => void {
   const sockets = Socket.prototype as unknown as SocketWrites;
   const { _write, _writev } = sockets;
@@ -60,7 +60,7 @@ export function watchServers(watch: LeakWatch): () => void {
   return () => void Object.assign(sockets, { _write, _writev });
 }
 
-/** The methods by which Node's streams write one chunk or several. */
+/** The internal socket methods that Node's streams call to write one chunk or several. */
 interface SocketWrites {
   readonly server?: Server | null;
   _write(this: SocketWrites, chunk: unknown, ...rest: readonly unknown[]): void;
@@ -76,11 +76,11 @@ function textOf(chunk: unknown): string {
 }
 
 declare global {
-  // Each spec file has its own, because jest gives each file its own global object.
+  // Each spec file has its own `leakWatch`, because Jest gives each file its own global object.
   var leakWatch: LeakWatch | undefined;
 }
 
-/** To be called by the helpers that receive the logs and errors of tests. */
+/** Scans a text for leaked secrets. Test helpers call this for each log line and error that they capture. */
 export function lookAt(channel: Channel, text: string): void {
   globalThis.leakWatch?.look(channel, text);
 }

@@ -6,7 +6,7 @@ const COMMAND = /^ACL SETUSER \S+ (.*)$/gmu;
 
 export const PASSWORD = 'hunter2';
 
-/** The rules of `ACL SETUSER` that docs/redis.md requires, for one server and for a Cluster. */
+/** The minimum `ACL SETUSER` rules, as docs/redis.md lists them for a single server and for a Cluster. */
 export const LEAST_ACL = readRules();
 
 /** Creates a user with these rules, or replaces all its rules. */
@@ -18,7 +18,7 @@ export async function grant(
   await server.command('ACL', 'SETUSER', user, 'reset', ...rules);
 }
 
-/** The rules that grant a right, without those that set a password or a state. */
+/** Keeps only the rules that grant access to keys, channels or commands. Drops those such as `on` and the password. */
 export const grants = (rules: readonly string[]): string[] => rules.filter((rule) => /^[~&+]/u.test(rule));
 
 export const urlFor = ({ url }: Pick<RedisServer, 'url'>, user = 'locks'): string =>

@@ -1,19 +1,15 @@
 import { createHash } from 'node:crypto';
 
-/**
- * Each length is ten times the one before. So code that is slower than linear fails early, instead of running for
- * minutes.
- */
+/** The lengths grow tenfold, so that worse-than-linear code fails on a short text instead of running for minutes. */
 const LENGTHS = [10_000, 100_000, 1_000_000];
 
-/** How much slower than hashing the same text the code may be. */
+/** The code under test may take this many times as long as hashing the same text. */
 const FACTOR = 40;
-/** An allowance for the compiler and the garbage collector. */
+/** Extra time for JIT compilation and garbage collection. */
 const SLACK_MS = 400;
 
 /**
- * Runs each function in `works` on longer and longer texts, which repeat `unit`. Throws as soon as the time of one
- * grows faster than the text.
+ * Runs each function in `works` on ever longer repetitions of `unit`. Throws if its time grows faster than linearly.
  */
 export function expectLinear(unit: string, works: Readonly<Record<string, (text: string) => void>>): void {
   for (const length of LENGTHS) {
@@ -27,7 +23,7 @@ export function expectLinear(unit: string, works: Readonly<Record<string, (text:
   }
 }
 
-/** Milliseconds of CPU time: other processes on the machine do not count. */
+/** Returns the CPU time of `work` in ms, so that other load on the machine does not count. */
 function time(work: () => void): number {
   const begin = process.cpuUsage();
   work();

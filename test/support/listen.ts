@@ -2,13 +2,13 @@ import { subscribe, tracingChannel, unsubscribe, type ChannelListener } from 'no
 import type { LockAcquireMessage, LockChannels } from 'nestjs-redis-lock';
 import { cleanUp } from './clean-up.js';
 
-/** One message, and its channel without the name of the package. */
+/** A published message, and its channel name without the `nestjs-redis-lock:` prefix. */
 interface Heard {
   readonly on: string;
   readonly message: any;
 }
 
-/** All channels but the traced one. */
+/** All diagnostics channels except `acquire`, which is a tracing channel. */
 const PLAIN_CHANNELS = Object.keys({
   'nestjs-redis-lock:held': true,
   'nestjs-redis-lock:released': true,

@@ -1,7 +1,7 @@
 import { findExecutable } from './find-executable.js';
 import type { Program } from './require-program.js';
 
-/** The version of Lua in which Dragonfly runs scripts. */
+/** Lua 5.4, the version that Dragonfly uses to run scripts. */
 export const LUA_PROGRAM: Program = {
   what: 'Lua 5.4 (lua5.4)',
   find: () => findExecutable('LUA_BIN', 'lua5.4'),

@@ -1,8 +1,8 @@
-// Stand-ins for the libraries that share a method with `@WithLock()`.
+// Stand-ins for other libraries' decorators and queues that may wrap the same method as `@WithLock()`.
 
 type Method = (...args: any[]) => unknown;
 
-/** Calls the wrapped method, as often and with whichever arguments it likes. */
+/** The body of a wrapper. It may invoke the wrapped method through `call` any number of times, with any arguments. */
 export type Wrap = (call: (args: readonly unknown[]) => unknown, args: readonly unknown[]) => unknown;
 
 export function copyMetadata(from: object, to: object): void {
@@ -31,7 +31,7 @@ export function wrappingBare(wrap: Wrap, by: 'function' | 'Proxy' = 'function'):
   };
 }
 
-/** Runs one job at a time, each in the async context in which the one before it ended. p-queue does the same. */
+/** Like p-queue, runs one job at a time, each in the async context in which the previous job ended. */
 export class Queue {
   readonly #jobs: (() => Promise<void>)[] = [];
   #isBusy = false;
@@ -58,7 +58,7 @@ export class Queue {
   }
 }
 
-/** Starts the jobs of one turn of the event loop together, in the async context of the first. DataLoader does the same. */
+/** Like DataLoader, starts all jobs from one event loop turn together, in the async context of the first job. */
 export class Batches {
   readonly #jobs: (() => Promise<void>)[] = [];
 
@@ -77,7 +77,7 @@ export class Batches {
 const PROTOTYPES_OF_METHODS = [function () {}, async function () {}, async function* () {}].map(Reflect.getPrototypeOf);
 
 /**
- * An `instanceDecorator` that treats methods as `@nestjs/observe` 0.3.3 does. `test/package` runs the real one.
+ * An `instanceDecorator` that wraps methods like `@nestjs/observe` 0.3.3. `test/package` tests the real library.
  *
  * - A function with another prototype, or with properties, counts as a field. It is returned as it is.
  * - A method is called on the Proxy, unless the object is a `Map`, or the source of its class has a private member.

@@ -23,7 +23,7 @@ const FLAGS = [
   '--disable-gpu',
   // Without a graphics card, each frame of an animation costs a core several milliseconds.
   '--force-prefers-reduced-motion',
-  // Otherwise Chromium starts one more in advance for each page.
+  // Without this, Chromium starts a spare renderer process for each page.
   '--renderer-process-limit=1',
   '--disable-quic',
   '--no-first-run',

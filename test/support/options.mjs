@@ -3,8 +3,8 @@ import { parseArgs } from 'node:util';
 const WIDTH = 22;
 
 /**
- * Reads the options of a program from the command line. An option in `known` is a switch unless it `takes` a value:
- * some of its `names`, a `NUMBER` above 0, or a text. With `multiple`, it can be passed several times.
+ * Parses the command line. Each option in `known` is a boolean flag unless it `takes` a value. That value is a
+ * comma-separated list of its `names`, a `NUMBER` above 0, or any string. A `multiple` option may be repeated.
  */
 export function readOptions(known) {
   const options = Object.entries({ ...known, help: { help: 'prints this' } });

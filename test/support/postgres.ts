@@ -5,7 +5,7 @@ import { findExecutable } from './find-executable.js';
 import { requireProgram, type Program } from './require-program.js';
 import { startInFolder } from './start-in-folder.js';
 
-/** Debian has a folder for each version, and none of them is on the PATH. */
+/** Debian installs each PostgreSQL version in a subfolder here, and none of them is on the PATH. */
 const DEBIAN = '/usr/lib/postgresql';
 
 const POSTGRES_PROGRAM: Program = {
@@ -21,7 +21,7 @@ const AS_ITS_USER = `chown postgres "$HOME" && exec setpriv --reuid postgres --r
 const SERVER = `"$0/initdb" --pgdata "$HOME/data" --username test --auth trust --no-sync &&
   exec "$0/postgres" -D "$HOME/data" -p "$1" -c listen_addresses=127.0.0.1 -c unix_socket_directories= -c fsync=off`;
 
-/** Starts a PostgreSQL server on loopback, and returns its URL. It ends with this process at the latest. */
+/** Starts a PostgreSQL server on loopback, and returns its URL. The server never outlives this process. */
 export async function startPostgres(): Promise<string> {
   const port = await freePort();
   const command = ['/bin/sh', '-c', SERVER, dirname(requireProgram(POSTGRES_PROGRAM)), `${port}`];

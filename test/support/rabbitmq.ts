@@ -4,7 +4,7 @@ import { findExecutable } from './find-executable.js';
 import { requireProgram, type Program } from './require-program.js';
 import { startInFolder } from './start-in-folder.js';
 
-/** The program that Debian puts on the PATH uses the settings and the user of the system service. */
+/** Debian's real server script. The wrapper on the PATH would use the system service's settings and user. */
 const DEBIAN_RABBITMQ = '/usr/lib/rabbitmq/bin/rabbitmq-server';
 
 const RABBITMQ_PROGRAM: Program = {
@@ -14,10 +14,10 @@ const RABBITMQ_PROGRAM: Program = {
   install: { 'Debian, Ubuntu': 'sudo apt-get install rabbitmq-server', macOS: 'brew install rabbitmq' },
 };
 
-/** Starts Erlang's registry of names first. If the broker started it, it would never end. */
+/** Starts Erlang's port mapper, epmd, before the broker. If the broker started epmd, it would outlive the test. */
 const RABBITMQ = 'epmd & until epmd -names >/dev/null 2>&1; do sleep 0.05; done; exec "$0"';
 
-/** Starts a message broker on loopback, and returns its URL. It ends with this process at the latest. */
+/** Starts a RabbitMQ broker on loopback, and returns its URL. The broker never outlives this process. */
 export async function startRabbitMq(): Promise<string> {
   const [port, distribution, names] = [await freePort(), await freePort(), await freePort()];
   const settingsIn = (folder: string): Record<string, string> => ({

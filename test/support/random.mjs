@@ -1,7 +1,7 @@
-// This file is JavaScript, because the workers of the torture run without a compiler.
+// This file is JavaScript because the torture test's worker processes run without a TypeScript compiler.
 
 /**
- * Makes random numbers from 0 to 1, which are the same for the same seed (Mulberry32).
+ * Creates a seeded generator of random numbers from 0 up to 1 (Mulberry32).
  *
  * Source: https://gist.github.com/tommyettinger/46a874533244883189143505d203312c
  */
@@ -15,7 +15,7 @@ export function randomFrom(seed) {
   };
 }
 
-/** Random choices that a seed repeats. */
+/** Makes random choices. The same seed always gives the same choices. */
 export class Dice {
   /** @param {number} seed */
   constructor(seed) {
@@ -28,7 +28,7 @@ export class Dice {
   }
 
   /**
-   * A whole number from 0.
+   * Returns a random integer that is at least 0 and less than `limit`.
    *
    * @param {number} limit
    */

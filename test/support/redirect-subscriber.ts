@@ -2,8 +2,8 @@ import { connect, type Socket } from 'node:net';
 import { AbstractConnector, type Redis, type RedisOptions } from 'ioredis';
 
 /**
- * Makes the module connect its subscriber to another address than its commands. The client must not use database 0: the subscriber
- * does, because channels do not belong to a database.
+ * Makes the module's subscriber connect to `url`, while its commands still go to the client's address. The subscriber
+ * is recognised by using database 0, so `client` must use another database.
  */
 export function redirectSubscriber(client: Redis, url: string): Redis {
   const subscriber = new URL(url);

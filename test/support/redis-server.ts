@@ -10,20 +10,20 @@ import {
 import { cleanUp } from './clean-up.js';
 import { sendCommand } from './send-command.js';
 
-/** Before Redis 7.0 a file, then a folder. */
-const DATA = ['appendonly.aof', 'appendonlydir'];
+/** Where Redis stores its append-only data: a file before Redis 7.0, and a folder since. */
+const AOF_PATHS = ['appendonly.aof', 'appendonlydir'];
 
 export interface RedisServerOptions extends Omit<RedisProcessOptions, 'configFile'> {
-  /** Lines of the configuration file. The server may rewrite them, as in a failover, while `args` apply to each start. */
+  /** Lines for the config file. The server may rewrite them, as in a failover. `args` apply again at each restart. */
   readonly settings?: readonly string[];
 }
 
-/** A real server for one test or one suite. It keeps its port and its files until `stop()`, so it can be restarted. */
+/** A real Redis server for one test or suite. It keeps its port and files until `stop()`, so it can be restarted. */
 export interface RedisServer extends RedisProcess {
   readonly host: string;
   readonly password: string | undefined;
   readonly state: 'running' | 'frozen' | 'dead';
-  /** A Sentinel keeps all that it knows in this file. */
+  /** The path of the config file. A Sentinel also stores its state there. */
   readonly configFile: string;
   /** Sends one command over a new connection. Rejects if the server is frozen before it replies. */
   command(...args: [string, ...(string | number)[]]): Promise<unknown>;
@@ -34,7 +34,7 @@ export interface RedisServer extends RedisProcess {
   kill(): Promise<void>;
   /** Kills the process if it still runs, and starts it again. Without persistence, it loses its data. */
   restart(): Promise<void>;
-  /** Removes what a killed server has stored, so it comes back without its data. */
+  /** Deletes a killed server's append-only files, so that it restarts without its data. */
   forget(): Promise<void>;
 }
 
@@ -60,7 +60,7 @@ export async function startRedis({
     throw error;
   });
   const { port, url } = current;
-  /** Functions that reject the commands without a reply. */
+  /** The `reject` functions of the commands that are still waiting for a reply. */
   const unanswered = new Set<(error: Error) => void>();
 
   const server: RedisServer = {
@@ -102,7 +102,7 @@ export async function startRedis({
       current = await launch({ port });
     },
     async forget() {
-      for (const name of DATA) await remove(join(folder, name));
+      for (const name of AOF_PATHS) await remove(join(folder, name));
     },
     async stop(signal = 'SIGKILL') {
       await current.stop(signal);

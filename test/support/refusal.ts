@@ -1,7 +1,7 @@
 import { expect } from '@jest/globals';
 import { RedisLockOptionsError } from '../../lib/errors/redis-lock-options.error.js';
 
-/** Returns the error of options that are refused. Fails the test if they are not. */
+/** Returns the `RedisLockOptionsError` that `run` throws. Fails the test if it throws nothing or another error. */
 export function refusalOf(run: () => unknown): RedisLockOptionsError {
   try {
     run();

@@ -7,13 +7,13 @@ import { isRelay } from './leak-watch.js';
 export interface RelayOptions {
   /** Added to each round trip, half in each direction. */
   readonly roundTripMs?: number | undefined;
-  /** Clients have to speak TLS. The server behind the relay does not. */
+  /** If set, clients connect to the relay with TLS. The connection from the relay to the server stays plain. */
   readonly tls?: TlsOptions | undefined;
 }
 
 /**
- * Starts a healthy network in front of a port on loopback, and returns its own port. Unlike a `FaultProxy`, it parses
- * nothing, so it also carries replication. It delivers what was sent before a connection closed.
+ * Starts a TCP relay to a loopback port, and returns the relay's port. Unlike a `FaultProxy`, it does not parse the
+ * traffic, so it can also carry replication. Data that was sent before a connection closed is still delivered.
  */
 export async function startRelay(port: number, { roundTripMs = 0, tls }: RelayOptions): Promise<number> {
   const sockets = new Set<Socket>();
@@ -22,7 +22,7 @@ export async function startRelay(port: number, { roundTripMs = 0, tls }: RelayOp
     return socket.on('close', () => sockets.delete(socket));
   };
 
-  // Timers of the same length fire in the order in which they were set.
+  // The chunks stay in order, because timers with the same delay fire in the order in which they were set.
   const later = (step: () => void): void => void (roundTripMs === 0 ? step() : setTimeout(step, roundTripMs / 2));
   const forward = (from: Socket, to: Socket): void => {
     from.setNoDelay(true);

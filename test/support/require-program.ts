@@ -1,11 +1,11 @@
 /** A program that some specs need besides Redis. */
 export interface Program {
-  /** Its description for the message. */
+  /** The program's description, for the error message if it is missing. */
   readonly what: string;
   find(): string | undefined;
-  /** The environment variable for its path. */
+  /** The environment variable that can give the program's path. */
   readonly variable: string;
-  /** The command that installs it, by system. */
+  /** The install command for each operating system. */
   readonly install: Readonly<Record<string, string>>;
 }
 

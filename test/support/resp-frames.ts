@@ -1,4 +1,4 @@
-/** Splits a stream of the Redis protocol into whole requests or replies. Each byte is a character of latin1. */
+/** Splits a Redis protocol (RESP) stream into whole requests or replies. Decodes as latin1: one character per byte. */
 export class RespFrames {
   #rest = '';
 
@@ -58,7 +58,7 @@ export function encodeReply(reply: unknown): string {
   return `$${Buffer.byteLength(text)}\r\n${text}\r\n`;
 }
 
-/** The strings of a request, in which each has its length before it. */
+/** Parses a RESP request into the command name and its arguments. */
 export function wordsOf(frame: string): string[] {
   const words: string[] = [];
   for (let at = frame.indexOf('$'); at !== -1 && at < frame.length;) {

@@ -1,7 +1,7 @@
 import type { INestApplicationContext, OnApplicationShutdown } from '@nestjs/common';
 import { cleanUp } from './clean-up.js';
 
-/** The root module of the apps that helpers start. */
+/** The root module of the apps that test helpers start. It records whether the app has been closed. */
 export class RootModule implements OnApplicationShutdown {
   isClosed = false;
 

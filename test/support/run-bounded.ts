@@ -6,7 +6,7 @@ const GRACE_MS = 3_000;
 export interface BoundedRun {
   readonly cwd: string;
   readonly timeoutMs: number;
-  /** In addition to the variables of this process. */
+  /** Environment variables to set in addition to those of this process. */
   readonly env?: Readonly<Record<string, string>>;
 }
 
@@ -22,8 +22,8 @@ export interface Ending {
 const groups = new Set<number>();
 
 /**
- * Runs Node in a process group of its own. Resolves within the timeout and `GRACE_MS`. The whole group is killed when the
- * program ends, and when this process exits.
+ * Runs Node in its own process group, and resolves within `timeoutMs` plus `GRACE_MS`. The whole group is killed when
+ * the program ends or this process exits.
  */
 export function runBounded(args: readonly string[], { cwd, timeoutMs, env }: BoundedRun): Promise<Ending> {
   const child = spawn(process.execPath, args, {
@@ -56,7 +56,7 @@ export function runBounded(args: readonly string[], { cwd, timeoutMs, env }: Bou
     }, timeoutMs);
     const lastResort = setTimeout(finish, timeoutMs + GRACE_MS);
 
-    // The children of the program may keep its pipes open, so 'close' only comes after they are killed.
+    // The program's child processes may keep its pipes open, which would delay 'close'. So kill them on 'exit'.
     child.once('exit', () => {
       if (groups.delete(group)) killGroup(group);
     });
@@ -64,7 +64,7 @@ export function runBounded(args: readonly string[], { cwd, timeoutMs, env }: Bou
   });
 }
 
-/** A signal ends this process without running the listeners of 'exit', which kill the programs. Call this to run them. */
+/** Turns signals into `process.exit()`. Otherwise they would skip the 'exit' listener that kills running programs. */
 export function exitOnSignals(): void {
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.once(signal, () => process.exit(1));
 }

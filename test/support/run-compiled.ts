@@ -7,7 +7,7 @@ import { afterAll } from '@jest/globals';
 import { startProgram, type RunningProgram } from './run-program.js';
 
 const TESTS = fileURLToPath(new URL('..', import.meta.url));
-/** Below `node_modules`, so that a compiled program finds its packages. */
+/** Compiled programs go inside `node_modules`, so that their package imports resolve. */
 const CACHE = join(TESTS, '../node_modules/.cache');
 const compiled = new Map<string, Promise<string>>();
 let folder: string | undefined;
@@ -21,7 +21,7 @@ export async function runCompiled(path: string, env: Record<string, string> = {}
   return startProgram(path, [await compileOnce(path)], env);
 }
 
-/** Compiles a program with its imports, except for packages. Returns the file, which exists until the spec ends. */
+/** Bundles a program with its imports, except packages. Returns the bundle's path, valid until the spec file ends. */
 export function compileOnce(path: string): Promise<string> {
   const file = compiled.get(path) ?? compile(path);
   compiled.set(path, file);

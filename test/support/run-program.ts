@@ -5,9 +5,9 @@ import { eventually } from './eventually.js';
 import { HANG_TIMEOUT_MS } from './timeouts.mjs';
 import { WITH_TYPESCRIPT } from './with-typescript.js';
 
-/** A TypeScript program of the tests in a separate process. */
+/** A test program that runs in a child process. */
 export interface RunningProgram {
-  /** What it has printed so far, including errors. */
+  /** Everything that the program has written to stdout and stderr so far. */
   output(): string;
   /** Waits until the program prints a match, and returns it. Rejects if the program ends without one. */
   printed(wanted: RegExp): Promise<string>;
@@ -15,12 +15,12 @@ export interface RunningProgram {
   readonly exited: Promise<{ readonly code: number | null; readonly signal: NodeJS.Signals | null }>;
 }
 
-/** Runs `path`, which is relative to the folder `test`. It is killed after the test. */
+/** Runs the TypeScript program at `path`, relative to the `test` folder. The process is killed after the test. */
 export function runProgram(path: string, env: Record<string, string> = {}, ...args: string[]): RunningProgram {
   return startProgram(path, [...WITH_TYPESCRIPT, new URL(`../${path}`, import.meta.url).pathname, ...args], env);
 }
 
-/** Runs Node with these arguments. `path`: the name of the program in errors. */
+/** Runs Node with `args`. `path` only serves to name the program in error messages. */
 export function startProgram(path: string, args: readonly string[], env: Record<string, string>): RunningProgram {
   const child = spawn(process.execPath, ['--no-warnings', ...args], {
     env: { ...process.env, ...env },

@@ -1,5 +1,5 @@
 /**
- * The seed of the random tests. It is fixed, so a change of the code is the only reason for another result.
- * `.ci/full` tries a fresh one. Each test prints it, and `SEED=… npm run test:all -- spec` repeats the same choices.
+ * The seed of the randomised tests. It is fixed, so a result only changes if the code does. `.ci/full` uses a fresh
+ * seed. Each test prints its seed, and `SEED=… npm run test:all -- spec` repeats the run.
  */
 export const SEED = Number(process.env.SEED ?? 1);

@@ -1,4 +1,4 @@
-/** A stream of events that stays open. */
+/** An open stream of server-sent events. */
 export interface EventStream<T> {
   /** The events that have arrived so far. */
   readonly events: readonly T[];

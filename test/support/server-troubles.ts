@@ -4,13 +4,13 @@ import { eventually } from './eventually.js';
 import type { RedisServer } from './redis-server.js';
 import { sendCommand } from './send-command.js';
 
-/** Why a running server grants no locks. */
+/** A fault that keeps a running Redis server from granting locks. */
 export interface Trouble {
-  /** Resolves with a function that repairs the server. */
+  /** Causes the fault. Resolves with a function that repairs the server. */
   readonly begin: (server: RedisServer) => Promise<() => unknown>;
-  /** Matches a text that names the cause. */
+  /** Matches the part of an error or log message that names the cause. */
   readonly cause: RegExp;
-  /** Matches a text that has the remedy. */
+  /** Matches the part of an error or log message that suggests the remedy. */
   readonly remedy: RegExp;
   /** Whether the server still replies to a read of a lock. */
   readonly allowsReads: boolean;
@@ -27,7 +27,7 @@ async function save(server: RedisServer, outcome: 'ok' | 'err'): Promise<void> {
   await eventually(async () => String(await server.command('INFO')).includes(`rdb_last_bgsave_status:${outcome}`));
 }
 
-/** A folder is in the way of the snapshot, which then fails as it does on a full disk. */
+/** Makes snapshots fail, as on a full disk, by putting a folder where the snapshot file belongs. */
 async function breakDisk(server: RedisServer): Promise<() => unknown> {
   const [, folder = ''] = (await server.command('CONFIG', 'GET', 'dir')) as string[];
   const snapshot = join(folder, 'dump.rdb');
@@ -87,5 +87,5 @@ export const TROUBLES = {
 
 const isRedis6 = String(await sendCommand(process.env.TEST_REDIS_URL ?? '', 'INFO')).includes('redis_version:6.');
 
-/** Whether the trouble keeps this version of the server from granting locks. Redis 6.2 does not count replicas in scripts. */
+/** True if the fault blocks locks on the Redis under test. Redis 6.2 ignores `min-replicas-to-write` in scripts. */
 export const stopsLocks = (trouble: Trouble): boolean => !isRedis6 || trouble !== TROUBLES['too few replicas'];

@@ -15,13 +15,13 @@ export interface ServerlessCache {
   /** The address of the proxy. */
   readonly url: string;
   readonly port: number;
-  /** The option `connection` of the module. */
+  /** The value for the module's `connection` option. */
   readonly connection: { readonly cluster: { host: string; port: number }[] };
-  /** Sends one command past the proxy, so that no rule applies. */
+  /** Sends one command directly to the server, bypassing the proxy and its restrictions. */
   readonly command: RedisServer['command'];
 }
 
-/** Shadows `redis` in a script. It takes no line of its own, so the lines of the script keep their numbers. */
+/** Lua that rejects a PUBLISH to another hash slot. It is joined into one line, so scripts keep their line numbers. */
 const CHANNEL_GUARD = `
   local real = redis
   local function refusal(name, channel)
@@ -38,12 +38,12 @@ const CHANNEL_GUARD = `
 
 /** How each rule changes the text of a script. */
 const REWRITES: Readonly<Record<ServerlessRule, (script: string) => string>> = {
-  // No server allows MULTI in scripts. So the refusal is the server's own, and names the right line.
+  // Redis forbids MULTI in scripts. So swapping TIME for MULTI gives a real server error, with the right line number.
   'no TIME in scripts': (script) => script.replaceAll(/(['"])TIME\1/giu, `'MULTI'`),
   'channels have slots': (script) => script.replace(/^(?:#!.*\n)?/u, (flags) => flags + CHANNEL_GUARD),
 };
 
-/** Starts a serverless cache with these rules. `args`: for the server. */
+/** Starts a fake serverless cache that enforces `rules`. `args` go to the Redis server. */
 export async function startServerlessCache(
   rules: readonly ServerlessRule[],
   args: readonly string[] = [],
@@ -58,7 +58,7 @@ export async function startServerlessCache(
   };
 }
 
-/** Starts a server that is not a Cluster, behind the same proxy, with the rule `'no TIME in scripts'`. */
+/** Starts a standalone server behind a proxy that makes `TIME` fail in scripts. */
 export async function startServerWithoutTime(): Promise<Omit<ServerlessCache, 'connection'>> {
   const server = await startRedis();
   const port = await startScriptProxy(['no TIME in scripts'], () => server.port);
@@ -102,7 +102,7 @@ async function startScriptProxy(rules: readonly ServerlessRule[], serverPort: ()
   return (proxy.address() as AddressInfo).port;
 }
 
-/** Each character of a word is one byte, as in `RespFrames`. */
+/** Encodes a command as a RESP request. The words are latin1 strings, so their lengths are byte counts. */
 function encodeRequest(words: readonly string[]): string {
   return `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`;
 }

@@ -6,8 +6,8 @@ import type { INestApplication } from '@nestjs/common';
 const ignore = (): void => undefined;
 
 /**
- * Sends a GET request to an app on Express, as `@codegenie/serverless-express` 5.0 does. There is no server and no real
- * socket, so the response emits `finish` and never `close`. `test/package` runs the real one.
+ * Sends a GET request to an Express app as `@codegenie/serverless-express` 5.0 does. There is no server or real socket,
+ * so the response emits `finish` but never `close`. `test/package` tests the real library.
  */
 export async function requestWithoutServer(
   app: INestApplication,

@@ -5,15 +5,14 @@ import { cleanUp } from './clean-up.js';
 import { encodeReply, RespFrames, wordsOf } from './resp-frames.js';
 
 /**
- * Twemproxy closes the connection after these commands.
+ * Twemproxy does not support these commands, and closes the connection when it gets one.
  *
  * Source: https://github.com/twitter/twemproxy/blob/master/notes/redis.md
  */
 const UNSUPPORTED = /^(?:client|hello|info|publish|scan|select|subscribe)$/u;
 
 /**
- * Starts a proxy that sends each command to one of two servers, by the hash tag of its first key or the whole key. Returns
- * its port.
+ * Starts a proxy that shards commands over two servers by their first key or its hash tag. Returns the proxy's port.
  */
 export async function startShardingProxy(shards: readonly [Redis, Redis]): Promise<number> {
   const sockets = new Set<Socket>();

@@ -8,8 +8,8 @@ import { eventually } from './eventually.js';
 import { HANG_TIMEOUT_MS } from './timeouts.mjs';
 
 /**
- * Starts a server program with a temporary folder as its `HOME`, and waits until it is ready. It ends with this process at
- * the latest.
+ * Starts a server with a temporary folder as its `HOME`, and waits until its output contains `ready`. The server never
+ * outlives this process.
  */
 export async function startInFolder(
   command: readonly string[],
@@ -20,11 +20,11 @@ export async function startInFolder(
   const env = Object.entries({ HOME: folder, ...settingsIn(folder) }).map(([name, value]) => `${name}=${value}`);
   const log = join(folder, 'log');
   const { child, pid, failed } = await spawnServer('/usr/bin/env', [...env, ...command], log);
-  // With the minus, kill(1) ends the whole process group.
+  // The negative pid makes the guardian kill the whole process group.
   const guardian = guard(-pid, folder);
   const exited = failed.catch(() => undefined);
   cleanUp(async () => {
-    // Outside of Jest, nothing else may keep this process alive until the server has ended.
+    // Keep this process alive until the server has exited. Outside Jest, nothing else may be doing that.
     child.ref();
     process.kill(-pid, 'SIGKILL');
     await exited;

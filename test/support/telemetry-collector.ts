@@ -6,7 +6,7 @@ import { gunzipSync } from 'node:zlib';
 
 export interface TelemetryCollector {
   readonly url: string;
-  /** The body of each request so far, unpacked. */
+  /** The body of each request so far, decompressed. */
   readonly batches: readonly string[];
   stop(): void;
 }
@@ -19,7 +19,7 @@ export async function startCollector(): Promise<TelemetryCollector> {
       batches.push(String(request.headers['content-encoding'] === 'gzip' ? gunzipSync(body) : body));
       response.end('{}');
     };
-    // An app that ends may cut off its last batch.
+    // An app that shuts down may abort the upload of its last batch.
     buffer(request).then(receive, () => response.destroy());
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');

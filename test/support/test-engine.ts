@@ -10,9 +10,9 @@ export interface TestEngine {
   readonly clock: FakeClock;
   readonly store: TappedStore;
   readonly engine: LockEngine;
-  /** Takes a key as another program would, for `ttl` ms. */
+  /** Holds a key for `ttl` ms, as another program would. */
   occupy(key?: string, ttl?: number): Promise<unknown>;
-  /** The logged losses. */
+  /** The errors that the engine has logged for lost locks. */
   readonly losses: LockLostError[];
   readonly unconfirmed: unknown[];
   acquire(key: string | readonly [string, ...string[]], options?: Partial<AcquireOptions>): Promise<LockHandle>;

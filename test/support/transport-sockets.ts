@@ -11,7 +11,7 @@ interface SocketEvent {
   readonly data: any;
 }
 
-/** A client of a gateway, for both kinds of sockets. */
+/** A WebSocket gateway client, with the same interface for Socket.IO and `ws`. */
 interface SocketClient {
   send(event: string, data: unknown): void;
   /** The events that have arrived so far. */

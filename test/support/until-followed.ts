@@ -4,13 +4,13 @@ import type { RedisServer } from './redis-server.js';
 
 type Server = Pick<RedisServer, 'command'>;
 
-/** Written to see whether it is replicated. */
+/** The key that is written to the master to test whether replication works. */
 const MARK = 'followed';
 
-/** If a write has not reached a distant replica by then, its link may have broken, so another one is tried. */
+/** How long to wait for a write to reach a distant replica. After that, the link may have broken, so write again. */
 const DISTANT_WRITE_MS = 1_000;
 
-/** Waits until the replicas receive new data. */
+/** Waits until all replicas receive new writes from the master. */
 export async function untilFollowed(master: Server, replicas: readonly Server[]): Promise<void> {
   await eventually(() => tryReplicate(master, replicas), HANG_TIMEOUT_MS);
 }
@@ -18,7 +18,7 @@ export async function untilFollowed(master: Server, replicas: readonly Server[])
 /** Like `untilFollowed()`, for a replica that gets each write some milliseconds late. */
 export async function untilDistantReplicaFollows(master: Server, replica: Server): Promise<void> {
   await eventually(async () => {
-    // A write before the link works would arrive with the full synchronisation, and prove nothing.
+    // Wait for the link first. An earlier write would arrive with the initial full sync, and so prove nothing.
     if (!(await hasReached(replica, 0))) return false;
 
     const written = await write(master, MARK);
@@ -27,8 +27,8 @@ export async function untilDistantReplicaFollows(master: Server, replica: Server
 }
 
 /**
- * Writes to the master, and returns whether all replicas have got that write. After a full synchronisation, master and
- * replica both report a working link up to a second before the first write arrives.
+ * Writes to the master, and returns whether all replicas already have that write. The link status is not enough: after
+ * a full sync, both sides report a working link up to a second before the first write arrives.
  *
  * @param key - on a Cluster, a key in a slot of this master.
  */
@@ -44,7 +44,7 @@ async function write(master: Server, key: string): Promise<number> {
   return offset;
 }
 
-/** A replica without a link reports the offset -1. */
+/** True if the replica's replication offset is at least `wanted`. Without a link to its master, the offset is -1. */
 async function hasReached(replica: Server, wanted: number): Promise<boolean> {
   const [role, , , , offset] = (await replica.command('ROLE')) as [string, string, number, string, number];
   return role === 'slave' && offset >= wanted;

@@ -1,10 +1,7 @@
 import { afterAll, afterEach, beforeAll } from '@jest/globals';
 import { LeakWatch, watchServers } from './leak-watch.js';
 
-/**
- * Fails a test if its app has sent or logged a key, a token or a password where that is not allowed. Runs in each spec
- * file.
- */
+/** Fails a test if its app leaks a lock key, owner token or password in a response or log. Runs in every spec file. */
 const watch = (globalThis.leakWatch = new LeakWatch());
 let stop = (): void => undefined;
 

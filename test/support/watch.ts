@@ -16,7 +16,7 @@ export function watch<T>(promise: Promise<T>): Watched<T> {
   };
   promise.then(
     (value) => Object.assign(watched, { state: 'fulfilled', value }),
-    (error: unknown) => Object.assign(watched, { state: 'rejected', error: looked(error) }),
+    (error: unknown) => Object.assign(watched, { state: 'rejected', error: scanForLeaks(error) }),
   );
   return watched;
 }
@@ -26,13 +26,13 @@ export async function rejection(promise: Promise<unknown>): Promise<any> {
   try {
     await promise;
   } catch (error) {
-    return looked(error);
+    return scanForLeaks(error);
   }
   throw new Error('It was expected to reject, and did not.');
 }
 
-/** Checks one of our errors for secrets, in the form in which it would be sent. */
-function looked(error: unknown): unknown {
+/** If `error` is a lock error, scans its JSON form for leaked secrets. Returns the error. */
+function scanForLeaks(error: unknown): unknown {
   if ((error as { code?: unknown } | undefined)?.code?.toString().startsWith('LOCK_') === true)
     lookAt('errors', JSON.stringify(error));
   return error;

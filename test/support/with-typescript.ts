@@ -1,2 +1,2 @@
-/** The arguments with which Node runs a TypeScript file. The loader reads the tsconfig.json of the working folder. */
+/** The Node arguments for running a TypeScript file. The loader reads tsconfig.json from the working directory. */
 export const WITH_TYPESCRIPT = ['--no-warnings', '--import', '@swc-node/register/esm-register'];

@@ -5,7 +5,7 @@ import type { Replica } from './replica.js';
 import { SimulatedCronJob } from './simulated-cron-job.js';
 import type { Stage } from './stage.js';
 
-/** Plays the code of an app that calls `addJob()`, `runNow()` and `removeJob()` in one replica. */
+/** Simulates the app code that calls `addJob()`, `runNow()` and `removeJob()` on one replica. */
 export class AddedJobOwner {
   #hasJob = false;
 
@@ -40,7 +40,7 @@ export class AddedJobOwner {
     this.#hasJob = true;
   }
 
-  /** Runs the tick that is nearest in time, which may be the next one. */
+  /** Calls `runNow()` with the due time of the nearest tick, which may still be in the future. */
   callManually(): void {
     const { clock, life, jobs } = this.replica;
     if (!this.#hasJob) return;
@@ -50,7 +50,7 @@ export class AddedJobOwner {
     jobs.runNow(JOB, { due: new Date(due) }).catch((error: unknown) => this.replica.onError(error));
   }
 
-  /** Adds the job again after `ms`. */
+  /** Removes the job from this replica, and adds it again after `ms`. */
   remove(ms: number, keepsRecord: boolean): void {
     const { stage, replica } = this;
     if (!this.#hasJob) return;

@@ -1,7 +1,7 @@
-// Weathers in which a healthy job has one kind of incident. Their periods are often much longer than the time that a
-// replica needs to notice something, so the next tick does not hide what an incident has left behind.
+// Plans in which a healthy job suffers one kind of incident. The job's period is often much longer than a replica needs
+// to notice the incident. Otherwise, the next tick would repair the record and hide the damage.
 import type { Dice } from '../../../support/random.mjs';
-import { OF_A_REPLICA, QUICK, STORM_TICKS, type Fault, type FaultKind, type Plan, type Work } from './plan.js';
+import { REPLICA_FAULTS, QUICK, STORM_TICKS, type Fault, type FaultKind, type Plan, type Work } from './plan.js';
 
 export const INCIDENTS = {
   'jobs that are paused': withPauses,
@@ -14,9 +14,9 @@ export const INCIDENTS = {
   'jobs whose Redis loads an older snapshot': withOlderSnapshot,
 } satisfies Record<string, (plan: Plan, dice: Dice) => Plan>;
 
-/** Faults that may come on top of any incident. */
-const STRAYS: readonly FaultKind[] = [
-  ...OF_A_REPLICA,
+/** Unrelated faults that may be added to any incident. */
+const EXTRA_FAULTS: readonly FaultKind[] = [
+  ...REPLICA_FAULTS,
   'Redis is down',
   'the job is paused',
   'the job is forgotten',
@@ -41,7 +41,7 @@ function withPauses(ordinary: Plan, dice: Dice): Plan {
   return adding(plan, faults.flat());
 }
 
-/** Ticks fail, crash or are missed. Both operators open the page, and each of them clicks some time later. */
+/** Ticks fail, crash or are missed. Two operators open the dashboard, and each clicks "Run again" some time later. */
 function withRunAgain(ordinary: Plan, dice: Dice): Plan {
   const plan = healthy(ordinary, dice, dice.pick(20_000, MINUTE, 4 * MINUTE));
   const { period, skews } = plan;
@@ -61,7 +61,7 @@ function withRunAgain(ordinary: Plan, dice: Dice): Plan {
   return adding({ ...plan, works }, faults.flat());
 }
 
-/** An added job may also be removed, from one replica or from all. The replicas are often down at the next tick. */
+/** Redis loses the job's record, and the app may remove the job too. Often, all replicas are down at the next tick. */
 function withLostRecord(ordinary: Plan, dice: Dice): Plan {
   const plan = { ...healthy(ordinary, dice, dice.pick(MINUTE, 4 * MINUTE, 20 * MINUTE, HOUR)), servers: 1 };
   const { period } = plan;
@@ -78,7 +78,7 @@ function withLostRecord(ordinary: Plan, dice: Dice): Plan {
   return adding(plan, faults);
 }
 
-/** No replica can start a tick, or its claimant dies. An operator often runs the job afterwards. */
+/** At one tick, an outage strikes or the claiming replica dies. Often, an operator then runs the job manually. */
 function withOutageAtTick(ordinary: Plan, dice: Dice): Plan {
   const plan = healthy(ordinary, dice, dice.pick(MINUTE, 4 * MINUTE, 20 * MINUTE, HOUR));
   const { period, skews, latency, scheduler, servers } = plan;
@@ -91,13 +91,13 @@ function withOutageAtTick(ordinary: Plan, dice: Dice): Plan {
   const claimedAt = scheduler === 'interval' ? tick : tick - Math.max(...skews);
   const death = fault('dies', claimedAt + dice.below(40 * latency) / 10, dice.below(period), claimant);
 
-  const byHand = dice.times(dice.below(3), () =>
+  const manualRuns = dice.times(dice.below(3), () =>
     fault(dice.pick('is called manually', 'is run again'), tick + dice.below(dice.pick(MINUTE, period)), 0),
   );
-  return adding(plan, [dice.chance(0.75) ? outage : death, ...byHand]);
+  return adding(plan, [dice.chance(0.75) ? outage : death, ...manualRuns]);
 }
 
-/** A canary or all replicas have another schedule for a while. All replicas are down at the tick after the rollback. */
+/** A canary or all replicas get a new schedule, which is rolled back. All replicas are then down at the next tick. */
 function withRollback(ordinary: Plan, dice: Dice): Plan {
   const plan = healthy(ordinary, dice, dice.pick(MINUTE, 4 * MINUTE, 20 * MINUTE, HOUR));
   const { period, skews } = plan;
@@ -124,7 +124,7 @@ function withLongRuns(ordinary: Plan, dice: Dice): Plan {
   return { ...plan, works };
 }
 
-/** Old and new replicas schedule the job with `removeJob()` and `addJob()`. Its run finishes, or is interrupted. */
+/** Replicas remove and add the job again while it runs. The run may then be cut off by a crash, shutdown or outage. */
 function withRemovalDuringRun(ordinary: Plan, dice: Dice): Plan {
   const plan = healthy(ordinary, dice, dice.pick(MINUTE, 4 * MINUTE), 'cron');
   const { period, skews } = plan;
@@ -144,7 +144,7 @@ function withRemovalDuringRun(ordinary: Plan, dice: Dice): Plan {
   return adding({ ...asAdded(plan, date), options, works: [work] }, [...newcomer, ...removals, ...ends]);
 }
 
-/** The snapshot is from before or during a run, and Redis crashes after that run. Another replica starts later. */
+/** Redis crashes after a run, and loads a snapshot from before that run ended. A new replica starts later. */
 function withOlderSnapshot(ordinary: Plan, dice: Dice): Plan {
   const plan = { ...healthy(ordinary, dice, dice.pick(4 * MINUTE, 20 * MINUTE, HOUR)), servers: 1 };
   const { period, skews, scheduler } = plan;
@@ -162,9 +162,9 @@ function withOlderSnapshot(ordinary: Plan, dice: Dice): Plan {
   return adding({ ...(isReminder ? asAdded(plan, tick) : plan), works }, faults);
 }
 
-// Parts of these plans
+// Building blocks for the plans above
 
-/** A job whose schedule the replicas know, with clocks that agree and few other faults. */
+/** The base plan of an incident: a cron or interval job, clocks that nearly agree, and few other faults. */
 function healthy(
   ordinary: Plan,
   dice: Dice,
@@ -182,13 +182,13 @@ function healthy(
 
   const skews = ordinary.skews.map((skew) => skew % 1_000);
   const at = dice.below(STORM_TICKS * period);
-  const stray = fault(dice.pick(...STRAYS), at, dice.below(10_000), dice.below(skews.length));
+  const extra = fault(dice.pick(...EXTRA_FAULTS), at, dice.below(10_000), dice.below(skews.length));
 
-  // Performance: a quorum and many jobs multiply the commands, so they only come with the shorter periods.
+  // Performance: a quorum or many idle jobs multiply the Redis commands, so only plans with short periods get them.
   return {
     ...{ ...ordinary, scheduler, period, options, skews, works: [] },
-    faults: dice.chance(0.3) ? [stray] : [],
-    traps: dice.chance(0.25) ? [{ kind: stray.kind, ms: stray.ms, write: dice.below(3 * STORM_TICKS) }] : [],
+    faults: dice.chance(0.3) ? [extra] : [],
+    traps: dice.chance(0.25) ? [{ kind: extra.kind, ms: extra.ms, write: dice.below(3 * STORM_TICKS) }] : [],
     isAdded: isCron && dice.chance(0.4),
     waitsForCompletion: isCron && ordinary.waitsForCompletion,
     servers: period <= MINUTE && dice.chance(0.1) ? 3 : 1,
@@ -196,7 +196,7 @@ function healthy(
   };
 }
 
-/** A manual call is for the nearest tick, and a reminder has only one. */
+/** Makes the job come from `addJob()`. A job with a `date` gets no manual calls, since they would add other ticks. */
 function asAdded(plan: Plan, date: number | undefined): Plan {
   const fits = ({ kind }: Pick<Fault, 'kind'>): boolean => date === undefined || kind !== 'is called manually';
   return { ...plan, isAdded: true, date, faults: plan.faults.filter(fits), traps: plan.traps.filter(fits) };

@@ -6,7 +6,7 @@ import type { Operator } from './operator.js';
 import type { Fault } from './plan.js';
 import type { Stage } from './stage.js';
 
-/** After this time, the client gives up a connection that is silent. */
+/** A client drops a connection that has been silent for this long. */
 const LONGEST_SILENCE_MS = 2_500;
 
 export interface Targets {
@@ -88,7 +88,7 @@ export function strike(targets: Targets, { kind, slot, ms }: Omit<Fault, 'at'>):
   }
 }
 
-/** Does nothing during another outage. */
+/** Takes the servers down, or freezes them, for `ms`. Does nothing if another outage is in progress. */
 function stopServers(
   { stage, servers, fleet, operator }: Targets,
   stopped: readonly SimulatedRedis[],

@@ -6,7 +6,7 @@ import { FIRST_TICK, QUICK, stormEndOf, type Work } from './plan.js';
 import { JobFailure, type Replica } from './replica.js';
 import type { Stage } from './stage.js';
 
-/** The method of the job, on all replicas. It does what the plan says, and adds each run to the history. */
+/** The job's method, shared by all replicas. It behaves as the plan says, and adds each run to the history. */
 export class JobMethod {
   readonly #running = new Map<Run, { readonly lock: Lock; readonly replica: Replica }>();
 
@@ -16,7 +16,7 @@ export class JobMethod {
     private readonly kill: (replica: Replica, ms: number) => void,
   ) {}
 
-  /** @param remove - removes a job of `addJob()` from this replica for `ms`, and returns whether it had that job. */
+  /** @param remove - removes an added job from this replica for `ms`. Returns whether the replica had the job. */
   async run(replica: Replica, lock: Lock, running: RunningJob, remove?: (ms: number) => boolean): Promise<void> {
     const { stage } = this;
     const work = this.#nextWork();
@@ -46,7 +46,7 @@ export class JobMethod {
     removeAt('the end');
     if (removal?.at === 'the next turn') replica.clock.setTimer(0, () => remove?.(removal.ms), 'process');
 
-    // Reading this makes a process that was frozen notice its loss.
+    // Reading `isHeld` makes a process that was frozen notice that its lease has expired.
     void lock.isHeld;
     run.to = stage.now;
     run.end = work.ends === 'throws' ? 'failed' : 'succeeded';
@@ -83,14 +83,14 @@ export class JobMethod {
     );
     const start = hasMajority ? history.starts.findLast(({ run }) => run.owner === owner) : undefined;
 
-    const told = { due: running.due.getTime() - FIRST_TICK, attempt: running.attempt };
-    const due = running.trigger === 'hand' ? undefined : told.due;
+    const info = { due: running.due.getTime() - FIRST_TICK, attempt: running.attempt };
+    const due = running.trigger === 'hand' ? undefined : info.due;
 
     const holders = [...this.#running].filter(([, other]) => other.replica.process.isAtRest && other.lock.isHeld);
-    const beside = holders.map(([other]) => other);
+    const rivals = holders.map(([other]) => other);
     const clicks = history.clicks.filter((click) => click.life === life && click.to === Infinity);
-    const isRunAgain = due === undefined && clicks.some((click) => click.due === told.due);
-    const run: Run = { life, due, from: now, to: Infinity, start, isRunAgain, hadLock: lock.isHeld, told, beside };
+    const isRunAgain = due === undefined && clicks.some((click) => click.due === info.due);
+    const run: Run = { life, due, from: now, to: Infinity, start, isRunAgain, hadLock: lock.isHeld, info, rivals };
 
     history.runs.push(run);
     this.#running.set(run, { lock, replica });

@@ -8,16 +8,16 @@ import { describePlan, shrink } from './shrink.js';
 
 export interface JobSimulationOptions {
   readonly log: Log | undefined;
-  /** Whether a world that fails is replaced by the simplest one that fails in the same way. */
+  /** If true, a failing plan is first reduced to the simplest plan that fails in the same way. */
   readonly shrinks: boolean;
 }
 
-/** The world of jobs of one seed, with the members that run.ts uses of a world of locks. */
+/** Simulates jobs for one seed. Has the same members as a lock simulation, so that run.ts can run both. */
 export class JobSimulation {
   readonly weather: { readonly name: string };
   /** `granted` counts the runs of the job. */
   watcher: { readonly violations: readonly Violation[]; readonly granted: number } = { violations: [], granted: 0 };
-  /** Counts from the first tick, as the plan and the violations do. */
+  /** The time in ms since the first tick, as in the plan and in violation messages. */
   readonly time = { now: (): number => this.#world?.stage.now ?? 0 };
   #world: JobWorld | undefined;
 

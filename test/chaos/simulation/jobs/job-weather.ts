@@ -1,11 +1,11 @@
-// Makes the plan of a world from its seed. Each weather changes an ordinary plan, to reach one kind of trouble often.
+// Builds a simulation's plan from its seed. A *weather* modifies the ordinary plan to make one kind of fault frequent.
 import { Dice } from '../../../support/random.mjs';
 import { INCIDENTS } from './incidents.js';
 import {
   hasTimer,
-  OF_A_QUORUM,
-  OF_A_REPLICA,
-  OF_ALL,
+  QUORUM_FAULTS,
+  REPLICA_FAULTS,
+  FLEET_FAULTS,
   QUICK,
   SHUTDOWN_GRACE_MS,
   STORM_TICKS,
@@ -37,7 +37,7 @@ const STORMS = {
 
 const WEATHERS = { ...STORMS, ...INCIDENTS };
 
-/** One world in this many has an incident. It has no common factor with the number of storms, so all of them occur. */
+/** Every third seed gets an incident. Keep this coprime to the number of `STORMS`, or some storms never occur. */
 const INCIDENT_EVERY = 3;
 
 export type JobWeather = keyof typeof WEATHERS;
@@ -60,9 +60,9 @@ export function planOf(seed: number): Plan {
 // The ordinary plan
 
 const ORDINARY_FAULTS: readonly FaultKind[] = [
-  ...OF_A_REPLICA,
-  ...OF_A_REPLICA,
-  ...OF_ALL,
+  ...REPLICA_FAULTS,
+  ...REPLICA_FAULTS,
+  ...FLEET_FAULTS,
   'Redis loses its data',
   'is called manually',
   'is called manually',
@@ -73,7 +73,7 @@ function ordinaryPlan(seed: number, dice: Dice): Plan {
   const period = dice.pick(2_000, 10_000, 10_000, 10_000, dice.pick(20_000, 20_000, 30_000, 120_000));
   const options = randomOptions(scheduler, period, dice);
 
-  // A world lasts until the slowest clock has caught up, so the clocks differ by a few periods at most.
+  // The simulation runs until the slowest clock has caught up, so limit the clock skew to a few periods.
   const range = Math.min(3 * period, dice.pick(0, 0, 40, 800, toleranceOf(options) / 10, 0.8 * toleranceOf(options)));
   const calm: Plan = {
     ...{ seed, scheduler, isAdded: false, period, options, servers: 1, idleJobs: 0, works: [], faults: [], traps: [] },
@@ -108,7 +108,7 @@ function randomWork(plan: Plan, dice: Dice): Work {
   return { ms: randomSpan(plan, dice), ends, obeysSignal: dice.chance(0.5) };
 }
 
-/** Adds faults and traps. Most faults strike within the few round trips in which a tick is settled. */
+/** Adds random faults and traps to the plan. Many of the faults hit the first few round trips after a tick. */
 function withFaults(plan: Plan, dice: Dice, count: number, kinds: readonly FaultKind[]): Plan {
   const { period, skews, latency } = plan;
 
@@ -121,7 +121,7 @@ function withFaults(plan: Plan, dice: Dice, count: number, kinds: readonly Fault
   });
   const traps = dice.times(dice.below(Math.min(count, 2) + 1), () => ({
     write: dice.below(2 * STORM_TICKS),
-    kind: dice.pick<FaultKind>('freezes', dice.pick(...OF_A_REPLICA), dice.pick(...kinds)),
+    kind: dice.pick<FaultKind>('freezes', dice.pick(...REPLICA_FAULTS), dice.pick(...kinds)),
     ms: randomSpan(plan, dice),
   }));
   return { ...plan, faults: [...plan.faults, ...faults], traps: [...plan.traps, ...traps] };
@@ -129,7 +129,7 @@ function withFaults(plan: Plan, dice: Dice, count: number, kinds: readonly Fault
 
 // Weathers
 
-/** There is time to catch up on a tick before the next one, and some runs end their process. */
+/** A job with `catchUp` and a period long enough to catch up before the next tick. Some runs crash their process. */
 function withCatchUp(plan: Plan, dice: Dice): Plan {
   const period = 24_000;
   const options: Plan['options'] = {
@@ -147,22 +147,22 @@ function withCatchUp(plan: Plan, dice: Dice): Plan {
   const skews = plan.skews.map((skew) => skew % 1_000);
   const waitsForCompletion = (scheduler === 'cron' || scheduler === 'recipe') && dice.chance(0.3);
 
-  // A process that is paused for longer than its lease while it records a start has to roll that start back.
+  // Freeze a process for longer than its lease while it records a start. It then has to roll that start back.
   const pause = { write: dice.below(STORM_TICKS), kind: 'freezes', ms: ttlOf(options) + dice.below(4_000) } as const;
   const traps = dice.chance(0.4) ? [pause] : [];
 
   const calm = { ...plan, scheduler, period, options, works, skews, waitsForCompletion, faults: [], traps };
-  return withFaults(calm, dice, dice.pick(2, 4), [...OF_A_REPLICA, ...OF_ALL, 'is called manually']);
+  return withFaults(calm, dice, dice.pick(2, 4), [...REPLICA_FAULTS, ...FLEET_FAULTS, 'is called manually']);
 }
 
-/** A server that loses its data is left to the worlds of the engine. */
+/** Moves the job to a quorum of three servers. Omits data loss, which the lock simulations cover for quorums. */
 function onQuorum(ordinary: Plan, dice: Dice): Plan {
-  // Performance: each command goes to all servers, so these worlds have no long periods.
+  // Performance: each command goes to all servers, so replace a long period with a shorter one.
   const plan = ordinary.period > 10_000 ? withCatchUp(ordinary, dice) : ordinary;
   const keepsData = ({ kind }: Pick<Fault, 'kind'>): boolean => kind !== 'Redis loses its data';
 
   const quorum = { ...plan, servers: 3, faults: plan.faults.filter(keepsData), traps: plan.traps.filter(keepsData) };
-  return withFaults(quorum, dice, dice.below(3), [...OF_A_QUORUM, ...OF_A_QUORUM, 'the lock is released by force']);
+  return withFaults(quorum, dice, dice.below(3), [...QUORUM_FAULTS, ...QUORUM_FAULTS, 'the lock is released by force']);
 }
 
 function withForcedReleases(ordinary: Plan, dice: Dice): Plan {
@@ -171,7 +171,7 @@ function withForcedReleases(ordinary: Plan, dice: Dice): Plan {
     'the lock is released by force',
   ]);
 
-  // A holder that is cut off misses the message about the release.
+  // Also cut off some replicas, so that the holder misses the notification of the forced release.
   const cuts = faults.flatMap((fault): Fault[] => (dice.chance(0.5) ? [{ ...fault, kind: 'is cut off' }] : []));
   return { ...plan, faults: [...plan.faults, ...cuts, ...faults], traps };
 }
@@ -188,7 +188,7 @@ function withNewSchedule(plan: Plan, dice: Dice): Plan {
   return withRelease({ ...plan, scheduler, options, skews }, dice, { from, period });
 }
 
-/** A run outlasts the grace period, and one deploy follows the other. */
+/** Several rolling deploys follow each other closely, and runs take longer than the shutdown grace period. */
 function withDeploys(ordinary: Plan, dice: Dice): Plan {
   const period = 48_000;
   const options = { catchUp: 3 * period, ttl: 5_000, onInterrupted: 'repeat' } as const;
@@ -204,10 +204,10 @@ function withDeploys(ordinary: Plan, dice: Dice): Plan {
   const skews = ordinary.skews.map((skew) => skew % 1_000);
   const plan = { ...ordinary, scheduler: 'cron', period, options, works, skews, faults: [], traps: [] } as const;
   const deploys = dice.times(dice.pick(2, 3, 4), (index) => rollingDeploy(plan, dice, 1_000 + index * 7_000));
-  return withFaults({ ...plan, faults: deploys.flat() }, dice, dice.below(3), OF_A_REPLICA);
+  return withFaults({ ...plan, faults: deploys.flat() }, dice, dice.below(3), REPLICA_FAULTS);
 }
 
-/** The clock of one replica or that of Redis is wrong by more than the tolerance. */
+/** One replica's clock, or the Redis clock, is off by more than the job's tolerance. */
 function withWrongClock(plan: Plan, dice: Dice): Plan {
   const minHold = dice.pick(1_000, 5_000);
   const ms = Math.round(dice.pick(1.5 * minHold, 3 * minHold, 2 * minHold + 2.5 * plan.period));
@@ -221,13 +221,13 @@ function withWrongClock(plan: Plan, dice: Dice): Plan {
   return { ...plan, options, skews, faults: [...plan.faults, setBack] };
 }
 
-/** Unlike in `withDeploys()`, the job has any scheduler and any options. */
+/** A single rolling deploy. Unlike in `withDeploys()`, the job can have any scheduler and any options. */
 function withOneDeploy(ordinary: Plan, dice: Dice): Plan {
   const plan = dice.chance(0.3) ? withCatchUp(ordinary, dice) : ordinary;
   return withRelease(plan, dice, { from: dice.below(stormEndOf(plan)), period: plan.period });
 }
 
-/** An operator runs ticks manually. In most of these worlds, the app also removes the job for a while. */
+/** A job from `addJob()` that also gets manual calls. In most plans, the app removes the job for a while. */
 function withAddedJob(ordinary: Plan, dice: Dice): Plan {
   const base = dice.chance(0.5) ? withCatchUp(ordinary, dice) : ordinary;
   const added = { ...base, scheduler: 'cron', isAdded: true } as const;
@@ -239,8 +239,8 @@ function withAddedJob(ordinary: Plan, dice: Dice): Plan {
 }
 
 /**
- * Runs remove their job, which is a reminder half of the time. The other replicas come to the tick afterwards: their
- * clocks are behind, they are frozen, or they add the job later.
+ * Each run removes its own job, which has a single date in half of the plans. The other replicas reach the tick after
+ * the removal, because their clocks are behind, they are frozen, or they add the job later.
  */
 function withSelfRemoval(plan: Plan, dice: Dice): Plan {
   const { period } = plan;
@@ -266,13 +266,13 @@ function withSelfRemoval(plan: Plan, dice: Dice): Plan {
     return { at, kind, slot: dice.below(skews.length), ms: randomSpan(plan, dice) };
   });
 
-  // A manual call is for the nearest tick, and a reminder has only one.
+  // A single-date job gets no manual calls: they would run for other ticks than its only one.
   const fits = ({ kind }: Pick<Fault, 'kind'>): boolean => date === undefined || kind !== 'is called manually';
   const faults = [...(dice.chance(0.5) ? plan.faults.filter(fits) : []), ...latecomers];
   return { ...plan, date, options, skews, works, faults, traps: plan.traps.filter(fits) };
 }
 
-/** Replicas come and go, out of step with each other, and at least one is up all the time. */
+/** An interval job whose replicas are deployed, added and removed at random times. At least one is always up. */
 function withScaling(ordinary: Plan, dice: Dice): Plan {
   const plan = mostlyHealthy(ordinary, dice, 'interval', dice.pick(10_000, 30_000, 120_000));
   const fleet = new Rollouts(plan, dice);
@@ -287,8 +287,8 @@ function withScaling(ordinary: Plan, dice: Dice): Plan {
 }
 
 /**
- * One schedule is much more frequent than the other, so the next fire time that it leaves behind is overdue for a long
- * time.
+ * A deploy changes the schedule, and may be rolled back. One schedule is much more frequent than the other, so a stale
+ * next fire time from the frequent one would look overdue for a long time.
  */
 function withRollout(ordinary: Plan, dice: Dice): Plan {
   const [frequent, rare] = [dice.pick(4_000, 10_000, 24_000), dice.pick(60_000, 120_000)];
@@ -311,7 +311,7 @@ function withRollout(ordinary: Plan, dice: Dice): Plan {
   return { ...plan, isAdded, release, faults: [...plan.faults, ...fleet.faults] };
 }
 
-/** Few runs fail and few faults strike, so that the job has long times in which it must not be in trouble. */
+/** A plan with few failed runs and few faults, so there are long periods in which any alarm would be false. */
 function mostlyHealthy(ordinary: Plan, dice: Dice, scheduler: Scheduler, period: number): Plan {
   const options = randomOptions(scheduler, period, dice);
   const skews = ordinary.skews.map((skew) => skew % Math.min(period, 0.4 * toleranceOf(options)));

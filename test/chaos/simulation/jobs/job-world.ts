@@ -6,15 +6,15 @@ import type { JobViolation } from './invariants/inquiry.js';
 import { strike, type Targets } from './job-faults.js';
 import { JobServers } from './job-servers.js';
 import { Operator } from './operator.js';
-import { hasTimer, spreadOf, stormEndOf, toleranceOf, ttlOf, type Plan } from './plan.js';
+import { hasTimer, maxSkewOf, stormEndOf, toleranceOf, ttlOf, type Plan } from './plan.js';
 import { Stage } from './stage.js';
 
 /** How long the replicas get to reconnect and to finish their retries, once the last fault and lease are over. */
 const RECOVERY_MS = 5_000;
 
 /**
- * Replicas that share one job. A world has a storm, in which its plan strikes, and then a calm, in which each tick has to
- * run. The invariants judge its history afterwards.
+ * Simulates replicas that share one job. First comes the *storm*, in which the plan's faults happen. Then comes the
+ * *calm*, in which every tick has to run. Finally, the invariants check the history.
  */
 export class JobWorld {
   readonly stage: Stage;
@@ -27,8 +27,8 @@ export class JobWorld {
     const stage = new Stage(plan, log);
     this.stage = stage;
 
-    // Timers begin one period before the first tick. Calendars begin before the fastest clock has reached it.
-    stage.time.block((hasTimer(plan) ? -plan.period : -spreadOf(plan) - 1_900) - stage.now);
+    // Start timer jobs one period before the first tick, and calendar jobs just before the fastest clock reaches it.
+    stage.time.block((hasTimer(plan) ? -plan.period : -maxSkewOf(plan) - 1_900) - stage.now);
 
     const servers = new JobServers(stage, (write) => this.#springTraps(write));
     this.#targets = {
@@ -46,7 +46,7 @@ export class JobWorld {
     const stagger = hasTimer(plan) ? plan.period / 7 : 1;
     for (const slot of plan.skews.keys()) stage.at(stage.now + slot * stagger, () => fleet.start(slot));
     for (const fault of plan.faults) stage.at(fault.at, () => strike(this.#targets, fault));
-    operator.planLooks();
+    operator.planStatusReads();
     operator.planFollowUps();
     operator.monitor();
 
@@ -60,13 +60,13 @@ export class JobWorld {
     return checkInvariants(plan, stage.history);
   }
 
-  /** Long enough for two ticks by each clock. */
+  /** The length of the final, fault-free phase: enough for two ticks on every replica's clock. */
   #calmMs(): number {
     const { plan } = this;
     const period = Math.max(...this.#targets.fleet.replicas.map(({ life }) => life.period));
     const isSetBack = this.stage.history.setBackAt !== Infinity;
 
-    const clocks = hasTimer(plan) ? 0 : 2 * spreadOf(plan);
+    const clocks = hasTimer(plan) ? 0 : 2 * maxSkewOf(plan);
     return 2.2 * period + clocks + 3_000 + (isSetBack ? period + 2 * toleranceOf(plan.options) : 0);
   }
 

@@ -2,13 +2,13 @@ import { expect, it } from '@jest/globals';
 import { runProgram } from '../../../support/run-program.js';
 import { HEAVY_WORK_LIMIT_MS } from '../../../support/timeouts.mjs';
 
-/** Each weather comes at least once, and most of them twice. `.ci/full simulation` has more worlds, and other seeds. */
+/** Enough seeds to cover every kind of plan ("weather"). `.ci/full simulation` runs more seeds, and other ones. */
 const WORLDS = 27;
 
-/** A failure prints the command that replays its world. */
+/** The expected result. On a violation, the output has the command that replays the failing seed instead. */
 const NO_VIOLATION = { code: 0, output: expect.stringMatching(/ nothing went wrong\n$/u) };
 
-/** In a process of its own, because global objects are several times slower inside a test. */
+/** Runs the simulation in a child process, because access to globals is several times slower inside Jest. */
 async function simulateJobs(firstSeed: number, worlds: number) {
   const options = ['--kind', 'jobs', '--seeds', String(worlds), '--from', String(firstSeed)];
   const program = runProgram('chaos/simulation/run.ts', {}, ...options);
@@ -17,7 +17,7 @@ async function simulateJobs(firstSeed: number, worlds: number) {
 }
 
 /**
- * These invariants judge the history of each world. The files in `invariants` quote the promises that they check.
+ * These invariants check the history of each simulated world. The files in `invariants` have the details.
  *
  * - once: no tick runs twice, except as 'repeat' allows. A removal of its job is no exception. The ticks of a timer
  *   are `minHold` apart. "Run again" never repeats a tick that has succeeded, and neither does an older snapshot
@@ -25,8 +25,8 @@ async function simulateJobs(firstSeed: number, worlds: number) {
  * - no overlap: a run starts under its lock, after its start is recorded, and no other run holds the lock.
  * - only when due: no run starts too early, too late, after a later tick, or within `catchUpDelay`.
  * - reported: each tick that does not run is reported, and so is the end of each run.
- * - counted once: none of them is reported twice.
- * - no false report: no tick that runs is reported as missed, and no run with another end than it had.
+ * - counted once: no missed tick and no run is reported twice.
+ * - no false report: no tick that runs is reported as missed, and no run is reported with a wrong outcome.
  * - caught up: `catchUp` and 'repeat' start a tick as soon as a replica can, also after a pause, a long run or a
  *   rollback. 'repeat' also does so after the job was removed and added.
  * - keeps running: while all is well, each tick runs, and an interval follows its period.
@@ -41,23 +41,23 @@ async function simulateJobs(firstSeed: number, worlds: number) {
  * - no crash: nothing throws or rejects except the job itself.
  */
 it(
-  `jobs keep every promise in ${WORLDS} simulated worlds`,
+  `jobs keep every guarantee in ${WORLDS} simulated worlds`,
   async () => {
     const ending = await simulateJobs(1, WORLDS);
 
     expect(ending).toEqual(NO_VIOLATION);
-    // With fewer runs, the checks would prove little.
+    // Make sure that the simulated jobs really ran. With few runs, the invariants would prove little.
     expect(Number(/(\d+) runs/u.exec(ending.output)?.[1])).toBeGreaterThan(WORLDS * 5);
   },
   HEAVY_WORK_LIMIT_MS,
 );
 
-// Random seeds rarely reach these cases. A change to the plans or to the order of commands can give a seed another world.
+// Random seeds rarely reach these cases. Changing the plans or the command order can make a seed miss its case.
 it.each([
-  ['a tick runs after its process froze between recording and starting it, and added the job again', 35_703],
+  ['a tick still runs if its process freezes after recording the start, and then adds the job again', 35_703],
   ['an interval that misses its tick in its second period shows as trouble in time', 502_413],
   ['a tick runs although its record is deleted while a quorum records its start', 81_233_078],
-  ['a forced release that meets the start of a run on a quorum may count as a crash', 501_921],
+  ['on a quorum, a forced release just as a run starts may count as a crash', 501_921],
   ['one run may keep the old minHold when a deploy lengthens an interval', 779_424_177],
   ['minHold counts from the stalled call when Redis freezes during the claim of an interval', 81_232_899],
   ['"Run again" refuses a tick that succeeded on schedule after its manual run had crashed', 149_351_573],

@@ -4,18 +4,18 @@ import { JobControl } from '../../../../lib/dashboard/job-control.js';
 import { LockBackendError } from '../../../../lib/errors/lock-backend.error.js';
 import type { RedisLockService } from '../../../../lib/service/redis-lock.service.js';
 import { Dice } from '../../../support/random.mjs';
-import type { Look } from './history.js';
+import type { Status } from './history.js';
 import { sinceFirstTick, type JobServers } from './job-servers.js';
 import { FIRST_TICK, JOB, STORM_TICKS } from './plan.js';
 import { Replica } from './replica.js';
 import type { Stage } from './stage.js';
 
-const LOOKS = 8;
+const STATUS_READS = 8;
 
-/** Just after the times that the manual states: a few seconds, the default `minHold`, and five minutes. */
+/** Delays for status reads after a fault. Each is just past a documented time: seconds, `minHold`, five minutes. */
 const FOLLOW_UPS_MS = [9_000, 70_000, 310_000];
 
-/** A process without a scheduler, which looks at the job and controls it. Only faults of Redis affect it. */
+/** A process without a scheduler that reads the job's status and controls the job. Only Redis faults affect it. */
 export class Operator {
   readonly replica: Replica;
   readonly #control: JobControl;
@@ -26,42 +26,42 @@ export class Operator {
   ) {
     this.replica = new Replica(stage, servers, { name: 'admin', skew: 0 });
 
-    // The dashboard logs each action, and only needs these parts of the service for a pause.
+    // Silence the dashboard's log of each action. To pause a job, `JobControl` only needs these two service internals.
     const { jobs, engine } = this.replica;
     Logger.overrideLogger(false);
     this.#control = new JobControl({ internals: { jobs, engine } } as RedisLockService);
   }
 
-  /** Half of the looks come in the middle of a tick. */
-  planLooks(): void {
+  /** Schedules status reads at random times. Half of them come just after a tick, while replicas are handling it. */
+  planStatusReads(): void {
     const { seed, period, latency } = this.stage.plan;
     const dice = new Dice(seed + 1);
 
-    for (let count = 0; count < LOOKS; count += 1) {
+    for (let count = 0; count < STATUS_READS; count += 1) {
       const delay = dice.below(10 * (count % 2 === 0 ? period : 30 + 8 * latency)) / 10;
-      this.stage.at(dice.below(STORM_TICKS + 1) * period + delay, () => this.#do(() => this.#look()));
+      this.stage.at(dice.below(STORM_TICKS + 1) * period + delay, () => this.#do(() => this.#readStatus()));
     }
   }
 
-  /** With a long period, the regular looks are too rare to show whether the replicas react to a fault in time. */
+  /** Schedules status reads after each fault. With a long period, regular reads would miss a slow reaction. */
   planFollowUps(): void {
     const { faults, period } = this.stage.plan;
 
     for (const delay of FOLLOW_UPS_MS.filter((each) => 3 * each < period)) {
-      for (const { at, ms } of faults) this.stage.at(at + ms + delay, () => this.#do(() => this.#look()));
+      for (const { at, ms } of faults) this.stage.at(at + ms + delay, () => this.#do(() => this.#readStatus()));
     }
   }
 
-  /** Looks regularly from now on, as a monitor does. The looks do not keep step with the ticks. */
+  /** Reads the status regularly from now on, like a monitoring system, and out of step with the ticks. */
   monitor(): void {
     const { stage } = this;
     const { period, release } = stage.plan;
 
-    this.#do(() => this.#look());
+    this.#do(() => this.#readStatus());
     stage.at(stage.now + 3_100 + Math.max(period, release?.period ?? 0) / 20, () => this.monitor());
   }
 
-  /** As `RedisLockService.forceRelease()`. */
+  /** Takes the same steps as `RedisLockService.forceRelease()`. */
   forceRelease(): void {
     const { stage, replica } = this;
     const span = { from: stage.now, to: Infinity };
@@ -92,32 +92,32 @@ export class Operator {
     });
   }
 
-  /** Deletes the record, as the command `forget` does. */
+  /** Deletes the job's record, as the CLI's `forget` command does. */
   forget(): void {
     this.#do(() => this.replica.jobs.records.remove(JOB));
   }
 
-  /** Reads the page now. If that offers "Run again", clicks on it after `ms` without reading the page again. */
+  /** Reads the status now. If the dashboard would offer "Run again", clicks it after `ms` without reloading. */
   runAgainAfter(ms: number, click: (due: number) => void): void {
     const { stage } = this;
     stage.staysBusyFor(ms);
 
     this.#do(async () => {
-      const { from, missedTick, run } = await this.#look();
+      const { from, missedTick, run } = await this.#readStatus();
       const hasEndedBadly = run?.state === 'failed' || run?.state === 'interrupted';
       const due = missedTick ?? (hasEndedBadly ? run.due : undefined);
       if (due !== undefined) stage.at(from + ms, () => click(due));
     });
   }
 
-  async #look(): Promise<Look> {
+  async #readStatus(): Promise<Status> {
     const { stage, replica } = this;
     const from = stage.now;
     const now = replica.clock.epoch();
 
     const job = await replica.jobs.records.describe(JOB);
     const { lastRun = null, missedTick, nextTick } = job ?? {};
-    const look: Look = {
+    const status: Status = {
       from,
       to: stage.now,
       isKnown: job !== undefined,
@@ -126,8 +126,8 @@ export class Operator {
       missedTick: missedTick === undefined ? undefined : missedTick - FIRST_TICK,
       isInTrouble: job !== undefined && viewOfJob(job, now).isInTrouble,
     };
-    stage.history.looks.push(look);
-    return look;
+    stage.history.statuses.push(status);
+    return status;
   }
 
   #do(work: () => Promise<unknown>): void {

@@ -1,37 +1,37 @@
-/** The name of the job that a world is about. */
+/** The name of the job under test. */
 export const JOB = 'job';
 
-/** How the names of all other jobs begin. */
+/** The name prefix of the other jobs, which are never due. */
 export const IDLE_JOB = 'idle';
 
-/** The time of day of the first tick. It is a multiple of every period. All other times count from it. */
+/** The epoch time of the first tick, and a multiple of every period. All other times are relative to it. */
 export const FIRST_TICK = 1_800_057_600_000;
 
-/** For how many periods faults happen. */
+/** The length of the storm, the phase in which faults happen, in job periods. */
 export const STORM_TICKS = 4;
 
 export const SHUTDOWN_GRACE_MS = 3_000;
 
-/** What calls the job. `recipe` is a `CronJob`, and `runOnce()` with the latest tick as a `Date` at the start. */
+/** How the job is triggered. `recipe` is a `CronJob` plus a `runOnce()` call for the latest tick at startup. */
 export type Scheduler = 'cron' | 'recipe' | 'date' | 'interval' | 'timeout';
 
-/** What one run does. A run that hangs ends with the storm. */
+/** The behavior of one run. A run that `hangs` returns when the phase of faults ends. */
 export interface Work {
   readonly ms: number;
   readonly ends: 'returns' | 'throws' | 'hangs' | 'blocks' | 'crashes';
   readonly obeysSignal: boolean;
-  /** For a job of `addJob()`: the replica removes it, and adds it again after `ms`. */
+  /** Only for a job from `addJob()`: the run removes its job, and the replica adds it again after `ms`. */
   readonly removal?: { readonly at: 'the start' | 'the end' | 'the next turn'; readonly ms: number };
 }
 
 export const QUICK: Work = { ms: 20, ends: 'returns', obeysSignal: true };
 
-export const OF_A_REPLICA = ['dies', 'shuts down', 'freezes', 'is cut off', 'loses replies', 'is cut'] as const;
-export const OF_ALL = ['all die', 'all shut down', 'Redis is down', 'Redis freezes'] as const;
-export const OF_A_QUORUM = ['a server is down', 'a server freezes'] as const;
+export const REPLICA_FAULTS = ['dies', 'shuts down', 'freezes', 'is cut off', 'loses replies', 'is cut'] as const;
+export const FLEET_FAULTS = ['all die', 'all shut down', 'Redis is down', 'Redis freezes'] as const;
+export const QUORUM_FAULTS = ['a server is down', 'a server freezes'] as const;
 
 export type FaultKind =
-  | (typeof OF_A_REPLICA | typeof OF_ALL | typeof OF_A_QUORUM)[number]
+  | (typeof REPLICA_FAULTS | typeof FLEET_FAULTS | typeof QUORUM_FAULTS)[number]
   | 'is added'
   | 'is scaled down'
   | 'Redis loses its data'
@@ -52,22 +52,22 @@ export type FaultKind =
 export interface Fault {
   readonly at: number;
   readonly kind: FaultKind;
-  /** The replica, or the server of a quorum. */
+  /** The index of the affected replica, or of the affected server in a quorum. */
   readonly slot: number;
   /**
-   * How long the fault lasts, how long until the replica or its job starts again, or how far the clock is set. For
-   * "Run again", the time from reading the page to the click.
+   * Depending on `kind`: the fault's duration, the delay until the replica or its job restarts, or how far the clock is
+   * set back. For "Run again", the time between loading the dashboard and clicking.
    */
   readonly ms: number;
 }
 
-/** A fault that strikes a replica between its write of the record and the reply. */
+/** A fault that hits a replica after Redis has accepted its record write, but before the reply arrives. */
 export interface Trap extends Pick<Fault, 'kind' | 'ms'> {
-  /** Counts the writes of all replicas, from 0. */
+  /** The index of the write that triggers the fault, counted from 0 across all replicas. */
   readonly write: number;
 }
 
-/** The period of the replicas that start from this time on. */
+/** A new app version: replicas that start after `from` use this `period`. */
 export interface Release {
   readonly from: number;
   /** When the release is rolled back. */
@@ -75,15 +75,15 @@ export interface Release {
   readonly period: number;
 }
 
-/** Everything that happens in a world, as plain data, so that parts of it can be left out. */
+/** A simulation's setup and faults. It is plain data, so shrink.ts can drop parts of it to simplify a failure. */
 export interface Plan {
   readonly seed: number;
   readonly scheduler: Scheduler;
   /** Whether the cron job comes from `addJob()`. Manual calls then go through `runNow()`. */
   readonly isAdded: boolean;
-  /** Set if the job of `addJob()` is a reminder: this tick is its only one. */
+  /** Makes the job from `addJob()` a *reminder*: a job whose only tick is at this time. */
   readonly date?: number | undefined;
-  /** The period of the first replicas. */
+  /** The job's period on the initial replicas. `release` may change it for later ones. */
   readonly period: number;
   readonly release?: Release | undefined;
   readonly waitsForCompletion: boolean;
@@ -98,18 +98,18 @@ export interface Plan {
   readonly catchUpDelay: number;
   /** How many other jobs each replica has. They are never due. */
   readonly idleJobs: number;
-  /** More than one are a quorum. */
+  /** The number of Redis servers. Several servers form a quorum. */
   readonly servers: number;
-  /** How far the clock of each first replica is ahead of the true time. Added ones take these in turn. */
+  /** For each initial replica, how many ms its clock is ahead. Replicas that are added later reuse these values. */
   readonly skews: readonly number[];
   readonly latency: number;
-  /** In the order of the runs. Later runs are `QUICK`. */
+  /** The behavior of the first run, the second run, and so on. Runs beyond this list are `QUICK`. */
   readonly works: readonly Work[];
   readonly faults: readonly Fault[];
   readonly traps: readonly Trap[];
 }
 
-// The defaults are those of the manual. They are not imported, so that a mistake in the package does not change them.
+// These defaults are copied from the manual, not imported, so that a wrong default in the library fails the checks.
 
 export const toleranceOf = ({ minHold = 60_000 }: Plan['options']): number => Math.max(minHold, 1_000);
 
@@ -120,8 +120,8 @@ export const hasTimer = ({ scheduler }: Pick<Plan, 'scheduler'>): boolean =>
 
 export const stormEndOf = ({ period }: Plan): number => STORM_TICKS * period;
 
-/** How far a clock is from the true time at most. */
-export const spreadOf = ({ skews }: Plan): number => Math.max(...skews.map(Math.abs));
+/** The largest difference between a replica's clock and the true time. */
+export const maxSkewOf = ({ skews }: Plan): number => Math.max(...skews.map(Math.abs));
 
 export function periodAt({ release, period }: Plan, time: number): number {
   const isReleased = release !== undefined && release.from <= time && time < (release.until ?? Infinity);

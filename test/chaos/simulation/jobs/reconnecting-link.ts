@@ -9,7 +9,7 @@ export class ReconnectingLink extends SimulatedLink {
     this.#listeners.push(listener);
   }
 
-  /** Call this after each event of the process. In the weather of jobs, only a new connection moves `goodSince`. */
+  /** Call this after each process event. In job simulations, `goodSince` only changes with a new connection. */
   notifyIfReconnected(): void {
     const { goodSince } = this;
     if (goodSince === Infinity || goodSince === this.#connectedAt) return;

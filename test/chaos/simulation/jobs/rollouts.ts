@@ -1,7 +1,7 @@
 import type { Dice } from '../../../support/random.mjs';
 import type { Fault, Plan } from './plan.js';
 
-/** Plans what an orchestrator does, one step after the other. It starts a new replica before it stops an old one. */
+/** Plans deploys and scaling step by step. Like an orchestrator, it starts a new replica before stopping an old one. */
 export class Rollouts {
   readonly faults: Fault[] = [];
   now = 0;
@@ -17,13 +17,13 @@ export class Rollouts {
     this.#nextSlot = this.#slots.length;
   }
 
-  /** Returns the time of the next step. */
+  /** Delays the next step until at least `time`, and returns the time of that step. */
   waitUntil(time: number): number {
     this.now = Math.max(this.now, time);
     return this.now;
   }
 
-  /** Replaces each replica. */
+  /** A rolling deploy, which replaces the replicas one by one. */
   deploy(): void {
     for (let left = this.#slots.length; left > 0; left -= 1) {
       this.add();

@@ -1,6 +1,6 @@
 import { QUICK, toleranceOf, type Plan } from './plan.js';
 
-/** Leaves out parts of a plan for as long as its world still fails. */
+/** Simplifies a failing plan step by step, for as long as its simulation still fails. */
 export async function shrink(plan: Plan, fails: (plan: Plan) => Promise<boolean>): Promise<Plan> {
   for (const simpler of simplerThan(plan)) {
     if (await fails(simpler)) return shrink(simpler, fails);

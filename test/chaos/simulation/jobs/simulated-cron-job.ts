@@ -3,16 +3,16 @@ import type { AddableCronJob } from '../../../../lib/interfaces/job-options.inte
 
 export interface SimulatedCronJobInit {
   readonly clock: Clock;
-  /** The ticks are its multiples. */
+  /** The job fires at each multiple of this period. */
   readonly period: number;
   /** The only tick, if the job has a `Date` in place of a pattern. */
   readonly date?: number | undefined;
   readonly waitForCompletion: boolean;
-  /** Called before the callbacks, with the tick. */
+  /** Called with the tick's time at each firing, before the job's callbacks. */
   readonly onTick: (due: number) => void;
 }
 
-/** A `CronJob` on the clock of a simulated process. As in cron 4.4, each firing makes a new `lastDate()`. */
+/** A fake `CronJob` on a simulated clock. As in cron 4.4, `lastDate()` returns a new object after each firing. */
 export class SimulatedCronJob implements AddableCronJob {
   readonly waitForCompletion: boolean;
   readonly cronTime;
@@ -45,7 +45,7 @@ export class SimulatedCronJob implements AddableCronJob {
     this.#planNext();
   }
 
-  /** It is never started again. */
+  /** Does not cancel the pending timer. That is safe, because the simulation never restarts a stopped job. */
   stop(): void {
     this.isActive = false;
   }

@@ -12,7 +12,7 @@ interface Member {
   scheduler?: JobScheduler | AddedJobOwner;
 }
 
-/** The replicas of the app. Each slot has one process at a time, and gets a new one until it is scaled down. */
+/** The app's replicas. Each *slot* runs one process at a time, and restarts it until the slot is scaled down. */
 export class SimulatedFleet {
   readonly #slots: (Member | undefined)[] = [];
   readonly #scaledDown = new Set<number>();
@@ -33,7 +33,7 @@ export class SimulatedFleet {
     return this.#slots[slot]?.replica;
   }
 
-  /** -1 if the process has ended, or is not a replica. */
+  /** Returns the slot of the process, or -1 if the process has ended or is the operator's. */
   slotOf(life: Life): number {
     return this.#slots.findIndex((member) => member?.replica.life === life);
   }
@@ -84,7 +84,7 @@ export class SimulatedFleet {
     });
   }
 
-  /** The last slot stays, also if a simpler plan has left out the one that was to replace it. */
+  /** Stops the slot's replica for good. Keeps the last slot, in case shrinking the plan dropped its replacement. */
   scaleDown(slot: number): void {
     const isLast = [...this.#slots.keys()].every((other) => other === slot || !this.#isInUse(other));
     if (isLast) return;

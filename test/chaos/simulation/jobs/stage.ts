@@ -3,13 +3,13 @@ import type { Log } from '../trace.js';
 import { History } from './history.js';
 import { FIRST_TICK, type Plan } from './plan.js';
 
-/** What all parts of a world share: its plan, its true time and its history. */
+/** The state that all parts of a simulation share: the plan, the true time and the history. */
 export class Stage {
   readonly time = new FakeClock();
   readonly history = new History();
-  /** When the last fault or run that has started so far is over. */
+  /** The time by which all faults and runs that have started so far will be over. */
   busyUntil = -Infinity;
-  /** How far the clock of the process that handles the present event is ahead. */
+  /** The clock skew, in ms, of the process that is handling the current event. */
   skew = 0;
 
   constructor(
@@ -17,7 +17,7 @@ export class Stage {
     readonly log: Log | undefined,
   ) {}
 
-  /** Counts from the first tick. */
+  /** The true time, in ms since the first tick. */
   get now(): number {
     return this.time.epoch() - FIRST_TICK;
   }
@@ -30,7 +30,7 @@ export class Stage {
     this.busyUntil = Math.max(this.busyUntil, this.now + ms);
   }
 
-  /** The tick sources read the clocks of Node. Meanwhile, these are the clocks of the process that is running. */
+  /** Runs the simulation until `end()`. Fakes `Date.now()` and `performance.now()`, which the tick sources read. */
   async runUntil(end: () => number): Promise<void> {
     const { time } = this;
     const [wallClock, monotonic] = [Date.now, performance.now];

@@ -1,4 +1,4 @@
-import type { History, Look } from '../history.js';
+import type { History, Status } from '../history.js';
 import { hasTimer, type Plan } from '../plan.js';
 import { checkCaughtUp, checkRepeated } from './catching-up.js';
 import { checkAlarm } from './false-alarms.js';
@@ -18,18 +18,18 @@ import { checkRestored } from './snapshot.js';
 import { checkCalledTick, checkIdleInterval } from './true-alarms.js';
 
 /**
- * Judges a history by the promises under "Guarantees" in docs/jobs-reference.md.
- * jobs.long.spec.ts lists the invariants.
+ * Checks a history against the "Guarantees" in docs/jobs-reference.md. jobs.long.spec.ts lists the invariants. In this
+ * folder, sentences in double quotes come from the manual, some of them shortened.
  */
 export function checkInvariants(plan: Plan, history: History): JobViolation[] {
   const inquiry = new Inquiry(plan, history);
 
   for (const error of history.errors) inquiry.report('no crash', 'an unexpected error', error);
-  for (const look of history.looks) {
-    checkLastRun(inquiry, look);
-    checkGone(inquiry, look);
-    if (plan.date === undefined) checkLookAtSchedule(inquiry, look);
-    else checkReminderGone(inquiry, look);
+  for (const status of history.statuses) {
+    checkLastRun(inquiry, status);
+    checkGone(inquiry, status);
+    if (plan.date === undefined) checkRecurringStatus(inquiry, status);
+    else checkReminderGone(inquiry, status);
   }
   for (const click of history.clicks) checkRefusal(inquiry, click);
   for (const write of history.writes) checkWatermark(inquiry, write);
@@ -49,13 +49,13 @@ export function checkInvariants(plan: Plan, history: History): JobViolation[] {
   return inquiry.violations;
 }
 
-/** These expect a tick in each period, which a reminder does not have. */
-function checkLookAtSchedule(inquiry: Inquiry, look: Look): void {
-  checkMissedTick(inquiry, look);
-  checkAlarm(inquiry, look);
-  checkCalledTick(inquiry, look);
-  checkKnown(inquiry, look);
-  checkNextTick(inquiry, look);
+/** These checks expect a tick in every period, so they do not apply to a job with a single date. */
+function checkRecurringStatus(inquiry: Inquiry, status: Status): void {
+  checkMissedTick(inquiry, status);
+  checkAlarm(inquiry, status);
+  checkCalledTick(inquiry, status);
+  checkKnown(inquiry, status);
+  checkNextTick(inquiry, status);
 }
 
 function checkTimer(inquiry: Inquiry): void {
@@ -64,7 +64,7 @@ function checkTimer(inquiry: Inquiry): void {
 
   checkIntervalRuns(inquiry);
   for (const run of inquiry.history.runs) checkIntervalRhythm(inquiry, run);
-  for (const look of inquiry.history.looks) checkIdleInterval(inquiry, look);
+  for (const status of inquiry.history.statuses) checkIdleInterval(inquiry, status);
   for (const claim of ticksOfInterval(inquiry)) {
     checkWaitingTick(inquiry, claim);
     checkFollowingTick(inquiry, claim);
@@ -91,11 +91,11 @@ function checkCalendar(inquiry: Inquiry): void {
   }
 }
 
-/** The ticks of each schedule, for as long as it is the latest one or a replica has it. The last period is left open. */
-function ticksOf({ history, spread }: Inquiry): number[] {
+/** Lists the ticks of each schedule while it was in use. Omits the last period, whose tick may not have settled. */
+function ticksOf({ history, maxSkew }: Inquiry): number[] {
   const { lives, calm } = history;
   const remaining = lives.filter(({ to }) => to === Infinity);
-  const end = calm.to - Math.max(...remaining.map(({ period }) => period)) - spread - 3_000;
+  const end = calm.to - Math.max(...remaining.map(({ period }) => period)) - maxSkew - 3_000;
 
   const ticks = new Set<number>();
   for (const { period, from, to } of lives) {

@@ -1,29 +1,29 @@
-// What `catchUp` and 'repeat' promise for the ticks of a calendar.
-import { meets, type Life, type Run, type Span } from '../history.js';
+// Checks the guarantees of `catchUp` and `onInterrupted: 'repeat'` for calendar jobs.
+import { overlaps, type Life, type Run, type Span } from '../history.js';
 import { isCutOffByShutdown, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
 import { addedAt } from './noticing.js';
-import { isKnownToRecord, isOfOneSchedule, isStruckAt, outcomeOf } from './reports.js';
+import { isKnownToRecord, isInScheduleChange, hasFaultAt, outcomeOf } from './reports.js';
 
-/** A time in which a replica had to start the tick. */
+/** A period in which the replica `life` could have started the tick, and so should have. */
 interface Chance extends Span {
   readonly life: Life;
 }
 
 /** "With catchUp, the latest tick runs as soon as a replica is up, Redis works and the job's lock is free." */
 export function checkCaughtUp(inquiry: Inquiry, due: number): void {
-  const { history, catchUp, tolerance, spread } = inquiry;
+  const { history, catchUp, tolerance, maxSkew } = inquiry;
   const until = inquiry.runsOf(due)[0]?.from ?? Infinity;
   const starts = inquiry.startsWithoutRun(due).filter(({ at }) => at < until);
 
-  const chance = findChance(inquiry, due, { from: due + spread, to: Math.min(until, due + catchUp) }, history.lives);
+  const chance = findChance(inquiry, due, { from: due + maxSkew, to: Math.min(until, due + catchUp) }, history.lives);
   if (chance !== undefined) {
     inquiry.report('caught up', 'a missed tick is not caught up', describeChance(due, chance), {
       ...limitsOfChance(inquiry, due, chance),
-      startWithoutRun: starts.length > (inquiry.repeats ? 1 : 0) && starts.every((start) => isStruckAt(inquiry, start)),
+      startWithoutRun: starts.length > (inquiry.repeats ? 1 : 0) && starts.every((start) => hasFaultAt(inquiry, start)),
     });
   }
 
-  // After a start without a run, the tick "begins again if the process is back within minHold or catchUp".
+  // If a start was recorded but the method never ran, the process must retry while `minHold` or `catchUp` allows it.
   const start = starts.at(-1);
   if (start === undefined) return;
 
@@ -32,7 +32,7 @@ export function checkCaughtUp(inquiry: Inquiry, due: number): void {
   if (second !== undefined) {
     inquiry.report('caught up', 'a start without a run is not retried', describeChance(due, second), {
       ...limitsOfChance(inquiry, due, second),
-      outageWithoutCatchUp: catchUp === 0 && hasOutage(inquiry, start.life, { from: due - spread, to: second.from }),
+      outageWithoutCatchUp: catchUp === 0 && hasOutage(inquiry, start.life, { from: due - maxSkew, to: second.from }),
       outageBeyondCatchUp:
         second.from > due + catchUp && hasOutage(inquiry, start.life, { from: due + catchUp, to: due + catchUp }),
     });
@@ -54,7 +54,7 @@ export function checkRepeated(inquiry: Inquiry, due: number): void {
   if (chance === undefined) return;
 
   const unheard = shutdowns.filter((run) => !inquiry.couldWrite(run.life, run.lost?.at ?? run.to)).length;
-  const notStarted = inquiry.startsWithoutRun(due).filter((start) => isStruckAt(inquiry, start)).length;
+  const notStarted = inquiry.startsWithoutRun(due).filter((start) => hasFaultAt(inquiry, start)).length;
   inquiry.report('caught up', 'an interrupted run is not repeated', describeChance(due, chance), {
     ...limitsOfChance(inquiry, due, chance),
     ...(isKeptByTombstone(inquiry, last, chance) && { noRecord: false }),
@@ -64,8 +64,8 @@ export function checkRepeated(inquiry: Inquiry, due: number): void {
 }
 
 /**
- * "A removal does not keep an interrupted run from being repeated", unless a manual run or a loss of data replaces the
- * tombstone.
+ * True if the job was removed after this run got its lock, and the tombstone still records the run. The run must then
+ * be repeated. A manual run or a data loss would have replaced the tombstone.
  */
 function isKeptByTombstone(inquiry: Inquiry, run: Run, chance: Chance): boolean {
   const { deletions, starts } = inquiry.history;
@@ -79,21 +79,21 @@ function isKeptByTombstone(inquiry: Inquiry, run: Run, chance: Chance): boolean 
 }
 
 function limitsOfChance(inquiry: Inquiry, due: number, chance: Chance): Excuses {
-  const { history, spread } = inquiry;
+  const { history, maxSkew } = inquiry;
   const starts = history.starts.filter(({ run, at }) => run.due === due && at < chance.to);
   const inRecord = starts.map((start) => ({ from: start.at, to: inquiry.endOf(start)?.at ?? Infinity }));
-  const isStopped = history.forcedReleases.some((release) => inRecord.some((run) => meets(run, release)));
+  const isStopped = history.forcedReleases.some((release) => inRecord.some((run) => overlaps(run, release)));
 
-  // A replica that is called for the tick needs no record to know of it.
+  // A replica whose own scheduler fired for the tick knows about that tick, even without a record.
   const isUnknown = !wasCalled(due, chance.life, chance.to) && !isKnownToRecord(inquiry, due, chance.to);
-  const isDeleted = history.deletions.some((at) => due - spread <= at && at <= chance.to);
-  // If the first write of a new job may only have reached a minority, the record seems to have been deleted again.
+  const isDeleted = history.deletions.some((at) => due - maxSkew <= at && at <= chance.to);
+  // A new job's first write may have reached only a minority of a quorum. Readers then see the record as deleted.
   const [first] = history.writes;
   const isOnMinority =
     inquiry.plan.servers > 1 &&
     first !== undefined &&
     (first.watermark ?? first.next) === due &&
-    isStruckAt(inquiry, first);
+    hasFaultAt(inquiry, first);
   return {
     releasedByForce: isStopped || inquiry.runsOf(due).some(({ lost }) => lost?.reason === 'forced'),
     noRecord: isUnknown || isDeleted || isOnMinority || inquiry.losesData(starts[0]?.at ?? Infinity, chance.to),
@@ -101,26 +101,26 @@ function limitsOfChance(inquiry: Inquiry, due: number, chance: Chance): Excuses 
     claimOnMinority: hasClaimOnMinority(inquiry, due, chance),
     wrongClock: inquiry.isPassedEarly(due),
     redisFallsBehind: isRedisBehind(inquiry, due),
-    changedSchedule: isOfOneSchedule(inquiry, due),
+    changedSchedule: isInScheduleChange(inquiry, due),
   };
 }
 
-/** Whether a replica has died as it claimed the tick, and a server did not respond while that claim lasted. */
+/** True if a replica died while claiming the tick, and a quorum server was unavailable before that claim expired. */
 function hasClaimOnMinority({ history, plan, commandsMs, tolerance }: Inquiry, due: number, chance: Span): boolean {
   const abandoned = history.calls.filter(
     (call) => call.due === due && call.life.hasShutDown !== true && call.life.endedAt <= call.at + commandsMs,
   );
-  const isClaimed = abandoned.some(({ at }) => meets({ from: at, to: at + tolerance }, chance));
-  return plan.servers > 1 && isClaimed && history.serverOutages.some((outage) => meets(outage, chance));
+  const isClaimed = abandoned.some(({ at }) => overlaps({ from: at, to: at + tolerance }, chance));
+  return plan.servers > 1 && isClaimed && history.serverOutages.some((outage) => overlaps(outage, chance));
 }
 
-/** Whether the tick is one of those that the job misses after the clock of Redis has fallen behind the replicas. */
-export function isRedisBehind({ history, plan, tolerance, spread }: Inquiry, due: number): boolean {
+/** True if the job is allowed to miss this tick because the Redis clock has just fallen behind the replicas. */
+export function isRedisBehind({ history, plan, tolerance, maxSkew }: Inquiry, due: number): boolean {
   const followsClosely = (time: number): boolean =>
-    due + spread + plan.period >= time && due <= time + 2 * (plan.period + tolerance) + spread;
+    due + maxSkew + plan.period >= time && due <= time + 2 * (plan.period + tolerance) + maxSkew;
 
-  // If all replicas are ahead, a tick that is recorded late agrees with Redis. At the next tick, the Redis clock
-  // then seems to have fallen behind.
+  // Suppose all replica clocks are ahead of Redis. A tick that is recorded late then happens to match the Redis clock.
+  // So at the next tick, the Redis clock seems to have just fallen behind.
   const moves = history.writes.filter(({ watermark }, index) => watermark !== history.writes[index - 1]?.watermark);
   const agreeing = moves.filter(({ at, watermark = Infinity }) => {
     const redisNow = at < history.setBackAt ? at : at - history.setBackMs;
@@ -131,14 +131,14 @@ export function isRedisBehind({ history, plan, tolerance, spread }: Inquiry, due
   return followsClosely(firstRefusal?.at ?? Infinity) || agreeing.some(({ at }) => followsClosely(at));
 }
 
-/** A time within `span` and before the next tick, in which a replica was up, Redis available and the lock free. */
+/** Finds a period within `span`, before the next tick, with a replica up, Redis available and the job lock free. */
 function findChance(inquiry: Inquiry, due: number, span: Span, lives: readonly Life[]): Chance | undefined {
-  const { history, spread } = inquiry;
+  const { history, maxSkew } = inquiry;
   const nextTick = Math.min(...history.lives.map(({ period }) => (Math.floor(due / period) + 1) * period));
 
-  // A tick for which "Run again" has succeeded needs no catching up.
-  const again = history.runs.find((run) => run.isRunAgain && run.told.due === due && outcomeOf(run) === 'succeeded');
-  const end = Math.min(span.to, nextTick, again?.from ?? Infinity) - spread;
+  // Once "Run again" has succeeded for a tick, that tick no longer needs to be caught up.
+  const again = history.runs.find((run) => run.isRunAgain && run.info.due === due && outcomeOf(run) === 'succeeded');
+  const end = Math.min(span.to, nextTick, again?.from ?? Infinity) - maxSkew;
 
   for (let from = span.from; from + REACTION_MS < end; from += 1_000) {
     const time = { from, to: from + REACTION_MS };
@@ -160,13 +160,13 @@ function isReadyFor(inquiry: Inquiry, due: number, life: Life, time: Span): bool
   return addedAt(life, time.to) + delay <= time.from && !isRunning && inquiry.works(life, time);
 }
 
-/** Whether the replica has had the job ever since its clock reached the tick. */
+/** True if the replica had the job without a break from before the tick until `until`, so its scheduler fired. */
 function wasCalled(due: number, life: Life, until: number): boolean {
   return addedAt(life, until) + life.skew < due;
 }
 
 function hasOutage({ history }: Inquiry, { troubles }: Life, span: Span): boolean {
-  return [...history.outages, ...troubles.filter(({ isPause }) => !isPause)].some((outage) => meets(outage, span));
+  return [...history.outages, ...troubles.filter(({ isPause }) => !isPause)].some((outage) => overlaps(outage, span));
 }
 
 function describeChance(due: number, { life, from }: Chance): string {

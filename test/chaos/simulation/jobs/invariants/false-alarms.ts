@@ -1,83 +1,83 @@
-// "Once deploys and faults are over, a job that runs on schedule is not in trouble." This invariant has no excuses. It
-// only uses what the replicas did, and neither the record nor the reports.
-import { meets, type Life, type Look, type Span } from '../history.js';
+// Checks that a job that runs on schedule is not shown as in trouble once deploys and faults are over. No documented
+// limit excuses a violation. The check relies only on what the replicas did, not on the job's record or its events.
+import { overlaps, type Life, type Status, type Span } from '../history.js';
 import { hasTimer } from '../plan.js';
 import type { Inquiry } from './inquiry.js';
 import { outcomeOf } from './reports.js';
 
-/** "That takes up to five minutes", and less on a replica that has just started. */
+/** A replica reads each job's record at least this often, and more often just after startup. */
 const MAX_POLL_INTERVAL_MS = 300_000;
 
-/** "No replica has begun its tick after 5 s." */
+/** A tick counts as overdue if no replica has started it after this long. */
 const OVERDUE_AFTER_MS = 5_000;
 
 const NOTICE_MS = 1_500;
 
-/** From the call of the latest tick that has run, or else from the start of the world, until the end of a look. */
+/** The period before a status read. It begins with the call for the latest tick that ran, or at the first startup. */
 interface Stretch extends Span {
   readonly due: number;
-  /** The processes that were there at some time. */
+  /** The processes that were alive at any time in this period. */
   readonly lives: readonly Life[];
 }
 
-export function checkAlarm(inquiry: Inquiry, look: Look): void {
-  if (!look.isInTrouble) return;
+export function checkAlarm(inquiry: Inquiry, status: Status): void {
+  if (!status.isInTrouble) return;
 
-  const stretch = stretchBefore(inquiry, look);
-  const isOver = isWithoutFault(inquiry, stretch) && isDeployOver(inquiry, stretch, look);
+  const stretch = stretchBefore(inquiry, status);
+  const isOver = isWithoutFault(inquiry, stretch) && isDeployOver(inquiry, stretch, status);
   if (!isOver || !runsWell(inquiry, stretch) || !isOnSchedule(inquiry, stretch)) return;
 
-  const what = `at ${look.from.toFixed(0)}, after the tick ${stretch.due}`;
+  const what = `at ${status.from.toFixed(0)}, after the tick ${stretch.due}`;
   inquiry.report('no false alarm', 'a healthy job is in trouble', what);
 }
 
-function stretchBefore({ history }: Inquiry, look: Look): Stretch {
-  const run = history.runs.findLast(({ due, from }) => due !== undefined && from < look.from);
+function stretchBefore({ history }: Inquiry, status: Status): Stretch {
+  const run = history.runs.findLast(({ due, from }) => due !== undefined && from < status.from);
   const start = history.lives[0]?.from ?? 0;
   const due = run?.due ?? start;
   const from = Math.min(run?.from ?? start, ...history.calls.filter((call) => call.due === due).map(({ at }) => at));
 
-  const span = { from, to: look.to };
-  return { ...span, due, lives: history.lives.filter((life) => meets({ from: life.from, to: life.endedAt }, span)) };
+  const span = { from, to: status.to };
+  return { ...span, due, lives: history.lives.filter((life) => overlaps({ from: life.from, to: life.endedAt }, span)) };
 }
 
-/** All processes and servers have worked, the clocks agree, and the job was on a replica all the time. */
+/** True if no process or server had a fault, the clocks agreed, and some replica always had the job. */
 function isWithoutFault(inquiry: Inquiry, stretch: Stretch): boolean {
   const { history } = inquiry;
   const { lives, from, to } = stretch;
 
-  const isSound = (life: Life): boolean =>
+  const isHealthy = (life: Life): boolean =>
     inquiry.works(life, { from: Math.max(from, life.from), to: Math.min(to, life.endedAt) }) &&
     !inquiry.hasWrongClock(life, to) &&
-    !life.removals.some((removal) => meets(removal, stretch));
-  const isRelieved = (life: Life): boolean =>
+    !life.removals.some((removal) => overlaps(removal, stretch));
+  const isUpOrReplaced = (life: Life): boolean =>
     life.to > to || (life.hasShutDown === true && lives.some((other) => other.from < life.to && life.to < other.to));
 
-  const hasFault = [...history.serverOutages, ...history.forcedReleases].some((fault) => meets(fault, stretch));
-  return lives.every((life) => isSound(life) && isRelieved(life)) && !hasFault && !inquiry.forgets(from, to);
+  const hasFault = [...history.serverOutages, ...history.forcedReleases].some((fault) => overlaps(fault, stretch));
+  return lives.every((life) => isHealthy(life) && isUpOrReplaced(life)) && !hasFault && !inquiry.forgets(from, to);
 }
 
 /**
- * The replicas have started, and have one schedule. If they have replaced replicas with another one, that is all. If
- * both schedules have run side by side, as before a rollback, the replicas have had their time to notice the end.
+ * True if all live replicas have started, share one schedule, and either replaced the replicas with another schedule
+ * or, after running beside them as before a rollback, have had time to notice that those are gone.
  */
-function isDeployOver({ plan, history }: Inquiry, { lives }: Stretch, look: Look): boolean {
-  const present = lives.filter(({ endedAt }) => endedAt > look.from);
+function isDeployOver({ plan, history }: Inquiry, { lives }: Stretch, status: Status): boolean {
+  const present = lives.filter(({ endedAt }) => endedAt > status.from);
   const [oldest, newest] = [present[0], present.at(-1)];
   if (oldest === undefined || newest === undefined) return false;
 
   const startMs = plan.catchUpDelay === Infinity ? 0 : plan.catchUpDelay;
   const isSettled = ({ from, to, period }: Life): boolean =>
-    from + startMs + 1_000 < look.from && to > look.to && period === oldest.period;
+    from + startMs + 1_000 < status.from && to > status.to && period === oldest.period;
 
   const others = lives.filter(({ period }) => period !== oldest.period);
   const hasRunSinceStart = history.runs.some(
-    ({ life, from }) => life.period === oldest.period && newest.from < from && from < look.from,
+    ({ life, from }) => life.period === oldest.period && newest.from < from && from < status.from,
   );
   const isReplaced = ({ from }: Life): boolean => from < newest.from && !hasRunSinceStart;
   const isNoticed = ({ endedAt }: Life): boolean =>
-    endedAt + Math.min(MAX_POLL_INTERVAL_MS, endedAt - newest.from) + OVERDUE_AFTER_MS < look.from;
-  // "The module only learns the schedule of runOnce() at a tick."
+    endedAt + Math.min(MAX_POLL_INTERVAL_MS, endedAt - newest.from) + OVERDUE_AFTER_MS < status.from;
+  // With `runOnce()`, the module only learns a new schedule at the job's next tick.
   const knowsSchedule = plan.scheduler !== 'recipe' || others.length === 0;
 
   return present.every(isSettled) && others.every((life) => isReplaced(life) || isNoticed(life)) && knowsSchedule;
@@ -88,26 +88,24 @@ function runsWell({ history }: Inquiry, stretch: Stretch): boolean {
   return runs.every((run) => (run.lost?.at ?? run.to) > stretch.to || outcomeOf(run) === 'succeeded');
 }
 
-/** No later tick has been due. "When the replica that ran last goes away, up to two periods may pass." */
-function isOnSchedule({ plan, history, spread }: Inquiry, { from, to, due, lives }: Stretch): boolean {
+/** True if no tick has become due since the last run. An interval may take two periods if its last runner is gone. */
+function isOnSchedule({ plan, history, maxSkew }: Inquiry, { from, to, due, lives }: Stretch): boolean {
   if (plan.scheduler === 'timeout') return !history.calls.some(({ at }) => from < at && at <= to);
 
   if (hasTimer(plan)) {
     const isCalledAgain = history.calls.some(({ at, life }) => from + 0.9 * life.period <= at && at <= to);
-    // "A tick is lost if all replicas are down at that moment." A replica takes a moment to notice the tick.
-    const wasAttended = ({ period }: Life): boolean =>
+    // An interval's tick is lost unless some replica is up when it is due, and stays up long enough to notice it.
+    const wasAnyUp = ({ period }: Life): boolean =>
       to < from + period || lives.some((life) => life.from < from + period && from + period + NOTICE_MS < life.to);
     return (
-      !isCalledAgain &&
-      lives.every(wasAttended) &&
-      lives.every((life) => Math.min(life.to, to) < from + 2 * life.period)
+      !isCalledAgain && lives.every(wasAnyUp) && lives.every((life) => Math.min(life.to, to) < from + 2 * life.period)
     );
   }
 
-  // A schedule only has the ticks from its first replica on.
+  // Ticks from before a schedule's first replica started do not count.
   return lives.every(({ period, to: end }) => {
-    const since = Math.min(...lives.filter((life) => life.period === period).map((life) => life.from)) - spread;
+    const since = Math.min(...lives.filter((life) => life.period === period).map((life) => life.from)) - maxSkew;
     const nextTick = (Math.floor(Math.max(due, since) / period) + 1) * period;
-    return Math.min(end, to) + spread < nextTick;
+    return Math.min(end, to) + maxSkew < nextTick;
   });
 }

@@ -1,15 +1,15 @@
 import type { Violation } from '../../watchers/watched.js';
-import { meets, type History, type Life, type Run, type Span, type Start, type Write } from '../history.js';
+import { overlaps, type History, type Life, type Run, type Span, type Start, type Write } from '../history.js';
 import { isSameRun } from '../job-servers.js';
-import { spreadOf, toleranceOf, ttlOf, type Plan } from '../plan.js';
+import { maxSkewOf, toleranceOf, ttlOf, type Plan } from '../plan.js';
 import type { Limit } from './limits.js';
 
 export interface JobViolation extends Violation {
-  /** The same for violations that probably have one cause. `what` begins with it. */
+  /** Groups violations that probably have the same cause. The message in `what` starts with this text. */
   readonly kind: string;
 }
 
-/** For each sentence of the manual that could allow a violation: whether it applies. */
+/** The documented limits that could excuse a violation, each with `true` if it applies in this case. */
 export type Excuses = Partial<Record<Limit, boolean>>;
 
 /** How long a replica may need to reconnect, to wake from its longest retry delay, and to start a run. */
@@ -17,43 +17,41 @@ export const REACTION_MS = 6_000;
 
 const COMMAND_TIMEOUT_MS = 2_000;
 
-/** How long a command that was sent before a trouble may still fail after it. */
+/** For this long after a fault has ended, a command that was sent during the fault may still time out. */
 export const AFTERMATH_MS = COMMAND_TIMEOUT_MS + 200;
 
-/** The questions that several invariants ask about a history, and the violations that they have found. */
+/** Answers the questions that several invariants ask about a history, and collects the violations they find. */
 export class Inquiry {
   readonly violations: JobViolation[] = [];
-  readonly spread: number;
+  readonly maxSkew: number;
   readonly tolerance: number;
   readonly catchUp: number;
   readonly repeats: boolean;
-  /** How long a few commands in a row take. */
+  /** An upper bound for the time that a few consecutive Redis commands take. */
   readonly commandsMs: number;
 
   constructor(
     readonly plan: Plan,
     readonly history: History,
   ) {
-    this.spread = spreadOf(plan);
+    this.maxSkew = maxSkewOf(plan);
     this.tolerance = toleranceOf(plan.options);
     this.catchUp = plan.options.catchUp ?? 0;
     this.repeats = plan.options.onInterrupted === 'repeat';
     this.commandsMs = 10 * plan.latency;
   }
 
-  /** A promise is broken. That is a violation unless one of the excuses applies. */
+  /** Records a broken guarantee as a violation, unless one of the documented limits in `excuses` applies. */
   report(invariant: Violation['invariant'], kind: string, detail: string, excuses: Excuses = {}): void {
     if (!Object.values(excuses).includes(true)) this.violations.push({ invariant, kind, what: `${kind} (${detail})` });
   }
 
   // Processes and Redis
 
-  /**
-   * Whether the process was there and had no trouble, and Redis was available. A process that shuts down still works.
-   */
+  /** True if the process was alive, fault-free and able to use Redis throughout the span, even if shutting down. */
   works(life: Life, { from, to }: Span): boolean {
     const span = { from: from - AFTERMATH_MS, to };
-    const isTroubled = [...life.troubles, ...this.history.outages].some((trouble) => meets(trouble, span));
+    const isTroubled = [...life.troubles, ...this.history.outages].some((trouble) => overlaps(trouble, span));
     return life.from <= from && to <= life.endedAt && !isTroubled;
   }
 
@@ -63,12 +61,12 @@ export class Inquiry {
     return this.works(life, { from: at, to });
   }
 
-  /** Also if the record is removed. Only the ticks that have started are known afterwards. */
+  /** True if Redis lost its data, or the job's record was deleted, between these times. */
   losesData(from: number, to: number): boolean {
     return this.losesLocks(from, to) || this.history.deletions.some((at) => from <= at && at <= to);
   }
 
-  /** Whether a server has missed a deletion before this time, and no run has started on it since. */
+  /** True if a quorum server was down while the record was deleted, so it may still have the old record at `time`. */
   hasUndeletedRecord(time: number): boolean {
     const { serverOutages, deletions, starts } = this.history;
     const missed = serverOutages.filter(({ from, to }) => deletions.some((at) => from <= at && at <= to));
@@ -79,15 +77,12 @@ export class Inquiry {
     return this.history.dataLosses.some((at) => from <= at && at <= to);
   }
 
-  /** Whether Redis loses its data in this time, or a record that was read before a loss is written back. */
+  /** Like `losesData()`, but also true if a replica read the record before a loss and wrote it back in this span. */
   forgets(from: number, to: number): boolean {
     return this.#reaches(from, to, (...span) => this.losesData(...span));
   }
 
-  /**
-   * As `forgets()`, but a removal does not count: "A tick that has begun does not begin again because its job was
-   * removed."
-   */
+  /** Like `forgets()`, but ignores deleted records: removing a job must never make one of its ticks run again. */
   forgetsTicks(from: number, to: number): boolean {
     return this.#reaches(from, to, (...span) => this.losesLocks(...span));
   }
@@ -98,34 +93,34 @@ export class Inquiry {
   }
 
   /**
-   * A write follows its read at once. But the process may be paused in between, and a command may be under way for a
-   * while.
+   * The earliest time at which the writer may have read the record that this write is based on. Normally the read comes
+   * just before the write, but a frozen process or a delayed command can separate them.
    */
   earliestReadFor({ life, at }: Write): number {
     const lately = { from: at - this.commandsMs, to: at };
     const beginOf = (spans: readonly Span[]): number =>
-      Math.min(at, ...spans.filter((span) => meets(span, lately)).map(({ from }) => from));
+      Math.min(at, ...spans.filter((span) => overlaps(span, lately)).map(({ from }) => from));
 
     const { outages, serverOutages } = this.history;
     const pausedAt = beginOf([...life.troubles.filter(({ isPause }) => isPause), ...outages, ...serverOutages]);
     return Math.min(pausedAt, Math.max(beginOf(life.troubles), at - COMMAND_TIMEOUT_MS)) - this.commandsMs;
   }
 
-  /** Holders that only read the record do not count. */
+  /** True if nobody held the job lock during the span. Ignores very short holds, which only read the record. */
   isLockFree(span: Span): boolean {
-    return !this.history.holds.some((hold) => hold.to - hold.from > 2 * this.commandsMs && meets(hold, span));
+    return !this.history.holds.some((hold) => hold.to - hold.from > 2 * this.commandsMs && overlaps(hold, span));
   }
 
   hasMajority({ servers }: Write): boolean {
     return servers.size > this.plan.servers / 2;
   }
 
-  /** When a majority had the write. A writer that was cut off may complete it much later. */
+  /** The time at which a majority of servers had the write. That can be much later if the writer was cut off. */
   majorityAt({ servers }: Write): number {
     return [...servers.values()][Math.floor(this.plan.servers / 2)] ?? Infinity;
   }
 
-  /** Whether a write that has only reached a minority of a quorum could be read in this time. */
+  /** True if, during the span, a reader could have seen a write that had reached only a minority of the quorum. */
   hasMinorityWrite(span: Span, except?: Write): boolean {
     const { writes } = this.history;
 
@@ -134,7 +129,10 @@ export class Inquiry {
       if (write === except || majorityAt <= write.at + COMMAND_TIMEOUT_MS) return false;
 
       const replacement = writes.find((later) => later.version > write.version && this.hasMajority(later));
-      return meets({ from: write.at, to: Math.max(write.at, Math.min(majorityAt, replacement?.at ?? Infinity)) }, span);
+      return overlaps(
+        { from: write.at, to: Math.max(write.at, Math.min(majorityAt, replacement?.at ?? Infinity)) },
+        span,
+      );
     });
   }
 
@@ -154,23 +152,26 @@ export class Inquiry {
 
   // Ticks and runs
 
-  /** From when the fastest clock reaches the tick, until the record has moved on and no call can run it any more. */
+  /** The period in which the tick is active: from when the fastest clock reaches it until no call can run it. */
   timeOf(due: number): Span {
     const { writes, runs } = this.history;
-    // After a loss of data, an older record may come back. Its watermark then passes the tick a second time.
+    // After a data loss, an older record may come back, and the watermark passes the tick again. Use the last time.
     const laterWrites = writes.slice(writes.findLastIndex(({ watermark = Infinity }) => watermark <= due) + 1);
     const passedAt = laterWrites.find(({ watermark = -Infinity }) => watermark > due)?.at ?? Infinity;
 
     const lastEnd = Math.max(...runs.filter((run) => run.due === due).map(({ to }) => to));
     const lastCall = Math.max(...this.history.calls.filter((call) => call.due === due).map(({ at }) => at));
-    return { from: due - this.spread, to: Math.max(passedAt, lastEnd, lastCall, due + this.spread) + this.commandsMs };
+    return {
+      from: due - this.maxSkew,
+      to: Math.max(passedAt, lastEnd, lastCall, due + this.maxSkew) + this.commandsMs,
+    };
   }
 
   runsOf(due: number): Run[] {
     return this.history.runs.filter((run) => run.due === due);
   }
 
-  /** The starts of the tick that are in the record, although the method was never called for them. */
+  /** The starts of this tick that were recorded in Redis, but after which the job's method was never called. */
   startsWithoutRun(due: number): Start[] {
     const { starts, runs } = this.history;
     return starts.filter(
@@ -178,18 +179,18 @@ export class Inquiry {
     );
   }
 
-  /** Whether a replica whose interval is longer than that of `life` has reported the tick as missed. */
+  /** True if the tick was reported as missed by a replica that has a longer interval than `life`. */
   isMissedUnderLongerPeriod(due: number | undefined, life: Life): boolean {
     const misses = this.history.reports.filter((report) => report.outcome === 'missed' && report.due === due);
     return this.plan.scheduler === 'interval' && misses.some((miss) => miss.life.period > life.period);
   }
 
-  /** The first write that has an end of this run. */
+  /** The first write that records this run as ended. */
   endOf({ run }: Start): Write | undefined {
     return this.history.writes.find((write) => isSameRun(run, write.run) && write.run?.state !== 'running');
   }
 
-  /** When an operator removed the lock of this run. */
+  /** The time at which an operator force-released this run's lock, if that happened. */
   forcedAt({ start }: Run): number | undefined {
     return (
       start &&
@@ -198,17 +199,17 @@ export class Inquiry {
     );
   }
 
-  /** When the run got its lock. */
+  /** The time at which the run acquired the job lock. */
   lockedAt({ start, from }: Run): number {
     return this.history.holds.find(({ value }) => start && value.includes(start.run.owner))?.from ?? from - REACTION_MS;
   }
 
-  /** Whether the lock of the run was taken away before this time, without the end of its lease. */
-  isRobbed(run: Run, before: number): boolean {
+  /** True if a data loss or a forced release removed the run's lock by this time. An expired lease does not count. */
+  isLockRemoved(run: Run, before: number): boolean {
     return this.losesLocks(this.lockedAt(run), before) || (this.forcedAt(run) ?? Infinity) <= before;
   }
 
-  /** Whether the run was closed by another replica, whose own lock may have been taken away within its lease. */
+  /** True if another replica recorded this run's end, and may have lost the job lock without noticing it yet. */
   isClosedByFormerHolder(run: Run): boolean {
     const end = run.start && this.endOf(run.start);
     if (end === undefined || end.life === run.life) return false;
@@ -220,8 +221,8 @@ export class Inquiry {
   }
 
   /**
-   * Whether a replica has reported the tick as missed in an outage, although only a minority of a quorum or a rival did
-   * not respond.
+   * True if competing claims may have split the quorum for this tick: a replica reported the tick as missed in an
+   * outage while a single server, or one of the competing replicas, was not responding.
    */
   hasSplitClaim(due: number): boolean {
     const { reports, serverOutages, calls } = this.history;
@@ -233,8 +234,8 @@ export class Inquiry {
     const silences = [...serverOutages, ...deaths, ...rivals.flatMap(({ life }) => life.troubles)];
 
     const failures = reports.filter((report) => report.due === due && report.reason === 'backend');
-    const spans = failures.map(({ at }) => ({ from: due - this.spread, to: at }));
-    const isSilent = silences.some((silence) => spans.some((span) => meets(silence, span)));
+    const spans = failures.map(({ at }) => ({ from: due - this.maxSkew, to: at }));
+    const isSilent = silences.some((silence) => spans.some((span) => overlaps(silence, span)));
     return this.plan.servers > 1 && rivals.length > 1 && isSilent;
   }
 }

@@ -1,43 +1,43 @@
 // "lastRun() returns the latest run, in its true state."
-import { meets, type Look } from '../history.js';
+import { overlaps, type Status } from '../history.js';
 import { isSameRun } from '../job-servers.js';
 import type { Excuses, Inquiry } from './inquiry.js';
 import { outcomeOf } from './reports.js';
 
-export function checkLastRun(inquiry: Inquiry, look: Look): void {
+export function checkLastRun(inquiry: Inquiry, status: Status): void {
   const { history } = inquiry;
-  const said = look.run;
-  const start = history.starts.find((each) => isSameRun(each.run, said));
-  const latest = history.runs.findLast((each) => each.from < look.from && each.start !== undefined)?.start;
+  const shown = status.run;
+  const start = history.starts.find((each) => isSameRun(each.run, shown));
+  const latest = history.runs.findLast((each) => each.from < status.from && each.start !== undefined)?.start;
 
-  const since = Math.min(start?.at ?? look.from, latest?.at ?? look.from);
+  const since = Math.min(start?.at ?? status.from, latest?.at ?? status.from);
   const report = (kind: string, excuses: Excuses = {}): void =>
-    inquiry.report('lastRun', kind, `at ${look.from.toFixed(0)}, the run of ${said?.due}`, {
-      reportAfterDataLoss: inquiry.losesData(since, look.to),
+    inquiry.report('lastRun', kind, `at ${status.from.toFixed(0)}, the run of ${shown?.due}`, {
+      reportAfterDataLoss: inquiry.losesData(since, status.to),
       ...excuses,
     });
-  // A reminder that was removed has to stay gone, even while it is repeated: see checkReminderGone().
-  const isGone = said === null && inquiry.plan.date !== undefined && latest?.isInTombstone === true;
+  // A single-date job that was removed must stay invisible, even while its run is repeated. See checkReminderGone().
+  const isGone = shown === null && inquiry.plan.date !== undefined && latest?.isInTombstone === true;
   if (latest !== undefined && !isGone && (start?.at ?? -Infinity) < latest.at) report('an older run');
 
   const run = start && history.runs.find((each) => each.start === start);
-  if (start === undefined || run === undefined || said === null) return;
+  if (start === undefined || run === undefined || shown === null) return;
 
   const endedAt = run.lost?.at ?? run.to;
-  const isTrue = endedAt <= look.to && said.state === outcomeOf(run);
-  if (said.state === 'running') {
-    const hasLock = history.holds.some((hold) => hold.value.includes(said.owner) && meets(hold, look));
+  const isTrue = endedAt <= status.to && shown.state === outcomeOf(run);
+  if (shown.state === 'running') {
+    const hasLock = history.holds.some((hold) => hold.value.includes(shown.owner) && overlaps(hold, status));
     if (!hasLock) report('running, but it has no lock');
   } else if (!isTrue) {
-    // The holder learns of the loss of its lock later than Redis.
-    const lastSeen = Math.min(endedAt, look.to);
-    const isInProgress = (inquiry.endOf(start)?.at ?? Infinity) >= look.from;
-    const isUnrecorded = !inquiry.couldWrite(run.life, lastSeen) || inquiry.isRobbed(run, look.to);
-    report(`${said.state}, but it is not`, {
-      unrecordedEnd: said.state === 'interrupted' && isUnrecorded,
+    // The record may show the run as ended before the run itself notices that its lock is gone.
+    const lastSeen = Math.min(endedAt, status.to);
+    const isInProgress = (inquiry.endOf(start)?.at ?? Infinity) >= status.from;
+    const isUnrecorded = !inquiry.couldWrite(run.life, lastSeen) || inquiry.isLockRemoved(run, status.to);
+    report(`${shown.state}, but it is not`, {
+      unrecordedEnd: shown.state === 'interrupted' && isUnrecorded,
       lockOutOfSight:
-        said.state === 'interrupted' && isInProgress && history.serverOutages.some((each) => meets(each, look)),
-      closedByFormerHolder: said.state === 'interrupted' && inquiry.isClosedByFormerHolder(run),
+        shown.state === 'interrupted' && isInProgress && history.serverOutages.some((each) => overlaps(each, status)),
+      closedByFormerHolder: shown.state === 'interrupted' && inquiry.isClosedByFormerHolder(run),
     });
   }
 }

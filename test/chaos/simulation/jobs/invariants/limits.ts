@@ -1,33 +1,24 @@
 /**
- * The documented limits of the promises for jobs. An invariant can only excuse a violation by naming one.
+ * The documented limits of the job guarantees. An invariant may only excuse a violation by naming one of these.
  *
- * Each comment begins with the section that allows it. "Edge cases" is "Edge cases of jobs" in docs/design.md, and
- * the others are in docs/jobs-reference.md.
+ * Each comment starts with the section that documents the limit. "Edge cases" is "Edge cases of jobs" in
+ * docs/design.md. The other sections are in docs/jobs-reference.md.
  */
 export type Limit =
-  // A tick runs twice, or beside another
+  // A tick runs twice, or overlaps another run
   /** Limits: With 'repeat', a run that did its work but could not record its end is repeated. */
   | 'twiceWithoutEnd'
   /** Limits: If Redis loses its data, a tick can run twice. */
   | 'twiceAfterDataLoss'
-  /**
-   * Edge cases: A replica whose clock is wrong runs its ticks early. Replicas with the right clock may run those ticks
-   * again.
-   */
+  /** Edge cases: A replica with a wrong clock runs ticks early, and the other replicas may run them again. */
   | 'twiceAfterEarlyRun'
-  /**
-   * Edge cases: A forced release may count as a crash if Redis fails during it, or if the run starts at that very
-   * moment.
-   */
+  /** Edge cases: A forced release may count as a crash if Redis fails during it, or the run is just starting. */
   | 'twiceAfterUnrecordedRelease'
-  /**
-   * Edge cases: After a forced release or a loss of data, the former holder may still start or continue its run until
-   * it notices the loss.
-   */
+  /** Edge cases: After a forced release or data loss, the former holder may run until it notices the lost lock. */
   | 'unnoticedLoss'
-  /** Edge cases: Until it notices the loss, the former holder may also record the next run as interrupted. */
+  /** Edge cases: A holder that has not yet noticed its lost lock may record the next holder's run as interrupted. */
   | 'closedByFormerHolder'
-  /** Guarantees: The exception is a Date without catchUp, which may begin after a later one. */
+  /** Guarantees: Ticks start in order, except that a Date without catchUp may start after a later one. */
   | 'dateOutOfOrder'
 
   // Two ticks of an interval are less than minHold apart
@@ -43,17 +34,11 @@ export type Limit =
   | 'stalledClaim'
 
   // Reports
-  /**
-   * Edge cases: A replica that cannot reach Redis, or whose clock is wrong, reports its ticks as missed without the
-   * record.
-   */
+  /** Edge cases: A replica without Redis, or with a wrong clock, reports misses without checking the record. */
   | 'reportWithoutRecord'
-  /**
-   * Edge cases: A tick is reported as late if runOnce() got its Date after a later one. Each replica that is called for
-   * the tick reports it.
-   */
+  /** Edge cases: If runOnce() gets a Date after a later one, every replica that gets it reports the tick as late. */
   | 'reportOfSupersededDate'
-  /** Edge cases: A Date that comes after eight later ones is reported as late, even if it has run. */
+  /** Edge cases: If runOnce() gets a Date after eight later ones, the tick is reported as late even if it has run. */
   | 'reportOfForgottenDate'
   /** Edge cases: A report is lost if its process ends before Redis has confirmed the record update. */
   | 'reportLostWithProcess'
@@ -62,47 +47,41 @@ export type Limit =
    * A delayed write can then bring an older record back, and the ticks since that record count as missed.
    */
   | 'reportAfterDataLoss'
-  /**
-   * Edge cases: On a quorum, a report may be doubled, lost or wrong if a write of the record reaches only a minority of
-   * the servers.
-   */
+  /** Edge cases: If a write reaches only a minority of a quorum, a report may be duplicated, lost or wrong. */
   | 'reportOnQuorum'
   /**
    * Edge cases: On a quorum, a record that is deleted while a server does not respond can come back from that server
    * once the tombstone has expired, and replace a newer one.
    */
   | 'undeletedRecord'
-  /** Limits: A write that was sent before the deletion and arrives late can replace the new record with the old one. */
+  /** Limits: After a record is deleted and recreated, a delayed write can replace the new record with the old one. */
   | 'writeFromBeforeDeletion'
   /**
-   * Edge cases: If a process dies under @Timeout(), that is only reported when the job runs again. For a job with one
-   * date, that may take until a replica adds the job again.
+   * Edge cases: If a process dies during a @Timeout() job, the interruption is only reported when the job runs again.
+   * For a job with one date, that may take until a replica adds the job again.
    */
   | 'reportOfOnlyTick'
   /**
-   * Edge cases: On a quorum, replicas that claim a tick together may split the servers while a server or one of those
-   * replicas does not respond.
+   * Edge cases: Replicas that claim a tick at the same time may each get only a minority of a quorum, if a server or
+   * one of those replicas does not respond.
    */
   | 'splitClaim'
   /** Guarantees: A run whose end Redis has not recorded counts as interrupted. */
   | 'unrecordedEnd'
   /** Guarantees: On a quorum, a run in progress may also count as interrupted while a server does not respond. */
   | 'lockOutOfSight'
-  /** Guarantees: The ticks between two Dates are unknown, and so are those before a job has its record. */
+  /** Guarantees: Ticks between two Dates, or from before the job had a record, are unknown and not reported. */
   | 'unknownTicks'
   /**
    * Edge cases: A process may die, pause, or lose Redis or its lock just as Redis records the start of a run. The tick
    * then counts as interrupted although the job never started.
    */
   | 'startWithoutRun'
-  /** Edge cases: A replica does not restore a deleted record while a tick of that job waits there for the lock. */
+  /** Edge cases: A replica does not restore a deleted record while one of the job's calls is waiting for the lock. */
   | 'deletedWhileWaiting'
 
   // Catching up on a tick
-  /**
-   * Limits: If Redis loses its data, a missed tick may not be caught up. Ticks that are not caught up: A new job has no
-   * record yet.
-   */
+  /** Limits: A missed tick may not be caught up without a record: if Redis has lost its data, or the job is new. */
   | 'noRecord'
   /** Edge cases: Without catchUp, a call only waits backendWait for Redis. */
   | 'outageWithoutCatchUp'
@@ -113,8 +92,8 @@ export type Limit =
   /** Guarantees: An interrupted tick does not begin again after a forced release. */
   | 'releasedByForce'
   /**
-   * Edge cases: If a process dies just as it claims the tick of an interval, the key of that tick stays for the job's
-   * ttl. The runs in that time and the next one may be late.
+   * Edge cases: If a process dies just as it claims an interval's tick, the tick key stays for the job's ttl. Runs in
+   * that time, and the next run, may be late.
    */
   | 'abandonedClaim'
   /**
@@ -123,9 +102,9 @@ export type Limit =
    */
   | 'claimOnMinority'
 
-  // Fleets that do not agree
+  // Replicas with different clocks or schedules
   /**
-   * Limits: If the clocks of the replicas and of Redis differ by more than minHold, a tick can run early, twice or not
+   * Limits: If the replica clocks and the Redis clock differ by more than minHold, a tick can run early, twice or not
    * at all, and reports can be wrong.
    */
   | 'wrongClock'
@@ -134,17 +113,9 @@ export type Limit =
    * plus twice minHold. This happens again after a tick that starts so late that it agrees with Redis.
    */
   | 'redisFallsBehind'
-  /**
-   * Edge cases: While an interval gets a shorter period, the key of an old tick can delay one run by up to a period.
-   */
+  /** Edge cases: While a deploy shortens an interval, an old tick key can delay one run by up to a period. */
   | 'keyOfLongerPeriod'
-  /**
-   * Edge cases: While an interval gets a shorter period, a run may get the due of an old tick that was reported as
-   * missed.
-   */
+  /** Edge cases: While a deploy shortens an interval, a run may get the due time of a tick reported as missed. */
   | 'dueOfMissedTick'
-  /**
-   * Edge cases: While a schedule changes, a tick that only the old or only the new schedule has may be dropped without
-   * a report.
-   */
+  /** Edge cases: While a schedule changes, a tick that is in only one of the schedules may be silently dropped. */
   | 'changedSchedule';

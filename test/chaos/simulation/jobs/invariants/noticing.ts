@@ -1,80 +1,80 @@
-// By when the replicas must have noticed what the record lacks. This only uses the manual's times, and not their reads.
-import { meets, type Life, type Span } from '../history.js';
+// Computes by when replicas must have repaired a missing or wrong record, from the times that the manual states.
+import { overlaps, type Life, type Span } from '../history.js';
 import { AFTERMATH_MS, REACTION_MS, type Inquiry } from './inquiry.js';
 
 /** A replica reads the record of each job at least this often, and sooner in its first minutes. */
 const MAX_POLL_INTERVAL_MS = 300_000;
 
-/** "A few seconds". With more than 50 jobs, each job adds half a second. */
+/** The time a replica gets to repair a record. With over 50 jobs, the manual allows 0.5 s more for each job. */
 export function reactionOf({ plan }: Inquiry): number {
   const jobs = 1 + plan.idleJobs;
   return REACTION_MS + (jobs > 50 ? 500 * jobs : 0);
 }
 
-/** Whether the replica had the job and its schedule all that time. `runOnce()` and `@Timeout()` have none. */
+/** True if the replica was up and had the job throughout the span. Only cron and interval jobs count. */
 export function hasJob({ plan }: Inquiry, life: Life, span: Span): boolean {
   const knowsSchedule = plan.scheduler === 'cron' || plan.scheduler === 'interval';
   const isUp = life.from <= span.from && span.to < life.to;
-  return knowsSchedule && isUp && !life.removals.some((removal) => meets(removal, span));
+  return knowsSchedule && isUp && !life.removals.some((removal) => overlaps(removal, span));
 }
 
-export function attends(inquiry: Inquiry, life: Life, span: Span): boolean {
+export function isWatching(inquiry: Inquiry, life: Life, span: Span): boolean {
   return hasJob(inquiry, life, span) && inquiry.works(life, span);
 }
 
-/** Since when the replica has the job, at this time. While the job is removed, that is in the future. */
+/** The time at which the replica last added the job. If the job is removed at `time`, the time it is added again. */
 export function addedAt({ from, removals }: Life, time: number): number {
   return removals.findLast((removal) => removal.from <= time)?.to ?? from;
 }
 
-/** When the record was last lost or deleted before this time. */
+/** The last time, up to `time`, at which the record was lost or deleted. `-Infinity` if it never was. */
 export function lastLossBefore({ history }: Inquiry, time: number): number {
   return Math.max(...[...history.dataLosses, ...history.deletions].filter((at) => at <= time));
 }
 
-/** Until when a replica with another period could write the record. A frozen Redis carries out its writes later. */
-export function lastRivalBefore({ history }: Inquiry, period: number, time: number): number {
+/** The last time a replica with another period could write the record. Writes sent to a frozen Redis land later. */
+export function endOfOtherSchedule({ history }: Inquiry, period: number, time: number): number {
   const rivals = history.lives.filter((life) => life.period !== period && life.from <= time);
   const endedAt = Math.max(...rivals.map((life) => life.endedAt));
   return history.outages.find(({ from, to }) => from <= endedAt && endedAt <= to)?.to ?? endedAt;
 }
 
-/** By when one of these replicas has read the record after `since`, and has corrected it. `Infinity` if none had to. */
+/** The deadline for one of these replicas to read and repair the record after `since`. `Infinity` if none must. */
 export function noticedAt(inquiry: Inquiry, lives: readonly Life[], since: number): number {
   const reads = lives.flatMap((life) =>
-    timesToRead(inquiry, life, since).filter((span) => attends(inquiry, life, span)),
+    timesToRead(inquiry, life, since).filter((span) => isWatching(inquiry, life, span)),
   );
   return Math.min(...reads.map(({ to }) => to));
 }
 
-/** From when on the record has to follow the schedule with this period, whatever has happened to it before `time`. */
+/** The deadline for the record to match this period again, after the last loss or schedule change before `time`. */
 export function followsScheduleAt(inquiry: Inquiry, period: number, time: number): number {
   const lives = inquiry.history.lives.filter((life) => life.period === period && !inquiry.hasWrongClock(life, time));
-  return noticedAt(inquiry, lives, Math.max(lastLossBefore(inquiry, time), lastRivalBefore(inquiry, period, time)));
+  return noticedAt(inquiry, lives, Math.max(lastLossBefore(inquiry, time), endOfOtherSchedule(inquiry, period, time)));
 }
 
-/** Whether the replicas had time to make the record expect this calendar tick, and nothing undid that before `time`. */
+/** True if the record must have had this tick as its next fire time, given the losses and deploys up to `time`. */
 export function mustBeExpected(inquiry: Inquiry, due: number, time: number): boolean {
   const periods = new Set(inquiry.history.lives.map(({ period }) => period));
   return [...periods].some(
-    (period) => due % period === 0 && followsScheduleAt(inquiry, period, time) < due - inquiry.spread,
+    (period) => due % period === 0 && followsScheduleAt(inquiry, period, time) < due - inquiry.maxSkew,
   );
 }
 
-/** Whether the record was deleted, and a tick may have waited for the lock until shortly before the look. */
-export function isDeletedWhileWaiting(inquiry: Inquiry, look: Span): boolean {
+/** True if the record was deleted, and a call may have been waiting for the job lock shortly before `status`. */
+export function isDeletedWhileWaiting(inquiry: Inquiry, status: Span): boolean {
   const { history, catchUp } = inquiry;
-  const deletedAt = lastLossBefore(inquiry, look.to);
+  const deletedAt = lastLossBefore(inquiry, status.to);
   if (catchUp === 0 || !history.deletions.includes(deletedAt)) return false;
 
-  const from = look.from - reactionOf(inquiry);
+  const from = status.from - reactionOf(inquiry);
   return history.calls.some(({ at }) => {
-    const wait = { from: Math.max(at, from), to: Math.min(at + catchUp, look.to) };
+    const wait = { from: Math.max(at, from), to: Math.min(at + catchUp, status.to) };
     return wait.from <= wait.to && !inquiry.isLockFree(wait);
   });
 }
 
-/** The replica reads the record in each of these times, unless it has trouble then. */
+/** The periods after `since` in each of which the replica must read the record, unless it has a fault then. */
 function timesToRead(inquiry: Inquiry, life: Life, since: number): Span[] {
   const reaction = reactionOf(inquiry);
   const additions = [life.from, ...life.removals.map(({ to }) => to)];

@@ -1,19 +1,19 @@
-// Each tick and each run is reported once, and as what it was.
-import { meets, type Report, type Run, type Write } from '../history.js';
+// Checks that each missed tick and each run is reported exactly once, with its true outcome.
+import { overlaps, type Report, type Run, type Write } from '../history.js';
 import { isSameRun } from '../job-servers.js';
 import { describeRun, isCutOffByShutdown, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
 import { mustBeExpected } from './noticing.js';
 
-/** "A tick that does not run is reported once, and a tick that runs is not." For calendars. */
+/** Checks that a calendar tick is reported as missed once if it did not run, and never if it ran. */
 export function checkReportsOfTick(inquiry: Inquiry, due: number): void {
   const { reports } = inquiry.history;
   const misses = reports.filter((report) => report.outcome === 'missed' && report.due === due);
   const hasRun = inquiry.runsOf(due).length > 0;
   const what = `tick ${due}, ${misses.map(({ reason, life }) => `${reason} on ${life.name}`).join(', ')}`;
 
-  // One report is the right one if the tick has not run. That is the first one that came with a record update.
-  const rightOne = hasRun ? undefined : (misses.find((miss) => !isWithoutRecord(miss)) ?? misses[0]);
-  for (const miss of misses.filter((each) => each !== rightOne)) {
+  // A tick that did not run should have one report: preferably the first one that came with a record update.
+  const expected = hasRun ? undefined : (misses.find((miss) => !isWithoutRecord(miss)) ?? misses[0]);
+  for (const miss of misses.filter((each) => each !== expected)) {
     const excuses: Excuses = {
       ...limitsOfRecord(inquiry, due),
       reportWithoutRecord: isWithoutRecord(miss) && hasCause(inquiry, miss),
@@ -32,16 +32,16 @@ export function checkReportsOfTick(inquiry: Inquiry, due: number): void {
     });
   }
 
-  if (!hasRun && misses.length === 0 && !isCoveredByEarlierReport(inquiry, due)) reportSilence(inquiry, due);
+  if (!hasRun && misses.length === 0 && !isCoveredByEarlierReport(inquiry, due)) reportUnreportedTick(inquiry, due);
 }
 
-/** "An interrupted run is reported once. Every other run is reported once, by the replica that ran it." */
+/** Checks that the run is reported exactly once, with the outcome that it really had. */
 export function checkReportOfRun(inquiry: Inquiry, run: Run): void {
   const { history, plan } = inquiry;
   const { start, life } = run;
   if (start === undefined || run.to > history.calm.to - 1_000) return;
 
-  // Events name a run by its tick and its attempt, so they cannot be told apart if two runs have both in common.
+  // An event identifies its run only by tick and attempt. If two runs share both, their events cannot be checked.
   const isOfRun = ({ due, attempt }: Pick<Report, 'due' | 'attempt'>): boolean =>
     due === start.run.due && attempt === start.run.attempt;
   if (history.starts.filter((each) => isOfRun(each.run)).length > 1) return;
@@ -71,7 +71,7 @@ export function checkReportOfRun(inquiry: Inquiry, run: Run): void {
   }
   for (const outcome of outcomes.filter((each) => each !== truth)) {
     const endedAt = run.lost?.at ?? run.to;
-    const isUnrecorded = !inquiry.couldWrite(life, endedAt) || inquiry.isRobbed(run, endedAt + inquiry.commandsMs);
+    const isUnrecorded = !inquiry.couldWrite(life, endedAt) || inquiry.isLockRemoved(run, endedAt + inquiry.commandsMs);
     const unrecordedEnd = outcome === 'interrupted' && isUnrecorded;
     const closedByFormerHolder = outcome === 'interrupted' && inquiry.isClosedByFormerHolder(run);
     const excuses = { ...limits, unrecordedEnd, closedByFormerHolder };
@@ -84,7 +84,7 @@ export function outcomeOf(run: Run): 'succeeded' | 'failed' | 'interrupted' {
   return run.lost !== undefined || isCutOffByShutdown(run) ? 'interrupted' : (run.end ?? 'interrupted');
 }
 
-/** The limits of each report that depends on the record. */
+/** The documented limits that can excuse any wrong report that is based on the record. */
 function limitsOfRecord(inquiry: Inquiry, due: number): Excuses {
   const span = inquiry.timeOf(due);
   return {
@@ -94,7 +94,7 @@ function limitsOfRecord(inquiry: Inquiry, due: number): Excuses {
   };
 }
 
-function reportSilence(inquiry: Inquiry, due: number): void {
+function reportUnreportedTick(inquiry: Inquiry, due: number): void {
   const { writes, reports } = inquiry.history;
   const passing = writes.find(({ watermark = -Infinity }) => watermark >= due);
 
@@ -105,33 +105,31 @@ function reportSilence(inquiry: Inquiry, due: number): void {
   inquiry.report('reported', 'a tick neither runs nor is reported', `tick ${due}`, {
     ...limitsOfRecord(inquiry, due),
     ...(updates.some((update) => isLostBeforeReply(inquiry, update)) && { reportAfterDataLoss: true }),
-    startWithoutRun: isInterrupted && starts.some((start) => isStruckAt(inquiry, start)),
+    startWithoutRun: isInterrupted && starts.some((start) => hasFaultAt(inquiry, start)),
     reportLostWithProcess: updates.some((update) => hasEndedBeforeReply(inquiry, update)),
     unknownTicks: !isKnownToRecord(inquiry, due, passing?.at ?? Infinity) || isBetweenDates(inquiry, due, passing),
-    changedSchedule: isOfOneSchedule(inquiry, due),
+    changedSchedule: isInScheduleChange(inquiry, due),
   });
 }
 
 const isWithoutRecord = ({ reason }: Report): boolean => reason === 'backend' || reason === 'clock';
 
-/** Whether the replica has really had trouble with Redis, or with a clock. */
+/** True if the reason in the report is real: the replica did have a wrong clock, or could not use Redis. */
 function hasCause(inquiry: Inquiry, { reason, life, due, at }: Report): boolean {
   if (reason === 'clock') return inquiry.hasWrongClock(life, at);
 
   return !inquiry.works(life, { from: Math.max(life.from, due - life.skew), to: at });
 }
 
-/**
- * "A stall of the process extends backendWait." Whether the replica was paused once, and Redis was available for it.
- */
+/** True if the replica's only fault was one freeze. That extends `backendWait`, so it must not count as an outage. */
 function isOnlyPaused({ history }: Inquiry, { life, due, at }: Report): boolean {
-  const pause = life.troubles.find((each) => each.isPause && meets(each, { from: due - life.skew, to: at }));
+  const pause = life.troubles.find((each) => each.isPause && overlaps(each, { from: due - life.skew, to: at }));
   if (pause === undefined) return false;
 
-  // A connection that breaks during the pause is only made anew after it.
+  // If a connection breaks while the process is frozen, it only reconnects afterwards. So look back past the freeze.
   const span = { from: Math.min(pause.from, due - life.skew) - REACTION_MS, to: at };
   const troubles = [...life.troubles, ...history.outages, ...history.serverOutages];
-  return troubles.every((each) => each === pause || !meets(each, span));
+  return troubles.every((each) => each === pause || !overlaps(each, span));
 }
 
 function isOfSupersededDate({ plan, history }: Inquiry, { reason, due, at }: Report): boolean {
@@ -144,17 +142,17 @@ function laterTicksBefore({ history }: Inquiry, { due, at }: Report): number {
   return history.starts.filter((start) => start.at <= at && start.run.due > due).length;
 }
 
-/** An event with `down` "also stands for the ticks after it, up to the next one that has an event". */
-function isCoveredByEarlierReport({ history, spread }: Inquiry, due: number): boolean {
+/** True if an earlier miss with the reason `down` covers this tick. It covers all ticks up to the next run. */
+function isCoveredByEarlierReport({ history, maxSkew }: Inquiry, due: number): boolean {
   return history.reports.some((down) => {
-    if (down.reason !== 'down' || down.due > due || down.at + spread < due) return false;
+    if (down.reason !== 'down' || down.due > due || down.at + maxSkew < due) return false;
     return !history.runs.some(
       (run) => run.due !== undefined && down.due < run.due && run.due < due && run.from < down.at,
     );
   });
 }
 
-/** Whether the writer of the update has ended before it could learn that Redis has accepted it. */
+/** True if the writing process ended before it could learn that Redis had accepted the update. */
 function hasEndedBeforeReply(inquiry: Inquiry, update: Write | undefined): boolean {
   if (update === undefined || update.life.endedAt === Infinity) return false;
 
@@ -166,24 +164,24 @@ function hasEndedBeforeReply(inquiry: Inquiry, update: Write | undefined): boole
   return !hadTime(at, 2 * inquiry.plan.latency);
 }
 
-/** Whether Redis has lost the update, and its receipt, while the writer was still kept from the reply. */
+/** True if a fault delayed the reply to the update, and Redis lost its data before the writer could confirm it. */
 function isLostBeforeReply(inquiry: Inquiry, update: Write | undefined): boolean {
   if (update === undefined) return false;
 
   const moment = { from: update.at, to: update.at + inquiry.commandsMs };
-  const troubles = [...update.life.troubles, ...inquiry.history.outages].filter((trouble) => meets(trouble, moment));
+  const troubles = [...update.life.troubles, ...inquiry.history.outages].filter((trouble) => overlaps(trouble, moment));
   return troubles.some(({ to }) => inquiry.losesData(update.at, to + REACTION_MS));
 }
 
-/** Whether the writer has died, was paused, or has lost Redis or its lock between its write and the reply. */
-export function isStruckAt(inquiry: Inquiry, { life, at }: Write): boolean {
-  // The message of a release and the write may cross on their ways.
+/** True if the writer died, froze, or lost Redis or its lock between sending this write and getting the reply. */
+export function hasFaultAt(inquiry: Inquiry, { life, at }: Write): boolean {
+  // The notice of a forced release may still be in flight when the write is sent, so also look just before the write.
   const unnoticed = { from: at - 2 * inquiry.plan.latency, to: at + inquiry.commandsMs };
-  const isReleased = inquiry.history.forcedReleases.some((release) => meets(release, unnoticed));
+  const isReleased = inquiry.history.forcedReleases.some((release) => overlaps(release, unnoticed));
   return !inquiry.works(life, { from: at, to: at + inquiry.commandsMs }) || isReleased;
 }
 
-/** Whether a record that Redis still had at this time was made before the tick, and knew the schedule, or had to. */
+/** True if the record at `time` was written early enough to know about this tick, or should have been. */
 export function isKnownToRecord(inquiry: Inquiry, due: number, time: number): boolean {
   const { history } = inquiry;
   if (mustBeExpected(inquiry, due, time)) return true;
@@ -195,7 +193,7 @@ export function isKnownToRecord(inquiry: Inquiry, due: number, time: number): bo
   return (first?.watermark ?? first?.next ?? Infinity) <= due;
 }
 
-/** A `Date` has no schedule, so it leaves no next tick in the record. */
+/** True if the tick was passed as a plain `Date`. That has no schedule, so the record could not predict the tick. */
 function isBetweenDates({ plan, history }: Inquiry, due: number, passing: Write | undefined): boolean {
   if (plan.scheduler === 'date') return true;
 
@@ -203,10 +201,8 @@ function isBetweenDates({ plan, history }: Inquiry, due: number, passing: Write 
   return plan.scheduler === 'recipe' && before?.next === undefined && passing?.next === undefined;
 }
 
-/**
- * Whether a replica whose schedule does not have the tick has kept the record around it, and too late to be corrected.
- */
-export function isOfOneSchedule(inquiry: Inquiry, due: number): boolean {
+/** True if a replica whose schedule lacks this tick wrote the record around it, too late for others to correct. */
+export function isInScheduleChange(inquiry: Inquiry, due: number): boolean {
   const { writes } = inquiry.history;
   const { from, to } = inquiry.timeOf(due);
   if (mustBeExpected(inquiry, due, to)) return false;

@@ -1,25 +1,25 @@
-// A job runs as often as its schedule says: not less often while all is well, and a timer not more often.
-import { meets, type Call, type Life, type Run, type Span } from '../history.js';
+// Checks that a job runs as often as scheduled while there are no faults, and that a timer job never runs more often.
+import { overlaps, type Call, type Life, type Run, type Span } from '../history.js';
 import { ttlOf } from '../plan.js';
 import { isRedisBehind } from './catching-up.js';
 import { describeRun, type Inquiry } from './inquiry.js';
-import { isOfOneSchedule, isStruckAt } from './reports.js';
+import { isInScheduleChange, hasFaultAt } from './reports.js';
 
-/** "Such a tick begins up to a second late." */
+/** If a replica catches up on an interval's tick to keep the runs evenly spaced, the run may start this late. */
 const RHYTHM_DELAY_MS = 1_000;
 
-/** After the storm, each tick of a calendar runs. */
+/** Checks that every calendar tick runs once the faults are over. */
 export function checkTickRuns(inquiry: Inquiry, due: number): void {
-  const { history, spread } = inquiry;
-  if (due - spread < history.calm.from || inquiry.runsOf(due).length > 0) return;
+  const { history, maxSkew } = inquiry;
+  if (due - maxSkew < history.calm.from || inquiry.runsOf(due).length > 0) return;
 
   inquiry.report('keeps running', 'a tick does not run although all is well', `tick ${due}`, {
     redisFallsBehind: isRedisBehind(inquiry, due),
-    changedSchedule: isOfOneSchedule(inquiry, due),
+    changedSchedule: isInScheduleChange(inquiry, due),
   });
 }
 
-/** "Under @Interval(), ticks are at least minHold apart", and "@Timeout() runs once for all replicas" within it. */
+/** Checks that two ticks of an `@Interval()` or `@Timeout()` job are at least `minHold` apart, across all replicas. */
 export function checkTimerGaps(inquiry: Inquiry): void {
   const { history, plan } = inquiry;
   const minHoldOf = ({ life }: Run | Call): number =>
@@ -30,7 +30,7 @@ export function checkTimerGaps(inquiry: Inquiry): void {
     const before = runs[index - 1];
     if (before === undefined) continue;
 
-    // A tick is claimed between its first call and its run.
+    // The gap counts from the claim, which happens between a tick's first call and its run. So measure from the call.
     const calledAt = ({ due, from }: Run): number => history.calls.find((call) => call.due === due)?.at ?? from;
     const earliest = Math.min(calledAt(before), calledAt(run));
     if (run.from - earliest >= Math.min(minHoldOf(before), minHoldOf(run)) - inquiry.commandsMs) continue;
@@ -46,12 +46,12 @@ export function checkTimerGaps(inquiry: Inquiry): void {
   }
 }
 
-/** The claim of the run's tick, if a replica with a shorter period has made it. */
+/** Returns the claim of the run's tick, but only if the claimant had a shorter period than the replica that ran it. */
 function claimUnderShorterPeriod({ history }: Inquiry, run: Run): Call | undefined {
   return history.claims.find(({ due, life }) => due === run.due && life.period < run.life.period);
 }
 
-/** The call that has led to the run, if it was stalled from its start until the tick's claimant was called. */
+/** Returns the call that led to the run, if a fault stalled that call until the tick's claimant was called. */
 function stalledCallOf({ history, commandsMs }: Inquiry, run: Run, claimantCalledAt: number): Call | undefined {
   const call = history.calls.findLast(({ life, at }) => life === run.life && at <= run.from);
   if (call === undefined) return undefined;
@@ -60,17 +60,17 @@ function stalledCallOf({ history, commandsMs }: Inquiry, run: Run, claimantCalle
   return stalls.some(({ from, to }) => from <= call.at + commandsMs && claimantCalledAt <= to) ? call : undefined;
 }
 
-/** "Up to two periods may pass" between the runs of an interval, "and the job follows a new period at once". */
+/** Checks that a fault-free interval job runs at least every two periods, and that no run is reported as missed. */
 export function checkIntervalRuns(inquiry: Inquiry): void {
   const { history } = inquiry;
 
   for (const call of history.calls) {
     const span = { from: call.at - 2 * call.life.period - 1_000, to: call.at + 1_000 };
-    const hasRun = history.runs.some((run) => run.due !== undefined && meets(run, span));
+    const hasRun = history.runs.some((run) => run.due !== undefined && overlaps(run, span));
     if (hasRun || !isAllWell(inquiry, call.life, span)) continue;
 
     inquiry.report('keeps running', 'an interval does not run', `${call.life.name} at ${call.at.toFixed(0)}`, {
-      redisFallsBehind: meets(span, { from: history.setBackAt, to: history.setBackAt + call.life.period }),
+      redisFallsBehind: overlaps(span, { from: history.setBackAt, to: history.setBackAt + call.life.period }),
     });
   }
 
@@ -88,7 +88,7 @@ export function checkIntervalRuns(inquiry: Inquiry): void {
   }
 }
 
-/** "With catchUp, the interval keeps its rhythm", whichever replicas come and go. */
+/** Checks that an interval with `catchUp` runs again one period after this run, even as replicas come and go. */
 export function checkIntervalRhythm(inquiry: Inquiry, run: Run): void {
   const { history, plan, catchUp, commandsMs } = inquiry;
   const { period } = run.life;
@@ -101,33 +101,33 @@ export function checkIntervalRhythm(inquiry: Inquiry, run: Run): void {
   if (hasNextRun || span.to > history.calm.to || run.to > calledAt + period / 2) return;
 
   // "A paused job misses its ticks." unmet-intervals.ts checks what follows the pause.
-  if (history.holds.some((hold) => hold.isPause && meets(hold, { ...span, from: calledAt + period }))) return;
+  if (history.holds.some((hold) => hold.isPause && overlaps(hold, { ...span, from: calledAt + period }))) return;
 
-  const present = history.lives.filter((life) => meets({ from: life.from, to: life.endedAt }, span));
-  const isSound = (life: Life): boolean =>
+  const present = history.lives.filter((life) => overlaps({ from: life.from, to: life.endedAt }, span));
+  const isHealthy = (life: Life): boolean =>
     (life.endedAt > span.to || life.hasShutDown === true) &&
     inquiry.works(life, { from: Math.max(span.from, life.from), to: Math.min(span.to, life.endedAt) });
   const isReady = ({ from, to }: Life): boolean => from + plan.catchUpDelay < calledAt + period && to > span.to;
-  // "The key of an old tick can delay one run." A Redis that is frozen may set that key after its replica has ended.
+  // After a period change, an old tick key can delay one run. A frozen Redis may set that key after its replica ends.
   const lastClaimOf = ({ endedAt }: Life): number =>
     history.outages.find(({ from, to }) => from <= endedAt && endedAt <= to)?.to ?? endedAt;
   const hasNewPeriod = history.lives.some(
     (life) => life.period !== period && life.from < span.to && lastClaimOf(life) + life.period + period > span.from,
   );
   const hasFault = inquiry.forgets(span.from, span.to) || history.setBackAt <= span.to;
-  if (hasNewPeriod || hasFault || history.serverOutages.some((outage) => meets(outage, span))) return;
+  if (hasNewPeriod || hasFault || history.serverOutages.some((outage) => overlaps(outage, span))) return;
 
-  if (present.every(isSound) && present.some(isReady)) {
+  if (present.every(isHealthy) && present.some(isReady)) {
     inquiry.report('caught up', 'an interval loses its rhythm', `after ${describeRun(run)}`, {
       abandonedClaim: hasAbandonedClaim(inquiry, calledAt),
       startWithoutRun: history.starts.some(
-        (start) => run.to < start.at && start.at <= span.to && isStruckAt(inquiry, start),
+        (start) => run.to < start.at && start.at <= span.to && hasFaultAt(inquiry, start),
       ),
     });
   }
 }
 
-/** Whether a replica has died just after a call, and the lease of its claim may last until this time. */
+/** True if a replica died just after calling the job, and its claim on the tick key may still be held at `time`. */
 function hasAbandonedClaim({ history, plan, commandsMs }: Inquiry, time: number): boolean {
   const lastCalls = history.calls.filter(
     ({ life, at }) => life.hasShutDown !== true && life.endedAt <= at + commandsMs,
@@ -135,13 +135,13 @@ function hasAbandonedClaim({ history, plan, commandsMs }: Inquiry, time: number)
   return lastCalls.some(({ at }) => at <= time && time <= at + commandsMs + ttlOf(plan.options));
 }
 
-/** Whether the caller was up for the whole time, and no replica that could have claimed a tick had any trouble. */
+/** True if `life` was up and the job lock free throughout the span, and no replica had a fault or stopped. */
 function isAllWell(inquiry: Inquiry, life: Life, span: Span): boolean {
   const { history } = inquiry;
   const { from } = span;
   if (life.from > from || span.to > history.calm.to || !inquiry.isLockFree(span)) return false;
 
-  const present = history.lives.filter((each) => meets({ from: each.from, to: each.endedAt }, span));
+  const present = history.lives.filter((each) => overlaps({ from: each.from, to: each.endedAt }, span));
   return present.every(
     (each) => each.to > span.to && inquiry.works(each, { ...span, from: Math.max(from, each.from) }),
   );

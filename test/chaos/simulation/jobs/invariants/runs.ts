@@ -1,4 +1,4 @@
-// When a run may start.
+// Checks the conditions under which a run may start.
 import type { Run } from '../history.js';
 import { isSameRun } from '../job-servers.js';
 import { describeRun, type Inquiry } from './inquiry.js';
@@ -10,21 +10,21 @@ export function checkNoOverlap(inquiry: Inquiry, run: Run): void {
   if (!run.hadLock) inquiry.report('no overlap', 'a run starts without its lock', what);
   if (run.start === undefined) inquiry.report('no overlap', 'a run starts before its start is recorded', what);
 
-  for (const other of run.hadLock ? run.beside : []) {
+  for (const other of run.hadLock ? run.rivals : []) {
     inquiry.report('no overlap', 'two holders', `${what}, and ${describeRun(other)}`, {
-      unnoticedLoss: inquiry.isRobbed(other, run.from) || inquiry.isRobbed(run, run.from),
+      unnoticedLoss: inquiry.isLockRemoved(other, run.from) || inquiry.isLockRemoved(run, run.from),
     });
   }
 }
 
-/** "A run knows its tick and its attempt", which are those in the record. */
+/** Checks that the tick and attempt in the method's `RunningJob` argument match those in the record. */
 export function checkKnowsItself(inquiry: Inquiry, run: Run): void {
-  const { told, start } = run;
+  const { info, start } = run;
   if (start === undefined) return;
 
-  // A start whose reply was lost is recorded again, and may be another attempt by then.
+  // If the reply to a start is lost, the start is written again, possibly with a new attempt. Use the last write.
   const recorded = inquiry.history.writes.findLast((write) => write.at <= run.from && isSameRun(start.run, write.run));
-  const isTrue = told.due === recorded?.run?.due && told.attempt === recorded.run.attempt;
+  const isTrue = info.due === recorded?.run?.due && info.attempt === recorded.run.attempt;
   if (!isTrue) inquiry.report('knows itself', 'a run is not the one in the record', describeRun(run));
 }
 
@@ -40,7 +40,7 @@ export function checkUnmet(inquiry: Inquiry, run: Run): void {
     inquiry.report('only when due', 'a run starts too late', `${what}, by ${lateness} ms`);
   }
 
-  // Only a replica that starts can learn of a tick before its own clock has reached it, and only to repeat it.
+  // A replica that has just started may repeat a tick before its own clock reaches it. A first attempt must wait.
   const isFirstAttempt = run.start?.run.attempt === 1;
   if (lateness < 0 && isFirstAttempt) inquiry.report('only when due', 'a run starts too early', what);
 
@@ -55,7 +55,7 @@ export function checkUnmet(inquiry: Inquiry, run: Run): void {
     inquiry.report('only when due', 'a run starts after a later tick', `${what}, after ${describeRun(later)}`, {
       dateOutOfOrder: plan.scheduler === 'date' && catchUp === 0,
       twiceAfterDataLoss: inquiry.losesData(later.start?.at ?? later.from, from),
-      unnoticedLoss: inquiry.isRobbed(run, from),
+      unnoticedLoss: inquiry.isLockRemoved(run, from),
       wrongClock: inquiry.isPassedEarly(due),
     });
   }

@@ -1,12 +1,12 @@
-// "If Redis returns with an older record, a replica puts back the last one that it has seen." This has no excuses.
+// Checks that a replica restores the latest record after Redis loads an older snapshot. No limit excuses a violation.
 import type { Run, Span } from '../history.js';
 import { describeRun, type Inquiry } from './inquiry.js';
 import { hasJob, noticedAt } from './noticing.js';
 import { outcomeOf } from './reports.js';
 
-/** @param lost - from the snapshot until the crash. */
+/** @param lost - the period from the snapshot until Redis crashed. */
 export function checkRestored(inquiry: Inquiry, lost: Span): void {
-  const { history, plan, spread } = inquiry;
+  const { history, plan, maxSkew } = inquiry;
   const run = history.runs.findLast(({ from }) => from < lost.to);
   if (run?.due === undefined || outcomeOf(run) !== 'succeeded') return;
 
@@ -15,15 +15,15 @@ export function checkRestored(inquiry: Inquiry, lost: Span): void {
   const again = inquiry.runsOf(due).find((other) => other.from > from);
   if (again !== undefined) inquiry.report('once', 'a tick runs again after an older snapshot', describeRun(again));
 
-  const nextTick = plan.date === undefined ? due + 0.9 * plan.period - spread : Infinity;
+  const nextTick = plan.date === undefined ? due + 0.9 * plan.period - maxSkew : Infinity;
   const isAfterwards = (span: Span): boolean => from < span.from && span.to < nextTick;
-  const alarm = history.looks.find((look) => look.isInTrouble && isAfterwards(look));
+  const alarm = history.statuses.find((status) => status.isInTrouble && isAfterwards(status));
   if (alarm !== undefined && !history.starts.some(({ at }) => from < at && at < alarm.to)) {
     inquiry.report('no false alarm', 'a job is in trouble after an older snapshot', `at ${alarm.from.toFixed(0)}`);
   }
 }
 
-/** By when the replica of this run has put its record back. `Infinity` if it could not, or if a new replica may be faster. */
+/** The deadline for the run's replica to restore the record. `Infinity` if it cannot, or a new replica interferes. */
 function restoredAt(inquiry: Inquiry, run: Run, lost: Span): number {
   const { writes, deletions, lives, starts } = inquiry.history;
   const to = noticedAt(inquiry, [run.life], lost.to);

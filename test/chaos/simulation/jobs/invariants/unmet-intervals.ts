@@ -1,11 +1,11 @@
-// What `catchUp` promises for the ticks of an interval. A later tick may run in place of the unmet one.
-import { meets, type Claim, type Life, type Span } from '../history.js';
+// Checks the guarantees of `catchUp` for interval jobs. A later tick may run in place of the missed one.
+import { overlaps, type Claim, type Life, type Span } from '../history.js';
 import { ttlOf } from '../plan.js';
 import { REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
-import { attends, lastRivalBefore, followsScheduleAt, reactionOf } from './noticing.js';
-import { isStruckAt } from './reports.js';
+import { isWatching, endOfOtherSchedule, followsScheduleAt, reactionOf } from './noticing.js';
+import { hasFaultAt } from './reports.js';
 
-/** "Ticks are at least minHold apart." If the key of a tick ends early, the next claim still belongs to that tick. */
+/** Returns one claim per tick. A claim within `minHold` of another tick is part of that tick, whose key ended early. */
 export function ticksOfInterval(inquiry: Inquiry): Claim[] {
   const { history, commandsMs } = inquiry;
   const begun = history.starts.flatMap(({ watermark, run }) => (watermark === run.due ? [watermark] : []));
@@ -15,12 +15,12 @@ export function ticksOfInterval(inquiry: Inquiry): Claim[] {
     const { from, to } = timeOfTick(inquiry, claim.due);
     const lately = { from: from - 0.9 * claim.life.period - commandsMs, to };
     const others = [...begun, ...ticks.map(({ due }) => due)].filter((due) => due !== claim.due);
-    if (!others.some((due) => meets(timeOfTick(inquiry, due), lately))) ticks.push(claim);
+    if (!others.some((due) => overlaps(timeOfTick(inquiry, due), lately))) ticks.push(claim);
   }
   return ticks;
 }
 
-/** A tick counts from its claim. After trouble or a shutdown, it may be claimed again until the record has it. */
+/** The period in which the tick may have been claimed. A fault or shutdown extends it until the tick is recorded. */
 function timeOfTick(inquiry: Inquiry, due: number): Span {
   const { calls, claims, writes } = inquiry.history;
   const claim = claims.find((each) => each.due === due);
@@ -32,21 +32,21 @@ function timeOfTick(inquiry: Inquiry, due: number): Span {
   return { from, to: isSmooth ? Math.min(claim.at, recordedAt) : recordedAt };
 }
 
-/** A tick that waits for a long run or a pause runs when the lock is free. */
+/** Checks that a tick that waits behind a long run or a pause starts once the job lock is free. */
 export function checkWaitingTick(inquiry: Inquiry, { life, at, due }: Claim): void {
   const calledAt = timeOfTick(inquiry, due).from;
   const until = Math.min(firstRunAfter(inquiry, calledAt), calledAt + inquiry.catchUp);
-  const chance = findChance(inquiry, { from: at, to: until }, REACTION_MS, (time) => attends(inquiry, life, time));
+  const chance = findChance(inquiry, { from: at, to: until }, REACTION_MS, (time) => isWatching(inquiry, life, time));
   if (chance === undefined) return;
 
   const what = `tick ${due}, ${life.name} could have started it from ${chance.from.toFixed(0)}`;
   inquiry.report('caught up', 'the waiting tick of an interval is not caught up', what, {
     ...limitsOf(inquiry, { from: calledAt, to: chance.to }),
-    changedSchedule: lastRivalBefore(inquiry, life.period, chance.to) >= at - life.period,
+    changedSchedule: endOfOtherSchedule(inquiry, life.period, chance.to) >= at - life.period,
   });
 }
 
-/** The tick that follows this one runs as soon as a replica is up, Redis is available and the lock is free. */
+/** Checks that the tick after `previous` runs as soon as a replica is up, Redis is available and the lock is free. */
 export function checkFollowingTick(inquiry: Inquiry, previous: Claim): void {
   const { history, plan, catchUp } = inquiry;
   const { period } = previous.life;
@@ -56,25 +56,25 @@ export function checkFollowingTick(inquiry: Inquiry, previous: Claim): void {
   const until = Math.min(firstRunAfter(inquiry, calledAt, previous.due), earliest + catchUp);
 
   const isReady = (life: Life, time: Span): boolean =>
-    life.period === period && life.from + plan.catchUpDelay <= time.from && attends(inquiry, life, time);
+    life.period === period && life.from + plan.catchUpDelay <= time.from && isWatching(inquiry, life, time);
   const isAnyReady = (time: Span): boolean => history.lives.some((life) => isReady(life, time));
   const chance = findChance(inquiry, { from: due, to: until }, reactionOf(inquiry), isAnyReady);
   if (chance === undefined) return;
 
   const isRecorded = history.writes.some((write) => write.at >= calledAt && write.at < due);
-  // If the record was lost just before the previous tick, a replica that starts later makes one that lacks that tick.
+  // If the record was lost just before the previous tick, a new replica may recreate the record without that tick.
   const lastWrite = history.writes.findLast((write) => write.at < calledAt);
   const hasWatermark = history.writes.some(
     (write) => write.at >= calledAt && write.at < due && write.watermark !== undefined,
   );
   const isMadeAnew = !hasWatermark && inquiry.losesData(lastWrite?.at ?? -Infinity, at);
-  const hasRival = lastRivalBefore(inquiry, period, chance.to) >= at;
+  const hasOtherSchedule = endOfOtherSchedule(inquiry, period, chance.to) >= at;
   const what = `due at ${due.toFixed(0)}, a replica could have started it from ${chance.from.toFixed(0)}`;
   inquiry.report('caught up', 'a missed tick of an interval is not caught up', what, {
     ...limitsOf(inquiry, { from: earliest, to: chance.to }),
     abandonedClaim: hasAbandonedClaim(inquiry, { from: calledAt, to: chance.to }),
     noRecord: !isRecorded || isMadeAnew || inquiry.forgets(at, chance.to),
-    changedSchedule: hasRival && followsScheduleAt(inquiry, period, chance.to) >= due,
+    changedSchedule: hasOtherSchedule && followsScheduleAt(inquiry, period, chance.to) >= due,
   });
 }
 
@@ -84,7 +84,7 @@ function firstRunAfter({ history }: Inquiry, time: number, except?: number): num
   );
 }
 
-/** A time of this length within `span`, in which a replica was ready and the lock was free. */
+/** Finds a period of `ms` within `span` in which a replica was ready and the job lock was free. */
 function findChance(inquiry: Inquiry, span: Span, ms: number, isReady: (time: Span) => boolean): Span | undefined {
   for (let from = span.from; from + ms < span.to; from += 1_000) {
     const time = { from, to: from + ms };
@@ -96,13 +96,13 @@ function findChance(inquiry: Inquiry, span: Span, ms: number, isReady: (time: Sp
 function limitsOf(inquiry: Inquiry, { from, to }: Span): Excuses {
   const { starts, reports, setBackAt } = inquiry.history;
   return {
-    startWithoutRun: starts.some((start) => from <= start.at && start.at <= to && isStruckAt(inquiry, start)),
+    startWithoutRun: starts.some((start) => from <= start.at && start.at <= to && hasFaultAt(inquiry, start)),
     splitClaim: reports.some(({ due }) => from <= due && due <= to && inquiry.hasSplitClaim(due)),
     wrongClock: setBackAt <= to,
   };
 }
 
-/** Whether a replica has died just as it claimed a tick, and the lease of that claim lasts into this time. */
+/** True if a replica died just as it claimed a tick, and that claim's lease lasts into the span. */
 function hasAbandonedClaim({ history, plan, commandsMs }: Inquiry, { from, to }: Span): boolean {
   const abandoned = history.claims.filter(
     ({ life, at }) => life.hasShutDown !== true && life.endedAt <= at + commandsMs,

@@ -6,18 +6,18 @@ import type { Inquiry } from './inquiry.js';
 export function checkWatermark(inquiry: Inquiry, write: Write): void {
   const { history, plan } = inquiry;
   const readAt = inquiry.earliestReadFor(write);
-  // A single server refuses a write whose read is out of date. A server of a quorum that is behind may accept it.
+  // A single server rejects a write that is based on a stale read. A lagging server of a quorum may accept it.
   const knownUntil = plan.servers === 1 ? write.at : readAt;
-  // The next record does not inherit the watermark of a tombstone.
+  // Skip tombstones: a job that is added again does not inherit the tombstone's watermark.
   const known = history.writes.findLast(
     (each) => each.at < knownUntil && !each.isInTombstone && inquiry.hasMajority(each),
   );
   if (known === undefined || (write.watermark ?? -Infinity) >= (known.watermark ?? -Infinity)) return;
 
-  // A read may miss a write that is still on its way to a majority. No later read prefers the outranked write.
+  // A write that missed `known` on its way to a majority is harmless if its version is lower: no read will prefer it.
   if (inquiry.majorityAt(known) >= knownUntil && write.version < known.version) return;
 
-  // Timer ticks come from different replicas' clocks. So a watermark only counts as earlier if it comes back.
+  // Timer ticks come from different clocks, so a lower watermark is only wrong if it is an old value that came back.
   if (hasTimer(plan) && !history.writes.some(({ at, watermark }) => at < known.at && watermark === write.watermark))
     return;
 
@@ -32,7 +32,7 @@ export function checkWatermark(inquiry: Inquiry, write: Write): void {
   });
 }
 
-/** Whether a write from before a deletion has reached a server after `known`, and has outranked it. */
+/** True if a write from before a deletion reached a server after `known`, and won because of its higher version. */
 function isReplacedByDeletedRecord({ history }: Inquiry, known: Write, until: number): boolean {
   const wasDeleted = (old: Write): boolean => history.deletions.some((at) => old.at <= at && at <= known.at);
   const arrivesLate = (old: Write): boolean => [...old.servers.values()].some((at) => known.at < at && at <= until);
