@@ -1,4 +1,4 @@
-// One process of the shop. It runs the routes and services of sample/src unchanged. The store, the card terminal and the
+// One shop process. It runs the routes and services of sample/src unchanged. The store, the card terminal and the
 // job are replaced with ones that report to the page.
 import type { AddressInfo } from 'node:net';
 import type { NestExpressApplication } from '@nestjs/platform-express';

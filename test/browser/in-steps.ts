@@ -34,7 +34,7 @@ export async function allowSteps(context: BrowserContext): Promise<void> {
 
 /**
  * A sale is over in seconds, so a slow browser can miss what the page shows in the middle of it. While `work` runs, the
- * sample goes on at its own speed, but the page only gets an event when `stepUntil()` passes one. So the page stays as it
+ * sample goes on at its own speed, but the page only gets events that `stepUntil()` passes. So the page stays as it
  * is until the next call. Afterwards it catches up.
  */
 export async function inSteps<Result>(

@@ -45,7 +45,7 @@ function enterCopy() {
   process.chdir(copy);
 }
 
-/** Empties the cache, and returns the variables of a machine that has no Redis server and can use only these sources. */
+/** Empties the cache, and returns the variables of a machine with no Redis server and only these download sources. */
 function machineWith(...sources) {
   rmSync('.cache', { recursive: true, force: true });
   const hidden = [...SERVERS, ...SOURCES.filter((source) => !sources.includes(source)).flatMap(({ tools }) => tools)];

@@ -96,7 +96,7 @@ export class FaultService {
     resume();
   }
 
-  /** Delays this buyer's payment until another buyer pays. The restarted Redis has lost the lock, so that can happen. */
+  /** Delays this buyer's payment until another buyer pays. That is possible because the restart loses the lock. */
   private async restartRedis(buyer: number): Promise<void> {
     this.feed.delayReporter(this.until((event) => event.type === 'charging' && event.buyer !== buyer));
     await this.redis.restart();

@@ -9,16 +9,16 @@ import { startRedis, type RedisServer } from '../../support/redis-server.js';
 import { warmUp } from '../../support/warm-up.js';
 import { rejection } from '../../support/watch.js';
 
-/** Longer than the first try, which every caller gets. */
+/** The callers' `wait`. It is longer than the first attempt, which every caller may finish. */
 const WAIT = 1_400;
 /** How much longer than `wait` a call may take. */
 const TOLERANCE = 50;
-/** How long a command may take, and so a single try. */
+/** The `commandTimeout`, which also limits a single attempt. */
 const TRY = 1_000;
-/** After this time, callers sleep for as long as they ever do: up to 1.75 s, each at its own pace. */
-const AWAY_MS = 4_000;
-/** How long one attempt takes. */
-const TOGETHER_MS = 300;
+/** How long Redis is down. By then, each caller's backoff has reached its maximum, which is up to 1.75 s. */
+const OUTAGE_MS = 4_000;
+/** All callers have to get their locks within this time of each other. It allows for one attempt. */
+const MAX_SPREAD_MS = 300;
 
 let server: RedisServer;
 let context: NestContext;
@@ -44,17 +44,17 @@ it.each<[string, (proxy: FaultProxy) => unknown]>([
   await start(proxy.url);
   await warmUp(context.locks);
   await disturb(proxy);
-  const judge = async (limit: number, call: Promise<Lock>): Promise<{ code: unknown; isLate: boolean }> => {
+  const measure = async (limit: number, call: Promise<Lock>): Promise<{ code: unknown; isLate: boolean }> => {
     const begin = performance.now();
     const { code } = await rejection(call);
     return { code, isLate: performance.now() - begin > limit + TOLERANCE };
   };
   const calls = await Promise.all([
-    judge(WAIT, context.locks.acquire('a', { wait: WAIT })),
+    measure(WAIT, context.locks.acquire('a', { wait: WAIT })),
     // The first try for several keys takes two commands.
-    judge(2 * TRY, context.locks.acquire(['b', 'c'], { wait: WAIT })),
-    judge(TRY, context.locks.acquire('d', { wait: 0 })),
-    judge(TRY, context.locks.acquire('e', { wait: 400 })),
+    measure(2 * TRY, context.locks.acquire(['b', 'c'], { wait: WAIT })),
+    measure(TRY, context.locks.acquire('d', { wait: 0 })),
+    measure(TRY, context.locks.acquire('e', { wait: 400 })),
   ]);
   expect(calls).toEqual(calls.map(() => ({ code: 'LOCK_BACKEND', isLate: false })));
 });
@@ -66,9 +66,9 @@ it('an app that started without Redis gives all waiting callers their free locks
   const calls = Array.from({ length: 50 }, (_, index) =>
     context.locks.withLock(`a-${index}`, terms, () => performance.now()),
   );
-  await sleep(AWAY_MS);
+  await sleep(OUTAGE_MS);
   server = await startRedis({ port });
   const times = await Promise.all(calls);
   const first = Math.min(...times);
-  expect(Math.max(...times) - first).toBeLessThan(TOGETHER_MS);
+  expect(Math.max(...times) - first).toBeLessThan(MAX_SPREAD_MS);
 });

@@ -6,7 +6,7 @@ import { startContext, type NestContext } from '../../support/nest-context.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
 import { warmUp } from '../../support/warm-up.js';
 
-/** How long the commands themselves may take. */
+/** Extra milliseconds that a time limit allows for the Redis commands. */
 const SLACK = 300;
 
 describe('a lock', () => {
@@ -60,12 +60,12 @@ describe('a lock', () => {
       });
     });
     expect([lock.isHeld, signal.aborted]).toEqual([false, true]);
-    // The answer of Redis changes nothing.
+    // The lock stays lost, whatever Redis replies to the release.
     expect(await lock.release()).toBe('expired');
     expect(warnings('a')).toHaveLength(1);
   });
 
-  it('logs nothing above debug if it is taken', async () => {
+  it('logs no warning or error when callers find it already held', async () => {
     const lock = await context.locks.acquire('a');
     const refused = [0, 100].map((wait) => context.locks.acquire('a', { wait }).catch((error) => error.code as string));
     expect(await Promise.all(refused)).toEqual(['LOCK_NOT_ACQUIRED', 'LOCK_NOT_ACQUIRED']);

@@ -19,16 +19,16 @@ import { rejection } from '../../support/watch.js';
 
 const TTL = 60_000;
 
-/** `single.faults.spec.ts` lets servers execute commands of all kinds and disconnect, or execute them twice. */
+/** These tests lose the reply to a particular script. `single.faults.spec.ts` loses or duplicates any command. */
 describe('a command whose reply was lost with its connection', () => {
   let server: RedisServer;
   let proxy: FaultProxy;
-  /** Behind the proxy. */
+  /** This app connects through the proxy, and `two` connects directly. */
   let one: NestContext;
   let two: NestContext;
 
   const valueOf = (key = 'a'): Promise<unknown> => server.command('GET', `lock:${key}`);
-  /** Breaks the connection after the next command of this script, before the reply. Resolves when the command was sent. */
+  /** Breaks the connection between this script's next call and its reply. Resolves when the call was sent. */
   const loseReply = (script: Script): Promise<void> => {
     const sha = shaOf(script);
     proxy.loseReplies(1, sha);
@@ -38,7 +38,7 @@ describe('a command whose reply was lost with its connection', () => {
   beforeAll(async () => {
     server = await startRedis();
     proxy = await startFaultProxy(server.port);
-    // Connections break here, so no command has to time out.
+    // These tests break connections, which fails commands at once. So `commandTimeout` can be very long.
     const lock = { keyPrefix: 'lock:', shutdownGrace: 0, commandTimeout: HANG_TIMEOUT_MS, quantum: { handOvers: 0 } };
     one = await startContext({ lock: { ...lock, connection: proxy.url } });
     two = await startContext({ lock: { ...lock, connection: server.url } });
@@ -54,7 +54,7 @@ describe('a command whose reply was lost with its connection', () => {
     const ttl = 1_200;
     const key = 'kept';
     let renewals = 0;
-    const calmDown = proxy.onCommand(shaOf(RENEW), () => {
+    const stopLosingReplies = proxy.onCommand(shaOf(RENEW), () => {
       renewals += 1;
       if (renewals % 2 === 0) proxy.loseReplies(1, shaOf(RENEW));
     });
@@ -76,12 +76,12 @@ describe('a command whose reply was lost with its connection', () => {
       expect(renewals).toBeGreaterThanOrEqual(6);
       expect(one.log.at('warn').filter((text) => text.includes(key))).toEqual([]);
     } finally {
-      calmDown();
+      stopLosingReplies();
     }
   });
 
   it('a forceRelease() is not sent again, because that would take the lock from the next holder', async () => {
-    // The connection has to know the script already.
+    // Loads the script first, so that the next call sends its hash, which the proxy looks for.
     await one.locks.forceRelease('a');
     await two.locks.acquire('a', { ttl: TTL });
     const passed = loseReply(FORCE_RELEASE);
@@ -92,7 +92,7 @@ describe('a command whose reply was lost with its connection', () => {
   });
 
   it('a release is sent again, and does not count as a loss', async () => {
-    // The server has to know the script already.
+    // Loads the release script first, so that the server executes the call whose reply is lost.
     await one.locks.withLock('a', () => undefined);
     const lock = await one.locks.acquire('a', { ttl: TTL });
     const passed = loseReply(RELEASE);
@@ -101,7 +101,7 @@ describe('a command whose reply was lost with its connection', () => {
   });
 
   it('if the request for the next quantum is sent twice, the next caller gets the lock once', async () => {
-    // The server has to know the script already.
+    // Loads the quantum script first, so that the server executes the call whose reply is lost.
     await Promise.all([one.locks.withLock('a', () => undefined), one.locks.withLock('a', () => undefined)]);
     const holder = await one.locks.acquire('a', { ttl: TTL });
     const waiting = one.locks.acquire('a', { ttl: TTL, wait: 10_000, backendWait: Infinity });
@@ -131,7 +131,7 @@ describe('a command whose reply was lost with its connection', () => {
       },
     ],
   ])('an acquire that is %s leaves no key', async (what, act) => {
-    // A new key, because nobody has waited for it. Otherwise the command would not be an acquire.
+    // Each case needs a new key. For a key that callers have waited for, the command would not be a plain acquire.
     const key = what.replaceAll(/[^a-z]+/gu, '-');
     const abort = new AbortController();
     const stop = proxy.onCommand(shaOf(ACQUIRE), () => {
@@ -150,7 +150,7 @@ describe('a command whose reply was lost with its connection', () => {
     ['one key', ACQUIRE, ['late']],
     ['several keys', ACQUIRE, ['late-1', 'late-2']],
   ])('an acquire that arrives again after the release leaves no key: %s', async (_, script, keys) => {
-    // The connection has to know the script already.
+    // Loads the script first, so that the next call sends its hash, which the proxy looks for.
     await one.locks.withLock(keys, () => undefined);
     let bytes = '';
     const stop = proxy.onCommand(shaOf(script), (command) => {

@@ -19,7 +19,7 @@ import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
 import { rejection } from '../../support/watch.js';
 
-const CROWD = 10;
+const CLIENTS = 10;
 
 interface Options {
   readonly host: string;
@@ -52,15 +52,15 @@ const WAYS: Record<'one server' | 'a Cluster', Record<string, (options: Options)
   },
 };
 
-interface Scene {
+interface Failure {
   readonly options: () => Partial<Options> & Readonly<Record<string, unknown>>;
   readonly reason: RegExp;
-  /** Default: both. */
+  /** The kind of server that the case applies to. Default: both kinds. */
   readonly on?: keyof typeof WAYS;
 }
 
-/** What is wrong with the options or with the server, and the expected message. */
-const SCENES: Record<string, Scene> = {
+/** Each entry is a mistake in the options or on the server, with the error message that it must cause. */
+const FAILURES: Record<string, Failure> = {
   'nothing listens': { options: () => ({ port: ports.closed }), reason: /ECONNREFUSED/ },
   'the CA is unknown': { options: () => ({ port: ports.tls, tls: {} }), reason: /self-signed|unable to verify/ },
   'the certificate has another name': {
@@ -74,7 +74,7 @@ const SCENES: Record<string, Scene> = {
   },
   'the name has no address': {
     on: 'a Cluster',
-    // Tests send no DNS queries.
+    // The lookup is faked, because tests must not send DNS queries.
     options: () => ({
       host: 'redis.example',
       dnsLookup: (name, callback) => callback(new Error(`getaddrinfo ENOTFOUND ${name}`)),
@@ -137,7 +137,7 @@ let ca: Buffer;
 let cluster: RedisServer;
 let full: RedisServer;
 let open: RedisServer;
-/** Redis takes its address for that of another machine. */
+/** Connects to Redis from 127.0.0.2, which protected mode treats as another machine. */
 const relay = createServer((socket) => {
   const redis = connect({ port: open.port, localAddress: '127.0.0.2' });
   for (const [from, to] of [
@@ -146,8 +146,8 @@ const relay = createServer((socket) => {
   ] as const)
     from.on('error', () => to.destroy()).pipe(to);
 });
-let crowd: Redis[];
-/** These two require a password. */
+let clients: Redis[];
+/** Both `server` and `sentinel` require a password. */
 let server: RedisServer;
 let sentinel: RedisServer;
 
@@ -157,7 +157,7 @@ beforeAll(async () => {
   for (const name of ['closed', 'tls', 'strict', 'relay'] as const) ports[name] = await freePort();
   [cluster, full, open, server] = await Promise.all([
     startBareCluster([...tlsArgs(ports.tls, certificates), '--tls-auth-clients', 'no']),
-    startRedis({ args: ['--maxclients', `${CROWD}`] }),
+    startRedis({ args: ['--maxclients', `${CLIENTS}`] }),
     startRedis({ args: ['--protected-mode', 'yes'] }),
     startRedis({ password: PASSWORD }),
   ]);
@@ -169,15 +169,15 @@ beforeAll(async () => {
   sentinel = await startRedis({ args: ['--sentinel'], password: PASSWORD, settings });
   await grant(cluster, LEAST_ACL.cluster);
   await grant(cluster, LEAST_ACL.server, 'some');
-  // There are more clients than places. Those that were refused connect again, so no place stays free.
-  crowd = Array.from({ length: CROWD + 2 }, () => useAppClient(new Redis(full.port, { retryStrategy: () => 50 })));
-  await eventually(() => crowd.filter(({ status }) => status === 'ready').length === CROWD, HANG_TIMEOUT_MS);
+  // Opens more clients than `maxclients` allows. The refused ones keep reconnecting, so the server stays full.
+  clients = Array.from({ length: CLIENTS + 2 }, () => useAppClient(new Redis(full.port, { retryStrategy: () => 50 })));
+  await eventually(() => clients.filter(({ status }) => status === 'ready').length === CLIENTS, HANG_TIMEOUT_MS);
 });
 
 describe.each(Object.entries(WAYS))('a connection to %s that fails', (kind, ways) => {
-  const scenes = Object.entries(SCENES).filter(([, { on = kind }]) => on === kind);
+  const failures = Object.entries(FAILURES).filter(([, { on = kind }]) => on === kind);
 
-  it.each(scenes)('gives the reason in the words of the client if %s', async (_, { options, reason }) => {
+  it.each(failures)("reports the client's own error message if %s", async (_, { options, reason }) => {
     for (const connectionTo of Object.values(ways)) {
       const connection = connectionTo({ host: '127.0.0.1', port: ports.closed, ...options() });
       const { locks, log } = await startContext({ lock: { connection, shutdownGrace: 0, commandTimeout: 300 } });

@@ -1,4 +1,4 @@
-// Three processes live through all faults of a topology. Once the servers are well again, each process has to log the
+// Three processes live through all faults of a topology. Once the servers have recovered, each process has to log the
 // end of its outages and refusals, report `up`, get locks, and log the next outage.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { beforeAll, describe, expect, it } from '@jest/globals';
@@ -12,7 +12,7 @@ import { STARTS, TOPOLOGIES, type TopologyName } from '../harness/servers/start-
 import { Witness } from './support/witness-process.js';
 import { DOWN_AFTER_MS, startProxies, throughProxies } from './support/world.js';
 
-/** The times that docs/monitoring.md states. An idle process only checks its address every 25 s. */
+/** The recovery times that docs/monitoring.md states. An idle process only checks its address every 25 s. */
 const RECOVERY_MS = 15_000;
 const RECOVERY_AFTER_A_MOVE_MS = 40_000;
 
@@ -21,7 +21,7 @@ const QUORUM_MARKER = 'lock:\u001fquorum';
 /** With short leases and waits, a process is idle soon after its last call. */
 const DEFAULTS = { ttl: 1_000, backendWait: 100 };
 
-/** Open connections fall silent, and new ones fail. Only here does each server have a proxy during a failover. */
+/** Open connections go silent, and new ones fail. This needs proxies during a failover, which only this spec has. */
 const MACHINE_VANISHES: Fault = {
   name: 'a machine that vanishes',
   lasts: 2 * LONG,
@@ -33,16 +33,16 @@ const MACHINE_VANISHES: Fault = {
   },
 };
 
-/** The other faults change the process of the test itself. */
+/** Faults with other `needs` act inside the test's own process, so they cannot reach the child processes. */
 const strikesFromOutside = ({ needs }: Fault): boolean => needs === undefined || needs === 'proxy';
 
-/** A quorum's server that has lost its data is only well after its quarantine. An operator may cut that short. */
+/** A quorum server that has lost its data grants no locks during its quarantine. This ends it, as an operator may. */
 async function endQuarantine(server: RedisServer): Promise<void> {
   const marker = (await eventually(() => server.command('GET', QUORUM_MARKER))) as string;
   await server.command('SET', QUORUM_MARKER, marker.replace(/opens \d+/u, 'opens 0'));
 }
 
-/** The log comes first, because a health check sends commands that an idle process would not send. */
+/** Checks the log before the health check, whose commands could help an idle process to recover. */
 async function untilRecovered(witness: Witness, limitMs: number): Promise<void> {
   const checkLog = (): void => expect(witness.linesWithoutEnd).toEqual([]);
 
@@ -60,7 +60,7 @@ describe.each(TOPOLOGIES)('recovery on the topology "%s"', (name: TopologyName) 
   let site: Site;
   let closedPort: number;
   let busy: Witness;
-  /** It only has traffic until the repair. */
+  /** This process takes locks during each fault, and stops before the repair. */
   let pausing: Witness;
   let idle: Witness;
 
@@ -89,7 +89,7 @@ describe.each(TOPOLOGIES)('recovery on the topology "%s"', (name: TopologyName) 
     try {
       await sleep(lasts);
       await pausing.request('stopTraffic');
-      // A former master may never come back.
+      // In production, the old master may never come back. So the processes have to recover while it is still away.
       if (isTakenOver) await untilAllRecovered();
     } finally {
       await end();

@@ -27,10 +27,10 @@ const together = (...permits: readonly number[]): Section[] =>
 const historyOf = (all: readonly Section[], more: Partial<History> = {}): History =>
   Object.assign(new History(), { sections: new Map(all.map((one) => [one.id, one])), epoch: EPOCH, ...more });
 
-/** Only a checker that finds too little has to be tested. One that finds too much fails every run. */
+/** These tests mainly show that the checker misses no violation. False alarms would show anyway, as failing runs. */
 describe('the checker of the torture', () => {
   const loss = { keys: ['k'], from: 100, to: 110 };
-  /** Until when the holder has to be notified of the loss, on a busy machine. */
+  /** The time by which the holder must know of the loss: its next renewal, plus the slack for a busy machine. */
   const renewal = 110 + TTL / 3 + 150;
   const outages = [{ from: 150, to: 160 }];
   const early = { isHeldAtEnd: false, validUntil: 500, settledAt: 210 };
@@ -242,7 +242,7 @@ describe('the checker of the torture: how long a lock was free while somebody wa
     ...{ worker: 'a', keys: ['k'], from: 100, until: 10_000, to: 4_000, permits },
     ...more,
   });
-  /** For five seconds, the key has the same holders. */
+  /** Measures the longest free time of a key that has the same `holders` for five seconds. */
   const longest = (
     holders: readonly number[],
     wants: readonly Want[],
@@ -310,7 +310,7 @@ describe('the checker of the torture: how long a lock was free while somebody wa
     { keys: ['k'], pause: 0, ms: 2_900 },
     { keys: ['k', 'l'], pause: 0, ms: 1_900 },
     { keys: ['k', 'l'], pause: 1_500, ms: 400 },
-  ])('lets a short wait for $keys finish its first attempt, with a pause of $pause ms', ({ keys, pause, ms }) => {
+  ])('does not count the first attempt for $keys, or a pause of $pause ms, as overtime', ({ keys, pause, ms }) => {
     const wants = new Map([['1', want(1, { keys, until: 150 })]]);
     const pauses = new Map([['a', [[500, 500 + pause] as const]]]);
     expect(findLongestWait(historyOf([], { wants, pauses }), false).ms).toBe(ms);
@@ -342,7 +342,7 @@ describe('the verdict of the torture', () => {
     expect(judge(fine, run)).toEqual([]);
   });
 
-  it.each(Object.keys(fine))('rejects a run with a wrong figure of %s', (name) => {
+  it.each(Object.keys(fine))('rejects a run whose figure "%s" is outside its limit', (name) => {
     expect(judge({ ...fine, [name]: name in needed ? 0 : (fine[name] ?? 0) + 1 }, run)).toHaveLength(1);
   });
 

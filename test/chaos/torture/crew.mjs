@@ -13,8 +13,8 @@ const CALLERS = 16;
 const LONG_WAIT_CALLERS = 6;
 const READY_POLL_MS = 20;
 /** How long a worker may take to end after SIGTERM. */
-const OBEY_MS = 10_000;
-/** Longer than `OBEY_MS`, so a worker whose leader is not asked to finish does not end in time. */
+const EXIT_MS = 10_000;
+/** Longer than `EXIT_MS`. So if a shutdown fails to stop a leader, the worker misses that limit and the run fails. */
 const SHUTDOWN_GRACE_MS = 12_000;
 
 /** The worker processes. A worker that ends is replaced. */
@@ -54,7 +54,7 @@ export class Crew {
     return running.length === 0 ? undefined : random.pick(...running);
   }
 
-  /** Returns a function that says whether each worker of this moment has got a lock from the new master, or has ended. */
+  /** Returns a function that says whether every current worker has got a lock from the new master, or has ended. */
   watchForLocks(failOver) {
     const names = [...this.#workers.keys()];
     return () => {
@@ -75,7 +75,7 @@ export class Crew {
     await worker.exited;
   }
 
-  /** The worker that runs in the place of this one now. */
+  /** The worker that has replaced this one. */
   successorOf({ index }) {
     return [...this.#workers.values()].find((worker) => worker.index === index);
   }
@@ -87,7 +87,7 @@ export class Crew {
     return (await worker.exited) === 'SIGTERM';
   }
 
-  /** Shuts all workers down, and counts those that do not end. */
+  /** Shuts all workers down, and reports an error for each that does not exit in time. */
   async close() {
     this.#isClosing = true;
     await Promise.all([...this.#workers.values()].map((worker) => this.#end(worker)));
@@ -110,7 +110,7 @@ export class Crew {
         longKeys: longKeysOf(index, options.processes),
         longTtl: options.longTtl,
         shortTtl: options.shortTtl,
-        // Locks on independent servers cannot move.
+        // Locks on a quorum cannot be handed off.
         handsOff: options.topology !== 'quorum',
         permits: options.permits,
       },
@@ -144,9 +144,9 @@ export class Crew {
     const hangTimer = setTimeout(() => {
       const left = [...history.sections.values()].filter(({ worker, end }) => worker === name && end === undefined);
       const keys = left.flatMap((section) => section.keys).join(', ');
-      history.trouble(`worker ${name} did not end within ${OBEY_MS} ms of SIGTERM; locks under way: ${keys || 'none'}`);
+      history.trouble(`worker ${name} did not end within ${EXIT_MS} ms of SIGTERM; locks under way: ${keys || 'none'}`);
       child.kill('SIGKILL');
-    }, OBEY_MS);
+    }, EXIT_MS);
     if ((await exited) === 'SIGTERM' && isReady && !isKilled) this.endedPids.add(pid);
     clearTimeout(hangTimer);
   }

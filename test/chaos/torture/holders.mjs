@@ -1,8 +1,8 @@
-/** One of several holders: `.5.host:1:abc#7 1765000000000`. It has its permits (0: a reader) and the end of its lease. */
+/** Matches one holder of a shared lock, `.5.host:1:abc#7 1765000000000`: permits (0 for a reader), owner, lease end. */
 const SHARER = /(\.(\d+)\.\S+) (\d+)/g;
 const LONE_SHARER = /^\.(\d+)\./;
 
-/** Parses the value of a lock's key: the text and the permits of each holder. The servers run on this machine, so their clock is ours. */
+/** Parses a lock's value into its unexpired holders. The servers run on this machine, so they share our clock. */
 export function holdersIn(value, at = Date.now()) {
   if (value === null) return [];
   const sharers = value.startsWith('.') ? [...value.matchAll(SHARER)] : [];

@@ -10,8 +10,8 @@ export function pickKey(random, count) {
 const LONG = 'long';
 
 /**
- * The keys with long leases that the process wants. Only it and its neighbour want them. So if a lock is left behind, no
- * other caller happens to clean it up, and its lease does not end in time to hide that.
+ * The keys that a worker locks with long leases. Only two workers use each key. So if a lock is left behind, other
+ * callers are unlikely to clean it up, and its lease does not expire before the test finds it.
  */
 export const longKeysOf = (index, processes) =>
   [index, (index + 1) % processes].flatMap((number) => [`${LONG}${number}`, `${LONG}${number + processes}`]);
@@ -21,7 +21,7 @@ export const isLong = (key) => key.startsWith(LONG);
 export const LEADS = ['lead0', 'lead1'];
 const LEAD_CHANCE = 0.05;
 
-/** The key that another program or an operator changes. */
+/** Picks the key that a foreign program or an operator will change. */
 export const pickVictim = (random, count) =>
   random.chance(LEAD_CHANCE) ? random.pick(...LEADS) : pickKey(random, count);
 
@@ -29,5 +29,5 @@ export const allKeys = (count, processes) => [...named('k', count), ...LEADS, ..
 const named = (name, count) => Array.from({ length: count }, (_, index) => `${name}${index}`);
 
 export const STORED_PREFIX = 'lock:';
-/** A server of a quorum has this key unless it has lost its data. It says from when on the server grants locks. */
+/** Each quorum server has this key unless it has lost its data. The value says when the server may grant locks. */
 export const MARKER = `${STORED_PREFIX}\x1fquorum`;

@@ -7,7 +7,7 @@ import { valueIn } from './tickets.mjs';
 /** The longest `minHold` of a caller. */
 const LONGEST_MIN_HOLD_MS = 400;
 const MARGIN_MS = 100;
-/** How long the place of a killed process stays in a queue. */
+/** How long a killed process's entry may stay in a lock's queue. */
 const QUEUE_MS = 40_000;
 const QUEUES = '*queue';
 const POLL_MS = 250;
@@ -23,7 +23,7 @@ async function keysLike(client, pattern) {
 const flat = async (lists) => (await lists).flat();
 const queuesOf = (server) => flat(server.everywhere((client) => keysLike(client, QUEUES)));
 
-/** The taken locks and their owners. On a quorum, a value on only one of three servers locks nothing. */
+/** The held locks and their owners. On a quorum, a value on only one of three servers locks nothing. */
 async function locksWithOwners(server) {
   const all = await flat(
     server.everywhere(async (client) => {
@@ -39,7 +39,7 @@ async function locksWithOwners(server) {
   return server.isQuorum ? all.filter(isElsewhere) : all;
 }
 
-const endlessOf = (server) =>
+const keysWithoutExpiry = (server) =>
   flat(
     server.everywhere(async (client) => {
       const keys = await keysLike(client, '*');
@@ -48,7 +48,7 @@ const endlessOf = (server) =>
     }),
   );
 
-async function queuesAtLast(server) {
+async function queuesAfterExpiry(server) {
   const until = now() + QUEUE_MS + MARGIN_MS;
   for (;;) {
     const queues = await queuesOf(server);
@@ -65,7 +65,7 @@ async function locksOfEnded(server, pids, { handOffs }) {
   return locks.filter(({ pid, text }) => pids.has(pid) && !moving.includes(text));
 }
 
-/** Reports locks that a process has left although Redis was available during its shutdown. `since`: when it began. */
+/** Records the locks that a worker has left behind after its shutdown, which began at `since`. */
 export async function reportLocksOf({ pid, name }, since, server, history) {
   const left = await locksOfEnded(server, new Set([pid]), history);
   const at = now();
@@ -89,7 +89,7 @@ export async function findLeftovers(server, { endedPids, killedPids }, { shortTt
   const atLast = (await locksWithOwners(server)).filter(
     ({ key, pid }) => !(killedPids.has(pid) && isLong(key.slice(STORED_PREFIX.length))),
   );
-  // Failovers that the Sentinels began themselves are noticed later.
+  // An outage excuses an orphan. This is only checked now, because unplanned Sentinel failovers are noticed late.
   const wasAvailable = ({ since, at }) => !history.outages.some(({ from, to }) => from < at && to > since);
   const describe = ({ what, since, at }) => {
     const faults = history.strikes.filter(({ from, to }) => from < at && to > since).map(({ name }) => name);
@@ -100,6 +100,6 @@ export async function findLeftovers(server, { endedPids, killedPids }, { shortTt
     ...new Map([...ofEnded, ...atLast].map(({ key, text }) => [key, `${key}, held by ${text}`])).values(),
   ];
   const queuesAtFirst = (await queuesOf(server)).length;
-  const queues = await queuesAtLast(server);
-  return { orphans, queues, queuesAtFirst, endless: await endlessOf(server) };
+  const queues = await queuesAfterExpiry(server);
+  return { orphans, queues, queuesAtFirst, endless: await keysWithoutExpiry(server) };
 }

@@ -5,7 +5,7 @@ import { GRANTED_TTL_MS } from './worker/sharing-plan.mjs';
 /** The longest lease of most locks. */
 const SHORT_TTL_MS = 1_500;
 
-/** `longTtl`: leases of the locks that only two processes want. `backendWait`: how long callers keep trying without a server. */
+/** `longTtl` is the lease on the keys that only two workers use. `backendWait` is the module's option. */
 const ONE_SERVER = { processes: 8, keys: 200, longTtl: 30_000, backendWait: 2_000 };
 /**
  * Callers that share locks seldom wait, so there are fewer keys. An operator cannot delete the lease of a dead process

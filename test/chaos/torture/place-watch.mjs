@@ -2,16 +2,16 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { now } from '../harness/clock.mjs';
 import { holdersIn } from './holders.mjs';
 
-const REST_MS = 40;
+const POLL_MS = 40;
 
 /**
- * Records who holds the locks, again and again. `read()` resolves with the value of each of the `keys`, in their order.
+ * Polls the locks and records their holders. `read()` resolves with the value of each of the `keys`, in their order.
  * A value is `undefined` if it is not known. Returns a function that stops the watch.
  */
 export function watchPlaces({ keys, read, history }) {
   let isOver = false;
   const look = async () => {
-    for (; !isOver; await sleep(REST_MS)) {
+    for (; !isOver; await sleep(POLL_MS)) {
       const at = now();
       const values = await read().catch(() => undefined);
       keys.forEach((key, index) => {

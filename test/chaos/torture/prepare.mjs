@@ -18,12 +18,12 @@ function copyPackage(from, to) {
 
 /** Builds the package as it was at a commit, with the tools of that time. */
 function buildCommit(hash, target) {
-  // Inside the checkout, the old build could find today's packages.
+  // The clone is outside the checkout. Otherwise the old build could resolve today's `node_modules`.
   const clone = mkdtempSync(join(tmpdir(), 'commit-'));
   try {
     run(ROOT, 'git', 'clone', '--quiet', '.', clone);
     run(clone, 'git', 'checkout', '--quiet', hash, '--');
-    // With scripts, commits from 0.4.0 on would be built twice.
+    // Without `--ignore-scripts`, commits from 0.4.0 on would be built twice.
     run(clone, 'npm', 'install', '--ignore-scripts', '--no-audit', '--no-fund');
     run(clone, 'npm', 'run', 'build');
     copyPackage(clone, target);
@@ -54,7 +54,7 @@ function provideBuild(commit) {
 
 /**
  * Copies the built package, because workers start during the whole run and another build must not change them. The
- * versions in `package` and `other`, each a folder or a commit, are copied too, so they use the same Nest and the same client.
+ * versions in `package` and `other` (a folder or a commit) are copied too, so all use the same Nest and Redis client.
  */
 export function prepare(options) {
   const { 'no-build': isBuilt, package: version, other } = options;

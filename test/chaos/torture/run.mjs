@@ -1,4 +1,4 @@
-// Runs real processes and real faults, then checks every critical section. `npm run test:torture -- --help` lists the options.
+// Runs real processes under real faults, then checks every critical section. See `npm run test:torture -- --help`.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { check } from '../harness/checker/check.ts';
 import { measureFailOvers } from '../harness/checker/fail-overs.ts';
@@ -40,7 +40,7 @@ const faults = new Faults({ crew, server, history, keyCount: options.keys, proce
 process.once('exit', built.remove);
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
 
-/** Resolves with the seconds that it took. */
+/** Waits until the run should end, and resolves with its length in seconds. */
 async function untilTimeIsUp() {
   const start = now();
   for (let second = 1; ; second += 1) {
@@ -72,7 +72,7 @@ async function play() {
   return { left: await findLeftovers(server, crew, options, history), commandsPerLock, seconds };
 }
 
-/** Includes the times in which the waiting process was stopped, so it has no limit. */
+/** The longest time that a lock was free, including pauses of the waiting process. It is reported, but not judged. */
 function measureFree(waits) {
   return Math.round(findLongestFree(Object.assign({}, history, { pauses: new Map(), stalls: [] }), waits).ms) || 0;
 }
@@ -105,7 +105,7 @@ function summarize(found, { longestFree, longestFreeForLongWaits, waits, failOve
     longestBeyond: Math.round(waits.beyond.ms),
     longestTry: Math.round(waits.tries.ms),
     longestFree: Math.round(longestFree.ms),
-    // A short run may never see the key of a leader free.
+    // This is `NaN` if no leader key was ever seen free, which can happen in a short run.
     longestFreeForLongWaits: Math.round(longestFreeForLongWaits.ms) || 0,
     freeAsMeasured: measureFree('short waits'),
     freeAsMeasuredForLongWaits: measureFree('long waits'),
@@ -116,7 +116,7 @@ function summarize(found, { longestFree, longestFreeForLongWaits, waits, failOve
   };
 }
 
-// Also if the run itself breaks. A seed does not repeat the timing, so the history may be the only evidence.
+// Saves the history even if the run crashes. A seed does not repeat the timing, so it may be the only evidence.
 process.once('exit', (code) => {
   if (code !== 0) console.error(`The history is in ${saveHistory(history, options)}`);
 });
@@ -153,5 +153,5 @@ if (results.wrong.length > 0) {
   console.error(`\nWRONG, with seed ${seed}:\n${results.wrong.map((text) => `  ${text}`).join('\n')}`);
   process.exitCode = 1;
 }
-// Its clients would keep it alive.
+// The open Redis clients would keep this process alive.
 process.exit();

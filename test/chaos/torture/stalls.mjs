@@ -4,7 +4,7 @@ const TICK_MS = 25;
 /** If a tick is later than this, the machine had no CPU time for this process, and probably none for others. */
 const LATE_MS = 15;
 
-/** Reports the times in which this machine stood still. Returns a function that stops the watch. */
+/** Reports the times in which this machine stalled. Returns a function that stops the watch. */
 export function watchStalls(onStall) {
   let last = now();
   const timer = setInterval(() => {

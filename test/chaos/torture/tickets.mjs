@@ -10,7 +10,7 @@ export class Tickets {
     this.#random = random;
   }
 
-  /** `workers`: those whose package knows tickets. */
+  /** Sends the ticket to none, one or two of `workers`, whose package version has to support tickets. */
   bring({ key, ticket }, workers) {
     const use = this.#random.weighted(USES);
     const receivers = Array.from({ length: { never: 0, twice: 2 }[use] ?? 1 }, () => this.#random.pick(...workers));
@@ -23,5 +23,5 @@ export class Tickets {
   }
 }
 
-/** The value of the key until a caller continues the lock with this ticket. */
+/** The value that the lock's key has in Redis between the hand-off and the use of this ticket. */
 export const valueIn = (ticket) => Buffer.from(ticket.slice(ticket.indexOf('.') + 1), 'base64url').toString();

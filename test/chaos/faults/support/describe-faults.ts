@@ -7,10 +7,10 @@ import { strikeApps, type Violations } from './strike-apps.js';
 import { startOpener, type Opener } from './world.js';
 
 /**
- * Plays each fault that can happen on this topology, at each stage of a lock's life, with each kind of client. Checks that:
+ * Injects each of this topology's faults at each stage of a lock's life, with each kind of client. Checks that:
  *
  * - no call hangs
- * - a taken lock is not reported as a broken Redis
+ * - a lock that is already held is not reported as a Redis failure
  * - a holder still has its key, or was notified once and in time
  * - nothing is left in Redis, and the next caller gets the lock
  *

@@ -8,7 +8,7 @@ import type { TopologyName, TopologyOf } from '../../harness/servers/start-topol
 /** A way to pass a connection to an app. */
 export interface Kind<C = any> {
   readonly name: string;
-  /** The prefix of the client that is passed. */
+  /** The `keyPrefix` that the passed client has. */
   readonly keyPrefix?: string;
   open(connection: C): Connection | readonly Connection[];
 }
@@ -27,8 +27,8 @@ const UNSUITABLE = {
 const OPTIONS: Kind = { name: 'options', open: (connection) => connection };
 
 /**
- * The module only reads the address and the login of a client, and the addresses of several servers. Then it makes its own
- * connections. So two kinds represent all others.
+ * The module only reads the addresses and the login from a client, and then opens its own connections. So two kinds of
+ * client per topology are enough.
  */
 export const KINDS: { readonly [Name in TopologyName]: readonly Kind<TopologyOf<Name>['connection']>[] } = {
   single: [
@@ -55,7 +55,7 @@ export const KINDS: { readonly [Name in TopologyName]: readonly Kind<TopologyOf<
   quorum: [OPTIONS, { name: 'ioredis 5', open: (urls) => urls.map((url) => useAppClient(new Redis5(url))) }],
 };
 
-/** Behind a relay, the connection is an object. */
+/** `connection` is a URL, or an options object if the app connects through a relay. */
 function clientOfIoredis(connection: string | Pick<RedisOptions, 'host' | 'port' | 'password' | 'tls'>): Connection {
   const options = { disconnectTimeout: 100 };
   return useAppClient(

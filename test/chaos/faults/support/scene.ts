@@ -3,12 +3,12 @@ import type { Effects } from '../../harness/faults/fault.js';
 import { eventually } from '../../../support/eventually.js';
 import type { App, World } from './world.js';
 
-/** How much longer everything may take, because all stages run at once. */
+/** Extra milliseconds for each time limit, because all stages run at once and slow each other down. */
 const SLACK = 800;
 /** How long after the fault a value without a holder may stay in Redis. */
 const CLEAN_UP = 4_000;
 
-/** An app in one stage when the fault strikes. */
+/** One test case: an app that is at one stage of a lock's life when the fault strikes. */
 export interface Scene {
   readonly world: World;
   readonly app: App;
@@ -23,7 +23,7 @@ export interface Scene {
 export interface Hold {
   readonly key: string;
   readonly lock: Lock;
-  /** Another caller held the key on another server. If the name leads there again, the lock is lost as stolen. */
+  /** Another caller holds the key on another server. If the app reconnects there, its lock counts as stolen. */
   readonly hasRival: boolean;
   loss: { readonly reason: string; readonly late: number } | undefined;
 }
@@ -37,7 +37,7 @@ export interface Call<T> {
   took?: number;
 }
 
-/** Has to be called as soon as the lock is acquired. Otherwise, its own delay would count as a late notification. */
+/** Records the loss of a lock. Call it right after the acquire, or the delay would count as a late notification. */
 export function watchHold(key: string, lock: Lock, hasRival = false): Hold {
   const hold: Hold = { key, lock, hasRival, loss: undefined };
   const { signal } = lock;
@@ -78,7 +78,7 @@ export async function checkHold(scene: Scene, hold: Hold, warningsBefore = 0): P
     report(`${key}: is neither held nor lost`),
   );
   checkLoss(scene, hold);
-  // The connection may be broken, and the client does not know it yet.
+  // The connection may be broken without the client knowing it yet. So wait for a reply before the release.
   await eventually(() => app.locks.inspect(key).then(() => true)).catch(() => report(`${key}: no connection`));
   const wasLost = hold.loss !== undefined;
   const outcome = await lock.release().catch((error) => error.code as string);
@@ -105,7 +105,7 @@ function checkLoss({ world, fault, report }: Scene, { key, lock, hasRival, loss 
   if (late > SLACK / 2 + world.blockedMs()) report(`${key}: notified ${late} ms after the end of the lease`);
 }
 
-/** Checks that no other caller gets the lock while its holder still believes in it. */
+/** Checks that no other caller gets the lock while `isHeld` is still true for its holder. */
 async function checkAlone({ app, report }: Scene, { key, lock }: Hold): Promise<void> {
   const second = await app.outside.tryAcquire(key, { ttl: 1_000 }).catch(() => null);
   if (second === null) return;

@@ -30,18 +30,18 @@ export type Stage = (scene: Scene) => Promise<Steps>;
 
 /** How long a free lock may wait for its next holder. */
 const FREE_MS = 2_000;
-/** So long that the test finds a value that was left behind. */
+/** Long enough that a key which was left behind is still there when the test looks for it. */
 const LONG_TTL = 30_000;
-/** So short that the lease is renewed during the fault. */
+/** Short enough that the lease is renewed during the fault. */
 const SHORT_TTL = 1_000;
-/** Shorter than a long fault. */
+/** A `wait` that ends before a long fault does. */
 const WAIT = 400;
 /** How long clients may need to connect again. */
 const RECOVERY = 6_000;
-/** Longer than the grace period. A value that is left behind still ends soon. */
+/** The `ttl` in an app that shuts down: longer than the grace period, but short enough that a leftover key expires. */
 const LEAVING_TTL = 2_000;
 
-/** Gets a lock as soon as there is a server. After a failover, that takes two seconds at most and uses the new master. */
+/** An idle app has to get a lock once a server is available. After a failover: within 2 s, and from the new master. */
 const idle: Stage = async (scene) => {
   const { world, app, fault, key, report } = scene;
   const { lasts, worksAfter = lasts + RECOVERY } = fault;
@@ -86,7 +86,7 @@ const acquiring: Stage = async (scene) => {
           await checkHold(scene, hold);
           continue;
         }
-        // No other caller wants the lock, so it cannot be taken.
+        // No other caller wants this key, so only a Redis failure can explain a rejection.
         if (code !== 'LOCK_BACKEND') report(`${name}: ${code}`);
         else if (fault.isHarmless === true) report(`${name}: ${code}`);
         await checkFree(scene, name);
@@ -95,14 +95,14 @@ const acquiring: Stage = async (scene) => {
   };
 };
 
-/** Lets the holder of a long lease notice a loss, because the next renewal is far away. */
+/** Extends a long lease so that its holder notices a loss now. Its next renewal would come too late for the test. */
 async function noticeLoss({ fault }: Scene, lock: Lock): Promise<void> {
   if (fault.losesData !== undefined) await lock.extend().catch(() => undefined);
 }
 
 /**
- * Returns a function that takes note of a new holder of the scene's key. It checks at that moment that no earlier holder
- * still believes in its lock, so the check does not depend on how the rest of the stage goes.
+ * Returns a function that records a new holder of the scene's key, and reports a violation if an earlier holder still
+ * has its lock. It checks at once, so the result does not depend on how the rest of the stage goes.
  */
 function watchHolders({ fault, key, report }: Scene, first: Lock): (lock: Lock) => Lock {
   const holders = [first];
@@ -114,7 +114,7 @@ function watchHolders({ fault, key, report }: Scene, first: Lock): (lock: Lock) 
   };
 }
 
-/** Whether the fault explains that a caller was rejected although it would wait for Redis without a limit. */
+/** Whether the fault makes Redis refuse locks, which rejects even a caller with `backendWait: Infinity`. */
 function isRefusedByRedis({ fault }: Scene, code: string | undefined): boolean {
   return fault.refuses !== undefined && code === 'LOCK_BACKEND';
 }
@@ -126,11 +126,11 @@ const waiting: Stage = async (scene) => {
   const acquired = app.locks
     .acquire(key, { ttl: LONG_TTL, wait: 15_000, backendWait: Infinity })
     .then((lock) => watchHold(key, addHolder(lock), fault.isSilent === true && holder.isHeld));
-  // This caller may be refused before `during()` watches it.
+  // Avoids an unhandled rejection if this call is refused before `during()` watches it.
   acquired.catch(() => undefined);
   let patient: Call<Hold>;
   let impatient: Call<Lock> | undefined;
-  // Now it is in the queue in Redis, and sleeps.
+  // The fault must only begin when the caller has joined the queue in Redis.
   await eventually(async () => (await app.outside.inspect(key))?.waitingProcesses === 1);
   return {
     during: () => {
@@ -236,7 +236,7 @@ const shuttingDown: Stage = async (scene) => {
   const addHolder = watchHolders(scene, lock);
   let closing: Call<void> | undefined;
   /**
-   * Whether the waiting caller may get the lock. That happens if the lease ends during the fault, or if the lock is lost
+   * Whether the waiting caller may get the lock. It may if the lease ends during the fault, or if the lock is lost
    * before the shutdown begins.
    */
   let isSuccessor = false;
@@ -244,14 +244,14 @@ const shuttingDown: Stage = async (scene) => {
     isSuccessor = fault.losesData !== undefined || (closing === undefined && !lock.isHeld);
     return addHolder(next);
   });
-  // This caller may be refused before `during()` watches it.
+  // Avoids an unhandled rejection if this call is refused before `during()` watches it.
   acquired.catch(() => undefined);
   let waiter: Call<Lock> | undefined;
   const untilClosed = () => eventually(() => closing?.took !== undefined).catch(() => report(`${key}, close hangs`));
   return {
     during: () => {
       closing = watchCall(`${key}, close`, leaving.close());
-      // Only now, because other stages may have taken long to begin.
+      // The waiter is only timed from here, because the other stages may have taken long to begin.
       waiter = watchCall(`${key}, waiter`, acquired);
     },
     beforeReturn: untilClosed,

@@ -6,14 +6,14 @@ import { STAGES, type Steps } from './stages.js';
 import { cleanUpSince } from '../../../support/clean-up.js';
 import type { Opener, World } from './world.js';
 
-/** How long the fault of the old master lasts after another server has taken over. */
+/** How long the old master stays faulty after another server has taken over. */
 const TAKEN_OVER_MS = 3_000;
 
 /** What went wrong, by the name of the stage. */
 export type Violations = ReadonlyMap<string, string[]>;
 
-/** One app in one stage. It has no steps if it did not reach that stage. */
-interface Part {
+/** One app in one stage. `steps` is undefined if the app failed to reach that stage. */
+interface StageRun {
   readonly steps: Steps | undefined;
   readonly onError: (error: unknown) => undefined;
 }
@@ -26,24 +26,24 @@ export async function strikeApps(fault: Fault, open: Opener): Promise<Violations
     const ofFault = effectsOn(world.name, fault);
     const effects = ofFault.isTakenOver === true ? { ...ofFault, lasts: TAKEN_OVER_MS } : ofFault;
     const violations: Violations = new Map(Object.keys(STAGES).map((stage) => [stage, []]));
-    const parts = await Promise.all(everywhere(world, effects, violations));
+    const runs = await Promise.all(beginStages(world, effects, violations));
 
-    for (const { steps } of parts) steps?.strike?.();
+    for (const { steps } of runs) steps?.strike?.();
     const { end } = await strike(fault, world);
-    for (const { steps } of parts) steps?.during?.();
+    for (const { steps } of runs) steps?.during?.();
     await sleep(effects.lasts);
-    if (effects.isTakenOver === true) await Promise.all(parts.map(async ({ steps }) => steps?.beforeReturn?.()));
+    if (effects.isTakenOver === true) await Promise.all(runs.map(async ({ steps }) => steps?.beforeReturn?.()));
     await end();
     await world.topology.untilSettled();
 
-    await Promise.all(parts.map(async ({ steps, onError }) => steps?.check().catch(onError)));
+    await Promise.all(runs.map(async ({ steps, onError }) => steps?.check().catch(onError)));
     return violations;
   } finally {
     await closeWorld();
   }
 }
 
-function everywhere(world: World, fault: Effects, violations: Violations): Promise<Part>[] {
+function beginStages(world: World, fault: Effects, violations: Violations): Promise<StageRun>[] {
   return Object.entries(STAGES).flatMap(([stage, begin]) =>
     world.apps.map(async (app) => {
       const key = `${app.kind.name} ${stage}`;

@@ -1,3 +1,3 @@
-// One bundle, so that the health indicator and the module share their classes.
+// The health indicator and the module are compiled into one bundle, so that they share the same classes.
 export { RedisLockModule, RedisLockService } from '../../../../lib/index.js';
 export { RedisLockHealthIndicator } from '../../../../lib/terminus/index.js';

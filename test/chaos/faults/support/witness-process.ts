@@ -7,7 +7,7 @@ import { compileOnce } from '../../../support/run-compiled.js';
 type Request = 'lockEverywhere' | 'startTraffic' | 'stopTraffic' | 'checkHealth';
 type Message = { readonly type: 'line'; readonly line: string } | { readonly type: 'reply'; readonly failure?: string };
 
-/** How an operator finds the two kinds of trouble in a log. */
+/** The log lines that mark the beginning and the end of an outage or a refusal. */
 const TROUBLES = {
   outage: { begin: /connection to .* failed|authentication failed/u, end: /connection to [\w ]+ is back/u },
   refusal: { begin: /refuses locks/u, end: /grants locks again/u },
@@ -18,7 +18,7 @@ const QUORUM_SERVER = /server (\d+ of \d+)/iu;
 export class Witness {
   /** How many outages and refusals the log has reported. */
   readonly logged = { outage: 0, refusal: 0 };
-  /** The lines whose end has not been logged, by their kind and server. */
+  /** The first log line of each outage or refusal whose end has not been logged, by its kind and server. */
   readonly #open = new Map<string, string>();
   readonly #events = new EventEmitter();
 
@@ -48,7 +48,7 @@ export class Witness {
     return [...this.#open.values()];
   }
 
-  /** Takes one request at a time, and rejects if it fails. */
+  /** Sends a request to the process, and rejects if it fails there. Only one request may be pending at a time. */
   request(name: Request): Promise<true> {
     this.child.send({ type: 'request', name });
     return this.#nextReply();

@@ -26,7 +26,7 @@ function lock(work) {
 }
 
 const REQUESTS = {
-  /** The locks are held long enough for the process to subscribe. */
+  /** Holds the locks long enough that the process also opens its Pub/Sub subscription. */
   lockEverywhere: () => Promise.all(Array.from({ length: KEYS }, () => lock(() => sleep(150)))),
   startTraffic: () => {
     traffic ??= setInterval(() => lock(() => undefined).catch(() => undefined), CALL_INTERVAL_MS);

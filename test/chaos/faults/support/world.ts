@@ -14,7 +14,7 @@ import type { RedisServer } from '../../../support/redis-server.js';
 import { KINDS, type Kind } from './kinds.js';
 
 const PREFIX = 'lock:';
-/** The time limit of the engine for a command. */
+/** The apps' `commandTimeout`. */
 export const COMMAND_TIMEOUT = 1_000;
 const CLOSE_GRACE = 0;
 /** The grace period of apps that shut down. */
@@ -23,14 +23,14 @@ export const LEAVE_GRACE = 200;
 /** How long a master has to be silent before a replica takes over. */
 export const DOWN_AFTER_MS = 800;
 
-/** How often apps look for a silent fault. */
-const LOOK_MS = 300;
+/** During a silent fault, the apps run their periodic check at this interval instead of every 25 s. */
+const CHECK_INTERVAL_MS = 300;
 
 /** An app with one kind of connection. */
 export interface App {
   readonly kind: Kind;
   readonly locks: RedisLockService;
-  /** Another app with the same connection, to be shut down. */
+  /** A second app with the same connection. The "shutting down" stage closes it during the fault. */
   readonly leaving: NestContext;
   /** An app that uses the same keys without the proxy. */
   readonly outside: RedisLockService;
@@ -47,15 +47,15 @@ export interface World extends Site {
   loggedLosses(key: string): number;
 }
 
-/** Opens a world for this fault. */
+/** Starts the apps and proxies that this fault needs. */
 export type Opener = (fault: Fault) => Promise<World>;
 
-/** The servers, and for each kind an app outside the faults. */
-interface Surroundings extends Setup {
+/** What all faults of a spec share: the servers, and for each kind of client an app that bypasses the proxies. */
+interface SharedSetup extends Setup {
   readonly outside: readonly NestContext[];
 }
 
-/** Starts the servers. All worlds of a spec use them, because they recover after each fault. */
+/** Starts the servers once for a whole spec. They can be reused, because they recover after each fault. */
 export async function startOpener(name: TopologyName, conditions: Conditions): Promise<Opener> {
   const setup = await startUnder(name, conditions, DOWN_AFTER_MS);
   const { topology } = setup;
@@ -67,10 +67,10 @@ export async function startOpener(name: TopologyName, conditions: Conditions): P
   const outside = await Promise.all(KINDS[name].map(startOutside));
   return async ({ needs, isSilent = false }) => {
     if (needs === 'login') await addUser(topology.nodes[0] as RedisServer, FIRST_USER);
-    const isOnTheWay = needs === 'proxy' || needs === 'names';
-    const proxies = isOnTheWay ? await startProxies(topology) : new Map<RedisServer, FaultProxy>();
+    const needsProxies = needs === 'proxy' || needs === 'names';
+    const proxies = needsProxies ? await startProxies(topology) : new Map<RedisServer, FaultProxy>();
     const { setInterval } = globalThis;
-    if (isSilent) globalThis.setInterval = (work: () => void) => setInterval(work, LOOK_MS);
+    if (isSilent) globalThis.setInterval = (work: () => void) => setInterval(work, CHECK_INTERVAL_MS);
     const user = needs === 'login' ? FIRST_USER : undefined;
     return openWorld(name, { ...setup, outside, proxies, user }).finally(() => (globalThis.setInterval = setInterval));
   };
@@ -78,9 +78,9 @@ export async function startOpener(name: TopologyName, conditions: Conditions): P
 
 async function openWorld(
   name: TopologyName,
-  surroundings: Surroundings & Pick<Required<Site>, 'proxies'> & { user: string | undefined },
+  shared: SharedSetup & Pick<Required<Site>, 'proxies'> & { user: string | undefined },
 ): Promise<World> {
-  const { topology, optionsFor, outside, proxies, user } = surroundings;
+  const { topology, optionsFor, outside, proxies, user } = shared;
   const contexts: NestContext[] = [];
   const appClients: Redis[] = [];
   const logIn = (username: string): void =>
@@ -129,10 +129,10 @@ export async function startProxies({ nodes }: Topology): Promise<Map<RedisServer
   return new Map(await Promise.all(nodes.map(start)));
 }
 
-/** The same connection, with the address of its proxy for that of each server. */
+/** Returns the same connection, with each server's address replaced by the address of its proxy. */
 export function throughProxies(connection: any, proxies: ReadonlyMap<RedisServer, FaultProxy>): any {
   if (proxies.size === 0) return connection;
-  // A name, so that it may be slow.
+  // Uses a host name instead of an IP address, so that the "slow names" fault can delay its lookup.
   const host = 'localhost';
   const natMap = Object.fromEntries(
     [...proxies].map(([node, { url }]) => [`${node.host}:${node.port}`, { host, port: Number(new URL(url).port) }]),

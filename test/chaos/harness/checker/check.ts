@@ -4,7 +4,7 @@ import type { Finding, History, Section } from './history.js';
 import { causesOfOverlaps, countLastPlaces, findOverlaps, piecesOf } from './overlaps.js';
 import { findTokenDisorder } from './tokens.js';
 
-const BY_REDIS = ['expired', 'stolen'];
+const REASONS_FROM_REDIS = ['expired', 'stolen'];
 
 /** Finds all violations in a history. `belief` and `lastPlaces` measure how much was checked. */
 export function check(history: History) {
@@ -16,16 +16,16 @@ export function check(history: History) {
   const causes = ofEachKey(causesOfOverlaps).flat();
   return {
     overlaps: ofEachKey(findOverlaps).flat(),
-    /** Two holders because the test took the key away from one of them. */
+    /** How often a key had two holders because the test deleted it under one of them. */
     overlapsOfLosses: causes.filter((cause) => cause === 'loss').length,
-    /** Two holders because a failover lost the lock of one of them, or because there were two masters for a while. */
+    /** How often a key had two holders because a failover lost a lock, or left two masters for a while. */
     overlapsOfFailOvers: causes.filter((cause) => cause === 'failover').length,
     tokenDisorder: ofEachKey(findTokenDisorder).flat(),
     goneEarly: findGoneEarly(sections, history),
     refusedWhileHeld: findRefusedWhileHeld(history),
     notifiedLate: findNotifiedLate(sections, history),
     wronglyContinued: ofEachKey(findWronglyContinued).flat(),
-    /** For how many ms holders believed in their locks, and how many of these ms were checked. */
+    /** For how many ms in total holders considered their locks held, and how many of these ms had no excuse. */
     belief: {
       believed: sum(sections.map(({ begin, heldUntil, keys: { length } }) => length * (heldUntil - begin))),
       checked: sum(ofEachKey(piecesOf).flatMap((pieces) => pieces.map(({ from, to }) => to - from))),
@@ -46,15 +46,15 @@ function findGoneEarly(sections: readonly Section[], history: History): Finding[
   });
 }
 
-/** When Redis told the holder, before its own deadline, that it no longer has the lock. */
+/** The time at which Redis reported the lock as expired or stolen, if that was before the holder's deadline. */
 function goneAt({ end }: Section): number | undefined {
   if (end === undefined) return undefined;
   const { lost, validUntil, isHeldAtEnd, outcome = '', settledAt } = end;
-  if (lost !== undefined && BY_REDIS.includes(lost.reason) && lost.at < validUntil) return lost.at;
-  return isHeldAtEnd && BY_REDIS.includes(outcome) && settledAt < validUntil ? settledAt : undefined;
+  if (lost !== undefined && REASONS_FROM_REDIS.includes(lost.reason) && lost.at < validUntil) return lost.at;
+  return isHeldAtEnd && REASONS_FROM_REDIS.includes(outcome) && settledAt < validUntil ? settledAt : undefined;
 }
 
-/** Writes that were refused while their lease was kept. Only a loss that began before the refusal excuses it. */
+/** Finds writes that were refused although the writer held its lock. A loss that began earlier excuses a refusal. */
 function findRefusedWhileHeld(history: History): Finding[] {
   return history.refusedWhileHeld.flatMap(({ section, phase, at, key, causedBy }) => {
     const [first, second] = [section, causedBy].map((id) => history.sections.get(id)) as [Section, Section];
@@ -66,7 +66,7 @@ function findRefusedWhileHeld(history: History): Finding[] {
   });
 }
 
-/** Callers whose lease was certainly lost, and that still believed in it after they had to be notified. */
+/** Finds holders that had certainly lost their lease, and were not notified in time. */
 function findNotifiedLate(sections: readonly Section[], history: History): Finding[] {
   const sure = history.losses.filter(({ isTrusted }) => isTrusted);
   return sections.flatMap((section) => {

@@ -26,6 +26,9 @@ function isBetween(other: Section, before: Section, after: Section, key: string,
   return kept.some(([from, to]) => from < after.begin && to > before.heldUntil);
 }
 
-/** The new master may not know that the ticket was used, and the old one may not know of later holders. */
+/**
+ * Whether a failover happened between the hand-off and its use. That is an excuse: the new master may not know that the
+ * ticket was used, and the old master may not know of later holders.
+ */
 const isFailedOver = (before: Section, after: Section, { losses }: History): boolean =>
   losses.some(({ isFailOver, from, to }) => isFailOver && from < after.begin && to > before.heldUntil);

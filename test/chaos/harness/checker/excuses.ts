@@ -7,19 +7,19 @@ const SLACK_MS = 150;
 /** A fencing token may be a little ahead of the server's clock, and the two clocks are not read at the same moment. */
 const TOKEN_SLACK_MS = 5;
 
-/** What may excuse a holder that wrongly believes in its lock. */
+/** The parts of the history that can explain why a holder did not know that it had lost its lock. */
 export type Circumstances = Pick<History, 'losses' | 'outages' | 'pauses' | 'epoch'>;
 
 /**
- * Whether the section may have had its lease before the loss. A fencing token is the server's time in microseconds. So if
- * the token is younger than the loss, this section lost nothing.
+ * Whether the section may have got its lease before the loss. A fencing token is the server's time in microseconds. So
+ * if the token is younger than the loss, this section lost nothing.
  */
 function mayBeHit({ token, begin, keys }: Section, loss: Loss, epoch: number): boolean {
   const mintedAt = token === undefined ? begin : token / 1_000 - epoch;
   return mintedAt <= loss.to + TOKEN_SLACK_MS && (loss.keys?.some((key) => keys.includes(key)) ?? true);
 }
 
-/** Until when the holder may believe in a lost lease: its next renewal, or its deadline if that renewal could not be answered. */
+/** When a holder must know of a loss: at its next renewal, or at its deadline if that renewal could get no reply. */
 export function notifiedBy({ worker, ttl, renew }: Section, loss: Loss, { outages, pauses }: Circumstances): number {
   const deadline = loss.to + ttl;
   if (!renew) return deadline;
@@ -28,7 +28,7 @@ export function notifiedBy({ worker, ttl, renew }: Section, loss: Loss, { outage
   return troubles.some(([from, to]) => from < renewal && to > loss.from) ? deadline : renewal;
 }
 
-/** When the holder may wrongly believe that it holds `key`, because the key was taken away from outside. */
+/** The time spans in which the holder may wrongly believe that it holds `key`, because a fault removed the key. */
 export function excusesOf(section: Section, key: string, history: Circumstances): Time[] {
   return history.losses
     .filter(({ keys, from }) => (keys?.includes(key) ?? true) && from < section.heldUntil)
@@ -36,7 +36,7 @@ export function excusesOf(section: Section, key: string, history: Circumstances)
     .map((loss) => [loss.from, notifiedBy(section, loss, history)]);
 }
 
-/** Whether something outside caused the loss that the holder noticed at `at`. */
+/** Whether a fault explains the loss that the holder noticed at `at`. */
 export const isLossExcused = (section: Section, at: number, { losses, epoch }: Circumstances): boolean =>
   losses.some((loss) => mayBeHit(section, loss, epoch) && loss.from <= at && at <= loss.to + section.ttl + SLACK_MS);
 

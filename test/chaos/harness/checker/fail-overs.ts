@@ -10,7 +10,7 @@ export function locksAfter({ keys, writable = Infinity }: FailOver, sections: Hi
 }
 
 /**
- * How long callers waited because of each failover. Leaves out the times in which a process or the machine stood still.
+ * How long callers waited because of each failover. Leaves out the times in which a process or the machine was paused.
  *
  * - `ms`: until a plain client could write
  * - `first`: from then until the first caller got a lock

@@ -5,11 +5,11 @@ import { mayHoldTogether } from './sharing.js';
 /** How long clients may need to connect again after an outage. */
 const RECOVERY_MS = 500;
 /**
- * For this long, a waiting process may sleep although the lock is free. A pause in this time delays nothing, because the
- * timers of the process go on.
+ * A waiting process may sleep this long although the lock is free. Pausing the process in this time does not delay its
+ * next attempt, so such a pause is no excuse.
  */
-const DUE_MS = 1_500;
-/** A process whose callers all have a longer `wait` may sleep for up to 25 s. */
+const LONGEST_SLEEP_MS = 1_500;
+/** If all callers of a process have a `wait` above this, the process may sleep for up to 25 s between attempts. */
 const LONG_WAIT_MS = 60_000;
 
 /** The longest time that a lock was free while a call waited that could have taken it. */
@@ -24,8 +24,8 @@ interface LongestFree {
 /**
  * Measures the calls with a `wait` of up to a minute, or those with a longer one, such as `lead()`.
  *
- * The time starts again after each outage of Redis. It leaves out times in which the process had to ask for the lock, but
- * the process or the whole machine stood still.
+ * The measurement restarts after each Redis outage. It leaves out times in which an attempt was due, but the process or
+ * the whole machine was paused.
  */
 export function findLongestFree(
   history: Pick<History, 'wants' | 'looks' | 'outages' | 'pauses' | 'stalls'>,
@@ -45,7 +45,7 @@ export function findLongestFree(
 
     for (const [from, to] of times) {
       for (const [begin, end] of to === from ? [[from, to] as const] : subtract(from, to, silences)) {
-        const ms = end - begin - lengthWithin(begin + DUE_MS, end, standstills);
+        const ms = end - begin - lengthWithin(begin + LONGEST_SLEEP_MS, end, standstills);
         if (!(ms <= longest.ms)) longest = { ms, from: begin, to: end, want };
       }
     }
@@ -53,7 +53,7 @@ export function findLongestFree(
   return longest;
 }
 
-/** When a process has had the time to reconnect after an outage. It cannot dial while it stands still. */
+/** The time by which a process must have reconnected after an outage. Its pauses do not count towards that limit. */
 function recoveredAt(outageEnd: number, standstills: readonly Time[]): number {
   let leftMs = RECOVERY_MS;
   for (const [begin, end] of subtract(outageEnd, Infinity, standstills)) {
@@ -64,9 +64,9 @@ function recoveredAt(outageEnd: number, standstills: readonly Time[]): number {
 }
 
 /**
- * Returns when each call that waited for one lock could have held it beside the holders. Only the first process in the
- * queue is promised a place, and the history does not say which process that is. A place therefore counts as free only if
- * there is room for the first call of each waiting process.
+ * For each call that waited for a single key, returns the time spans in which the lock had room for it. Only the first
+ * process in the queue is promised a permit, and the history does not say which process that is. So the lock only
+ * counts as free if there is room for the first call of each waiting process.
  */
 function findFreePlaces({ wants, looks }: Pick<History, 'wants' | 'looks'>): Map<Want, Time[]> {
   const free = new Map<Want, Time[]>();
@@ -99,12 +99,12 @@ function firstOfEach(waiting: readonly Want[]): Want[] {
   return [...first.values(), ...waiting.filter(({ keys }) => keys.length > 1)];
 }
 
-/** The torture sets this `commandTimeout`. The default grows after slow replies, so a wait would have no known limit. */
+/** The torture sets this `commandTimeout`. The default grows after slow replies, which would leave waits unbounded. */
 export const COMMAND_TIMEOUT_MS = 1_000;
 
 /**
- * The call that took longest beyond its own time limit. Leaves out the times in which its process did not run. `areTries`:
- * only calls that tried once, or only the others.
+ * Finds the call that exceeded its own time limit the most, not counting pauses of its process. With `areTries`, it
+ * measures only calls that made a single attempt. Otherwise it measures only calls that waited.
  */
 export function findLongestWait({ wants, pauses }: Pick<History, 'wants' | 'pauses'>, areTries: boolean) {
   let longest: { readonly ms: number; readonly want?: Want } = { ms: 0 };

@@ -1,11 +1,11 @@
 import { now } from '../clock.mjs';
 import { permitsOf } from './sharing.js';
 
-/** How late a server may still execute a command whose sender has died or given up. The server never halts for longer. */
+/** How late a server may still execute a command whose sender has died or given up. No server is frozen for longer. */
 const LATEST_EXECUTION_MS = 3_000;
 /** How long a process may still use the old master of a Cluster after a failover, or after that master has resumed. */
 const LEAVES_CLUSTER_MASTER_WITHIN_MS = 3_000;
-/** The manual promises that a process only takes a lock from the master that the Sentinels named at most this long ago. */
+/** How long a process may still use the old master after the Sentinels have named a new one, as the manual promises. */
 const LEAVES_SENTINEL_MASTER_WITHIN_MS = 1_000;
 
 /** All times are milliseconds of the machine's monotonic clock. */
@@ -25,9 +25,9 @@ export interface Section {
   /** How many callers may hold the key at once. `Infinity` for a reader. Default: 1. */
   readonly permits?: number;
   readonly token?: number | undefined;
-  /** `ticket`: of a lock that another caller had handed off. */
+  /** How the caller acquired the lock. `ticket` is set if another caller had handed the lock off to it. */
   readonly plan?: { readonly way?: string; readonly ticket?: string };
-  /** It has continued the lock of its ticket. */
+  /** The caller's ticket was still valid, so it continued the lock that was handed off. */
   readonly isContinued?: boolean;
   readonly ttl: number;
   readonly renew: boolean;
@@ -45,13 +45,13 @@ export interface Section {
   };
 }
 
-/** Keys that were taken away from outside, at some moment in this span. */
+/** A fault removed these keys from Redis at some moment in this span. */
 export interface Loss extends Span {
   /** `undefined`: all keys. */
   readonly keys: readonly string[] | undefined;
   /** A master was replaced before its successor had all data. */
   readonly isFailOver?: boolean;
-  /** Every lease of these keys was lost. */
+  /** It is certain, not just possible, that every lease on these keys was lost. */
   isTrusted?: boolean;
 }
 
@@ -61,14 +61,14 @@ export interface Want extends Span {
   readonly permits: number;
   /** The call wants all of them at once. */
   readonly keys: readonly string[];
-  /** Until when it wanted to wait. Equals `from` for a single try. */
+  /** When the call's `wait` ends. Equals `from` for a single attempt. */
   readonly until: number;
 }
 
 /** A master that was replaced. */
 export interface FailOver {
   readonly kind: string;
-  /** The keys that it had. `undefined`: all. */
+  /** The keys that the old master had. `undefined` means all keys. */
   readonly keys: readonly string[] | undefined;
   readonly from: number;
   /** When a plain client could write again. */
@@ -103,11 +103,11 @@ export interface Message {
 export class History {
   sections = new Map<string, Section>();
   losses: Loss[] = [];
-  /** When the server did not answer every worker. */
+  /** The time spans in which some or all workers could not use the server. */
   outages: Span[] = [];
-  /** All faults of servers, also those that excuse nothing. They explain findings. */
+  /** All server faults, including those that excuse nothing. The report prints them next to each finding. */
   strikes: (Span & { readonly name: string })[] = [];
-  /** When each worker did not run. */
+  /** For each worker, the time spans in which its process was paused. */
   pauses = new Map<string, Time[]>();
   refusals: Refusal[] = [];
   /** The refusals of sections that kept their lease from before the write until after its refusal. */
@@ -115,17 +115,17 @@ export class History {
   wants = new Map<string, Want>();
   /** The permits of all holders of each key, at several moments. `undefined` if the holders are not known. */
   looks = new Map<string, { readonly at: number; readonly permits: readonly number[] | undefined }[]>();
-  /** When each worker made new calls for locks. */
+  /** For each worker, the time span from its start until it stopped making new calls. */
   lives = new Map<string, Span>();
   /** Locks that were handed off, by ticket: the section that did it, the key, and until when the key stays taken. */
   handOffs = new Map<string, { readonly section: string; readonly key: string; readonly until: number }>();
   /** Locks that processes left behind although they shut down completely. */
   orphans: { readonly since: number; readonly at: number; readonly what: string }[] = [];
   failOvers: FailOver[] = [];
-  /** When this machine stood still. */
+  /** The time spans in which the whole machine stalled. */
   stalls: Time[] = [];
   counts: Record<string, number> = {};
-  /** Errors that nobody expects. */
+  /** Unexpected errors, such as unhandled rejections. */
   troubles: string[] = [];
   /** The difference between the clock of this history and the epoch, on which fencing tokens are based. */
   epoch = Date.now() - now();
@@ -136,16 +136,14 @@ export class History {
   /** Losses that are not over yet, by worker and id. */
   readonly #open = new Map<string, Loss>();
 
-  /** From now on, the server does not answer every worker. Returns a function that ends the outage. */
+  /** Records the start of a server outage. Returns a function that records its end. */
   outageFrom(from: number): (to: number) => void {
     const outage = { from, to: Infinity };
     this.outages.push(outage);
     return (to) => void (outage.to = to);
   }
 
-  /**
-   * From now on, this worker cannot reach the server. That excuses it like a pause. Returns a function that ends it.
-   */
+  /** Records that this worker cannot reach the server, which counts as a pause. The returned function ends that. */
   cutOffFrom(worker: string, from: number): (to: number) => void {
     const pause: [number, number] = [from, Infinity];
     this.#paused(worker, pause);
@@ -172,8 +170,8 @@ export class History {
   }
 
   /**
-   * From now on, a master is replaced. `losesWrites`: the successor may not know the last locks, because replication is
-   * asynchronous. Then there are two masters until every process has left the old one.
+   * Records the start of a failover. `losesWrites` means that the new master may lack the last locks, because
+   * replication is asynchronous. In that case there are two masters until every process has left the old one.
    */
   failOver({
     losesWrites,
@@ -198,7 +196,7 @@ export class History {
         endOutage(at);
         if (!hasSentinels) loss.to = at + LEAVES_CLUSTER_MASTER_WITHIN_MS;
       },
-      /** The old master was frozen, and resumes with its old data. That excuses nothing if Sentinels name the master. */
+      /** The frozen old master resumes with stale data. On a Cluster that excuses overlaps, but not with Sentinels. */
       comesBack: (at: number): void => {
         if (hasSentinels) return;
         loss = { ...loss, from: at, to: at + LEAVES_CLUSTER_MASTER_WITHIN_MS };
@@ -266,7 +264,7 @@ export class History {
 
   lossEnded(worker: string, { id, at, isAnswered }: Message): void {
     const loss = this.#open.get(`${worker} ${id}`);
-    if (loss === undefined) return; // The end of its worker has already ended it.
+    if (loss === undefined) return; // `workerEnded()` has already closed this loss.
     loss.to = isAnswered ? at : at + LATEST_EXECUTION_MS;
     loss.isTrusted = isAnswered;
     this.#open.delete(`${worker} ${id}`);
@@ -274,7 +272,7 @@ export class History {
 
   workerReady(worker: string, at: number): void {
     if (this.lives.has(worker)) throw new Error(`Two workers are called ${worker}, so their sections would be mixed.`);
-    // The worker may stand still before its first beat.
+    // If the worker is paused before its first heartbeat, the pause counts from now.
     if (!this.#heard.has(worker)) this.#heard.set(worker, at);
     this.lives.set(worker, { from: at, to: Infinity });
   }
@@ -285,7 +283,7 @@ export class History {
     if (life !== undefined) life.to = Math.min(life.to, at);
   }
 
-  /** The worker may have stood still since its last message. The server may still execute its last commands. */
+  /** Counts the time since the worker's last message as a pause. The server may still execute its last commands. */
   workerEnded(worker: string, at: number): void {
     this.#paused(worker, [this.#heard.get(worker) ?? at, at]);
     this.workerStopsCalling(worker, at);
@@ -304,7 +302,7 @@ export class History {
   #refusedWhileHeld({ section, phase }: Message): void {
     const refusals = this.refusals.filter((one) => one.section === section && one.phase === phase);
     this.refusedWhileHeld.push(...refusals);
-    // If the worker is killed before its next beat, only this message says that it still believed in its lock.
+    // If the worker is killed before its next beat, only this message shows that it considered the lock held.
     for (const { at } of refusals) this.#held(section, at);
   }
 

@@ -8,7 +8,7 @@ interface Piece {
   readonly to: number;
 }
 
-/** When holders believed in their locks of `key`, without the times in which they may have been wrong. */
+/** The time spans in which holders considered `key` held, minus the spans that a fault excuses. */
 export const piecesOf = (key: string, sections: readonly Section[], history: Circumstances): Piece[] =>
   sections
     .filter(({ isHeldAtBegin }) => isHeldAtBegin)
@@ -46,8 +46,8 @@ export function findOverlaps(key: string, sections: readonly Section[], history:
 }
 
 /**
- * Returns the cause of each overlap that is excused: the test took the key away, or a failover lost the lock or left two
- * masters. An overlap is a caller that got the key beside more holders than it may have.
+ * Returns the cause of each excused overlap: the test took the key away, or a failover lost the lock or left two
+ * masters. An overlap is an acquire that gave the key more holders than it may have.
  */
 export function causesOfOverlaps(
   key: string,
@@ -71,7 +71,7 @@ export function causesOfOverlaps(
   });
 }
 
-/** How many callers took the last place of a key that several may hold. */
+/** Counts the callers that took the last free permit of a key with several permits. */
 export function countLastPlaces(key: string, sections: readonly Section[], history: Circumstances): number {
   const taken = [...holdersAtBegins(piecesOf(key, sections, history))].map(permitsIn);
   return taken.filter((permits) => permits.length > 1 && permits.length === Math.min(...permits)).length;

@@ -12,7 +12,7 @@ interface Entry {
 class TokenOrder {
   readonly #greatest = new Map<number, Entry>();
 
-  /** The next token with these permits has to be greater than this entry. */
+  /** Returns the entry whose token the next holder with these permits has to exceed. */
   before(permits: number): Entry | undefined {
     const others = [...this.#greatest.values()].filter((entry) => !mayHoldTogether([entry.permits, permits]));
     return others.sort((one, other) => other.token - one.token)[0];
@@ -23,7 +23,7 @@ class TokenOrder {
   }
 }
 
-/** The resource that the locks protect. It remembers the greatest fencing token of each key, and refuses smaller ones. */
+/** The resource that the locks protect. It remembers each key's greatest fencing token, and refuses smaller ones. */
 export class Register {
   readonly #orders = new Map<string, TokenOrder>();
 
@@ -46,7 +46,7 @@ export class Register {
   }
 }
 
-/** Finds tokens that were used twice, or that are smaller than an earlier one. Callers that may hold the key together get theirs in any order. */
+/** Finds tokens that were used twice, or that are smaller than an earlier one. `TokenOrder` defines the order. */
 export function findTokenDisorder(key: string, sections: readonly Section[], history: Circumstances): Finding[] {
   const found: Finding[] = [];
   const byToken = new Map<number, Section>();
@@ -58,7 +58,7 @@ export function findTokenDisorder(key: string, sections: readonly Section[], his
     const twin = byToken.get(token);
     if (twin !== undefined) found.push({ key, first: twin, second: section, what: 'the same token twice' });
     byToken.set(token, section);
-    // Sections begin in the order of their grants only if they certainly had their lease at that time.
+    // A section that may have lost its lease before it began can begin after a later holder, so it is skipped.
     if (!section.isHeldAtBegin || isExcusedAtBegin(section, key, history)) continue;
     const { section: first, token: greatest = 0 } = order.before(permits) ?? {};
     if (first !== undefined && token < greatest)

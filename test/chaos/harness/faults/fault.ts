@@ -3,9 +3,9 @@ import type { RedisServer } from '../../../support/redis-server.js';
 import type { TopologyName } from '../servers/start-topology.js';
 import type { Topology } from '../servers/topology.js';
 
-/** Longer than the leases that a fault is meant to end. */
+/** The duration of a long fault in ms. Short leases expire during it. */
 export const LONG = 1_300;
-/** Shorter than all leases. */
+/** The duration of a short fault in ms. It is meant to be shorter than a lease. */
 export const SHORT = 400;
 
 /** What a fault can strike. */
@@ -13,7 +13,7 @@ export interface Place {
   readonly topology: Topology;
   /** The server that the fault strikes. */
   readonly server: RedisServer;
-  /** Between the apps and this server. Only for faults with `needs: 'proxy'`. */
+  /** The proxy between the apps and this server. Only for faults with `needs: 'proxy'`. */
   readonly proxy?: FaultProxy;
   /** Blocks the event loop of an app for this long. Only for faults with `needs: 'block'`. */
   block?(ms: number): unknown;
@@ -27,7 +27,7 @@ export interface Place {
 export interface Effects {
   /** How long the fault lasts in ms, before `scaled()`. */
   readonly lasts: number;
-  /** When there are locks again although the fault goes on, in ms before `scaled()`. Default: only after its end. */
+  /** How soon locks must work again while the fault goes on, in ms before `scaled()`. Default: only after its end. */
   readonly worksAfter?: number;
   /** Every call must succeed in spite of the fault. */
   readonly isHarmless?: boolean;
@@ -37,9 +37,9 @@ export interface Effects {
   readonly keepsLocks?: boolean;
   /** The event loop of the app is blocked. */
   readonly blocksProcess?: boolean;
-  /** Nothing breaks, so apps have to look. They do that every 25 s, and in `test/chaos/faults` several times a second. */
+  /** No connection breaks, so apps only notice the fault in a check every 25 s. `test/chaos/faults` speeds that up. */
   readonly isSilent?: boolean;
-  /** Refuses callers however long they would wait. `all`: nobody may get a lock, because its holder could not keep it. */
+  /** Callers are rejected whatever their `backendWait`. `all`: nobody may get a lock, as it could not be renewed. */
   readonly refuses?: 'some' | 'all';
   /** The address leads to another server, while open connections stay on the old one. */
   readonly movesAddress?: boolean;
@@ -47,14 +47,14 @@ export interface Effects {
   readonly isTakenOver?: boolean;
 }
 
-/** Something that goes wrong for a while. Every test that has what the fault needs plays it. */
+/** Something that goes wrong for a while. Each test injects all faults whose `needs` it can provide. */
 export interface Fault extends Effects {
   readonly name: string;
   /** The topologies on which it can happen. Default: all of them. */
   readonly on?: readonly TopologyName[];
-  /** What the fault strikes, if not a server. `names`: those of the proxies, in this process. */
+  /** What the fault strikes, if not a server. `names` means this process's DNS lookups for the proxies. */
   readonly needs?: 'proxy' | 'names' | 'login' | 'block';
-  /** If the server has replicas, one of them takes over: without the last writes, or with all data. */
+  /** If the server has replicas, one takes over. An `abrupt` takeover may lose the last writes. */
   readonly takeover?: 'abrupt' | 'planned';
   /** Begins the fault. May return a function that ends it. */
   begin(place: Place): unknown;

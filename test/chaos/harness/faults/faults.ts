@@ -20,8 +20,8 @@ export function faultNamed(name: string): Fault {
 /** What the fault may do to locks on this topology. */
 export function effectsOn(topology: TopologyName, fault: Fault): Effects {
   if (fault.needs !== undefined || topology === 'single') return fault;
-  // The other servers still have every lock.
+  // On a quorum, the fault strikes one server, and the others still have every lock.
   if (topology === 'quorum') return { lasts: fault.lasts, isHarmless: true, keepsLocks: true };
-  // The replica may not have the last locks yet.
+  // If a replica takes over, it may not have the last locks yet.
   return fault.takeover === undefined ? fault : { lasts: fault.lasts, losesData: 'some', isTakenOver: true };
 }

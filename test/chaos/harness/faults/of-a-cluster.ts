@@ -16,12 +16,12 @@ export const OF_A_CLUSTER: readonly Fault[] = named({
     begin: async ({ topology, server }) => {
       const cluster = topology as TestCluster;
       const [source, target] = (await cluster.masters()).sort((one, other) => one.port - other.port);
-      // Nodes may disagree for ever on the owners of slots that move to different masters at the same time.
+      // Only one master gives slots away. With moves to several masters at once, nodes may never agree on the owners.
       if (server !== source || target === undefined) return undefined;
       const slots = await slotsInUse(cluster, server);
-      // All at once: a lock cannot be renewed while its slot moves, and has to survive that.
+      // The slots move in parallel to keep the move short, because a lock cannot be renewed while its slot moves.
       const moves = await Promise.all(slots.map((slot) => cluster.reshard(slot, target)));
-      // The other keys stay until the fault ends, so callers are redirected in both directions.
+      // Only one key of each slot moves before the fault ends, so callers are redirected in both directions.
       await Promise.all(moves.map((move) => move.moveKeys(1)));
       return async () => void (await Promise.all(moves.map((move) => move.finish())));
     },

@@ -1,7 +1,7 @@
 import { named } from '../../../support/named.js';
 import { LONG, SHORT, type Fault } from './fault.js';
 
-/** Faults of the process of a server, or of an app. */
+/** Faults that strike a server's process or an app's process. */
 export const OF_PROCESSES: readonly Fault[] = named({
   'frozen, shorter than the lease': {
     // On the other topologies, a replica might take over.

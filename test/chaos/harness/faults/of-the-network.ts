@@ -9,7 +9,7 @@ interface NetworkFault extends Omit<Fault, 'begin'> {
   begin(proxy: FaultProxy, place: Place): unknown;
 }
 
-/** Also cuts the connections, because those that have lost data cannot be used again. */
+/** Lets the proxy forward again. Also cuts its connections, because a stream that has lost bytes is unusable. */
 const mend = (proxy: FaultProxy) => (): void => {
   proxy.set('forward');
   proxy.cut();
@@ -23,7 +23,7 @@ const blackHole = (lasts: number): Omit<NetworkFault, 'name'> => ({
   },
 });
 
-/** What a server answers that was replaced, and another one would not. The last one is that of a version to come. */
+/** Errors that a replaced server may reply with. `RETIRED` is made up, and stands for an error of a future Redis. */
 const REFUSALS = ['READONLY', 'MASTERDOWN', 'LOADING', 'NOREPLICAS', 'CLUSTERDOWN', 'MISCONF', 'RETIRED'];
 
 const replaced = (refusal: string): Omit<NetworkFault, 'name'> => ({
@@ -33,10 +33,10 @@ const replaced = (refusal: string): Omit<NetworkFault, 'name'> => ({
   begin: (proxy) => proxy.replaceServer(`${refusal} This server was replaced`),
 });
 
-/** So long that the next attempt to connect begins beside the first. */
+/** A delay so long that a second connection attempt starts while the first is still pending. */
 const SLOW = 3_500;
 
-/** That of the system. The fault strikes each server, and replaces it again. */
+/** The original `dns.lookup`. It is saved here, because "slow names" replaces the function once for each server. */
 const { lookup } = dns;
 
 const slow = { on: TOPOLOGIES, lasts: 2 * SLOW, worksAfter: 1.2 * SLOW };
@@ -68,7 +68,7 @@ const FAULTS: readonly NetworkFault[] = named({
       return mend(proxy);
     },
   },
-  // Nobody closes these connections. A client without its own time limit would wait for that of TCP, a quarter of an hour.
+  // Nobody closes these connections. A client without its own timeout would wait 15 minutes for the TCP timeout.
   'half-open connections': { lasts: LONG, begin: (proxy) => proxy.halfOpen() },
   'executed, then disconnected': {
     lasts: SHORT,

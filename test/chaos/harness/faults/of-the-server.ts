@@ -21,7 +21,7 @@ async function configure({ server }: Place, settings: Readonly<Record<string, st
 /** On these topologies, no replica takes over from a server that is silent for a moment. */
 const WITHOUT_REPLICAS = ['single', 'quorum'] as const;
 
-/** As which apps log in before a fault with `needs: 'login'`. */
+/** The Redis user that apps log in as before a fault with `needs: 'login'`. */
 export const FIRST_USER = 'first';
 
 /** Adds a user who may do everything. */
@@ -39,7 +39,7 @@ export const OF_THE_SERVER: readonly Fault[] = named({
   'CLIENT KILL': {
     lasts: 0,
     begin: async ({ server }) => {
-      // Not at the same time, because the two commands would kill each other's connection.
+      // The two commands run in sequence. In parallel, they would kill each other's connection.
       for (const type of ['NORMAL', 'PUBSUB']) await server.command('CLIENT', 'KILL', 'TYPE', type);
     },
   },
@@ -67,7 +67,7 @@ export const OF_THE_SERVER: readonly Fault[] = named({
     isSilent: true,
     refuses: 'all',
     begin: async ({ server, scaled }) => {
-      // Only renewals need it.
+      // Only renewals need PEXPIRE.
       await server.command('ACL', 'SETUSER', 'default', '-pexpire');
       await sleep(scaled(SHORT));
       return () => server.command('ACL', 'SETUSER', 'default', '+pexpire');
@@ -82,7 +82,7 @@ export const OF_THE_SERVER: readonly Fault[] = named({
     begin: async ({ server, logIn }) => {
       await addUser(server, 'next');
       logIn?.('next');
-      // Its connections stay open.
+      // The old user loses all permissions, but its connections stay open.
       await server.command('ACL', 'SETUSER', FIRST_USER, 'reset');
     },
   },
@@ -93,7 +93,7 @@ export const OF_THE_SERVER: readonly Fault[] = named({
   },
 });
 
-/** Has no ready check, because a busy server would refuse it. */
+/** Connects without the ready check, because a busy server would refuse it. */
 function connect({ url }: RedisServer): Redis {
   const client = new Redis(url, { enableReadyCheck: false, retryStrategy: () => null });
   client.on('error', () => undefined);

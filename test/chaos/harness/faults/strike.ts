@@ -18,8 +18,8 @@ export interface Strike {
 }
 
 /**
- * Begins a fault. It strikes one server if the others can replace it, otherwise all masters. Resolves after the other server
- * has taken over.
+ * Begins a fault. It strikes one server if the others can replace that server, and otherwise all masters. If the fault
+ * causes a failover, this resolves after the new master has taken over.
  */
 export async function strike(
   fault: Fault,

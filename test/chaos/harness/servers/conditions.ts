@@ -7,11 +7,11 @@ import type { NatMap, Topology } from './topology.js';
 
 const PASSWORD = 'of-the-servers';
 
-/** What production has, and loopback lacks. Unlike a fault, a condition lasts for the whole run and excuses nothing. */
+/** Production conditions, such as TLS and latency. Unlike faults, they last for the whole run and excuse nothing. */
 export interface Conditions {
   /** Apps connect with TLS, and the servers require a password. */
   readonly tls?: boolean | undefined;
-  /** Between an app and each server or Sentinel. */
+  /** The added round-trip time between an app and each server or Sentinel. */
   readonly roundTripMs?: number | undefined;
   /** Apps set `minReplicas: 1`, and the server has a replica this far away. Only for one server. */
   readonly replicaRoundTripMs?: number | undefined;
@@ -24,9 +24,9 @@ export interface AppOptions {
 }
 
 export interface Setup {
-  /** Its own `connection` has neither TLS nor distance. */
+  /** `topology.connection` connects directly, without TLS or added latency. */
   readonly topology: Topology;
-  /** Puts an app under the conditions. `connection` is the topology's, or one that leads through fault proxies. */
+  /** Returns module options that apply the conditions. `connection` is direct, or leads through fault proxies. */
   optionsFor(connection: Topology['connection']): Promise<AppOptions>;
 }
 

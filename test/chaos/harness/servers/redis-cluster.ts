@@ -10,7 +10,7 @@ export interface ClusterOptions {
   readonly masters?: number;
   /** The number of replicas in the whole Cluster. They are spread evenly over the masters. */
   readonly replicas?: number;
-  /** After this many milliseconds of silence, the others consider a node down. Default: longer than any test stops one. */
+  /** How long a node may be silent before the others consider it down. Default: longer than any test freezes a node. */
   readonly nodeTimeoutMs?: number | undefined;
   readonly password?: string | undefined;
 }
@@ -80,10 +80,10 @@ export class TestCluster implements Topology {
     readonly cluster: { host: string; port: number }[];
     readonly options?: { readonly natMap?: NatMap; readonly redisOptions?: { readonly password: string } };
   };
-  /** One slot of each master: a present one, or the last one that it had. */
+  /** One slot that each node owns or last owned. `untilPromoted()` finds a master's successor by that slot. */
   readonly #lastSlots = new Map<RedisServer, number>();
 
-  /** The first of the nodes were the masters at the start. */
+  /** `nodes` lists the initial masters first. */
   constructor(readonly nodes: readonly RedisServer[]) {
     const password = nodes[0]?.password;
     this.connection = {
@@ -120,7 +120,7 @@ export class TestCluster implements Topology {
     return masters.map(({ node }) => node);
   }
 
-  /** Asks only one node, because tests ask often, and while all nodes agree. */
+  /** Queries only one node. Tests call this often, and only at times when all nodes agree. */
   async ownersOf(stored: string): Promise<RedisServer[]> {
     const [view, slot] = await Promise.all([this.view(this.#running()[0]), this.slotOf(stored)]);
     return [ownerIn(view, slot)?.node].filter((node) => node !== undefined);
@@ -132,7 +132,7 @@ export class TestCluster implements Topology {
     return view.filter(({ masterId }) => masterId === id).map(({ node }) => node);
   }
 
-  /** Makes a replica the master of its slots with a planned failover, and waits until all running nodes know. */
+  /** Makes a replica the master of its slots with a planned failover, and waits until all running nodes agree. */
   async failOver(replica: RedisServer): Promise<void> {
     // The replica refuses while its connection to the master is down.
     await untilServers(() => replica.command('CLUSTER', 'FAILOVER'));

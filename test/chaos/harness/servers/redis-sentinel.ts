@@ -8,16 +8,14 @@ const MASTER_NAME = 'mymaster';
 const SENTINELS = 3;
 const QUORUM = 2;
 const REPLICAS = 2;
-/**
- * How often Sentinels contact each other and ask servers for their roles: by default, and while a test waits for them.
- */
-const USUALLY = { 'publish-period': 2_000, 'info-period': 10_000 };
-const QUICKLY = { 'publish-period': 100, 'info-period': 200 };
+/** How often Sentinels contact each other and query the servers' roles. `untilSettled()` uses the fast periods. */
+const DEFAULT_PERIODS = { 'publish-period': 2_000, 'info-period': 10_000 };
+const FAST_PERIODS = { 'publish-period': 100, 'info-period': 200 };
 
 /**
- * A Sentinel dials a master once in this period, by default 1,000 ms. A dial to the dead master counts for its successor.
- * So with a `downAfterMs` of about a second, Sentinels would call a healthy new master down before they have dialed it,
- * and replace it too (`sentinelReconnectInstance()`, seen with Redis 7.0).
+ * A Sentinel tries to connect to its master once per ping period, by default 1,000 ms. An attempt on the dead master
+ * also counts for its successor. So with a `downAfterMs` of about a second, Sentinels would mark a healthy new master
+ * as down before connecting to it, and replace it too (`sentinelReconnectInstance()`, seen with Redis 7.0).
  */
 const PING_PERIOD = { 'ping-period': 400 };
 
@@ -91,7 +89,7 @@ export class Sentinels implements Topology {
 
   /** Requests a planned failover, and returns when a Sentinel has begun it. */
   async replace(): Promise<void> {
-    // NOGOODSLAVE, INPROG: the last failover is still under way.
+    // Retries, because the Sentinel replies NOGOODSLAVE or INPROG while the last failover is still under way.
     await untilServers(() => this.#running()[0]?.command('SENTINEL', 'FAILOVER', MASTER_NAME));
   }
 
@@ -114,7 +112,7 @@ export class Sentinels implements Topology {
    * after eight seconds or more.
    */
   async untilSettled(): Promise<void> {
-    await this.#remind({ ...PING_PERIOD, ...QUICKLY });
+    await this.#setPeriods({ ...PING_PERIOD, ...FAST_PERIODS });
     await untilServers(async () => {
       const rows = (await this.#ask((sentinel) =>
         sentinel.command('SENTINEL', 'REPLICAS', MASTER_NAME),
@@ -125,18 +123,18 @@ export class Sentinels implements Topology {
       const areAcquainted = masters.every(
         (row) => field(row, 'num-other-sentinels') === String(SENTINELS - 1) && field(row, 'flags') === 'master',
       );
-      const areKnown = rows.every((row) => row.filter((replica) => isSound(replica)).length === REPLICAS);
+      const areKnown = rows.every((row) => row.filter((replica) => isHealthyReplica(replica)).length === REPLICAS);
       if (!areAcquainted || !areKnown) return false;
 
       const master = await this.master();
       const replicas = this.nodes.filter((node) => node !== master);
       return (await hasReplicas(master)) && tryReplicate(master, replicas);
     });
-    await this.#remind(USUALLY);
+    await this.#setPeriods(DEFAULT_PERIODS);
   }
 
   /**
-   * Starts a fourth Sentinel that names this master for ever. It lacks the password of the servers, so it finds no other
+   * Starts a fourth Sentinel that names this master forever. It lacks the servers' password, so it finds no other
    * Sentinel and hears of no failover, as if it were cut off from them.
    */
   startOutdatedSentinel({ host, port }: RedisServer): Promise<RedisServer> {
@@ -145,7 +143,7 @@ export class Sentinels implements Topology {
   }
 
   /**
-   * Restarts a Sentinel at epoch 0, with an empty server as its master. It keeps its ID and address, as in a Helm chart.
+   * Restarts a Sentinel at epoch 0, with an empty server as master. It keeps its ID and address, as in a Helm chart.
    * Resolves with a function that gives it its former settings again.
    */
   async restartAfresh(sentinel: RedisServer): Promise<() => Promise<void>> {
@@ -169,9 +167,9 @@ export class Sentinels implements Topology {
     };
   }
 
-  /** A Sentinel that resumes stays passive for 30 s (TILT), which would delay the next failover. This one does for 1 s. */
+  /** A resumed Sentinel stays passive for 30 s (TILT), which would delay the next failover. This sets TILT to 1 s. */
   async freezeSentinel(sentinel: RedisServer): Promise<void> {
-    await this.#remind({ 'tilt-period': 1_000 });
+    await this.#setPeriods({ 'tilt-period': 1_000 });
     sentinel.freeze();
   }
 
@@ -179,8 +177,8 @@ export class Sentinels implements Topology {
     return this.sentinels.filter(({ state }) => state === 'running');
   }
 
-  /** Sentinels before 7.0 do not support this, and stay slow. */
-  async #remind(periods: Readonly<Record<string, number>>): Promise<void> {
+  /** Sets timer periods with `SENTINEL DEBUG`. Sentinels before 7.0 lack that command, and keep their defaults. */
+  async #setPeriods(periods: Readonly<Record<string, number>>): Promise<void> {
     const pairs = Object.entries(periods).flat();
     await this.#ask((sentinel) => sentinel.command('SENTINEL', 'DEBUG', ...pairs).catch(() => undefined));
   }
@@ -195,7 +193,7 @@ async function masterPort(sentinel: RedisServer): Promise<number> {
   return Number(port);
 }
 
-const isSound = (row: string[]): boolean =>
+const isHealthyReplica = (row: string[]): boolean =>
   field(row, 'flags') === 'slave' && field(row, 'master-link-status') === 'ok';
 
 /** Returns a value from an answer of a Sentinel, which is a flat list of names and values. */

@@ -55,8 +55,8 @@ export class SlotMove {
   }
 
   /**
-   * Makes the target the owner of the slot on all masters. Notifies the target first. Otherwise the source could redirect
-   * commands to it before it knows that it owns the slot.
+   * Makes the target the slot's owner on all masters. The target is updated first. Otherwise the source could redirect
+   * commands to a target that does not know yet that it owns the slot.
    */
   async #end(): Promise<void> {
     const [target, source] = [this.target.node, this.source.node];

@@ -10,7 +10,7 @@ import type { Topology } from './topology.js';
 const KEEPS_DATA = ['appendonly yes', 'appendfsync no'];
 
 interface ServerOptions {
-  /** The servers behind Sentinels always have one. */
+  /** Ignored with Sentinels, whose servers always have a password. */
   readonly password?: string | undefined;
   /** Gives a single server a replica this far away, which never takes over. */
   readonly replicaRoundTripMs?: number | undefined;

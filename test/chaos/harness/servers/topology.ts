@@ -7,11 +7,11 @@ export type NatMap = Record<string, { host: string; port: number }>;
 /** The servers of one topology. They end with this process at the latest. */
 export interface Topology {
   readonly nodes: readonly RedisServer[];
-  /** For the option `connection` of the module. It is plain data, so it can be sent to other processes. */
+  /** The module's `connection` option. It is plain data, so it can be sent to other processes. */
   readonly connection: NonNullable<RedisLockModuleOptions['connection']>;
   /** The running masters, or all running servers of a quorum. */
   masters(): Promise<RedisServer[]>;
-  /** The servers that store this key of Redis. */
+  /** The servers that store this Redis key, which includes its prefix. */
   ownersOf(stored: string): Promise<RedisServer[]>;
   /** Lets a replica take over from this master without losing data. Only if there are replicas. */
   replace?(master: RedisServer): Promise<void>;

@@ -59,13 +59,13 @@ export class Caller {
     const { way, options, abortAfter = Infinity } = plan;
     const controller = new AbortController();
     const timer = abortAfter === Infinity ? undefined : setTimeout(() => controller.abort(ABORTED), abortAfter);
-    const willing = Math.min(options.wait, abortAfter);
+    const maxWaitMs = Math.min(options.wait, abortAfter);
     const calledAt = now();
-    const noLongerWants = reportWant(this.worker, { ...plan, willing, at: calledAt });
+    const reportWaitEnd = reportWant(this.worker, { ...plan, maxWaitMs, at: calledAt });
     let section;
     const settled = () => {
       clearTimeout(timer);
-      noLongerWants();
+      reportWaitEnd();
     };
     const enter = (lock) => {
       settled();
@@ -85,11 +85,11 @@ export class Caller {
     } catch (error) {
       if (section === undefined) settled();
       section?.reportEnd(undefined);
-      this.#judge(error);
+      this.#recordError(error);
     }
   }
 
-  #judge(error) {
+  #recordError(error) {
     if (error === ABORTED) return this.pulse.count('aborted');
     this.pulse.count(error?.code ?? 'unexpected');
     if (error?.code === 'LOCK_CLOSED') this.isClosed = true;

@@ -1,4 +1,4 @@
-/** Callers that want the lock on `key` again and again, and hold it for about `holdMs`. `options`, `plan`: for each call. */
+/** Starts callers that lock `key` in a loop, each time for about `holdMs`. `options` and `plan` apply to each call. */
 export function begin({ startCaller }, { key = 'a', callers = 1, holdMs = 5, options, plan }) {
   const makePlan = () => ({
     ...{ way: 'withLock', keys: [key], options: { wait: Infinity, ...options }, pause: 0, isQuick: true },

@@ -35,14 +35,14 @@ export function on(type, handler) {
 let wants = 0;
 
 /**
- * Reports that a call waits for locks from `at` on, for up to `willing` ms. Returns a function that reports the end of the
- * wait. So the history also shows calls that never end.
+ * Reports that a call starts to wait at `at`, for up to `maxWaitMs` ms. Returns a function that reports the end of the
+ * wait. The start is reported separately, so that the history also shows calls that never end.
  */
-export function reportWant(worker, { keys, options: { permits, shared } = {}, willing = Infinity, at }) {
+export function reportWant(worker, { keys, options: { permits, shared } = {}, maxWaitMs = Infinity, at }) {
   wants += 1;
   const id = `${worker}/${wants}`;
   // JSON has no infinite numbers.
-  const until = willing === Infinity ? undefined : at + willing;
+  const until = maxWaitMs === Infinity ? undefined : at + maxWaitMs;
   report({ type: 'wanting', id, keys, options: { permits, shared }, until, at });
   return () => report({ type: 'wantsNoLonger', id, at: now() });
 }

@@ -6,7 +6,7 @@ const TICK_MS = 25;
 const LATE_MS = 15;
 const TICKS_PER_BEAT = 3;
 
-/** Reports several times a second which sections are still held, how calls have ended, and when this process did not run. */
+/** A worker's heartbeat. It reports which locks are still held, how calls have ended, and when the process paused. */
 export class Pulse {
   #held = new Map();
   #pauses = [];

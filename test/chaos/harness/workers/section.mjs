@@ -3,9 +3,9 @@ import { deadlineOf, now } from '../clock.mjs';
 import { report, write } from './link.mjs';
 
 /**
- * One critical section. It writes its fencing token to the register at its begin and at its end, also if the lock is lost
- * meanwhile. It reports until when its holder believed in the lock. A quick section writes only once, and does not wait for
- * the register.
+ * One critical section. It writes its fencing token to the register at its start and at its end, even if the lock is
+ * lost meanwhile. It reports until when `isHeld` was true. With `isQuick`, it only writes at its start, and does not
+ * wait for the register's reply.
  */
 export class Section {
   #id;
@@ -13,7 +13,7 @@ export class Section {
   #plan;
   #pulse;
   #heldUntil = 0;
-  /** When its lease ends, as known when it was last held. 0: it never was. */
+  /** The lease's deadline, as of the last check that found the lock held. 0 if no check did. */
   #validUntil = 0;
   #lost;
   #end;
@@ -42,7 +42,7 @@ export class Section {
     this.#listen();
     if (!isQuick) await written;
     if (extendTo > 0) await this.#changeTtl(extendTo, (ttl) => this.#lock.extend(ttl));
-    this.#look();
+    this.#checkHeld();
     // A leader stops when it is asked to. All other holders go on, so some of them write too late.
     await sleep(work, undefined, way === 'lead' ? { signal: this.#lock.signal } : {}).catch(() => undefined);
     if (!isQuick) await this.#write('end');
@@ -50,27 +50,27 @@ export class Section {
     this.#close();
   }
 
-  /** The lock was released. `outcome`: of the release, if it is known. */
+  /** Reports the section's end after the release. `outcome` is the result of the release, if it is known. */
   reportEnd(outcome) {
-    // `maxHold` can end between the last look and the release. A failed release then returns 'expired' without a reply.
+    // `maxHold` can end between the last check and the release. A release without a reply then returns 'expired' too.
     const isHeldAtEnd = this.#end?.isHeldAtEnd && this.#lost?.reason !== 'maxHold';
     report({ type: 'over', section: this.#id, ...this.#end, isHeldAtEnd, outcome, settledAt: now() });
   }
 
   async #write(phase, about) {
-    const held = this.#look();
+    const held = this.#checkHeld();
     const isAccepted = await write({ section: this.#id, phase, ...held, ...about });
     // The lock was held from before the write was sent until after it was refused.
-    if (this.#look().held && !isAccepted) report({ type: 'refusedWhileHeld', section: this.#id, phase });
+    if (this.#checkHeld().held && !isAccepted) report({ type: 'refusedWhileHeld', section: this.#id, phase });
   }
 
   /** Reads the time first: a lock that is held afterwards was also held at that time. */
-  #look() {
+  #checkHeld() {
     const at = now();
     const held = this.#lock.isHeld;
     if (held) {
       this.#heldUntil = at;
-      // Both times of day are whole milliseconds.
+      // `expiresAt` and `Date.now()` are whole milliseconds, so 1 ms is subtracted for their rounding.
       this.#validUntil = now() + (this.#lock.expiresAt - Date.now()) - 1;
     }
     return { at, held };
@@ -89,7 +89,7 @@ export class Section {
   }
 
   async #changeTtl(ttl, change) {
-    // The lease may be that short from now on, whether or not Redis answers in time.
+    // Redis may apply the new `ttl` even if its reply is lost, so the deadline is shortened first.
     this.#validUntil = Math.min(this.#validUntil, deadlineOf(now(), ttl));
     await change(ttl).catch((error) => {
       if (error.code !== 'LOCK_LOST' && error.code !== 'LOCK_BACKEND') throw error;
@@ -99,7 +99,7 @@ export class Section {
   #close() {
     this.#pulse.unwatch(this.#id);
     const lastUntil = now() + (this.#lock.expiresAt - Date.now());
-    const { held } = this.#look();
+    const { held } = this.#checkHeld();
     // If the lock was lost while the event loop was blocked, the holder believed in it until the deadline.
     const believedUntil = this.#lost === undefined ? 0 : Math.min(this.#lost.at, lastUntil);
     this.#end = {

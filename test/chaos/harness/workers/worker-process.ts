@@ -6,24 +6,21 @@ import { now } from '../clock.mjs';
 
 const WORKER = new URL('./worker.mjs', import.meta.url);
 
+/** `connection`, `shutdownGrace`, `commandTimeout`, `minReplicas` and `defaults` are passed to `RedisLockModule`. */
 export interface WorkerOptions {
   /** Unique among the workers of a history. */
   readonly name: string;
-  /** The main file of the package that it uses. */
+  /** The main file of the package build that the worker imports. */
   readonly library: string;
-  /** For the option `connection` of the module. */
   readonly connection: unknown;
   /** How long holders may continue after SIGTERM, in ms. Default: 0. */
   readonly shutdownGrace?: number;
-  /** For the option `commandTimeout` of the module. */
   readonly commandTimeout?: number;
-  /** For the option `minReplicas` of the module. */
   readonly minReplicas?: number;
-  /** For the option `defaults` of the module. */
   readonly defaults?: object;
-  /** The module that starts its callers. Default: `crowd.mjs`. */
+  /** The URL of the script that starts the worker's callers. Default: `crowd.mjs`. */
   readonly role?: string;
-  /** For the role. */
+  /** Passed to the `begin()` function of the `role` script. */
   readonly settings: object;
   readonly history: History;
   readonly register: Register;
@@ -35,9 +32,9 @@ export class WorkerProcess {
   readonly child: ChildProcess;
   readonly pid: number;
   readonly exited: Promise<NodeJS.Signals | number | null>;
-  /** The message `ready`, once the worker takes locks. */
+  /** The worker's `ready` message. Undefined until the worker takes locks. */
   about: Message | undefined;
-  /** How many locks it has acquired. */
+  /** How many locks the worker has acquired. */
   got = 0;
   /** How many calls ended with each outcome or error code. */
   readonly outcomes: Record<string, number> = {};
@@ -62,7 +59,7 @@ export class WorkerProcess {
       });
     });
     this.child.on('message', (message: Message) => this.#onMessage(message));
-    // Happens if a message is sent to a process that has just ended.
+    // Sending a message to a process that has just ended emits an error, which is harmless.
     this.child.on('error', () => undefined);
   }
 

@@ -34,7 +34,7 @@ export class Workers {
   async start(connection: unknown, settings: CrowdSettings = {}): Promise<WorkerProcess> {
     const { ttl = 30_000, wait, ...crowd } = settings;
     const library = await compileOnce('../lib/index.ts');
-    // No `await` between the name and `push()`, because workers that start together need different names.
+    // The name comes from the list's length. An `await` before `push()` could give two workers the same name.
     const worker = new WorkerProcess({
       name: String(this.#started.length + 1),
       library,

@@ -4,7 +4,7 @@ import { COMPARE_AND_DELETE } from './compare-and-delete.mjs';
 import { isConnectionLost } from './connection-lost.mjs';
 
 /**
- * Deletes the long leases of a process that died, as an operator would. Leaves locks that have other holders. Deleting a
+ * Deletes the long leases of a dead process, as an operator would. Leaves locks that have other holders. Deleting a
  * key wakes no waiter.
  */
 export async function clearAfter(pid, server, processes) {

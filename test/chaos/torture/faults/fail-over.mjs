@@ -5,7 +5,7 @@ import { until, untilWritable } from '../topologies/until.mjs';
 /**
  * Lets a fault strike a master. Records when its successor accepts writes, and when the old master has lost its role.
  * `away`: how long the fault lasts after the successor has taken over, in ms. `onTakeover` runs before that time.
- * `isHurried`: the old master is demoted right after it, not when the servers get to it. Sentinels take ten seconds.
+ * `isHurried`: the old master is demoted right after that time. Otherwise Sentinels take about ten seconds to do so.
  */
 export async function failOver({
   server,
@@ -22,7 +22,7 @@ export async function failOver({
   const old = place.server;
   const keys = await server.keysOf(old);
   if (keys?.length === 0) return false;
-  // In a planned failover, the master of a Cluster answers nobody until its replica has caught up.
+  // A planned Cluster failover loses no writes, because the master pauses its clients until the replica has caught up.
   const losesWrites = !(fault.takeover === 'planned' && server.name === 'cluster');
   const record = history.failOver({
     kind: fault.name,
@@ -49,7 +49,7 @@ export async function failOver({
     if (!isDead) record.isOver(await until(async () => (await clients.of(old).role())[0] !== 'master'));
     if (!isHurried) await topology.untilSettled();
 
-    // A worker may have been halted since the takeover. The next outage would count as its wait after this failover.
+    // Waits for workers that were halted since the takeover. Otherwise the next outage would count as their wait here.
     await until(haveAllGotLocks);
     return true;
   } finally {

@@ -9,8 +9,8 @@ import { onTheWay } from './on-the-way.mjs';
 import { onWorkers } from './on-workers.mjs';
 
 /**
- * Each source plays one fault after the other, beside the other sources. `rest`: the longest pause between two faults in
- * ms. `calm`: a longer pause now and then, in which clients can connect again and meet other faults.
+ * The sources run in parallel, and each injects one fault at a time. `rest` is the longest usual pause between two
+ * faults in ms. `calm` is an occasional longer pause, in which clients can reconnect and be hit by other faults.
  */
 const sourcesOf = (server) => [
   { faults: onWorkers(server), rest: 700 },
@@ -31,7 +31,7 @@ const OPENING_REST_MS = 400;
 export class Faults {
   injected = {};
   #isOver = false;
-  /** When an opening last turned to its next fault. */
+  /** When any source last moved on to the next fault of its opening. */
   #advancedAt = 0;
   #context;
   #running = [];
@@ -63,7 +63,7 @@ export class Faults {
     return Object.keys(this.injected).filter((name) => this.injected[name] === 0);
   }
 
-  /** Whether a fault has yet to strike, unless the openings hang. */
+  /** Whether some fault has not struck yet. False if the openings have made no progress for `HANG_TIMEOUT_MS`. */
   get isOpening() {
     return this.missing.length > 0 && performance.now() - this.#advancedAt < HANG_TIMEOUT_MS;
   }
@@ -77,7 +77,7 @@ export class Faults {
     const placeOf = (name) => ({ first: -1, last: 1 })[faults[name].comes] ?? 0;
     for (const name of random.shuffled(Object.keys(faults)).toSorted((a, b) => placeOf(a) - placeOf(b))) {
       this.#advancedAt = performance.now();
-      // A fault may find nothing to strike. Another source may have the same fault.
+      // Retries, because a fault may find no target. It also counts if another source injects the same fault.
       while (this.injected[name] === 0 && !this.#isOver) {
         await sleep(random.between(0, Math.min(rest, OPENING_REST_MS)));
         if (await this.#inject(faults[name], random)) this.injected[name] += 1;

@@ -1,6 +1,6 @@
-// The faults that need Sentinels. Most are planned failovers of which a process may not learn. The old master stays
-// writable, so a process that stays with it becomes a second holder. Every process that runs can always query a Sentinel
-// that knows of the failover. So the promise of the manual applies, and they excuse no more than any other failover.
+// The faults that need Sentinels. Most are planned failovers that a process could miss. The old master stays writable,
+// so a process that keeps using it becomes a second holder. A running process can always reach a Sentinel that knows of
+// the failover. So the manual's promise applies, and these faults excuse no more than any other failover.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { faultNamed } from '../../harness/faults/faults.ts';
 import { now } from '../../harness/clock.mjs';
@@ -15,10 +15,10 @@ const FRESH_SETTINGS = 'a Sentinel restarts with fresh settings';
 const TWO_MASTERS_MS = [2_000, 3_000];
 
 /**
- * Each function prepares a failover. It returns `repair()`, and maybe `onTakeover()`, which runs as soon as the Sentinels
+ * Each function prepares a failover. It returns `repair()`, and maybe `onTakeover()`, which runs once the Sentinels
  * name the new master. `proxies` are between `victim` and the Sentinels.
  */
-const SCENES = {
+const SETUPS = {
   async 'failover while a Sentinel is frozen'({ server: { topology }, random }) {
     const sentinel = random.pick(...topology.sentinels);
     await topology.freezeSentinel(sentinel);
@@ -42,7 +42,7 @@ const SCENES = {
     const successor = crew.successorOf(victim);
     successor.isReserved = true;
 
-    // The reply names the old master, and the worker reads it after the failover.
+    // The Sentinel's reply will name the old master, and the halted worker only reads it after the failover.
     await haltAtNextQuery(successor, proxies);
     await clearAfter(victim.pid, server, processes);
 
@@ -86,14 +86,14 @@ const SCENES = {
 export function onSentinels({ name: topology }) {
   if (topology !== 'sentinel') return {};
 
-  const failOvers = Object.keys(SCENES).map((name) => [name, { weight: 2, inject: (context) => play(name, context) }]);
-  // Only before the first failover is the epoch of a fresh Sentinel as great as that of the others.
+  const failOvers = Object.keys(SETUPS).map((name) => [name, { weight: 2, inject: (context) => play(name, context) }]);
+  // The restart comes first, because a fresh Sentinel's epoch only equals that of the others until the first failover.
   return { ...Object.fromEntries(failOvers), [FRESH_SETTINGS]: { weight: 2, comes: 'first', inject: restartAfresh } };
 }
 
-/** The Sentinel names an empty master, as when its pod has come back. The other two outvote it, so nothing is excused. */
+/** Restarts a Sentinel with an empty master, like a new pod. The other two outvote it, so this excuses nothing. */
 async function restartAfresh({ server, history, random }) {
-  if (!(await server.isWhole())) return false;
+  if (!(await server.isReadyForFault())) return false;
 
   const from = now();
   const repair = await server.topology.restartAfresh(random.pick(...server.topology.sentinels));
@@ -108,7 +108,7 @@ async function restartAfresh({ server, history, random }) {
 
 async function play(name, context) {
   const { server, crew, history, random } = context;
-  if (!(await server.isWhole())) return false;
+  if (!(await server.isReadyForFault())) return false;
   const master = await server.topology.master();
   const victim = crew.pick(random);
   if (victim === undefined) return false;
@@ -116,15 +116,15 @@ async function play(name, context) {
   // A restart or a long pause would make the worker query the Sentinels again, which could hide a fault.
   victim.isReserved = true;
   const from = now();
-  let scene;
+  let setup;
   let repaired;
-  const repair = () => (repaired ??= Promise.resolve(scene?.repair()));
+  const repair = () => (repaired ??= Promise.resolve(setup?.repair()));
   try {
-    scene = await SCENES[name]({ ...context, master, victim, proxies: server.sentinelProxiesOf(victim) });
+    setup = await SETUPS[name]({ ...context, master, victim, proxies: server.sentinelProxiesOf(victim) });
     const fault = { ...PLANNED, begin: (place) => PLANNED.begin(place).then(() => repair) };
     const place = { topology: server.topology, server: master };
     const away = random.between(...TWO_MASTERS_MS);
-    return await failOver({ server, crew, history, fault, place, away, onTakeover: scene.onTakeover, isHurried: true });
+    return await failOver({ server, crew, history, fault, place, away, onTakeover: setup.onTakeover, isHurried: true });
   } finally {
     await repair();
     victim.isReserved = false;
@@ -132,7 +132,7 @@ async function play(name, context) {
   }
 }
 
-/** Also cuts the connections, because those that have lost data cannot be used again. */
+/** Lets the proxies forward again. Also cuts their connections, because a stream that has lost bytes is unusable. */
 function mend(proxies) {
   for (const proxy of proxies) {
     proxy.set('forward');

@@ -25,14 +25,14 @@ export const onServers = ({ name }) =>
       ]),
   );
 
-/** After a server of a quorum has lost its data, the others are spared for a long time. So this comes last, and is rare. */
+/** Whether the fault puts a quorum server in quarantine. That blocks other server faults, so it is last and rare. */
 const quarantines = (fault, name) => name === 'quorum' && fault.losesData !== undefined;
 
 const weightOf = (fault, name) => (OF_THE_SERVER.includes(fault) || quarantines(fault, name) ? 1 : 3);
 
 async function play(fault, context) {
   const { server, random } = context;
-  if (!(await server.isWhole())) return false;
+  if (!(await server.isReadyForFault())) return false;
   const picked = random.pick(...(await server.topology.masters()));
   if (effectsOn(server.name, fault).isTakenOver) {
     const place = { ...siteOf(context), server: picked };
@@ -45,7 +45,7 @@ async function play(fault, context) {
 
 /**
  * The quarantine only begins after one process has watched the empty server for five seconds. Few workers last that
- * long, so one is spared. Otherwise, the next fault of a server might never get its turn.
+ * long, so one is protected from faults meanwhile. Otherwise, the next server fault might never get its turn.
  */
 async function untilQuarantineBegins({ crew, server, random }) {
   const worker = await untilServers(() => crew.pick(random));
@@ -57,7 +57,7 @@ async function untilQuarantineBegins({ crew, server, random }) {
   }
 }
 
-/** Records what the fault excuses. */
+/** Injects the fault, and records the outage and the data loss that it may cause. */
 async function strikeAndRecord(fault, picked, context) {
   const { server, history } = context;
   const { isHarmless, losesData } = effectsOn(server.name, fault);

@@ -15,7 +15,7 @@ async function play(fault, context) {
   const { server, crew, history } = context;
   const site = siteOf(context);
   const from = now();
-  // All other workers can reach the server.
+  // Only the worker behind the proxy is recorded as cut off, because all others can reach the server.
   const ends = new Map();
   const cutOff = () => {
     for (const name of fault.isHarmless ? [] : crew.behindProxy())

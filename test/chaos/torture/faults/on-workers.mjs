@@ -6,9 +6,9 @@ import { clearAfter } from './clear-after.mjs';
 import { siteOf } from './site.mjs';
 
 /** How long it may take until an operator notices a dead process. */
-const UNSEEN_MS = 1_500;
+const OPERATOR_DELAY_MS = 1_500;
 
-/** By name: how often the fault happens, and what it does. `inject()` returns whether it found a worker to strike. */
+/** `weight` is how often a fault is picked. `inject()` returns whether it found a worker to strike. */
 const ON_WORKERS = {
   'kill -9 of a worker': {
     weight: 2,
@@ -16,7 +16,7 @@ const ON_WORKERS = {
       const worker = crew.pick(random);
       if (worker === undefined) return false;
       await crew.kill(worker);
-      await sleep(random.between(0, UNSEEN_MS));
+      await sleep(random.between(0, OPERATOR_DELAY_MS));
       await clearAfter(worker.pid, server, processes);
       return true;
     },
@@ -27,8 +27,8 @@ const ON_WORKERS = {
       const worker = crew.pick(random);
       if (worker === undefined) return false;
       const since = now();
-      const hasObeyed = await crew.replace(worker);
-      if (hasObeyed && !history.wasCutOff(worker.name, since)) await reportLocksOf(worker, since, server, history);
+      const hasShutDown = await crew.replace(worker);
+      if (hasShutDown && !history.wasCutOff(worker.name, since)) await reportLocksOf(worker, since, server, history);
       return true;
     },
   },
@@ -47,7 +47,7 @@ const ON_WORKERS = {
   },
 };
 
-/** These faults, and those of the harness that strike the process of an app. */
+/** The faults above, and the harness faults that block an app's event loop. */
 export const onWorkers = ({ name }) => ({
   ...ON_WORKERS,
   ...Object.fromEntries(

@@ -1,4 +1,4 @@
-const MOST = 5;
+const MAX_PER_KIND = 5;
 
 const ofSection = ({ id, token, renew, ttl, begin, heldUntil, isHeldAtBegin, calledAt, keys, plan, end }) =>
   JSON.stringify({ id, keys, plan, token, ttl, renew, calledAt, begin, heldUntil, isHeldAtBegin, end });
@@ -12,7 +12,7 @@ export function explain(
   const kinds = { overlaps, tokenDisorder, goneEarly, refusedWhileHeld, notifiedLate, wronglyContinued };
   const lines = Object.entries(kinds).flatMap(([kind, findings]) =>
     findings
-      .slice(0, MOST)
+      .slice(0, MAX_PER_KIND)
       .flatMap(({ key, first, second, what }) => [
         `${kind}${key === undefined ? '' : ` of ${key}`}: ${what}`,
         `  ${ofSection(first)}`,
@@ -22,7 +22,7 @@ export function explain(
   );
   return [
     ...lines,
-    ...history.troubles.slice(0, MOST),
+    ...history.troubles.slice(0, MAX_PER_KIND),
     ...ofWait(waits),
     ...ofFree(longestFree, history),
     ...ofFree(longestFreeForLongWaits, history),
@@ -32,7 +32,7 @@ export function explain(
 
 const NOTEWORTHY_MS = 100;
 
-/** A single try may take a second. */
+/** A single attempt may take a second, so only slower ones are printed. */
 const NOTEWORTHY_TRY_MS = 1_100;
 
 const ofWait = ({ beyond, tries }) => [
@@ -46,7 +46,7 @@ const ofWait = ({ beyond, tries }) => [
 
 const ofLeft = ({ orphans, queues, endless }) =>
   Object.entries({ orphans, queues, endless }).flatMap(([kind, keys]) =>
-    keys.slice(0, MOST).map((key) => `${kind}: ${key}`),
+    keys.slice(0, MAX_PER_KIND).map((key) => `${kind}: ${key}`),
   );
 
 /** Describes the call that waited, and who held the lock before and after. */

@@ -1,10 +1,10 @@
-/** The results of a run. `run.mjs` names them. */
+/** The measurements of a run, as `summarize()` in run.mjs returns them. */
 export type Figures = Readonly<Record<string, number>>;
 
 interface Run {
   readonly seconds: number;
   readonly topology?: string;
-  /** Only if callers share their locks. */
+  /** Only set if callers share their locks. */
   readonly permits?: number | undefined;
   /** The longest lease of a leader, in ms. */
   readonly shortTtl?: number;
@@ -17,7 +17,7 @@ const FREE_MS = 2_000;
 const FREE_FOR_LONG_WAITS_MS = 25_000;
 
 /** The greatest allowed value of each figure. If a figure is `NaN`, it was not measured, and the run fails. */
-const MOST: Readonly<Record<string, readonly [most: number, title: string]>> = {
+const LIMITS: Readonly<Record<string, readonly [most: number, title: string]>> = {
   overlaps: [0, 'two holders at once, without an excuse'],
   tokenDisorder: [0, 'fencing tokens out of order'],
   wronglyContinued: [0, 'locks wrongly continued with a ticket'],
@@ -28,7 +28,7 @@ const MOST: Readonly<Record<string, readonly [most: number, title: string]>> = {
   endless: [0, 'keys without an expiry'],
   troubles: [0, 'unhandled rejections and other errors'],
   longestBeyond: [1_000, 'ms that a caller waited beyond what it had asked'],
-  // Each command may take a second. A single try has up to three keys, with a command for each, and one for the fencing token.
+  // Each command may take a second. An attempt sends one for each of up to three keys, and one for the fencing token.
   longestTry: [4_500, 'ms that a single try took'],
   // The manual promises that running processes take a free lock within two seconds, whatever was lost.
   longestFree: [FREE_MS, 'ms that a lock was free while a caller with a wait of up to 60 s waited'],
@@ -36,11 +36,11 @@ const MOST: Readonly<Record<string, readonly [most: number, title: string]>> = {
 };
 
 /** The limits of a run. Only runs in which callers share their locks check when holders were notified. */
-export function limitsOf(permits?: number, leaderTtl = Infinity): typeof MOST {
-  // A process in a long sleep also tries again when the holder's lease would end, so short leases allow a tighter limit.
+export function limitsOf(permits?: number, leaderTtl = Infinity): typeof LIMITS {
+  // A process in a long sleep also retries when the holder's lease would end, so short leases allow a tighter limit.
   const freeMs = Math.min(FREE_FOR_LONG_WAITS_MS, leaderTtl + FREE_MS);
   return {
-    ...MOST,
+    ...LIMITS,
     longestFreeForLongWaits: [freeMs, 'ms that a lock was free while lead() waited'],
     ...(permits !== undefined && { notifiedLate: [0, 'holders that were notified too late'] }),
   };

@@ -5,12 +5,12 @@ import { STORED_PREFIX } from '../keys.mjs';
 import { useClient } from './use-client.mjs';
 
 /**
- * Leaves a master that does not answer as soon as it has a successor. Without `commandTimeout`, because ioredis does not
- * handle the errors of its own commands.
+ * Options for the client that polls the locks. It switches to a new master as soon as there is one. It has no
+ * `commandTimeout`, because ioredis leaves the errors of its own internal commands unhandled.
  */
 const READER = { slotsRefreshInterval: 200, retryDelayOnFailover: 20 };
 const READ_TIMEOUT_MS = 400;
-const LOOK_MS = 500;
+const FAILOVER_POLL_MS = 500;
 
 /** Three masters with a replica each. */
 export async function openCluster({ servers, topology, history, keys }) {
@@ -35,7 +35,7 @@ export async function openCluster({ servers, topology, history, keys }) {
     keys.filter((key) => ranges.some(([from, to]) => from <= slots.get(key) && slots.get(key) <= to));
 
   let last = { view: await topology.view(), at: now() };
-  /** On a busy machine, a replica may consider a running master dead, and take its place. */
+  /** Records failovers that the test did not cause. On a busy machine, a replica may replace a healthy master. */
   async function noticeFailOvers() {
     const [before, at, isExpected] = [last, now(), servers.isFailingOver];
     last = { view: await topology.view(), at };
@@ -46,7 +46,7 @@ export async function openCluster({ servers, topology, history, keys }) {
         .failOver({ kind: 'by itself', keys: keysIn(ranges), losesWrites: true, from: before.at })
         .isWritable(now());
   }
-  setInterval(() => void noticeFailOvers().catch(() => undefined), LOOK_MS).unref();
+  setInterval(() => void noticeFailOvers().catch(() => undefined), FAILOVER_POLL_MS).unref();
 
   return {
     read: () => Promise.all(keys.map(read)),

@@ -20,10 +20,10 @@ export async function startServers(name, { history, keys, processes, conditions 
   const clients = new NodeClients(topology.nodes);
   const servers = {
     ...{ name, topology, clients, connection: topology.connection },
-    /** Where the worker with this index connects to, before the conditions apply. */
+    /** Returns the connection for a worker's index, before TLS and latency are added. */
     connectionOf: () => topology.connection,
     isFailingOver: false,
-    isWhole: async () => true,
+    isReadyForFault: async () => true,
     isTakenOverBy: () => undefined,
     /** Runs `action` on each master, and returns all answers. */
     everywhere: async (action) => Promise.all((await topology.masters()).map(({ url }) => useClient(url, action))),

@@ -6,7 +6,7 @@ const MAJORITY = 2;
 /** Three independent servers. A majority decides who has a lock. */
 export async function openQuorum({ topology, clients, keys }) {
   const stored = keys.map((key) => STORED_PREFIX + key);
-  /** The values of the keys on each node that grants locks. One that has lost its data does not for a while. */
+  /** Reads the keys on each server that grants locks. Skips servers that are quarantined after a data loss. */
   const ask = async (names) => {
     const running = topology.nodes.filter(({ state }) => state === 'running');
     const asked = running.map((node) => clients.of(node).mget(MARKER, ...names));
@@ -22,8 +22,8 @@ export async function openQuorum({ topology, clients, keys }) {
       const absentAt = (index) => values.filter((list) => list[index] === null).length;
       return keys.map((_, index) => (absentAt(index) >= MAJORITY ? null : 'a holder'));
     },
-    /** Only then may a fault strike one of the nodes. */
-    isWhole: async () => (await ask([])).length === topology.nodes.length,
+    /** Whether all servers grant locks. Only then may a fault strike one of them. */
+    isReadyForFault: async () => (await ask([])).length === topology.nodes.length,
     async hasAllNodeIds() {
       const markers = await Promise.all(topology.nodes.map((node) => clients.of(node).get(MARKER)));
       return !markers.includes(null);

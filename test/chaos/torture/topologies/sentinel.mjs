@@ -15,9 +15,9 @@ export async function openSentinel({ servers, topology, clients, history, keys, 
   const sentinelClients = new NodeClients(sentinels);
 
   let master = await topology.master();
-  /** When it was last known to be the only master. */
+  /** When `master` was last known to be the only master. */
   let seenAt = now();
-  /** Makes foreign programs leave a replaced master. A frozen one would grant them locks when it resumes. */
+  /** Disconnects foreign programs from a replaced master. If it was frozen, it would grant them locks on resuming. */
   let takeover = new AbortController();
 
   /** Resolves with `undefined` while a failover is under way. */
@@ -26,7 +26,7 @@ export async function openSentinel({ servers, topology, clients, history, keys, 
     const client = clients.of(master);
     const askedAt = now();
     const [values, role] = await Promise.all([client.mget(keys.map((key) => STORED_PREFIX + key)), client.role()]);
-    // The old master keeps its role for about ten seconds. A failover that is only noticed then would excuse all that time.
+    // An old master keeps its role for about ten seconds, which would all be excused. So the Sentinels are asked too.
     if (role[0] !== 'master' || (await isAnotherNamed())) {
       await noticeFailOver();
       return undefined;
@@ -36,7 +36,7 @@ export async function openSentinel({ servers, topology, clients, history, keys, 
     return servers.isFailingOver ? undefined : values;
   }
 
-  /** A Sentinel with fresh settings names a server outside the group, which is not a sign of a failover. */
+  /** Whether a Sentinel names another server of the group as master. A fresh Sentinel's empty master does not count. */
   async function isAnotherNamed() {
     const running = sentinels.filter(({ state }) => state === 'running');
     const ask = (sentinel) => sentinelClients.of(sentinel).call('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', connection.name);
@@ -51,7 +51,7 @@ export async function openSentinel({ servers, topology, clients, history, keys, 
     return { ...connection, sentinels: addresses, natMap };
   }
 
-  /** On a busy machine, Sentinels may consider a running master dead. */
+  /** Records a failover that the test did not cause. On a busy machine, Sentinels may replace a healthy master. */
   async function noticeFailOver() {
     const actual = await topology.master();
     if (servers.isFailingOver || actual === master) return;
@@ -63,9 +63,9 @@ export async function openSentinel({ servers, topology, clients, history, keys, 
     connectionOf,
     /** The proxies between this worker and the Sentinels. */
     sentinelProxiesOf: ({ index }) => proxies[index],
-    isWhole: async () => !servers.isFailingOver,
+    isReadyForFault: async () => !servers.isFailingOver,
     use: (action) => useClient(master.url, action, takeover.signal),
-    /** The master has all keys. */
+    /** `undefined` means all keys, because there is only one master. */
     keysOf: async () => undefined,
     isTakenOverBy(next) {
       takeover.abort();

@@ -1,6 +1,6 @@
 import { Redis } from 'ioredis';
 
-/** A frozen node accepts the connection and does not answer. */
+/** Limits each use of a client, because a frozen node accepts the connection and never replies. */
 const TIMEOUT_MS = 10_000;
 
 /** Runs `action` with its own connection, which `signal` closes. No command is sent twice. */
@@ -11,7 +11,7 @@ export async function useClient(url, action, signal) {
     maxRetriesPerRequest: 0,
     disconnectTimeout: 100,
   });
-  client.on('error', () => undefined); // Commands fail too.
+  client.on('error', () => undefined); // The commands report the same errors.
   // Commands under way fail with their connection.
   const close = () => client.disconnect();
   const hangTimer = setTimeout(close, TIMEOUT_MS);

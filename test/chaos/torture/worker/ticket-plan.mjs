@@ -1,4 +1,4 @@
-/** The share of plain locks that are handed off. It is greater if most callers share their locks, because there are fewer plain ones. */
+/** The share of plain locks that are handed off. Runs with `--permits` have few plain locks, and use the second. */
 const HANDED_OFF_SHARE = 0.06;
 const HANDED_OFF_SHARE_OF_FEW = 0.3;
 /** The share of continued locks that are handed off again. */
@@ -15,13 +15,13 @@ export function planHandOff(plan, random, isSharing) {
   return isPlain && random.chance(share) ? { ...plan, handOffFor: pickTime(random, options.ttl) } : plan;
 }
 
-/** The call of a caller that got a ticket. */
+/** Plans the call that continues a lock with a ticket. */
 export function makeTicketPlan(random, { key, ticket }) {
   const way = random.weighted({ acquire: 3, withLock: 3, using: 1, tryAcquire: 1 });
   return {
     way,
     keys: [key],
-    // The call to continue a lock may take two seconds, even if the caller wants to wait for less.
+    // `wait` is at least 2 s, because continuing a lock may take that long even with a shorter `wait`.
     options: { ttl: TTL_MS, wait: random.between(2_000, 4_000), renew: true, ticket },
     work: random.between(0, 60),
     abortAfter: random.chance(0.1) ? random.between(0, 1_500) : undefined,
