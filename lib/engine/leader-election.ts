@@ -14,11 +14,11 @@ const RETRY_DELAY_MS = 1_000;
 
 /** Receives errors that no caller awaits. No method may throw. */
 export interface LeadLog {
-  /** The function of a leader threw an error. */
+  /** The function passed to `lead()` threw an error. */
   leaderFailed(key: string, error: unknown): void;
-  /** The function threw an error after its signal had aborted, which ends most work with an error. */
+  /** The leader's function threw after its signal had aborted. That is expected, because most aborted work throws. */
   leaderInterrupted(key: string, error: unknown): void;
-  /** The function returned at once, although its signal had not aborted. Called once for each call of `lead()`. */
+  /** The leader's function returned early, although its signal had not aborted. Reported once per `lead()` call. */
   leaderReturned(key: string): void;
   /** The process could not acquire the lock. A failure that repeats is only reported the first time. */
   leadRefused(key: string, error: unknown): void;
@@ -30,14 +30,14 @@ export interface LeaderElectionInit {
   readonly log: LeadLog;
 }
 
-/** One call of `lead()`. */
+/** The state of one `lead()` call, which competes for the leadership. */
 interface Candidate {
   readonly key: string;
   readonly options: AcquireOptions;
   readonly fn: (lock: Lock) => unknown;
   /** Cancelled by the caller's signal or by a shutdown. */
   readonly stop: CancellationToken;
-  /** The message of the failure that was logged last, until the lock is acquired. */
+  /** The last logged failure message, so that a repeated failure is logged once. Cleared when the lock is acquired. */
   lastFailure: string | undefined;
   hasLoggedEarlyReturn: boolean;
 }
@@ -88,7 +88,7 @@ export class LeaderElection {
       const lock = await this.#tryAcquire(candidate);
       const next = lock === undefined ? 'back off' : await this.#runTerm(candidate, lock);
 
-      // With locks in memory, nothing else in this loop may yield to the event loop. So there is always a timer.
+      // Always sleep on a timer, even for 0 ms. With an in-memory store, this loop could block the event loop.
       await this.#sleep(next === 'back off' ? RETRY_DELAY_MS : 0, candidate.stop);
     }
   }
@@ -119,7 +119,7 @@ export class LeaderElection {
     const startedAt = steadyNow(clock);
     const wasShort = (): boolean => steadyNow(clock) - startedAt < RETRY_DELAY_MS;
 
-    // The release may find the lock gone, which also aborts the signal. So the signal is read as the function ends.
+    // Read the signal as soon as `fn` ends. The release that follows also aborts the signal if it finds the lock gone.
     const term = { wasInterrupted: false };
     const run = async (): Promise<void> => {
       try {
@@ -129,7 +129,7 @@ export class LeaderElection {
       }
     };
 
-    // The candidate may have been stopped since it got the lock, and a listener that comes late is never called.
+    // `stop` may already have been cancelled since the lock was acquired. A listener added now would never be called.
     const onStop = (): void => lock.stop(stop.reason);
     if (stop.aborted) onStop();
     else stop.addEventListener('abort', onStop);
@@ -172,7 +172,7 @@ export class LeaderElection {
   }
 }
 
-/** The message of a lock error says how long the caller waited, so it differs each time. That of its cause does not. */
+/** Returns a message that stays the same when a failure repeats. A lock error's own message includes the wait time. */
 function stableMessageOf(error: unknown): string {
   const { cause, message } = error as Error;
   return cause instanceof Error ? cause.message : message;

@@ -8,7 +8,6 @@ const LOCKS_PER_COMMAND = 128;
 /** Completes "Could not …" in the errors of `list()`. */
 const LIST_ACTION = 'list locks';
 
-/** Which locks to list. */
 export interface ListQuery {
   readonly prefix: string;
   readonly limit: number;
@@ -32,7 +31,7 @@ export class LockInspector {
     try {
       yield* this.#readLocks(scan, limit);
     } finally {
-      // A scan that has not reached its end still has a connection.
+      // If the caller stopped iterating early, the scan still holds a connection. Ending the scan frees it.
       await scan.return();
     }
   }
@@ -59,18 +58,18 @@ export class LockInspector {
     }
   }
 
-  /** Leaves out the keys that have become free since the scan, or hold other data. */
+  /** Reads the locks for `keys`. Skips keys that were freed since the scan, or hold data that is not a lock. */
   async #readBatch(keys: readonly string[]): Promise<LockInfo[]> {
     const locks = await withBackendError(this.store.inspectAll(keys), LIST_ACTION);
     return locks.flatMap((stored, index) => (stored === null ? [] : this.infoOf(keys[index] ?? '', stored)));
   }
 
-  /** Describes what the store has returned for a key. */
+  /** Converts a lock as the store returns it into the public `LockInfo`. */
   infoOf(key: string, { value, ttl, processes, lastToken, isReleased = false }: StoredLock): LockInfo {
     const holders = holdersOf(value, ttl);
     const { owner, metadata } = holders[0] ?? { owner: value, metadata: undefined };
 
-    // Other programs take no fencing token. If one of them holds the key, the last token is that of an earlier holder.
+    // Other programs use no fencing tokens. If such a program holds the key, `lastToken` belongs to an earlier holder.
     const isHeldByThisPackage = holders.some((holder) => isOwner(holder.owner));
     const fencingToken = isHeldByThisPackage ? lastToken : undefined;
 
@@ -92,12 +91,12 @@ export class LockInspector {
 }
 
 /**
- * The holders whose leases have not ended. The key expires with its last lease, in `keyTtl` milliseconds, which gives
- * the time left of all others. Each renewal changes the order of the holders in the value, so they are sorted by owner.
+ * Returns the holders whose leases have not expired. The key expires with its last lease, in `keyTtl` ms, and the other
+ * leases' time left is derived from that. Sorts by owner, because each renewal reorders the stored holders.
  */
 function holdersOf(value: string, keyTtl: number): readonly (LockHolder & { readonly permits: number })[] {
   const holders = parseHolders(value);
-  // A value may have more holders than `Math.max()` can take arguments.
+  // Use `reduce()`, because there may be too many holders to spread into `Math.max()`.
   const lastEnd = holders.reduce((latest, { end = 0 }) => Math.max(latest, end), 0);
   const timeLeftUntil = (end: number): number => keyTtl - lastEnd + end;
 

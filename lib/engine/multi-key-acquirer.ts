@@ -14,30 +14,30 @@ import { notableStall, Stopwatch } from './time/stopwatch.js';
 import { unlessAborted } from './util/abort-listeners.js';
 
 /**
- * After this many failed rounds, a caller acquires the keys in order. Under heavy load, the keys are never free at the
- * same moment. Under normal load, an earlier round succeeds.
+ * After this many failed rounds of trying all keys at once, a caller acquires them one by one. Under normal load, an
+ * earlier round succeeds. Under heavy load, the keys are never all free at the same moment.
  */
 const MAX_OPTIMISTIC_ROUNDS = 5;
 
-/** The limit for a caller with `wait: 0`, which has no time to go from one taken key to the next. */
+/** The lower limit on optimistic rounds for a caller with `wait: 0`, which has no time for many retries. */
 const MAX_OPTIMISTIC_ROUNDS_WITHOUT_WAIT = 2;
 
 /**
- * How many fencing tokens a reserved key gets. A token stands for a microsecond, and Redis gives out the tokens of all
- * keys at about the same moment. So this range usually includes the greatest of them, and needs no raising.
+ * How many fencing tokens each reserved key gets. Tokens count microseconds, and Redis issues them for all keys at
+ * about the same moment. So each range usually includes the lock's token, and `#tryRaise()` needs no command.
  */
 const TOKENS_PER_RESERVED_KEY = 128;
 
-/** Queues a request for one key, and resolves when the request has got the key. */
+/** Queues a request for one key, and resolves once the key is acquired. */
 type Enqueue = <T>(request: WaitRequest<T>) => Promise<T>;
 
-/** What a caller wants, as of one round. */
+/** A caller's request for several keys. Each round of attempts gets a new object. */
 interface MultiKeyRequest {
   readonly keys: readonly [string, ...string[]];
   readonly options: WaitOptions & HoldOptions;
   /** When the call began, by `steadyNow()`. */
   readonly requestedAt: number;
-  /** Runs since then. */
+  /** Measures the time since the call began, without event-loop stalls. */
   readonly stopwatch: Stopwatch;
   readonly isFirstRound: boolean;
 }
@@ -45,7 +45,7 @@ interface MultiKeyRequest {
 interface AcquiredKey {
   readonly lease: Lease;
   readonly fencingToken: number;
-  /** The end of the caller's range of tokens. The next holder of the key gets a greater one. */
+  /** The last fencing token reserved for this caller. The key's next holder gets a greater token. */
   readonly lastToken: number;
 }
 
@@ -54,8 +54,8 @@ interface AcquiredKey {
  * that it has got.
  *
  * The first rounds are optimistic. One command reserves all keys. If one is taken, the next round waits for that key,
- * and then reserves the others. So the caller holds nothing while it waits, and a failed round keeps nobody from a free
- * key. Keys on several servers cannot be reserved, so the caller tries them all in parallel instead.
+ * and then reserves the others. So the caller holds nothing while it waits, and a failed round does not block other
+ * callers. Keys on several servers cannot be reserved, so the caller tries them all in parallel instead.
  *
  * Later rounds acquire the keys in sorted order, and hold those that they have while they wait. All callers use the
  * same order, so they cannot deadlock.
@@ -106,14 +106,14 @@ export class MultiKeyAcquirer {
       const failedKey = await this.#raiseFencingTokens(request, acquired);
       if (failedKey !== undefined) return failedKey;
 
-      // The leases move from the list to the lock, so they are not released below.
+      // `splice()` empties `acquired`, so the `finally` block does not release the leases that the lock now owns.
       return this.#createLock(request, acquired.splice(0));
     } finally {
       for (const { lease } of acquired) this.context.releaser.releaseInBackground(lease);
     }
   }
 
-  /** Waits for one key after the other, and adds each to `acquired`. No key is missing afterwards. */
+  /** Waits for each key in turn, and adds it to `acquired`. Resolves with `undefined`, meaning no key is missing. */
   async #acquireInOrder(
     request: MultiKeyRequest,
     acquired: AcquiredKey[],
@@ -122,7 +122,7 @@ export class MultiKeyAcquirer {
     for (const key of keys) acquired.push(await this.#acquireKey(request, key, {}));
   }
 
-  /** Adds the keys that it gets to `acquired`. Resolves with a key that it did not get, if there is one. */
+  /** Tries to get all keys at once, and adds them to `acquired`. Resolves with a key that it could not get, if any. */
   async #acquireOptimistically(
     request: MultiKeyRequest,
     acquired: AcquiredKey[],
@@ -144,8 +144,8 @@ export class MultiKeyAcquirer {
     const takenKey = reply && (await this.#withDeadline(request, reply).catch(cancelReservation));
     if (typeof takenKey === 'string') return takenKey;
 
-    // Callers without a reservation may each get some keys, and all fail. Those that cannot wait have no second chance,
-    // so they go in order: then one of them gets all its keys.
+    // Without a reservation, competing callers could each get some of the keys, and all fail. Callers that cannot wait
+    // get no retry, so they acquire in sorted order, which lets one of them get all its keys.
     const isReserved = takenKey === null;
     const cannotWait = wait === 0 || maxWaiters === 0;
     if (!isReserved && cannotWait) return this.#acquireInOrder(request, acquired, keys);
@@ -169,7 +169,7 @@ export class MultiKeyAcquirer {
     return keys[results.indexOf(failure)];
   }
 
-  /** Queues for one key. If `mode` has a `value`, the key is reserved with it. */
+  /** Joins the queue for one key. If `mode.value` is set, claims the reservation that was made with that value. */
   #acquireKey(
     request: MultiKeyRequest,
     key: string,
@@ -196,14 +196,14 @@ export class MultiKeyAcquirer {
   }
 
   /**
-   * Until a caller has had its first try, commands get their full time, even beyond `wait`. Otherwise a short `wait`
-   * would do worse than `wait: 0`. That try may take several rounds, if they are quick.
+   * True once `wait` may cut commands short: after the first round, and after one command timeout has passed. Until
+   * then, commands get their full timeout. Otherwise a short `wait` could fail where `wait: 0` succeeds.
    */
   #hasHadFirstTry({ stopwatch, isFirstRound }: MultiKeyRequest): boolean {
     return !isFirstRound && stopwatch.elapsedMs >= this.context.store.commandTimeout;
   }
 
-  /** Settles like `reply`, or rejects when the command or the caller has no time left, or its signal aborts. */
+  /** Settles like `reply`, but rejects if the command times out, the caller's `wait` ends, or its signal aborts. */
   #withDeadline<T>(request: MultiKeyRequest, reply: Promise<T>): Promise<T> {
     const { wait, signal } = request.options;
     const { clock, store } = this.context;
@@ -269,7 +269,7 @@ export class MultiKeyAcquirer {
   }
 }
 
-/** The fencing token of the lock: greater than all earlier ones of each key. */
+/** Returns the fencing token for a multi-key lock. It is greater than all earlier tokens of each of its keys. */
 function greatestToken(acquired: readonly AcquiredKey[]): number {
   return Math.max(...acquired.map(({ fencingToken }) => fencingToken));
 }

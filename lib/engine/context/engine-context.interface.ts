@@ -7,9 +7,9 @@ import type { LockStore } from '../store/lock-store.interface.js';
 import type { LockMonitor } from './lock-monitor.interface.js';
 import type { Clock } from '../time/clock.js';
 
-/** What all parts of one engine share. */
+/** The dependencies and settings that all parts of one engine share. */
 export interface EngineContext {
-  /** Tells the locks of this engine from those of other modules in the same async context. */
+  /** Distinguishes this engine's locks from other modules' locks in the same async context. */
   readonly engineId: object;
   readonly store: LockStore;
   readonly clock: Clock;

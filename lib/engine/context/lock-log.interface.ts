@@ -1,27 +1,27 @@
 import { NO_MONITOR } from './lock-monitor.interface.js';
 import type { LockLostError } from '../../errors/lock-lost.error.js';
 
-/** A key on which callers keep giving up, while none of them gets it. */
+/** A key that may be stuck: callers keep timing out on it, and none of them acquires it. */
 export interface StuckLock {
   readonly key: string;
   readonly callers: number;
-  /** Milliseconds since the first of them began to wait. */
+  /** Milliseconds since the first of these callers began to wait. */
   readonly ms: number;
-  /** Whether further keys have to wait for their warning, so that they do not flood the log. */
+  /** True if this warning reaches the rate limit, so that other stuck keys are not logged for a while. */
   readonly isLastForNow: boolean;
 }
 
-/** Events that no caller awaits, for the log. */
+/** Logs events that happen in the background, where there is no caller to throw an error to. */
 export interface LockLog {
   /** A lock was lost while a caller held it. Called once per lock. */
   lost(error: LockLostError): void;
-  /** Redis did not confirm a release, and no caller awaits it. It is repeated in the background. */
+  /** Redis did not confirm a release, and no caller receives the error. The release is retried in the background. */
   releaseUnconfirmed(key: string, cause: unknown): void;
   /** `forceRelease()` removed a lock. */
   forceReleased(key: string): void;
-  /** The app has dropped the `Lock` object that it acquired at `callSite`, so nobody can release the lock. */
+  /** The `Lock` acquired at `callSite` was garbage-collected without a release, so the app can never release it. */
   dropped(key: string, callSite: string | undefined): void;
-  /** Called once, until a caller of this process gets the key again. */
+  /** Callers keep timing out on a key. Not called again for that key until this process has acquired it. */
   mayBeStuck(lock: StuckLock): void;
   /** The server forbids subscriptions. Waiting processes poll from now on. */
   wakeUpsRefused(refusal: Error): void;

@@ -2,16 +2,16 @@ import type { LockLostError } from '../../errors/lock-lost.error.js';
 
 /** How the holder got the key. */
 export type HandOver =
-  /** By an attempt that its process sent of its own accord. */
+  /** The process sent an attempt without being notified by Redis. */
   | 'asked'
-  /** By an attempt after a wake-up. */
+  /** The process sent an attempt after Redis had notified it that the key may be free. */
   | 'woken'
-  /** By an attempt after a grant, when another process released the key. */
+  /** Another process released the key, and Redis passed it straight to this process. */
   | 'granted'
-  /** From another caller of the same process, without a command. */
+  /** Another caller in the same process handed the key over, without a Redis command. */
   | 'local';
 
-/** A caller that wants a lock. */
+/** A call that requests a lock, as the monitor sees it. */
 export interface MonitoredCall {
   readonly keys: readonly string[];
   readonly label: string | undefined;
@@ -30,23 +30,23 @@ export interface MonitoredLock extends MonitoredCall {
  * throw.
  */
 export interface LockMonitor {
-  /** Whether to call `acquiring()`. */
+  /** If false, the engine does not call `acquiring()`. */
   readonly monitorsCalls: boolean;
-  /** Whether to call the methods below. */
+  /** If false, the engine does not call `held()`, `released()` or `lost()`. */
   readonly monitorsLocks: boolean;
-  /** A caller wants a lock. Calls `acquire` once and returns its result. */
+  /** Wraps a request for a lock. Must call `acquire` once and return its result. */
   acquiring<T>(call: MonitoredCall, acquire: () => Promise<T>): Promise<T>;
   held(lock: MonitoredLock): void;
   /** The holder released the lock. `lost()` follows if the key was already gone from Redis. */
   released(lock: MonitoredLock, heldMs: number): void;
   lost(lock: MonitoredLock, heldMs: number, error: LockLostError): void;
-  /** The key went to another process, although callers of this process wait for it. */
+  /** This process released the key so that another process gets a turn, although local callers still wait for it. */
   relayed(firstWaiter: MonitoredCall): void;
-  /** The server forbids subscriptions. */
+  /** Redis has refused the subscription for wake-up messages, so waiting processes have to poll. */
   wakeUpsRefused(refusal: Error): void;
 }
 
-/** Ignores everything. */
+/** The default monitor, which ignores all events. */
 export const NO_MONITOR: LockMonitor = {
   monitorsCalls: false,
   monitorsLocks: false,

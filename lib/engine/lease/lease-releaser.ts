@@ -15,19 +15,19 @@ const MAX_RECENT_RELEASES = 1_024;
 
 interface RecentRelease {
   readonly task: CleanupTask;
-  /** On the monotonic clock. */
+  /** When the release succeeded or failed, by `Clock.now()`. */
   readonly settledAt: number;
 }
 
 /**
- * Ends leases in Redis: by a release, by a hand-off, or after a loss. It sends a release once. Whatever may leave the
- * value in the key after that, such as a failure, a delayed command or a failover, becomes a task for the `Cleaner`.
+ * Ends leases in Redis: by a release, by a hand-off, or after a loss. It sends a release once. If a failure, a delayed
+ * command or a failover may have left the value in the key, the `Cleaner` takes over.
  */
 export class LeaseReleaser {
   readonly #inFlight = new WaitGroup();
   /** The releases whose callers have continued without waiting for the reply. */
   readonly #unattended = new WaitGroup();
-  /** A ring buffer, in which each release replaces the oldest one. */
+  /** The latest releases, kept for replay after a failover. A ring buffer: each release replaces the oldest. */
   readonly #recent: RecentRelease[] = [];
   #nextRecentIndex = 0;
 
@@ -41,7 +41,7 @@ export class LeaseReleaser {
    * in the background.
    *
    * @param keepFor How long the key stays taken, in ms.
-   * @param holder The holder that releases, in case it has not left the lease yet.
+   * @param holder The releasing holder, which is removed from the lease if it is still there.
    */
   release(lease: HeldLease, keepFor = 0, now = this.clock.now(), holder?: LeaseHolder): Promise<ReleaseOutcome> {
     const task = lease.toCleanupTask(keepFor);
@@ -55,7 +55,7 @@ export class LeaseReleaser {
       },
       (error: unknown) => {
         this.#onSettled(task);
-        // A key that stays taken may hold the value of a ticket, which the caller with the ticket may restore later.
+        // If this is a ticket's value, a caller with the ticket may write it back. So repeat the release later.
         if (keepFor > 0) this.cleaner.markInDoubt(task.value);
         this.cleaner.remove(task);
         throw asStoreFailure(error);
@@ -72,10 +72,10 @@ export class LeaseReleaser {
     this.release(lease, keepFor).catch(() => undefined);
   }
 
-  /** Ends the lease, and leaves its key to the caller with the ticket for `keepFor` ms. */
+  /** Ends the lease without releasing the key, which stays taken for `keepFor` ms until the ticket is redeemed. */
   handOff(lease: HeldLease, keepFor: number): void {
     lease.detach();
-    // A delayed command could make the key last longer than the ticket.
+    // If an unanswered command arrives late, it could extend the key beyond the ticket. So set the expiry again later.
     this.cleaner.removeAgainIfInDoubt(lease.toCleanupTask(keepFor));
   }
 
@@ -83,8 +83,8 @@ export class LeaseReleaser {
   onLost(lease: Lease): void {
     const task = lease.toCleanupTask();
 
-    // Before the deadline, some servers of a quorum may still have the value. At the deadline the key expires by
-    // itself, and a holder will still release it.
+    // If the lease was lost before its deadline, some quorum servers may still have the value, so remove it. After the
+    // deadline, the key expires by itself, and any remaining holder will still send a release.
     const needsRemoval = lease.holders.length === 0 || this.clock.now() < lease.validUntil;
     if (needsRemoval) this.cleaner.remove(task);
     else this.cleaner.removeAgainIfInDoubt(task);

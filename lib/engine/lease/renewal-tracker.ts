@@ -21,11 +21,11 @@ export type RenewalMode = 'at least' | 'exactly';
 
 /** A command that makes a lease last `ttl` ms from the moment that Redis executes it. */
 export interface Renewal {
-  /** Numbers the renewals of one lease, from 1. */
+  /** The renewal's position among the renewals of its lease, starting at 1. */
   readonly sequence: number;
   readonly sentAt: number;
   readonly ttl: number;
-  /** Whether it also cuts a longer lease down to `ttl`. */
+  /** Whether the renewal also shortens a lease that has more than `ttl` left. */
   readonly shortens: boolean;
 }
 
@@ -40,8 +40,8 @@ export function leaseDeadline(sentAt: number, ttl: number): number {
 }
 
 /**
- * The arithmetic of one lease. From the renewals that were sent and confirmed, it calculates the deadline and the time
- * of the next renewal. It sends nothing and has no timers. All times are on the monotonic clock.
+ * Calculates a lease's deadline and its next renewal time from the renewals that were sent and confirmed. It sends
+ * nothing and has no timers. All times are on the monotonic clock.
  *
  * Replies may be lost, and Redis may execute a resent renewal out of order. The deadline therefore assumes the worst:
  * a renewal that extends the lease counts once it is confirmed, and one that shortens it counts as soon as it is sent.
@@ -51,7 +51,7 @@ export class RenewalTracker {
   ttl: number;
   /** The longest time for which Redis may keep the key. Exceeds `ttl` until Redis has confirmed a shortening. */
   longestTtl: number;
-  /** The deadline of the lease. */
+  /** The lease's deadline, by `Clock.now()`. From then on, Redis may have expired the key. */
   validUntil: number;
   /**
    * Whether Redis may keep the key for longer than `ttl`, so that the next renewal has to shorten it. That happens when
@@ -67,7 +67,7 @@ export class RenewalTracker {
   #pendingShortenings = NO_RENEWALS;
   /** The `ttl` of the last command that Redis has confirmed. */
   #confirmedTtl: number;
-  /** Cleared by the next confirmed renewal. */
+  /** Why the last renewal failed, to explain a later loss. Cleared by the next confirmed renewal. */
   #lastFailure: StoreFailure | undefined;
 
   constructor({ ttl, initialTtl = ttl, sentAt }: LeaseInit) {
@@ -93,7 +93,7 @@ export class RenewalTracker {
 
   /** By how many ms the confirmation of a renewal is overdue, or 0. */
   lagAt(now: number): number {
-    // A longer `ttl`, such as that of a hand-off, only moves the deadline once Redis has confirmed it.
+    // After the `ttl` was raised, as for a hand-off, the deadline is based on the old `ttl` until Redis confirms.
     const ttl = Math.min(this.ttl, this.#confirmedTtl);
     const lastRenewedAt = this.validUntil - leaseDeadline(0, ttl);
     return Math.max(0, now - lastRenewedAt - ttl / RENEWALS_PER_TTL);
@@ -124,7 +124,7 @@ export class RenewalTracker {
     return renewal;
   }
 
-  /** The renewal that comes with a request for the next quantum. It shares the sequence number of the last one. */
+  /** Describes the renewal that is part of a request for the next quantum. It reuses the last sequence number. */
   quantumRenewal(sentAt: number): Renewal {
     return { sequence: this.#lastSentSequence, sentAt, ttl: this.ttl, shortens: false };
   }
@@ -143,7 +143,7 @@ export class RenewalTracker {
   /**
    * Sets the deadline from a renewal that Redis has confirmed. Returns `false` if a newer one was confirmed before.
    *
-   * @param outcome Left out if the reply does not say whether Redis had a longer lease.
+   * @param outcome `undefined` if the reply does not say whether the lease in Redis was longer than `ttl`.
    */
   tryConfirm({ sequence, sentAt, ttl, shortens }: Renewal, outcome?: RenewOutcome): boolean {
     if (sequence < this.#lastConfirmedSequence) return false;
@@ -153,8 +153,8 @@ export class RenewalTracker {
     this.#confirmedTtl = ttl;
     this.hasTicketExpiry = false;
 
-    // The previous deadline is dropped even if it was later, because the Redis clock may have been set since.
-    // Redis may execute a pending shortening before or after this renewal, so its `ttl` counts from the later one.
+    // Replace the previous deadline even if it was later, because the Redis clock may have been changed since. Redis
+    // may execute a pending shortening after this renewal, so count its `ttl` from whichever was sent later.
     this.validUntil = this.#pendingShortenings.reduce(
       (earliest, other) => Math.min(earliest, leaseDeadline(Math.max(sentAt, other.sentAt), other.ttl)),
       leaseDeadline(sentAt, ttl),
@@ -162,7 +162,7 @@ export class RenewalTracker {
 
     if (shortens && sequence === this.#lastSentSequence) this.longestTtl = ttl;
 
-    // While the process has itself sent a longer `ttl`, a longer lease in Redis is expected.
+    // If this process has sent a longer `ttl` itself, the outcome `'longer'` is expected, and is ignored.
     const hasSentLongerTtl = this.longestTtl > this.ttl;
     if (outcome !== undefined && !hasSentLongerTtl) this.needsShortening = outcome === 'longer';
     return true;
@@ -171,7 +171,7 @@ export class RenewalTracker {
   /**
    * Explains why the deadline has passed.
    *
-   * @param sinceDue Has run since a renewal was due, if that renewal was sent and is not confirmed.
+   * @param sinceDue The time since the unconfirmed renewal was due, or `undefined` if all renewals are confirmed.
    */
   explainLoss(autoRenews: boolean, sinceDue: Pick<Stopwatch, 'elapsedMs' | 'blockedMs'> | undefined): Loss {
     const failure = this.#lastFailure;
@@ -179,19 +179,19 @@ export class RenewalTracker {
     const expired: Loss = { reason: 'expired', failure: `the lease was ${this.ttl} ms`, cause };
     if (!autoRenews) return { ...expired, detail: 'not renewed' };
 
-    // If every renewal was confirmed, the process did not get to send the next one.
-    const stoodStill: Loss = { ...expired, detail: 'stood still' };
-    if (sinceDue === undefined) return stoodStill;
+    // If every renewal was confirmed, Redis is not to blame: the process stalled before it could send the next one.
+    const stalled: Loss = { ...expired, detail: 'stood still' };
+    if (sinceDue === undefined) return stalled;
 
     const fairMs = this.ttl * FAIR_SHARE_OF_TTL;
     const wasBlocked = failure === undefined && sinceDue.blockedMs >= fairMs;
-    if (wasBlocked && sinceDue.elapsedMs < fairMs) return stoodStill;
+    if (wasBlocked && sinceDue.elapsedMs < fairMs) return stalled;
 
     const detail = wasBlocked ? 'unreachable or stood still' : undefined;
     return { reason: 'unreachable', detail, cause, failure: failure?.message };
   }
 
-  /** A fraction of the `ttl`, or half of the time that is left if that is less. A minimum prevents a tight loop. */
+  /** The delay until the next renewal: a fraction of `ttl`, at most half the time left, but never a tight loop. */
   #delayAt(now: number, renewalsPerTtl: number): number {
     const { ttl } = this;
     const delay = Math.min(ttl / renewalsPerTtl, (this.validUntil - now) / 2);

@@ -15,21 +15,21 @@ import { EXCLUSIVE, permitsOf, permitsPrefixFor, permitsPrefixOf } from '../stor
 
 const EXCLUSIVE_VALUE = /^([A-Za-z0-9._-]+:\d+:[a-z0-9]+#[a-z0-9]+)(?: (.*))?$/su;
 
-/** Milliseconds since 1970, with spare digits for a server whose clock is wrong. */
+/** Matches a holder's expiry in ms since 1970. Allows extra digits, in case the server's clock is wrong. */
 const EXPIRY = /^\d{1,15}$/u;
 
-/** Only these are percent-encoded in a shared holder's metadata. Each command reads the value, so it stays short. */
+/** Only these characters are percent-encoded in shared metadata, to keep the value short: every command reads it. */
 // oxlint-disable-next-line no-control-regex -- Control characters too.
 const SEPARATORS = /[\u0000-\u0020\u007f%/]/gu;
 
 const MAX_HOST_LENGTH = 64;
 
-/** What a value contains besides the owner token. */
+/** The data that a lock key's value contains besides the owner token. */
 export interface ValueOptions {
   readonly metadata?: string | undefined;
-  /** Default: `EXCLUSIVE`. */
+  /** How many callers may hold the key at once. Default: `EXCLUSIVE`. */
   readonly permits?: number;
-  /** Default: `false`. */
+  /** Whether the store may lose the lock early (see ../store/forgettable.ts). Default: `false`. */
   readonly isForgettable?: boolean;
 }
 
@@ -57,7 +57,7 @@ export class ValueGenerator {
     if (permits === EXCLUSIVE) return metadata === undefined ? token : `${token} ${metadata}`;
     if (metadata === undefined) return permitsPrefixFor(permits) + token;
 
-    // Redis would return a lone surrogate as another character, and the value would no longer equal itself.
+    // Replace lone surrogates now. Otherwise Redis would return a different string from the value that was sent.
     const wellFormed = Buffer.from(metadata).toString();
     return `${permitsPrefixFor(permits)}${token}/${wellFormed.replace(SEPARATORS, encodeURIComponent)}`;
   }

@@ -15,8 +15,8 @@ export interface HoldOptions {
   /** Whether `withLock()` waits for Redis to confirm the release, or only sends it. */
   readonly release: 'confirmed' | 'sent';
   /**
-   * The call that acquired the lock. The service sets it if the caller has to release the lock itself, so that a
-   * forgotten release can be logged. `location` is a getter for the file and line, because few calls ever need them.
+   * Where the lock was acquired, for logging a forgotten release. Only set if the caller must release the lock itself.
+   * `location` (file and line) is a lazy getter, because it is rarely needed.
    */
   origin?: { readonly location: string | undefined } | undefined;
   /** Called with the lock before the caller gets it, in any async context. It must not throw. */

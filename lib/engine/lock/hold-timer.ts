@@ -14,8 +14,8 @@ export interface HoldStart {
 /**
  * Measures the wait for a lock and the time that it is held, and keeps track of `minHold` and `maxHold`.
  *
- * None of these count jumps of the clock, unlike the deadline of a lease. Each `now` that is passed in is a time of the
- * monotonic clock, from which the jumps are subtracted here.
+ * Unlike a lease's deadline, these times ignore clock jumps. Pass `Clock.now()` for each `now` parameter: this class
+ * subtracts the jumps itself.
  */
 export class HoldTimer {
   readonly #clock: Clock;
@@ -23,9 +23,9 @@ export class HoldTimer {
   readonly #heldAt: number;
   readonly #jumpedMsAtStart: number;
   #acquiredAt: number | undefined;
-  /** In `steadyNow()` time, or 0 without `minHold`. */
+  /** When `minHold` ends, by `steadyNow()`, or 0 if there is no `minHold`. */
   #minHoldEndsAt = 0;
-  /** In `steadyNow()` time. */
+  /** When `maxHold` ends, by `steadyNow()`. */
   #maxHoldEndsAt = Infinity;
   #maxHold = Infinity;
   #maxHoldTimer: Timer;
@@ -41,7 +41,7 @@ export class HoldTimer {
     return Math.round(this.#heldAt - this.#jumpedMsAtStart - this.#requestedAt);
   }
 
-  /** In milliseconds since 1970. */
+  /** When the lock was acquired, in ms since 1970. */
   get acquiredAt(): number {
     return (this.#acquiredAt ??= Math.floor(this.#clock.epoch() - (this.#clock.now() - this.#heldAt)));
   }
@@ -51,7 +51,7 @@ export class HoldTimer {
     return now - this.#heldAt - jumpedMsSinceStart;
   }
 
-  /** Starts a `minHold` from now. An earlier one that ends later stays in force. */
+  /** Starts a `minHold` period now. If an earlier period ends later, that end still applies. */
   startMinHold(minHold: number): void {
     this.#minHoldEndsAt = Math.max(this.#minHoldEndsAt, steadyNow(this.#clock) + minHold);
   }

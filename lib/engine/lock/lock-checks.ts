@@ -42,7 +42,7 @@ export function checkSharing(
   if (keys.length > 1) {
     throw sharingError(permits, 'pass a single key, because several keys cannot be shared with other callers');
   }
-  // Only the store of a quorum cannot share a lock.
+  // The quorum store is the only store without shared locks, so the message can name it.
   if (store.isShareable !== true) {
     throw sharingError(permits, 'leave it out, because a lock on a quorum has one holder at a time');
   }
@@ -51,7 +51,7 @@ export function checkSharing(
   }
 }
 
-/** Names the option as the caller wrote it. */
+/** Creates the error for the option that the caller passed: `shared` for a reader, otherwise `permits`. */
 function sharingError(permits: number, remedy: string): RedisLockOptionsError {
   const [option, value] = permits === READERS ? ['shared', 'true'] : ['permits', String(permits)];
   return new RedisLockOptionsError({ option, value, remedy });

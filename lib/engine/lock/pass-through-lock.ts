@@ -28,7 +28,7 @@ export function passThroughLock(context: EngineContext, key: string): LockHandle
   return new LockHandle(lock, OPTIONS);
 }
 
-/** A lease that exists in no store. */
+/** Creates a fake lease that never expires and sends no commands. */
 function endlessLease(clock: Clock, key: string): HeldLease {
   const value = 'stand-in';
   const ttl = DEFAULT_TTL_MS;

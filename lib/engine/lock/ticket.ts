@@ -25,7 +25,7 @@ export function ticketFor(value: string, minHoldMargin?: number): string {
   return minHoldMargin === undefined ? ticket : `${ticket}.${minHoldMargin}`;
 }
 
-/** Returns `undefined` if the text is not a ticket. */
+/** Parses a ticket string. Returns `undefined` if it is not a valid ticket. */
 export function readTicket(text: string): Ticket | undefined {
   if (!text.startsWith(VERSION_PREFIX) || text.length > MAX_TICKET_LENGTH) return undefined;
 
@@ -34,7 +34,7 @@ export function readTicket(text: string): Ticket | undefined {
   const minHoldMargin = margin === undefined ? undefined : Number(margin);
   if (value === '' || Number.isNaN(minHoldMargin)) return undefined;
 
-  // Decoding skips invalid characters, so only a text that encodes back to itself is accepted.
+  // Base64 decoding skips invalid characters. So only accept the ticket if encoding it again gives the same string.
   return ticketFor(value, minHoldMargin) === text ? { value, minHoldMargin } : undefined;
 }
 

@@ -1,10 +1,10 @@
 import type { EngineContext } from '../context/engine-context.interface.js';
 import { Stopwatch } from '../time/stopwatch.js';
 
-/** Caps the stopwatch's limit. With a longer one, it would sample too rarely to notice event-loop stalls. */
-const MAX_TIMED_MS = 5_000;
+/** The maximum limit for an attempt's stopwatch. A longer limit means samples too far apart to notice stalls. */
+const MAX_STOPWATCH_LIMIT_MS = 5_000;
 
-/** A stopwatch, and how many of its attempts have no reply yet. */
+/** A stopwatch that several attempts share, and how many of those attempts still await their reply. */
 export interface Timing {
   readonly stopwatch: Stopwatch;
   pending: number;
@@ -24,8 +24,8 @@ export class AttemptTimer {
 
   start(ms: number, sentAt: number): Timing {
     const { clock, store } = this.context;
-    // An instant store takes no time, so its attempts need no timer.
-    const limitMs = store.isInstant === true ? Infinity : Math.min(ms, MAX_TIMED_MS);
+    // An in-memory store replies at once, so its stopwatch gets no limit and sets no timer.
+    const limitMs = store.isInstant === true ? Infinity : Math.min(ms, MAX_STOPWATCH_LIMIT_MS);
 
     const last = this.#last;
     const isRunning = last !== undefined && last.pending > 0;
@@ -40,7 +40,7 @@ export class AttemptTimer {
     return this.#last;
   }
 
-  /** To be called once for each attempt, when its reply or failure is read. */
+  /** Call this once per attempt, when it gets its reply or fails. The last attempt stops the shared stopwatch. */
   stop(timing: Timing, now?: number): void {
     timing.pending -= 1;
     if (timing.pending === 0) timing.stopwatch.stop(now);

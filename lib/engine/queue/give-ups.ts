@@ -2,13 +2,13 @@ import type { EngineContext } from '../context/engine-context.interface.js';
 import { steadyNow } from '../time/clock.js';
 import type { WaitRequest } from './wait-request.js';
 
-/** A caller that gives up sooner did not mean to wait for a holder, as with `wait: 0` against a double click. */
+/** Shorter waits are not counted. Such callers expect to be refused, as when `wait: 0` blocks a double click. */
 const MIN_WAIT_MS = 1_000;
 
-/** Fewer callers may be one impatient user of a long import. */
+/** How many callers must give up before a key counts as stuck. Fewer could be one user retrying during a long task. */
 export const STUCK_CALLERS = 5;
 
-/** The default `ttl`. The lock of a process that has died is free by then, and needs no operator. */
+/** Only warn after callers have failed for this long. With the default `ttl`, a dead process's lock expires by then. */
 const WARN_AFTER_MS = 30_000;
 
 /** A key is forgotten this long after its last caller gave up. The log gets at most `MAX_WARNINGS` in this time. */
@@ -20,16 +20,16 @@ const MAX_KEYS = 1_000;
 /** The callers that have given up on a key since this process last acquired it. */
 interface Streak {
   callers: number;
-  /** When the first of them began to wait. */
+  /** When the first of these callers began to wait, by `steadyNow()`. */
   readonly since: number;
   isLogged: boolean;
 }
 
-/** Times are by `steadyNow()`. */
+/** The recent history of callers that gave up on one key. All times are by `steadyNow()`. */
 interface KeyRecord {
   /** When the last `STUCK_CALLERS` callers gave up, the latest first. */
   times: [number, ...number[]];
-  /** Whether the latest one may only have run into a limit that the app has built with `minHold`. */
+  /** True if the last caller may just have hit a rate limit that the app built with `minHold`, not a stuck lock. */
   mayBeLimit: boolean;
   streak: Streak | undefined;
 }
@@ -39,7 +39,7 @@ export interface RefusedKey extends Readonly<Pick<KeyRecord, 'mayBeLimit'>> {
   readonly key: string;
   /** How many milliseconds ago the last `STUCK_CALLERS` callers gave up, the latest first. */
   readonly agoMs: readonly number[];
-  /** For how many milliseconds no caller of this process has got the key, as far as it has tried. */
+  /** For how many ms this process's callers have been failing to get the key. 0 if one has acquired it since. */
   readonly refusedMs: number;
 }
 
@@ -56,13 +56,13 @@ export class GiveUps {
   constructor(private readonly context: Pick<EngineContext, 'clock' | 'log'>) {}
 
   /**
-   * The caller's `wait` has elapsed, or its signal has aborted, while the key was held.
+   * Records a caller whose `wait` ran out, or whose signal aborted, while the key was held.
    *
-   * @param isHeldLocally - whether this process holds the key. If not, it may be that only `minHold` keeps it.
+   * @param isHeldLocally - whether this process holds the key. If not, the key may be taken only because of `minHold`.
    */
   onGaveUp(request: WaitRequest, isHeldLocally: boolean): void {
     const now = steadyNow(this.context.clock);
-    if (!hasReallyWaited(request, now)) return;
+    if (!hintsAtStuckLock(request, now)) return;
 
     const { key, options, requestedAt } = request;
     const known = this.#records.get(key);
@@ -79,14 +79,14 @@ export class GiveUps {
   }
 
   onAcquired(key: string): void {
-    // Performance: in most processes, no caller has ever given up.
+    // Performance: skip the lookup, because in most processes no caller has ever given up.
     if (this.#records.size === 0) return;
 
     const record = this.#records.get(key);
     if (record !== undefined) record.streak = undefined;
   }
 
-  /** The key on which a caller gave up last comes first. */
+  /** Returns the keys on which callers have recently given up, most recent first. */
   recent(): RefusedKey[] {
     const now = steadyNow(this.context.clock);
 
@@ -105,8 +105,8 @@ export class GiveUps {
   }
 
   /**
-   * Keeps the half of the keys with the longest streaks, and among equals those that came first. If the oldest keys
-   * were dropped instead, thousands of stuck keys would push each other out before any had enough callers.
+   * Shrinks the records to half of `MAX_KEYS`, keeping the keys with the longest streaks (on a tie, the older key).
+   * Dropping the oldest instead would let thousands of stuck keys evict each other before any had enough callers.
    */
   #makeRoom(now: number): void {
     const callersOf = ({ streak }: KeyRecord): number => streak?.callers ?? 0;
@@ -129,8 +129,8 @@ export class GiveUps {
   }
 }
 
-/** A caller without a time limit, such as the standby of a leader, does not give up: it is stopped. */
-function hasReallyWaited({ options, requestedAt, triesOnce }: WaitRequest, now: number): boolean {
+/** True if giving up hints at a stuck lock. A caller without a time limit, such as a standby leader, never counts. */
+function hintsAtStuckLock({ options, requestedAt, triesOnce }: WaitRequest, now: number): boolean {
   if (triesOnce === true || options.expectsRefusal === true || options.wait === Infinity) return false;
   return Math.min(options.wait, Math.round(now - requestedAt)) >= MIN_WAIT_MS;
 }

@@ -1,5 +1,5 @@
 /*
- * Keeps the acquisitions of messages in the order in which those messages arrived.
+ * Makes message handlers acquire their locks in the order in which the messages arrived.
  *
  * One read from a socket may bring several messages. Each reaches its lock after a number of microtasks that depends
  * on its handler, so a later one can get there first. Messages that arrive before the microtasks have run out form a
@@ -25,14 +25,14 @@ class Burst {
     this.#endWhenSettled();
   }
 
-  /** Returns the position of a new message, from 0. */
+  /** Adds a message to the burst, and returns its position, starting at 0. */
   add(): number {
     return this.#size++;
   }
 
   holdBack(acquisition: HeldBack): void {
     this.#heldBack.push(acquisition);
-    endBurstWithoutTick();
+    scheduleFallbackEnd();
   }
 
   /**
@@ -55,23 +55,23 @@ class Burst {
 }
 
 let latestBurst: Burst | undefined;
-let isEndScheduled = false;
+let isFallbackScheduled = false;
 
 /**
  * Schedules a fallback that ends the burst slightly later. It is needed if fake timers were installed before this
  * package was loaded, because the `nextTick()` callback then never runs.
  */
-function endBurstWithoutTick(): void {
-  if (isEndScheduled) return;
+function scheduleFallbackEnd(): void {
+  if (isFallbackScheduled) return;
 
-  isEndScheduled = true;
+  isFallbackScheduled = true;
   afterPromises(() => {
-    isEndScheduled = false;
+    isFallbackScheduled = false;
     latestBurst?.end();
   });
 }
 
-/** A message's position among those that arrive with it. Create it when the message arrives. */
+/** A message's position among the messages that arrived in the same burst. Create it when the message arrives. */
 export class Arrival implements ScopeMarker {
   readonly lock = undefined;
   scope: Scope | undefined;
@@ -89,12 +89,12 @@ export class Arrival implements ScopeMarker {
     return this.#burst.isOver;
   }
 
-  /** Whether an earlier message may still be on its way to a lock. */
+  /** True if an earlier message of the same burst may not have requested its lock yet. */
   get isBehindOthers(): boolean {
     return this.#position > 0 && !this.isOver;
   }
 
-  /** Runs code of the message. Performance: an async context slows down all promises, so a lone message gets none. */
+  /** Runs the message's handler. Performance: async contexts slow promises, so a burst's first message gets none. */
   run<T>(body: () => T): T {
     return this.isBehindOthers ? runWithMarker(this, body) : body();
   }
@@ -117,7 +117,7 @@ export class Arrival implements ScopeMarker {
   }
 }
 
-/** The arrival of the running code, if its acquisitions have to be held back. */
+/** Returns the `Arrival` of the message being handled, if its locks must wait for earlier messages of its burst. */
 export function arrivalBehindOthers(): Arrival | undefined {
   return findMarker(isBehindOthers);
 }

@@ -2,18 +2,18 @@ import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import type { LockHandle } from '../lock/lock-handle.js';
 
-/** Data that other layers attach to a call. */
+/** Data that other layers attach to a call's async context, such as the client request that it serves. */
 export interface ScopeMarker {
-  /** The call is over, and the marker no longer counts. */
+  /** True once the call has ended. The marker then no longer applies. */
   readonly isOver: boolean;
   /** The lock of the call, once it has one. */
   readonly lock: Lock | undefined;
-  /** Set by `runWithMarker()`, for `runAgain()`. */
+  /** The scope that `runWithMarker()` created for this marker. `runAgain()` re-enters it. */
   scope: Scope | undefined;
   /**
-   * Called before nested code acquires a key of `lock`. The call may release `lock` for that code.
+   * Called before nested code acquires one of the keys of `lock`. The call may release `lock` to let that code in.
    *
-   * @param willWait - whether that code waits if `lock` stays held, instead of sharing it or failing.
+   * @param willWait - true if the nested code would wait for `lock`, instead of sharing it or failing.
    */
   onReentry?(willWait: boolean): void;
 }
@@ -23,7 +23,7 @@ export interface Scope {
   readonly lock: LockHandle | undefined;
   readonly marker: ScopeMarker | undefined;
   readonly outer: Scope | undefined;
-  /** A level that was entered later has a greater number. */
+  /** Orders the scopes by creation: a newer scope has a greater number. */
   readonly serial: number;
 }
 
@@ -41,8 +41,8 @@ export function runHolding<T>(lock: Lock, body: (lock: Lock) => T): T {
 }
 
 /**
- * As `runHolding()`. If `body` returns a lazy object, such as a query that starts when it is awaited, it is awaited in
- * that context too.
+ * Like `runHolding()`. If `body` returns a lazy object, such as a query that starts when it is awaited, it is awaited
+ * in that context too.
  */
 export function awaitHolding<T>(lock: Lock, body: (lock: Lock) => T | PromiseLike<T>): T | PromiseLike<T> {
   return scopes.run(scopeOf(lock), callEagerly<T>, lock, body);
@@ -57,13 +57,13 @@ function scopeOf(lock: Lock): Scope {
   return { lock: lock as LockHandle, marker: undefined, outer: enclosingScope(), serial: ++lastSerial };
 }
 
-/** Performance: a native promise is never lazy, and awaiting it once more would cost a tenth of a hand-over. */
+/** True if `result` may be a lazy thenable. Performance: re-awaiting a native promise would slow hand-overs by 10 %. */
 function mayBeLazy(result: unknown): boolean {
   const isObject = (typeof result === 'object' && result !== null) || typeof result === 'function';
   return isObject && result.constructor !== Promise;
 }
 
-/** Runs `body` in an async context with `marker`, which also holds the lock of the marker as soon as there is one. */
+/** Runs `body` in an async context that carries `marker`. Once `marker.lock` is set, the context holds that lock. */
 export function runWithMarker<T>(marker: ScopeMarker, body: () => T): T {
   marker.scope = { lock: undefined, marker, outer: enclosingScope(), serial: ++lastSerial };
   return scopes.run(marker.scope, body);
@@ -73,8 +73,8 @@ export function runWithMarker<T>(marker: ScopeMarker, body: () => T): T {
  * Runs `body` in the scope where `marker` was set, although the running code may have the async context of another
  * call. Other async storages keep their values.
  *
- * The code between the marker and this point may have taken locks of its own, which `body` has to see. So the levels
- * that are newer than the marker are kept, except those whose own marker `isStale`.
+ * The code between the marker and this point may have taken locks of its own, which `body` has to see. So scopes that
+ * are newer than the marker are kept, unless `isStale` returns true for their own marker.
  */
 export function runAgain<T>({ scope }: ScopeMarker, isStale: (marker: ScopeMarker) => boolean, body: () => T): T {
   const moveOntoMarker = (level: Scope | undefined): Scope | undefined => {
@@ -90,13 +90,13 @@ export function currentScope(): Scope | undefined {
   return scopes.getStore();
 }
 
-/** Runs `body` in exactly this scope. In `undefined`, it holds no lock. */
+/** Runs `body` in `scope` instead of the current scope. With `undefined`, `body` holds no locks. */
 export function runInScope<T>(scope: Scope | undefined, body: () => T): T {
   return scopes.run(scope, body);
 }
 
 /**
- * Like `callback`, but runs in the present context of all async storages, also those of the app.
+ * Binds `callback` to the current async context, including the app's own `AsyncLocalStorage` instances.
  *
  * Performance: `AsyncResource.bind()` does the same, but defines properties on each function that it returns.
  */
@@ -106,8 +106,8 @@ export function bindToContext<T>(callback: (value: T) => void): (value: T) => vo
 }
 
 /**
- * The innermost scope that has not ended. Work that restarts itself would otherwise keep all of its earlier scopes in
- * memory.
+ * Returns the innermost scope that has not ended, as the parent for a new scope. If ended scopes were linked too, work
+ * that keeps restarting itself would keep all its earlier scopes in memory.
  */
 function enclosingScope(): Scope | undefined {
   let scope = scopes.getStore();
@@ -120,7 +120,7 @@ function hasEnded(scope: Scope): boolean {
   return holdsNoLock && (scope.marker?.isOver ?? true);
 }
 
-/** The innermost marker of this async context that `matches`. */
+/** Returns the innermost marker in the current async context for which `matches` is true. */
 export function findMarker<T extends ScopeMarker>(matches: (marker: ScopeMarker) => marker is T): T | undefined {
   for (let scope = scopes.getStore(); scope !== undefined; scope = scope.outer) {
     if (scope.marker !== undefined && matches(scope.marker)) return scope.marker;
@@ -128,7 +128,7 @@ export function findMarker<T extends ScopeMarker>(matches: (marker: ScopeMarker)
   return undefined;
 }
 
-/** Notifies the running call whose lock this is, if there is one. */
+/** Tells the enclosing call that owns `lock`, if there is one, that nested code wants to acquire the same key. */
 export function notifyOfReentry(lock: Lock, willWait: boolean): void {
   findMarker((marker): marker is ScopeMarker => marker.lock === lock && !marker.isOver)?.onReentry?.(willWait);
 }

@@ -1,12 +1,12 @@
 import type { Lock } from '../../interfaces/lock.interface.js';
 import { findMarker, runWithMarker, type ScopeMarker, type Scope } from './async-scope.js';
 
-/** Whenever a request has collected this many more locks, it forgets those that it no longer holds. */
+/** Each time a request's lock list grows to a multiple of this, the locks that are no longer held are removed. */
 const PRUNE_EVERY = 64;
 
 /**
- * Marks the code that runs while a client waits for its response. A shutdown treats the waiters of such code
- * differently, depending on whether the request holds a lock.
+ * Marks the async context of a request whose client is waiting for the response. During a shutdown, such a request may
+ * only wait briefly for a lock, unless it already holds another one.
  */
 export class RequestMarker implements ScopeMarker {
   isOver = false;
@@ -14,15 +14,14 @@ export class RequestMarker implements ScopeMarker {
   scope: Scope | undefined;
   #locks: Lock[] = [];
 
-  /** Whether the request holds a lock, of any module, also if it was taken with `acquire()`. */
+  /** True if the request holds any lock, including locks from other modules and locks taken with `acquire()`. */
   get isHolder(): boolean {
     return this.#locks.some(({ isHeld }) => isHeld);
   }
 
-  /** Records a lock of the request. */
   add(lock: Lock): void {
     const last = this.#locks.length - 1;
-    // Most requests hold one lock at a time, so the new one can take the entry of the last.
+    // Most requests hold one lock at a time. If the previous lock is no longer held, reuse its slot.
     if (this.#locks[last]?.isHeld === false) {
       this.#locks[last] = lock;
       return;
@@ -32,7 +31,7 @@ export class RequestMarker implements ScopeMarker {
     if (this.#locks.length % PRUNE_EVERY === 0) this.#locks = this.#locks.filter(({ isHeld }) => isHeld);
   }
 
-  /** The client has its response. Background work may keep this marker in memory, so it lets go of the locks. */
+  /** Call this once the response is sent. Clears the lock list, because background work may keep this marker alive. */
   end(): void {
     this.isOver = true;
     this.#locks = [];
@@ -46,7 +45,7 @@ export function runForRequest<T>(body: () => T, onEnd?: (end: () => void) => unk
   return runWithMarker(marker, body);
 }
 
-/** The request for which the code runs. */
+/** Returns the unfinished client request that the running code serves, if any. */
 export function currentRequest(): RequestMarker | undefined {
   return findMarker(isOpenRequest);
 }

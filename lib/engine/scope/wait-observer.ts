@@ -1,6 +1,6 @@
 import { findMarker, type Scope, type ScopeMarker } from './async-scope.js';
 
-/** Marks code that has something to do while it waits for any lock, such as sending heartbeats. */
+/** Marks an async context that is notified while its code waits for a lock, for example to send heartbeats. */
 export abstract class WaitObserver implements ScopeMarker {
   abstract readonly isOver: boolean;
   readonly lock = undefined;

@@ -7,16 +7,16 @@ import type { LockStore } from './lock-store.interface.js';
 const FIRST_RETRY_MS = 50;
 const MAX_RETRY_MS = 1_000;
 
-/** A client may hold a command back beyond the end of its lease, so retries go on for this many times the `ttl`. */
+/** Removals are retried for this many times the `ttl`, because a Redis client may delay a command beyond its lease. */
 const GIVE_UP_FACTOR = 2;
 
-/** The delays before a value that is in doubt is removed a second and a third time. */
+/** The delays before a value is removed a second and third time, in case an unanswered command writes it late. */
 const IN_DOUBT_DELAYS_MS = [1_000, 4_000];
 
 /** Bounds the memory during an outage. Values beyond this number stay in Redis until they expire. */
 const MAX_REMOVALS = 10_000;
 
-/** Something that this process may have left in Redis, and that no caller wants. */
+/** A value or queue entry that this process may have left in Redis, and that has to be removed. */
 export interface CleanupTask {
   readonly key: string;
   /** The value that may be in the key. */
@@ -25,7 +25,7 @@ export interface CleanupTask {
   readonly ttl: number;
   /** Until when the key stays taken, in `steadyNow()` time. By default it is freed at once. */
   readonly keepUntil?: number;
-  /** Set if the value has replaced that of a ticket. The key then gets the ticket's value back, and stays taken. */
+  /** Set if `value` replaced a ticket's value. The cleaner then writes the ticket back, and the key stays taken. */
   readonly ticketToRestore?: TicketToRestore | undefined;
   /** Whether the process may have an entry in the key's queue. Default: `false`. */
   readonly isQueued?: boolean;
@@ -49,7 +49,7 @@ export class Cleaner {
   /** The removals that are in flight, or waiting for a retry. */
   readonly removals = new WaitGroup();
   readonly #inDoubt = new Set<string>();
-  /** Each function ends one delay early. */
+  /** One function for each retry delay in progress. `stop()` calls them to end those delays early. */
   readonly #sleepers = new Set<() => void>();
   #isStopped = false;
 
@@ -103,7 +103,7 @@ export class Cleaner {
           return this.#removeWithRetries({ ...task, ticketToRestore: undefined });
         }
         if (!transient || this.store.repeatsReleases) return;
-        // A quarantined server only rejects a removal if the key is free.
+        // A quarantined quorum server only rejects a removal if the key is free, so there is nothing left to remove.
         if (quarantine !== undefined) return;
         if (steadyNow(this.clock) >= giveUpAt) return;
       }

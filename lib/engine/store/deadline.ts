@@ -2,7 +2,7 @@ import type { Clock } from '../time/clock.js';
 import { Stopwatch, withStall } from '../time/stopwatch.js';
 import { backendError, StoreFailure } from './store-failure.js';
 
-/** Settles like `work`, or rejects with an unknown outcome after `ms` milliseconds on a `Stopwatch`. */
+/** Settles like `work`, or rejects with a timeout `StoreFailure` after `ms`, not counting event-loop stalls. */
 export function withTimeout<T>(clock: Clock, ms: number, work: Promise<T>): Promise<T> {
   return new Promise<T>((resolve, reject) => {
     const onLimit = (): void =>
@@ -20,7 +20,7 @@ export function timeoutFailure(message: string): StoreFailure {
   return new StoreFailure(message, { transient: true, applied: 'unknown' });
 }
 
-/** A store that throws anything but a `StoreFailure` breaks its contract. The outcome then counts as unknown. */
+/** Converts any error to a `StoreFailure`. Stores must not throw other errors, so their outcome counts as unknown. */
 export function asStoreFailure(error: unknown): StoreFailure {
   if (error instanceof StoreFailure) return error;
 
@@ -28,7 +28,7 @@ export function asStoreFailure(error: unknown): StoreFailure {
   return new StoreFailure(message, { transient: false, applied: 'unknown', cause: error });
 }
 
-/** Turns a failure of the store into a `LockBackendError` that says "Could not" and the `action`. */
+/** Awaits `reply`, and turns a store failure into a `LockBackendError` with the message "Could not <action>". */
 export async function withBackendError<T>(reply: Promise<T>, action: string, key?: string): Promise<T> {
   try {
     return await reply;

@@ -1,6 +1,6 @@
 /*
- * A forgettable lock protects no work, so a store may lose it before it expires. The pause of a job is such a lock.
- * A quorum does not lengthen its quarantine for it.
+ * A forgettable lock protects no work, so a store may lose it before it expires. Pausing a job uses such a lock. Its
+ * `ttl` does not lengthen the quarantine of a quorum server that has lost its data.
  *
  * The value says whether a lock is forgettable, because each command for the lock carries the value, even a retry long
  * after the release. The mark is a leading zero in the counter of the owner token, as in `host:1:abc#07`. No other
@@ -9,7 +9,7 @@
 
 export const FORGETTABLE_MARK = '0';
 
-/** The first `#` of a value is that of its owner token, and metadata comes later. */
+/** True if the value has the mark. Its first `#` is always in the owner token, because any metadata comes later. */
 export function isForgettable(value: string): boolean {
   const separator = value.indexOf('#');
   return separator >= 0 && value.startsWith(FORGETTABLE_MARK, separator + 1);

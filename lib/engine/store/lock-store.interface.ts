@@ -25,23 +25,23 @@ export * from './store-messages.interface.js';
  */
 
 /**
- * A `keepFor` so short that the key is simply left to expire. No waiting process is woken, so programs that do not
- * queue get a chance.
+ * Pass this as `keepFor` to `release()` to let the key expire without waking any queued process. That gives programs
+ * that do not use the queue a chance to get the key.
  */
 export const SILENT_RELEASE_MS = 1;
 
-/** As the `lookaheadMs` of `renewQuantum()`: the lease is renewed even if other processes wait. */
+/** Pass this as `lookaheadMs` to `renewQuantum()` to renew the lease even if other processes are waiting. */
 export const IGNORE_WAITERS = -1;
 
 /** Receives the wake-ups of this process. No method may throw. */
 export interface WakeListener {
   /** The key may be free for this process, which should send an attempt. */
   onWake(key: string): void;
-  /** Like `onWake()`, but the key has got the value that this process offered. Only stores that make grants call it. */
+  /** Like `onWake()`, but the store has already put this process's offered value into the key. Not all stores do so. */
   onGranted?(key: string): void;
-  /** The holders with this value were force-released. At least their own processes get this call. */
+  /** The key was force-released while it held `value`. At least the processes of its holders get this call. */
   onForceReleased?(key: string, value: string): void;
-  /** Wake-ups arrive from now on. Earlier ones are lost. */
+  /** The subscription is open, so wake-ups arrive from now on. Wake-ups sent before this are lost. */
   onOpen(): void;
   /** No wake-ups arrive until the next `onOpen()`. With a `refusal`, the server forbids subscriptions for now. */
   onClosed(refusal?: Error): void;
@@ -57,7 +57,7 @@ export interface WakeListener {
  * synchronous. Neither throws.
  */
 export interface ExitBatch {
-  /** Writes the commands that were collected. */
+  /** Writes the collected commands to the server's socket. */
   write(): void;
   /** Blocks until the server has executed the commands, but no longer than the command timeout after `write()`. */
   waitUntilExecuted(): void;
@@ -92,7 +92,7 @@ export interface LockStore {
    */
   readonly isInstant?: boolean;
 
-  /** Whether the store repeats a release that failed. */
+  /** True if the store retries failed releases itself, so the engine does not have to. */
   readonly repeatsReleases?: boolean;
 
   /** The records of jobs, on the same servers and connections as the locks. */
@@ -111,8 +111,8 @@ export interface LockStore {
   reserve?(keys: readonly string[], value: string): Promise<string | null> | undefined;
 
   /**
-   * As `acquire()`, for a process that waits. It also gets a key that is reserved for it. If the key is taken, the
-   * process joins the queue.
+   * Like `acquire()`, but joins the key's queue if the key is taken. Also succeeds if the key is reserved for this
+   * process.
    */
   acquireOrQueue(request: QueueingRequest): Promise<AcquireOutcome>;
 
@@ -138,8 +138,8 @@ export interface LockStore {
   onReconnect?(listener: () => void): void;
 
   /**
-   * Lets the lease last `ttl` milliseconds from now if the key holds `value`. The lease only gets shorter with
-   * `shortens`. Never creates a key.
+   * Makes the lease last `ttl` ms from now, if the key holds `value`. A longer lease is only shortened if `shortens` is
+   * true. Never creates a key.
    */
   renew(key: string, value: string, ttl: number, shortens?: boolean): Promise<RenewOutcome>;
 
@@ -159,18 +159,18 @@ export interface LockStore {
    */
   release(key: string, value: string, keepFor: number, heldFor?: number): Promise<ReleaseOutcome>;
 
-  /** Reads the key. */
+  /** Reads the lock on `key`. Resolves with `null` if the key is free. */
   inspect(key: string): Promise<StoredLock | null>;
 
   /**
-   * Rejects if a quarantine keeps the store from granting locks, which a read does not show. Changes no lock. Only a
-   * quorum and its servers have quarantines.
+   * Rejects if quorum servers cannot grant locks because they are in quarantine after losing their data. A plain read
+   * would not reveal that. Changes no lock. Only a quorum and its servers implement this.
    */
   checkQuarantine?(): Promise<void>;
 
   /**
-   * Rejects if the store has seen that locks fail, and they still do: a server refuses them, or cannot be reached. It
-   * only sends a command to a server that has refused. A quorum only rejects if no majority is left.
+   * Rejects if a server was found to refuse locks or to be unreachable, and still is. Only sends a command to a server
+   * that has refused. A quorum only rejects if the working servers are not a majority.
    */
   checkGrants?(): Promise<void>;
 
@@ -193,8 +193,8 @@ export interface LockStore {
   open(): void;
 
   /**
-   * Collects the backlog and all further commands, because the process exits. Returns one batch for each server that is
-   * connected. A store without this method keeps nothing beyond its process.
+   * Called when the process exits. Collects the unsent commands and all later ones into one batch per connected server.
+   * A store whose data dies with the process does not need this method.
    */
   beginExit?(): readonly ExitBatch[];
 

@@ -14,7 +14,7 @@ export function permitsPrefixFor(permits: number): string {
   return `.${permits === READERS ? 0 : permits}.`;
 }
 
-/** The prefix of this value, or '' if its holder is exclusive. */
+/** Returns the value's permits prefix, such as `.3.`, or `''` for an exclusive holder. */
 export function permitsPrefixOf(value: string): string {
   if (!value.startsWith('.')) return '';
 

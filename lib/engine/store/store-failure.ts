@@ -11,22 +11,22 @@ export interface StoreFailureInit {
    * identifies it as a member, and is then `'waiting'` for the leases that it may have forgotten to end.
    */
   readonly quarantine?: 'waiting' | 'no id' | undefined;
-  /** For how many more milliseconds one server is `'waiting'`. */
+  /** How many more ms the server's quarantine lasts, if `quarantine` is `'waiting'`. */
   readonly quarantineLeftMs?: number | undefined;
   /**
-   * Until when the failure is certain, by `steadyNow()`: a process that was never blocked would get it until then too.
-   * If that time is still ahead, the store reports an earlier end through `onReconnect()`. Default: `-Infinity`.
+   * Until when the store is known to fail, by `steadyNow()`, whether or not this process stalls. If that time is in the
+   * future and the store recovers earlier, it calls its `onReconnect()` listeners. Default: `-Infinity`.
    */
   readonly certainUntil?: number | undefined;
   /**
-   * Set if Redis may be back unnoticed before `certainUntil`: for how long it has been seen failing, in milliseconds.
+   * How long Redis has actually been seen failing, in ms. Only set if it might recover unnoticed before `certainUntil`.
    * Default: `Infinity`.
    */
   readonly outageMs?: number | undefined;
   readonly cause?: unknown;
 }
 
-/** The store did not work. The engine turns this into a `LockBackendError`. */
+/** A failed store command. The engine turns this into a `LockBackendError` for the caller. */
 export class StoreFailure extends Error {
   readonly transient: boolean;
   readonly applied: 'no' | 'unknown';
@@ -60,7 +60,7 @@ export function isDueToStall(error: unknown): boolean {
   return error instanceof LockBackendError && error.cause instanceof BlockFailure;
 }
 
-/** The error for a caller. Its message is the `summary`, followed by that of the failure. */
+/** Creates the error that a caller gets for a store failure. Its message is `summary`, then the failure's message. */
 export function backendError(summary: string, failure: StoreFailure, key?: string): LockBackendError {
   return new LockBackendError(`${summary}: ${quoted(failure)}.`, { key, cause: failure.cause ?? failure });
 }

@@ -7,7 +7,7 @@ export interface AcquireRequest {
   readonly ttl: number;
   /** How many fencing tokens to reserve: one for each caller that may hold the lease. */
   readonly tokens: number;
-  /** Every new token is at least this, which is about the time in microseconds. */
+  /** A lower bound for the new fencing tokens. Tokens are roughly the time in microseconds. */
   readonly minToken?: number;
   /**
    * Whether the attempt may wait for the end of the event loop's turn, to share its write with those of other requests.
@@ -17,7 +17,7 @@ export interface AcquireRequest {
   readonly mayLinger?: boolean;
 }
 
-/** The value that Redis may put into the key for a process that waits, with a lease of `GRANT_MS`. */
+/** A value that a waiting process leaves in the queue. Redis may grant it the freed key, with a lease of `GRANT_MS`. */
 export interface Offer {
   readonly value: string;
   readonly tokens: number;
@@ -25,15 +25,15 @@ export interface Offer {
   readonly attempt: number;
 }
 
-/** One attempt of a process that waits. */
+/** An attempt to acquire a key that joins the key's queue if the key is taken. */
 export interface QueueingRequest extends AcquireRequest {
-  /** Stores that cannot grant keys ignore it. */
+  /** Lets the store pass the key straight to this process on a release. Stores without that ability ignore it. */
   readonly offer?: Offer | undefined;
   /** Milliseconds until the process polls again; `undefined` if it can be woken. */
   readonly nextPollInMs: number | undefined;
 }
 
-/** A request to keep the key for another quantum. */
+/** A request to keep the key for another quantum, in which the process passes it between its own callers. */
 export interface RenewQuantumRequest {
   readonly key: string;
   readonly value: string;
@@ -45,7 +45,7 @@ export interface RenewQuantumRequest {
    * `IGNORE_WAITERS`, this process keeps the key even if others wait.
    */
   readonly lookaheadMs: number;
-  /** Every new token is at least this. */
+  /** A lower bound for the new fencing tokens. */
   readonly minToken?: number;
 }
 
@@ -62,15 +62,15 @@ export interface TakenOutcome extends MaybeResent {
   readonly holderWakesQueue: boolean;
   /** Only from one server of a quorum: the value that the key holds. */
   readonly holder?: string;
-  /** Only from a quorum: some servers granted the key. Other processes may have failed in the same way. */
+  /** Only from a quorum: the attempt won some servers, but no majority. Other processes may have won the rest. */
   readonly isSplit?: boolean;
   /** Only from a quorum: no value was found on a majority of the servers, so perhaps nobody holds the key. */
   readonly tie?: Tie | undefined;
 }
 
-/** What an attempt has learned about a key that no value was seen to hold on a majority. */
+/** The details of a quorum attempt that found no value on a majority of the servers. */
 export interface Tie {
-  /** The values that have a majority if the servers that did not reply store them too. */
+  /** The values that may belong to a holder: they would have a majority if the unresponsive servers store them too. */
   readonly suspects: readonly string[];
   /** Whether this process should retry first. Processes that got the same replies agree on one favourite. */
   readonly isFavourite: boolean;
@@ -87,11 +87,11 @@ export interface AcquiredOutcome extends MaybeResent {
 
 export type AcquireOutcome = AcquiredOutcome | TakenOutcome;
 
-/** What becomes of the lease when its value is replaced, in milliseconds. */
+/** How `replace()` changes the key's expiry. Times are in ms. */
 export type LeaseChange =
   /** The lease lasts at least this long from now. */
   | { readonly minTtl: number }
-  /** The lease lasts at most this long from now, which is above 0. This undoes an earlier replacement. */
+  /** The lease lasts at most this long from now. Must be above 0. Used to undo an earlier `replace()`. */
   | { readonly maxTtl: number };
 
 export type ReplaceOutcome =
@@ -106,13 +106,13 @@ export type ReplaceOutcome =
 
 export type RenewQuantumOutcome =
   | { readonly status: 'kept'; readonly fencingToken: number }
-  /** Another process waits. Nothing has changed. */
+  /** Another process waits for the key, so the lease was not renewed and no tokens were issued. */
   | { readonly status: 'wanted' }
   | { readonly status: 'expired' }
   | { readonly status: 'stolen' };
 
 /**
- * Three outcomes mean that the lease was renewed. Two of them add a warning:
+ * `renewed`, `resent` and `longer` all mean that the lease was renewed. The last two add a warning:
  *
  * - After `resent`, a second copy of the command may still be executed.
  * - After `longer`, the lease outlasts the `ttl` by about a second or more. Either a longer renewal was executed
@@ -124,20 +124,20 @@ export type RenewOutcome = 'renewed' | 'resent' | 'longer' | 'expired' | 'stolen
 export interface IdentifyRequest {
   /** The ID for a server that has none yet. */
   readonly nodeId?: string;
-  /** For how many milliseconds a server grants nothing if it takes this ID, and at least if it is in quarantine. */
+  /** How long the server grants no locks if it adopts `nodeId`, in ms. Also the minimum for a running quarantine. */
   readonly quarantineMs?: number;
   /** The longest lease that this process uses, or that another server has noted, in milliseconds. */
   readonly longestTtl: number;
 }
 
-/** What a server of a quorum knows about itself. */
+/** A quorum server's reply to an `IdentifyRequest`. */
 export interface QuorumMember {
   readonly nodeId: string;
   /** The longest lease that any process has announced, in milliseconds. */
   readonly longestTtl: number;
 }
 
-/** What a key holds. */
+/** A lock as the store reads it from a key. */
 export interface StoredLock {
   readonly value: string;
   /** Milliseconds until the key expires, `Infinity` without an expiry. */
@@ -146,6 +146,6 @@ export interface StoredLock {
   readonly processes: number;
   /** The last fencing token of the key, in microseconds since 1970; `undefined` if the store has forgotten it. */
   readonly lastToken: number | undefined;
-  /** Whether its only holder has released it, and the key stays taken. */
+  /** True if the only holder has released the lock, but the key stays taken, as with `minHold`. */
   readonly isReleased?: boolean | undefined;
 }

@@ -8,32 +8,32 @@ export type Timer = unknown;
 export interface Clock {
   /** Monotonic, and includes the time for which the machine was suspended. Only differences have a meaning. */
   now(): number;
-  /** The part of `now()` that may not have passed: the machine was suspended, or its wall clock was set forward. */
+  /** How much of `now()` comes from clock jumps: the machine was suspended, or its wall clock was set forward. */
   readonly jumpedMs: number;
-  /** Milliseconds since 1970. May jump. */
+  /** The wall-clock time, in ms since 1970. It may jump forward or back. */
   epoch(): number;
   /**
    * `'process'` keeps the process alive until the timer fires, `'background'` does not. A `'steady'` timer does not
    * fire sooner when `now()` jumps.
    */
   setTimer(delay: number, callback: () => void, keepAlive: 'process' | 'background', pace?: 'steady'): Timer;
-  /** As `setTimer()`, for a time of `now()`. */
+  /** Like `setTimer()`, but fires when `now()` reaches `at`. */
   setTimerAt(at: number, callback: () => void, keepAlive: 'process' | 'background', pace?: 'steady'): Timer;
   clearTimer(timer: Timer): void;
   /** Calls back after the event loop has read the data that has arrived by now. */
   afterReads(callback: () => void): void;
-  /** From now on, the clock keeps no native timer beyond its last timer. Timers still work. */
+  /** From now on, clears the native timer as soon as no timer is pending. New timers still work. */
   close?(): void;
   /** How many times a `Stopwatch` samples this clock within its limit. Default: enough to notice event-loop stalls. */
   readonly looksPerLimit?: number;
 }
 
 /**
- * The time without jumps. Leases count jumps, because they may have ended in Redis while the machine slept. `wait`,
- * `minHold` and `maxHold` do not, so setting the clock forward does not cut them short.
+ * Returns `now()` without clock jumps. Leases use `now()`, because they may expire in Redis while the machine is
+ * suspended. `wait`, `minHold` and `maxHold` use this time, so setting the clock forward does not cut them short.
  */
 export function steadyNow(clock: Clock): number {
-  // Reading the time may detect a jump, so it comes first.
+  // Call `now()` first, because it may detect a jump and update `jumpedMs`.
   const now = clock.now();
   return now - clock.jumpedMs;
 }

@@ -4,7 +4,7 @@ const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000, w: 60
 
 const WITH_UNIT = /^(\d+(?:\.\d*)?|\.\d+) *(ms|[smhdw])$/iu;
 
-/** Other programs read a capital M as months. */
+/** A duration such as `'5M'` is rejected as ambiguous, because other programs read a capital M as months. */
 const MINUTES_OR_MONTHS = /^[\d. ]+M$/u;
 
 /**
@@ -13,7 +13,7 @@ const MINUTES_OR_MONTHS = /^[\d. ]+M$/u;
  */
 export function parseDuration(text: string): number | undefined {
   const bare = trimAndUnquote(text);
-  // A number without a unit has no fraction: '15.000' means fifteen thousand in many countries.
+  // Without a unit, only accept digits. '15.000' is ambiguous: it means fifteen thousand in many countries.
   if (/^\d+$/u.test(bare)) return Number(bare);
   if (MINUTES_OR_MONTHS.test(bare)) return undefined;
 
@@ -21,11 +21,11 @@ export function parseDuration(text: string): number | undefined {
   if (unit === undefined) return undefined;
 
   const ms = Number(amount) * UNIT_MS[unit.toLowerCase() as keyof typeof UNIT_MS];
-  // In floating point, 1.1 * 3_600_000 is not an integer.
+  // Round away floating-point errors. For example, 1.1 * 3_600_000 is not exactly an integer.
   return Number.isInteger(ms) ? ms : Number(ms.toPrecision(15));
 }
 
-/** What an error adds to its remedy when `text` was rejected as a duration. */
+/** Returns a hint for the error message when `text` is not a valid duration. */
 export function durationHint(text: string, longest = '24 days'): string {
   if (MINUTES_OR_MONTHS.test(trimAndUnquote(text))) return "M could mean minutes or months, so write 'm' for minutes";
   return `a duration such as '500ms', '30s', '1.5m', '6h', '2d' or '1w' works too, up to ${longest}`;

@@ -2,10 +2,10 @@
  * The package's only use of `setTimeout()`. The tests of an app replace that function in three ways:
  *
  * - Fake timers call back when the test advances them. The package follows them, so that a test can let a lease expire.
- * - A wrapper sets a timer of Node with a shorter delay. The package follows it too, so that a `wait` or a `maxHold`
+ * - A wrapper sets a real timer with a shorter delay. The package follows it too, so that a `wait` or a `maxHold`
  *   shrinks with the app's own delays.
- * - A stub calls back before it returns, or what it returns is not a timer. Under it, a lease would renew in an endless
- *   loop. So a timer of Node stands in, which shortens a long delay but lets the event loop turn.
+ * - A stub calls back synchronously, or returns something that is not a timer. A lease would then renew in an endless
+ *   loop. So the package uses a real timer instead, which caps long delays but lets the event loop turn.
  */
 import * as imported from 'node:timers';
 import { promisify } from 'node:util';
@@ -16,14 +16,14 @@ export interface NativeTimer {
   unref(): unknown;
 }
 
-/** The longest delay under a stub. Jest and Vitest give a test 5 s. */
+/** The longest delay while a test has stubbed `setTimeout()`. Jest and Vitest time a test out after 5 s. */
 const MAX_STUBBED_DELAY_MS = 1_000;
 
 const timers = unmocked('node:timers', imported);
 
 /** Like `setTimeout()`. It reads that global at each call, so fake timers take effect whenever they are installed. */
 export function setNativeTimer(callback: () => void, delay: number): NativeTimer {
-  // A stub may be in `node:timers` too, but it lacks the version for promises.
+  // A test may have stubbed `node:timers` too. So also check for `promisify.custom`, which a stub lacks.
   const isNodeSetTimeout = setTimeout === timers.setTimeout && promisify.custom in setTimeout;
   return isNodeSetTimeout ? setTimeout(callback, delay) : new ReplacedTimer(callback, delay);
 }
@@ -33,9 +33,9 @@ export function clearNativeTimer(timer: NativeTimer | undefined): void {
   else clearTimeout(timer as NodeJS.Timeout | undefined);
 }
 
-/** A timer that was set while `setTimeout()` was not Node's own. */
+/** A timer that was set while a test had replaced `setTimeout()`. */
 class ReplacedTimer implements NativeTimer {
-  /** `'following'` lasts until the replacement calls back. `'standing in'` means that a timer of Node has taken over. */
+  /** `'following'`: waiting for the replaced `setTimeout()` to call back. `'standing in'`: a real timer is used. */
   #state: 'new' | 'following' | 'standing in' | 'over' = 'new';
   #timer: Partial<NodeJS.Timeout> | undefined;
   #keepsAlive = true;
@@ -77,7 +77,7 @@ class ReplacedTimer implements NativeTimer {
   }
 
   #onCallback(earlyMs: number): void {
-    // Node's own timers may be up to a millisecond early.
+    // If a stub called back too early, wait for the rest on a real timer. Even Node's timers may be 1 ms early.
     if (earlyMs > 1 && !isTimer(this.#timer)) {
       this.#standIn(earlyMs);
     } else {
@@ -86,7 +86,7 @@ class ReplacedTimer implements NativeTimer {
     }
   }
 
-  /** Uses an interval, because a stub of `setTimeout()` may be in `node:timers` too. */
+  /** Falls back to a real timer. Uses `setInterval()`, because `setTimeout()` may be stubbed in `node:timers` too. */
   #standIn(delay: number): void {
     this.#state = 'standing in';
     const fire = (): void => {
@@ -99,8 +99,8 @@ class ReplacedTimer implements NativeTimer {
 }
 
 /**
- * Tells a timer from the object that a stub makes up. The timers and immediates of Node have `hasRef()`, as do those of
- * sinon, and so of Jest and Vitest. Jest's legacy timers and those of `node:test` have an `id`.
+ * True for a real or fake timer, false for a stub's return value. Node's timers and immediates have `hasRef()`, as do
+ * sinon's, which Jest and Vitest use. Jest's legacy timers and those of `node:test` have an `id`.
  */
 function isTimer(timer: object | undefined): boolean {
   return timer !== undefined && ('hasRef' in timer || 'id' in timer);

@@ -1,27 +1,27 @@
 /*
- * The ways past the fake timers of an app's tests. Leases and waits follow the `Clock`, so a test can advance them. But
- * no test advances its timers to flush a socket or to deliver a result, so such steps are scheduled here.
+ * Helpers that bypass an app's fake timers. Leases and waits follow the `Clock`, so a test can advance them. But no
+ * test advances its timers to flush a socket or to deliver a result, so such steps are scheduled here.
  */
 import * as workerThreads from 'node:worker_threads';
 import { unmocked } from '../util/builtin.js';
 
 const { MessageChannel } = unmocked('node:worker_threads', workerThreads);
 
-// These three are only real if the package is loaded before the fake timers are installed.
+// These are Node's real functions only if this package is loaded before a test installs fake timers.
 export const realNextTick = process.nextTick.bind(process);
 export const realSetImmediate = setImmediate;
 export const realNow = performance.now.bind(performance);
 
 const RESOLVED = Promise.resolve();
 
-/** Like `queueMicrotask()`, which fake timers replace. They leave promises alone. */
+/** Like `queueMicrotask()`, but works under fake timers, which replace that function and not promises. */
 export function inMicrotask(callback: () => void): void {
   void RESOLVED.then(callback);
 }
 
 /**
- * Calls back after all pending microtasks, and those that they start, when the event loop next polls for I/O. Fake
- * timers replace `setImmediate()` and `process.nextTick()`, also in Node's own modules, but they leave message ports alone.
+ * Calls back after all pending microtasks and those that they start, when the event loop next polls for I/O. Uses a
+ * message port, because fake timers replace `setImmediate()` and `process.nextTick()`, even in Node's own modules.
  */
 export function afterPromises(callback: () => void): void {
   const { port1, port2 } = new MessageChannel();
@@ -32,12 +32,12 @@ export function afterPromises(callback: () => void): void {
   port2.postMessage(undefined);
 }
 
-/** Node has this since version 16, but TypeScript only declares it for ES2024. */
+/** Declares `Atomics.waitAsync()`. Node has it since version 16, but TypeScript only declares it for ES2024. */
 interface AsyncAtomics {
   waitAsync(cell: Int32Array, index: number, value: number, timeoutMs: number): { readonly value: unknown };
 }
 
-/** Resolves after `ms`, or with `until` if that comes first. Fake timers replace `node:timers/promises` too. */
+/** Sleeps for `ms` of real time, or until `until` resolves. Avoids `node:timers/promises`, which tests also fake. */
 export async function realSleep(ms: number, until?: Promise<unknown>): Promise<void> {
   const cell = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
   void until?.then(() => Atomics.notify(cell, 0));

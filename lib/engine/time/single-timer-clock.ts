@@ -9,17 +9,17 @@ import type { Clock } from './clock.js';
  */
 const MAX_SLEEP_MS = 1_000;
 
-/** For each this many pending timers, the clock may fire one millisecond late. */
+/** The clock may fire 1 ms late per this many pending timers, so that it searches a long list less often. */
 const TIMERS_PER_MS_OF_SLACK = 1_000;
 
 /**
- * Performance: this is a class because V8 allocates object literals that tend to live long in its old space. There they
- * would keep their callbacks in memory until the next full collection.
+ * One pending timer. Performance: this is a class, because V8 allocates long-lived object literals in its old space.
+ * There they would keep their callbacks in memory until the next full garbage collection.
  */
 class TimerEntry implements ListLinks<TimerEntry> {
   previous: TimerEntry | undefined;
   next: TimerEntry | undefined;
-  /** Whether it has fired or was cleared. */
+  /** True once the timer has fired or was cleared. */
   isOver = false;
 
   /** @param jumpedMsAtStart The clock's `jumpedMs` when a steady timer was set; `undefined` for other timers. */
@@ -44,7 +44,7 @@ export class SingleTimerClock implements Clock {
   #keepAliveCount = 0;
   #nativeTimer: NativeTimer | undefined;
   #nativeTimerAt = Infinity;
-  /** The `setTimeout()` that has set the native timer. */
+  /** The `setTimeout()` function that created the native timer. A test may have replaced the global one since. */
   #nativeTimerSource: unknown;
   #isClosed = false;
   readonly #time = new SuspendAwareTime();
@@ -69,7 +69,7 @@ export class SingleTimerClock implements Clock {
     const entry = new TimerEntry(at, callback, keepAlive === 'process', pace === 'steady' ? this.jumpedMs : undefined);
     this.#entries.add(entry);
     if (at < this.#nativeTimerAt) this.#setNativeTimer(at);
-    else if (this.#mayBeDiscarded) this.#setNativeTimer(this.#nativeTimerAt);
+    else if (this.#mayHaveLostNativeTimer) this.#setNativeTimer(this.#nativeTimerAt);
 
     if (entry.keepsAlive) {
       this.#keepAliveCount += 1;
@@ -78,7 +78,7 @@ export class SingleTimerClock implements Clock {
     return entry;
   }
 
-  /** Until `close()`, this leaves the native timer running, because firing for nothing is cheaper than setting it again. */
+  /** Before `close()`, leaves the native timer running: letting it fire needlessly is cheaper than resetting it. */
   clearTimer(entry: TimerEntry | undefined): void {
     if (entry === undefined || entry.isOver) return;
 
@@ -97,17 +97,17 @@ export class SingleTimerClock implements Clock {
     if (this.#entries.size === 0) this.#dropNativeTimer();
   }
 
-  /** Node reads sockets between its timers and its immediates. */
+  /** Uses `setImmediate()`, because Node reads its sockets after running timers and before running immediates. */
   afterReads(callback: () => void): void {
     setImmediate(callback);
   }
 
   /**
-   * Between two tests, the native timer may be lost to a switch of timers or to `clearAllTimers()`. The fake
-   * `setTimeout()` of sinon, Jest and Vitest has a `clock`. While a caller waits, its test still runs, and a new timer
-   * would lose its place among those that are due at the same time.
+   * True if a test may have discarded the native timer, by switching timers or with `clearAllTimers()`. The fake
+   * `setTimeout()` of sinon, Jest and Vitest has a `clock` property. While a caller waits, its test is still running,
+   * so the fake timer is kept: a new one would fire after others that are due at the same time.
    */
-  get #mayBeDiscarded(): boolean {
+  get #mayHaveLostNativeTimer(): boolean {
     return this.#nativeTimerSource !== setTimeout || (this.#keepAliveCount === 0 && 'clock' in setTimeout);
   }
 
@@ -116,9 +116,9 @@ export class SingleTimerClock implements Clock {
     this.#nativeTimerAt = at;
     this.#nativeTimerSource = setTimeout;
 
-    // Searching many entries takes longer, so it is done less often.
+    // Each firing searches all entries. So with many entries, fire slightly later and handle more of them at once.
     const wait = Math.ceil(at - this.now()) + Math.floor(this.#entries.size / TIMERS_PER_MS_OF_SLACK);
-    // A timer may have become due while others fired. Node warns of a negative delay.
+    // `wait` is negative if a timer became due while others fired. Node warns about negative delays, so use 0.
     const delay = Math.max(0, Math.min(wait, MAX_SLEEP_MS));
 
     this.#nativeTimer = setNativeTimer(() => this.#fireDue(), delay);
@@ -126,7 +126,7 @@ export class SingleTimerClock implements Clock {
   }
 
   #dropNativeTimer(): void {
-    // If a test has switched its timers, `clearTimeout()` does not know this one. It may still fire, which is harmless.
+    // If a test has switched between real and fake timers, this timer cannot be cleared. Letting it fire is harmless.
     if (this.#nativeTimerSource === setTimeout) clearNativeTimer(this.#nativeTimer);
     else this.#nativeTimer?.unref();
 
@@ -154,12 +154,12 @@ export class SingleTimerClock implements Clock {
         entry.callback();
       }
     } finally {
-      // If a callback threw, the others are still due.
+      // If a callback threw, the remaining due timers have not fired. Set the native timer again for them.
       if (due.some(({ isOver }) => !isOver)) this.#setNativeTimer(now);
     }
   }
 
-  /** A steady timer fires later by as much as the time has jumped since it was set. */
+  /** Returns when the entry is due. A `'steady'` timer is postponed by any clock jumps since it was set. */
   #dueAt({ at, jumpedMsAtStart }: TimerEntry): number {
     return jumpedMsAtStart === undefined ? at : at + this.jumpedMs - jumpedMsAtStart;
   }

@@ -1,7 +1,7 @@
 import type { Clock, Timer } from './clock.js';
 
-/** How many times a stopwatch samples the clock ("looks") within its limit, at least `MIN_INTERVAL_MS` apart. */
-const LOOKS_PER_LIMIT = 20;
+/** How many times a stopwatch samples the clock within its limit. Samples are at least `MIN_INTERVAL_MS` apart. */
+const SAMPLES_PER_LIMIT = 20;
 const MIN_INTERVAL_MS = 4;
 
 /**
@@ -19,7 +19,7 @@ export interface StopwatchInit {
   readonly onLimit?: () => void;
   /** Called with `elapsedMs` each time the stopwatch samples the clock. */
   readonly onLook?: (elapsedMs: number) => void;
-  /** As for `Clock.setTimer()`. Default: `'background'`. */
+  /** Whether the stopwatch's timer keeps the process alive (see `Clock.setTimer()`). Default: `'background'`. */
   readonly keepAlive?: 'process' | 'background';
   /** When the measurement began, by `Clock.now()`. Default: now. */
   readonly since?: number;
@@ -30,9 +30,9 @@ export interface StopwatchInit {
  * A stalled process neither writes its commands nor reads their replies. So every timeout that would be blamed on Redis
  * runs on a stopwatch. Leases never do, because they also expire during a stall.
  *
- * A timer samples the clock at short intervals. The code calls each sample a *look*. A late sample reveals a stall, and
- * adds only a sixteenth of the limit to the elapsed time. So the work gets about sixteen turns of the event loop,
- * however long they take. A process that stalls in every turn still reaches the limit, and so notices a dead server.
+ * A timer samples the clock at short intervals. A late sample reveals a stall, and adds only a sixteenth of the limit
+ * to the elapsed time. So the work gets about sixteen turns of the event loop, however long they take. A process that
+ * stalls in every turn still reaches the limit, and so notices a dead server.
  *
  * Sampling ends at `stop()` or at the limit. After that, stalls are no longer subtracted.
  */
@@ -41,41 +41,41 @@ export class Stopwatch {
   intervalMs: number;
   #countedMs = 0;
   #blockedMs = 0;
-  #lookedAt: number;
+  #sampledAt: number;
   #state: 'looking' | 'at the limit' | 'stopped' = 'looking';
   #timer: Timer;
 
-  /** @param limitMs The longest time that is of interest. Stalls of less than a tenth of it may go unnoticed. */
+  /** @param limitMs When to stop sampling and call `onLimit`. Stalls shorter than a tenth of it may go unnoticed. */
   constructor(
     private readonly clock: Clock,
     readonly limitMs: number,
     private readonly init: StopwatchInit = {},
   ) {
     this.intervalMs = this.#intervalFor(limitMs);
-    this.#lookedAt = init.since ?? clock.now();
-    if (limitMs < Infinity) this.#scheduleLook();
+    this.#sampledAt = init.since ?? clock.now();
+    if (limitMs < Infinity) this.#scheduleSample();
   }
 
-  /** The time since the start, without `blockedMs`. */
+  /** The time since the start, not counting event-loop stalls. */
   get elapsedMs(): number {
-    const gap = this.clock.now() - this.#lookedAt;
+    const gap = this.clock.now() - this.#sampledAt;
     return this.#countedMs + gap - this.#stallIn(gap);
   }
 
-  /** For how long the process was blocked, at least. */
+  /** The total length of the event-loop stalls that were noticed. The real total may be greater. */
   get blockedMs(): number {
-    return this.#blockedMs + this.#stallIn(this.clock.now() - this.#lookedAt);
+    return this.#blockedMs + this.#stallIn(this.clock.now() - this.#sampledAt);
   }
 
   get leftMs(): number {
     return this.limitMs - this.elapsedMs;
   }
 
-  /** Stops sampling and cancels `onLimit`. The figures can still be read. Performance: pass `now` if it is known. */
+  /** Stops sampling and cancels `onLimit`. The times stay readable. Performance: pass `now` to save a clock read. */
   stop(now = this.clock.now()): void {
-    const stall = this.#stallIn(now - this.#lookedAt);
+    const stall = this.#stallIn(now - this.#sampledAt);
     this.#blockedMs += stall;
-    this.#lookedAt += stall;
+    this.#sampledAt += stall;
     this.#state = 'stopped';
     this.clock.clearTimer(this.#timer);
   }
@@ -88,21 +88,21 @@ export class Stopwatch {
     const gainedMs = this.limitMs - leftMs - this.#countedMs;
     if (gainedMs <= 0 || this.#state !== 'looking') return;
 
-    const skippedMs = Math.max(0, at - this.#lookedAt);
+    const skippedMs = Math.max(0, at - this.#sampledAt);
     this.#countedMs += gainedMs;
     this.#blockedMs = Math.max(0, this.#blockedMs + skippedMs - gainedMs);
-    this.#lookedAt += skippedMs;
+    this.#sampledAt += skippedMs;
     // Redis may be back at `at`, and reconnecting takes several event-loop turns. So fit a full set of samples into the
     // remaining time.
     this.intervalMs = this.#intervalFor(leftMs);
 
     this.clock.clearTimer(this.#timer);
-    if (this.leftMs <= 0) this.#look(this.limitMs);
-    else this.#scheduleLook();
+    if (this.leftMs <= 0) this.#sample(this.limitMs);
+    else this.#scheduleSample();
   }
 
   #intervalFor(ms: number): number {
-    return Math.max(ms / (this.clock.looksPerLimit ?? LOOKS_PER_LIMIT), MIN_INTERVAL_MS);
+    return Math.max(ms / (this.clock.looksPerLimit ?? SAMPLES_PER_LIMIT), MIN_INTERVAL_MS);
   }
 
   /** Returns how much of `gap`, the time since the last sample, was an event-loop stall. */
@@ -113,25 +113,29 @@ export class Stopwatch {
     return Math.max(0, gap - this.intervalMs - tolerance);
   }
 
-  #scheduleLook(): void {
+  #scheduleSample(): void {
     const { keepAlive = 'background' } = this.init;
     const dueMs = Math.min(this.#countedMs + this.intervalMs, this.limitMs);
-    this.#timer = this.clock.setTimerAt(this.#lookedAt + (dueMs - this.#countedMs), () => this.#look(dueMs), keepAlive);
+    this.#timer = this.clock.setTimerAt(
+      this.#sampledAt + (dueMs - this.#countedMs),
+      () => this.#sample(dueMs),
+      keepAlive,
+    );
   }
 
-  #look(dueMs: number): void {
+  #sample(dueMs: number): void {
     if (this.#state === 'stopped') return;
 
     const now = this.clock.now();
-    const gap = now - this.#lookedAt;
+    const gap = now - this.#sampledAt;
     const stall = this.#stallIn(gap);
-    // Fake timers may fire although the clock has not moved.
+    // Count at least up to `dueMs`, because fake timers may fire although the clock has not moved.
     this.#countedMs = Math.max(dueMs, this.#countedMs + gap - stall);
     this.#blockedMs += stall;
-    this.#lookedAt = now;
+    this.#sampledAt = now;
 
     if (this.#countedMs >= this.limitMs) this.#reachLimit();
-    else this.#scheduleLook();
+    else this.#scheduleSample();
     this.init.onLook?.(this.#countedMs);
   }
 
@@ -140,7 +144,7 @@ export class Stopwatch {
     this.#state = 'at the limit';
     if (onLimit === undefined) return;
 
-    // Timers run before the event loop reads its sockets, and a reply may be there.
+    // Timers run before the event loop reads its sockets. Let it read first, because the reply may have arrived.
     this.clock.afterReads(() => {
       if (this.#state !== 'stopped') onLimit();
     });

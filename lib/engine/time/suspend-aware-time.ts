@@ -1,4 +1,4 @@
-/** Smaller gains of the wall clock come from its resolution, or from slow adjustments by NTP. */
+/** The smallest wall-clock gain that counts as a jump. Smaller gains come from clock resolution or NTP adjustments. */
 const MIN_JUMP_MS = 50;
 
 /** Performance: reading the wall clock doubles the cost of `now()`, so it is read at most this often. */
@@ -33,7 +33,7 @@ export class SuspendAwareTime {
 
   #checkForJump(monotonic: number): void {
     const offset = Date.now() - monotonic;
-    // The process may have stalled between the two readings, which is not a jump.
+    // If the process stalled between reading the two clocks, the offset would look like a jump. Ignore this reading.
     if (performance.now() - monotonic >= CHECK_INTERVAL_MS) return;
 
     this.#checkedAt = monotonic;

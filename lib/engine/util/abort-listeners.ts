@@ -28,10 +28,10 @@ export function listenForAbort(signal: AbortSignalLike, handler: AbortHandler): 
   }
 
   const handlers = new Set([handler]);
-  // A function, because signals based on Node's EventEmitter cannot call objects.
+  // The listener must be a function, because signals based on Node's EventEmitter cannot call `handleEvent()` objects.
   const listener = (): void => {
     subscriptions.delete(signal);
-    // Some signals ignore `once`.
+    // Remove the listener explicitly, because some signal implementations ignore `once`.
     signal.removeEventListener('abort', listener);
     for (const each of handlers) each.handleEvent();
   };
@@ -40,7 +40,7 @@ export function listenForAbort(signal: AbortSignalLike, handler: AbortHandler): 
   subscriptions.set(signal, { handlers, listener });
 }
 
-/** Removes the handler, and with the last one the listener. */
+/** Removes the handler. If it was the signal's last handler, also removes the shared listener. */
 export function stopListening(signal: AbortSignalLike, handler: AbortHandler): void {
   if (signal instanceof CancellationToken) {
     signal.removeEventListener('abort', handler);

@@ -1,10 +1,10 @@
 /*
- * The tests of an app replace modules of Node, often by an object that only has what the app uses. Such a mock applies to
- * this package too. So a module that apps tend to mock is imported as a namespace, because a named import that the mock
- * lacks fails to link. And nothing is read from it during the import.
+ * An app's tests often mock Node modules with only the exports that the app uses, and such a mock applies to this
+ * package too. So commonly mocked modules are imported as namespaces, because importing a missing name would fail. For
+ * the same reason, none of their exports are read at import time.
  */
 
-/** Node has had this since 20.16 and 22.3. */
+/** Declares `process.getBuiltinModule()`, which Node has had since 20.16 and 22.3. */
 interface BuiltinLoader {
   getBuiltinModule?(id: string): object | undefined;
 }
@@ -12,7 +12,7 @@ interface BuiltinLoader {
 /**
  * Returns Node's own module, even if Jest or Vitest has mocked it. Spies on its functions still apply.
  *
- * @param imported - the same module, for Node 21 and 22.0 to 22.2.
+ * @param imported - the imported module, as a fallback for Node 21 and 22.0 to 22.2.
  */
 export function unmocked<Module>(id: `node:${string}`, imported: Module): Module {
   return ((process as BuiltinLoader).getBuiltinModule?.(id) as Module | undefined) ?? imported;

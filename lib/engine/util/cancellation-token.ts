@@ -41,7 +41,7 @@ export class CancellationToken implements AbortSignalLike {
     this.#listeners = others?.length === 0 ? undefined : others;
   }
 
-  /** Only the first call has an effect. */
+  /** Aborts with `reason` and calls the listeners. Only the first call has an effect. */
   cancel(reason: unknown): void {
     if (this.#state !== undefined) return;
 
@@ -56,8 +56,8 @@ export function callListener(listener: AbortListener): void {
 }
 
 /**
- * Makes the signals for callers. Any number of requests may listen to one, and Node 20 would warn of a leak from the
- * eleventh on.
+ * Creates a controller whose signal allows any number of listeners. Many requests may listen to one signal, and Node 20
+ * would otherwise warn of a leak after ten.
  */
 export function newAbortController(): AbortController {
   const controller = new AbortController();

@@ -5,21 +5,21 @@
 import * as imported from 'node:crypto';
 import { unmocked } from './builtin.js';
 
-let draws = 0;
+let callCount = 0;
 
 export function digest(algorithm: 'sha1' | 'sha256', text: string, encoding: 'hex' | 'base64' | 'base64url'): string {
   const crypto = unmocked('node:crypto', imported);
-  // Node 21.0 to 21.6 has no `hash()`.
+  // Node 21.0 to 21.6 lacks `crypto.hash()`, so fall back to `createHash()` there.
   const { hash } = crypto as Partial<typeof crypto>;
   return hash?.(algorithm, text, encoding) ?? crypto.createHash(algorithm).update(text).digest(encoding);
 }
 
-/** Returns `size` random bytes, at least four. No two calls return the same, even if a test fixes the random source. */
+/** Returns `size` random bytes (at least 4). Mixes in a counter, so results differ even if a test mocks randomness. */
 export function uniqueBytes(size: number): Buffer {
   const bytes = Buffer.alloc(size);
   unmocked('node:crypto', imported).randomFillSync(bytes);
 
-  draws += 1;
-  bytes.writeInt32BE(bytes.readInt32BE() ^ draws);
+  callCount += 1;
+  bytes.writeInt32BE(bytes.readInt32BE() ^ callCount);
   return bytes;
 }

@@ -1,6 +1,6 @@
 import * as os from 'node:os';
 
-/** The name of this machine, for people to read. An app's tests may mock it, or mock `os` and leave it out. */
+/** Returns the host name for display, or `'localhost'` if it is unavailable, as when a test has mocked `os`. */
 export function hostName(): string {
   try {
     const name: unknown = os.hostname();

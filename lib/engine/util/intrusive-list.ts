@@ -44,7 +44,7 @@ export class IntrusiveList<T extends ListLinks<T>> {
     this.size -= 1;
   }
 
-  /** A copy that does not change with the list. */
+  /** Returns a snapshot of the members, which is safe to iterate while the list changes. */
   toArray(): T[] {
     const members: T[] = [];
     for (let member = this.first; member !== undefined; member = member.next) members.push(member);
