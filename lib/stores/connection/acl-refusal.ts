@@ -1,6 +1,6 @@
 /**
- * Inside a script, a denial lacks the code NOPERM. Redis 6.2 and 7.0 use the first wording, which does not name the
- * command. Later versions use the second, and name it.
+ * Matches an ACL denial inside a script, which lacks the code NOPERM. Redis 6.2 and 7.0 use the first wording, and do
+ * not name the denied command. Later versions use the second wording, and name the command.
  */
 const IN_SCRIPT = /\buser executing the script can't (?:run|access|publish)\b|\bACL failure in script\b/iu;
 
@@ -10,7 +10,7 @@ const CHANNEL = /\bchannels?\b/iu;
 const LINE = /@?\buser_script: ?(\d+)/u;
 const CALL = /redis\.p?call\('(\w+)'/gu;
 
-/** Scripts only try this command in place of `TIME`. If it is denied, they fail with the error of `TIME`. */
+/** Scripts only use this command as a fallback for `TIME`. If both are denied, they fail with the `TIME` error. */
 const OPTIONAL_COMMAND = 'PEXPIRETIME';
 
 /** Whether the error says that the Redis user lacks an ACL permission. */
@@ -24,8 +24,8 @@ export function isKeyDenied(message: string): boolean {
 }
 
 /**
- * Says which permission the Redis user lacks, and how to grant it. If the server does not name the command, the text of
- * the script shows the candidates: the commands on the line that failed, or all of them if no line is named either.
+ * Says which permission the Redis user lacks, and how to grant it. If the error does not name the denied command, this
+ * lists the commands on the script line that failed. If it names no line either, this lists all the script's commands.
  */
 export function explainAclRefusal(message: string, lua: string): string {
   const deniedCommand = COMMAND.exec(message)?.[1];

@@ -1,4 +1,3 @@
-/** Where a server listens. */
 export interface Address {
   readonly host: string;
   readonly port: number;
@@ -21,7 +20,7 @@ export function parseAddress(address: string): Address {
   return { host: address.slice(0, colon), port: Number(address.slice(colon + 1)) };
 }
 
-/** Returns the `host:port` at which this process reaches a server that announces the given one. */
+/** Translates the `host:port` that a server announces into the one that this process has to connect to. */
 export function mapAddress(announced: string, map: AddressMap | null | undefined): string {
   const mapped = typeof map === 'function' ? map(announced) : map?.[announced];
   return mapped ? formatAddress(mapped) : announced;

@@ -9,10 +9,11 @@ import { isNoMaster, isReply, toStoreFailure } from './redis-failure.js';
 const UNUSABLE = /\b(?:max number of clients|DENIED|NOAUTH|WRONGPASS|invalid password)\b/u;
 
 /**
- * The usual handshake. Checks that the server accepts writes, by deleting a key that never exists. It only needs
- * permissions that locks need too. Any other error reply passes, because the callers' own commands will explain it.
+ * The default handshake of a connection. Checks that the server accepts writes, by deleting a key that never exists.
+ * That needs no permission beyond those for locks. Rejects if the server is not a master, or if no command can succeed.
+ * Other error replies are ignored, because the callers' own commands will report them.
  *
- * Resolves with `'impaired'` if that error is transient, such as `BUSY` or `CLUSTERDOWN`.
+ * Resolves with `'impaired'` if an ignored error is transient, such as `BUSY` or `CLUSTERDOWN`.
  */
 export async function checkWritable(client: Redis, missingKey: string): Promise<'working' | 'impaired'> {
   await checkDatabase(client);

@@ -8,7 +8,7 @@ import type { CreateClient } from './session.js';
 
 /** Creates the ioredis clients for one server, from the user's options or from those of the app's client. */
 export interface ClientFactory {
-  /** The user's options that the store needs itself. `db` is only final once a client has been created. */
+  /** The connection options that the store reads too. `db` is only final once a client has been created. */
   readonly options: { readonly keyPrefix: string; readonly db: number; readonly enableReadyCheck: boolean };
   /** Whether the process may exit while the connections are idle. If the app passed a client, that client decides. */
   readonly isBackground: boolean;
@@ -18,8 +18,8 @@ export interface ClientFactory {
 }
 
 /**
- * Options that override the user's in every client. A client connects once and resends nothing, because `Connection`
- * does both. Its replies have the types that the scripts' decoders expect, and it only connects to a master.
+ * Options that override the user's in every ioredis client. The client must not reconnect or resend commands, because
+ * `Connection` does both. It must also only connect to a master, and return the reply types that the decoders expect.
  */
 const FORCED_OPTIONS = {
   lazyConnect: true,
@@ -31,10 +31,10 @@ const FORCED_OPTIONS = {
   commandTimeout: undefined,
   socketTimeout: undefined,
   connectTimeout: 0,
-  // ioredis waits this long for a socket to close, even for one that is closed already, and keeps the process alive.
+  // On disconnect, ioredis keeps the process alive this long, even if the socket has already closed.
   disconnectTimeout: 100,
-  // How often the kernel checks an idle connection. This also keeps firewalls from dropping it.
-  // Balancers that end the connection themselves, such as HAProxy, still close it when it is idle.
+  // How often the kernel checks an idle connection. This also keeps firewalls from dropping it. Load balancers that
+  // terminate TCP, such as HAProxy, still close it when it is idle.
   keepAlive: 15_000,
   // The store adds the client's prefix to its keys itself.
   keyPrefix: '',
@@ -42,15 +42,15 @@ const FORCED_OPTIONS = {
   readOnly: false,
   role: 'master',
   replyMapping: 'legacy',
-  // Some proxies, such as twemproxy, close the connection at a command that they do not know: HELLO or CLIENT SETINFO.
+  // Avoids HELLO and CLIENT SETINFO. Some proxies, such as twemproxy, close the connection on an unknown command.
   protocol: 2,
   disableClientInfo: true,
   stringNumbers: false,
 } as const;
 
-/** Options for an app whose own `Connector` queries the Sentinels, as the one of ioredis does. */
+/** Extra options for an app that passes its own `Connector`. That connector then queries the Sentinels. */
 const CONNECTOR_OPTIONS = {
-  // Without it, ioredis ignores `tls` behind Sentinels.
+  // Without this flag, ioredis ignores the `tls` option when it finds the master through Sentinels.
   enableTLSForSentinelMode: true,
   // Leaves the old master as soon as a Sentinel names another one.
   failoverDetector: true,
@@ -70,8 +70,8 @@ export function clientFactoryFor(endpoint: ServerEndpoint): ClientFactory {
 }
 
 /**
- * All clients of the factory use one database, even if the app selects another one later. Locks in two databases would
- * not exclude each other.
+ * Creates a factory whose clients all use the same database, even if the app selects another one later. Locks in two
+ * databases would not exclude each other.
  *
  * @param database - overrides the database in the options. No client is created before it is known.
  */
@@ -108,7 +108,7 @@ export function clientFactoryWith(
   };
 }
 
-/** The options in which a connection to a Sentinel differs from one to the master. */
+/** The options to override when connecting to a Sentinel instead of the master. */
 function sentinelOptionsOf(options: ServerOptions): ServerOptions {
   return {
     sentinels: null,

@@ -9,24 +9,24 @@ const POLL_INTERVAL_MS = 1;
 const READ_BUFFER_BYTES = 65_536;
 
 /**
- * The last commands of a session, in a process that exits.
+ * Sends a session's last commands while the process exits.
  *
- * The commands have to leave in a single write. With TLS, a second write would wait for the event loop, which does not
+ * The commands must be sent in a single write. With TLS, a second write would wait for the event loop, which does not
  * run again.
  *
- * Writing them is not enough. Redis reads 16 KB at a time, and replies before it reads on. If the process is gone by
+ * Writing them is not enough. Redis reads 16 KB at a time, and replies before it reads more. If the process is gone by
  * then, that reply fails, and Redis drops the connection with all unread commands. So the batch ends with `QUIT`, and
  * the process blocks until Redis closes the socket. `QUIT` needs no ACL permission.
  *
- * The process cannot react to `NOSCRIPT`, so the batch brings the text of each script that it uses. It does so only
- * once for each script, because whatever does not fit into the socket's buffer is lost.
+ * The process cannot react to `NOSCRIPT`, so the batch includes the source of each script that it uses. Each source is
+ * sent only once, because data that does not fit into the socket's buffer is lost.
  */
 export class SessionExitBatch implements ExitBatch {
   readonly #socket: Socket;
   readonly #writeCollected: () => void;
   #deadline = -Infinity;
 
-  /** From now on, the batch collects what the session sends. */
+  /** Starts buffering everything that the session writes, until `write()` is called. */
   constructor(
     private readonly session: Session,
     private readonly takeBacklog: () => readonly Command[],
@@ -68,7 +68,7 @@ export class SessionExitBatch implements ExitBatch {
  * chunk for each command, and Node writes only 2,048 chunks (twice `IOV_MAX`) before it waits for the event loop.
  */
 function collectWrites(socket: Socket): () => void {
-  // The session may be holding back earlier commands. They must not leave in a write of their own.
+  // The session may have buffered earlier commands. Cork the socket, so that they are part of the same write.
   socket.cork();
 
   const chunks: Uint8Array[] = [];
@@ -87,7 +87,7 @@ function collectWrites(socket: Socket): () => void {
 
 /**
  * Node has no public way to read from a socket synchronously, so this takes the file descriptor from its handle. On
- * Windows, a socket has none. Checked against Node 20, 22 and 24. The tests of an exit fail if it stops working.
+ * Windows, a socket has none. Checked against Node 20, 22 and 24. The process-exit tests fail if this stops working.
  */
 function descriptorOf(socket: Socket): number | undefined {
   const { _handle: handle } = socket as { readonly _handle?: { readonly fd?: number } | null };

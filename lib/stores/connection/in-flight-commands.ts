@@ -4,20 +4,20 @@ import { Stopwatch } from '../../engine/time/stopwatch.js';
 import type { Command } from './command.interface.js';
 
 /**
- * After this share of the command timeout without a reply, the socket may be dead. It is more than the quarter for
- * which `WAIT` may block a healthy connection.
+ * If no reply arrives for this fraction of the command timeout, the socket may be dead. The fraction must exceed a
+ * quarter, because `WAIT` may block a healthy connection for that long.
  */
 const SUSPECT_AFTER = 1 / 2;
 
-/** The longest time between two stopwatch samples, as a share of the command timeout. */
-const MAX_LOOK = 1 / 10;
+/** The longest time between two stopwatch samples, as a fraction of the command timeout. */
+const MAX_SAMPLE_GAP = 1 / 10;
 
 /**
  * A clock whose timers call back only after the event loop has read its sockets, so that a command whose reply has
  * arrived does not time out. It uses the real `setImmediate()`, so a test that advances fake timers does not use up a
  * real server's timeout.
  */
-const readingClock: Clock = {
+const clockAfterSocketReads: Clock = {
   ...nativeClock,
   setTimer: (delay, callback, keepAlive) => nativeClock.setTimer(delay, () => realSetImmediate(callback), keepAlive),
 };
@@ -25,9 +25,9 @@ const readingClock: Clock = {
 export interface InFlightCommandsInit {
   /** How long the server may take for one command, in ms. */
   readonly commandTimeout: () => number;
-  /** The server has been silent for so long that the socket may be dead. */
+  /** Called when the server has been silent for so long that the socket may be dead. */
   readonly onSlow: () => void;
-  /** These commands have timed out, and were removed. */
+  /** Called with the commands that have timed out. They are no longer tracked. */
   readonly onTimeout: (commands: readonly Command[]) => void;
 }
 
@@ -38,9 +38,9 @@ export interface InFlightCommandsInit {
  * a sample finds no command in flight.
  */
 export class InFlightCommands {
-  /** The oldest first. Performance: a `Map` is slower than an array here, because it would become empty so often. */
+  /** Oldest first. Performance: a `Map` is slower than an array here, because the collection is so often emptied. */
   readonly #commands: Command[] = [];
-  /** The time base for command timeouts: the total that the stopwatches had measured at the last sample. */
+  /** The current time for command timeouts: the total ms that the stopwatches had measured at the last sample. */
   #nowMs = 0;
   #lastReceivedAtMs = 0;
   #stopwatch: Stopwatch | undefined;
@@ -51,12 +51,12 @@ export class InFlightCommands {
     return this.#commands.length;
   }
 
-  /** The oldest comes first. */
+  /** Oldest first. */
   get all(): readonly Command[] {
     return this.#commands;
   }
 
-  /** To be called before the command is sent. */
+  /** Starts the command's timeout. Call this before sending the command. */
   add(command: Command): void {
     command.sentAtMs = this.#nowMs;
     this.#commands.push(command);
@@ -77,7 +77,7 @@ export class InFlightCommands {
   maxRoundTripOf({ sentAtMs = 0 }: Command): number {
     const timeout = this.init.commandTimeout();
     const age = this.#nowMs - sentAtMs;
-    return age < timeout ? age + timeout * MAX_LOOK : Infinity;
+    return age < timeout ? age + timeout * MAX_SAMPLE_GAP : Infinity;
   }
 
   /** A reply or a message has arrived, so the server is alive. */
@@ -106,7 +106,7 @@ export class InFlightCommands {
       if (elapsedMs >= limitMs) this.#startStopwatch();
       this.#checkCommands();
     };
-    this.#stopwatch = new Stopwatch(readingClock, limitMs, { onLook });
+    this.#stopwatch = new Stopwatch(clockAfterSocketReads, limitMs, { onLook });
   }
 
   #checkCommands(): void {

@@ -1,6 +1,6 @@
 /*
- * The package's only use of ioredis's exports. The tests of an app may mock ioredis for the app's own client. That mock
- * applies here too, so nothing is read from the module before a lock module needs a connection.
+ * Only this file uses the exports of ioredis. An app's tests may mock ioredis for the app's own client. That mock
+ * applies here too, so nothing is read from ioredis until a lock module needs a connection.
  *
  * Each export has to be read by its name. If `ioredis` itself is used as a value, webpack builds a namespace object. In
  * the webpack of Nest's CLI 10, that object lacks the named exports, because ioredis exports a class.
@@ -16,7 +16,7 @@ export function assertIoredis(): void {
 }
 
 /**
- * Returns the options as ioredis reads them, with its defaults. ioredis throws on some invalid ones.
+ * Returns the options with the ioredis defaults filled in. ioredis throws on some invalid options.
  *
  * @throws {RedisLockOptionsError} when ioredis is mocked.
  */
@@ -27,12 +27,12 @@ export function completeOptions(given: ServerOptions): ServerOptions {
   return options;
 }
 
-/** @throws {RedisLockOptionsError} when only the class of the client is mocked, which the start of an app tolerates. */
+/** @throws {RedisLockOptionsError} when only the client class is mocked, which the startup checks let through. */
 export function newClient(options: ServerOptions): ioredis.Redis {
   const connector = options.socket && { Connector: socketConnectorOf(ioredis.AbstractConnector) };
   const client = new ioredis.Redis({ ...options, ...connector } as object);
 
-  // A real client has both, also if it is subclassed, spied on or instrumented.
+  // A real client has both of these members, even if it is subclassed, spied on or instrumented.
   const { status, sendCommand } = client as Partial<ioredis.Redis>;
   if (typeof status !== 'string' || typeof sendCommand !== 'function') throw mockError();
   return client;
@@ -42,7 +42,7 @@ function hasExports(): boolean {
   try {
     return typeof ioredis.Redis === 'function' && typeof ioredis.AbstractConnector === 'function';
   } catch {
-    // A mock of Vitest throws when a missing export is read, and one of Jest may be `undefined`.
+    // A Vitest mock throws when a missing export is read, and a Jest mock of the module may be `undefined`.
     return false;
   }
 }

@@ -3,8 +3,8 @@ import { StoreFailure } from '../../engine/store/lock-store.interface.js';
 /** The server works and has replied, but it does not allow the command, or cannot store its result safely. */
 export class Refusal extends StoreFailure {}
 
-/** The ACL patterns of the Redis user leave out a key of this lock. They may allow other locks. */
+/** The Redis user's ACL denies access to one of this lock's keys. Other locks may still work. */
 export class ForbiddenKey extends Refusal {}
 
-/** The key of a lock has other data of the app. Other locks are not affected. */
+/** The lock's key already holds data of another Redis type. Other locks are not affected. */
 export class KeyCollision extends StoreFailure {}

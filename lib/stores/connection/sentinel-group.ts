@@ -7,7 +7,7 @@ import { mastersOf, reportsOf, sentinelsToAsk, type SentinelReport } from './sen
 import { Sentinel, type SentinelInit } from './sentinel.js';
 import type { CreateClient } from './session.js';
 
-/** How long a poll waits for its first report. */
+/** How long a poll of the Sentinels waits for the first one to reply. */
 const FIRST_REPORT_TIMEOUT_MS = 1_500;
 
 /** How long a poll then waits for the other Sentinels. The slowest may be the only one that knows of a failover. */
@@ -15,7 +15,7 @@ export const OTHER_REPORTS_TIMEOUT_MS = 400;
 
 const DEFAULT_SENTINEL_PORT = 26_379;
 
-/** The Sentinels of one master. It owns the set of Sentinels, which is always what `sentinelsToAsk()` returns. */
+/** The Sentinels that monitor one master. After each change, `sentinelsToAsk()` decides which ones are kept. */
 export class SentinelGroup {
   readonly #seeds: readonly string[];
   #sentinels: readonly Sentinel[];
@@ -30,17 +30,17 @@ export class SentinelGroup {
     return reportsOf(this.#sentinels);
   }
 
-  /** Several after a tie, and none without a report. */
+  /** The master's address. There are several if the Sentinels' reports tie, and none if there is no report. */
   get masters(): readonly string[] {
     return mastersOf(this.#seeds, this.reports);
   }
 
-  /** Why Sentinels are down. Undefined if none is. */
+  /** The most informative error among the Sentinels that are down. Undefined if none is down. */
   get error(): Error | undefined {
     return mostInformative(this.#sentinels.flatMap(({ error }) => error ?? []));
   }
 
-  /** Allows polls. Seeds that are connected are dialed again, because their addresses may lead elsewhere by now. */
+  /** Enables polling. Reconnects to the configured Sentinels (seeds), whose addresses may now lead elsewhere. */
   connect(): void {
     this.#isConnected = true;
     for (const sentinel of this.#sentinels) {
@@ -48,13 +48,13 @@ export class SentinelGroup {
     }
   }
 
-  /** Keeps the reports. */
+  /** Closes the connections to all Sentinels, but keeps their last reports. */
   disconnect(): void {
     this.#isConnected = false;
     for (const sentinel of this.#sentinels) sentinel.disconnect();
   }
 
-  /** Forgets what a new process would not know: the reports of silent Sentinels, and who has switched when. */
+  /** Forgets what a new process would not know: the reports of silent Sentinels, and when each one switched masters. */
   forget(): void {
     for (const sentinel of this.#sentinels) sentinel.forget();
   }
@@ -73,7 +73,7 @@ export class SentinelGroup {
     for (const sentinel of queries.keys()) sentinel.onPollEnded(startedAt);
   }
 
-  /** Each report may name further Sentinels. Those that are down are not waited for, or they would delay each poll. */
+  /** Waits for all Sentinels, including newly reported ones. Skips those that are down: they would delay each poll. */
   async #untilAllReplied(queries: Map<Sentinel, Promise<void>>): Promise<void> {
     this.#queryNewSentinels(queries);
     const expected = [...queries].flatMap(([{ isDown }, query]) => (isDown ? [] : query));
@@ -90,7 +90,7 @@ export class SentinelGroup {
       if (queries.has(sentinel)) continue;
 
       const query = sentinel.query();
-      // Nobody may wait for the query of a Sentinel that is down, and an unhandled rejection would end the process.
+      // If the Sentinel is down, its query may never be awaited, and an unhandled rejection would end the process.
       query.catch(() => undefined);
       queries.set(sentinel, query);
     }

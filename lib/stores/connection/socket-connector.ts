@@ -3,8 +3,8 @@ import type { AbstractConnector, RedisOptions } from 'ioredis';
 import type { ServerOptions } from './endpoint.js';
 
 /**
- * Returns a connector that connects without TLS, and passes on the `socket` options that ioredis drops, such as `lookup`
- * and `localAddress`.
+ * Returns an ioredis connector for connections without TLS. It passes on the `socket` options that ioredis would drop,
+ * such as `lookup` and `localAddress`.
  */
 export function socketConnectorOf(Base: typeof AbstractConnector): new (options: object) => AbstractConnector {
   return class SocketConnector extends Base {

@@ -1,7 +1,7 @@
 import type { Writable } from 'node:stream';
 import { realNextTick, realSetImmediate } from '../../engine/time/real-time.js';
 
-/** A write costs about as much CPU time as a command, so smaller batches would not pay. */
+/** The smallest batch worth flushing early. A socket write costs about as much CPU time as a command. */
 const MIN_BATCH = 4;
 
 /**
@@ -11,9 +11,9 @@ const MIN_BATCH = 4;
  * instead of working at the same time. So a lone command is written at once, and those that follow it are held back
  * until they are half of the commands in flight, or until the next tick. `npm run bench` shows the effect.
  *
- * Each HTTP request arrives in a tick of its own. So a command that may linger stays until the end of the event loop's
- * turn, unless another command takes it along. `npm run bench:overhead` shows that effect. No other command may wait
- * beyond its tick: the app's next callback may block the event loop while a lease runs out.
+ * Each HTTP request arrives in its own tick. To batch across requests, a command with `mayLinger` is held until the end
+ * of the event-loop turn, or until an earlier flush. `npm run bench:overhead` shows that effect. No other command may
+ * wait beyond its tick: the app's next callback may block the event loop while a lease runs out.
  */
 export class WriteBatches {
   #corked: Writable | undefined;
@@ -31,8 +31,8 @@ export class WriteBatches {
     }
     this.#heldBack += 1;
 
-    // After a write, a TLS socket holds back further ones until the event loop next begins to run its immediates. So a
-    // write at the end of this turn would hold back a release, a renewal or an exit in the next one.
+    // Never linger with TLS. After a write, a TLS socket delays further writes until the event loop next runs its
+    // immediates. So a write at the end of this turn would delay a release, a renewal or an exit in the next turn.
     const lingers = mayLinger && !('encrypted' in socket);
     if (!lingers && this.#flushAt !== 'next tick') {
       this.#flushAt = 'next tick';

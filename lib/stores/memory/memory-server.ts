@@ -1,5 +1,5 @@
 /**
- * Copies of this package in one process, also of other versions, share one `MemoryServer` through `globalThis`. So the
+ * Copies of this package in one process, even different versions, share one `MemoryServer` through `globalThis`. So the
  * names and signatures of the public members in this file, and those of `MemoryRecords`, must never change.
  */
 import { EXCLUSIVE, hasRoom, permitsOf } from '../../engine/store/permits.js';
@@ -13,19 +13,19 @@ export interface MemoryTime {
   epoch(): number;
 }
 
-/** A store, as the receiver of the server's messages. */
+/** The callbacks through which the server notifies a store. */
 export interface MemorySubscriber {
-  /** The key may be free for this store. */
+  /** Called when the store should try to acquire the key again. */
   wake(key: string): void;
-  /** The holders with this value were force-released. */
+  /** Called when the holders with this value were force-released. */
   takeAway(key: string, value: string): void;
 }
 
 interface Holder {
   readonly value: string;
-  /** When its lease ends, on the monotonic clock. */
+  /** When the holder's lease ends, on the monotonic clock. */
   readonly end: number;
-  /** Whether it has released the lock before its `minHold` was over, so that the key stays taken until `end`. */
+  /** Whether the holder has released the lock before its `minHold` was over. The key then stays taken until `end`. */
   readonly isReleased?: boolean;
 }
 
@@ -38,7 +38,7 @@ export class MemoryLock {
 
   constructor(readonly key: string) {}
 
-  /** What Redis would store: several holders are listed with the ends of their leases. */
+  /** The value that Redis would store. For a shared lock, it lists each holder with the end of its lease. */
   get value(): string {
     const [first] = this.holders;
     if (first === undefined) return '';
@@ -83,10 +83,10 @@ export class MemoryLock {
   }
 }
 
-/** With fewer keys than this, expired ones are not swept. */
+/** Commands only trigger a sweep for expired keys once there are this many keys. */
 const MIN_SWEEP_SIZE = 1_000;
 
-/** Copies of the package in one process find the same keys by this property of `globalThis`. */
+/** The `globalThis` property through which all copies of this package in a process share one server. */
 const SHARED_SERVER = Symbol.for('nestjs-redis-lock:memory');
 
 /** Plays the part of Redis for the memory stores of one process. Commands run synchronously, so each is atomic. */
@@ -117,7 +117,7 @@ export class MemoryServer {
     return this.#locks.size;
   }
 
-  /** Runs a command on a key. Then wakes the next store that waits for it, if there is room for it. */
+  /** Runs a command on a key. Then wakes the first waiting store, if the lock has room for that store. */
   run<T>(key: string, command: (lock: MemoryLock, now: number) => T): T {
     const now = this.clock.now();
     const lock = this.#locks.get(key) ?? new MemoryLock(key);
@@ -138,7 +138,7 @@ export class MemoryServer {
     return reply;
   }
 
-  /** Issues fencing tokens, and returns the first: the time in microseconds, unless that is too small. */
+  /** Issues a range of fencing tokens and returns the first: the time in microseconds, or more if it has to be. */
   mint(tokens: number, minToken = 0): number {
     const first = Math.max(this.#lastToken + 1, minToken, Math.floor(this.clock.epoch() * 1_000));
     this.#lastToken = first + tokens - 1;
@@ -161,7 +161,7 @@ export class MemoryServer {
     return [...this.#locks.keys()].filter((key) => key.startsWith(prefix));
   }
 
-  /** Force-releases the key, or with `onlyValue` only if it holds that value. Returns whether it did. */
+  /** Force-releases the key, unless `onlyValue` is set and does not match. Returns whether a lock was released. */
   free(key: string, onlyValue = ''): boolean {
     const formerValue = this.run(key, (lock) => {
       const { value } = lock;

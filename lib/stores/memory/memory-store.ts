@@ -22,7 +22,7 @@ import type { RecordStore } from '../../engine/store/record-store.interface.js';
 import type { MemoryLock, MemoryServer, MemorySubscriber } from './memory-server.js';
 import { EXCESS_MS, RESERVATION_MS } from '../scripts/lock-format.js';
 
-/** Locks in this process: for an app that runs once and without Redis, and for unit tests. */
+/** Keeps locks in this process's memory. For unit tests, and for an app that runs as one process without Redis. */
 export class MemoryStore implements LockStore {
   readonly commandTimeout = COMMAND_TIMEOUT_MS;
   readonly isShareable = true;
@@ -36,7 +36,7 @@ export class MemoryStore implements LockStore {
     scan: () => this.#scanRecords(),
   };
 
-  /** Set while the store can be woken. Without it, the store joins no queue. */
+  /** Set while the store is subscribed to wake-ups. Until then, the store does not join any queue. */
   #subscriber: MemorySubscriber | undefined;
   #isClosed = false;
 
@@ -46,7 +46,7 @@ export class MemoryStore implements LockStore {
     private readonly prefix = '',
   ) {}
 
-  /** If the key is taken, the `subscriber` joins its queue. */
+  /** Tries to acquire the key. If the key is taken and a `subscriber` is given, that subscriber joins the queue. */
   acquire(
     { key, value, ttl, tokens, minToken }: AcquireRequest,
     subscriber?: MemorySubscriber,
@@ -98,7 +98,7 @@ export class MemoryStore implements LockStore {
   }
 
   subscribe(listener: WakeListener): void {
-    // The server sends messages in the middle of a command, so they are delivered after it, as with Redis.
+    // The server calls subscribers in the middle of a command. Delay each message until after it, as Redis would.
     const later = (deliver: () => void): void => {
       inMicrotask(() => {
         if (!this.#isClosed) deliver();
@@ -171,7 +171,7 @@ export class MemoryStore implements LockStore {
     return Promise.all(keys.map((key) => this.inspect(key)));
   }
 
-  /** Finds all keys in one step. */
+  /** Yields all matching keys in a single batch. */
   async *scan(prefix: string): ReturnType<LockStore['scan']> {
     yield await this.#execute((server) =>
       server.keys(this.prefix + prefix).map((storedKey) => this.#userKey(storedKey)),
@@ -234,7 +234,7 @@ export class MemoryStore implements LockStore {
   }
 }
 
-/** Why the key does not hold the value. Holders that share a key do not steal it from each other. */
+/** Says how a holder has lost its lock. If the current holders could have shared it, it has only expired. */
 function lossOf({ holders }: MemoryLock, value: string): 'expired' | 'stolen' {
   if (holders.length === 0) return 'expired';
 

@@ -77,7 +77,6 @@ export function broadcast<Reply, Result>(init: BroadcastInit<Reply, Result>): Pr
 
 /** The replies and failures that one broadcast has received so far. Owns the timer of its deadline. */
 export class Votes<Reply> {
-  /** The number of servers. */
   readonly size: number;
   readonly majority: number;
 
@@ -156,8 +155,8 @@ export class Votes<Reply> {
     const first = failures[0] ?? timeoutFailure(withStall('they did not answer in time', this.#stopwatch.blockedMs));
     const notApplied = failures.filter(({ applied }) => applied === 'no').length;
     const permanent = failures.filter(({ transient }) => !transient).length;
-    // The quorum fails for as long as the failures of its servers leave no majority.
-    const ofQuorum = (time: 'certainUntil' | 'outageMs'): number | undefined =>
+    // The quorum is down while more than `size - majority` servers are. So skip that many of the greatest times.
+    const timeForQuorum = (time: 'certainUntil' | 'outageMs'): number | undefined =>
       failures.map((failure) => failure[time]).sort((one, other) => other - one)[this.size - this.majority];
 
     const failed = this.size - this.#replies.size - this.pending;
@@ -169,8 +168,8 @@ export class Votes<Reply> {
       transient: this.size - permanent >= this.majority,
       applied: notApplied === this.size ? 'no' : 'unknown',
       quarantine: this.quarantined >= this.majority ? 'waiting' : undefined,
-      certainUntil: ofQuorum('certainUntil'),
-      outageMs: ofQuorum('outageMs'),
+      certainUntil: timeForQuorum('certainUntil'),
+      outageMs: timeForQuorum('outageMs'),
       cause: first.cause ?? first,
     });
   }

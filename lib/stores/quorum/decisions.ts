@@ -13,7 +13,7 @@ import { judgeQuorum, type QuarantineState, type QuorumVerdict } from './quarant
 import { withoutNumber } from './stored-value.js';
 
 /*
- * How the votes of the servers become the outcome that a single server would have given. The functions that
+ * These functions turn the servers' votes into the outcome that a single server would have given. Those that
  * `broadcast()` calls as its `decide` return `undefined` while they need more votes.
  */
 
@@ -30,12 +30,12 @@ export function countGrants(votes: Votes<AcquireOutcome>): number {
   return votes.count(({ status }) => status === 'acquired');
 }
 
-/** The outcome if fewer than a majority of the servers granted the key to the attempt with this stored `value`. */
+/** Builds the outcome of an attempt that did not get a majority. `value` is that attempt's stored value. */
 export function decideTaken(votes: Votes<AcquireOutcome>, value: string): TakenOutcome {
   const replies = [...votes.replies.values()];
   const taken = replies.filter((reply) => reply.status === 'taken');
 
-  // The next attempt has a chance when so many leases have expired that a majority may be free.
+  // Work out how many leases must expire before a majority may be free, and a retry can succeed.
   const possiblyFree = votes.size - taken.length;
   const expiriesNeeded = Math.max(1, votes.majority - possiblyFree);
   const remainingLeases = taken.map(({ remaining }) => remaining);
@@ -50,7 +50,7 @@ export function decideTaken(votes: Votes<AcquireOutcome>, value: string): TakenO
   };
 }
 
-/** Describes the tie between the attempts that have collided. There is none if another value has a majority. */
+/** Describes a split vote between competing attempts. Returns `undefined` if another value has a majority. */
 function tieOf(votes: Votes<AcquireOutcome>, value: string): Tie | undefined {
   const shares = [...serversByValue(votes, value)];
   const rivals = shares.filter(([holder]) => holder !== value);
@@ -60,7 +60,7 @@ function tieOf(votes: Votes<AcquireOutcome>, value: string): Tie | undefined {
   const silent = votes.size - votes.replies.size;
   const suspects = rivals.filter(([, servers]) => servers + silent >= votes.majority).map(([rival]) => rival);
 
-  // The favourite has won the most servers. Among equals, it has the server that comes first in `connection`.
+  // The favourite retries first. It has won the most servers or, in a draw, the earliest server in `connection`.
   const [favourite = value] = shares.sort(([, one], [, other]) => other - one)[0] ?? [];
   return { suspects, isFavourite: favourite === value };
 }
@@ -76,9 +76,9 @@ function serversByValue(votes: Votes<AcquireOutcome>, value: string): Map<string
     if (reply?.status !== 'taken') continue;
 
     const { holder = '', remaining } = reply;
-    const isOfEarlierAttempt = withoutNumber(holder) === withoutNumber(value);
+    const isOwnEarlierAttempt = withoutNumber(holder) === withoutNumber(value);
     const isSilentlyReleased = remaining <= SILENT_RELEASE_MS;
-    if (!isOfEarlierAttempt && !isSilentlyReleased) count(holder);
+    if (!isOwnEarlierAttempt && !isSilentlyReleased) count(holder);
   }
   return shares;
 }
@@ -93,8 +93,8 @@ export function decideRenewed(
 ): RenewalDecision {
   if (votes.count(hasValue) < votes.majority) return decideLost(votes);
 
-  // A shortening command that is still in flight may undo a later renewal. So all servers have to confirm it, or the
-  // engine has to treat it like a command that was sent twice.
+  // If this renewal shortens the lease and is still in flight to a server, it may undo a later renewal there. So unless
+  // all servers have confirmed it, report `'resent'`, as for a command that was sent twice.
   const confirmed = votes.count((outcome) => outcome === 'renewed' || outcome === 'longer');
   const needed = shortens ? votes.size : votes.majority;
   return confirmed >= needed ? 'renewed' : 'resent';
@@ -112,14 +112,14 @@ export function decideRaised(votes: Votes<RenewOutcome>): RenewalDecision {
 export function decideReleased(votes: Votes<ReleaseOutcome>): ReleaseOutcome | undefined {
   if (votes.count((outcome) => outcome === 'released') >= votes.majority) return 'released';
 
-  // If the loss is not proven, the servers that did not reply may have completed the majority. Their values are removed
-  // later, so the lock counts as released.
+  // Unless the votes prove that the lease was lost, the silent servers may have had it. Their copies are removed later,
+  // so the lock counts as released.
   return decideLost(votes) ?? (votes.pending === 0 ? 'released' : undefined);
 }
 
 /**
- * Whether any server has removed a value. The first one to do so notifies the holder, whose own release may then reach
- * the other servers before this command. So a majority that has found nothing does not decide while votes are pending.
+ * Decides whether a force-release has removed the lock on any server. The first server to do so notifies the holder,
+ * whose own release may then reach the others first. So the result is only `false` once no vote is pending.
  */
 export function decideForceReleased(votes: Votes<boolean[]>): boolean | undefined {
   if (votes.replies.size < votes.majority) return undefined;
@@ -134,7 +134,7 @@ export function decideQuarantine(votes: Votes<QuarantineState>): QuorumVerdict |
   return verdict === 'open' || votes.pending === 0 ? verdict : undefined;
 }
 
-/** The lock that a majority stores, or `null` if there is none. */
+/** Decides which lock a majority of the servers stores. `lock` is `null` if there is none. */
 export function decideStored(votes: Votes<StoredLock | null>): { readonly lock: StoredLock | null } | undefined {
   const copies = mostCommonLock([...votes.replies.values()].filter((lock) => lock !== null));
   if (copies.length >= votes.majority) return { lock: mergeCopies(copies, votes.majority) };
@@ -170,7 +170,7 @@ export function isSafeToRepair(votes: Votes<RenewOutcome>): boolean {
   return votes.count(hasValue) + votes.quarantined >= votes.majority;
 }
 
-/** A lease is gone if a majority has lost its data. Rethrows any other failure. */
+/** Reports the lease as expired if a majority of the servers has lost its data. Rethrows any other failure. */
 export function expiredIfDataLost(failure: StoreFailure): 'expired' {
   if (failure.quarantine === undefined) throw failure;
   return 'expired';
@@ -189,7 +189,7 @@ function hasValue(outcome: ReleaseOutcome | RenewOutcome): boolean {
   return outcome !== 'expired' && outcome !== 'stolen';
 }
 
-/** Counts from 1. Returns `Infinity` if there are fewer than `k` numbers. */
+/** Returns the k-th smallest number, counting from 1, or `Infinity` if there are fewer than `k` numbers. */
 function kthSmallest(numbers: readonly number[], k: number): number {
   return [...numbers].sort((one, other) => one - other)[k - 1] ?? Infinity;
 }

@@ -5,7 +5,7 @@ export type QuarantineState =
   | { readonly status: 'open' }
   /** The server has lost its data, and grants nothing for another `leftMs` milliseconds. */
   | { readonly status: 'waiting'; readonly leftMs: number }
-  /** The server is new or has lost its data. It grants nothing until a process has found out which. */
+  /** The server is new or has lost its data. It grants no locks until a process gives it a node ID. */
   | { readonly status: 'no id' }
   /** The server has not replied, or has rejected the command for another reason. */
   | { readonly status: 'unknown' };
@@ -16,7 +16,7 @@ export type QuarantineState =
  */
 export const TRIAL_RENEWAL = { value: 'no holder', ttl: 1 } as const;
 
-/** Reads the outcome of a `TRIAL_RENEWAL`. Never rejects. */
+/** Derives a server's quarantine state from the outcome of a `TRIAL_RENEWAL`. Never rejects. */
 export async function quarantineStateOf(renewal: Promise<unknown>): Promise<QuarantineState> {
   try {
     await renewal;
@@ -28,7 +28,7 @@ export async function quarantineStateOf(renewal: Promise<unknown>): Promise<Quar
 }
 
 /**
- * What the states of its servers mean for a quorum. Servers that are missing from `states` count as unknown.
+ * Decides from the servers' states whether the quorum can grant locks. Servers missing from `states` count as unknown.
  *
  * - `open`: a majority may grant locks.
  * - `new`: a majority has replied, and no server has a node ID. `Membership` opens them all for the first lock.

@@ -60,7 +60,7 @@ const ROLLED_BACK: AcquireOutcome = {
 };
 
 /**
- * One value of this process in one key, on all servers: from the attempt to store it until its removal.
+ * One lock of this process across all servers, from the attempt to store its value until that value is removed.
  *
  * | State       | Meaning                                                  | Next                         |
  * |-------------|----------------------------------------------------------|------------------------------|
@@ -71,15 +71,15 @@ const ROLLED_BACK: AcquireOutcome = {
  */
 export class QuorumLock {
   #state: 'acquiring' | 'held' | 'failed' | 'released' = 'acquiring';
-  /** For how many milliseconds the servers may keep the value. 0 if this object has never sent it to them. */
+  /** The lease that the servers may have for the value, in ms. 0 if this object has never sent them the value. */
   #ttl = 0;
-  /** Until when the key stays taken after its release, as `steadyNow()` counts. 0 if it does not. */
+  /** Until when the key stays taken after its release, as `steadyNow()` counts. 0 if it is freed at once. */
   #keepUntil = 0;
   /** Each server's last reply to a renewal. A reply that arrives after the decision is used by the next renewal. */
   readonly #lastRenewals = new Map<QuorumNode, RenewOutcome | StoreFailure>();
 
   /**
-   * @param value - the value as the servers store it, with its number.
+   * @param value - the value as the servers store it, with its attempt number.
    * @param onEnd - called when the lock is rolled back or released.
    */
   constructor(
@@ -193,8 +193,8 @@ export class QuorumLock {
 
   /**
    * Protects a key that must stay taken for `keepFor` after its release, if only a minority has confirmed that. Another
-   * server may have lost the key with its data. Its quarantine only covers the longest lease, and `keepFor` may be
-   * longer. So this prolongs the quarantine, or a majority could grant the key too early.
+   * server may have lost the key with its data, and its quarantine only covers the longest lease. `keepFor` may be
+   * longer, so this prolongs the quarantine. Otherwise a majority could grant the key too early.
    */
   #keepTakenOnMajority(votes: Votes<ReleaseOutcome>, keepFor: number): void {
     const isOnMajority = votes.count((outcome) => outcome === 'released') >= votes.majority;
@@ -227,8 +227,8 @@ export class QuorumLock {
   }
 
   /**
-   * Makes sure that a majority knows the last of the `tokens` that begin with `fencingToken`. Resolves with `false` if
-   * no majority has confirmed that it still has the value.
+   * Raises the token counter on a majority to the end of the range that begins with `fencingToken`. Resolves with
+   * `false` if no majority has confirmed that it still has the value.
    */
   async #tryRaiseTokens(
     minted: ReadonlyMap<QuorumNode, number>,
@@ -240,7 +240,7 @@ export class QuorumLock {
     if (quorum.nodes.filter(knowsToken).length >= majorityOf(quorum.nodes)) return true;
 
     const lastToken = fencingToken + tokens - 1;
-    // Performance: the attempt has set the lease already. A long `ttl` would make the servers read their markers again.
+    // Performance: the lease is already set, so a short `ttl` is enough. A long one costs each server a marker read.
     const ttl = Math.min(this.#ttl, DEFAULT_TTL_MS);
     const raise = (store: LockStore): Promise<RenewOutcome> => raiseToken(store, { key, value, ttl }, lastToken);
 
@@ -267,7 +267,7 @@ export class QuorumLock {
     }
   }
 
-  /** Stores the value again on the servers where a renewal has found the key free, once for each such reply. */
+  /** Stores the value again on each server where a renewal has found the key free. Tries once per such reply. */
   #repair(ttl: number): void {
     const { quorum, key, value } = this;
     const request: AcquireRequest = { key, value, ttl, tokens: 1, minToken: quorum.floor.next() };
@@ -296,7 +296,7 @@ export class QuorumLock {
     if (isGranted || node.cleaner.isInDoubt(this.value)) this.#cleanUpOn(node, this.#keepUntil);
   }
 
-  /** Removes the value from the servers that may have granted the key. Without `votes`, those are all servers. */
+  /** Removes the value from the servers that may have granted the key. Without `votes`, removes it from all. */
   #rollBack(votes?: Votes<AcquireOutcome>): void {
     if (this.#hasEnded) return;
 

@@ -67,7 +67,7 @@ export class QuorumSubscriber {
     else if (next === 'failing' && error !== undefined) this.listener.onTrouble?.(error);
   }
 
-  /** The best state that a majority of the servers has reached: their median. */
+  /** The best subscription state that a majority of the servers has reached, which is the median of their states. */
   #stateOfMajority(): State {
     const ranks = [...this.#nodeStates.values()].map((state) => STATES.indexOf(state)).sort();
     const median = ranks[majorityOf(this.nodes) - 1] ?? 0;

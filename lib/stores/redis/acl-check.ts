@@ -5,19 +5,19 @@ import type { Session } from '../connection/session.js';
 import { runScript } from '../connection/script-command.js';
 import { CHECK_ACL } from '../scripts/check-acl.script.js';
 
-/** A check takes four times the commands of a lock, and some services bill each command. */
+/** The ACL is rechecked rarely: a check costs four times as many commands as a lock, and some providers bill each. */
 const CHECK_INTERVAL_MS = 600_000;
 
 /**
  * Checks that the Redis user has all ACL permissions that a lock needs, because a process that cannot renew a lock must
- * not get one. The check is sent with the next attempt in three cases:
+ * not get one. The check is sent with the next lock attempt in three cases:
  *
  * - The session is new, so it may lead to another server.
  * - The server has refused a command of the session.
  * - The interval has passed. An operator may have revoked a permission that no command has needed since.
  */
 export class AclCheck {
-  /** The sessions that have passed, each with its number of refusals at that time. */
+  /** The sessions that have passed the check, each with the number of commands that Redis had refused by then. */
   #verified = new WeakMap<Session, number>();
   readonly #inFlight = new Map<Connection, Promise<unknown>>();
   readonly #timer: NodeJS.Timeout;
@@ -40,7 +40,7 @@ export class AclCheck {
     const { session } = connection;
     if (session !== undefined && this.#verified.get(session) === session.refusals) return undefined;
 
-    // The check in flight uses the key of another lock, which may be the only one that is forbidden.
+    // Share a check that is in flight. It uses another lock's key, so if that key is forbidden, check this lock's key.
     const shared = this.#inFlight.get(connection)?.catch((failure: unknown) => {
       if (failure instanceof ForbiddenKey) return this.#send(connection, lockKeys);
       throw failure;
@@ -56,7 +56,7 @@ export class AclCheck {
     const call = { script: CHECK_ACL, keys: [`${fenceKey}-rights`], args: [], decode: () => undefined };
     const refusals = connection.session?.refusals ?? 0;
 
-    // A session runs a script with EVAL the first time, and with EVALSHA from then on. Two calls check both.
+    // A session runs a script with EVAL the first time, and with EVALSHA from then on. Run it twice to check both.
     connection.session?.forgetScript(CHECK_ACL);
     return Promise.all([runScript(connection, call), runScript(connection, call)])
       .then(() => {

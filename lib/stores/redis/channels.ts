@@ -5,16 +5,17 @@ import { CLUSTER_INBOX } from '../scripts/queue.lua.js';
 import { keyOf, slotOfKey, type KeySpace } from './redis-keys.js';
 
 /*
- * The names of the channels. Some servers, such as ElastiCache Serverless, give channels slots like keys. A script may
- * then only publish in the slot of its keys, and one SUBSCRIBE may have to stay within one slot. Wake-ups only work
- * there if a hash tag in the prefixes puts all locks and channels into the same slot.
+ * The names of the pub/sub channels. Some servers, such as ElastiCache Serverless, hash channels to slots like keys. A
+ * script may then only publish in the slot of its keys, and one SUBSCRIBE may have to stay within one slot. Wake-ups
+ * only work there if a hash tag in the prefixes puts all locks and channels into the same slot.
  */
 
-/** How such servers refuse a channel. */
+/** The error with which some servers, such as ElastiCache Serverless, refuse a channel in another slot. */
 const OTHER_SLOT = /\bCROSSSLOT\b|\bhash to the same slot\b/u;
 
 /**
- * ioredis does not add its prefix to channels, and all databases of a server share their channels.
+ * The start of all channel names. It includes the client's prefix, which ioredis does not add to channels, and the
+ * database, because all databases of a server share their channels.
  *
  * @param database - undefined on a Cluster.
  */
@@ -28,8 +29,8 @@ export function broadcastChannelOf(channelPrefix: string): string {
 }
 
 /**
- * A new channel for one process, which will be pinged with the user's `pingKey`. That ping has to fail wherever the
- * wake-ups of real locks do. So a name that falls into the slot of the key is drawn once more.
+ * Creates a random channel for one process. It is tested by a ping with `pingKey`, which must fail wherever real
+ * wake-ups fail because of their slot. So a name that falls into the slot of `pingKey` is generated once more.
  */
 export function createInbox(channelPrefix: string, keySpace: KeySpace, pingKey: string): string {
   const inbox = channelPrefix + randomName();
@@ -47,8 +48,8 @@ export function isSlotRefusal({ message }: Error): boolean {
 }
 
 /**
- * `toStoreFailure()` for an error of SUBSCRIBE or of the ping. For keys, CROSSSLOT means that a Cluster was given as a
- * single server, and that explanation would mislead here. The log and `check` choose their advice by the code.
+ * Like `toStoreFailure()`, for an error from SUBSCRIBE or the ping. The usual CROSSSLOT advice, to connect as a
+ * Cluster, would mislead here. The message keeps the code, by which the logger and the CLI choose their advice.
  */
 export function toWakeUpFailure(error: unknown): StoreFailure {
   const failure = toStoreFailure(error);

@@ -7,13 +7,13 @@ import type { CreateClient } from '../connection/session.js';
 import { keyOf, NO_LOCK } from './redis-keys.js';
 import type { Topology, TopologyInit } from './topology.js';
 
-/** The longest time between two checks. A check may then take 5 s, and a move is still followed within 30 s. */
+/** The longest time between two checks. A check may take 5 s, so a changed address is followed within 30 s. */
 const CHECK_INTERVAL_MS = 25_000;
 
-/** Each process shortens its interval by up to this share, so that processes do not check in step. */
+/** Each process randomly shortens its interval by up to this fraction, so that they do not all check at once. */
 const JITTER = 0.2;
 
-/** A probe key outlasts the slowest dial. It only expires if that dial fails. */
+/** The probe key must outlast the slowest connection attempt. It is only left to expire if that attempt fails. */
 const PROBE_TTL_MS = 60_000;
 
 export interface EndpointWatcherInit extends Pick<TopologyInit, 'keySpace' | 'evictionCheck'> {
@@ -23,8 +23,8 @@ export interface EndpointWatcherInit extends Pick<TopologyInit, 'keySpace' | 'ev
 }
 
 /**
- * Keeps the connections of a store on the server, and with the user, that a new process would get. An address may lead
- * to another server while the old one stays up. Without this check, two processes could then hold one lock.
+ * Periodically checks that a store still uses the same server and Redis user as a new process would. An address may
+ * start to lead to another server while the old one stays up. Without this check, two processes could hold one lock.
  *
  * A check writes a key with a random name over the current connection, and deletes it over a new one. If the new
  * connection does not find the key, or has another user, the store reconnects. A needless reconnect loses no lock.
@@ -44,11 +44,11 @@ export class EndpointWatcher {
     clearInterval(this.#timer);
   }
 
-  /** Never rejects. */
+  /** Reconnects if a new connection would reach another server, or log in as another user. Never rejects. */
   async #check(): Promise<void> {
     const { topology, keySpace } = this.init;
 
-    // Other versions share the keys that end with `-turn` and `-turn-note`. The random part avoids both.
+    // Other versions of this package use keys that end in `-turn` and `-turn-note`. The random suffix avoids both.
     const probe = `${keyOf(keySpace, NO_LOCK, 'offers')}-turn${uniqueBytes(9).toString('base64url')}`;
     let current: Redis;
     try {
@@ -60,12 +60,12 @@ export class EndpointWatcher {
       return;
     }
 
-    // If no new connection can be used, there is no server to move to.
+    // If the new connection fails, there is no other server to move to, so the error is ignored.
     const createClient: CreateClient = (session) => topology.createClientAfresh(NO_LOCK, session);
     await hedgedQuery([createClient], (fresh) => this.#compare(current, fresh, probe)).catch(() => undefined);
   }
 
-  /** Returns the client of the current connection. */
+  /** Writes the probe key over the current connection, and returns that connection's client. */
   async #writeProbe(probe: string): Promise<Redis> {
     const write = async (client: Redis): Promise<Redis> => {
       await client.set(probe, '', 'PX', PROBE_TTL_MS);
@@ -74,7 +74,7 @@ export class EndpointWatcher {
     return (await this.init.topology.runOn(NO_LOCK, (connection) => runCommand(connection, write))) as Redis;
   }
 
-  /** Also runs if the new connection took so long that `hedgedQuery()` has rejected. */
+  /** Reconnects if `fresh` has another server or user. Runs even if `hedgedQuery()` has already timed out. */
   async #compare(current: Redis, fresh: Redis, probe: string): Promise<void> {
     const { topology, evictionCheck } = this.init;
     const deleted = await fresh.del(probe);

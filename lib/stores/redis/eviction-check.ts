@@ -8,18 +8,18 @@ export interface EvictionListener {
   readonly onEviction?: (policy: string) => void;
 }
 
-/** Reads the reply to `INFO memory`. Undefined if it names no policy, or if there is no limit that causes evictions. */
+/** Reads the eviction policy from `INFO memory`. Undefined if there is none, or if memory is unlimited. */
 export function evictionPolicyOf(info: string): string | undefined {
   const isUnlimited = /^maxmemory:0\s*$/mu.test(info);
   return isUnlimited ? undefined : /^maxmemory_policy:([\w-]+)/mu.exec(info)?.[1];
 }
 
 /**
- * Reports once that the servers of a store may evict locks. It asks again and again, because operators may change the
- * policy. `CONFIG GET` has the policy too, but managed servers deny that command.
+ * Reports once that a store's servers may evict locks. It keeps reading the policy from `INFO`, because operators may
+ * change it. `CONFIG GET` has the policy too, but managed servers deny that command.
  *
- * Some proxies close a connection that sends `INFO`, and their users switch off the ready check. So without a ready
- * check, `INFO` is never sent over a connection that locks use.
+ * Some proxies close a connection that sends `INFO`, so their users turn off `enableReadyCheck`. If that option is off,
+ * `INFO` is never sent over a connection that locks use.
  */
 export class EvictionCheck {
   #policy: string | undefined;
@@ -30,7 +30,7 @@ export class EvictionCheck {
     private readonly hasReadyCheck: boolean,
   ) {}
 
-  /** Asks the server of a session that locks will use. Never rejects. */
+  /** Checks the server of a new session. Uses a temporary connection if `INFO` may close this one. Never rejects. */
   async askBeside(client: Redis, createClient: CreateClient): Promise<void> {
     if (this.listener.onEviction === undefined) return;
 
@@ -38,7 +38,7 @@ export class EvictionCheck {
     else await hedgedQuery([createClient], (spare) => this.#ask(spare)).catch(() => undefined);
   }
 
-  /** Asks over a connection that is no longer needed, unless the last question closed one. Never rejects. */
+  /** Checks over a connection that is no longer needed, unless the last `INFO` closed its connection. Never rejects. */
   async askOverSpare(spare: Redis): Promise<void> {
     if (this.listener.onEviction !== undefined && !this.#hasClosedOnInfo) await this.#ask(spare);
   }

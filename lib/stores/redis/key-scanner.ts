@@ -19,11 +19,11 @@ const START = '0';
 const IDLE_MS = 5_000;
 
 /**
- * Finds keys with `SCAN`. Some proxies close a connection that sends this command, so a loop does not use the
- * connections of holders and waiters. It opens one of its own to one server after another.
+ * Finds keys with `SCAN`. Some proxies close a connection that sends this command, so a scan never uses the connections
+ * for locks. It opens its own connection to each server in turn.
  *
- * That connection closes when the loop ends, when the store closes, or when the consumer has been idle for `IDLE_MS`.
- * An idle connection keeps no process alive. If the consumer returns later, the loop goes on over a new connection.
+ * That connection closes when the scan ends, when the store closes, or when the consumer has been idle for `IDLE_MS`.
+ * An idle connection does not keep the process alive. If the consumer resumes, the scan continues on a new connection.
  */
 export class KeyScanner {
   readonly #connections = new Set<Connection>();
@@ -34,7 +34,7 @@ export class KeyScanner {
     private readonly keySpace: KeySpace,
   ) {}
 
-  /** As `LockStore.scan()`. */
+  /** Yields the user's keys that match, in batches. See `LockStore.scan()`. */
   async *scan(search: KeySearch): ReturnType<LockStore['scan']> {
     for (const { createClient } of await this.topology.clientFactories()) {
       yield* this.#scanServer(createClient, search);
@@ -87,7 +87,7 @@ export class KeyScanner {
   async #handshake(client: Redis, { slotKey }: KeySearch): ReturnType<typeof checkWritable> {
     const state = await checkWritable(client, slotKey ?? keyOf(this.keySpace, NO_LOCK, 'offers'));
 
-    // A balancer may lead each connection to another node of a Cluster. One without the locks would just find none.
+    // Behind a load balancer, this may be a Cluster node without the locks' slot. A scan there would find nothing.
     const mayLackSlot = state === 'impaired' && this.topology instanceof SingleServerTopology;
     if (mayLackSlot && slotKey !== undefined) {
       await client.eval('return 1', 1, slotKey).catch((error: unknown) => {

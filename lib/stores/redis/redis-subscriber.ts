@@ -22,10 +22,10 @@ import { PING_CHANNEL } from '../scripts/ping-channel.script.js';
 /** The longest delay between two dials during an outage. Waiting callers poll meanwhile. */
 const MAX_BACKOFF_MS = 5_000;
 
-/** The listener is notified after this many failed dials in a row. */
+/** After this many failed connection attempts in a row, the listener's `onTrouble()` is called. */
 const FAILURES_BEFORE_REPORT = 5;
 
-/** A grant has the value, the attempt's ID, the first fencing token, and the lock's key, which may contain spaces. */
+/** A grant message: the value, the attempt's ID, the first fencing token, and the key, which may contain spaces. */
 const GRANT = new RegExp(`^${GRANTED}\\S+ \\d+\\.\\d+\\.\\d+ \\d+ ([^]+)$`, 'u');
 
 /** In the stored format, an attempt's number is followed by two counters. Only versions up to 0.9.0 use them. */
@@ -34,7 +34,7 @@ const UNUSED_COUNTERS = '.0.0';
 /** An empty message only tests whether a process is subscribed. */
 const PING = '';
 
-/** The offer of a process that wants an exclusive lock, and is to be woken instead of getting a grant. */
+/** The offer that a process stores if it wants an exclusive lock, but only a wake-up instead of a grant. */
 const EXCLUSIVE_OFFER = '-';
 
 export interface RedisSubscriberInit extends Pick<TopologyInit, 'keySpace' | 'commandTimeout'> {
@@ -51,13 +51,13 @@ export interface RedisSubscriberInit extends Pick<TopologyInit, 'keySpace' | 'co
  * pings itself through the connection for commands, and reconnects if that server finds no subscriber.
  */
 export class RedisSubscriber {
-  /** The channel of this process. */
+  /** The channel on which this process receives its wake-ups and grants (its inbox). */
   readonly channel: string;
-  /** Stands for a user's key in the ping. On a Cluster, the subscriber connects to the master of this key. */
+  /** A random lock key for the self-ping. On a Cluster, the subscriber connects to the master of this key. */
   readonly #pingKey = randomName();
   #subscription: Subscription | undefined;
   #listener: WakeListener | undefined;
-  /** What the listener was last notified of, as the reason why no messages arrive. */
+  /** The problem that was last reported to the listener. This keeps it from being reported twice. */
   #reported: 'nothing' | 'failing dials' | 'forbidden' = 'nothing';
 
   constructor(private readonly init: RedisSubscriberInit) {
@@ -76,14 +76,14 @@ export class RedisSubscriber {
     return channelPrefixOf(this.init.keySpace, this.init.database?.());
   }
 
-  /** To be called whenever the store is used, because an operator may have allowed a refused subscription since. */
+  /** Retries a refused subscription, which an operator may have allowed since. Call it whenever the store is used. */
   retryIfRefused(): void {
     this.#subscription?.retry();
   }
 
   /**
-   * Gets ready to receive a wake-up or a grant for this request, and returns the offer that the script stores in the
-   * queue. A request without an offer still states its permits, because other processes need to know what it waits for.
+   * Prepares to receive a wake-up or a grant, and returns the *offer*, which tells Redis what this process waits for.
+   * If the request accepts no grant, the offer only states the number of permits, which other processes need.
    */
   offerOf({ key, value, offer }: QueueingRequest): string {
     // On a Cluster, the subscriber's master may get no other commands, so only this probe would notice a freeze.
@@ -101,7 +101,7 @@ export class RedisSubscriber {
 
     const { topology, keySpace, commandTimeout } = this.init;
     this.#subscription = new Subscription({
-      // A channel belongs to no database.
+      // Channels are shared by all databases, so the subscriber stays in database 0.
       createClient: (session) => topology.createClient(this.#pingKey, session, { db: 0 }),
       missingKey: keyOf(keySpace, this.#pingKey, 'offers'),
       subscribe: (client) => this.#subscribe(client, listener),
@@ -130,7 +130,7 @@ export class RedisSubscriber {
   /** Reconnects if the subscriber is not on the server that executes the commands. */
   readonly check = (): void => {
     if (this.#connection?.isOpen !== true) {
-      // The commands may go to another server now, so earlier refusals may no longer apply.
+      // Dial now, even after refusals. The commands may go to another server by now, which may allow subscribing.
       this.#connection?.open();
       return;
     }
@@ -144,7 +144,7 @@ export class RedisSubscriber {
     void this.#connection?.close();
   }
 
-  /** The ping also tests the permission to publish. Without it, no process can be woken, and all have to poll. */
+  /** Subscribes, and pings itself. That also tests the PUBLISH permission, without which all processes must poll. */
   async #subscribe(client: Redis, listener: WakeListener): Promise<void> {
     try {
       await client.subscribe(this.channel, this.broadcastChannel);
@@ -158,7 +158,7 @@ export class RedisSubscriber {
     }
   }
 
-  /** Rejects if the server of the commands has no subscriber for the channel. One on a replica does not count. */
+  /** Pings this process over the command connection. Rejects if it is not subscribed on that very server. */
   async #pingSelf(): Promise<void> {
     const { topology, keySpace } = this.init;
     const keys = [keyOf(keySpace, this.#pingKey, 'offers')];
@@ -184,7 +184,7 @@ export class RedisSubscriber {
 
   #onGrant(message: string): void {
     const [, key] = GRANT.exec(message) ?? [];
-    // An empty grant only tests whether this process listens. Any other mismatch does not come from our scripts.
+    // Ignore a message that does not match: an empty grant, which tests whether we listen, or a foreign message.
     if (key !== undefined) this.#listener?.onGranted?.(userKey(this.init.keySpace, key));
   }
 }

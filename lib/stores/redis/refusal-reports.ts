@@ -1,31 +1,31 @@
 import { nativeClock, type Timer } from '../../engine/time/clock.js';
 
-/** The most reasons that are reported for one refusal. A proxy may word each of its errors differently. */
+/** Limits how many different messages are reported per refusal period. A proxy may word each error differently. */
 const MAX_REASONS = 5;
 
-/** A refusal that comes back within this time is only reported as over once it has stayed away for this long. */
-const CALM_MS = 10_000;
+/** If a refusal returns within this time, its next end is only reported after this long without a refusal. */
+const QUIET_PERIOD_MS = 10_000;
 
 export interface RefusalListener {
   /** Called when a server refuses locks or is quarantined, and with `undefined` when all grant them again. */
   readonly onRefusal?: (reason: Error | undefined) => void;
-  /** Called for the first lock whose key has other data, and for the first in a series of forbidden keys. */
+  /** Called for the first key that holds another data type, and for the first in a series of ACL-denied keys. */
   readonly onUnusableKey?: (key: string, reason: Error) => void;
 }
 
 /**
- * Decides which refusals the listener learns of, so that the traffic does not decide the length of the log.
+ * Throttles the reports that a server refuses locks, so that the log does not grow with the traffic.
  *
  * A server whose memory is nearly full refuses and grants locks by turns, many times a second. That gives four reports:
  * the refusal, its end, its return, and its final end.
  */
 export class RefusalReports {
-  /** The reasons that were reported since the last end. */
+  /** The error messages that were reported since the last recovery was reported. */
   readonly #current = new Set<string>();
-  /** The reasons that were reported since the servers were last calm. */
+  /** The error messages that were reported since the last quiet period. */
   readonly #recent = new Set<string>();
   #lastEndAt = -Infinity;
-  #hasReturned = false;
+  #isFlapping = false;
   #endTimer: Timer;
   #hasReportedCollision = false;
   #lastForbiddenAt = -Infinity;
@@ -38,9 +38,9 @@ export class RefusalReports {
     const { message } = reason;
     if (this.#current.has(message) || this.#current.size >= MAX_REASONS) return;
 
-    const wasCalm = this.#current.size === 0 && performance.now() - this.#lastEndAt >= CALM_MS;
-    if (wasCalm) this.#recent.clear();
-    this.#hasReturned ||= this.#recent.has(message) || this.#recent.size >= MAX_REASONS;
+    const wasQuiet = this.#current.size === 0 && performance.now() - this.#lastEndAt >= QUIET_PERIOD_MS;
+    if (wasQuiet) this.#recent.clear();
+    this.#isFlapping ||= this.#recent.has(message) || this.#recent.size >= MAX_REASONS;
 
     this.#current.add(message);
     this.#recent.add(message);
@@ -48,7 +48,7 @@ export class RefusalReports {
   }
 
   noteEnd(): void {
-    if (this.#hasReturned) this.#endTimer = nativeClock.setTimer(CALM_MS, () => this.#reportEnd(), 'background');
+    if (this.#isFlapping) this.#endTimer = nativeClock.setTimer(QUIET_PERIOD_MS, () => this.#reportEnd(), 'background');
     else this.#reportEnd();
   }
 
@@ -60,9 +60,9 @@ export class RefusalReports {
   }
 
   noteForbidden(key: string, reason: Error): void {
-    const wasCalm = performance.now() - this.#lastForbiddenAt >= CALM_MS;
+    const wasQuiet = performance.now() - this.#lastForbiddenAt >= QUIET_PERIOD_MS;
     this.#lastForbiddenAt = performance.now();
-    if (wasCalm) this.listener.onUnusableKey?.(key, reason);
+    if (wasQuiet) this.listener.onUnusableKey?.(key, reason);
   }
 
   stop(): void {
@@ -72,7 +72,7 @@ export class RefusalReports {
   #reportEnd(): void {
     this.#lastEndAt = performance.now();
     this.#current.clear();
-    this.#hasReturned = false;
+    this.#isFlapping = false;
     this.listener.onRefusal?.(undefined);
   }
 }

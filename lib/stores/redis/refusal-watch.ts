@@ -18,16 +18,16 @@ export interface RefusalWatchInit {
   readonly listener: RefusalListener;
   /** The address of the server that has this lock. */
   readonly addressOf: (key: string) => string;
-  /** Asks whether the server would grant this lock if it were free. Rejects with a `StoreFailure` if not. */
+  /** Tests whether the server would grant this lock if it were free. Rejects with a `StoreFailure` if not. */
   readonly sendTrial: (key: string) => Promise<unknown>;
-  /** The trial for a quarantined server. It writes nothing, so a user who may only read sees the end too. */
+  /** Tests whether a server's quarantine has ended. It writes nothing, so it works for a read-only Redis user too. */
   readonly checkQuarantine: () => Promise<unknown>;
-  /** A trial has found a quorum's server without a node ID. No trial passes until the server gets one. */
+  /** Called if a trial finds a quorum server without a node ID. All trials fail until the server gets an ID. */
   readonly onEmpty?: () => void;
 }
 
 interface RefusingServer {
-  /** The lock for the next trial: the last one that it has refused or granted. */
+  /** The lock key to test next: the last one that the server has refused or granted. */
   key: string;
   reason: Error;
   isQuarantined: boolean;
@@ -36,20 +36,20 @@ interface RefusingServer {
 }
 
 /**
- * Knows which servers of a store reply, but refuse locks: because their memory is full, for example.
+ * Tracks which of a store's servers reply but refuse locks, for example because their memory is full.
  *
  * A server is only tracked once it has refused a command, so healthy servers get no extra traffic. It then gets
  * periodic *trials*, commands that test whether it would grant a lock, until one passes. Without them, a process that
  * needs no more locks would never see the recovery.
  */
 export class RefusalWatch {
-  /** By address. */
+  /** The servers that refuse locks, by address. */
   readonly #refusing = new Map<string, RefusingServer>();
   /** The runs of `#tryOtherKey()` in flight, by address. */
   readonly #keyTrials = new Map<string, Promise<void>>();
   readonly #reports: RefusalReports;
   #trialTimer: NodeJS.Timeout | undefined;
-  /** In milliseconds since 1970, by the clock of this process. */
+  /** When the last reported quarantine ends, by `Date.now()`. */
   #quarantineEndsAt = 0;
   #isStopped = false;
 
@@ -63,7 +63,7 @@ export class RefusalWatch {
     return first?.reason;
   }
 
-  /** Watches a command that may acquire a lock. */
+  /** Notes the outcome of a lock attempt: a refusal, or a success on a server that was refusing locks. */
   watchAttempt(key: string, attempt: Promise<{ readonly status: string }>): void {
     attempt.then(
       ({ status }) => {
@@ -80,8 +80,8 @@ export class RefusalWatch {
     const { quarantineLeftMs } = failure;
     if (failure instanceof KeyCollision) this.#reports.noteCollision(key, failure);
     else if (failure instanceof ForbiddenKey) this.#noteForbidden(key, failure);
-    else if (failure instanceof Refusal) this.#begin(key, failure);
-    else if (quarantineLeftMs !== undefined) this.#begin(key, this.#describeQuarantine(quarantineLeftMs));
+    else if (failure instanceof Refusal) this.#markRefusing(key, failure);
+    else if (quarantineLeftMs !== undefined) this.#markRefusing(key, this.#describeQuarantine(quarantineLeftMs));
   }
 
   /** Sends a trial to each server that refuses locks, unless one is in flight. Never rejects. */
@@ -129,10 +129,10 @@ export class RefusalWatch {
     if (this.#isStopped) return;
 
     if (otherFailure instanceof Refusal) {
-      this.#begin(key, otherFailure);
+      this.#markRefusing(key, otherFailure);
     } else if (otherFailure === undefined) {
       if (key !== NO_LOCK) this.#reports.noteForbidden(key, failure);
-      this.#end(address);
+      this.#clearRefusal(address);
     }
   }
 
@@ -164,10 +164,10 @@ export class RefusalWatch {
 
     server.trial = undefined;
     const successor = this.init.addressOf(key);
-    if (hasPassed || (successor !== address && this.#refusing.has(successor))) this.#end(address);
+    if (hasPassed || (successor !== address && this.#refusing.has(successor))) this.#clearRefusal(address);
   }
 
-  #begin(key: string, cause: Error): void {
+  #markRefusing(key: string, cause: Error): void {
     const address = this.init.addressOf(key);
     const reason = atNode(address, cause);
     const isQuarantined = !(cause instanceof Refusal);
@@ -177,7 +177,7 @@ export class RefusalWatch {
     this.#reports.noteRefusal(reason);
   }
 
-  #end(address: string): void {
+  #clearRefusal(address: string): void {
     if (!this.#refusing.delete(address) || this.#refusing.size > 0) return;
 
     clearInterval(this.#trialTimer);

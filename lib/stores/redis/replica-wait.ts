@@ -6,22 +6,22 @@ import { runCommand } from '../connection/script-command.js';
 import { toStoreFailure } from '../connection/redis-failure.js';
 import { Refusal } from '../connection/refusals.js';
 
-/** The share of the command timeout for which `WAIT` may block the connection. Renewals behind it must not be late. */
+/** `WAIT` may block the connection for this fraction of the command timeout, so renewals behind it stay on time. */
 const WAIT_SHARE = 1 / 4;
 
 /**
- * While replicas are missing, each `WAIT` runs into its timeout, and the connection would be blocked all the time. So
- * `WAIT` then gets a tenth of its time, and all of it only once per interval.
+ * While replicas are missing, each `WAIT` runs until its timeout, which would block the connection all the time. So
+ * `WAIT` then gets only this fraction of its timeout, and the full timeout once per `FULL_WAIT_INTERVAL_MS`.
  */
 const DEGRADED_SHARE = 1 / 10;
 const FULL_WAIT_INTERVAL_MS = 2_000;
 
-/** A tenth may be too short for distant replicas that are back. They get this many times what they last needed. */
+/** The reduced timeout is at least this multiple of the last replication time, so distant replicas can meet it. */
 const DEGRADED_WAIT_FACTOR = 2;
 
-/** Ties one attempt to the `WAIT` that follows it. */
+/** Links one lock attempt to the `WAIT` that confirms its replication. */
 export interface Confirmation {
-  /** To be called each time the attempt is written, because a `WAIT` only covers the writes of its own session. */
+  /** Call this each time the attempt is sent, because a `WAIT` only covers the writes of its own session. */
   readonly onSent: (session: OpenSession) => void;
   /** Settles like the attempt, but rejects if too few replicas have the acquired lock. */
   confirm<Outcome extends { readonly status: string }>(attempt: Promise<Outcome>): Promise<Outcome>;
@@ -31,18 +31,18 @@ export interface Confirmation {
  * Implements `minReplicas`. `WAIT` reports how many replicas have the earlier writes of the same session. It is
  * pipelined behind the commands that acquire locks, so it adds the round trip from the master to its replicas.
  *
- * Redis executes no other command of the session during a `WAIT`. With one for each attempt, the commands would pile
- * up. So only one is in flight, and all attempts that are sent meanwhile share the next one. That costs them up to one
- * more round trip to the master.
+ * Redis executes no other command of the session during a `WAIT`. With a `WAIT` for each attempt, commands would pile
+ * up. So only one `WAIT` is in flight, and all attempts that are sent meanwhile share the next one. That costs them up
+ * to one more round trip to the master.
  */
 export class ReplicaWait {
   /** The outcome of the `WAIT` that was scheduled last. */
   #latestWait: Promise<void> = Promise.resolve();
-  /** The session of that `WAIT`, until it is sent. */
+  /** The session for which a `WAIT` is scheduled but not yet sent. */
   #scheduledFor: OpenSession | undefined;
-  /** Until when `WAIT` only gets its degraded time, by the monotonic clock. */
+  /** Until this `performance.now()`, `WAIT` uses its reduced timeout, because replicas were missing. */
   #degradedUntil = 0;
-  /** How long after the reply to the last successful attempt the replicas had its lock. */
+  /** How long the last confirmed lock took to reach the replicas, counted from the master's reply. */
   #lastReplicationMs = 0;
 
   constructor(

@@ -3,22 +3,22 @@ export interface OutageListener {
   readonly onOutage?: (reason: Error | undefined) => void;
 }
 
-/** Stands for a single server or a whole Cluster, where the address of one master is expected. */
+/** Used in place of a master's address to mean the whole store: a single server, or an entire Cluster. */
 export const WHOLE_STORE = '';
 
-/** Adds the address to an error of one master of a Cluster. */
+/** Prefixes an error with the address of the Cluster master that it came from. */
 export function atNode(address: string, error: Error): Error {
   return address === WHOLE_STORE ? error : new Error(`node ${address}: ${error.message}`, { cause: error });
 }
 
-/** Knows which servers of a store cannot be reached. An outage lasts until there are none, and is reported once. */
+/** Tracks which of a store's servers are unreachable. An outage is reported once, and lasts until all are back. */
 export class ServerMonitor {
   /** Why each master cannot be used, by its address. */
   readonly #unavailable = new Map<string, Error>();
 
   constructor(private readonly listener: OutageListener) {}
 
-  /** The reason of the outage, if there is one. */
+  /** The error of the first unreachable server. Undefined if there is no outage. */
   get outage(): Error | undefined {
     const [first] = this.#unavailable.values();
     return first;

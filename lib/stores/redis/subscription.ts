@@ -3,17 +3,17 @@ import { checkWritable } from '../connection/check-writable.js';
 import type { ConnectionInit } from '../connection/connection.interface.js';
 import { Connection } from '../connection/connection.js';
 
-/** How many refused subscriptions end the automatic redials. They take about 7 s, which outlasts a brief fault. */
+/** Automatic reconnects stop after this many refused subscriptions. They take about 7 s, longer than a brief fault. */
 const MAX_REFUSALS = 8;
 
-/** The pause between further dials doubles from the first value up to the second. Some providers bill each command. */
+/** After that, the pause between retries doubles from the minimum to the maximum. Some providers bill each command. */
 const MIN_PAUSE_MS = 5_000;
 const MAX_PAUSE_MS = 60_000;
 
 export interface SubscriptionInit extends Omit<ConnectionInit, 'handshake' | 'isBackground' | 'shouldRedial'> {
-  /** A key that never exists, in a slot of the server. */
+  /** A key that never exists, in one of the server's slots. The handshake deletes it to test for a writable master. */
   readonly missingKey: string;
-  /** Subscribes, and rejects unless messages will arrive. */
+  /** Subscribes to the channels. Must reject if messages will not arrive. */
   readonly subscribe: (client: Redis) => Promise<unknown>;
 }
 
@@ -27,7 +27,7 @@ export interface SubscriptionInit extends Omit<ConnectionInit, 'handshake' | 'is
  */
 export class Subscription {
   readonly connection: Connection;
-  /** Dials that have reached a working master since the last success. */
+  /** How many dials have reached a working master without completing the subscription, since the last success. */
   #refusals = 0;
   #dialedAt = -Infinity;
 
@@ -40,7 +40,7 @@ export class Subscription {
         return createClient(session);
       },
       handshake: async (client) => {
-        // A replica would also deliver messages, but not all of them in time.
+        // Only subscribe on a master. A replica would also deliver messages, but not all of them in time.
         const server = await checkWritable(client, missingKey);
         // Count a refusal now and reset it on success, because the dial may be abandoned before `subscribe()` settles.
         if (server === 'working') this.#refusals += 1;

@@ -24,9 +24,9 @@ export interface Topology extends Pick<Connection, 'isOpen' | 'effectiveTimeout'
   createClient(key: string, session: Session, overrides?: ClientOverrides): Promise<Redis>;
   /** Like `createClient()`, but finds the server as a newly started process would, without cached addresses. */
   createClientAfresh(key: string, session: Session): Promise<Redis>;
-  /** Subscribes to the channel on the server of this lock too, so that this server can grant the lock. */
+  /** Also subscribes on this lock's master, because a master only hands locks over to its own subscribers. */
   subscribeToGrants?(key: string, channel: string, onMessage: (message: string) => void): void;
-  /** Moves to the servers that a newly started process would find. */
+  /** Reconnects, to the servers that a newly started process would find. */
   reconnect(): void;
 }
 
@@ -38,7 +38,7 @@ export interface TopologyInit extends Pick<ConnectionInit, 'commandTimeout' | 'a
   readonly onOpen: () => void;
 }
 
-/** One server has all locks. It may be the master that Sentinels report. */
+/** The topology in which one server has all locks: a standalone server, or the master that Sentinels report. */
 export class SingleServerTopology implements Topology {
   readonly #connection: Connection;
 

@@ -3,8 +3,8 @@ import { REQUIRE_EXPIRY_CLOCK } from './fencing.lua.js';
 import { lua } from './lua-template.js';
 
 /**
- * Runs each command that the other scripts need, except PUBLISH. So it fails with the first one that the Redis user may
- * not run. Each command has a line of its own, because some servers only name the line. Needs Redis 6.2. O(1).
+ * Runs each command that the other scripts need, except PUBLISH, and fails on the first one that the ACL denies. Each
+ * command is on its own line, because some servers only report the line number. Needs Redis 6.2. O(1).
  */
 export const CHECK_ACL = defineScript('try-rights', {
   skipsMasterCheck: false,

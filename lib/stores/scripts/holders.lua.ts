@@ -3,7 +3,8 @@ import { POLLER, RESERVED } from './lock-format.js';
 import { lua } from './lua-template.js';
 
 /*
- * The general path of a script reads the holders of a lock into a list, changes the list, and writes it back.
+ * When no fast path applies, a script takes its *general path*. That path reads the lock's holders into a list, changes
+ * the list, and writes it back.
  *
  * The key of an exclusive lock holds the value of its holder, and the lease ends with the key. The key of a shared lock
  * holds the value of each holder and the end of its lease:
@@ -15,7 +16,7 @@ import { lua } from './lua-template.js';
  */
 
 /**
- * What every general path needs.
+ * Defines `now`, and the Lua functions that check the list of holders for room and write that list to the key.
  *
  * @reads key, fence, clock, stored
  * @defines now, hasRoom, permitsOf, writeHolders
@@ -138,7 +139,7 @@ export const REMOVE_RESERVATION = lua`
 export const LOSS_REPLIES = { EXPIRED: 0, STOLEN: -1 } as const;
 
 /**
- * Ends a script whose caller, with its `value`, is not among the `holders`.
+ * Returns `EXPIRED` or `STOLEN` from a script whose caller's `value` is no longer among the `holders`.
  *
  * @reads holders, value, permitsOf, EXPIRED, STOLEN
  * @defines isStolen, other

@@ -5,10 +5,10 @@ import { lua } from './lua-template.js';
 import { refuseOnReplica } from './replica.lua.js';
 
 /**
- * Reads the node ID of a server of a quorum, or assigns one. The server stores it in its marker, together with the time
- * by its own clock at which its quarantine ends, and the longest lease of all processes. Needs Redis 5. O(1).
+ * Reads a quorum server's node ID, or assigns one. The server's marker key stores that ID, the end of the quarantine by
+ * the server's clock, and the longest lease of any process. Needs Redis 5. O(1).
  *
- * A quarantine that is running may get longer, but never shorter. One that is over does not begin again.
+ * A running quarantine may be extended, but is never shortened. A quarantine that has ended does not restart.
  *
  * Replies nil if the server has no node ID, otherwise `{ node ID, longest lease in ms }`.
  */

@@ -11,7 +11,7 @@ const WRONG_TYPE = 0;
 /** Some clients are set to return numbers as strings. */
 type Integer = number | string;
 
-/** The `ttl` of a key without an expiry is -1. */
+/** The script's reply for a lock that is held. `ttl` is -1 if the key never expires. */
 type LockReply = readonly [value: string, ttl: Integer, processes: Integer, lastToken: unknown, tokenTtl: Integer];
 
 /**
@@ -22,7 +22,7 @@ type LockReply = readonly [value: string, ttl: Integer, processes: Integer, last
  */
 export const INSPECT: LockScript<StoredLock | null> = {
   ...defineScript('inspect', {
-    // The reply gives nobody a lock.
+    // The reply grants no lock, so it need not wait for the check that the server is still the master.
     skipsMasterCheck: true,
     lua: lua`
       -- Returns what Redis stores for a lock, or nil if the lock is free. A server that refuses writes says why.
@@ -58,7 +58,7 @@ export function decodeInspected(reply: unknown): StoredLock | null {
   const [value, storedTtl, processes, storedToken, tokenTtl] = reply as unknown as LockReply;
   const ttl = Number(storedTtl);
   const lastToken = Number(storedToken);
-  // If a key is only kept, the release script lets its fencing token outlast it. Redis may round both times.
+  // If a released key stays taken, the release script gives its fencing token a longer TTL. Allow 1 ms for rounding.
   const isOnlyKept = ttl >= 0 && Number(tokenTtl) - ttl >= FENCE_RETENTION_MS - 1;
 
   return {

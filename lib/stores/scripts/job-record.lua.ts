@@ -2,7 +2,7 @@ import { lua } from './lua-template.js';
 import { refuseOnReplica } from './replica.lua.js';
 
 /**
- * Reads the record in the key `job` into `stored`, or else the one in `removed`.
+ * Reads the job's record into `stored`. If there is none, reads the tombstone in the key `removed` instead.
  *
  * @reads job, removed
  * @defines probeReply, record, stored

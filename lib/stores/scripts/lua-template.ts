@@ -12,9 +12,8 @@
  */
 
 /**
- * Tags a piece of Lua. It removes the indentation of the TypeScript around it, and indents each inserted fragment like
- * the line that it is inserted into. So a script that is assembled from fragments reads as if it were written in one
- * go.
+ * The template tag for Lua code. It removes the surrounding TypeScript's indentation, and indents each inserted
+ * fragment like the line that it is inserted into. So the assembled script is indented correctly.
  */
 export function lua(parts: TemplateStringsArray, ...fragments: readonly (string | number)[]): string {
   let text = parts[0] ?? '';
@@ -28,7 +27,7 @@ export function lua(parts: TemplateStringsArray, ...fragments: readonly (string 
   return lines.map((line) => line.slice(margin)).join('\n');
 }
 
-/** A Lua literal for a text without quotes or backslashes. It escapes control characters, which would not print. */
+/** Quotes a string for Lua, and escapes its control characters. The string must have no quotes or backslashes. */
 export function luaString(text: string): string {
   const escaped = text.replaceAll(/\p{Cc}/gu, (control) => `\\${String(control.codePointAt(0)).padStart(3, '0')}`);
   return `'${escaped}'`;

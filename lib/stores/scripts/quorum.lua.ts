@@ -5,21 +5,21 @@ import { CLOCK_MS, READ_CLOCK, READ_CLOCK_UNLESS_FULL } from './fencing.lua.js';
 import { lua, luaConstants } from './lua-template.js';
 
 /**
- * The reply of a server that does not know that it belongs to a quorum. It is less than any ordinary reply. A server
- * that is quarantined for another n ms replies `NO_NODE_ID - n`.
+ * The reply of a quorum server that has no node ID. It is less than any ordinary reply. A server that is quarantined
+ * for another n ms replies `NO_NODE_ID - n`.
  */
 export const NO_NODE_ID = -4_000_000_000_000_000;
 
 /*
- * The marker of a server is a key without an expiry. It says that the server belongs to a quorum, from when it may
- * grant locks, and how long the longest lease is. That length decides the quarantine of the other servers.
+ * Each quorum server has a *marker*, a key that never expires. It holds the server's node ID, the time from which the
+ * server may grant locks, and the length of the longest lease. That length decides the other servers' quarantine.
  *
  * A process reports its longest lease only once, and the server may have lost its data since. So each script that sets
  * a lease also notes its length in the marker. It uses `pcall`, because a refused write must not fail the script.
  */
 
 /**
- * Sets `newIdentity` to what the marker has to hold if this lease is the longest so far and not forgettable.
+ * If this lease is the longest so far and not forgettable, sets `newIdentity` to the marker's new content.
  *
  * @param ms A Lua expression for the length of the lease, as text.
  * @reads identity, value
@@ -48,7 +48,7 @@ const RETURN_IF_QUARANTINED = lua`
 `;
 
 /**
- * Begins an attempt on a server of a quorum: notes the length of its lease, and ends the script during a quarantine.
+ * Starts a lock attempt on a quorum server. Records the lease's length, and ends the script during a quarantine.
  *
  * @reads marker, ttl, value
  */
@@ -66,8 +66,8 @@ export const ADMIT_ATTEMPT = lua`
 `;
 
 /**
- * Notes the length of the lease that a holder is about to set, even on a server with full memory. No quarantine is
- * shorter than the default `ttl`, so a lease up to that length costs no command.
+ * Records a lease's length in a quorum server's marker before a holder sets that lease, even if memory is full. No
+ * quarantine is shorter than the default `ttl`, so a lease up to that length needs no command.
  *
  * @param ms A Lua expression for the length of the lease, as text.
  * @reads marker, queue, value
@@ -87,7 +87,7 @@ export function noteLease(ms: string): string {
 }
 
 /**
- * Ends the script of a holder if the server may have forgotten who holds the lock.
+ * Ends the script if a quorum server has no node ID or is quarantined, because it may have forgotten locks.
  *
  * @param condition The Lua condition under which the marker is checked.
  * @reads marker

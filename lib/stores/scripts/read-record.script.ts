@@ -4,13 +4,13 @@ import { CLOCK_MS, READ_CLOCK } from './fencing.lua.js';
 import { READ_RECORD_TEXT } from './job-record.lua.js';
 import { lua } from './lua-template.js';
 
-/** It has to find each version that `WRITE_RECORD` finds. Otherwise, no write would ever succeed. */
+/** Must match every record in which `WRITE_RECORD` finds a version. Otherwise, no write would ever succeed. */
 const VERSION_AND_TEXT = /^(\d+) (.*)$/su;
 
 /**
  * Reads the record of a job. Needs Redis 2.6.12. O(1).
  *
- * Replies `{ now, stored, isListed }`: the server's time in milliseconds, the record or an empty text, and 1 if that
+ * Replies `{ now, stored, isListed }`: the server's time in milliseconds, the record or an empty string, and 1 if that
  * record has not been removed.
  */
 export const READ_RECORD: LockScript<RecordReply> = {

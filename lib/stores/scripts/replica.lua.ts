@@ -7,7 +7,7 @@ import { lua } from './lua-template.js';
  */
 
 /**
- * Fails the script if a replica has refused a write. Other refusals pass, such as that of a server with full memory.
+ * Fails the script if a replica has refused a write. Other errors, such as full memory, are ignored.
  *
  * @param reply The Lua variable with what `redis.pcall()` has returned for `SET`.
  */

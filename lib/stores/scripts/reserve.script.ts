@@ -6,8 +6,8 @@ import { refuseOnReplica } from './replica.lua.js';
 const ALL_RESERVED = 0;
 
 /**
- * Reserves several locks for a caller, or none of them. The caller then acquires each of them with the same value. A
- * lock that it has acquired already stays as it is. Needs Redis 2.6.12. O(n) in the locks.
+ * Reserves either all of the locks for a caller, or none. The caller then acquires each lock with the same value. A
+ * lock that the caller already holds is not changed. Needs Redis 2.6.12. O(n) for n locks.
  *
  * Replies `ALL_RESERVED`, or the position of a lock that is taken, counted from 1.
  */
@@ -38,7 +38,7 @@ export function encodeReserve(value: string): ScriptArgs {
   return [value];
 }
 
-/** Returns the one of `keys` that is taken, or `null` if all are reserved. */
+/** Returns the key that is already taken, or `null` if all keys were reserved. */
 export function decodeReserve(reply: unknown, keys: readonly string[]): string | null {
   return keys[Number(reply) - 1] ?? null;
 }

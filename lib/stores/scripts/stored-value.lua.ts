@@ -1,7 +1,7 @@
 import { lua, luaString } from './lua-template.js';
 import { refuseIfQuarantined } from './quorum.lua.js';
 
-/** Stands for data of another type, which another program has stored in the key of a lock. */
+/** The placeholder value for a lock's key in which another program has stored data of another type. */
 const OTHER_DATA = '\u001fWRONGTYPE';
 
 /**
@@ -20,8 +20,8 @@ export const READ_STORED = lua`
 `;
 
 /**
- * As `READ_STORED`, in a script that a holder runs for its own lease. A server of a quorum that has lost its data does
- * not know whether a missing lease has ended, so it fails like a server that is down.
+ * Like `READ_STORED`, for scripts that renew or release a lease. A quorum server that has lost its data cannot tell
+ * whether a missing lease has ended, so the script fails as if the server were down.
  *
  * @reads key, marker
  * @defines stored, OTHER_DATA

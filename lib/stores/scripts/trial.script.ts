@@ -3,9 +3,9 @@ import { lua } from './lua-template.js';
 import { refuseIfQuarantined } from './quorum.lua.js';
 
 /**
- * Fails if the server would refuse a free lock, and leaves nothing behind. It gets the keys of a real lock, so that the
- * server checks their slot and their ACL patterns. Its write is real, so that `WAIT` has something to wait for.
- * Needs Redis 6.2. O(1).
+ * Tests whether the server would grant a free lock, and fails if not. It gets a real lock's keys, so that the server
+ * checks their slot and ACL patterns. It writes and deletes a key, so that `WAIT` has a write to wait for. Needs Redis
+ * 6.2. O(1).
  */
 export const TRIAL = defineLockScript('trial', {
   summary: 'Fails if the server would refuse this lock. Changes nothing.',

@@ -10,12 +10,12 @@ import type { CreateClient } from '../../connection/session.js';
 export class ClusterClientFactory {
   constructor(private readonly endpoint: ClusterEndpoint) {}
 
-  /** The user's options that the store needs itself. They are the same for all nodes. */
+  /** The connection options that the store reads too. They are the same for all nodes. */
   get options(): ClientFactory['options'] {
     return this.#clientsFor({}).options;
   }
 
-  /** The nodes in the options. Rejects if their names cannot be resolved. */
+  /** Returns a client creator for each configured start node. Rejects if a host name cannot be resolved. */
   async startNodes(): Promise<readonly CreateClient[]> {
     const { startNodes, dnsOptions } = this.endpoint;
     const nodes = await Promise.all(startNodes.map((node) => resolveStartNode(node, dnsOptions)));
@@ -29,7 +29,7 @@ export class ClusterClientFactory {
     return this.#clientsFor({ ...startNode, host, port });
   }
 
-  /** The `host:port` at which this process reaches a node that announces the given one. */
+  /** Translates the `host:port` that a node announces into the one that this process has to connect to. */
   mapAddress(announced: string): string {
     return mapAddress(announced, this.endpoint.addressMap);
   }
@@ -37,7 +37,7 @@ export class ClusterClientFactory {
   #clientsFor(node: ServerOptions): ClientFactory {
     const { isAppClient, read } = this.endpoint;
     const readForNode = (): ServerOptions => {
-      // A key has to have the same name on all nodes, so the options of one node cannot change these two.
+      // A node's own options cannot override `keyPrefix` or `db`, because a key must be the same on all nodes.
       const { keyPrefix, db, ...shared } = read();
       return { ...shared, ...node, keyPrefix, db };
     };
@@ -46,8 +46,8 @@ export class ClusterClientFactory {
 }
 
 /**
- * Resolves the name of a start node as ioredis does: through SRV records, or through the app's `dnsLookup`. Names that
- * the system resolves are kept, because TLS certificates are issued for names.
+ * Resolves the name of a start node as ioredis does: through SRV records, or through the app's `dnsLookup`. With the
+ * system's DNS lookup, the host name is kept, because TLS certificates are issued for names.
  */
 async function resolveStartNode(
   node: ServerOptions,
@@ -63,7 +63,7 @@ async function resolveStartNode(
 
   // A tracer may have replaced `dns.lookup` since it was imported.
   const isSystemLookup = dnsLookup === lookup || dnsLookup === dns.lookup;
-  // Not `promisify()`: a wrapper of `dns.lookup` may carry its marker, and would then resolve with an object.
+  // Avoid `promisify()`: if a wrapper has copied the promisify symbol of `dns.lookup`, the result would be an object.
   const resolveAddress = (name: string): Promise<string | undefined> =>
     new Promise((resolve, reject) => dnsLookup(name, (error, address) => (error ? reject(error) : resolve(address))));
   const hostOf = isSystemLookup ? (name: string) => name : resolveAddress;

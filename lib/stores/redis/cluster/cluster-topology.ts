@@ -21,8 +21,8 @@ import type { ClusterClientFactory } from './cluster-client-factory.js';
 const REFRESH_INTERVAL_MS = 500;
 
 /**
- * While all is well, the map is still refreshed once in this many intervals. All nodes may be replaced while this
- * process needs no lock, and it would then know no node that still exists.
+ * While all masters are healthy, the slot map is still refreshed once in this many intervals. Otherwise, if all nodes
+ * were replaced while this process was idle, it would know no node that still exists.
  */
 const INTERVALS_PER_IDLE_REFRESH = 20;
 
@@ -39,13 +39,13 @@ const REDIRECTION = /^(MOVED|ASK|TRYAGAIN|CLUSTERDOWN)\b/u;
 export class ClusterTopology implements Topology {
   /** Connections for commands, by the address of the master. */
   readonly #connections = new Map<string, Connection>();
-  /** Connections that only receive grants, by the address of the master. */
+  /** Subscriptions on which a master hands released locks (grants) to this process, by the master's address. */
   readonly #grantSubscribers = new Map<string, Subscription>();
   readonly #refreshTimer: NodeJS.Timeout;
   #slotMap: SlotMap;
   #intervals = 0;
   #hasFailedSinceRefresh = false;
-  /** A slot for which no master was found. The outage lasts until one is, even if no lock needs that slot again. */
+  /** A slot that has no known master. The outage lasts until a master is found, even if no lock needs the slot. */
   #slotWithoutMaster: number | undefined;
   #isClosed = false;
 
@@ -62,7 +62,7 @@ export class ClusterTopology implements Topology {
     return this.#masters.some(({ isOpen }) => isOpen);
   }
 
-  /** Leaves time to find a master or to follow a redirection, on top of the command itself. */
+  /** The time that a command may take, including finding its master or following a redirection. */
   get effectiveTimeout(): number {
     const { commandTimeout = COMMAND_TIMEOUT_MS } = this.init;
     return Math.max(2 * commandTimeout, ...this.#masters.map(({ effectiveTimeout }) => effectiveTimeout));
@@ -142,7 +142,7 @@ export class ClusterTopology implements Topology {
     subscriber.connection.open();
   }
 
-  /** Connects to one master, which shows whether the Cluster works. */
+  /** Connects to one master, to find out whether the Cluster is reachable. */
   open(): void {
     this.#discoverMaster(this.#slotMap.lockSlot).catch(() => undefined);
   }
@@ -183,7 +183,7 @@ export class ClusterTopology implements Topology {
     if (this.#isClosed) throw closedFailure();
     if (address === undefined) return undefined;
 
-    // A dropped connection still dials while its commands drain. Nothing would end an outage that it reported then.
+    // Ignore a dropped connection. It still dials while it drains, and an outage that it reported would never end.
     const monitorIfCurrent = () => (this.#connections.get(address) === connection ? this.init.monitor : undefined);
     const monitor: TopologyInit['monitor'] = {
       markAvailable: () => monitorIfCurrent()?.markAvailable(address),
@@ -240,7 +240,7 @@ export class ClusterTopology implements Topology {
     if (isIdleRefreshDue || mayBeOutdated) void this.#refresh();
   }
 
-  /** Prefers a healthy master, because that needs no new session. Never rejects. */
+  /** Refreshes the slot map, preferably from a healthy master, because that needs no new session. Never rejects. */
   async #refresh(): Promise<void> {
     this.#hasFailedSinceRefresh = false;
 
@@ -279,7 +279,7 @@ function redirectionOf({ cause }: StoreFailure): string | undefined {
   return REDIRECTION.exec((cause as Error | undefined)?.message ?? '')?.[1];
 }
 
-/** The client's prefix comes first in every key, so the module cannot put a hash tag in front of it. */
+/** Rejects a client prefix with an empty hash tag. It starts every key, so no valid tag can be put before it. */
 function checkClientPrefix(clientPrefix: string): void {
   if (!hasEmptyTag(clientPrefix)) return;
 

@@ -13,12 +13,12 @@ type Node = readonly [host: string | null, port: number, id?: string, details?: 
 
 /** Caches which master of a Cluster serves each slot. All addresses are `host:port`, as this process reaches them. */
 export class SlotMap {
-  /** A slot that has locks. If the client's prefix has a hash tag, this is the only one. Otherwise it is 0. */
+  /** A slot that may hold locks. If the client's prefix has a hash tag, all locks are in this slot. Otherwise 0. */
   readonly lockSlot: number;
-  /** When the last finished refresh began, by `performance.now()`. One that no node has replied to counts too. */
+  /** When the last finished refresh began, by `performance.now()`. A refresh that no node has answered counts too. */
   askedAt = -Infinity;
   readonly #masterBySlot: (string | undefined)[] = [];
-  /** Masters and replicas. */
+  /** The addresses of all masters and replicas in the last reply. */
   #knownNodes: readonly string[] = [];
   #pendingRefresh: Promise<void> | undefined;
 
@@ -86,9 +86,9 @@ export class SlotMap {
     }
   }
 
-  /** A slot that no node serves at the moment keeps its last master. */
+  /** Stores a `CLUSTER SLOTS` reply. A slot that is missing from the reply keeps its last master. */
   #update(ranges: readonly SlotRange[]): void {
-    // The node has left the Cluster, or has not joined it yet.
+    // An empty reply means that the node has left the Cluster, or has not joined it yet.
     if (ranges.length === 0) throw withKind('slots', notSentFailure('the node reports no master with slots'));
 
     const addressOf = ([host, port]: Node): string => this.nodes.mapAddress(`${host}:${port}`);
@@ -110,9 +110,9 @@ async function querySlots(client: Redis): Promise<readonly SlotRange[]> {
   const ranges = (await client.cluster('SLOTS')) as readonly SlotRange[];
 
   const withHost = ([host, port, , details]: Node): Node => {
-    // The node should announce a hostname, but has none. The details contain its IP address.
+    // '?' means that the node is set to announce a hostname, but has none. The details contain its IP address.
     if (host === '?') return [details?.[1] ?? host, port];
-    // The node is reached at the same host as the node that has replied.
+    // An empty host means the same host as the node that has sent this reply.
     if (host === null || host === '') return [client.options.host ?? '', port];
     return [host, port];
   };
