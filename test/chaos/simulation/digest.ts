@@ -8,15 +8,15 @@ import { Watcher } from './watchers/watcher.js';
 /** The part of an owner token that differs from run to run: host, process and engine. */
 const ENGINE = new RegExp(`${new ValueGenerator().next().replace(/\w+#\w+$/u, '')}\\w+#`, 'gu');
 
-/** The `receipts` of a job record, and one random receipt in that list. The quotes are escaped, as JSON within JSON. */
+/** Match a job record's `receipts` list, and one random receipt in it. This is nested JSON, so quotes are escaped. */
 const RECEIPT_LIST = /(?<=receipts\\":)\[.*?\]/gu;
 const RANDOM_RECEIPT = /(?<=\\")[\w-]+(?=\\")/gu;
 
 /**
- * A hash of what happened in one world, and when: each script that a server ran, with its keys, arguments and reply, and
- * each lock, error, abort and release that a caller saw. A world of jobs adds its whole history.
+ * A hash of what happened in one world, and when: each script that a server ran, with its keys, arguments and reply,
+ * and each lock, error, abort and release that a caller saw. A job world adds its whole history.
  *
- * It contains no trace line, error message, script name or Lua text. So rewording and renaming leave it as it is.
+ * Trace lines, error messages, script names and Lua source are left out, so rewording and renaming keep the hash.
  */
 export class Digest {
   readonly #hash = createHash('sha256');
@@ -49,24 +49,24 @@ function withoutNames(_name: string, value: unknown): unknown {
   return typeof value === 'object' && value !== null ? Object.values(value) : value;
 }
 
-/** Feeds the events of all worlds into the current digest. It wraps their methods, so runs without digests pay nothing. */
+/** Feeds each world's events into the current digest. It patches prototypes, so other runs have no overhead. */
 export function recordEvents(current: () => Digest | undefined): void {
   after(SimulatedRedis.prototype, 'run', (server, [{ script, keys, args }], reply) => {
     const digest = current();
     digest?.add('script', digest.numberOf(server), digest.numberOf(script), keys, args, reply);
   });
 
-  after(BaseWatcher.prototype, 'gets', (_, [process, { keys, fencingToken, signal }]) => {
+  after(BaseWatcher.prototype, 'onAcquired', (_, [process, { keys, fencingToken, signal }]) => {
     const digest = current();
     digest?.add('acquired', process.name, keys, fencingToken);
     signal.addEventListener('abort', () => digest?.add('aborted', process.name, keys, factsOf(signal.reason)));
   });
-  after(BaseWatcher.prototype, 'arrives', (_, [{ process }]) => current()?.add('returned', process.name));
-  after(BaseWatcher.prototype, 'releases', (_, [{ process, lock }]) => {
+  after(BaseWatcher.prototype, 'endWait', (_, [{ process }]) => current()?.add('returned', process.name));
+  after(BaseWatcher.prototype, 'onReleased', (_, [{ process, lock }]) => {
     current()?.add('released', process.name, lock.keys);
   });
   for (const { prototype } of [Watcher, QuorumWatcher]) {
-    after<BaseWatcher, 'refuses'>(prototype, 'refuses', (_, [{ process }, error]) => {
+    after<BaseWatcher, 'onRejected'>(prototype, 'onRejected', (_, [{ process }, error]) => {
       current()?.add('rejected', process.name, factsOf(error));
     });
   }

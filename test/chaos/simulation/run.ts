@@ -18,23 +18,20 @@ const { values } = parseArgs({
   options: {
     seeds: { type: 'string', default: '20000' },
     from: { type: 'string' },
-    /** Prints each seed with the hash of its world. If a change leaves the hashes equal, these worlds behave as before. */
+    /** Prints each seed with its world's hash. If a code change keeps the hashes, these worlds behave as before. */
     digest: { type: 'boolean', default: false },
-    /** Searches for a violation of this invariant, and passes over others. Needs `--json`, whose result lists those. */
+    /** Only stops at a violation of this invariant. Needs `--json`, whose result lists the other violated ones. */
     invariant: { type: 'string' },
     trace: { type: 'boolean', default: false },
-    /** For a world of jobs that fails: leaves out the parts of its plan that the failure does not need. */
+    /** If a job world fails, drops the parts of its plan that are not needed to reproduce the failure. */
     shrink: { type: 'boolean', default: false },
-    /**
-     * `single`: worlds of locks with one server or a Cluster. `quorum`: with independent servers. `all`: both. `jobs`:
-     * worlds of scheduled jobs.
-     */
+    /** `single`: one server or a Cluster. `quorum`: independent servers. `all`: both. `jobs`: scheduled jobs. */
     kind: { type: 'string', default: 'all' },
-    /** Only worlds with the weather of this name. */
+    /** Only runs worlds with this weather (fault profile). */
     weather: { type: 'string' },
     /** How often callers share a key, from 0 to 1. This and the next options only apply to worlds without a quorum. */
     sharing: { type: 'string' },
-    /** The permits of callers that share a key. `Infinity`: readers. */
+    /** The `permits` values that callers of a shared key pick from. `Infinity` stands for a reader. */
     permits: { type: 'string', default: DEFAULT_PERMITS },
     /** How often callers hand their locks off, from 0 to 1. */
     'hand-offs': { type: 'string' },
@@ -57,7 +54,7 @@ if (!KINDS.includes(values.kind)) rejectOptions(`There is no kind "${values.kind
 if (values.invariant !== undefined && !values.json) rejectOptions('--invariant needs --json.');
 if (values.shrink && !hasJobs) rejectOptions('--shrink needs --kind jobs.');
 
-// Performance: each failed command makes errors, and their stacks would take a tenth of the time.
+// Performance: each failed command creates errors, and capturing their stacks would take a tenth of the run time.
 if (hasJobs && !values.trace) Error.stackTraceLimit = 0;
 
 const permits = values.permits.split(',').map((text) => readNumber('permits', text, 1));
@@ -72,12 +69,12 @@ const from = readNumber('from', values.from ?? String(values.digest ? 1 : Date.n
 const count = readNumber('seeds', values.seeds, 1);
 const named = [...WEATHERS, ...TARGETED_WEATHERS].find(({ name }) => name === values.weather);
 
-// These numbers have no common factor with the numbers of weathers, so all combinations occur.
+// The three periods below share no factor with the number of weathers, so every combination occurs.
 /** One world in this many has a quorum. Such a world costs as much as ten others. */
 const QUORUM_EVERY = 41;
 /** One world in this many has one of `TARGETED_WEATHERS`. */
 const TARGETED_EVERY = 6;
-/** In one world in this many, callers use locks as the first entry of `USES` says, and so on. In the rest, they hold them alone. */
+/** Out of this many worlds, one gets each entry of `USES`. In the rest, callers only hold exclusive locks. */
 const USES_EVERY = 11;
 const SHARING: WorldOptions = { sharing: { chance: 0.7, permits } };
 const USES = [SHARING, SHARING, { leaders: 1 }, { handOffs: 0.3 }, { several: 0.5 }];
@@ -87,7 +84,7 @@ function isQuorum(seed: number): boolean {
   return values.weather === undefined ? seed % QUORUM_EVERY === 0 : named === undefined;
 }
 
-/** The seed decides everything that the options of the run do not say. */
+/** The seed decides whatever the command line leaves open. */
 function optionsFor(seed: number): WorldOptions {
   if (named !== undefined || values.kind !== 'all') return { weather: named, ...given };
   if (seed % TARGETED_EVERY > 0) return { ...USES[seed % USES_EVERY], ...given };
@@ -125,10 +122,10 @@ function worldOf(seed: number, logTo: (() => Log) | undefined): AnyWorld {
 
 async function findViolation(world: AnyWorld): Promise<Violation | undefined> {
   unhandled = undefined;
-  // An error in an abort listener is an uncaught exception. Outside a world, such an error has to end this program.
+  // An error in an abort listener is an uncaught exception. Only catch those while a world runs, so others still crash.
   process.on('uncaughtException', onUnhandled);
   const violation = await world.live().finally(async () => {
-    // Node reports both kinds of errors when the event loop turns.
+    // Node only reports unhandled rejections and uncaught exceptions on the next turn of the event loop.
     await new Promise((resolve) => setImmediate(resolve));
     process.off('uncaughtException', onUnhandled);
   });
@@ -141,7 +138,7 @@ if (values.digest) recordEvents(() => digest);
 
 const begin = performance.now();
 let granted = 0;
-/** Fewer than the seeds if only one weather of a quorum is wanted. */
+/** How many worlds have run. With `--weather`, seeds that lead to another weather are skipped. */
 let worlds = 0;
 const passedOver = new Set<Invariant>();
 let finding: Finding | undefined;
@@ -177,7 +174,7 @@ if (values.json) {
   console.log(JSON.stringify({ worlds, granted, passedOver: [...passedOver], finding } satisfies SimulationResult));
 } else if (finding === undefined) {
   const seconds = ((performance.now() - begin) / 1_000).toFixed(1);
-  // The duration would show in a diff of digests.
+  // With `--digest`, print to stderr, so that the duration does not show up in a diff of two runs.
   const print = values.digest ? console.error : console.log;
   print(
     `${worlds} worlds from seed ${from} of ${ALL_WEATHERS.length} kinds, ${granted} ${hasJobs ? 'runs' : 'locks'}, ${seconds} s: nothing went wrong`,

@@ -13,7 +13,7 @@ export interface Finding extends Violation {
 export interface SimulationResult {
   readonly worlds: number;
   readonly granted: number;
-  /** The invariants that were violated, but are not the one of `--invariant`. */
+  /** With `--invariant`, the other invariants that were violated. */
   readonly passedOver: readonly Invariant[];
   readonly finding?: Finding | undefined;
 }

@@ -2,7 +2,7 @@ export type Log = (who: string, what: string) => void;
 
 const OWNER = /(?<=^|\s|\.\d+\.)[^\s.]\S*:\d+:([a-z0-9]+)#([a-z0-9]+)/g;
 
-/** The events of a world, with short names: `#1.3` is the third value of the first engine. */
+/** A world's event log. Owner tokens are shortened: `#1.3` is the first engine's third token. */
 export class Trace {
   readonly #lines: string[] = [];
   readonly #instances: string[] = [];

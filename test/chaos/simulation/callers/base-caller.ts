@@ -13,11 +13,11 @@ export interface BaseCallerInit {
   readonly weather: Weather;
   /** How long the store may take for one command, in ms. */
   readonly commandTimeout: number;
-  /** After this time, the caller acquires nothing more. */
+  /** After this time, the caller stops acquiring locks. */
   readonly until: number;
 }
 
-/** A caller in one process. */
+/** Application code that uses locks in one simulated process. */
 export abstract class BaseCaller<Init extends BaseCallerInit = BaseCallerInit> {
   isOver = false;
 

@@ -8,9 +8,8 @@ import { BaseCaller, type BaseCallerInit } from './base-caller.js';
 import type { Holding, Waiting } from '../watchers/watched.js';
 
 export const KEYS = ['a', 'b'] as const;
-/** How many callers of a process want several keys at once, on average. */
+/** On average, this many callers per process ask for several keys in one call. */
 const SEVERAL = 0.45;
-/** The longest `ttl` of an extension. */
 export const LONGEST_EXTENSION = 1_500;
 
 /** Longer than any round trip over a good connection. */
@@ -26,7 +25,7 @@ export interface CallerInit extends BaseCallerInit {
   readonly sharing?: Sharing;
   /** Default: no hand-offs. */
   readonly handOffs?: HandOffs | undefined;
-  /** How often the caller wants several keys, from 0 to 1. Default: `SEVERAL` callers of a process do. */
+  /** How often the caller wants several keys, from 0 to 1. Default: `SEVERAL` divided by the callers per process. */
   readonly several?: number | undefined;
 }
 
@@ -52,7 +51,7 @@ export class Caller extends BaseCaller<CallerInit> {
     const keys = job === undefined ? this.#keys() : ([job.key] as const);
     const controller = new AbortController();
     const terms = { ...this.#shared(this.#terms(controller.signal), keys), ...job?.terms };
-    const waiting = watcher.waits({
+    const waiting = watcher.startWait({
       process,
       what: `acquire ${keys.join()}`,
       limit: this.#limitFor(terms, keys),
@@ -61,7 +60,7 @@ export class Caller extends BaseCaller<CallerInit> {
       wait: terms.wait,
       permits: terms.permits,
     });
-    const arrives = (): void => watcher.arrives(waiting);
+    const endWait = (): void => watcher.endWait(waiting);
     if (this.chance(0.2)) this.#abortLater(controller, waiting, keys.length > 1 || job !== undefined);
     log?.(
       process.name,
@@ -70,13 +69,13 @@ export class Caller extends BaseCaller<CallerInit> {
     handOffs?.watch.onTry(process, keys[0], terms);
     try {
       const lock = await this.init.engine.acquire(keys, terms);
-      arrives();
-      await this.#hold(watcher.gets(process, lock, terms));
+      endWait();
+      await this.#hold(watcher.onAcquired(process, lock, terms));
     } catch (error) {
-      watcher.refuses(waiting, error);
-      arrives();
+      watcher.onRejected(waiting, error);
+      endWait();
       log?.(process.name, `rejected: ${String(error)}`);
-      if (isBackendError(error) && mayJudge(terms, keys)) watcher.isAlarmed(waiting, error);
+      if (isBackendError(error) && hadTimeForReply(terms, keys)) watcher.onBackendError(waiting, error);
       if (error instanceof RedisLockError && error.code === 'LOCK_CLOSED') return false;
       const isExpected =
         error instanceof RedisLockError ? EXPECTED.has(error.code) : error === controller.signal.reason;
@@ -94,12 +93,12 @@ export class Caller extends BaseCaller<CallerInit> {
     );
     const isLong = this.chance(0.4);
     for (let step = Math.floor(this.upTo(weather.steps)); step > 0; step -= 1) {
-      watcher.looks(holding);
-      // Sometimes two at once, because one may overtake the other.
+      watcher.checkIsHeld(holding);
+      // Sometimes send two extensions at once, because one may overtake the other.
       if (!weather.isGentle && this.chance(weather.extensions)) await this.#extend(holding, this.chance(0.3) ? 2 : 1);
       await process.sleep(this.upTo(isLong ? weather.holds : 20));
     }
-    watcher.looks(holding);
+    watcher.checkIsHeld(holding);
     const endsByItself = !terms.renew || terms.maxHold !== undefined;
     if (!weather.isGentle && endsByItself && this.chance(0.3)) return log?.(process.name, 'does not release it');
     const { handOffs } = this.init;
@@ -113,60 +112,60 @@ export class Caller extends BaseCaller<CallerInit> {
     const { lock, terms } = holding;
     if (lock.keys.length > 1 || terms.permits !== 1 || !this.chance(handOffs.chance)) return false;
     const since = process.time.now();
-    const ttl = this.chance(0.2) ? undefined : this.#extension();
+    const ttl = this.chance(0.2) ? undefined : this.#drawExtensionTtl();
     log?.(process.name, `hands ${lock.key} of token ${lock.fencingToken} off for ${ttl ?? terms.ttl}`);
-    const waiting = watcher.waits({ process, what: 'hand off', limit: this.init.commandTimeout });
+    const waiting = watcher.startWait({ process, what: 'hand off', limit: this.init.commandTimeout });
     holding.isHandedOff = true;
     const ticket = await lock.handOff(ttl).catch((error: unknown) => this.#expectBackendError(waiting, error));
-    watcher.arrives(waiting);
+    watcher.endWait(waiting);
     if (ticket === undefined) {
       // The call failed and changed nothing, so the caller still relies on its lock.
       holding.isHandedOff = false;
       return false;
     }
     handOffs.send(holding, { ticket, ttl: ttl ?? terms.ttl, since });
-    watcher.releases(holding);
+    watcher.onReleased(holding);
     return true;
   }
 
   async #release(holding: Holding): Promise<void> {
     const { process, watcher, log } = this.init;
     const { lock, terms } = holding;
-    const waiting = watcher.waits({ process, what: 'release', limit: this.init.commandTimeout * lock.keys.length });
+    const waiting = watcher.startWait({ process, what: 'release', limit: this.init.commandTimeout * lock.keys.length });
     log?.(process.name, `releases ${lock.keys.join()} of token ${lock.fencingToken}`);
     const outcome = terms.release === 'sent' ? lock.releaseAfterCall() : lock.release();
     if (lock.isHeld) watcher.report('exclusion', `${process.name} holds ${lock.key} after its release`);
-    watcher.releases(holding);
+    watcher.onReleased(holding);
     await outcome?.catch((error: unknown) => this.#expectBackendError(waiting, error));
-    watcher.arrives(waiting);
+    watcher.endWait(waiting);
   }
 
   async #extend(holding: Holding, times: number): Promise<void> {
     const before = holding.ttl;
     const calls = Array.from({ length: times }, () => {
-      const ttl = this.#extension();
+      const ttl = this.#drawExtensionTtl();
       holding.ttl = Math.max(holding.ttl, ttl);
       return this.#extendTo(holding.lock, ttl);
     });
     const ttls = (await Promise.all(calls)).filter((ttl) => ttl !== undefined);
-    // A call that failed changes nothing.
+    // If every extension failed, the lock keeps its previous `ttl`.
     holding.ttl = ttls.length === 0 ? before : Math.max(...ttls);
   }
 
-  /** Resolves with `undefined` if that fails. */
+  /** Resolves with the new `ttl`, or with `undefined` if the extension fails. */
   async #extendTo(lock: LockHandle, ttl: number): Promise<number | undefined> {
     const { process, watcher, log } = this.init;
     log?.(process.name, `extends ${lock.keys.join()} to ${ttl}`);
-    const waiting = watcher.waits({ process, what: 'extend', limit: this.init.commandTimeout });
+    const waiting = watcher.startWait({ process, what: 'extend', limit: this.init.commandTimeout });
     const extended = lock.extend(ttl).then(() => ttl);
     const outcome = await extended.catch((error: unknown) => this.#expectBackendError(waiting, error));
-    watcher.arrives(waiting);
+    watcher.endWait(waiting);
     return outcome;
   }
 
   #expectBackendError(waiting: Waiting, error: unknown): undefined {
     const { process, watcher } = this.init;
-    if (isBackendError(error)) watcher.isAlarmed(waiting, error);
+    if (isBackendError(error)) watcher.onBackendError(waiting, error);
     const isExpected = error instanceof RedisLockError && ['LOCK_BACKEND', 'LOCK_LOST'].includes(error.code);
     if (!isExpected) watcher.report('no crash', `${process.name} ${waiting.what} rejects with ${String(error)}`);
   }
@@ -177,7 +176,7 @@ export class Caller extends BaseCaller<CallerInit> {
     return [this.chance(0.75) ? 'a' : 'b'];
   }
 
-  /** The longest wait. A single try takes one command for each key, and one more for several keys or for a ticket. */
+  /** How long `acquire()` may take. One attempt needs a command per key, plus one for several keys or a ticket. */
   #limitFor({ wait, ticket }: AcquireOptions, { length }: readonly string[]): number {
     const commands = length === 1 && ticket === undefined ? 1 : length + 1;
     return Math.max(wait, this.init.commandTimeout * commands);
@@ -216,13 +215,12 @@ export class Caller extends BaseCaller<CallerInit> {
     void process.sleep(this.upTo(150)).then(() => {
       log?.(process.name, 'a caller aborts');
       controller.abort(new Error('enough'));
-      // With several keys or a ticket, the call waits for its last command.
-      watcher.hurries(waiting, isAwaited ? this.init.commandTimeout : 0);
+      // With several keys or a ticket, an aborted call still waits for the reply to its last command.
+      watcher.shortenWait(waiting, isAwaited ? this.init.commandTimeout : 0);
     });
   }
 
-  /** Draws the `ttl` of an extension. */
-  #extension(): number {
+  #drawExtensionTtl(): number {
     const { extendsTo = LONGEST_EXTENSION } = this.init.weather;
     return 100 + Math.floor(this.upTo(extendsTo - 100));
   }
@@ -233,9 +231,9 @@ function isBackendError(error: unknown): boolean {
 }
 
 /**
- * Whether the caller can know that Redis failed. It cannot if it waits for less than a round trip, or if its time ends
- * between two keys.
+ * Whether the call had time to get a reply, so that a Redis error needs a real failure as its cause. A `wait` may be
+ * shorter than a round trip, or may run out between two keys.
  */
-function mayJudge({ wait }: AcquireOptions, keys: readonly string[]): boolean {
+function hadTimeForReply({ wait }: AcquireOptions, keys: readonly string[]): boolean {
   return wait === 0 || (keys.length === 1 && wait >= LONG_WAIT_MS);
 }

@@ -10,15 +10,13 @@ import type { SimulatedProcess } from '../process/simulated-process.js';
 import type { Holding, Waiting } from '../watchers/watched.js';
 import type { BaseWatcher } from '../watchers/base-watcher.js';
 
-/** The label of leaders' locks. */
 const LABEL = 'lead';
 const MEAN_CALL_MS = 2_500;
 const LONGEST_LEAD_MS = 700;
 const LONGEST_STEP_MS = 100;
-/** How long a process does not lead after a failure, with late timers. */
+/** How long a process must not lead after its leader function failed: one second, minus a margin for timers. */
 const REST_MS = 990;
-/** How often a leader fails, from 0 to 1. */
-const FAILS = 0.3;
+const FAILURE_CHANCE = 0.3;
 
 export interface CandidateInit extends BaseCallerInit {
   readonly key: string;
@@ -27,11 +25,11 @@ export interface CandidateInit extends BaseCallerInit {
 /** A caller of `lead()`. Its function returns, throws, or runs until it is asked to finish. */
 export class Candidate extends BaseCaller<CandidateInit> {
   readonly #leaders: LeaderElection;
-  /** Its lock, while its function runs. */
+  /** The leader's lock, while the leader function runs. */
   #holding: Holding | undefined;
   /** Ends the current call of `lead()`. */
   #call: AbortController | undefined;
-  /** Waits for the end of `lead()`, once that was asked to end. */
+  /** Set once `lead()` was asked to end. The watcher uses it to check that `lead()` ends in time. */
   #ending: Waiting | undefined;
   #failure: Error | undefined;
   #restsUntil = -Infinity;
@@ -39,7 +37,7 @@ export class Candidate extends BaseCaller<CandidateInit> {
   constructor(init: CandidateInit) {
     super(init);
     const { process, engine, watcher } = init;
-    // A candidate waits until Redis answers, unless the answer is malformed.
+    // `lead()` waits out an outage, so a Redis error is only expected if a reply can be malformed.
     const expected = ['LOCK_QUEUE_FULL', ...(init.weather.poison > 0 ? ['LOCK_BACKEND'] : [])];
     const isExpected = (error: unknown): boolean => error instanceof RedisLockError && expected.includes(error.code);
     const check = (isFine: boolean, error: unknown): void =>
@@ -84,10 +82,12 @@ export class Candidate extends BaseCaller<CandidateInit> {
     this.#restsUntil = -Infinity;
     log?.(process.name, `wants to lead under ${key} ttl ${ttl}`);
     try {
-      await this.#leaders.lead(key, terms, (lock) => this.#work(watcher.gets(process, lock as LockHandle, terms)));
+      await this.#leaders.lead(key, terms, (lock) =>
+        this.#work(watcher.onAcquired(process, lock as LockHandle, terms)),
+      );
       if (this.#ending === undefined) watcher.report('liveness', `${process.name} stops leading by itself`);
     } finally {
-      if (this.#ending !== undefined) watcher.arrives(this.#ending);
+      if (this.#ending !== undefined) watcher.endWait(this.#ending);
       this.#call = this.#ending = undefined;
     }
     if (this.#holding !== undefined) watcher.report('exclusion', `${process.name} still leads after the end of lead()`);
@@ -101,7 +101,7 @@ export class Candidate extends BaseCaller<CandidateInit> {
       watcher.report('notified in time', `${process.name} leads and is not asked to finish`);
     if (this.#call === undefined) return;
     const limit = 2 * LONGEST_STEP_MS + commandTimeout;
-    this.#ending ??= watcher.waits({ process, what: 'the end of lead()', limit });
+    this.#ending ??= watcher.startWait({ process, what: 'the end of lead()', limit });
   }
 
   async #work(holding: Holding): Promise<void> {
@@ -115,11 +115,11 @@ export class Candidate extends BaseCaller<CandidateInit> {
     while (!lock.signal.aborted && process.time.now() < end) await this.#step(holding);
     // A leader that is asked to finish completes its current step.
     if (lock.signal.aborted) await this.#step(holding);
-    watcher.releases(holding);
+    watcher.onReleased(holding);
     this.#holding = undefined;
     log?.(process.name, `stops leading under ${lock.key}`);
     lock.signal.throwIfAborted();
-    if (random() >= FAILS) return;
+    if (random() >= FAILURE_CHANCE) return;
     this.#restsUntil = process.clock.now() + REST_MS;
     throw (this.#failure = new Error('the leader fails'));
   }
@@ -127,11 +127,11 @@ export class Candidate extends BaseCaller<CandidateInit> {
   async #step(holding: Holding): Promise<void> {
     const { process, watcher, random } = this.init;
     await process.sleep(random() * LONGEST_STEP_MS);
-    watcher.looks(holding);
+    watcher.checkIsHeld(holding);
   }
 }
 
-/** Reports to the watcher while the candidates of a process wait for the lead. */
+/** A monitor that registers each waiting `lead()` call of the process with the watcher. */
 export function watchCandidates(process: SimulatedProcess, watcher: BaseWatcher): LockMonitor {
   return {
     ...NO_MONITOR,
@@ -139,8 +139,8 @@ export function watchCandidates(process: SimulatedProcess, watcher: BaseWatcher)
     acquiring: async ({ keys, label }, ask) => {
       if (label !== LABEL) return ask();
       const [key] = keys;
-      const waiting = watcher.waits({ process, what: `acquire ${key}`, key, keys, limit: Infinity });
-      return ask().finally(() => watcher.arrives(waiting));
+      const waiting = watcher.startWait({ process, what: `acquire ${key}`, key, keys, limit: Infinity });
+      return ask().finally(() => watcher.endWait(waiting));
     },
   };
 }

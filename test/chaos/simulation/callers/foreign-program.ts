@@ -11,14 +11,14 @@ export interface ForeignProgramInit {
   readonly random: () => number;
   readonly log: Log | undefined;
   readonly key: string;
-  /** After this time, it acquires nothing more. */
+  /** After this time, the program stops acquiring the key. */
   readonly until: number;
   /** The longest fair wait, in ms. */
   readonly limit: number;
   readonly onUnfair: (what: string) => void;
 }
 
-/** A program without this package. It tries `SET NX PX` every few milliseconds, and deletes its value afterwards. */
+/** A program that does not use this package. It tries `SET NX PX` every few ms, and deletes its value afterwards. */
 export class ForeignProgram {
   isOver = false;
   #count = 0;

@@ -3,20 +3,20 @@ import { ticketFor } from '../../../../lib/engine/lock/ticket.js';
 import type { HandOffWatch } from '../watchers/hand-off-watch.js';
 import type { Holding } from '../watchers/watched.js';
 
-/** A job for which a caller has handed off its lock. */
+/** A queued job that carries the ticket of a handed-off lock. */
 export interface Job {
   readonly key: string;
   readonly terms: Pick<AcquireOptions, 'ticket' | 'permits'>;
 }
 
-/** The share of jobs that are new. The others are late or repeated. */
-const NEW = 0.7;
-/** The share of jobs with a wrong ticket. */
+/** Chance that a job has the latest ticket. Other jobs get any earlier ticket, as if delayed or redelivered. */
+const LATEST = 0.7;
+/** Chance that a job has a forged ticket, or the ticket of another key. */
 const WRONG = 0.1;
 /** A ticket in the right format for a lock that never existed. */
 const FORGED = ticketFor('host:1:abc#1');
 
-/** Brings tickets from caller to caller, like a job queue. */
+/** Carries hand-off tickets from caller to caller, like a job queue. */
 export class HandOffs {
   readonly #tickets: { readonly key: string; readonly ticket: string }[] = [];
 
@@ -27,17 +27,17 @@ export class HandOffs {
     private readonly random: () => number,
   ) {}
 
-  /** A holder got a ticket that is valid for `ttl` ms. `since`: when it called `handOff()`. */
+  /** Queues a holder's ticket, which is valid for `ttl` ms. `since`: when the holder called `handOff()`. */
   send(holding: Holding, handOff: { readonly ticket: string; readonly ttl: number; readonly since: number }): void {
     this.watch.onHandedOff(holding, handOff);
     this.#tickets.push({ key: holding.lock.key, ticket: handOff.ticket });
   }
 
-  /** The job of the next caller, if there is one. */
+  /** Picks a job for the next caller. Returns `undefined` if that caller is to acquire without a ticket. */
   receive(): Job | undefined {
     const { random } = this;
     if (random() >= this.chance) return undefined;
-    const found = random() < NEW ? this.#tickets.at(-1) : this.#tickets[Math.floor(random() * this.#tickets.length)];
+    const found = random() < LATEST ? this.#tickets.at(-1) : this.#tickets[Math.floor(random() * this.#tickets.length)];
     if (found === undefined) return undefined;
     const { key, ticket } = found;
     if (random() >= WRONG) return { key, terms: { ticket, permits: 1 } };

@@ -7,9 +7,8 @@ export interface Sharing {
 
 export const ALONE: Sharing = { chance: 0, permits: [] };
 
-/** Draws the permits of one caller. */
 export function drawPermits({ chance, permits }: Sharing, random: () => number): number {
-  // Without sharing, this draws no random number, so that a seed always makes the same world.
+  // Without sharing, do not call `random()`: an extra draw would change the world that each seed produces.
   if (chance === 0 || random() >= chance) return 1;
   return permits[Math.floor(random() * permits.length)] ?? 1;
 }

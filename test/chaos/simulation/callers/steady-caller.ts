@@ -5,7 +5,7 @@ export interface SteadyCallerInit extends BaseCallerInit {
   readonly key: string;
   /** How many callers may hold the key at once. Default: 1. */
   readonly permits?: number;
-  /** The longest time that it holds the key, in ms. */
+  /** The longest time for which the caller holds the key, in ms. */
   readonly holds: number;
   /** The longest pause between two locks, in ms. */
   readonly pauses: number;
@@ -26,7 +26,7 @@ export class SteadyCaller extends BaseCaller<SteadyCallerInit> {
   async #takeTurn(): Promise<void> {
     const { process, engine, watcher, key, permits = 1, limit, holds } = this.init;
     const terms = { ...DEFAULT_OPTIONS, wait: Infinity, permits };
-    const waiting = watcher.waits({
+    const waiting = watcher.startWait({
       process,
       what: `acquire ${key}`,
       key,
@@ -36,11 +36,11 @@ export class SteadyCaller extends BaseCaller<SteadyCallerInit> {
       invariant: 'fairness',
     });
     const lock = await engine.acquire([key], terms);
-    watcher.arrives(waiting);
-    const holding = watcher.gets(process, lock, terms);
+    watcher.endWait(waiting);
+    const holding = watcher.onAcquired(process, lock, terms);
     await process.sleep(this.upTo(holds));
-    watcher.looks(holding);
-    watcher.releases(holding);
+    watcher.checkIsHeld(holding);
+    watcher.onReleased(holding);
     await lock.release();
   }
 }

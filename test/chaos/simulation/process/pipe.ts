@@ -2,8 +2,8 @@ import type { FakeClock } from '../../../support/fake-clock.js';
 import type { SimulatedRedis } from '../redis/simulated-redis.js';
 import { longestSpike, type Weather } from '../world/weather.js';
 
-/** A command with a longer way may miss its deadline of one second, because the reply may take as long. */
-const LONG_WAY_MS = 400;
+/** Above this one-way latency, a command may miss its one-second timeout, because the reply may be just as slow. */
+const HIGH_LATENCY_MS = 400;
 /** How long a broken connection may still deliver commands. */
 const DRAIN_MS = 500;
 
@@ -16,21 +16,21 @@ export interface PipeInit {
   readonly notBefore: number;
 }
 
-/** One connection. It delays everything, and keeps the order in both directions until it is cut. */
+/** One TCP connection. It adds latency, and keeps the order in both directions until it is cut. */
 export class Pipe {
-  /** The direction in which it accepts everything and delivers nothing. */
+  /** The direction in which data is accepted but not delivered: `there` is to the server, `back` is to the client. */
   silence: 'none' | 'there' | 'back' = 'none';
   isCut = false;
-  /** Until when deliveries may be so late that a client gives up. */
+  /** Until this time, a delivery may be so slow that the client times out. */
   lateUntil = -Infinity;
   readonly #init: PipeInit;
   #lastArrival: number;
   #lastReply: number;
-  /** Whether it still delivers to the server after it was cut. */
+  /** Whether commands in flight still reach the server after the connection was cut. */
   #drains = false;
-  /** The extra delay of these deliveries in ms. */
+  /** The extra delay of commands that arrive after the cut, in ms. */
   #lateBy = 0;
-  /** Commands that were sent while it was silent. */
+  /** Commands that were sent while the connection was silent. They may still arrive after the cut. */
   readonly #kept: (() => void)[] = [];
 
   constructor(init: PipeInit) {
@@ -69,7 +69,7 @@ export class Pipe {
     for (const work of this.#kept) time.setTimer(arrival - time.now(), () => this.#deliverLate(work));
   }
 
-  /** When a new connection may deliver its first command, because the last command of this one has arrived. */
+  /** The earliest time at which the next connection may deliver, so that it does not overtake this one. */
   get drainedAt(): number {
     return this.#drains && this.#lateBy === 0 ? this.#lastArrival : this.#init.notBefore;
   }
@@ -86,7 +86,7 @@ export class Pipe {
     const { latency, spikes } = weather();
     const ms = random() * (random() < spikes ? longestSpike(latency) : latency);
     const arrival = Math.max(last, time.now() + ms);
-    if (arrival - time.now() > LONG_WAY_MS) this.lateUntil = Math.max(this.lateUntil, arrival);
+    if (arrival - time.now() > HIGH_LATENCY_MS) this.lateUntil = Math.max(this.lateUntil, arrival);
     return arrival;
   }
 }

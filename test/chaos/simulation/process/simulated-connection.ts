@@ -24,18 +24,18 @@ interface Command extends ScriptCall {
 type Batch = readonly Command[];
 
 /**
- * The client of a process. It sends a command at once if all others are answered. Otherwise it collects the commands of one
- * turn of the event loop, and sends them together. When its connection breaks, it opens another.
+ * A process's Redis client. If no reply is pending, it sends a command at once. Otherwise, it batches the commands of
+ * one event-loop turn. It reconnects when its connection breaks.
  */
 export class SimulatedConnection {
   #init: ConnectionInit;
   #state: 'ready' | 'connecting' | 'down' | 'closed' = 'ready';
   #pipe: Pipe;
-  /** Commands of this turn of the event loop. */
+  /** Commands collected during the current event-loop turn. */
   #turn: Command[] = [];
-  /** In the order in which they were sent. */
+  /** Batches that await their replies, oldest first. */
   readonly #unanswered = new Set<Batch>();
-  /** Wait for the next connection. */
+  /** Batches to send once the connection is ready. */
   #unsent: Batch[] = [];
   #reconnects = 0;
   #troubleAt = -Infinity;
@@ -53,7 +53,7 @@ export class SimulatedConnection {
     return this.#reconnects;
   }
 
-  /** Since when the server answers all commands in time. `Infinity` while it does not. */
+  /** The time since which the server has answered every command in time. `Infinity` while it does not. */
   get goodSince(): number {
     if (this.#state !== 'ready' || this.#pipe.isCut || this.#pipe.silence !== 'none') return Infinity;
     return Math.max(this.#troubleAt, this.#pipe.lateUntil);
@@ -82,7 +82,7 @@ export class SimulatedConnection {
     time.setTimer(random() * 50, () => process.post('io', () => this.#onClose()));
   }
 
-  /** The connection accepts everything and delivers nothing in one direction, until it breaks. */
+  /** For `ms`, the connection accepts writes but delivers no commands, or no replies. Then it breaks. */
   fallSilent(ms: number): void {
     const { process, time, random, log } = this.#init;
     const pipe = this.#pipe;
@@ -93,7 +93,7 @@ export class SimulatedConnection {
     });
   }
 
-  /** Replaces a connection that works. What is still under way on it is lost, and sent again over the new one. */
+  /** Switches to another server. Commands in flight on the old connection are lost, and resent on the new one. */
   moveTo(server: SimulatedRedis): void {
     this.#init = { ...this.#init, server };
     this.#pipe.isCut = true;
@@ -103,7 +103,7 @@ export class SimulatedConnection {
     this.#onReady(this.#pipe);
   }
 
-  /** The server still executes commands that were sent. `onLast` is called when the last of them has arrived. */
+  /** Closes the client. Commands already sent still run, and `onLast` is called once they have all arrived. */
   quit(onLast: () => void): void {
     const { process, log } = this.#init;
     log?.(process.name, 'quits');
@@ -126,7 +126,7 @@ export class SimulatedConnection {
     else this.#refuse(batch);
   }
 
-  /** `isWithText`: sends the text of the script, so the server does not have to know it. */
+  /** `isWithText`: sends the script's source (EVAL), so the server cannot reply with NOSCRIPT. */
   #transmit(batch: Batch, isWithText: boolean): void {
     const { process, log } = this.#init;
     const pipe = this.#pipe;
@@ -160,10 +160,7 @@ export class SimulatedConnection {
     });
   }
 
-  /**
-   * A single command may fail for good, before or after it was executed. Releases do not, because the engine would not
-   * repeat them.
-   */
+  /** Runs a command, which may fail for good before or after it executes. Releases never do, as they get no retry. */
   #executeOne(command: Command): unknown {
     const { server, random, weather } = this.#init;
     const isPoisoned = random() < weather().poison && !/^(?:release|leave)/u.test(command.script.name);
@@ -179,9 +176,9 @@ export class SimulatedConnection {
 
   #onReplies(batch: Batch, replies: readonly unknown[] | 'NOSCRIPT'): void {
     if (replies === 'NOSCRIPT') {
-      // While a slot of a Cluster moves, its commands are sent again for up to half of their time.
+      // The delay models a Cluster slot migration, during which a command is retried for up to half of its timeout.
       const ms = this.#init.random() < 0.5 ? 0 : (this.#init.random() * COMMAND_TIMEOUT_MS) / 2;
-      // The second round trip may be too late if the process was blocked.
+      // The retry may time out if the process was blocked, so the connection does not count as healthy until then.
       this.#troubleAt = Math.max(this.#troubleAt, this.#init.time.now() + ms);
       return void this.#init.time.setTimer(ms, () => {
         if (this.#init.process.isDead) return;
@@ -197,7 +194,7 @@ export class SimulatedConnection {
     const { process, time, log } = this.#init;
     log?.(process.name, `< ${textOf(command)}: ${describe(reply)}`);
     if (!(reply instanceof StoreFailure)) return resolve(reply);
-    // Full memory only affects new holders.
+    // An out-of-memory error only affects new acquisitions, so it does not count as connection trouble.
     if (this.#init.server.roomSince !== Infinity) this.#troubleAt = time.now();
     reject(reply);
   }

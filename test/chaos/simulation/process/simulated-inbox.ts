@@ -5,15 +5,15 @@ import type { Message, SimulatedRedis } from '../redis/simulated-redis.js';
 
 const RETRY_MS = 50;
 const RETRY_CAP_MS = 2_000;
-/** How often a process of a Cluster listens on the node that has the locks, from 0 to 1. */
-const KNOWN = 0.5;
+/** Chance that a process on a Cluster subscribes on the node that stores the locks. */
+const SAME_NODE_CHANCE = 0.5;
 /** How late the second copy of a message may arrive. */
 const LATE_COPY_MS = 4_000;
 
 /** The answer to SUBSCRIBE. After an `error`, the process tries again. `refused` is final. */
 type Answer = 'subscribed' | 'refused' | 'error';
 
-/** The connection on which a process receives messages. If it breaks, it opens again, but messages are lost meanwhile. */
+/** A process's subscriber connection. It reconnects after a break, but misses the messages sent in between. */
 export class SimulatedInbox {
   #init: LinkInit;
   readonly #listener: WakeListener;
@@ -56,7 +56,7 @@ export class SimulatedInbox {
     this.cut();
   }
 
-  /** It stays open but delivers nothing more. Neither side notices that. */
+  /** The connection stays open, but stops delivering messages. Neither side notices. */
   fallSilent(): void {
     const { process, log } = this.#init;
     if (this.#state !== 'open') return;
@@ -64,7 +64,7 @@ export class SimulatedInbox {
     this.#pipe.silence = 'back';
   }
 
-  /** For good. */
+  /** Closes the connection without reconnecting. */
   close(): void {
     this.#pipe.cut();
     this.#state = 'closed';
@@ -82,7 +82,7 @@ export class SimulatedInbox {
       if (answer === 'subscribed') this.#subscribe(pipe);
       pipe.toClient(() => process.post('io', () => this.#onAnswer(pipe, answer)));
     });
-    // The server may have stopped meanwhile. Then it does not answer.
+    // If the server stops before it replies to SUBSCRIBE, this timeout leads to a new attempt.
     process.time.setTimer(2_000, () => {
       if (this.#state === 'opening' && this.#pipe === pipe) this.cut();
     });
@@ -96,7 +96,7 @@ export class SimulatedInbox {
 
   #subscribe(pipe: Pipe): void {
     const { server, channel, isOneServer, random } = this.#init;
-    const where = isOneServer || random() < KNOWN ? 'here' : 'elsewhere';
+    const where = isOneServer || random() < SAME_NODE_CHANCE ? 'here' : 'elsewhere';
     this.#unsubscribe = server.subscribe(channel, (message) => this.#deliver(pipe, message), where);
   }
 
@@ -131,7 +131,7 @@ export class SimulatedInbox {
   #onMessage({ key, granted, takenAway }: Message): void {
     const { process, log, server, time } = this.#init;
     if (takenAway !== undefined) {
-      if (process.made(takenAway)) server.ledger.tell(key, takenAway, time.now());
+      if (process.made(takenAway)) server.ledger.notify(key, takenAway, time.now());
       return this.#listener.onForceReleased?.(key, takenAway);
     }
     log?.(process.name, granted === undefined ? `woken for ${key}` : `granted ${key} ${granted.value}`);

@@ -42,18 +42,18 @@ import { SimulatedInbox } from './simulated-inbox.js';
 import { NEWS, SPACE, type ScriptCall, type SimulatedRedis } from '../redis/simulated-redis.js';
 
 export interface LinkInit extends ConnectionInit {
-  /** The channel on which the process is woken. */
+  /** The channel on which the process receives wake-ups. */
   readonly channel: string;
-  /** Whether one command can take several keys. Otherwise, the process may listen on another node of the Cluster. */
+  /** False on a Cluster. There, a command cannot span several locks, and the process may subscribe on another node. */
   readonly isOneServer: boolean;
-  /** Only for a server of a quorum. */
+  /** The key of the server's identity marker. Only set in a quorum. */
   readonly marker?: string;
 }
 
 /** Reads a reply. If the script was resent, the server may have run it twice. */
 type Decode<T> = (reply: unknown, isResent: boolean) => T;
 
-/** The connections of one process to one server. They do what the store on Redis and its client do. */
+/** One process's connections to one server. Stands in for the real Redis store and its client. */
 export class SimulatedLink implements LockStore {
   readonly commandTimeout = COMMAND_TIMEOUT_MS;
   readonly isShareable = true;
@@ -76,7 +76,7 @@ export class SimulatedLink implements LockStore {
     };
   }
 
-  /** Since when the server replies to all commands in time. `Infinity` while it does not. */
+  /** The time since which the server has answered every command in time. `Infinity` while it does not. */
   get goodSince(): number {
     return this.#connection.goodSince;
   }
@@ -150,17 +150,17 @@ export class SimulatedLink implements LockStore {
     this.#inbox ??= new SimulatedInbox(this.#init, listener);
   }
 
-  /** Only reports a move to another server. */
+  /** The listener is only called after a move to another server, not after an ordinary reconnect. */
   onReconnect(listener: () => void): void {
     this.#onReconnect = listener;
   }
 
   open(): void {
-    // It is open from the start.
+    // The link is open from the start.
   }
 
   async close(): Promise<void> {
-    // `quit()` closes it.
+    // The simulation closes the link with `quit()`.
   }
 
   /** Closes the client. `onLast` is called when the last command has reached the server. */
@@ -199,7 +199,7 @@ export class SimulatedLink implements LockStore {
     this.#inbox?.fallSilent();
   }
 
-  /** Like the real store, makes no offers to a server of a quorum. */
+  /** Encodes the offer, which lets a release grant the lock to this process. A quorum makes no offers. */
   #offerOf({ value, offer }: QueueingRequest): string {
     if (this.#init.marker) return NO_OFFER;
 
@@ -218,7 +218,7 @@ export class SimulatedLink implements LockStore {
     decode: Decode<T>,
     value = '',
   ): Promise<T> {
-    // The store itself also takes locks, whose values have no `#`.
+    // Learn the engine's name from its first lock value. The store's own locks have values without a `#`.
     if (value.includes('#'))
       this.#init.process.engineName ??= value.slice(permitsPrefixOf(value).length, value.indexOf('#') + 1);
     const [reply, isResent] = await this.#call({ script, keys, args, value });

@@ -2,16 +2,16 @@ import { permitsPrefixOf } from '../../../../lib/engine/store/permits.js';
 import type { Clock, Timer } from '../../../../lib/engine/time/clock.js';
 import type { FakeClock } from '../../../support/fake-clock.js';
 
-/** How late a timer of Node may fire. */
+/** How late a Node timer may fire. */
 const LATENESS_MS = 1;
 
 /**
- * How late a timer of Node may fire after the machine was suspended, because the clock of the timers stood still. The
- * engine sets no longer timers.
+ * How late a Node timer may fire after a suspend, during which timers stand still. This is the longest delay that the
+ * engine gives a native timer.
  */
 const LONGEST_SLEEP_MS = 1_000;
 
-/** Events from outside. After a pause, the process handles one kind after the other, in a random order. */
+/** The kinds of events. After a pause, the process handles its backlog kind by kind, in a random order. */
 type Kind = 'timer' | 'io' | 'user' | 'after reads';
 
 interface ProcessAlarm {
@@ -20,28 +20,27 @@ interface ProcessAlarm {
 
 export interface ProcessInit {
   readonly name: string;
-  /** True time. */
+  /** The simulation's clock, which has no drift. */
   readonly time: FakeClock;
   readonly random: () => number;
-  /** How fast its clock runs. 1: exactly right. */
+  /** The speed of the process's clock. 1 is exact. */
   readonly rate: number;
   readonly offset: number;
   readonly onThrown: (error: unknown) => void;
 }
 
-/** A process that can be blocked, suspended or killed. Its clock is not quite right. */
+/** A process that can be blocked, suspended or killed. Its clock has drift and an offset. */
 export class SimulatedProcess {
   readonly name: string;
   readonly clock: Clock;
   readonly rate: number;
   readonly time: FakeClock;
   readonly random: () => number;
-  /** When its last pause ended. `Infinity` during a pause. */
+  /** When the process's last pause ended. `Infinity` during a pause. */
   lastPauseAt = -Infinity;
-  /** How the values of its engine begin. `undefined` before the first command. */
+  /** The prefix of all lock values from this process's engine. `undefined` before the first command. */
   engineName: string | undefined;
-  /** How many timers are set. */
-  alarms = 0;
+  timerCount = 0;
   readonly #init: ProcessInit;
   #state: 'running' | 'paused' | 'catching up' | 'dead' = 'running';
   #stoppedAt = Infinity;
@@ -68,12 +67,12 @@ export class SimulatedProcess {
     };
   }
 
-  /** Whether it has handled all events so far. */
+  /** Whether the process is running, and has caught up on all events and timers. */
   get isAtRest(): boolean {
     return this.#state === 'running' && this.time.now() > this.#timersFrom;
   }
 
-  /** The length of all pauses, by its own clock. */
+  /** The total length of all pauses, on the process's own clock. */
   get blockedMs(): number {
     return (this.#stoppedMs + this.#lastStopMs) * this.rate;
   }
@@ -82,7 +81,7 @@ export class SimulatedProcess {
     return this.#state === 'dead';
   }
 
-  /** Whether its engine made the value. */
+  /** Whether this process's engine created the lock value. */
   made(value: string): boolean {
     return this.engineName !== undefined && value.startsWith(this.engineName, permitsPrefixOf(value).length);
   }
@@ -96,12 +95,12 @@ export class SimulatedProcess {
     this.#backlog.push({ kind, work });
   }
 
-  /** For callers, which also wait for other things than locks. */
+  /** A sleep in application code. Unlike the engine's timers, it does not count in `timerCount`. */
   sleep(ms: number): Promise<void> {
     return new Promise((resolve) => this.time.setTimer(ms, () => this.post('user', resolve)));
   }
 
-  /** Its event loop is blocked. */
+  /** Blocks the process's event loop. */
   pause(ms: number): void {
     if (this.#state !== 'running') return;
     this.#state = 'paused';
@@ -111,7 +110,7 @@ export class SimulatedProcess {
     this.time.setTimer(ms, () => this.#resume());
   }
 
-  /** Its machine sleeps. Afterwards its clock has jumped, and it reads and sends before its timers fire. */
+  /** Suspends the machine. Afterwards, the clock has jumped, and the process handles I/O before its timers fire. */
   suspend(ms: number): void {
     if (this.#state !== 'running') return;
     this.pause(ms);
@@ -121,7 +120,7 @@ export class SimulatedProcess {
   die(): void {
     this.#state = 'dead';
     this.#backlog = [];
-    this.alarms = 0;
+    this.timerCount = 0;
   }
 
   get #lastStopMs(): number {
@@ -142,7 +141,7 @@ export class SimulatedProcess {
     this.#catchUp();
   }
 
-  /** Handles the events of the backlog one by one, with all work that each of them causes. */
+  /** Handles the backlog one event at a time, and lets each event's promises settle before the next. */
   #catchUp(): void {
     if (this.#state !== 'catching up') return;
     const next = this.#backlog.shift();
@@ -164,7 +163,7 @@ export class SimulatedProcess {
 
   #setTimer(delay: number, callback: () => void): ProcessAlarm {
     const alarm: ProcessAlarm = { callback };
-    this.alarms += 1;
+    this.timerCount += 1;
     const ring = (): void => {
       if (alarm.callback === undefined) return;
       this.#clearTimer(alarm);
@@ -178,6 +177,6 @@ export class SimulatedProcess {
     const alarm = timer as ProcessAlarm | undefined;
     if (alarm?.callback === undefined) return;
     alarm.callback = undefined;
-    this.alarms -= 1;
+    this.timerCount -= 1;
   }
 }

@@ -11,7 +11,7 @@ export interface NodeFaultsInit extends BaseFaultsInit {
   readonly nodes: readonly SimulatedNode[];
 }
 
-/** Faults of independent servers. Any number may be unavailable for a while, but only a minority leaves or loses its data. */
+/** Server faults in a quorum. All servers may be down for a while, but only a minority leaves or loses its data. */
 export class NodeFaults extends BaseFaults<NodeFaultsInit> {
   plan(weather: QuorumWeather): void {
     this.#everyNode(weather.everyNodeFreeze, (node) => this.#freeze(node, weather.freezes === 'one'));
@@ -39,18 +39,18 @@ export class NodeFaults extends BaseFaults<NodeFaultsInit> {
     if (node.isAwake) this.#stop(node);
   }
 
-  /** Prefers a server without which a lock would no longer have a majority. */
+  /** Wipes a server's data. Prefers a server without which some lock would lose its majority. */
   #lose(anyNode: SimulatedNode): void {
     const { log, keys, random } = this.init;
-    const node = this.#keyNode() ?? anyNode;
+    const node = this.#criticalNode() ?? anyNode;
     if (!node.isAwake || !this.#maySpare(node)) return;
     log?.(node.name, 'loses its data');
     if (random() < 0.7) this.#stop(node);
     node.lose(keys);
   }
 
-  /** A server of a bare majority that has the same holder. */
-  #keyNode(): SimulatedNode | undefined {
+  /** Finds a lock that only a bare majority stores, and returns one of those servers. */
+  #criticalNode(): SimulatedNode | undefined {
     const { nodes, keys, apps } = this.init;
     const least = Math.floor(nodes.length / 2) + 1;
     for (const key of keys) {

@@ -19,7 +19,7 @@ export interface OccasionalCallerInit extends BaseCallerInit {
   readonly links: readonly SimulatedLink[];
   /** The longest pause between two attempts, in ms. */
   readonly pauses: number;
-  /** The limit for its `ttl`, extension or `minHold` in ms. Default: it holds briefly, with the default `ttl`. */
+  /** The caller's longest `ttl`, extension or `minHold`, in ms. Default: brief holds with the default `ttl`. */
   readonly longestLease?: number;
 }
 
@@ -32,7 +32,7 @@ interface Work {
 
 /** The only caller of its process. It tries a lock now and then, and its process sends nothing in between. */
 export class OccasionalCaller extends BaseCaller<OccasionalCallerInit> {
-  /** The length of its long leases so far, in ms. */
+  /** The current length of this caller's long leases, in ms. It only grows. */
   #lease = 0;
 
   protected async spendTime(): Promise<void> {
@@ -53,7 +53,7 @@ export class OccasionalCaller extends BaseCaller<OccasionalCallerInit> {
       this.#lease = Math.floor(least + this.upTo(longestLease - least));
     }
     const lease = this.#lease;
-    // Without renewals, the servers see the same as from a process that computes and blocks its event loop.
+    // To the servers, a holder that does not renew looks like one whose event loop is blocked by a long computation.
     const renew = this.chance(0.2);
     const upToLease = this.chance(0.3) ? this.upTo(50) : lease * (0.6 + this.upTo(0.35));
     return this.one<Work>([
@@ -71,13 +71,13 @@ export class OccasionalCaller extends BaseCaller<OccasionalCallerInit> {
 
     log?.(process.name, `wants ${key} for ${JSON.stringify(work)}`);
     const call = { process, what: `acquire ${key}`, key, keys: [key], wait: 0, limit: commandTimeout };
-    const waiting = watcher.waits(call);
+    const waiting = watcher.startWait(call);
     const lock = await engine.acquire([key], terms).catch((error: unknown) => {
-      watcher.refuses(waiting, error);
+      watcher.onRejected(waiting, error);
       return this.#expect(error);
     });
-    watcher.arrives(waiting);
-    if (lock !== undefined) await this.#hold(watcher.gets(process, lock, terms), work);
+    watcher.endWait(waiting);
+    if (lock !== undefined) await this.#hold(watcher.onAcquired(process, lock, terms), work);
   }
 
   async #hold(holding: Holding, { extendsTo, holdsFor }: Work): Promise<void> {
@@ -88,8 +88,8 @@ export class OccasionalCaller extends BaseCaller<OccasionalCallerInit> {
     await process.sleep(holdsFor);
 
     log?.(process.name, `releases ${lock.key} of token ${lock.fencingToken}`);
-    watcher.looks(holding);
-    watcher.releases(holding);
+    watcher.checkIsHeld(holding);
+    watcher.onReleased(holding);
     const wasHeld = lock.isHeld;
     const outcome = await lock.release().catch((error: unknown) => this.#expect(error));
     if (wasHeld && outcome === 'released') watcher.expectKept(holding);

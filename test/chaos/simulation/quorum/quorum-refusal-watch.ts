@@ -3,7 +3,7 @@ import { TOLERANCE_MS, type Waiting, type WatchInit } from '../watchers/watched.
 import { isQuiet, type QuorumWeather } from './quorum-weather.js';
 import type { SimulatedNode } from './simulated-node.js';
 
-/** While a server does not reply, a value that stays this long on another one counts as a holder. See docs/design.md. */
+/** While a server is not replying, a value that stays this long on another counts as a holder. See docs/design.md. */
 const STAYS_MS = 100;
 
 interface QuorumRefusalWatchInit extends Pick<WatchInit, 'now' | 'holdings' | 'waitings' | 'report'> {
@@ -17,11 +17,11 @@ interface Sighting {
   readonly since: number;
 }
 
-/** Checks that a caller is told "taken" only if its key had a holder at some moment of the call. A tie is not a holder. */
+/** Checks that a caller is only refused if its key had a holder at some moment of the call. A tie is not a holder. */
 export class QuorumRefusalWatch {
-  /** Callers for which there was no room at some moment. */
+  /** Callers that may be refused, because their key had a holder at some moment. */
   readonly #blocked = new WeakSet<Waiting>();
-  /** By key and value. */
+  /** For each call, the values seen on the servers during that call, by key and value. */
   readonly #sightings = new WeakMap<Waiting, Map<string, Sighting>>();
 
   constructor(private readonly init: QuorumRefusalWatchInit) {}
@@ -48,11 +48,11 @@ export class QuorumRefusalWatch {
       this.init.report('no false refusal', `${process.name} ${what} gets ${error.code}, although nobody held the key`);
   }
 
-  /** Whether the error rests on a reply to an attempt that was made for this caller. */
+  /** Whether the refusal is based on an attempt made for this caller, and not on an earlier reply. */
   #hasOwnReply({ keys = [], wait = 0, begin }: Waiting): boolean {
     const { now, weather } = this.init;
     if (wait === 0) return true;
-    // A caller that waits for several keys gives way in a tie, and counts that key as taken from then on.
+    // A caller that waits for several keys backs off in a tie, and treats that key as taken from then on.
     if (keys.length > 1) return false;
     // The servers have to reply twice: for an earlier caller of the process, and for this one.
     return isQuiet(weather) && now() - begin > 4 * weather.latency + TOLERANCE_MS;

@@ -9,20 +9,20 @@ import { QuorumRefusalWatch } from './quorum-refusal-watch.js';
 import { isMild, isQuiet, type QuorumWeather } from './quorum-weather.js';
 import type { SimulatedNode } from './simulated-node.js';
 
-/** How long a key may be free: the longest sleep of a process, a reservation that expires, and a failed attempt. */
+/** How long a wanted key may stay free: a waiter's longest sleep, an expiring reservation, and a failed attempt. */
 const FREE_MS = 3_000;
-/** The same if no messages are lost: some split votes in a row, with the pauses after them. */
-const MILD_MS = 700;
-/** The extra time if connections fail: the time limits of a command and of its clean-up. */
-const ROUGH_MS = 2_000;
+/** How long a wanted key may stay free if no message is lost: a few split votes, each with its backoff. */
+const MILD_FREE_MS = 700;
+/** The extra time allowed if connections fail: the timeouts of one command and of its cleanup. */
+const FAULT_MARGIN_MS = 2_000;
 /** How long a value without a holder may stay on a server. */
 const ORPHAN_MS = 8_000;
 
-/** By which share a `minHold` may end early, because the clocks of a process and a server run at different speeds. */
+/** The share by which a `minHold` may end early, because process and server clocks run at different speeds. */
 const CLOCK_ERROR = 0.01;
 
-/** Why a lock was lost, if the servers say so. */
-const GIVEN_UP = new Set<LockLostReason>(['expired', 'stolen', 'forced']);
+/** The reasons for a loss that a server's reply can cause. */
+const SERVER_REASONS = new Set<LockLostReason>(['expired', 'stolen', 'forced']);
 
 export interface QuorumWatcherInit extends BaseWatcherInit {
   readonly weather: QuorumWeather;
@@ -30,10 +30,7 @@ export interface QuorumWatcherInit extends BaseWatcherInit {
   readonly apps: readonly App[];
 }
 
-/**
- * Compares the data of the servers with what callers believe. Nothing excuses a wrong belief, because only a minority of the
- * servers loses its data.
- */
+/** Compares the servers' data with what callers believe. Only a minority loses its data, so that excuses nothing. */
 export class QuorumWatcher extends BaseWatcher {
   readonly #init: QuorumWatcherInit;
   readonly #isReliable: boolean;
@@ -43,13 +40,13 @@ export class QuorumWatcher extends BaseWatcher {
   readonly #wereHeld = new Set<string>();
   readonly #states: States;
   readonly #refusals: QuorumRefusalWatch;
-  /** When the first server granted the lease. */
+  /** For each holder, when the first server granted its lease. */
   readonly #since = new WeakMap<Holding, number>();
-  /** Until when each holder believed in its lock. After a loss, `expiresAt` is the time of the loss. */
+  /** Each holder's last known deadline. It is saved here because a loss overwrites `lock.expiresAt`. */
   readonly #deadlines = new WeakMap<Holding, number>();
   /** By key, the last holder whose release has confirmed its `minHold`. */
   readonly #kept = new Map<string, Holding>();
-  /** The calls of `forceRelease()`, and when they ended. Without an answer, one may take effect at any time. */
+  /** Each `forceRelease()` call, and when it ended. A call that got no reply may take effect at any later time. */
   readonly #forced: { readonly key: string; until: number }[] = [];
 
   constructor(init: QuorumWatcherInit) {
@@ -66,17 +63,17 @@ export class QuorumWatcher extends BaseWatcher {
     });
   }
 
-  override waits(call: Call): Waiting {
-    const waiting = super.waits(call);
+  override startWait(call: Call): Waiting {
+    const waiting = super.startWait(call);
     this.#refusals.observe(waiting);
     return waiting;
   }
 
-  refuses(waiting: Waiting, error: unknown): void {
+  onRejected(waiting: Waiting, error: unknown): void {
     this.#refusals.onRefused(waiting, error);
   }
 
-  /** The release has succeeded, so no caller may get the key before the `minHold` of this holder is over. */
+  /** Call this after a successful release. No caller may then get the key until this holder's `minHold` is over. */
   expectKept(holding: Holding): void {
     if (holding.terms.minHold > 0) this.#kept.set(holding.lock.key, holding);
   }
@@ -86,7 +83,7 @@ export class QuorumWatcher extends BaseWatcher {
     this.#refusals.judge();
   }
 
-  /** A release or an extension needs the servers that hold the lock, and these may be the ones that fail. */
+  /** Acquiring needs any majority. A release or extension needs the very servers that hold the lock, so all count. */
   protected override goodSince(process: SimulatedProcess, what: string): number {
     if (what.startsWith('acquire')) return this.#init.goodSince(process);
     const { apps, nodes } = this.#init;
@@ -109,24 +106,24 @@ export class QuorumWatcher extends BaseWatcher {
     }
   }
 
-  override takesAway(key: string): () => void {
+  override onForceRelease(key: string): () => void {
     const call = { key, until: Infinity };
     this.#forced.push(call);
     return () => void (call.until = this.#init.now());
   }
 
-  /** The servers only give a lease up before its time if it is taken away, or if their clocks step forward. */
+  /** Checks that a lease only ends early if it was force-released, or if the servers' clocks step forward. */
   protected override onLost(holding: Holding, { reason, message }: LockLostError): void {
     const { now, weather } = this.#init;
     const left = (this.#deadlines.get(holding) ?? 0) - now();
     // The holder's own deadline is rounded, so it may seem to come a moment early.
     const isOwnDeadline = reason === 'expired' && left <= TOLERANCE_MS;
-    if (!GIVEN_UP.has(reason) || isOwnDeadline || left <= 0 || weather.everyStep !== undefined) return;
+    if (!SERVER_REASONS.has(reason) || isOwnDeadline || left <= 0 || weather.everyStep !== undefined) return;
     if (!this.#isTakenAway(holding))
       this.report('no false loss', `${name(holding)} was lost ${left.toFixed(1)} ms before its time: "${message}"`);
   }
 
-  /** A majority holds the key for as long as the holder believes, or did so before a server lost its data. */
+  /** Checks that a majority stores the lease for as long as its holder believes. A wiped lease still counts. */
   protected checkTruth(holding: Holding, key: string): boolean {
     if (this.#isTakenAway(holding)) return false;
     const { process, lock } = holding;
@@ -148,9 +145,9 @@ export class QuorumWatcher extends BaseWatcher {
     const { lock, process } = holding;
     const firsts = lock.keys.flatMap((key) => {
       const values = nodes.map((node) => node.holder(key) ?? '').filter((value) => isOf(process, value));
-      // Other servers may still have an older value of the process.
+      // Take the newest value, because some servers may still have an older one from the same process.
       const value = values.sort((one, other) => numberOf(other) - numberOf(one))[0];
-      // The key was taken away before the caller knew that it had it.
+      // If no server has a value, the key was force-released before the caller learned of its grant.
       return value === undefined ? -Infinity : nodes.map((node) => node.grantedAt(key, value));
     });
     this.#since.set(holding, Math.min(...firsts));
@@ -179,7 +176,7 @@ export class QuorumWatcher extends BaseWatcher {
     if (this.#init.weather.isGentle) for (const node of this.#init.nodes) this.#checkOrphan(key, node);
   }
 
-  /** While callers wait, a free key is taken soon, whatever was lost. */
+  /** Checks that a waiting caller soon acquires a free key, even if messages were lost. */
   #checkFree(key: string): void {
     const { nodes, now, weather, goodSince } = this.#init;
     const readySince = (least: number, { begin, process }: Waiting): number =>
@@ -193,7 +190,7 @@ export class QuorumWatcher extends BaseWatcher {
     const since = this.#states.since(`the way to ${key}`, isFree ? 'free' : undefined);
     const forMs = overdueBy(now(), since, { ready, readyWithLimit, weather });
     const ways = 6 * Math.max(weather.latency, weather.slowLatency);
-    const limit = (isMild(weather) ? MILD_MS : FREE_MS) + ways + (this.#isReliable ? 0 : ROUGH_MS);
+    const limit = (isMild(weather) ? MILD_FREE_MS : FREE_MS) + ways + (this.#isReliable ? 0 : FAULT_MARGIN_MS);
     if (forMs > limit)
       this.report(
         'liveness',
@@ -201,7 +198,7 @@ export class QuorumWatcher extends BaseWatcher {
       );
   }
 
-  /** Whether the key is free on this server, or a process that can release it has it there without a reason. */
+  /** Whether the key is free on this server, or only has a leftover value that its process is able to release. */
   #isAvailable(key: string, index: number): boolean {
     const { nodes, apps } = this.#init;
     const node = nodes[index] as SimulatedNode;
@@ -215,8 +212,8 @@ export class QuorumWatcher extends BaseWatcher {
   }
 
   /**
-   * In a world that is not gentle, a caller may leave its lock until the lease ends. Meanwhile, some servers may lose their
-   * data, so only a minority still has it.
+   * Whether the value may belong to a lock that its caller lets expire, as callers do without `isGentle`. A majority
+   * once had such a value, but after data loss only a minority may still have it.
    */
   #mayBeForgotten(owner: App | undefined, key: string, holder: string): boolean {
     const { nodes, weather } = this.#init;
@@ -232,7 +229,7 @@ export class QuorumWatcher extends BaseWatcher {
     return false;
   }
 
-  /** A process without a holder or a waiting caller leaves no value on servers that it can reach. */
+  /** Checks that a process removes its value from each reachable server, once no caller holds or wants the key. */
   #checkOrphan(key: string, node: SimulatedNode): void {
     const { nodes, apps, now } = this.#init;
     const holder = node.holder(key);
@@ -264,7 +261,7 @@ function isOf({ engineName = ' ' }: SimulatedProcess, value: string): boolean {
   return value.startsWith(engineName);
 }
 
-/** The quorum numbers its values. */
+/** Reads the sequence number that the quorum store appends to each value. */
 function numberOf(value: string): number {
   return Number(value.slice(value.lastIndexOf('\u001f') + 1));
 }

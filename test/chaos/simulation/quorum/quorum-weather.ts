@@ -2,29 +2,29 @@ import { named } from '../../../support/named.js';
 import { isCalm, type Weather } from '../world/weather.js';
 import { CALM as CALM_WEATHER } from '../world/weathers.js';
 
-/** The faults of a world with independent servers. */
+/** A weather with the additional faults of independent servers. */
 export interface QuorumWeather extends Weather {
   /** How far a server's clock may be off, in ms. */
   readonly skew: number;
-  /** The longest way to the slow server in ms. 0: no server is slow. */
+  /** The highest one-way latency to the one slow server, in ms. With 0, no server is slow. */
   readonly slowLatency: number;
   readonly everyNodeFreeze?: number;
   /** `any`: each server may freeze for a while. `one`: one server freezes until the storm ends. */
   readonly freezes: 'any' | 'one';
-  /** The server comes back with its data. */
+  /** A server restarts, and keeps its data. */
   readonly everyNodeRestart?: number;
-  /** The server loses its data. */
+  /** A server loses its data. */
   readonly everyNodeLoss?: number;
-  /** The server does not come back. */
+  /** A server goes down for good. */
   readonly everyNodeGone?: number;
   /** An operator restarts the servers one by one, while idle processes have leases of up to `extendsTo`. */
   readonly hasRollingRestarts?: boolean;
-  /** For a `crowd`: the callers of the nth process, from 1, and their longest pause between two locks in ms. */
+  /** In a `crowd` world: how many callers the nth process has (from 1), and their longest pause between locks in ms. */
   readonly crowds: (nth: number) => { readonly callers: number; readonly pauses: number };
 }
 
 const ALL_ALIKE = { callers: 2, pauses: 30 };
-/** Nearly always has the key and passes it from caller to caller, because other processes seldom want it. */
+/** A process that nearly always holds the key, and passes it between its callers, as others seldom want it. */
 const BUSY = { callers: 5, pauses: 5 };
 const SELDOM = { callers: 1, pauses: 1_000 };
 
@@ -136,7 +136,7 @@ const STORMS: readonly QuorumWeather[] = named({
   },
 });
 
-/** Lasts for several rounds of restarts. */
+/** This weather lasts long enough to restart every server several times. */
 const ROLLING_RESTARTS: QuorumWeather = {
   ...CALM,
   name: 'quorum: rolling restarts',

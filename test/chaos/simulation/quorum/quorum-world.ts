@@ -11,7 +11,7 @@ import { SimulatedLink } from '../process/simulated-link.js';
 import { SPACE } from '../redis/simulated-redis.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
 import type { Log } from '../trace.js';
-import { longestWay } from '../world/weather.js';
+import { maxLatency } from '../world/weather.js';
 import { NodeFaults } from './node-faults.js';
 import { OccasionalCaller } from './occasional-caller.js';
 import { QuorumWatcher } from './quorum-watcher.js';
@@ -19,23 +19,23 @@ import { isQuiet, quorumWeatherOf, type QuorumWeather } from './quorum-weather.j
 import { RollingRestart } from './rolling-restart.js';
 import { SimulatedNode } from './simulated-node.js';
 
-/** By which factor a clock may be too fast or too slow. Those of a process and a server add up to a little less than the engine allows. */
+/** How far a clock's speed may be off. A process's and a server's drift add up to just under the engine's limit. */
 const DRIFT = 0.0045;
 /** The share of worlds with three servers. The other worlds have five. */
 const THREE = 0.6;
-/** The longest wait if other processes want the key all the time. Chance decides which process gets it. */
+/** The longest fair wait if other processes want the key all the time. In a quorum, chance decides who is next. */
 const CROWD_LIMIT_MS = 4_000;
-/** How long a server grants nothing after it lost its data: the longest lease, and the time until a process asks it. */
+/** How long a server grants nothing after data loss: the longest lease, plus the time until a process contacts it. */
 const QUARANTINE_MS = 35_000;
-/** The share of quiet worlds whose servers already have their names. In the other quiet worlds, all servers are new. */
-const KNOWN = 0.8;
-/** During rolling restarts, this many processes are busy, and the others idle. The longest pauses of each, in ms. */
+/** The share of fault-free worlds whose servers start with node IDs. In the rest of them, all servers are new. */
+const IDENTIFIED_SHARE = 0.8;
+/** In rolling restarts, two processes are busy and the rest idle. `pauses`: the longest gap between locks, in ms. */
 const BUSY = { processes: 2, pauses: 10_000 };
 const IDLE = { pauses: 150_000 };
 const GRACE_MS = 300;
-/** Longer than a process looks for late values on a server. */
+/** Longer than a process keeps sweeping the servers for values that late commands have stored. */
 const SWEEPS_MS = 10_000;
-/** The time limits of releases, sweeps and the store. */
+/** How long a shutdown may take: the grace period, plus the timeouts for releases, sweeps and closing the store. */
 const CLOSE_MS = GRACE_MS + 6 * COMMAND_TIMEOUT_MS;
 
 /** A world with independent servers. */
@@ -46,12 +46,12 @@ export class QuorumWorld extends BaseWorld<QuorumWeather> {
   constructor(seed: number, logTo?: (time: FakeClock) => Log) {
     super(seed, quorumWeatherOf(seed), logTo);
     const { weather, random } = this;
-    const isKnown = random() < KNOWN || !isQuiet(weather);
+    const isKnown = random() < IDENTIFIED_SHARE || !isQuiet(weather);
     this.#nodes = Array.from({ length: random() < THREE ? 3 : 5 }, (_, index) => this.#newNode(index, isKnown));
     this.watcher = new QuorumWatcher({
       now: () => this.time.now(),
       weather,
-      longestWay: Math.max(longestWay(weather), weather.slowLatency),
+      maxLatency: Math.max(maxLatency(weather), weather.slowLatency),
       keys: KEYS,
       goodSince: (process) => this.#goodSince(process),
       nodes: this.#nodes,
@@ -71,11 +71,11 @@ export class QuorumWorld extends BaseWorld<QuorumWeather> {
       await this.until(this.time.now() + 200);
       this.checkLeft((holder) => holder.startsWith(RESERVED));
     }
-    // Processes still look for late values.
+    // Let the processes finish their sweeps before they shut down.
     if (await this.until(this.time.now() + SWEEPS_MS)) await this.#close();
   }
 
-  /** `isExcused`: whether this value may still be there, because it has to expire. */
+  /** `isExcused`: whether a value may still be stored, because only its expiry removes it. */
   protected checkLeft(isExcused: (holder: string) => boolean = () => false): void {
     for (const node of this.#nodes) {
       for (const key of KEYS) {
@@ -175,7 +175,7 @@ export class QuorumWorld extends BaseWorld<QuorumWeather> {
     if (open > 0) this.watcher.report('liveness', `${open} processes do not finish their shutdown`);
   }
 
-  /** Since when a majority of the servers answers the process. */
+  /** The time since which a majority of the servers has answered the process in time. */
   #goodSince(process: SimulatedProcess): number {
     const links = this.apps.find((app) => app.process === process)?.links ?? [];
     const since = links.map((link, index) => Math.max(link.goodSince, (this.#nodes[index] as SimulatedNode).goodSince));

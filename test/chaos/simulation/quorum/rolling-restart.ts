@@ -13,11 +13,11 @@ import type { SimulatedNode } from './simulated-node.js';
 const MARKER = markerOf(SPACE);
 const CHECK_EVERY_MS = 1_000;
 const LONGEST_RESTART_MS = 8_000;
-/** Begins before the emptied server gets its ID, and ends during the shortest quarantine. */
+/** A second server's outage begins before the emptied server gets its ID, and ends within the shortest quarantine. */
 const LONGEST_OUTAGE_MS = 18_000;
 /** The share of worlds in which a process of version 0.6.0 is always the first to assign a node ID. */
 const OLDER_RELEASES = 0.35;
-/** In the other worlds, the share of restarts during which another server is down for a while, and keeps its data. */
+/** In worlds without an older release, the share of restarts in which a second server is down, but keeps its data. */
 const OUTAGES = 0.5;
 
 export interface RollingRestartInit extends NodeFaultsInit {
@@ -73,7 +73,10 @@ export class RollingRestart implements Participant {
     node.start();
   }
 
-  /** Up to version 0.6.0, the longest lease of the other servers decides the quarantine, but is not inherited. */
+  /**
+   * Assigns the node ID as versions up to 0.6.0 do. They base the quarantine on the other servers' longest lease, but
+   * do not copy that length into the new marker.
+   */
   #identifyAsOlderRelease(node: SimulatedNode, others: readonly SimulatedNode[]): void {
     const known = others.map((other) => parseMarker(other.holder(MARKER))?.longestTtl ?? 0);
     const request = { nodeId: node.name, quarantineMs: Math.max(DEFAULT_TTL_MS, ...known), longestTtl: DEFAULT_TTL_MS };
@@ -81,7 +84,7 @@ export class RollingRestart implements Participant {
     node.run({ script: IDENTIFY, keys: [MARKER], args: encodeIdentify(request) });
   }
 
-  /** Tests the server as `check --quorum` does. After the storm, no process may be left to begin a quarantine. */
+  /** Polls like `check --quorum`. Stops with the storm, after which there may be no process to start a quarantine. */
   async #waitForQuarantine(node: SimulatedNode): Promise<void> {
     const { time, until, log, watcher, longestLease } = this.init;
     const args = encodeRenew(TRIAL_RENEWAL.value, TRIAL_RENEWAL.ttl, false);

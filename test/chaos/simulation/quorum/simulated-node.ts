@@ -1,16 +1,16 @@
 import type { FakeClock } from '../../../support/fake-clock.js';
-import type { Life } from '../watchers/ledger.js';
+import type { Lease } from '../watchers/ledger.js';
 import { SimulatedRedis } from '../redis/simulated-redis.js';
 
 export interface NodeInit {
   readonly name: string;
-  /** True time. */
+  /** The simulation's clock, which has no drift. */
   readonly time: FakeClock;
-  /** How fast its clock runs. 1: exactly right. */
+  /** The speed of the server's clock. 1 is exact. */
   readonly rate: number;
-  /** How far its clock is ahead, in ms. */
+  /** How far the server's clock is ahead, in ms. */
   readonly skew: number;
-  /** How long it grants nothing after it lost its data, in ms. */
+  /** How long the server grants no locks after it has lost its data, in ms. */
   readonly quarantine: number;
 }
 
@@ -21,7 +21,7 @@ export class SimulatedNode extends SimulatedRedis {
   #state: 'up' | 'frozen' | 'down' | 'gone' = 'up';
   #upSince = -Infinity;
   #opensAt = -Infinity;
-  #lost: Life[] = [];
+  #lost: Lease[] = [];
 
   constructor(init: NodeInit) {
     const { name, time, rate, skew } = init;
@@ -30,7 +30,7 @@ export class SimulatedNode extends SimulatedRedis {
     this.#init = init;
   }
 
-  /** Whether it runs and answers. */
+  /** Whether the server is running and not frozen. */
   get isAwake(): boolean {
     return this.#state === 'up';
   }
@@ -39,28 +39,28 @@ export class SimulatedNode extends SimulatedRedis {
     return this.#state === 'gone';
   }
 
-  /** Whether a lock that it lost may still be held. */
+  /** Whether the server grants no locks, because a lock that it lost with its data may still be held. */
   get isInQuarantine(): boolean {
     return this.#init.time.now() < this.#opensAt;
   }
 
-  /** Since when it answers and grants locks. `Infinity` while it does not. */
+  /** The time since which the server has been replying and granting locks. `Infinity` while it is not. */
   get goodSince(): number {
     if (!this.isAwake || this.isInQuarantine) return Infinity;
     return Math.max(this.#upSince, this.#opensAt);
   }
 
-  /** Until when the owner has the key on this server, or would have it if the server had kept its data. */
+  /** When the owner's lease on this server expires. A lease that was lost with the data still counts. */
   claim(key: string, owner: string): number {
     const holder = this.holder(key);
-    const life = holder?.startsWith(owner) === true ? this.ledger.life(key, holder) : undefined;
+    const lease = holder?.startsWith(owner) === true ? this.ledger.lease(key, holder) : undefined;
     const lost = this.#lost.filter((each) => each.key === key && each.value.startsWith(owner));
-    return Math.max(...[life, ...lost].map((each) => (each?.until ?? -Infinity) / this.#init.rate));
+    return Math.max(...[lease, ...lost].map((each) => (each?.until ?? -Infinity) / this.#init.rate));
   }
 
-  /** When the key first had this value, in true time. */
+  /** When the key first had this value, on the simulation's clock. */
   grantedAt(key: string, value: string): number {
-    return (this.ledger.life(key, value)?.since ?? Infinity) / this.#init.rate;
+    return (this.ledger.lease(key, value)?.since ?? Infinity) / this.#init.rate;
   }
 
   override freeze(): void {
@@ -71,7 +71,7 @@ export class SimulatedNode extends SimulatedRedis {
 
   override thaw(): void {
     if (this.#state !== 'frozen') return;
-    this.#come();
+    this.#comeUp();
     super.thaw();
   }
 
@@ -82,23 +82,23 @@ export class SimulatedNode extends SimulatedRedis {
 
   start(): void {
     if (this.#state !== 'down') return;
-    this.#come();
+    this.#comeUp();
     this.isUp = true;
   }
 
-  /** For good. */
+  /** Stops the server for good. */
   leave(): void {
     this.stop();
     this.#state = 'gone';
   }
 
-  /** `quarantine`: how long it grants nothing, in ms. With `Infinity`, until `endQuarantine()`. */
+  /** Wipes the data. The server then grants no locks for `quarantine` ms, or until `endQuarantine()` is called. */
   lose(keys: readonly string[], quarantine = this.#init.quarantine): void {
     this.#opensAt = this.#init.time.now() + quarantine;
     for (const key of keys) {
       const holder = this.holder(key);
-      const life = holder === undefined ? undefined : this.ledger.life(key, holder);
-      if (life !== undefined) this.#lost.push({ ...life });
+      const lease = holder === undefined ? undefined : this.ledger.lease(key, holder);
+      if (lease !== undefined) this.#lost.push({ ...lease });
     }
     super.flush(keys);
   }
@@ -107,7 +107,7 @@ export class SimulatedNode extends SimulatedRedis {
     this.#opensAt = this.#init.time.now();
   }
 
-  #come(): void {
+  #comeUp(): void {
     this.#state = 'up';
     this.#upSince = this.#init.time.now();
   }

@@ -1,20 +1,20 @@
 import { compileFunction } from 'node:vm';
 
 /**
- * Translates the Lua scripts of the package into JavaScript, and runs them. It only knows the part of Lua that they
- * use. An interpreter such as fengari needs a hundred times as long for a script. Lua functions return several values,
- * so here they return arrays.
+ * Translates this package's Lua scripts into JavaScript, and runs them. Only the Lua features that they use are
+ * supported. An interpreter such as fengari is a hundred times slower. Lua functions return several values, so the
+ * translated functions return arrays.
  *
- * Versions of Lua differ in how they convert between text and numbers, so an implicit conversion is an error here. The
- * exception is arithmetic with a text of digits, on which Lua 5.1 and 5.4 agree.
+ * Lua versions differ in how they convert between strings and numbers, so an implicit conversion is an error here. The
+ * exception is arithmetic on a string of digits, on which Lua 5.1 and 5.4 agree.
  */
 
-/** Runs a command of Redis. Throws if Redis refuses it. */
+/** Runs a Redis command. Throws if Redis refuses it. */
 export type RunCommand = (name: string, ...args: readonly (string | number)[]) => unknown;
 
 type Program = (keys: readonly string[], args: readonly string[], redis: object, library: object) => [unknown?];
 
-/** The operators, from those that bind least. */
+/** Lua's binary operators, from the lowest precedence to the highest. */
 const LEVELS = [['or'], ['and'], ['<', '>', '<=', '>=', '~=', '=='], ['..'], ['+', '-'], ['*', '/', '%']];
 const TOKEN = /(?:--.*|\s)*(?:([A-Za-z_]\w*|\d+|'[^']*'|\.\.|[=~<>]=|[-+*/%#<>=(){}[\].,])|$)/gy;
 const ENDS = [undefined, 'end', 'else', 'elseif'];
@@ -22,7 +22,7 @@ const ENDS = [undefined, 'end', 'else', 'elseif'];
 /** A translated expression. */
 interface Code {
   readonly text: string;
-  /** Whether it calls a function, and so stands for an array of results. */
+  /** Whether the expression is a function call, and so evaluates to an array of results. */
   readonly isList?: boolean;
 }
 
@@ -119,7 +119,7 @@ class Translator {
     return oneOf(this.#binary());
   }
 
-  /** The last expression may be a call that returns several values. */
+  /** Translates a list of expressions. If the last one is a call, all of its results are added to the list. */
   #list(): string {
     const items = [this.#binary()];
     while (this.#accept(',')) items.push(this.#binary());
@@ -198,7 +198,7 @@ function combine(operator: string, left: string, right: string): string {
   return `(number(${left}) ${operator} number(${right}))`;
 }
 
-/** What the scripts use of the library of Lua. */
+/** The parts of Lua's standard library that the scripts use, and helpers for the translated code. */
 const LIBRARY = {
   is: (value: unknown): boolean => value !== undefined && value !== null && value !== false,
   number,
@@ -252,7 +252,7 @@ function onlyText(value: unknown): string {
 
 const patterns = new Map<string, RegExp>();
 
-/** The patterns of the scripts are regular expressions, apart from `%`. */
+/** The scripts' Lua patterns are valid regular expressions, except that they escape with `%`. */
 function patternOf(pattern: string): RegExp {
   const known = patterns.get(pattern) ?? new RegExp(pattern.replaceAll('%', '\\'), 's');
   patterns.set(pattern, known);
@@ -261,7 +261,6 @@ function patternOf(pattern: string): RegExp {
 
 const programs = new Map<string, Program>();
 
-/** Runs a script, and returns its reply. */
 export function runLua(lua: string, keys: readonly string[], args: readonly string[], run: RunCommand): unknown {
   let program = programs.get(lua);
   if (program === undefined) {

@@ -20,7 +20,7 @@ let server: SimulatedRedis;
 const run = (script: LockScript<unknown>, ...args: string[]): unknown =>
   server.run({ script, keys: keysOf(SPACE, 'a', script.keys), args });
 
-/** Mistakes in these rules cost others so little time that the simulated worlds do not show them, or very seldom. */
+/** A bug in these queue rules only causes short delays, so the simulated worlds would rarely or never detect it. */
 beforeEach(() => {
   clock = new FakeClock();
   server = new SimulatedRedis(clock);
@@ -28,9 +28,9 @@ beforeEach(() => {
 });
 
 describe('the queue of a lock', () => {
-  /** `comes`: after how many ms the process asks again, if it polls. */
-  const join = (inbox: string, comes: string, offer = '-'): void => {
-    run(ACQUIRE_OR_QUEUE, inbox, `host:2:${inbox}#1`, TTL, '1', comes, offer);
+  /** `nextPollIn`: the ms until the process polls again, or '' if it waits for a wake-up. */
+  const join = (inbox: string, nextPollIn: string, offer = '-'): void => {
+    run(ACQUIRE_OR_QUEUE, inbox, `host:2:${inbox}#1`, TTL, '1', nextPollIn, offer);
     clock.block(50);
   };
 
@@ -51,7 +51,7 @@ describe('the queue of a lock', () => {
       [60, 'reserved poll polls'],
       [40, 'reserved second'],
     ])(
-      'reserves the lock for the polling process if it polls within the %d ms for which the holder had the lock: %s',
+      'after a hold of %d ms, reserves the lock for the polling process only if its next poll is that close: %s',
       (heldFor, next) => {
         run(RELEASE, HOLDER, '0', String(heldFor), '');
         expect(server.holder('a')).toBe(next);
@@ -96,7 +96,7 @@ describe('the queue of a lock', () => {
     ['1', 'wakes'],
     ['2', 'does not wake'],
   ])(
-    '%s ms before a lease ends, a process that leaves %s the first one, which may expect a later end',
+    '%s ms before a lease ends, a process that leaves %s the first waiter, which may expect a later end',
     (left, what) => {
       for (const inbox of ['first', 'second']) join(inbox, '');
       run(RENEW, HOLDER, left, '1', '0', '0', '');
@@ -107,7 +107,7 @@ describe('the queue of a lock', () => {
     },
   );
 
-  it('only reserves the lock after a grant that was not used', () => {
+  it('after an unused grant, reserves the lock for the next process instead of granting it', () => {
     for (const inbox of ['first', 'second']) join(inbox, '', `1 host:2:${inbox}#1 1.0.0`);
     run(RELEASE, HOLDER, '0', '0', '');
     expect(server.holder('a')).toBe('host:2:first#1');
@@ -115,7 +115,7 @@ describe('the queue of a lock', () => {
     expect(server.holder('a')).toBe('reserved second');
   });
 
-  it('does not keep a free lock on a server of a quorum, whose other servers may have another process first', () => {
+  it('in a quorum, does not reserve a free lock for the first waiter, as each server has its own queue', () => {
     const marker = markerOf(SPACE);
     server.run({ script: IDENTIFY, keys: [marker], args: ['node', '0', '0'] });
     join('first', '', '');
@@ -132,8 +132,8 @@ describe('a writer that died in the queue', () => {
     Number(run(ACQUIRE_OR_QUEUE, '', `.0.host:2:${name}#1`, TTL, '1', '-', '')) > 0;
 
   it.each([
-    ['keeps no reader out on a single server', 'inbox:dead', [true, true, true]],
-    ['keeps readers out for a second on a Cluster', `${CLUSTER_INBOX}dead`, [false, false, true]],
+    ['blocks no readers on a single server', 'inbox:dead', [true, true, true]],
+    ['blocks readers for a second on a Cluster', `${CLUSTER_INBOX}dead`, [false, false, true]],
   ])('%s', (_, inbox, expected) => {
     read('holder');
     run(ACQUIRE_OR_QUEUE, inbox, HOLDER, TTL, '1', '', `1 ${HOLDER} 1.0.0`);
@@ -152,7 +152,7 @@ describe('the queue of a lock with two holders', () => {
   it('gives the second free permit to the next process when the first process takes one', () => {
     server.set('a', HOLDER, Number(TTL), false);
     for (const inbox of ['first', 'second']) share(inbox);
-    // Wakes no process.
+    // Free the key without a release, so that no process is woken.
     server.compareAndDelete('a', HOLDER);
     share('first');
     expect(server.holders('a')).toEqual(['.2.host:2:first#1', '.2.second']);
@@ -165,7 +165,7 @@ describe('the queue of a lock with two holders', () => {
     expect(share('second')).toBeGreaterThan(0);
   });
 
-  it('gives out the permit of a holder whose lease has ended when the other one renews', () => {
+  it('passes the permit of an expired lease to the next process when the other holder renews', () => {
     share('holder');
     share('first', '100');
     share('second');

@@ -3,7 +3,7 @@ import { StoreFailure } from '../../../../lib/engine/store/lock-store.interface.
 type Fields = Map<string, string>;
 
 interface Entry {
-  /** Text, a hash, or a sorted set with the score of each member. */
+  /** A string, a hash, or a sorted set with the score of each member. */
   readonly value: string | Fields;
   /** `Infinity` without an expiry. */
   expiresAt: number;
@@ -22,10 +22,10 @@ export interface RedisDataInit {
 
 const NONE: Fields = new Map();
 const READS = new Set(['GET', 'HGET', 'PTTL', 'PUBLISH', 'TIME', 'ZCARD', 'ZRANGE', 'ZSCORE']);
-/** With full memory, Redis refuses these as the first write of a script. */
+/** When Redis is out of memory, it refuses these commands if they are a script's first write. */
 const GROWS = new Set(['HSET', 'SET', 'ZADD']);
 
-/** The data of a Redis server, and the commands that the scripts of the package use. */
+/** A Redis keyspace, with the commands that this package's scripts use. */
 export class RedisData {
   readonly #entries = new Map<string, Entry>();
 
@@ -42,7 +42,6 @@ export class RedisData {
     };
   }
 
-  /** The names of all keys. */
   names(): string[] {
     return [...this.#entries.keys()].filter((key) => this.#find(key) !== undefined);
   }
@@ -56,7 +55,7 @@ export class RedisData {
     return this.#fields(key);
   }
 
-  /** The members of a sorted set, from the smallest score. */
+  /** The members of a sorted set, lowest score first. */
   sorted(key: string): [string, string][] {
     const all = [...this.#fields(key)];
     return all.sort(([one, score], [other, more]) => Number(score) - Number(more) || (one < other ? -1 : 1));
@@ -79,7 +78,7 @@ export class RedisData {
     this.#entries.clear();
   }
 
-  /** Returns a function that puts the present data back. Keys keep the times at which they expire. */
+  /** Takes a snapshot, and returns a function that restores it. Keys keep their absolute expiry times. */
   save(): () => void {
     const saved = structuredClone(this.#entries);
     return () => {

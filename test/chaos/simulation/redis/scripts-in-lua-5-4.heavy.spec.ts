@@ -27,8 +27,8 @@ import { runLua } from './lua.js';
 import { RedisData } from './redis-data.js';
 
 /*
- * Random calls run on the simulated server, which `simulated-redis.timed.spec.ts` compares with Redis. Then the real Lua 5.4
- * runs the same scripts with the recorded replies, and has to send the same commands and return the same results.
+ * Random calls run on the simulated server, which `simulated-redis.timed.spec.ts` compares with Redis. Real Lua 5.4
+ * then runs the same scripts with the recorded replies, and must send the same commands and return the same results.
  */
 
 const CALLS = 4_000;
@@ -66,7 +66,7 @@ interface Call {
 const random = randomFrom(SEED);
 const oneOf = <T>(items: readonly T[]): T => items[Math.floor(random() * items.length)] as T;
 
-/** `marker`: only on a server of a quorum. */
+/** Picks a random script call. `marker` has the marker key on a quorum server, and is empty otherwise. */
 function draw(values: readonly string[], marker: readonly string[], nowUs: number): Call {
   const [value, inbox, ttl] = [oneOf(values), oneOf(INBOXES), oneOf([500, 3_000, 100_000])];
   const floor = marker.map(() => nowUs + oneOf([-5_000, 5_000]));

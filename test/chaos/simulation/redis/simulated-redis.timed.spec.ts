@@ -20,13 +20,13 @@ import { NEWS, readMessage, SimulatedRedis, SPACE, type Message, type ScriptCall
 
 const ROUNDS = 40;
 const CALLS = 40;
-/** Shorter than anything that expires. In a round that took longer, the servers may rightly differ. */
+/** The time that a round may take. No key expires this soon. In a slower round, the two servers may rightly differ. */
 const ROUND_MS = 200;
 const TTL = 1_000_000;
 const PLAIN = ['host:1:a#1', 'host:2:b#1', 'host:3:c#1 about it'];
 const SHARED = ['.2.host:1:a#2', '.2.host:2:b#2', '.3.host:3:c#2/about%20it', '.0.host:1:a#3', '.0.host:2:b#3'];
 const LISTENING = ['inbox:1', 'inbox:2', `${CLUSTER_INBOX}1`, NEWS];
-/** The last two belong to a process on another node of a Cluster, and to one that has ended. */
+/** The last two have no subscriber here. They stand for a process on another Cluster node, and for a dead process. */
 const INBOXES = [...LISTENING.slice(0, 3), `${CLUSTER_INBOX}2`, 'inbox:3'];
 
 const random = randomFrom(SEED);
@@ -39,7 +39,7 @@ const heard: Message[] = [];
 
 beforeAll(async () => {
   server = await startRedis();
-  // In this version of the protocol, a server replies with the types that a script gets.
+  // With RESP2, replies have the same types that a Lua script gets.
   client = new Redis(server.url, { protocol: 2 });
   subscriber = new Redis(server.url, { protocol: 2 });
   subscriber.on('message', (_, text: string) => text !== GRANTED && heard.push(readMessage(text)));
@@ -50,7 +50,7 @@ afterAll(async () => {
   await server.stop('SIGKILL');
 });
 
-/** Draws a call. `keys`: of two locks. `isInQuorum`: the server may refuse to grant locks. */
+/** Picks a random script call for one of two locks. With `isInQuorum`, the server may refuse to grant locks. */
 function draw(keys: readonly [string, string], values: readonly string[], isInQuorum: boolean): ScriptCall {
   const [key, value, inbox] = [oneOf(keys), oneOf(values), oneOf(INBOXES)];
   const mark = permitsPrefixOf(value);
@@ -78,13 +78,13 @@ function draw(keys: readonly [string, string], values: readonly string[], isInQu
   ])();
 }
 
-/** The text of replies and messages, apart from numbers that depend on the time, and these numbers. */
+/** Splits replies and messages into text, which must match exactly, and long numbers, which depend on the time. */
 function split(seen: object): readonly [text: string, numbers: readonly number[]] {
   const text = JSON.stringify(seen, undefined, 1);
   return [text.replaceAll(/\d{3,}/gu, 'N'), (text.match(/\d{3,}/gu) ?? []).map(Number)];
 }
 
-/** Both servers have to read the same time, because the order of a queue depends on the very millisecond. */
+/** Fixes the time that a script reads. Both servers need the same one, because it decides the order of a queue. */
 function withClockAt(ms: number, lua: string): string {
   return lua.replaceAll("= redis.pcall('TIME')", `= {'${Math.floor(ms / 1_000)}', '${(ms % 1_000) * 1_000}'}`);
 }
@@ -114,10 +114,10 @@ it.each([
       batch.eval(withClockAt(begin + index, script.lua), keys.length, ...keys, ...args);
     });
     const replies = (await batch.config('SET', 'maxmemory', 0).exec()) ?? [];
-    // The server has sent all messages before it answers.
+    // Once the subscriber has its reply to PING, it has also received all earlier messages.
     await subscriber.ping();
     const messages = heard.splice(0);
-    // Only the marker of a quorum lasts for ever.
+    // Every key must have an expiry, except for the quorum marker.
     const left = (await client.keys('*')).filter((name) => name !== markerOf(SPACE));
     expect(await Promise.all(left.map((name) => client.pttl(name)))).not.toContain(-1);
 
@@ -126,7 +126,7 @@ it.each([
     const received: Message[] = [];
     for (const inbox of LISTENING)
       simulated.subscribe(inbox, (message) => {
-        // Here, every process listens to the news.
+        // The simulated server sends a forced release to every subscriber. Redis only sends it on `NEWS`.
         if (message.takenAway === undefined || inbox === NEWS) received.push(message);
       });
     const seen = calls.map((call, index) => {
@@ -142,7 +142,7 @@ it.each([
     const [expected, times] = split([...seen.map(({ call, real }) => [call, real]), messages]);
     const [text, ownTimes] = split([...seen.map(({ call, own }) => [call, own]), received]);
     expect(text).toBe(expected);
-    // A token is a time in microseconds.
+    // Times may differ a little. Fencing tokens are times in microseconds, so the tolerance grows with the number.
     times.forEach((time, index) =>
       expect(Math.abs(time - (ownTimes[index] ?? NaN))).toBeLessThan(2 * ROUND_MS + time / 4e9),
     );

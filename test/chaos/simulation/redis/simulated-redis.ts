@@ -10,66 +10,61 @@ import { Ledger } from '../watchers/ledger.js';
 import { runLua } from './lua.js';
 import { RedisData } from './redis-data.js';
 
-/** The channel on which all processes listen. */
+/** The broadcast channel, to which all processes subscribe. */
 export const NEWS = 'news';
-/** Every fencing token is greater, and no other number in a reply is. */
+/** Every fencing token is above this number. All other numbers in a script's reply are below it. */
 const FIRST_TOKEN = 1e15;
 
 export type Receiver = (message: Message) => void;
 
-/** A call of a script. */
 export interface ScriptCall {
   readonly script: Script;
   readonly keys: readonly string[];
   readonly args: readonly string[];
-  /** The value that the process has, or wants to have. */
+  /** The lock value that the calling process holds, or wants to store. */
   readonly value?: string | undefined;
 }
 
-/** A process in a queue. */
+/** A waiting process's entry in a lock's queue. */
 export interface Place {
-  /** The channel on which the process hears messages, after `POLLER` if it polls. */
+  /** The process's wake-up channel, prefixed with `POLLER` if the process polls. */
   readonly entry: string;
-  /** How many callers this process accepts as holders of the key, itself included. */
+  /** The `permits` that the process waits with: the most holders that it accepts, itself included. */
   readonly permits: number;
 }
 
-/** A holder of a key. */
 interface Holder {
   readonly value: string;
   readonly expiresAt: number;
 }
 
-/** What a server publishes. */
+/** A message that a script publishes: a wake-up, a grant, or the news of a forced release. */
 export interface Message {
   readonly key: string;
-  /** The offer that is now in the key. Without it the key is only reserved. */
+  /** Set if the lock was granted to the waiting process. A plain wake-up only reserves the key. */
   readonly granted?: { readonly value: string; readonly fencingToken: number };
-  /** The former value of a lock that was taken away. This message goes to every process. */
+  /** The value of a lock that was force-released. Such a message goes to every process. */
   readonly takenAway?: string | undefined;
 }
 
-/** The names of the keys that belong to a lock. Here, the name of the lock itself is that of the user. */
+/** No prefixes, so a lock's Redis key is the same as the key that its caller passes. */
 export const SPACE: KeySpace = { clientPrefix: '', prefix: '' };
 
-/**
- * A Redis server with its own clock. It runs the scripts of the package. It can freeze, restart and lose its data. Its
- * ledger records what really happened.
- */
+/** A Redis server that runs the real scripts, and can freeze, restart and lose data. Its ledger records the truth. */
 export class SimulatedRedis {
   readonly ledger = new Ledger();
   /** When the server's clock was set back, and by how much. */
   readonly setBacks: { readonly at: number; readonly ms: number }[] = [];
   isUp = true;
-  /** Since when its memory has room for new data. `Infinity` while it is full. */
+  /** The time since which the server has had free memory. `Infinity` while it is out of memory. */
   roomSince = -Infinity;
-  /** Since when no lease lasts too long because the clock was set back. */
+  /** After the clock was set back, leases may last too long until this time. */
   steadySince = -Infinity;
-  /** How far its clock was set forward. */
+  /** The sum of all `leap()` calls, which move both `TIME` and key expiry. */
   #leaptMs = 0;
-  /** How far its time of day is ahead of its clock. */
+  /** The sum of all `step()` calls, which only move `TIME`. */
   #aheadMs = 0;
-  /** Everything that arrived since it froze. `undefined` if it is not frozen. */
+  /** The input that has arrived since the server froze. `undefined` while it is not frozen. */
   #unread: (() => void)[] | undefined;
   readonly #clock: MemoryTime;
   readonly #data = new RedisData({
@@ -79,9 +74,9 @@ export class SimulatedRedis {
     publish: (channel, message) => this.#publish(channel, message),
   });
   readonly #receivers = new Map<string, Set<Receiver>>();
-  /** Processes that listen on a replica or another node. They receive messages, but this server does not know of them. */
+  /** Subscribers on a replica or another Cluster node. They get messages, but PUBLISH does not count them. */
   readonly #elsewhere = new Map<string, Set<Receiver>>();
-  /** Delivers the messages of the present script. */
+  /** The deliveries of the running script's messages. They happen after the script has ended. */
   readonly #published: (() => void)[] = [];
   /** Granted values that their processes have not used yet. */
   readonly #unconfirmed = new Set<string>();
@@ -100,7 +95,6 @@ export class SimulatedRedis {
     if (script === REPLACE && before[0]?.[0]?.value === args[0]) this.ledger.replace(first, args[0] ?? '', value);
     this.#unconfirmed.delete(value);
     locks.forEach((lock, index) => this.#recordLeases(lock, before[index] ?? []));
-    // No other number in a reply is as great as a fencing token.
     const parts: readonly unknown[] = Array.isArray(reply) ? reply : [reply];
     const token = parts.find((part) => typeof part === 'number' && part > FIRST_TOKEN) as number | undefined;
     if (token !== undefined)
@@ -111,8 +105,8 @@ export class SimulatedRedis {
   }
 
   /** Another program sends `SET key value [NX] [PX ttl]`. */
-  set(key: string, value: string, ttl: number, isPolite: boolean): boolean {
-    if (this.holder(key) !== undefined && isPolite) return false;
+  set(key: string, value: string, ttl: number, onlyIfFree: boolean): boolean {
+    if (this.holder(key) !== undefined && onlyIfFree) return false;
     this.disturb(key);
     this.#data.put(key, value, ttl);
     this.#recordLeases(key, []);
@@ -135,7 +129,7 @@ export class SimulatedRedis {
     return this.#data.save();
   }
 
-  /** Handles something that arrives over a connection. A frozen server reads it later. */
+  /** Handles input from a connection. A frozen server handles it when it thaws. */
   receive(work: () => void): void {
     if (this.#unread === undefined) work();
     else this.#unread.push(work);
@@ -152,18 +146,18 @@ export class SimulatedRedis {
     for (const work of unread) work();
   }
 
-  /** The process ends, and does not read what has arrived. */
+  /** Kills the server. Input that it has not read yet is lost. */
   stop(): void {
     this.isUp = false;
     this.#unread = undefined;
   }
 
-  /** Its time of day steps, back if `ms` is negative. That does not change the leases. */
+  /** Shifts the reply to `TIME`, backwards if `ms` is negative. Keys still expire when they would have. */
   step(ms: number): void {
     this.#aheadMs += ms;
   }
 
-  /** Its clock is set forward, or back if `ms` is negative. All leases end earlier or later by this time. */
+  /** Sets the server's clock forward, or back if `ms` is negative. All leases expire that much earlier or later. */
   leap(keys: readonly string[], ms: number): void {
     const now = this.#clock.now();
     // To a holder, a lease that ends too early looks as if the key had been taken away.
@@ -176,7 +170,7 @@ export class SimulatedRedis {
     this.#leaptMs += ms;
   }
 
-  /** How long the lease with this value still lasts, in ms. 0 without a lease. */
+  /** The remaining time of the lease with this value, in ms. 0 if there is none. */
   leftOf(key: string, value: string): number {
     const found = this.#holders(key).find((each) => each.value === value);
     return found === undefined ? 0 : found.expiresAt - this.#now();
@@ -193,10 +187,7 @@ export class SimulatedRedis {
     };
   }
 
-  /**
-   * A planned failover: master and replica exchange their roles, and the new master has all data. Subscriptions stay on the
-   * old master.
-   */
+  /** A planned failover: the replica becomes the master, with all data. Subscriptions stay on the old master. */
   failOver(): void {
     for (const [inbox, receivers] of this.#receivers) {
       this.#elsewhere.set(inbox, new Set([...(this.#elsewhere.get(inbox) ?? []), ...receivers]));
@@ -213,12 +204,12 @@ export class SimulatedRedis {
     return this.#holders(key).map(({ value }) => value);
   }
 
-  /** Whether a process uses the value. It does not if the key is only reserved or granted. */
+  /** False if the value is a reservation, or a grant that its process has not confirmed yet. */
   isUsed(value: string): boolean {
     return !value.includes('inbox:') && !this.#unconfirmed.has(value);
   }
 
-  /** The waiting processes, in their order. */
+  /** The processes that wait for the key, in queue order. */
   queue(key: string): readonly Place[] {
     const offers = this.#data.fields(keyOf(SPACE, key, 'offers'));
     return this.#data.sorted(keyOf(SPACE, key, 'queue')).map(([entry]) => {
@@ -233,13 +224,13 @@ export class SimulatedRedis {
     return this.#data.names().filter((name) => !isKept(name));
   }
 
-  /** Another program or an operator takes the key away. */
+  /** Records in the ledger that another program or an operator is about to take the key away from its holders. */
   disturb(key: string): void {
     const values = this.holders(key);
     if (values.length > 0) this.ledger.disturb(key, values, this.#clock.now());
   }
 
-  /** The holders whose leases have not ended. If several share the key, its value has the end of each lease. */
+  /** The holders whose leases have not expired. A shared key's value lists each holder with its expiry. */
   #holders(key: string): readonly Holder[] {
     const value = this.holder(key);
     if (value === undefined) return [];
@@ -250,9 +241,9 @@ export class SimulatedRedis {
       .filter(({ expiresAt }) => expiresAt > this.#now());
   }
 
-  /** Returns how many processes are known to have received the message. */
+  /** Returns the number of subscribers on this server, as PUBLISH does. */
   #publish(channel: string, text: string): number {
-    // Only asks whether somebody listens.
+    // A bare `GRANTED` only tests whether the process is subscribed, so it is not delivered.
     if (text !== GRANTED) {
       const message = readMessage(text);
       const last = this.#lastToken(message.key);

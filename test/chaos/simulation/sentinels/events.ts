@@ -1,4 +1,4 @@
-// What happens to the pods. Each event resolves when the next one may begin. Its effects may last longer.
+// Events that happen to the pods. Each resolves when the next may begin, but its effects may last longer.
 import type { Opinion } from './hosts.js';
 import type { Pod, World } from './world.js';
 
@@ -10,7 +10,7 @@ export const sleep = (ms: number): Promise<void> => new Promise((resolve) => set
 type Event = (world: World) => void | Promise<void>;
 
 export const EVENTS = {
-  /** At first, only the leader knows the result. */
+  /** At first, only the Sentinel that led the failover knows the new master. */
   'a failover'(world) {
     const { master: old, epoch } = world.truth;
     const leader = world.dice.tryPick(world.upSentinels.filter(({ opinion }) => opinion.master === old));
@@ -35,7 +35,7 @@ export const EVENTS = {
     startAfresh(world, pod, freshOpinion(world, pod), world.dice.pick('keeps its address', 'moves'));
   },
 
-  /** An operator or a script runs `SENTINEL REMOVE` and `MONITOR` on it, with the wrong server. */
+  /** An operator or a script runs `SENTINEL REMOVE` and then `SENTINEL MONITOR` with the wrong server. */
   'a running Sentinel is given fresh settings'(world) {
     const pod = pickDispensable(world);
     if (pod === undefined) return;
@@ -45,7 +45,7 @@ export const EVENTS = {
     world.log(`${pod.sentinel.address} names ${pod.server.address}`);
   },
 
-  /** They do so while their look-ups of a host name time out. */
+  /** Real Sentinels stall like this while their DNS lookups time out. */
   async 'Sentinels stall'(world) {
     const stalling = world.dice.pick(world.upSentinels, world.upSentinels.slice(1));
     for (let stalls = world.dice.between(1, 3); stalls > 0; stalls -= 1) {
@@ -65,7 +65,7 @@ export const EVENTS = {
     world.log(`${sentinel.address} is silent`);
   },
 
-  /** Their successors are told the master, and learn its epoch from the others. */
+  /** Each new Sentinel is configured with the right master, and learns its epoch from the other Sentinels. */
   async 'the Sentinels are replaced one by one'(world) {
     for (let rounds = world.dice.pick(1, 5); rounds > 0; rounds -= 1) {
       for (const pod of world.pods) {
@@ -78,9 +78,9 @@ export const EVENTS = {
     }
   },
 
-  /** The others stay away. The old master may be left running. */
+  /** Only one pod comes back. The old master may be left running. */
   async 'all pods are replaced by one'(world) {
-    // No process could find the successor.
+    // A process that only knows one Sentinel's address could not find the new Sentinel.
     if (world.listing === 'one address') return;
 
     for (const { sentinel, server } of world.pods) {
@@ -112,7 +112,7 @@ function isDispensable({ pods, upSentinels, truth }: World, { sentinel }: Pod): 
   return sentinel.state === 'up' && others.length > pods.length / 2;
 }
 
-/** Fresh settings name the server in the same pod. That is a replica, or has come back as an empty master. */
+/** Fresh settings name the pod's own server as the master. It may really be a replica, or a restarted, empty master. */
 function freshOpinion(world: World, pod: Pod): Opinion {
   if (pod.server !== world.truth.master) {
     if (pod.server.state !== 'up') pod.server = world.startServer();
@@ -121,7 +121,7 @@ function freshOpinion(world: World, pod: Pod): Opinion {
   return { master: pod.server, epoch: 0 };
 }
 
-/** Some charts write the peers into the settings. Otherwise, the Sentinel knows none until it hears from them. */
+/** Starts a new Sentinel in the pod. It only knows its peers from the start if its Helm chart lists them. */
 function startAfresh(world: World, pod: Pod, opinion: Opinion, place: 'keeps its address' | 'moves'): void {
   const keepsAddress = place === 'keeps its address' || world.listing === 'addresses';
   if (keepsAddress) pod.sentinel.become('dead');

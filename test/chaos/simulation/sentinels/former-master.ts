@@ -1,4 +1,4 @@
-// The main promise: a second after a reachable Sentinel has named a new master, the former one grants no more locks.
+// The main guarantee: one second after a reachable Sentinel names a new master, the old master grants no more locks.
 import type { Sentinel, Server } from './hosts.js';
 import type { World } from './world.js';
 
@@ -6,13 +6,13 @@ export const FORMER_MASTER = 'a former master has granted a lock';
 
 const MAX_AGE_MS = 1_000;
 
-/** How long a process relies on what a new process would not know. */
+/** How long a process remembers a Sentinel's reply. Meanwhile, its choice of master may differ from a new process's. */
 export const MEMORY_MS = 30_000;
 
-/** By then, a process has dialed a Sentinel that has come back. Its longest backoff is 1.25 s. */
+/** Within this time, a process reconnects to a Sentinel that has come back. Its longest backoff is 1.25 s. */
 const REDIAL_MS = 2_000;
 
-/** Returns a Sentinel from which the process has to know that this server was replaced. The promise needs epochs. */
+/** Returns a Sentinel that should have made the process leave this server. The guarantee only holds with epochs. */
 export function findWitness(world: World, process: string, server: Server): Sentinel | undefined {
   if (!world.showsEpochs) return undefined;
 
@@ -25,9 +25,9 @@ export function findWitness(world: World, process: string, server: Server): Sent
 }
 
 /**
- * The epoch that a successor has to exceed. It only differs from `promotedIn` after all Sentinels were replaced, because
- * the new ones count from 0. While a process remembers the old ones, a new one looks like a Sentinel that has missed
- * failovers, and such a Sentinel must not move the process.
+ * The epoch that a new master must exceed to replace this server. It only differs from `promotedIn` after all Sentinels
+ * were replaced, because the new ones count from 0. While a process remembers the old Sentinels, a new one seems to
+ * have missed failovers, and so must not move the process.
  */
 function epochOf({ sentinels }: World, process: string, server: Server): number {
   const remembered = sentinels

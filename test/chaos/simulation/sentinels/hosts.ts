@@ -1,4 +1,4 @@
-// What servers and Sentinels report. Neither has any data, and Sentinels hold no elections.
+// Simulated servers and Sentinels. Only their replies are modeled: there is no data, and there are no elections.
 import { parseAddress } from '../../../../lib/stores/connection/address.js';
 import { Host, refusal, type Client } from './network.js';
 
@@ -9,7 +9,7 @@ const DOWN_AFTER_MS = 5_000;
 
 export class Server extends Host {
   isWritable = false;
-  /** The epoch in which it last became the master. */
+  /** The epoch in which this server last became the master. */
   promotedIn = 0;
 
   /** Replies with its address, so that the caller knows who has granted its lock. */
@@ -26,11 +26,11 @@ export interface Opinion {
 export class Sentinel extends Host {
   /** A Sentinel never forgets a peer, unless another one takes its address. */
   readonly peers = new Map<string, Sentinel>();
-  /** Its last reply to each process. */
+  /** The master that this Sentinel last named to each process, and when. */
   readonly told = new Map<string, Opinion & { readonly at: number }>();
-  /** When it last changed its opinion. */
+  /** When this Sentinel last switched to another master. */
   switchedAt = -Infinity;
-  /** Whether its subscribers miss its announcements, as they do if their sockets have died silently. */
+  /** Whether subscribers miss this Sentinel's `+switch-master` messages, as they do if their sockets die silently. */
   losesAnnouncements = false;
   readonly #subscribers = new WeakSet<Client>();
 
@@ -42,7 +42,7 @@ export class Sentinel extends Host {
     super(address);
   }
 
-  /** Receives the hello message that each Sentinel sends every two seconds. Only a greater epoch convinces it. */
+  /** Receives the hello that a peer sends every two seconds. Adopts the peer's master if its epoch is greater. */
   hear(peer: Sentinel): void {
     this.peers.set(peer.address, peer);
     if (peer.opinion.epoch > this.opinion.epoch) this.switchTo(peer.opinion);

@@ -1,9 +1,9 @@
-// The least that `Session` needs of ioredis and of a server. Time is that of Jest's fake timers.
+// Minimal fakes of an ioredis client and a server, with just what `Session` needs. They run on Jest's fake timers.
 import { EventEmitter } from 'node:events';
 
 const ignore = (): void => undefined;
 
-/** An error reply. */
+/** Creates a Redis error reply, as ioredis reports it. */
 export const refusal = (message: string): Error => Object.assign(new Error(message), { name: 'ReplyError' });
 
 /** A server or a Sentinel. A frozen one accepts connections and replies when it resumes. A dead one refuses them. */
@@ -48,7 +48,7 @@ export class Client extends EventEmitter {
 
   constructor(
     readonly host: Host | undefined,
-    /** The process that has dialed. */
+    /** The name of the process that opened this connection. */
     readonly owner: string,
     private readonly roundTripMs: number,
   ) {

@@ -8,9 +8,9 @@ import { MASTER_NAME, type Server } from './hosts.js';
 import { Client } from './network.js';
 import type { World } from './world.js';
 
-/** The real resolver with a real `Connection`. A lock is one command, whose reply names the server. */
+/** An app process with the real resolver and `Connection`. A "lock" is one command, whose reply names the server. */
 export class Process {
-  /** Called when the process gives up a server that has granted it locks. */
+  /** Called when the process disconnects from a server that has granted it locks. */
   onLeave: (server: Server) => void = () => undefined;
   /** Called at the moment at which a caller gets its lock. */
   onGrant: (server: Server) => void = () => undefined;
@@ -51,7 +51,7 @@ export class Process {
     return address;
   }
 
-  /** Opens a second connection, and moves to it. `EndpointWatcher` and slow replies lead to that. */
+  /** Switches to a new connection. In a real process, slow replies and the `EndpointWatcher` cause this. */
   redial(): void {
     this.#connection.reconnect();
   }

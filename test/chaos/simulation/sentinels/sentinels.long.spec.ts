@@ -1,4 +1,4 @@
-// The real resolver among simulated Sentinels, on a fake clock. The checks are the promises of docs/high-availability.md.
+// Runs the real resolver against simulated Sentinels, and checks the guarantees in docs/high-availability.md.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { SEED } from '../../../support/seed.js';
 import { watch } from '../../../support/watch.js';
@@ -11,14 +11,14 @@ import { World } from './world.js';
 const WORLDS = Number(process.env.WORLDS ?? 30);
 const EVENTS_PER_WORLD = 5;
 
-/** By then, all Sentinels that are up have heard from each other. */
+/** Within this time, all running Sentinels have heard from each other. */
 const GOSSIP_MS = 4_000;
 /** How long a process may take to give up a master that does not work. */
 const GIVE_UP_MS = 10_000;
 const MAX_DELAY_MS = 2_000;
-/** By then, a busy process has noticed a silence: its next query has timed out, and so have those sent meanwhile. */
+/** A busy process notices a silent Sentinel within this time: its next query, and those sent meanwhile, time out. */
 const NOTICE_MS = 3_000;
-/** The delay of a lock for which no Sentinel is waited for until it times out. */
+/** The longest delay of a lock that does not have to wait for a Sentinel's timeout. */
 const SHORT_DELAY_MS = 500;
 
 type Fail = (finding: string) => void;
@@ -26,7 +26,7 @@ type Fail = (finding: string) => void;
 const works = ({ state, isWritable }: Server): boolean => state === 'up' && isWritable;
 const ago = (time: number): number => performance.now() - time;
 
-/** The last replies to this process that it may still remember. */
+/** Each Sentinel's last reply to this process, if the process may still remember it. */
 function heardBy(world: World, { name }: Process) {
   return world.sentinels.flatMap((sentinel) => {
     const told = sentinel.told.get(name);
@@ -42,7 +42,7 @@ function watchGrants(world: World, running: Process, fail: Fail): void {
   };
 }
 
-/** A minority without a greater epoch never moves a process away from a working master. */
+/** Checks that a minority of Sentinels only moves a process away from a working master if its epoch is greater. */
 function watchMoves(world: World, running: Process, fail: Fail): void {
   running.onLeave = (server) => {
     world.log(`${running.name} leaves ${server.address}`);
@@ -55,15 +55,15 @@ function watchMoves(world: World, running: Process, fail: Fail): void {
     const epoch = Math.max(...inFavour.map((each) => each.epoch));
     const against = heard.filter(({ master }) => master !== server);
     const isOutranked = against.some((each) => each.epoch > epoch);
-    // Without epochs, a Sentinel that changes its opinion while it runs is taken to report a failover.
-    // An idle process sees that change late, and remembers it from then on.
+    // Without epochs, a process treats a running Sentinel's switch to another master as a failover. An idle process
+    // sees the switch late and remembers it from then on, so allow twice `MEMORY_MS`.
     const looksLikeFailover =
       !world.showsEpochs && against.some(({ sentinel }) => ago(sentinel.switchedAt) < 2 * MEMORY_MS);
     if (!isOutranked && !looksLikeFailover) fail(`a minority has moved the process away from ${server.address}`);
   };
 }
 
-/** Sentinels that do not answer stop no locks. Once a busy process has noticed their silence, they delay none. */
+/** Checks that silent Sentinels make no lock fail, and delay none once a busy process has noticed their silence. */
 async function checkLock(world: World, running: Process, isBusy: boolean, fail: Fail): Promise<void> {
   const { truth } = world;
   const { server, client, failedAt } = running;
@@ -74,7 +74,7 @@ async function checkLock(world: World, running: Process, isBusy: boolean, fail: 
   const wasUndisturbed = server === truth.master && world.truth === truth && works(server) && client?.isOpen === true;
   if (!wasUndisturbed) return;
 
-  // The master's replies start the queries. While its locks fail, even a busy process may not notice a silence.
+  // A process queries the Sentinels when the master replies. So while locks fail, it may not notice a silent Sentinel.
   const hasKeptQuerying = isBusy && failedAt < startedAt - NOTICE_MS;
   const isSilenceKnown = hasKeptQuerying && world.sentinels.every(({ since }) => since < startedAt - NOTICE_MS);
   const limit = isSilenceKnown ? SHORT_DELAY_MS : MAX_DELAY_MS;
@@ -82,7 +82,7 @@ async function checkLock(world: World, running: Process, isBusy: boolean, fail: 
     fail(`a lock was ${grantedBy ? 'granted' : 'refused'} after ${delay} ms`);
 }
 
-/** Once the world is quiet, a running process soon uses the master that a new process would pick. */
+/** Checks that, after the last event, a running process soon uses the master that a new process would pick. */
 async function checkAgreement(world: World, running: Process, fail: Fail): Promise<void> {
   await sleep(GOSSIP_MS);
   const newcomer = new Process(world, 'a new process');
@@ -106,15 +106,15 @@ async function checkAgreement(world: World, running: Process, fail: Fail): Promi
     );
     return epochs.join();
   };
-  // After a tie, each process may stay where it is.
+  // If the Sentinels support both masters equally, each process may keep the one that it has.
   const isTie = standingOf(actual) === standingOf(expected);
   if (!isTie) fail(`a new process uses ${expected}, and the running one ${actual}`);
   newcomer.stop();
 }
 
 async function playEvents(world: World, running: Process, fail: Fail): Promise<void> {
-  // Even an idle process has a reply and a dial every 25 s, from its `EndpointWatcher`.
-  // It has no chance to follow Sentinels that all vanish in between, unless its options lead to their successors.
+  // Even an idle process gets a reply and reconnects every 25 s, because of its `EndpointWatcher`. If its options have
+  // only one address, all Sentinels that it knows could vanish in between. So such a process is always busy here.
   const isBusy = world.dice.pick(true, true, false) || world.listing === 'one address';
   world.log(`the process is ${isBusy ? 'busy' : 'idle'}`);
   setInterval(() => (isBusy ? void checkLock(world, running, true, fail) : undefined), 400);
@@ -131,7 +131,7 @@ async function playEvents(world: World, running: Process, fail: Fail): Promise<v
   await checkAgreement(world, running, fail);
 }
 
-/** After a quiet second, only the poll of the lock itself can tell a process of a failover whose announcement was lost. */
+/** Plays failovers that an idle process misses, so that only the poll for its next lock can reveal them. */
 async function playQuietFailovers(world: World, running: Process, fail: Fail): Promise<void> {
   for (let count = 0; count < EVENTS_PER_WORLD; count += 1) {
     await sleep(GOSSIP_MS);
@@ -160,7 +160,7 @@ async function run(world: World, script: (running: Process) => Promise<void>): P
   if (game.state === 'rejected') throw game.error;
 }
 
-/** Returns the events of the world up to the first broken promise. */
+/** Returns the world's trace up to the first violated guarantee, or `undefined` if all guarantees held. */
 async function findFailure(world: World, play: typeof playEvents): Promise<string | undefined> {
   let failure: string | undefined;
   const fail: Fail = (finding) => {
@@ -176,19 +176,19 @@ async function findFailure(world: World, play: typeof playEvents): Promise<strin
   return failure;
 }
 
-describe.each(Array.from({ length: WORLDS }, (_, index) => SEED + index))('behind the Sentinels of seed %i', (seed) => {
-  it('a process keeps the promises through random events', async () => {
+describe.each(Array.from({ length: WORLDS }, (_, index) => SEED + index))('with the Sentinels of seed %i', (seed) => {
+  it('a process follows the right master through random failovers and Sentinel faults', async () => {
     expect(await findFailure(new World(seed), playEvents)).toBeUndefined();
   });
 
-  it('a quiet process keeps the promises just after a failover', async () => {
+  it('an idle process gets no lock from the old master a second after a failover', async () => {
     const world = new World(seed, { showsEpochs: true, hasPoorNetwork: true });
     expect(await findFailure(world, playQuietFailovers)).toBeUndefined();
   });
 });
 
 describe('in cases that random worlds seldom have, a process', () => {
-  /** Returns the first Sentinel's new master, which accepts writes beside the old one. */
+  /** Points the first Sentinel at a new master, and returns that address. The old master stays writable too. */
   function switchOneSentinel(world: World): string {
     const master = world.startServer();
     master.isWritable = true;
@@ -196,7 +196,7 @@ describe('in cases that random worlds seldom have, a process', () => {
     return master.address;
   }
 
-  it('without epochs follows the switch of one Sentinel, but not for ever', async () => {
+  it('without epochs, follows one Sentinel to a new master, and later returns to the majority', async () => {
     const world = new World(1, { hasPoorNetwork: false, listing: 'addresses', showsEpochs: false });
     await run(world, async (running) => {
       const next = switchOneSentinel(world);
@@ -208,7 +208,7 @@ describe('in cases that random worlds seldom have, a process', () => {
     });
   });
 
-  it('without epochs follows a switch that cuts its dial to the old master short', async () => {
+  it('without epochs, follows a switch that happens while it is connecting to the frozen old master', async () => {
     const world = new World(1, { hasPoorNetwork: false, listing: 'addresses', showsEpochs: false });
     await run(world, async (running) => {
       world.truth.master.become('frozen');
@@ -235,7 +235,7 @@ describe('in cases that random worlds seldom have, a process', () => {
     });
   });
 
-  it('ignores a seed that has missed a failover and the replacement of all its peers', async () => {
+  it('ignores a configured Sentinel that has missed a failover and the replacement of all its peers', async () => {
     const world = new World(1, { hasPoorNetwork: false, listing: 'one address', showsEpochs: true });
     await run(world, async (running) => {
       const [seed] = world.upSentinels;
@@ -247,13 +247,13 @@ describe('in cases that random worlds seldom have, a process', () => {
       for (const pod of Array.from({ length: 5 }, () => world.pods.slice(1)).flat()) {
         pod.sentinel.become('dead');
         pod.sentinel = world.startSentinel(world.truth);
-        // The lock may rely on a poll that is a second old, and that poll has to show the successor.
+        // A lock may rely on a poll that is a second old, so wait until even such a poll shows the new Sentinel.
         await sleep(GOSSIP_MS + 1_000);
         await running.lock();
       }
       expect(await running.lock()).toBe(master.address);
 
-      // The process reaches the seed again, but the other Sentinels do not yet.
+      // The frozen Sentinel resumes. The process can reach it, but the other Sentinels have not updated it yet.
       jest.spyOn(world, 'sayHello').mockImplementation(() => undefined);
       seed?.become('up');
       await sleep(GIVE_UP_MS);
@@ -261,7 +261,7 @@ describe('in cases that random worlds seldom have, a process', () => {
     });
   });
 
-  it('stays with the master of stopped Sentinels against one with a lower epoch, but not for ever', async () => {
+  it('keeps the master of stopped Sentinels for a while, and then follows one with a lower epoch', async () => {
     const world = new World(1, { hasPoorNetwork: false, listing: 'addresses', showsEpochs: true });
     const old = world.truth.master;
     for (const sentinel of world.upSentinels) sentinel.switchTo({ master: old, epoch: 7 });
@@ -283,7 +283,7 @@ describe('in cases that random worlds seldom have, a process', () => {
     });
   });
 
-  it('does not dial a Sentinel that the others consider down, because they never forget one', async () => {
+  it('does not connect to a Sentinel that its peers still list, but consider down', async () => {
     const world = new World(1, { hasPoorNetwork: false, listing: 'one address' });
     await run(world, async (running) => {
       running.stop();

@@ -3,14 +3,14 @@ import { Sentinel, Server, type Opinion } from './hosts.js';
 import type { Host } from './network.js';
 
 /**
- * What the options of a process list: the address of each Sentinel, a host name for each, one balancer in front of
- * them all, or only the address that the first Sentinel had at the start.
+ * How a process's options list the Sentinels: each by address, each by host name, through one load balancer, or only by
+ * the first Sentinel's initial address.
  */
 const LISTINGS = ['addresses', 'names', 'a balancer', 'one address'] as const;
 
 const HELLO_PERIOD_MS = 2_000;
 
-/** The slowest Sentinel still connects and replies within the 400 ms for which a process waits for it. */
+/** A Sentinel's highest extra round-trip time. It still connects and replies within the 400 ms that a process waits. */
 const MAX_DISTANCE_MS = 150;
 
 /** A Sentinel and a server that are scheduled together, as Helm charts run them. */
@@ -19,7 +19,7 @@ export interface Pod {
   sentinel: Sentinel;
 }
 
-/** The pods, and how a process reaches them. The seed decides how many there are, and what the process may ask. */
+/** The pods, and how a process reaches them. The seed decides their number, and whether Sentinels reveal epochs. */
 export class World {
   readonly dice: Dice;
   readonly listing: (typeof LISTINGS)[number];
@@ -98,7 +98,7 @@ export class World {
     this.#timers.push(setTimeout(action, ms));
   }
 
-  /** Whatever is silent or writable now stays so. */
+  /** Cancels all pending changes, so frozen hosts stay frozen and writable servers stay writable. */
   calmDown(): void {
     for (const timer of this.#timers) clearTimeout(timer);
     this.log('the world is quiet');

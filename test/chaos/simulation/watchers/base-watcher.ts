@@ -5,23 +5,23 @@ import { LockLostError } from '../../../../lib/errors/lock-lost.error.js';
 import { COMMAND_TIMEOUT_MS } from '../../../../lib/redis-lock.constants.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
 import { TOLERANCE_MS, type Violation, type Holding, type Invariant, type Waiting, type Call } from './watched.js';
-import { longestWay, type Weather } from '../world/weather.js';
+import { maxLatency, type Weather } from '../world/weather.js';
 
 /** How long the effects of a failed connection may last: a waiting process sleeps, and its next command times out. */
-const MEMORY_MS = 2_000 + COMMAND_TIMEOUT_MS;
+const AFTEREFFECT_MS = 2_000 + COMMAND_TIMEOUT_MS;
 
 export interface BaseWatcherInit {
-  /** True time. */
+  /** Reads the simulation's clock, which has no drift. */
   readonly now: () => number;
   readonly weather: Weather;
-  /** The longest time that one way may take, in ms. Default: that of the weather. */
-  readonly longestWay?: number;
+  /** The highest one-way latency, in ms. Default: the weather's. */
+  readonly maxLatency?: number;
   readonly keys: readonly string[];
-  /** Since when the servers answer all commands of a process in time. */
+  /** The time since which the servers have answered every command of the process in time. */
   readonly goodSince: (process: SimulatedProcess) => number;
 }
 
-/** Knows all waiting callers and all holders, and checks them after each step. Subclasses know the data of the servers. */
+/** Tracks all waiters and holders, and checks them after each step. Subclasses compare them with the servers' data. */
 export abstract class BaseWatcher {
   readonly violations: Violation[] = [];
   granted = 0;
@@ -44,8 +44,7 @@ export abstract class BaseWatcher {
     this.violations.push({ invariant, what });
   }
 
-  /** A caller begins to wait. */
-  waits(call: Call): Waiting {
+  startWait(call: Call): Waiting {
     const { process } = call;
     const waiting: Waiting = {
       ...call,
@@ -57,43 +56,42 @@ export abstract class BaseWatcher {
     return waiting;
   }
 
-  /** From now on the caller waits no longer than `limit`. */
-  hurries(waiting: Waiting, limit: number): void {
+  /** The call must now end within `limit` ms, for example because it was aborted. */
+  shortenWait(waiting: Waiting, limit: number): void {
     waiting.limit = Math.min(waiting.limit, waiting.process.clock.now() - waiting.since + limit);
   }
 
-  /** The wait is over. */
-  arrives(waiting: Waiting): void {
+  endWait(waiting: Waiting): void {
     this.waitings.delete(waiting);
     this.#checkTimeout(waiting);
   }
 
-  /** The caller does not get the lock. */
-  abstract refuses(waiting: Waiting, error: unknown): void;
+  /** Called when `acquire()` rejects. */
+  abstract onRejected(waiting: Waiting, error: unknown): void;
 
-  /** The caller got an error that says that Redis failed. A pause is no excuse, unless the error is one about that pause. */
-  isAlarmed({ process, what, begin }: Waiting, error: unknown): void {
-    if (isDueToStall(error) && process.lastPauseAt + MEMORY_MS >= begin) return;
+  /** Checks that Redis really failed. A pause of the process only excuses an error that names a stall as its cause. */
+  onBackendError({ process, what, begin }: Waiting, error: unknown): void {
+    if (isDueToStall(error) && process.lastPauseAt + AFTEREFFECT_MS >= begin) return;
 
-    const { weather, longestWay: way = longestWay(weather) } = this.#init;
-    const roundTrip = 2 * way + TOLERANCE_MS;
+    const { weather, maxLatency: latency = maxLatency(weather) } = this.#init;
+    const roundTrip = 2 * latency + TOLERANCE_MS;
     const isLeaseTooShort = what.startsWith('acquire') && roundTrip > Math.min(...weather.ttls);
-    if (!isLeaseTooShort && this.goodSince(process, what) + MEMORY_MS < begin)
+    if (!isLeaseTooShort && this.goodSince(process, what) + AFTEREFFECT_MS < begin)
       this.report('no false alarm', `${process.name} ${what} gets an error about Redis, which did not fail`);
   }
 
-  /** An operator takes the key away from now on, until the returned function is called. */
-  takesAway(_key: string): () => void {
+  /** Called when `forceRelease()` starts. Call the returned function when it has succeeded. */
+  onForceRelease(_key: string): () => void {
     // Subclasses may excuse the holders.
     return () => undefined;
   }
 
-  /** The process has closed its client, and its last command has reached the server. */
-  hasQuit(_process: SimulatedProcess): void {
-    // Subclasses may check what it has left behind.
+  /** Called once the process has closed its client, and its last command has reached the server. */
+  onQuit(_process: SimulatedProcess): void {
+    // Subclasses may check that the process has left nothing behind.
   }
 
-  gets(process: SimulatedProcess, lock: LockHandle, terms: AcquireOptions): Holding {
+  onAcquired(process: SimulatedProcess, lock: LockHandle, terms: AcquireOptions): Holding {
     this.granted += 1;
     const { signal } = lock;
     const holding: Holding = {
@@ -116,8 +114,8 @@ export abstract class BaseWatcher {
     return holding;
   }
 
-  /** The caller checks `isHeld`. */
-  looks(holding: Holding): void {
+  /** Reads `lock.isHeld` as a holder would. If that is true, checks that the lock really is held. */
+  checkIsHeld(holding: Holding): void {
     const { lock } = holding;
     if (!lock.isHeld) return;
     if (holding.isNotified)
@@ -125,7 +123,7 @@ export abstract class BaseWatcher {
     for (const key of lock.keys) this.checkTruth(holding, key);
   }
 
-  releases(holding: Holding): void {
+  onReleased(holding: Holding): void {
     this.holdings.delete(holding);
   }
 
@@ -147,27 +145,25 @@ export abstract class BaseWatcher {
     for (const key of this.#init.keys) this.judgeKey(key);
   }
 
-  /** Since when the servers answer such commands of the process in time. */
+  /** The time since which the servers have answered the process in time, for the kind of call that `_what` names. */
   protected goodSince(process: SimulatedProcess, _what: string): number {
     return this.#init.goodSince(process);
   }
 
-  /** A caller got the lock. */
   protected onGranted(_holding: Holding): void {
-    // Subclasses may need to know.
+    // Subclasses may check the new holder.
   }
 
-  /** The holder is notified that it has lost the lock. */
   protected onLost(_holding: Holding, _loss: LockLostError): void {
     // Subclasses may check the reason.
   }
 
   protected abstract checkToken(holding: Holding): void;
 
-  /** Checks that the servers agree with the holder. Returns whether they do. If not, the holder may still be excused. */
+  /** Checks that the servers store the holder's lock. Returns false if they do not, even if the holder is excused. */
   protected abstract checkTruth(holding: Holding, key: string): boolean;
 
-  /** Checks the data of the servers for this key. */
+  /** Checks what the servers store for this key. */
   protected abstract judgeKey(key: string): void;
 
   #checkTimeout({ process, what, since, limit, blockedBefore, invariant = 'timeout' }: Waiting): void {
@@ -176,7 +172,7 @@ export abstract class BaseWatcher {
       this.report(invariant, `${process.name} ${what} takes ${waited.toFixed(0)} ms, not ${limit}`);
   }
 
-  /** Each holder allows `permits - 1` others beside it, and readers only join readers. */
+  /** Checks exclusion: each holder allows `permits - 1` other holders, and readers only share with readers. */
   #checkRoom(believers: Map<string, Holding[]>, holding: Holding, key: string): void {
     const all = [...(believers.get(key) ?? []), holding];
     const suits = ({ terms: { permits } }: Holding): boolean =>

@@ -1,14 +1,14 @@
-import type { Life } from './ledger.js';
+import type { Lease } from './ledger.js';
 import { TOLERANCE_MS, type Holding, type WatchInit } from './watched.js';
 import { name } from './base-watcher.js';
 
 /** A released key that stays taken because of `minHold`. */
 interface Kept {
   readonly holder: string;
-  readonly life: Life;
+  readonly lease: Lease;
   readonly releasedAt: number;
   readonly until: number;
-  /** The latest end of its lease since the release. */
+  /** The latest expiry that the lease has had since the release. */
   leaseEndsAt: number;
 }
 
@@ -18,35 +18,36 @@ export class KeptWatch {
 
   constructor(private readonly init: WatchInit) {}
 
-  /** The holder has released the lock. */
+  /** Starts watching the lock's keys, if its `minHold` has to keep them taken. */
   onReleased(holding: Holding): void {
     const { server, now } = this.init;
     const { lock, terms, process, grantedAt, isNotified } = holding;
-    // If its holder has shortened the lease, it may end before the release arrives.
+    // Skip a lease that its holder has shortened, because it may expire before the release arrives.
     if (terms.minHold === 0 || isNotified || holding.ttl < terms.ttl) return;
     const until = grantedAt + terms.minHold / process.rate - TOLERANCE_MS;
     for (const key of lock.keys) {
       const ours = server.holders(key).filter((each) => process.made(each));
-      // With several keys, the token may be that of another key, and another caller of the process may have the key by now.
-      const before = ours.find((each) => (server.ledger.life(key, each)?.since ?? Infinity) <= grantedAt);
+      // A lock on several keys may have another key's token, so its value cannot be looked up by token. Fall back to a
+      // value from before the grant, because a newer one belongs to another caller of the process.
+      const before = ours.find((each) => (server.ledger.lease(key, each)?.since ?? Infinity) <= grantedAt);
       const value = server.ledger.blockOf(key, lock.fencingToken)?.value ?? before;
-      const life = value === undefined ? undefined : server.ledger.life(key, value);
-      if (life !== undefined && ours.includes(life.value))
-        this.#kept.add({ holder: name(holding), life, releasedAt: now(), until, leaseEndsAt: life.until });
+      const lease = value === undefined ? undefined : server.ledger.lease(key, value);
+      if (lease !== undefined && ours.includes(lease.value))
+        this.#kept.add({ holder: name(holding), lease, releasedAt: now(), until, leaseEndsAt: lease.until });
     }
   }
 
   judge(): void {
     const { server, now, report } = this.init;
     for (const kept of this.#kept) {
-      const { life, until, releasedAt } = kept;
-      kept.leaseEndsAt = Math.max(kept.leaseEndsAt, life.until);
-      const isDisturbed = server.ledger.disturbedAt(life.key) >= releasedAt;
+      const { lease, until, releasedAt } = kept;
+      kept.leaseEndsAt = Math.max(kept.leaseEndsAt, lease.until);
+      const isDisturbed = server.ledger.disturbedAt(lease.key) >= releasedAt;
       if (isDisturbed || now() >= Math.min(until, kept.leaseEndsAt)) this.#kept.delete(kept);
-      else if (!server.holders(life.key).includes(life.value))
+      else if (!server.holders(lease.key).includes(lease.value))
         report(
           'kept',
-          `${life.key} had to be kept for ${kept.holder}, and is free ${(until - now()).toFixed(0)} ms early`,
+          `${lease.key} had to be kept for ${kept.holder}, and is free ${(until - now()).toFixed(0)} ms early`,
         );
     }
   }

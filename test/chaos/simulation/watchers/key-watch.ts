@@ -7,17 +7,17 @@ import { overdueBy, States, TOLERANCE_MS, type Holding, type Waiting, type Watch
 import { isCalm, isLinkReliable } from '../world/weather.js';
 
 /** How long a waiting process may sleep, with late timers and slow clocks. */
-const LONGEST_REST_MS = 2_000;
+const MAX_SLEEP_MS = 2_000;
 /** How long the value of a late command may stay in Redis until the sweeper removes it. */
-const LONGEST_REVISIT_MS = 5_000;
+const LONGEST_SWEEP_MS = 5_000;
 
 /** Checks that no caller waits for a free key, and that no key keeps a value without a holder. */
 export class KeyWatch {
   readonly #isReliable: boolean;
   readonly #isCalm: boolean;
-  /** Until when the waiting processes may not know of a free place. */
+  /** By key, the time until which waiting processes may not know of a free permit. */
   readonly #excusedUntil = new Map<string, number>();
-  /** The values that a key had while no process used it. */
+  /** The values of reservations and grants that a key has had since it was last used. */
   readonly #unused = new Map<string, Set<string>>();
   readonly #states: States;
 
@@ -44,7 +44,7 @@ export class KeyWatch {
     this.#checkQueue(key);
   }
 
-  /** The process has quit, and its last command has arrived. Nothing on the server may belong to it. */
+  /** Checks that a process that has quit has left no lock value and no queue entry on the server. */
   checkGone(key: string, process: SimulatedProcess): void {
     const { server, report } = this.init;
     const value = server.holders(key).find((each) => process.made(each) && !this.handOffs.isHandedOff(key, each));
@@ -55,11 +55,11 @@ export class KeyWatch {
   }
 
   /**
-   * While callers wait, a free key is taken within `LONGEST_REST_MS`, whatever was lost. So is a free place beside other
-   * holders. A key counts as free if it is reserved for, or granted to, a process that does not use it.
+   * Checks that a waiting caller acquires a free key or permit within `MAX_SLEEP_MS`, even if messages were lost. A key
+   * counts as free if it is reserved for, or granted to, a process that does not use it.
    *
-   * It may take longer only while each waiting process is blocked, has no working connection, or has lost the key itself
-   * without knowing it yet. After a broken connection, one more command may time out.
+   * The time only counts while some waiting process is able to acquire: it is not blocked, has a working connection,
+   * and does not wrongly believe that it holds the key. After a broken connection, one more command may time out.
    */
   #checkFree(key: string): void {
     const { server, weather, waitings } = this.init;
@@ -70,16 +70,16 @@ export class KeyWatch {
     const ready = readySince(callers);
     const free = this.#states.since(`the way to ${key}`, ready === Infinity ? undefined : 'free');
     const forMs = overdueBy(this.init.now(), free, { ready, readyWithLimit, weather });
-    const limit = LONGEST_REST_MS + 6 * weather.latency + (this.#isReliable ? 0 : COMMAND_TIMEOUT_MS);
-    // One message in three may be lost. A process that missed its message passes the key on when it gives up, and the
-    // next process may miss its message too.
+    const limit = MAX_SLEEP_MS + 6 * weather.latency + (this.#isReliable ? 0 : COMMAND_TIMEOUT_MS);
+    // Up to one wake-up in three is lost. A process that missed its wake-up passes the key on when it gives up, and the
+    // next process may miss its wake-up too. So the limit allows for two more reservations.
     const lost = Math.min(forMs, this.init.now() - server.ledger.messageLostAt(key));
     const unused = this.#countUnused(key, `the way to ${key}`, ready < Infinity) * RESERVATION_MS;
     if (lost > limit + unused || forMs > limit + unused + (weather.lostWakeUps === 0 ? 0 : 2) * RESERVATION_MS)
       this.init.report('liveness', `a caller waits, and ${key} is ${this.#describe(key)} for ${forMs.toFixed(0)} ms`);
   }
 
-  /** How many processes got the key and did not use it while `what` lasted. Each of them costs a reservation. */
+  /** Counts the unused reservations and grants of the key during the wait `what`. Each delays the next process. */
   #countUnused(key: string, what: string, lasts: boolean): number {
     const values = (lasts ? this.#unused.get(what) : undefined) ?? new Set();
     for (const value of this.init.server.holders(key)) values.add(value);
@@ -87,7 +87,7 @@ export class KeyWatch {
     return Math.max(1, values.size);
   }
 
-  /** If a process is ready to lead, there is a leader again after the last lease and the time that a free key may take. */
+  /** Checks that a ready candidate becomes the leader within one lease, plus the time allowed to acquire a free key. */
   #checkLed(key: string): void {
     const { weather, waitings, holdings, report } = this.init;
     const what = `the lead under ${key}`;
@@ -96,15 +96,12 @@ export class KeyWatch {
       some(waitings, (waiting) => waiting.key === key && this.#readySince(waiting, key) < Infinity);
     const forMs = this.init.now() - this.#states.since(what, isFree ? 'free' : undefined);
     const unused = this.#countUnused(key, what, isFree) * RESERVATION_MS;
-    const limit = Math.max(...weather.ttls) + LONGEST_REST_MS + 6 * weather.latency + unused;
+    const limit = Math.max(...weather.ttls) + MAX_SLEEP_MS + 6 * weather.latency + unused;
     if (forMs > limit)
       report('liveness', `a process is ready to lead under ${key}, and nobody leads for ${forMs.toFixed(0)} ms`);
   }
 
-  /**
-   * Whether no process uses the key, or there is room for the first process in the queue. Without a queue, there has to be
-   * room for every caller, because only the processes know which caller is next.
-   */
+  /** Whether the key is unused, or has a permit for the first in the queue. With no queue, every waiter must fit. */
   #isFree(key: string): boolean {
     const { server, waitings } = this.init;
     const holders = server.holders(key);
@@ -127,26 +124,26 @@ export class KeyWatch {
   }
 
   /**
-   * Without faults, a message lets the next process take a free key at once. There is one exception: a process that is
-   * woken to share the key may want it alone by then. Its place stays reserved for a moment, and no process is woken when
-   * the reservation ends.
+   * Checks that, without faults, the next process acquires a free key at once. There is one exception: a process that
+   * was woken to share the key may want it exclusively by then. Its permit stays reserved for a moment, and no process
+   * is woken when that reservation expires.
    */
   #checkCalm(key: string): void {
     const { server, weather, waitings, now, report } = this.init;
     const given = server.holders(key).filter((value) => !server.isUsed(value));
-    // While there is room, callers that share the key come and go.
+    // Shared holders come and go while permits are free, so count no longer than the oldest caller has waited.
     const first = [...waitings].find((waiting) => waiting.key === key);
     const waits = given.length === 0 && this.#isFree(key) && first !== undefined;
     const forMs = Math.min(
       this.init.now() - this.#states.since(key, waits ? 'free' : given[0]),
       waits ? now() - first.begin : Infinity,
     );
-    // Callers that want several keys ask one after the other, and each of them may find another key taken.
+    // Callers that want several keys try in turn, and each may fail on another key. So allow a round trip for each.
     const severals = [...waitings].filter((waiting) => waiting.key === undefined).length;
     if (forMs <= (6 + 2 * severals) * weather.latency + 4 * TOLERANCE_MS) return;
     if (given.some((value) => permitsOf(value) !== 1 && value.includes('inbox:')))
-      this.#excusedUntil.set(key, now() + LONGEST_REST_MS);
-    else if (now() > Math.max(this.#excusedUntil.get(key) ?? 0, this.handOffs.freedSilentlyAt(key) + LONGEST_REST_MS))
+      this.#excusedUntil.set(key, now() + MAX_SLEEP_MS);
+    else if (now() > Math.max(this.#excusedUntil.get(key) ?? 0, this.handOffs.freedSilentlyAt(key) + MAX_SLEEP_MS))
       report(
         'liveness',
         `a caller waits on a calm day, and ${key} is ${this.#describe(key)} for ${forMs.toFixed(0)} ms`,
@@ -154,22 +151,22 @@ export class KeyWatch {
   }
 
   /**
-   * A process without a holder does not keep the key once its connection works. Only for gentle worlds, because other
-   * callers may leave their lock until its lease ends.
+   * Checks that a process with a working connection releases a key that none of its callers holds. Needs `isGentle`,
+   * because callers in other worlds may let a lock expire instead of releasing it.
    */
   #checkOrphan(key: string, clearSince: number): void {
     const { server, weather, now, report } = this.init;
     const orphan = server.holders(key).find((value) => server.isUsed(value) && !this.#hasCaller(key, value));
     const since = this.#states.since(orphanOf(key), orphan);
     const forMs = now() - (this.#isReliable ? since : Math.max(since, clearSince));
-    const rough = 3 * COMMAND_TIMEOUT_MS + (weather.lateDelivery === 0 ? 0 : LONGEST_REVISIT_MS);
-    // A caller that continues a lock sends one more command, and its process may wait for another answer.
-    const ways = orphan !== undefined && server.ledger.isSuccessor(orphan) ? 6 : 4;
-    const limit = this.#isReliable ? ways * weather.latency + TOLERANCE_MS : rough;
+    const rough = 3 * COMMAND_TIMEOUT_MS + (weather.lateDelivery === 0 ? 0 : LONGEST_SWEEP_MS);
+    // A caller with a ticket sends one more command, so allow its process another round trip.
+    const trips = orphan !== undefined && server.ledger.isSuccessor(orphan) ? 6 : 4;
+    const limit = this.#isReliable ? trips * weather.latency + TOLERANCE_MS : rough;
     if (forMs > limit) report('nothing left', `${key} holds ${orphan} for ${forMs.toFixed(0)} ms without a caller`);
   }
 
-  /** Whether a caller has the lock with this value, or some of the keys that it wants. */
+  /** Whether the value belongs to a holder, a ticket, or a caller that is partway through acquiring several keys. */
   #hasCaller(key: string, value: string): boolean {
     const { server, waitings, holdings } = this.init;
     if (this.handOffs.isHandedOff(key, value)) return true;
@@ -182,7 +179,7 @@ export class KeyWatch {
     return some(holdings, isIts);
   }
 
-  /** A process leaves the queue if none of its callers wait. */
+  /** Checks that a process leaves the queue once none of its callers is waiting. */
   #checkQueue(key: string): void {
     const { server, weather, waitings, report } = this.init;
     const inbox = server.queue(key)[0]?.entry;

@@ -1,20 +1,19 @@
 import type { SimulatedProcess } from '../process/simulated-process.js';
 
-/** The time in which a key has one value. All times are true times. */
-export interface Life {
+/** The period in which a key holds one value. All times are on the simulation's clock. */
+export interface Lease {
   readonly key: string;
   readonly value: string;
   readonly since: number;
-  /** When its lease ends. */
   until: number;
-  /** The length of its lease in ms. */
+  /** The lease's current length, in ms. */
   ttl: number;
-  /** Its shortest length so far. A late command may make it so short again. */
+  /** The shortest `ttl` that the lease has had. A late command may set that `ttl` again. */
   least: number;
   /** When the key was taken away by force. */
   disturbedAt: number | undefined;
-  /** When the message about that reached the process. */
-  toldAt?: number | undefined;
+  /** When the holder's process was notified that the key was taken away. */
+  notifiedAt?: number | undefined;
 }
 
 /** Fencing tokens that were reserved together, and the value that got them. */
@@ -27,54 +26,60 @@ export interface Block {
 
 /** What really happened on the server. The watches compare it with what callers believe. */
 export class Ledger {
-  readonly #lives = new Map<string, Life>();
+  readonly #leases = new Map<string, Lease>();
   readonly #blocks = new Map<string, Block[]>();
   readonly #disturbedAt = new Map<string, number>();
   readonly #prolongations: { readonly ms: number; readonly at: number }[] = [];
   readonly #messageLostAt = new Map<string, number>();
-  /** The values of callers that continue a lock, by the key and the value of that lock. */
+  /** Maps the key and value of a handed-off lock to the value of the caller that continues it. */
   readonly #successors = new Map<string, string>();
-  /** Values that were taken away by force. */
-  readonly #disturbed: Life[] = [];
+  /** Leases that were taken away by force, or lost with the server's data. */
+  readonly #disturbed: Lease[] = [];
 
   start(key: string, value: string, until: number, ttl: number): void {
     const name = `${key} ${value}`;
-    const life = this.#lives.get(name);
-    if (life === undefined)
-      this.#lives.set(name, { key, value, since: until - ttl, until, ttl, least: ttl, disturbedAt: undefined });
+    const lease = this.#leases.get(name);
+    if (lease === undefined)
+      this.#leases.set(name, { key, value, since: until - ttl, until, ttl, least: ttl, disturbedAt: undefined });
     else
-      Object.assign(life, { until, ttl, least: Math.min(life.least, ttl), disturbedAt: undefined, toldAt: undefined });
+      Object.assign(lease, {
+        until,
+        ttl,
+        least: Math.min(lease.least, ttl),
+        disturbedAt: undefined,
+        notifiedAt: undefined,
+      });
   }
 
-  /** The key was taken away from these values, or lost with the data. */
+  /** Records a *disturbance*: the holders of these values lost the key by force, or because data was lost. */
   disturb(key: string, values: readonly string[], at: number): void {
     this.#disturbedAt.set(key, at);
     for (const value of values) {
-      const life = this.#lives.get(`${key} ${value}`);
-      if (life === undefined) continue;
-      life.disturbedAt = at;
-      this.#disturbed.push(life);
+      const lease = this.#leases.get(`${key} ${value}`);
+      if (lease === undefined) continue;
+      lease.disturbedAt = at;
+      this.#disturbed.push(lease);
     }
   }
 
-  /** A process learns that the key was taken away from this value. */
-  tell(key: string, value: string, at: number): void {
-    const life = this.#lives.get(`${key} ${value}`);
-    if (life?.disturbedAt !== undefined) life.toldAt ??= at;
+  /** Records that the holder of this value was notified of the key's forced release. */
+  notify(key: string, value: string, at: number): void {
+    const lease = this.#leases.get(`${key} ${value}`);
+    if (lease?.disturbedAt !== undefined) lease.notifiedAt ??= at;
   }
 
-  /** The process with this value moves to another server, where the key is missing, and learns that at once. */
+  /** Records that the holder of this value has moved to another server, and learns at once that its lock is gone. */
   leaveBehind(key: string, value: string, at: number, next: Ledger): void {
-    const life = this.life(key, value);
-    if (life !== undefined) next.#lives.set(`${key} ${value}`, { ...life });
+    const lease = this.lease(key, value);
+    if (lease !== undefined) next.#leases.set(`${key} ${value}`, { ...lease });
     for (const block of this.#blocks.get(key) ?? []) if (block.value === value) next.mint(key, block);
     for (const ledger of [this, next]) ledger.disturb(key, [value], at);
-    next.tell(key, value, at);
+    next.notify(key, value, at);
   }
 
-  /** All leases end later, because the server's clock was set back. */
+  /** Delays the expiry of all current leases, because the server's clock was set back. */
   prolong(ms: number, at: number): void {
-    for (const life of this.#lives.values()) if (life.until > at) life.until += ms;
+    for (const lease of this.#leases.values()) if (lease.until > at) lease.until += ms;
     this.#prolongations.push({ ms, at });
   }
 
@@ -98,16 +103,16 @@ export class Ledger {
     else blocks.push(block);
   }
 
-  life(key: string, value: string): Life | undefined {
-    return this.#lives.get(`${key} ${value}`);
+  lease(key: string, value: string): Lease | undefined {
+    return this.#leases.get(`${key} ${value}`);
   }
 
-  /** The block of the token, if it belongs to this key. */
+  /** The block that contains the fencing token, or `undefined` if the token was not issued for this key. */
   blockOf(key: string, token: number): Block | undefined {
     return this.#blocks.get(key)?.findLast(({ first, last }) => first <= token && token <= last);
   }
 
-  /** A caller with a ticket continues a lock. A caller that gives up puts the former value back, and never held the key. */
+  /** Records that a caller with a ticket has replaced the value. Restoring the old value undoes that record. */
   replace(key: string, from: string, value: string): void {
     if (this.#successors.get(`${key} ${value}`) === from) {
       this.#successors.delete(`${key} ${value}`);
@@ -118,8 +123,8 @@ export class Ledger {
     this.#successors.set(`${key} ${from}`, value);
   }
 
-  /** The value of the caller that continues a lock. */
-  successorOf({ key, value }: Life): string | undefined {
+  /** The value of the caller that has continued this handed-off lease, if any. */
+  successorOf({ key, value }: Lease): string | undefined {
     return this.#successors.get(`${key} ${value}`);
   }
 
@@ -128,18 +133,18 @@ export class Ledger {
     return [...this.#successors.values()].includes(value);
   }
 
-  /** Whether another caller got the key between this lock and the caller that continues it. */
-  hadAnother(life: Life): boolean {
-    const blocks = this.#blocks.get(life.key) ?? [];
-    const last = blocks.findLastIndex(({ value }) => value === life.value);
-    const next = blocks.findIndex(({ value }) => value === this.successorOf(life));
+  /** Whether another caller held the key between this handed-off lease and the caller that continues it. */
+  hadHolderBetween(lease: Lease): boolean {
+    const blocks = this.#blocks.get(lease.key) ?? [];
+    const last = blocks.findLastIndex(({ value }) => value === lease.value);
+    const next = blocks.findIndex(({ value }) => value === this.successorOf(lease));
     return next - last !== 1;
   }
 
-  /** Whether the key was taken away from this process, which may not know it yet because its lease would still last. */
+  /** Whether the process may wrongly believe that it holds the key: its lease was taken away before it would expire. */
   isUnawareOfLoss(key: string, process: SimulatedProcess, at: number): boolean {
     return this.#disturbed.some(
-      (life) => life.key === key && life.disturbedAt !== undefined && life.until >= at && process.made(life.value),
+      (lease) => lease.key === key && lease.disturbedAt !== undefined && lease.until >= at && process.made(lease.value),
     );
   }
 

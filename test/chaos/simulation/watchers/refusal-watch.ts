@@ -5,17 +5,17 @@ import { DEFAULT_BACKEND_WAIT_MS } from '../../../../lib/redis-lock.constants.js
 import { CLUSTER_INBOX } from '../../../../lib/stores/scripts/queue.lua.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
 import { TOLERANCE_MS, type Waiting, type WatchInit } from './watched.js';
-import { isCalm, longestWay } from '../world/weather.js';
+import { isCalm, maxLatency } from '../world/weather.js';
 
-/** The errors of callers that found no room. */
+/** The error codes for a lock that is taken, or whose queue is full. */
 const NO_ROOM = new Set(['LOCK_NOT_ACQUIRED', 'LOCK_QUEUE_FULL']);
 
-/** For how long a dead process in the queue may keep others from a free place, as the guarantees say. */
+/** How long a dead process in the queue may keep other callers from a free permit. This is a documented limit. */
 const DEAD_MS = 2_000;
 
-/** Checks that a caller is refused only if there was no room for it at some moment of its call. */
+/** Checks that a caller is only refused if no permit was free for it at some moment of its call. */
 export class RefusalWatch {
-  /** Callers for which there was no room at some moment. */
+  /** Callers that may be refused, because at some moment no permit was free for them. */
   readonly #blocked = new WeakSet<Waiting>();
   /** Callers that no longer wait. Until the given time, their processes may still be in the queue on the server. */
   #left: { readonly waiting: Waiting; readonly until: number }[] = [];
@@ -28,7 +28,7 @@ export class RefusalWatch {
   judge(): void {
     const { waitings, now } = this.init;
     this.#left = this.#left.filter(({ until }) => until > now());
-    for (const waiting of waitings) this.#look(waiting);
+    for (const waiting of waitings) this.#observe(waiting);
   }
 
   onRefused(waiting: Waiting, error: unknown): void {
@@ -39,12 +39,12 @@ export class RefusalWatch {
   #check(waiting: Waiting, error: unknown): void {
     if (error instanceof LockBackendError) return this.#checkBackendWait(waiting);
     if (!(error instanceof RedisLockError) || !NO_ROOM.has(error.code)) return;
-    this.#look(waiting);
+    this.#observe(waiting);
     const { process, what, begin, permits = 1, wait = 0 } = waiting;
     if (this.#blocked.has(waiting) || this.init.goodSince(process) >= begin) return;
     if (wait > 0 && !this.#couldBeWoken(waiting)) return;
     const { ledger } = this.init.server;
-    // Its process may wrongly believe that it still has the key.
+    // A refusal is excused if the caller's process has lost the key, but may not know that yet.
     if (waiting.keys?.some((key) => ledger.isUnawareOfLoss(key, process, begin)) === true) return;
     if (waiting.keys?.some((key) => this.#isBehindDead(key, permits)) === true) return;
     this.init.report(
@@ -53,7 +53,10 @@ export class RefusalWatch {
     );
   }
 
-  /** A node of a Cluster cannot tell a dead process from one that listens on another node, until it fails to answer. */
+  /**
+   * Whether a dead process in the queue excuses the refusal. A Cluster node cannot tell a dead process from one that
+   * subscribes on another node, until that process fails to react to a wake-up.
+   */
   #isBehindDead(key: string, permits: number): boolean {
     const { server, now } = this.init;
     return server.queue(key).some((place) => {
@@ -65,7 +68,7 @@ export class RefusalWatch {
     });
   }
 
-  /** A waiting caller gives up a failing store only after `backendWait`, unless the failure is permanent. */
+  /** Checks that a waiting caller keeps retrying a failing store for `backendWait`, unless the failure is permanent. */
   #checkBackendWait({ process, what, since, keys = [], wait = 0 }: Waiting): void {
     const { weather, report } = this.init;
     const waited = process.clock.now() - since + TOLERANCE_MS;
@@ -74,8 +77,8 @@ export class RefusalWatch {
   }
 
   /**
-   * Whether messages tell a waiting caller of each free place in time. Redis has to answer twice: for an earlier caller, and
-   * for this one.
+   * Whether the caller must have learned of a free permit. That needs reliable wake-ups, and time for two round trips:
+   * one for an earlier caller of the process, and one for this caller.
    */
   #couldBeWoken({ begin }: Waiting): boolean {
     const { weather, now } = this.init;
@@ -83,10 +86,10 @@ export class RefusalWatch {
   }
 
   #roundTrips(count: number): number {
-    return 2 * count * longestWay(this.init.weather) + TOLERANCE_MS;
+    return 2 * count * maxLatency(this.init.weather) + TOLERANCE_MS;
   }
 
-  #look(waiting: Waiting): void {
+  #observe(waiting: Waiting): void {
     const { process, keys, permits = 1 } = waiting;
     this.#processes.add(process);
     if (keys === undefined || this.#blocked.has(waiting)) return;
@@ -105,7 +108,7 @@ export class RefusalWatch {
     let isLater = false;
     for (const other of waitings) {
       if (other === waiting) isLater = true;
-      // A caller that came later may have asked first.
+      // A caller that began later may still have reached the server's queue first.
       else if (!isLater || queue.some(({ entry }) => entry.endsWith(other.process.name))) add(other);
     }
     return others;

@@ -3,12 +3,12 @@ import type { SimulatedProcess } from '../process/simulated-process.js';
 import { SimulatedRedis } from '../redis/simulated-redis.js';
 import { Watcher, type WatcherInit } from './watcher.js';
 
-/** The time of day on the new server is later, so no fencing token exists on both servers. */
+/** The new server's clock starts at this later time, so the two servers never issue the same fencing token. */
 const LATER = 1_900_000_000_000;
 
 /**
- * Watches a server and the one that replaces it. Until all processes have moved, a lock may have a holder on each of them.
- * So each server has its own watcher, which only knows the processes that use it.
+ * Watches a server and its replacement. Until all processes have moved, a lock may have a holder on both. So each
+ * server has its own watcher, which only knows the processes that use it.
  */
 export class ReplacementWatcher extends Watcher {
   readonly newServer: SimulatedRedis;
@@ -16,13 +16,13 @@ export class ReplacementWatcher extends Watcher {
   readonly #moved = new Set<SimulatedProcess>();
 
   constructor(init: WatcherInit) {
-    // Processes leave their values behind.
+    // Processes that move leave their values on the old server. `isGentle: false` turns off the check for such values.
     super({ ...init, weather: { ...init.weather, isGentle: false } });
     this.newServer = new SimulatedRedis({ now: init.now, epoch: () => LATER + init.now() });
     this.#next = new Watcher({ ...init, server: this.newServer });
   }
 
-  /** Leads each call to the watcher of the server that the process uses by then. */
+  /** Returns a proxy that forwards each call to the watcher of the server that the process currently uses. */
   override of(process: SimulatedProcess): this {
     return new Proxy(this, {
       get: (_, name) => {
@@ -33,7 +33,6 @@ export class ReplacementWatcher extends Watcher {
     });
   }
 
-  /** The process notices that new connections lead to the new server. */
   move({ process, links }: App): void {
     this.#moved.add(process);
     this.handOver(process, this.#next);

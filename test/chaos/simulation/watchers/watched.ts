@@ -43,17 +43,17 @@ export interface Holding {
   readonly lock: LockHandle;
   readonly terms: AcquireOptions;
   readonly grantedAt: number;
-  /** The longest time in ms for which a renewal may prolong its lease. */
+  /** The longest lease that a renewal of this lock may set, in ms. */
   ttl: number;
   /** Whether the holder was notified that it has lost the lock. */
   isNotified: boolean;
   /** Whether the holder was asked to finish. Only for leaders. */
   isStopped?: boolean;
-  /** Its caller has called `handOff()`, so it no longer relies on the lock once that is released. */
+  /** Whether the caller has called `handOff()`. Such a caller stops relying on the lock once it is released. */
   isHandedOff?: boolean;
 }
 
-/** A call that takes time. */
+/** A call to the library whose duration the watcher checks. */
 export interface Call {
   readonly process: SimulatedProcess;
   readonly what: string;
@@ -63,7 +63,7 @@ export interface Call {
   readonly key?: string | undefined;
   /** All keys that the caller wants to lock. */
   readonly keys?: readonly string[];
-  /** The `wait` of the caller, in ms. */
+  /** The caller's `wait` option, in ms. */
   readonly wait?: number;
   /** How many callers may hold the key at once. Default: 1. */
   readonly permits?: number;
@@ -71,12 +71,12 @@ export interface Call {
   readonly invariant?: Invariant;
 }
 
-/** A waiting caller. */
+/** A call in progress. */
 export interface Waiting extends Call {
   limit: number;
-  /** When it began to wait, in true time. */
+  /** When the call began, on the simulation's clock. */
   readonly begin: number;
-  /** When it began to wait, by the clock of its process. */
+  /** When the call began, on its process's clock. */
   readonly since: number;
   readonly blockedBefore: number;
 }
@@ -84,27 +84,27 @@ export interface Waiting extends Call {
 /** Allows for timers that fire late, and for rounded milliseconds. */
 export const TOLERANCE_MS = 10;
 
-/** For a watch that checks some of the invariants on one server. */
+/** The dependencies of a *watch*: a class that checks some of the invariants on one server. */
 export interface WatchInit {
   readonly server: SimulatedRedis;
-  /** True time. */
+  /** Reads the simulation's clock, which has no drift. */
   readonly now: () => number;
   readonly weather: Weather;
-  /** Since when the server answers all commands of a process in time. */
+  /** The time since which the server has answered every command of the process in time. */
   readonly goodSince: (process: SimulatedProcess) => number;
   readonly holdings: ReadonlySet<Holding>;
-  /** In the order in which they began to wait. */
+  /** The calls in progress, oldest first. */
   readonly waitings: ReadonlySet<Waiting>;
   readonly report: (invariant: Invariant, what: string) => void;
 }
 
-/** Remembers since when something has been in its present state. */
+/** Tracks how long named things have been in their current state. */
 export class States {
   readonly #states = new Map<string, { readonly state: string; readonly since: number }>();
 
   constructor(private readonly now: () => number) {}
 
-  /** Since when `what` has been in this state. `Infinity` without a state. */
+  /** Records the state of `what`, and returns when that state began. Returns `Infinity` if `state` is undefined. */
   since(what: string, state: string | undefined): number {
     const before = this.#states.get(what);
     if (state === undefined) this.#states.delete(what);
@@ -114,14 +114,15 @@ export class States {
   }
 }
 
-/** How much longer a process sleeps if none of its callers has a time limit, unless the lease that it knows of ends first. */
+/** If all its callers wait without a limit, a process may sleep this much longer, but not beyond the lease's expiry. */
 const LONG_SLEEP_EXTRA_MS = 23_000;
 
 /**
- * For how many ms a free key should have been taken.
+ * How long ago a waiting caller could have acquired a free key, in ms.
  *
- * - `free`: since when it is free
- * - `ready`, `readyWithLimit`: since when a caller can ask for it, and one with a time limit
+ * - `free`: when the key became free
+ * - `ready`: when the first waiting caller became able to acquire it
+ * - `readyWithLimit`: like `ready`, but only counts callers with a time limit
  */
 export function overdueBy(
   now: number,

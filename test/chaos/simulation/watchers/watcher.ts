@@ -4,7 +4,7 @@ import { RefusalWatch } from './refusal-watch.js';
 import { LossWatch } from './loss-watch.js';
 import type { LockLostError } from '../../../../lib/errors/lock-lost.error.js';
 import { KeptWatch } from './kept-watch.js';
-import type { Life } from './ledger.js';
+import type { Lease } from './ledger.js';
 import { RESERVED } from '../../../../lib/stores/scripts/lock-format.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
 import type { SimulatedRedis } from '../redis/simulated-redis.js';
@@ -17,12 +17,12 @@ export interface WatcherInit extends BaseWatcherInit {
   readonly maxTtl: number;
 }
 
-/** Compares the data of the server with what callers believe. */
+/** Compares one server's data with what callers believe. */
 export class Watcher extends BaseWatcher {
   readonly #init: WatcherInit;
   readonly #isReliable: boolean;
   readonly #lastToken = new Map<string, number>();
-  /** The last token of a caller that held the key alone. */
+  /** By key, the fencing token of the last exclusive holder. */
   readonly #lastAlone = new Map<string, number>();
   readonly #usedTokens = new Set<string>();
   readonly handOffs: HandOffWatch;
@@ -45,9 +45,9 @@ export class Watcher extends BaseWatcher {
     this.#refusals = new RefusalWatch(aboutNew);
   }
 
-  override releases(holding: Holding): void {
-    super.releases(holding);
-    // The time of a ticket replaces `minHold`.
+  override onReleased(holding: Holding): void {
+    super.onReleased(holding);
+    // After a hand-off, the ticket's `ttl` decides how long the key stays taken, and `HandOffWatch` checks that.
     if (!this.handOffs.hasHandedOff(holding)) this.#kept.onReleased(holding);
   }
 
@@ -59,16 +59,16 @@ export class Watcher extends BaseWatcher {
     this.handOffs.judge();
   }
 
-  refuses(waiting: Waiting, error: unknown): void {
+  onRejected(waiting: Waiting, error: unknown): void {
     this.#refusals.onRefused(waiting, error);
   }
 
-  override hasQuit(process: SimulatedProcess): void {
-    this.handOffs.hasQuit(process);
+  override onQuit(process: SimulatedProcess): void {
+    this.handOffs.onQuit(process);
     if (this.#isReliable) for (const key of this.#init.keys) this.#keys.checkGone(key, process);
   }
 
-  /** The process moves to another server, where its locks are missing. */
+  /** Transfers the process's holders and waiters to the new server's watcher. Its locks do not exist on that server. */
   protected handOver(process: SimulatedProcess, to: Watcher): void {
     const { server, keys, now } = this.#init;
     for (const key of keys)
@@ -86,7 +86,7 @@ export class Watcher extends BaseWatcher {
     this.#losses.onGranted(holding);
   }
 
-  /** A server with full memory only refuses new holders. */
+  /** A server that is out of memory only refuses acquisitions. */
   protected override goodSince(process: SimulatedProcess, what: string): number {
     const since = super.goodSince(process, what);
     return what.startsWith('acquire') ? Math.max(since, this.#init.server.roomSince) : since;
@@ -100,7 +100,7 @@ export class Watcher extends BaseWatcher {
     this.#keys.judge(key, this.clearSince);
   }
 
-  /** Callers that share a key get their tokens in any order. These are greater than that of the last caller that held the key alone. */
+  /** Checks that tokens increase. A shared holder's token must only be unique, and above the last exclusive one. */
   protected checkToken({ process, lock, grantedAt, terms }: Holding): void {
     const { ledger } = this.#init.server;
     const token = lock.fencingToken;
@@ -120,27 +120,27 @@ export class Watcher extends BaseWatcher {
   }
 
   /**
-   * Unless a holder was notified of a loss, the server has its value, or the holder cannot know yet that the key was taken
-   * away. Returns whether the server has the value.
+   * Checks that the server stores the holder's value, and returns whether it does. A missing value is only excused if
+   * the key was taken away and the holder cannot know that yet.
    */
   protected checkTruth(holding: Holding, key: string): boolean {
     const { lock, process } = holding;
     const holder = this.#init.server.holder(key);
     const value = this.#init.server.ledger.blockOf(key, lock.fencingToken)?.value;
-    if (value === undefined) return this.#checkRaised(holding, key, holder);
-    const life = this.#init.server.ledger.life(key, value);
+    if (value === undefined) return this.#checkByProcess(holding, key, holder);
+    const lease = this.#init.server.ledger.lease(key, value);
     if (this.#init.server.holders(key).includes(value)) {
       const claimed = this.#init.now() + (lock.expiresAt - process.clock.epoch()) / process.rate;
-      // After the server's clock was set, the next reply to a renewal shows that the lease ends earlier.
+      // After the server's clock jumps forward, the holder needs a round trip to learn that its lease ends earlier.
       const mayKnow = this.#init.now() > this.#init.server.ledger.disturbedAt(key) + 2 * this.#init.weather.latency;
-      if (mayKnow && claimed > (life?.until ?? 0))
+      if (mayKnow && claimed > (lease?.until ?? 0))
         this.report(
           'notified in time',
-          `${name(holding)} believes in its lease for ${(claimed - (life?.until ?? 0)).toFixed(1)} ms too long`,
+          `${name(holding)} believes in its lease for ${(claimed - (lease?.until ?? 0)).toFixed(1)} ms too long`,
         );
       return true;
     }
-    if (life?.disturbedAt !== undefined && this.#init.now() <= this.#excusedUntil(holding, life)) return false;
+    if (lease?.disturbedAt !== undefined && this.#init.now() <= this.#excusedUntil(holding, lease)) return false;
     const isOthers = holder !== undefined && !holder.startsWith(RESERVED);
     this.report(
       isOthers ? 'exclusion' : 'notified in time',
@@ -150,19 +150,19 @@ export class Watcher extends BaseWatcher {
   }
 
   /**
-   * With several keys, the token may be that of another key. Then only the process is known, and when the key was taken
-   * away.
+   * Checks one key of a lock on several keys, if the lock's token came from another key. The key's value is then
+   * unknown, so this only checks which process holds the key, and when the key was last taken away.
    */
-  #checkRaised(holding: Holding, key: string, holder: string | undefined): boolean {
+  #checkByProcess(holding: Holding, key: string, holder: string | undefined): boolean {
     const { lock, grantedAt } = holding;
     const value = lock.keys
       .map((other) => this.#init.server.ledger.blockOf(other, lock.fencingToken)?.value)
       .find((other) => other !== undefined);
     const instance = value?.slice(0, value.indexOf('#') + 1);
     const takenAt = this.#init.server.ledger.disturbedAt(key);
-    const life = this.#init.server.ledger.life(key, holder ?? '');
-    // If the value is younger, the process may have it for a caller that continues another lock.
-    const isTheSame = (life?.since ?? Infinity) <= grantedAt;
+    const lease = this.#init.server.ledger.lease(key, holder ?? '');
+    // A value that is newer than the grant may belong to another caller of the process, which has used a ticket.
+    const isTheSame = (lease?.since ?? Infinity) <= grantedAt;
     if (isTheSame && instance !== undefined && holder?.startsWith(instance) === true) return true;
     if (takenAt >= grantedAt - this.#init.maxTtl && this.#init.now() <= takenAt + this.#init.maxTtl) return false;
     this.report(
@@ -172,8 +172,8 @@ export class Watcher extends BaseWatcher {
     return false;
   }
 
-  /** A holder with a working connection notices a loss by its next renewal. Any other holder notices it when its lease ends. */
-  #excusedUntil({ process, terms, ttl }: Holding, { until, ttl: last, disturbedAt = 0 }: Life): number {
+  /** When the holder must have noticed a loss: at its next renewal if it can renew, or else when its lease ends. */
+  #excusedUntil({ process, terms, ttl }: Holding, { until, ttl: last, disturbedAt = 0 }: Lease): number {
     if (!terms.renew || !this.#isReliable || process.lastPauseAt >= disturbedAt) return until;
     return Math.min(
       until,

@@ -8,11 +8,11 @@ export interface BaseFaultsInit {
   readonly log: Log | undefined;
   readonly keys: readonly string[];
   readonly apps: readonly App[];
-  /** The end of the storm, in true time. */
+  /** When faults stop, on the simulation's clock. */
   readonly until: number;
 }
 
-/** Lets things go wrong at random until the storm ends. */
+/** Injects faults at random times until the storm ends. */
 export abstract class BaseFaults<Init extends BaseFaultsInit> {
   constructor(protected readonly init: Init) {}
 

@@ -20,14 +20,14 @@ const STORM_MS = 4_000;
 /** How long all callers may take to finish after the storm. */
 const CLEAR_MS = 300_000;
 
-/** An app of the world. */
+/** One simulated process, with its lock engine and connections. */
 export interface App {
   readonly process: SimulatedProcess;
   readonly engine: LockEngine;
   readonly store: LockStore;
-  /** Its connections to each server. */
+  /** One link per server. */
   readonly links: readonly SimulatedLink[];
-  /** Its callers of `lead()`. */
+  /** The app's callers of `lead()`. */
   readonly candidates: Candidate[];
 }
 
@@ -38,15 +38,15 @@ export interface Participant {
   live(): unknown;
 }
 
-/** A group of callers in one process that do the same. */
+/** Identical callers in one process. */
 export interface CallerGroup extends Pick<SteadyCallerInit, 'permits' | 'pauses' | 'limit'> {
   readonly callers: number;
   readonly holds?: number;
 }
 
 /**
- * Some apps whose callers use locks, first in a storm of faults and then in clear weather. The seed decides everything.
- * Subclasses add the servers.
+ * One simulation run. A few apps use locks, first during a *storm* of faults and then without faults. The seed decides
+ * everything. Subclasses add the servers.
  */
 export abstract class BaseWorld<W extends Weather> {
   abstract readonly watcher: BaseWatcher;
@@ -85,11 +85,11 @@ export abstract class BaseWorld<W extends Weather> {
     await this.until(time.now() + 3 * this.maxTtl + QUEUE_MS);
     this.checkLeft();
     for (const { process } of this.apps)
-      if (process.alarms > 0) watcher.report('nothing left', `${process.name} still has ${process.alarms} timers`);
+      if (process.timerCount > 0)
+        watcher.report('nothing left', `${process.name} still has ${process.timerCount} timers`);
     return watcher.violations[0];
   }
 
-  /** Plans what goes wrong. */
   protected abstract plan(): void;
 
   /** Ends the faults that would last beyond the storm. */
@@ -115,7 +115,7 @@ export abstract class BaseWorld<W extends Weather> {
     return true;
   }
 
-  /** `drift`: by which factor its clock may be too fast or too slow. */
+  /** `drift`: how much too fast or too slow the process's clock may run. 0.01 is one percent. */
   protected newProcess(name: string, drift: number): SimulatedProcess {
     const { time, random } = this;
     return new SimulatedProcess({
@@ -153,7 +153,7 @@ export abstract class BaseWorld<W extends Weather> {
     return { process, engine, watcher: this.watcher.of(process), random, log, weather, commandTimeout, until };
   }
 
-  /** Callers of one process that acquire the same key again and again. */
+  /** Creates callers in this app that acquire the same key again and again. */
   protected steadyCallers(app: App, groups: readonly CallerGroup[]): SteadyCaller[] {
     const init = { ...this.callerInit(app), key: KEYS[0], holds: 10 };
     return groups.flatMap(({ callers, ...terms }) =>
@@ -166,7 +166,7 @@ export abstract class BaseWorld<W extends Weather> {
     this.current = { ...this.weather, ...CALM, resends: this.weather.resends };
     this.watcher.clearSince = this.time.now();
     this.endFaults();
-    // Connections that are silent at the end of the storm would stay silent.
+    // Break all connections, because a silent one would otherwise stay silent after the storm.
     if (this.weather.everySilence !== undefined)
       for (const { links } of this.apps) for (const link of links) link.cut();
   }

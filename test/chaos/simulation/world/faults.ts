@@ -6,15 +6,14 @@ import type { SimulatedRedis } from '../redis/simulated-redis.js';
 import type { BaseWatcher } from '../watchers/base-watcher.js';
 import type { Weather } from './weather.js';
 
-/** Longer than most callers hold a lock. Half of the processes shut down without a grace period. */
+/** The shutdown grace period, which is longer than most locks are held. Half of the shutdowns have none. */
 const GRACE_MS = 300;
-/** How far the server's time of day may step back. The last fencing token of a key bridges this. */
+/** How far the server's time of day may step back. Tokens still increase, because Redis stores the last one. */
 const LONGEST_STEP_BACK_MS = 10_000;
 const LONGEST_STEP_MS = 3_600_000;
-/** How far the server's clock may be set. This moves the end of all leases. */
+/** How far the server's clock may jump in either direction. A jump moves the expiry of every lease. */
 const LONGEST_LEAP_MS = 5_000;
 
-/** How long the memory of the server may be full. */
 const LONGEST_FULL_MS = 3_000;
 /** How long a process may listen on the old master after a failover. */
 const LONGEST_ON_REPLICA_MS = 1_000;
@@ -22,7 +21,6 @@ const LONGEST_ON_REPLICA_MS = 1_000;
 export interface FaultsInit extends BaseFaultsInit {
   readonly server: SimulatedRedis;
   readonly watcher: BaseWatcher;
-  /** Called after the death of a process. */
   readonly onDeath?: () => void;
 }
 
@@ -39,7 +37,6 @@ export class Faults extends BaseFaults<FaultsInit> {
     this.every(weather.everyForeigner, () => this.#foreigner());
   }
 
-  /** Plans what happens to one app. */
   planFor(app: App, weather: Weather): void {
     for (const link of app.links) this.planForLink(link, weather);
     this.planForProcess(app, weather);
@@ -63,7 +60,7 @@ export class Faults extends BaseFaults<FaultsInit> {
 
   #force(engine: App['engine']): void {
     const key = this.#oneKey();
-    const isOver = this.init.watcher.takesAway(key);
+    const isOver = this.init.watcher.onForceRelease(key);
     engine.forceRelease(key).then(isOver, () => undefined);
   }
 
@@ -96,7 +93,7 @@ export class Faults extends BaseFaults<FaultsInit> {
     log?.(process.name, `shuts down with a grace period of ${grace} ms`);
     for (const candidate of candidates) candidate.shutDown();
     await engine.shutdown.close(grace);
-    for (const link of links) link.quit(() => watcher.hasQuit(process));
+    for (const link of links) link.quit(() => watcher.onQuit(process));
   }
 
   #flush(): void {
@@ -128,7 +125,7 @@ export class Faults extends BaseFaults<FaultsInit> {
     });
   }
 
-  /** Commands reach the new master at once. Each process notices later that its inbox is on a replica. */
+  /** Commands reach the new master at once. Each process stays subscribed on the old master for a while. */
   #failOver(): void {
     const { server, apps, time, log } = this.init;
     log?.('server', 'is replaced by its replica');

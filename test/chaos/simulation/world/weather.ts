@@ -1,20 +1,20 @@
 import type { Sharing } from '../callers/sharing.js';
 
 /**
- * The faults and the callers of a world. Chances are from 0 to 1. `every…` is the mean time between two events in ms.
- * Default: never.
+ * A *weather* is a world's fault profile and workload. Chances are from 0 to 1. Each `every…` field is the mean time
+ * between two such faults, in ms. Without the field, the fault never happens.
  */
 export interface Weather {
   readonly name: string;
-  /** The longest time that one way takes, in ms. */
+  /** The highest normal one-way latency, in ms. */
   readonly latency: number;
-  /** Chance that one way takes thirty times as long. */
+  /** Chance that a one-way trip takes thirty times as long. */
   readonly spikes: number;
   /** Chance that the server refuses a batch with a temporary error, such as OOM. */
   readonly refusals: number;
   /** Chance that a single command of a batch fails with a permanent error. */
   readonly poison: number;
-  /** Chance that the server does not know the script of a batch. Then the batch is sent again, after later commands. */
+  /** Chance that a batch gets NOSCRIPT. The client then resends the batch, after later commands. */
   readonly noScripts: number;
   readonly lostWakeUps: number;
   /** Chance that a message arrives a second time, later. */
@@ -25,13 +25,13 @@ export interface Weather {
   readonly inboxErrors: number;
   /** Whether the client resends unanswered commands after its connection broke. */
   readonly resends: boolean;
-  /** For how many ms a broken connection may still deliver commands, even after newer ones. 0: never after newer ones. */
+  /** How long a broken connection may still deliver commands, in ms. With 0, they never arrive after newer ones. */
   readonly lateDelivery: number;
   readonly everyCut?: number;
-  /** A connection accepts everything and delivers nothing. */
+  /** A connection goes silent: it accepts writes, but delivers nothing. */
   readonly everySilence?: number;
   readonly everyInboxCut?: number;
-  /** An inbox delivers nothing more, and neither side notices. */
+  /** A process's subscriber connection stops delivering messages, and neither side notices. */
   readonly everyInboxSilence?: number;
   readonly everyPause?: number;
   /** A machine is suspended. Afterwards its clock has jumped. */
@@ -51,7 +51,7 @@ export interface Weather {
   readonly everyLeap?: number;
   /** Whether callers only acquire, hold, give up and release: no extensions, no `maxHold`, no `minHold`. */
   readonly isGentle: boolean;
-  /** The `ttl` of each caller is one of these. There are few, so that the next caller can often take over a lease. */
+  /** The `ttl` values that callers pick from. With few values, the next caller can often take over a lease. */
   readonly ttls: readonly number[];
   /** Chance that a holder extends its lock between two steps. */
   readonly extensions: number;
@@ -59,7 +59,7 @@ export interface Weather {
   readonly extendsTo?: number;
   /** Chance that a caller uses `minHold`. */
   readonly keeps: number;
-  /** A holder releases its lock after fewer steps than this. */
+  /** A holder works in steps, and releases its lock after fewer than this many. */
   readonly steps: number;
   /** The longest time between two steps, in ms. Most holders are faster. */
   readonly holds: number;
@@ -68,39 +68,40 @@ export interface Weather {
   /** The number of callers in each process. */
   readonly callers: number;
   /**
-   * `crowd`: one process wants a key all the time, and other processes want it too, or a program without this package.
+   * `mixed`: callers with random options. `crowd`: one process wants a key all the time, and competes with other
+   * processes. `crowd and foreign program`: it competes with a program that does not use this package.
    */
   readonly participants: 'mixed' | 'crowd' | 'crowd and foreign program';
   /** Default: no sharing. */
   readonly sharing?: Sharing;
-  /** All callers come at the same time, each time that this many ms have passed. Default: at random times. */
+  /** All callers acquire at the same moment, once per this many ms. Default: at random times. */
   readonly beat?: number;
-  /** The memory of the server is full for some seconds. */
+  /** The server is out of memory for a few seconds. */
   readonly everyFull?: number;
   /** How often callers hand their locks off, from 0 to 1. Default: never. */
   readonly handOffs?: number;
-  /** The replica becomes the master. It has all data. */
+  /** A failover promotes the replica. No data is lost. */
   readonly everyFailOver?: number;
   /**
-   * New connections lead to another, empty server, and the first one stays up. Each process notices that within this time,
-   * in ms. Default: there is no other server.
+   * New connections reach another, empty server, while the first one stays up. Each process notices the change within
+   * this many ms. Default: there is no other server.
    */
   readonly movesWithin?: number;
-  /** Chance that a caller tries only once. The others draw their `wait`. */
+  /** Chance that a caller has `wait: 0`. The other callers pick a random `wait`. */
   readonly triesOnce?: number;
   /** How many callers of `lead()` each process has. Default: none. */
   readonly leaders?: number;
-  /** How soon another process starts after one has died, in ms, even if the server is down. Default: never. */
+  /** A dead process is replaced within this many ms, even if the server is down. Default: never. */
   readonly startsAgainIn?: number;
-  /** The length of the storm in ms. Default: `STORM_MS`. */
+  /** The length of the *storm*, the phase with faults, in ms. Default: `STORM_MS`. */
   readonly lasts?: number;
 }
 
 const SPIKE_FACTOR = 30;
 const LONGEST_SPIKE_MS = 2_000;
 
-/** The longest time that one way may take, in ms. */
-export function longestWay({ latency, spikes }: Weather): number {
+/** The highest one-way latency including spikes, in ms. */
+export function maxLatency({ latency, spikes }: Weather): number {
   return spikes === 0 ? latency : longestSpike(latency);
 }
 
@@ -108,7 +109,7 @@ export function longestSpike(latency: number): number {
   return Math.min(latency * SPIKE_FACTOR, LONGEST_SPIKE_MS);
 }
 
-/** Whether the server answers each command once and soon. */
+/** Whether the server executes each command exactly once, and replies in time. */
 export function isLinkReliable({
   spikes,
   refusals,
@@ -125,7 +126,7 @@ export function isLinkReliable({
   );
 }
 
-/** Whether nothing keeps a woken process from taking a free key at once. */
+/** Whether a waiting process always acquires a free key at once, because no fault can delay it. */
 export function isCalm(weather: Weather): boolean {
   return (
     weather.isGentle &&

@@ -1,7 +1,6 @@
 import { named } from '../../../support/named.js';
 import type { Weather } from './weather.js';
 
-/** Whatever a world is like, apart from its name. */
 export type Conditions = Omit<Weather, 'name'>;
 
 export const CALM: Conditions = {
@@ -26,7 +25,7 @@ export const CALM: Conditions = {
   participants: 'mixed',
 };
 
-/** These leases outlast the storm and the queue. So if a process waits for the end of one, it waits too long. */
+/** These leases outlast the storm. So a process that sleeps until one of them expires violates an invariant. */
 const LONG_LEASES = [30_000];
 
 const BROKEN_CONNECTIONS: Conditions = {
@@ -48,12 +47,12 @@ const LATE_COMMANDS: Conditions = {
   ttls: LONG_LEASES,
 };
 
-/** The kinds of worlds that go with any use of locks. Each seed takes the next one. */
+/** The general weathers, which suit any workload. Consecutive seeds cycle through them. */
 export const WEATHERS: readonly Weather[] = named({
   'a calm day': CALM,
   neighbours: { ...CALM, isGentle: false, everyForeigner: 1_500, everyForce: 2_500, everyFlush: 5_000 },
   'blocked event loops': { ...CALM, isGentle: false, everyPause: 700, everyDeath: 15_000, spikes: 0.01 },
-  // With long leases, values that are left behind show up.
+  // With long leases, a value that a process leaves behind stays long enough to be detected.
   'a crowd on broken connections': {
     ...CALM,
     latency: 20,
@@ -97,7 +96,7 @@ export const WEATHERS: readonly Weather[] = named({
   },
   'late commands': LATE_COMMANDS,
   'late commands, sent again': { ...LATE_COMMANDS, resends: true },
-  // A few callers hold their locks for long, so that late commands meet a holder.
+  // A few callers hold their locks for a long time, so that late commands arrive while a lock is held.
   'late commands, sent again, long holders': {
     ...LATE_COMMANDS,
     resends: true,
@@ -108,7 +107,7 @@ export const WEATHERS: readonly Weather[] = named({
     callers: 2,
   },
   'one bad command among others': { ...CALM, latency: 20, poison: 0.05, ttls: LONG_LEASES },
-  // Commands that are sent again arrive after later ones, also on a Cluster that redirects them.
+  // After NOSCRIPT, or a redirect on a Cluster, a resent command arrives after later ones.
   'forgotten scripts': {
     ...CALM,
     latency: 20,
@@ -139,7 +138,7 @@ export const WEATHERS: readonly Weather[] = named({
     callers: 2,
     ttls: LONG_LEASES,
   },
-  // Messages cross the commands of their receivers.
+  // Latency is high, so a grant and a command from its receiver are often in flight at the same time.
   'grants that cross': { ...CALM, latency: 150, doubledWakeUps: 0.3, holds: 40, callers: 4, ttls: LONG_LEASES },
   'a crowd': { ...CALM, ttls: LONG_LEASES, participants: 'crowd' },
   'a crowd whose inboxes fail': {
@@ -208,7 +207,7 @@ const FAILED_EXTENSIONS: Conditions = {
   steps: 12,
 };
 
-/** Each of these has the callers that one situation needs, so a run of all kinds adds no other use of locks to it. */
+/** Each of these weathers has its own workload for one situation, so run.ts does not add one of its `USES`. */
 export const TARGETED_WEATHERS: readonly Weather[] = named({
   'extensions that fail': FAILED_EXTENSIONS,
   'readers that try once from afar': FROM_AFAR,

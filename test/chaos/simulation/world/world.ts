@@ -17,31 +17,31 @@ import { Watcher } from '../watchers/watcher.js';
 import { areWakeUpsReliable, isCalm, type Weather } from './weather.js';
 import { weatherOf } from './weathers.js';
 
-/** By which factor a clock may be too fast or too slow: a little less than the engine allows. */
+/** How much too fast or too slow a process's clock may run: a little less than the engine allows. */
 const DRIFT = 0.009;
 
 /** The share of worlds with one server. The others have a Cluster. */
 const ONE_SERVER = 0.7;
 
-/** The longest wait of a process that is woken: some turns of the other processes. */
+/** The longest fair wait for a process that gets wake-ups: long enough for a few turns of the other processes. */
 const WOKEN_LIMIT_MS = 400;
-/** The longest wait of a process that polls. One attempt in ten fails because of another process. A longer wait is not bad luck. */
+/** The longest fair wait for a polling process. One attempt in ten fails, so a longer wait is not just bad luck. */
 const POLLER_LIMIT_MS = 3_400;
-/** The longest wait of a process that may miss its message. Then it sleeps once. */
+/** The longest fair wait for a process that may miss its wake-up, and then sleeps until its next attempt. */
 const EITHER_LIMIT_MS = 3_000;
-/** How long a caller of a crowd may hold a shared key. */
+/** How long a caller in a `crowd` world may hold a shared key. */
 const SHARED_HOLD_MS = 100;
-/** The longest wait beside readers, also for a writer: until the readers have left, and some ways. */
+/** The longest fair wait for a read-write lock: until the current readers have left, plus some latency. */
 const READERS_LIMIT_MS = SHARED_HOLD_MS + 60;
-/** The longest wait for one of a few places. Several other callers may come first. */
+/** The longest fair wait for a semaphore permit. Several other callers may be ahead in the queue. */
 const SHARED_LIMIT_MS = 700;
-/** The longest wait of a program without this package, beside one process that wants the key all the time. */
+/** The longest fair wait for a program without this package, if one process wants the key all the time. */
 const FOREIGN_LIMIT_MS = 2_500;
 
-/** For a process that may not subscribe. */
+/** Weather override for a process that is not allowed to subscribe, and so has to poll. */
 const POLLS: Partial<Weather> = { inboxRefusals: 1 };
 
-/** What callers do with locks besides holding them alone. Defaults: those of the weather. */
+/** Workloads beyond plain exclusive locks. Where the weather has the same field, that is the default. */
 export interface WorldOptions {
   readonly sharing?: Sharing;
   /** How often callers hand their locks off, from 0 to 1. */
@@ -54,11 +54,11 @@ export interface WorldOptions {
   readonly weather?: Weather | undefined;
 }
 
-/** A world with one server or a Cluster. */
+/** A world whose locks are on one server or a Cluster. */
 export class World extends BaseWorld<Weather> {
   readonly watcher: Watcher;
   readonly #server = new SimulatedRedis(this.time);
-  /** Whether one command can take several keys. On a Cluster, it cannot. */
+  /** False on a Cluster, where one command cannot acquire several keys. */
   readonly #isOneServer: boolean;
   readonly #sharing: Sharing;
   readonly #handOffs: HandOffs | undefined;
@@ -78,8 +78,8 @@ export class World extends BaseWorld<Weather> {
   ) {
     super(seed, weather, logTo);
     this.#isOneServer = this.random() < ONE_SERVER;
-    // Redis stores the end of a shared lease as a time of day, so such leases would end at another time.
-    // A process that moves to another server stays in the queues of the first one, and keeps others from shared keys.
+    // Sharing is off in two cases. Redis stores a shared lease's expiry as a time of day, so a clock step would move
+    // it. And a process that moves to another server stays queued on the old one, where it blocks shared keys.
     this.#sharing = weather.everyStep === undefined && weather.movesWithin === undefined ? sharing : ALONE;
     this.#leaders = leaders;
     this.#several = several;
@@ -91,8 +91,8 @@ export class World extends BaseWorld<Weather> {
       maxTtl: this.maxTtl,
       goodSince: (process) => this.apps.find((app) => app.process === process)?.links[0]?.goodSince ?? Infinity,
     });
-    // A late copy of an old command may bring back the value of a used ticket, so the ticket would be valid again.
-    // On another server, no ticket is valid.
+    // Hand-offs are off in two cases. A late duplicate of an old command could make a used ticket valid again. And
+    // after a move to another server, no ticket is valid.
     const areTicketsSure = handOffs > 0 && weather.lateDelivery === 0 && weather.movesWithin === undefined;
     this.#handOffs = areTicketsSure ? new HandOffs(handOffs, this.watcher.handOffs, this.random) : undefined;
     const start = {
@@ -126,7 +126,7 @@ export class World extends BaseWorld<Weather> {
     if (left.length > 0) this.watcher.report('nothing left', `the server still has ${left.join()}`);
   }
 
-  /** An app whose callers use all options. */
+  /** Starts an app whose callers pick their lock options at random. */
   #startMixed(): Participant[] {
     const { random, weather } = this;
     const quantum =
@@ -154,8 +154,8 @@ export class World extends BaseWorld<Weather> {
   }
 
   /**
-   * One process wants a key all the time. Of the two others, one is woken and one always polls. If the others also poll now
-   * and then, chance decides when the last one gets the key, so it has no limit.
+   * Process p1 wants a key all the time. It competes with p2, which gets wake-ups, and p3, which always polls. If
+   * wake-ups are unreliable, p1 and p2 poll too. Then p3 only gets the key by chance, so its wait has no limit.
    */
   #crowd(): Participant[] {
     const permits = drawPermits(this.#sharing, this.random);
@@ -201,12 +201,12 @@ export class World extends BaseWorld<Weather> {
     return [...this.#steadyCallers('p1', [{ callers: 5, pauses: 0, limit: FOREIGN_LIMIT_MS }]), program];
   }
 
-  #steadyCallers(name: string, groups: readonly CallerGroup[], ofItsOwn?: Partial<Weather>): Participant[] {
+  #steadyCallers(name: string, groups: readonly CallerGroup[], overrides?: Partial<Weather>): Participant[] {
     const quantum = { handOvers: QUANTUM_HANDOVERS, ms: QUANTUM_MS };
-    return this.steadyCallers(this.#start(name, quantum, ofItsOwn), groups);
+    return this.steadyCallers(this.#start(name, quantum, overrides), groups);
   }
 
-  #start(name: string, quantum: QuantumOptions, ofItsOwn?: Partial<Weather>): App {
+  #start(name: string, quantum: QuantumOptions, overrides?: Partial<Weather>): App {
     const { random, watcher } = this;
     const process = this.newProcess(name, DRIFT);
     const link = new SimulatedLink({
@@ -214,7 +214,7 @@ export class World extends BaseWorld<Weather> {
       server: this.#server,
       time: this.time,
       random,
-      weather: () => (ofItsOwn === undefined ? this.current : { ...this.current, ...ofItsOwn }),
+      weather: () => (overrides === undefined ? this.current : { ...this.current, ...overrides }),
       channel: `${this.#isOneServer ? 'inbox:' : CLUSTER_INBOX}${name}`,
       isOneServer: this.#isOneServer,
       log: this.log,
