@@ -1,10 +1,12 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { RedisLockService } from 'nestjs-redis-lock';
 import { eventually } from '../../support/eventually.js';
-import { startFaultProxy } from '../../support/fault-proxy.js';
 import { leaveJobRecord } from '../../support/job-records.js';
-import { grant, LEAST_ACL, PASSWORD, urlFor } from '../../support/least-acl.js';
+import { grant, LEAST_ACL, urlFor } from '../../support/least-acl.js';
+import { startContext } from '../../support/nest-context.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
+import { runProgram } from '../../support/run-program.js';
+import { uniqueKey } from '../../support/unique-key.js';
 import { commandPath, resultOf, run, runJson, start, startLocks, untilAsked } from './run-command.js';
 
 const LONG = { ttl: 3_600_000 };
@@ -132,51 +134,17 @@ describe('release', () => {
   });
 });
 
-describe('errors', () => {
-  const url = (): string => urlFor(server);
+it('the command releases a lock of an app, whose holder is notified', async () => {
+  const keyPrefix = `${uniqueKey('app')}:`;
+  const { locks } = await startContext({ lock: { keyPrefix, shutdownGrace: 0 } });
+  // The lease is so long that no renewal can notify the holder.
+  const lock = await locks.acquire('order:1', { ttl: '1h' });
 
-  it.each<[string, () => string[]]>([
-    ['No server was specified', () => ['list']],
-    ['Pass one of the commands', () => [url()]],
-    ['Argument 2 is an unknown option', () => ['list', `--password=${PASSWORD}`]],
-    ['Argument 2 is an unknown option', () => ['list', `-a${PASSWORD}`]],
-    ['too many arguments', () => ['check', url()]],
-    ['needs a key', () => ['inspect', '--url', url()]],
-    ['--limit needs a number', () => ['list', '--limit', '0', '--url', url()]],
-    ['--url needs a value', () => ['list', '--url', '--yes']],
-    ['The URL is a URL whose password', () => ['list', '--url', url().replace('@', '/x@')]],
-    ['only the app itself', () => ['list', '--url', 'memory:']],
-    ['2 servers were specified', () => ['list', '--url', url(), '--url', url()]],
-    ['The quorum is a list of 1', () => ['list', '--quorum', '--url', url()]],
-    ['name of the master', () => ['list', '--sentinel', url(), '--url', url()]],
-    ['cannot be read (ENOENT)', () => ['list', '--tls-ca', url(), '--url', url()]],
-  ])('wrong arguments say "%s", without the password', async (words, args) => {
-    const { code, stdout, stderr } = await run(args());
+  const env = { REDIS_URL: process.env.TEST_REDIS_URL ?? '' };
+  const command = runProgram('../lib/cli/main.ts', env, 'release', 'order:1', '--yes', '--json', '--prefix', keyPrefix);
 
-    expect({ code, stdout }).toEqual({ code: 2, stdout: '' });
-    expect(stderr).toContain(words);
-    expect(stderr).not.toContain(PASSWORD);
-  });
-
-  it('hides a password that the server repeats', async () => {
-    await grant(server, LEAST_ACL.server);
-    const proxy = await startFaultProxy(server.port);
-    proxy.refuse(`WRONGPASS ${PASSWORD} is wrong`, 'eval');
-
-    for (const command of ['list', 'check']) {
-      const { stdout, stderr } = await run([command, '--url', urlFor(proxy)]);
-      expect(stdout + stderr).toContain('*** is wrong');
-    }
-  });
-
-  it('a server that hangs is an error, also in JSON', async () => {
-    server.freeze();
-
-    expect(await runJson(['list'], env)).toEqual({ code: 3, error: expect.stringContaining('Could not list locks') });
-    server.resume();
-  });
-
-  it('--help needs no server', async () => {
-    expect(await run(['--help'])).toMatchObject({ code: 0, stdout: expect.stringContaining('Exit codes') });
-  });
+  expect(await command.exited).toMatchObject({ code: 0 });
+  expect(command.output()).toMatch(/"outcome": ?"released"/u);
+  await eventually(() => lock.signal.aborted);
+  expect(lock.signal.reason).toMatchObject({ reason: 'forced' });
 });

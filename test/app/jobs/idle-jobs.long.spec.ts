@@ -1,5 +1,4 @@
 // What jobs cost between their ticks, and how soon they notice a change. test/package/behaviour counts real commands.
-import { AsyncLocalStorage } from 'node:async_hooks';
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { CronJob } from 'cron';
 import { LockBackendError, type RedisLockService } from 'nestjs-redis-lock';
@@ -7,8 +6,8 @@ import { LockTestControl } from 'nestjs-redis-lock/testing';
 import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 import { eventually } from '../../support/eventually.js';
 import { startRedis } from '../../support/redis-server.js';
+import { MINUTE, pass, SECOND, startFleet } from './support/fake-time.js';
 import { Fleet, modulesOn } from './support/fleet.js';
-import { MINUTE, pass, SECOND, startFleet } from './support/monitored-fleet.js';
 
 const DAILY = '0 0 * * *';
 
@@ -26,9 +25,7 @@ function addJobs(locks: RedisLockService, count: number, cronTime = DAILY): void
 
 const countKnown = async ({ internals }: RedisLockService) => (await internals.jobs.records.list(Infinity)).length;
 
-afterEach(() => {
-  jest.useRealTimers();
-});
+afterEach(() => void jest.useRealTimers());
 
 describe('under fake timers,', () => {
   async function startReplica() {
@@ -162,20 +159,5 @@ describe('on a real Redis,', () => {
     await redis.command('CONFIG', 'SET', 'maxmemory', 0);
 
     expect(await eventually(() => records.describe('healthy'))).toMatchObject({ lastRun: null });
-  });
-
-  it('a tick that is caught up has the async context of its own addJob()', async () => {
-    const { locks } = await new Fleet(modulesOn((await startRedis()).url), { module: { catchUpDelay: 200 } }).add();
-    const context = new AsyncLocalStorage<string>();
-    const seen = new Map<string, string | undefined>();
-
-    for (const tenant of ['ada', 'bob']) {
-      const cronJob = new CronJob(new Date(Date.now() - MINUTE), () => {});
-      context.run(tenant, () =>
-        locks.addJob(tenant, cronJob, { catchUp: '1h' }, () => seen.set(tenant, context.getStore())),
-      );
-    }
-    await eventually(() => seen.size === 2);
-    expect(Object.fromEntries(seen)).toEqual({ ada: 'ada', bob: 'bob' });
   });
 });

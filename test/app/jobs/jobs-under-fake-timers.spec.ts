@@ -1,12 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { Injectable } from '@nestjs/common';
-import { Cron, Interval, ScheduleModule } from '@nestjs/schedule';
+import { Cron, Interval, ScheduleModule, Timeout } from '@nestjs/schedule';
 import { Test, type TestingModule } from '@nestjs/testing';
 import { OnOneReplica, RedisLockModule } from 'nestjs-redis-lock';
-import { LockTestServer, RedisLockTestingModule, useLocksInMemory } from 'nestjs-redis-lock/testing';
+import { LockTestControl, LockTestServer, RedisLockTestingModule, useLocksInMemory } from 'nestjs-redis-lock/testing';
 import { RecordingLogger } from '../../support/recording-logger.js';
-
-const HOUR = 3_600_000;
+import { HOUR, MINUTE, pass, SECOND, START, startFleet, yearly } from './support/fake-time.js';
 
 let runs: string[];
 let apps: TestingModule[];
@@ -113,5 +112,35 @@ describe.each(Object.entries(BUILDERS))('with %s and fake timers', (_, build) =>
 
     expect(runs).toEqual(expected);
     expect(log.at('warn')).toHaveLength(warnings);
+  });
+});
+
+describe("a test's fake timers", () => {
+  it('come to an end if Redis fails for good at the tick of a job for one date', async () => {
+    jest.useFakeTimers({ now: START });
+    const { fleet, first } = await startFleet({ schedule: Cron(new Date(START + MINUTE)) });
+    await pass(MINUTE - SECOND);
+    first.app.get(LockTestControl).fail();
+    await jest.runAllTimersAsync();
+
+    expect(fleet.outcomes).toEqual(['missed: backend']);
+  });
+
+  it('fire only a few times while half a year passes', async () => {
+    const { runTimes } = await startFleet(yearly);
+    await jest.advanceTimersToNextTimerAsync(60);
+
+    expect(runTimes).toHaveLength(1);
+  });
+
+  it.each([
+    ['@Timeout()', () => Timeout(MINUTE)],
+    ['one date', () => Cron(new Date(START + MINUTE))],
+  ])('come to an end for a job with %s', async (_, schedule) => {
+    jest.useFakeTimers({ now: START });
+    const { runTimes } = await startFleet({ schedule: schedule() });
+    await jest.runAllTimersAsync();
+
+    expect(runTimes).toEqual([MINUTE]);
   });
 });

@@ -1,11 +1,13 @@
-// Jobs that share a process. These tests need real timers, because fake ones have no async context and take no time.
+// Jobs that share a process. Most of these tests need real timers: fake ones have no async context and take no time.
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { expect, it } from '@jest/globals';
+import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { CronJob } from 'cron';
 import { deferred } from '../../support/deferred.js';
 import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 import { eventually } from '../../support/eventually.js';
-import { Fleet, testingModules } from './support/fleet.js';
+import { startRedis } from '../../support/redis-server.js';
+import { MINUTE, pass, startAtNight } from './support/fake-time.js';
+import { Fleet, modulesOn, testingModules } from './support/fleet.js';
 
 const TENANTS = ['ada', 'bob', 'eve'];
 const EVERY_SECOND = '* * * * * *';
@@ -24,6 +26,8 @@ function compute(ms: number): void {
 }
 
 const startLocks = async () => (await new Fleet(testingModules()).add()).locks;
+
+afterEach(() => void jest.useRealTimers());
 
 it('addJob() has started each CronJob when it returns, so stop() pauses the job', async () => {
   const locks = await startLocks();
@@ -63,6 +67,21 @@ it.each([false, true])(
   },
 );
 
+it('a tick that is caught up has the async context of its own addJob()', async () => {
+  const { locks } = await new Fleet(modulesOn((await startRedis()).url), { module: { catchUpDelay: 200 } }).add();
+  const context = new AsyncLocalStorage<string>();
+  const seen = new Map<string, string | undefined>();
+
+  for (const tenant of ['ada', 'bob']) {
+    const cronJob = new CronJob(new Date(Date.now() - MINUTE), () => {});
+    context.run(tenant, () =>
+      locks.addJob(tenant, cronJob, { catchUp: '1h' }, () => seen.set(tenant, context.getStore())),
+    );
+  }
+  await eventually(() => seen.size === 2);
+  expect(Object.fromEntries(seen)).toEqual({ ada: 'ada', bob: 'bob' });
+});
+
 it('the event loop turns between jobs that are due together and compute, so that leases are renewed', async () => {
   const locks = await startLocks();
   const due = new Date();
@@ -80,4 +99,32 @@ it('the event loop turns between jobs that are due together and compute, so that
   // Two jobs can fall into one turn, if the first has started while the event loop was polling.
   const turns = new Set(outcomes.map((outcome) => outcome.ran && outcome.result));
   expect(turns.size).toBeGreaterThanOrEqual(10);
+});
+
+describe('a tick whose turn comes too late, because other jobs of its process compute,', () => {
+  it.each([
+    ['by default', {}],
+    ["with 'repeat'", { catchUp: 4_000, onInterrupted: 'repeat' } as const],
+  ])('is missed once %s, and leaves no run', async (_, options) => {
+    const { fleet, first } = await startAtNight(1);
+    const runOnce = (name: string, due: Date, work: () => unknown): Promise<unknown> =>
+      first.locks.runOnce(name, { due, minHold: 4_000, ttl: MINUTE, ...options }, work);
+    await runOnce('late', new Date(), () => {});
+    const earlierRun = await first.locks.lastRun('late');
+    await pass(MINUTE);
+    fleet.events.length = 0;
+
+    const due = new Date();
+    const compute = (): void => jest.setSystemTime(Date.now() + 5_000);
+    const results = Promise.all([runOnce('slow', due, compute), runOnce('late', due, compute)]);
+    await pass(1_000);
+
+    expect((await results)[1]).toEqual({ ran: false, reason: 'late' });
+    expect(fleet.outcomes).toEqual(['missed: late', 'succeeded']);
+    expect(fleet.warnings).toHaveLength(1);
+    expect(await first.locks.internals.jobs.records.describe('late')).toMatchObject({
+      missedTick: due.getTime(),
+      lastRun: earlierRun,
+    });
+  });
 });

@@ -138,6 +138,24 @@ export class Fleet {
   }
 }
 
+export const startReplicas = (count: number, init?: FleetInit): Promise<Fleet> =>
+  new Fleet(testingModules(), init).start(count);
+
+export async function stopAll(fleet: Fleet): Promise<void> {
+  for (const { app } of fleet.replicas.splice(0)) await app.close();
+}
+
+export function jobsWith(...decorators: unknown[]): Type<{ run(): Promise<string> }> {
+  class Jobs {
+    async run(): Promise<string> {
+      return 'done';
+    }
+  }
+  applyDecorators(Jobs.prototype, 'run', decorators as MethodDecorator[]);
+  Injectable()(Jobs);
+  return Jobs;
+}
+
 /** A decorator of an app, which puts its own function around the method and keeps its metadata. */
 export function around(wrap: (call: () => Promise<unknown>) => Promise<unknown>): MethodDecorator {
   return (_target, _key, descriptor: PropertyDescriptor) => {

@@ -4,17 +4,22 @@ import { CronJob } from 'cron';
 import type { AddJobOptions } from 'nestjs-redis-lock';
 import { LockTestControl } from 'nestjs-redis-lock/testing';
 import { deferred } from '../../support/deferred.js';
+import {
+  addReport,
+  CATCH_UP,
+  HOUR,
+  MINUTE,
+  nightlyCronJob,
+  pass,
+  SECOND,
+  startEmpty,
+  startFleet,
+} from './support/fake-time.js';
 import { Fleet, NAME, testingModules, type FleetInit, type Replica } from './support/fleet.js';
 
-const SECOND = 1_000;
-const MINUTE = 60 * SECOND;
-const HOUR = 60 * MINUTE;
 const START = Date.parse('2030-01-01T02:00:00Z');
 const DATE = new Date(START + HOUR);
-const CATCH_UP = { catchUp: 6 * HOUR };
 const JOB = 'reminder';
-
-const pass = (ms: number): Promise<void> => jest.advanceTimersByTimeAsync(ms);
 
 /** Two replicas, an hour before `DATE`. `ticks` has the tick of each run of a job that `add()` has added. */
 async function start(init: FleetInit = {}) {
@@ -32,8 +37,104 @@ async function start(init: FleetInit = {}) {
   return { fleet, first, second, ticks, add, listed };
 }
 
-afterEach(() => {
-  jest.useRealTimers();
+afterEach(() => void jest.useRealTimers());
+
+describe('a job of addJob()', () => {
+  it('leaves no record and no second run if it is removed during its run', async () => {
+    const { fleet, first } = await startEmpty(2);
+    const finish = deferred();
+    const work = jest.fn(() => finish.promise);
+    for (const replica of fleet.replicas) addReport(replica, work);
+    await pass(HOUR);
+
+    for (const { locks } of fleet.replicas) await locks.removeJob('report');
+    finish.resolve();
+    await pass(48 * HOUR);
+
+    expect(work).toHaveBeenCalledTimes(1);
+    expect(await first.locks.lastRun('report')).toBeNull();
+    expect(fleet.log.at('warn', 'error')).toEqual([]);
+    await expect(first.locks.runNow('report')).rejects.toThrow('no such job');
+  });
+
+  it('is not run again by a standby when another replica removes it', async () => {
+    const { fleet } = await startEmpty(2);
+    const finish = deferred();
+    const work = jest.fn(() => finish.promise);
+    for (const replica of fleet.replicas) addReport(replica, work);
+    await pass(HOUR);
+
+    await fleet.replicas[0]!.locks.removeJob('report');
+    await pass(MINUTE);
+    finish.resolve();
+    await pass(HOUR);
+    expect(work).toHaveBeenCalledTimes(1);
+  });
+
+  it('is caught up after it was removed with keepRecord in a shutdown', async () => {
+    const { fleet, first } = await startEmpty(1);
+    const work = jest.fn();
+    addReport(first, work);
+    await pass(MINUTE);
+    await first.locks.removeJob('report', { keepRecord: true });
+    await pass(2 * HOUR);
+    expect(work).not.toHaveBeenCalled();
+
+    addReport(await fleet.add(), work);
+    await pass(MINUTE);
+    expect(work).toHaveBeenCalledTimes(1);
+  });
+
+  it('runs the tick that was waiting when it was removed with keepRecord and added again', async () => {
+    const { first } = await startEmpty(1);
+    const work = jest.fn();
+    addReport(first, work);
+    await first.locks.withLock('report', { minHold: '2h' }, () => {});
+    await pass(HOUR + MINUTE);
+
+    await first.locks.removeJob('report', { keepRecord: true });
+    addReport(first, work);
+    await pass(2 * HOUR);
+    expect(work).toHaveBeenCalledTimes(1);
+  });
+
+  it('leaves no record if a run fails after its job was replaced, and the new one was removed', async () => {
+    const { first } = await startEmpty(1);
+    const run = deferred();
+    addReport(first, () => run.promise);
+    await pass(HOUR);
+
+    await first.locks.removeJob('report', { keepRecord: true });
+    addReport(first, () => undefined);
+    await first.locks.removeJob('report');
+    await pass(0);
+    run.reject(new Error('The tenant is gone.'));
+    await pass(MINUTE);
+
+    expect(await first.locks.lastRun('report')).toBeNull();
+  });
+
+  it('is removed by removeJob() as the callback of map(), which refuses other second arguments', async () => {
+    const { locks } = (await startEmpty(1)).first;
+    locks.addJob('report', nightlyCronJob(), {}, () => 1);
+
+    await expect(locks.removeJob('report', true as never)).rejects.toThrow('pass an object');
+    await expect(locks.removeJob('report', { keep: true } as never)).rejects.toThrow('keepRecord');
+    await Promise.all(['report'].map(locks.removeJob.bind(locks)));
+    await expect(locks.runNow('report')).rejects.toThrow('no such job');
+  });
+});
+
+it('a job that the replicas remove one after the other stays gone', async () => {
+  const { fleet, first } = await startFleet({});
+  const replicas = [first, await fleet.add()];
+  for (const { locks } of replicas) locks.addJob('tenant', new CronJob('0 0 1 7 *', () => {}), {}, () => {});
+
+  for (const { locks } of replicas) {
+    await locks.removeJob('tenant');
+    await pass(10 * MINUTE);
+  }
+  expect(await first.locks.internals.jobs.records.describe('tenant')).toBeUndefined();
 });
 
 describe('a reminder is sent once and stays out of the list', () => {

@@ -1,13 +1,37 @@
+// A healthy job is never in trouble. A tick that has not run shows as trouble, which ends as the manual says.
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
-import { Cron, Interval, SchedulerRegistry, Timeout } from '@nestjs/schedule';
+import { Cron, Interval } from '@nestjs/schedule';
 import { CronJob, CronTime } from 'cron';
 import { LockTestControl } from 'nestjs-redis-lock/testing';
-import { around, type Fleet, type FleetInit, type Replica } from './support/fleet.js';
-import { HOUR, MINUTE, pass, SECOND, START, startFleet } from './support/monitored-fleet.js';
+import {
+  HOUR,
+  HOURLY,
+  MINUTE,
+  pass,
+  SECOND,
+  START,
+  startAtNight,
+  startFleet,
+  THREE,
+  yearly,
+} from './support/fake-time.js';
+import { NAME, type Fleet, type FleetInit, type Replica } from './support/fleet.js';
 
 const everyMinute = { schedule: Cron('* * * * *', { timeZone: 'UTC' }) };
-const yearly = { schedule: Cron('0 0 1 7 *', { timeZone: 'UTC' }) };
 const JULY = '2030-07-01T00:00:00.000Z';
+const ALL_SCHEDULES = [...HOURLY, ['a job for one date', () => Cron(new Date(START + HOUR))]] as const;
+const FIRST_TICK = new Date(START + HOUR).toISOString();
+
+const OUTAGES = [
+  ...ALL_SCHEDULES.map(([job, schedule]) => ({ job, schedule, redis: 'keeps its data', catchUp: 0 })),
+  ...ALL_SCHEDULES.map(([job, schedule]) => ({
+    job,
+    schedule,
+    redis: 'is away for longer than catchUp',
+    catchUp: 10 * SECOND,
+  })),
+  ...HOURLY.map(([job, schedule]) => ({ job, schedule, redis: 'loses its data', catchUp: 0 })),
+];
 
 async function replace(fleet: Fleet, old: Replica): Promise<Replica> {
   const replica = await fleet.add();
@@ -15,9 +39,7 @@ async function replace(fleet: Fleet, old: Replica): Promise<Replica> {
   return replica;
 }
 
-afterEach(() => {
-  jest.useRealTimers();
-});
+afterEach(() => void jest.useRealTimers());
 
 describe('an interval is not in trouble', () => {
   const schedule = Interval(MINUTE);
@@ -89,48 +111,6 @@ describe('an interval is in trouble', () => {
 
     expect([alarms[0], alarms.at(-1)]).toEqual([2 * MINUTE + 3 * SECOND, 3 * MINUTE]);
     expect(fleet.outcomes).toEqual(['missed: down']);
-  });
-});
-
-describe('an interval with catchUp', () => {
-  const init = { schedule: Interval('poll', MINUTE), options: { catchUp: HOUR } };
-  const gapsOf = (times: number[]): number[] => times.slice(1).map((time, index) => time - times[index]!);
-
-  it.each([
-    ['a deploy', 100 * SECOND],
-    ['a scale-down', 40 * SECOND],
-  ])('keeps its rhythm after %s', async (_, addedAt) => {
-    const { fleet, first, runTimes } = await startFleet(init);
-    await pass(addedAt);
-    await fleet.add();
-    await pass(100 * SECOND - addedAt);
-    await first.app.close();
-    await pass(4 * MINUTE);
-
-    expect(gapsOf(runTimes)).toEqual(Array(4).fill(MINUTE + SECOND));
-  });
-
-  it('is only called by its timers while the replica that ran last is up', async () => {
-    let calls = 0;
-    const count = around((call) => {
-      calls += 1;
-      return call();
-    });
-    const { fleet, runTimes } = await startFleet({ ...init, between: [count] });
-    await pass(40 * SECOND);
-    await fleet.add();
-    await pass(3 * MINUTE);
-
-    expect({ calls, runTimes }).toEqual({ calls: 6, runTimes: [MINUTE, 2 * MINUTE, 3 * MINUTE] });
-  });
-
-  it('does not run after clearInterval()', async () => {
-    const { first, runTimes } = await startFleet(init);
-    await pass(90 * SECOND);
-    clearInterval(first.app.get(SchedulerRegistry).getInterval<NodeJS.Timeout>('poll'));
-    await pass(5 * MINUTE);
-
-    expect(runTimes).toEqual([MINUTE]);
   });
 });
 
@@ -236,32 +216,82 @@ describe('after an outage at its tick,', () => {
   });
 });
 
-describe("a test's fake timers", () => {
-  it('come to an end if Redis fails for good at the tick of a job for one date', async () => {
-    jest.useFakeTimers({ now: START });
-    const { fleet, first } = await startFleet({ schedule: Cron(new Date(START + MINUTE)) });
-    await pass(MINUTE - SECOND);
-    first.app.get(LockTestControl).fail();
-    await jest.runAllTimersAsync();
+describe('after a fault of Redis,', () => {
+  it.each(OUTAGES)(
+    '$job shows the tick of an outage as missed until a manual run, if Redis $redis',
+    async ({ schedule, redis, catchUp }) => {
+      const { fleet, first, look } = await startFleet({ schedule: schedule(), options: { catchUp } });
+      const control = first.app.get(LockTestControl);
+      await pass(HOUR - SECOND);
+      if (redis === 'loses its data') await first.locks.internals.jobs.records.remove(NAME);
+      control.fail();
+      await pass(20 * SECOND);
+      control.recover();
 
-    expect(fleet.outcomes).toEqual(['missed: backend']);
+      await pass(3 * SECOND);
+      expect(await look()).toMatchObject({ isInTrouble: true });
+      await pass(MINUTE);
+      expect(await look()).toMatchObject({ status: 'missed', missedTick: FIRST_TICK });
+
+      await first.locks.runNow(NAME);
+      expect(await look()).toMatchObject({ isInTrouble: false });
+      expect(fleet.outcomes).toEqual(['missed: backend', 'succeeded']);
+    },
+  );
+
+  it.each(ALL_SCHEDULES)('%s is known again if its record was lost', async (_, schedule) => {
+    const { first, look } = await startFleet({ schedule: schedule() });
+    await pass(MINUTE);
+    await first.locks.internals.jobs.records.remove(NAME);
+    await pass(MINUTE);
+
+    expect(await look()).toMatchObject({ status: 'new', nextTick: FIRST_TICK });
+  });
+});
+
+it('a job for one date whose record was deleted during an outage stays gone', async () => {
+  const { first } = await startFleet({ schedule: Cron(new Date(START + HOUR)) });
+  const [{ records }, control] = [first.locks.internals.jobs, first.app.get(LockTestControl)];
+  await pass(HOUR - SECOND);
+  await records.remove(NAME);
+  control.fail();
+  await pass(MINUTE);
+  control.recover();
+  await pass(MINUTE);
+
+  expect(await records.describe(NAME)).toBeUndefined();
+});
+
+describe('an operator sees the latest tick as missed until the job runs again,', () => {
+  const missedTickOf = async ({ locks }: Replica) => (await locks.internals.jobs.records.describe(NAME))?.missedTick;
+  const SCHEDULES = [
+    ['@Cron()', () => Cron('0 * * * *', { timeZone: 'UTC' })],
+    ['@Interval()', () => Interval(HOUR)],
+  ] as const;
+
+  it.each(SCHEDULES)('if a run under %s hangs', async (_, schedule) => {
+    const { fleet, first } = await startAtNight(1, { schedule: schedule() });
+    const finish = fleet.blockNextRun();
+    await pass(3 * HOUR + MINUTE);
+    finish();
+    await pass(MINUTE);
+    expect(await missedTickOf(first)).toBe(THREE.getTime() + 2 * HOUR);
+
+    await pass(HOUR);
+    expect(await missedTickOf(first)).toBeUndefined();
   });
 
-  it('fire only a few times while half a year passes', async () => {
-    const { runTimes } = await startFleet(yearly);
-    await jest.advanceTimersToNextTimerAsync(60);
+  it.each(SCHEDULES)('if no replica was up for a job under %s', async (_, schedule) => {
+    const { fleet, first } = await startAtNight(1, { schedule: schedule() });
+    await first.app.close();
+    await pass(HOUR + 10 * MINUTE);
+    const second = await fleet.add();
+    await pass(MINUTE);
+    expect(await missedTickOf(second)).toBe(THREE.getTime());
 
-    expect(runTimes).toHaveLength(1);
-  });
-
-  it.each([
-    ['@Timeout()', () => Timeout(MINUTE)],
-    ['one date', () => Cron(new Date(START + MINUTE))],
-  ])('come to an end for a job with %s', async (_, schedule) => {
-    jest.useFakeTimers({ now: START });
-    const { runTimes } = await startFleet({ schedule: schedule() });
-    await jest.runAllTimersAsync();
-
-    expect(runTimes).toEqual([MINUTE]);
+    await second.locks.runNow(NAME);
+    expect(await missedTickOf(second)).toBeUndefined();
+    await pass(HOUR);
+    expect(fleet.runs).toHaveLength(2);
   });
 });

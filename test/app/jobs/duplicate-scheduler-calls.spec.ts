@@ -16,8 +16,8 @@ import { applyDecorators } from '../../support/apply-decorators.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { RecordingLogger } from '../../support/recording-logger.js';
 import { startModule } from '../../support/start-module.js';
+import { MINUTE, pass, SECOND } from './support/fake-time.js';
 import { around } from './support/fleet.js';
-import { MINUTE, pass, SECOND } from './support/monitored-fleet.js';
 
 type JobClass = Type<{ run(): Promise<unknown> }>;
 type Wiring = (Jobs: JobClass) => ModuleMetadata;

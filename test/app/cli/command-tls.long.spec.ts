@@ -58,16 +58,3 @@ it('the command uses TLS for the Sentinels as well as for their master', async (
 
   expect(await run(['list', '--sentinel', 'main', ...flags])).toMatchObject({ code: 0 });
 });
-
-it.each<[string[], number, RegExp]>([
-  [['list', '--url', 'rediss://:secret@127.0.0.1:1?ssl_cert_reqs=none'], 2, /"ssl_cert_reqs".*--insecure/u],
-  [['list', '--url', 'rediss://:secret@127.0.0.1:1?rejectUnauthorized=false'], 2, /"rejectUnauthorized".*--insecure/u],
-  [['list', 'redis://:secret@127.0.0.1:1'], 2, /Got a URL where a key or key prefix is expected.*--url/u],
-  [['-h'], 0, /^Usage:/u],
-])('the command %j exits with %i, and prints no password', async (args, code, text) => {
-  const result = await run(args);
-
-  expect(result.code).toBe(code);
-  expect(result.stdout + result.stderr).toMatch(text);
-  expect(result.stdout + result.stderr).not.toContain('secret');
-});

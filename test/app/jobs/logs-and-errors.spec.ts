@@ -1,11 +1,16 @@
-// A line or an error about a job only advises what that job can follow.
+// A log line or an error about a job names what failed, and only gives advice that this job can follow.
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
-import { Cron } from '@nestjs/schedule';
+import type { Type } from '@nestjs/common';
+import { Cron, ScheduleModule } from '@nestjs/schedule';
 import { CronJob } from 'cron';
-import { OnOneReplica } from 'nestjs-redis-lock';
+import { OnOneReplica, RedisLockService, WithLock } from 'nestjs-redis-lock';
 import { applyDecorators } from '../../support/apply-decorators.js';
+import { DISTANT_PATTERN } from '../../support/distant-tick.js';
+import { startContext } from '../../support/nest-context.js';
+import { startModule } from '../../support/start-module.js';
+import { rejection } from '../../support/watch.js';
+import { HOUR, MINUTE, pass, SECOND, START, startAtNight, THREE } from './support/fake-time.js';
 import { Fleet, NAME, testingModules, type DecoratorOptions, type FleetInit } from './support/fleet.js';
-import { HOUR, MINUTE, pass, SECOND, START } from './support/monitored-fleet.js';
 
 const WEEK = 7 * 24 * HOUR;
 
@@ -20,9 +25,7 @@ type Started = Awaited<ReturnType<typeof startFleet>>;
 /** The first tick is an hour after the start. */
 const hourly = () => Cron('30 0 * * * *', { timeZone: 'UTC' });
 
-afterEach(() => {
-  jest.useRealTimers();
-});
+afterEach(() => void jest.useRealTimers());
 
 const TROUBLES: Record<string, (started: Started) => Promise<unknown>> = {
   'no replica is up': async ({ fleet, first }) => {
@@ -140,5 +143,51 @@ describe('an error does not advise', () => {
 
     expect(addFor(START - HOUR)).toThrow(/catchUp/u);
     expect(addFor(START - 2 * WEEK)).toThrow(/^(?!.*catchUp)/u);
+  });
+});
+
+it('the log names the job and the tick of a failed run', async () => {
+  const { fleet } = await startAtNight(2);
+  fleet.work = () => Promise.reject(new TypeError('The disk is full.'));
+  await pass(HOUR);
+
+  expect(fleet.warnings).toEqual([expect.stringMatching(`"${NAME}".*${THREE.toISOString()}.*TypeError`)]);
+});
+
+describe.each<[name: string, decorator: (key: string, options: object) => unknown]>([
+  ['@OnOneReplica()', OnOneReplica],
+  ['@WithLock()', WithLock],
+])('an error of a scheduled method names %s', (name, decorator) => {
+  /** @param result - what the method returns. The method is not async. */
+  function jobsWith(result: unknown, options: object = {}): Type<{ run(): unknown }> {
+    class Jobs {
+      run(): unknown {
+        return result;
+      }
+    }
+    applyDecorators(Jobs.prototype, 'run', [Cron(DISTANT_PATTERN), decorator('job', options) as MethodDecorator]);
+    return Jobs;
+  }
+
+  async function decoratorsInError(jobs: { run(): unknown }): Promise<unknown> {
+    const error = await rejection(Promise.resolve(jobs.run()));
+    return error.message.match(/@\w+\(\)/gu);
+  }
+
+  it.each([
+    ['the method returns no promise', 'done', {}],
+    ['the function for its metadata returns no string', Promise.resolve(), { metadata: () => 1 }],
+  ])('if %s', async (_, result, options) => {
+    const Jobs = jobsWith(result, options);
+    const { app } = await startContext({ imports: [ScheduleModule.forRoot()], providers: [Jobs] });
+
+    expect(await decoratorsInError(app.get(Jobs))).toEqual([name]);
+  });
+
+  it('if the lock service is a mock', async () => {
+    const Jobs = jobsWith(Promise.resolve());
+    const module = await startModule({ providers: [Jobs, { provide: RedisLockService, useValue: {} }] });
+
+    expect(await decoratorsInError(module.get(Jobs))).toEqual([name]);
   });
 });
