@@ -55,7 +55,7 @@ it('check blames no quarantine if most servers of a new quorum are down', async 
   );
 });
 
-it('the command advises its flag if a quorum has nodes of a Cluster', async () => {
+it('the CLI advises its flag if a quorum has nodes of a Cluster', async () => {
   const nodes = await Promise.all([startBareCluster(), startBareCluster(), startBareCluster()]);
   const flags = ['--quorum', ...nodes.flatMap(({ url }) => ['--url', url])];
 

@@ -13,7 +13,7 @@ import { run, runJson, startLocks } from './run-command.js';
 /** The lease is so long that no renewal can notify the holder. */
 const LONG = { ttl: 3_600_000 };
 
-/** On three masters, each has some of these. */
+/** These keys are spread over all three masters. */
 const KEYS = ['a', 'b', 'c', 'd', 'e', 'f', 'g', 'h'];
 const ALL_LOCKS = { code: 0, locks: KEYS.map((key) => ({ key })) };
 
@@ -26,7 +26,7 @@ async function checkRoles(...args: string[]): Promise<object> {
   return { code, warnings: roles.filter(({ level }) => level === 'warning').length };
 }
 
-describe('the command with one node of a Cluster, and without --cluster', () => {
+describe('the CLI with one node of a Cluster, and without --cluster', () => {
   let cluster: TestCluster;
   let locks: RedisLockService;
 
@@ -117,7 +117,7 @@ describe('the command with one node of a Cluster, and without --cluster', () => 
   });
 });
 
-it('the command fails for a dead master, and for slots without one, with and without --cluster', async () => {
+it('the CLI fails for a dead master, and for slots without one, with and without --cluster', async () => {
   const cluster = await startCluster({ replicas: 0 });
   const { nodes } = cluster;
   const [first, second, dead] = nodes as [RedisServer, RedisServer, RedisServer];
@@ -137,7 +137,7 @@ it('the command fails for a dead master, and for slots without one, with and wit
   expect(await runJson(['check', '--cluster'], env)).toMatchObject({ code: 1, ok: false });
 });
 
-describe('the command through a tunnel to one node of a Cluster', () => {
+describe('the CLI through a tunnel to one node of a Cluster', () => {
   let url: string;
   let address: string;
 
@@ -165,7 +165,7 @@ describe('the command through a tunnel to one node of a Cluster', () => {
   );
 });
 
-describe('the command on a Cluster of one shard that announces an address where nothing listens', () => {
+describe('the CLI on a Cluster of one shard that announces an address where nothing listens', () => {
   let server: RedisServer;
   let locks: RedisLockService;
 
@@ -194,7 +194,7 @@ describe('the command on a Cluster of one shard that announces an address where 
   });
 });
 
-it('the command lists the locks behind a proxy that refuses keys of two slots in one script', async () => {
+it('the CLI lists the locks behind a proxy that refuses keys of two slots in one script', async () => {
   const server = await startRedis();
   await holdAll(await startLocks({ connection: server.url }));
   const proxy = await startFaultProxy(server.port);

@@ -58,7 +58,7 @@ describe('the file .env', () => {
     ['UTF-16', () => Buffer.from(`\ufeffREDIS_URL="${own.url}" # the locks\r\nPORT=3000\r\n`, 'utf16le')],
     ['a host and a port', () => hostAndPort(own)],
     ['an empty URL and password', () => `REDIS_URL=\n${hostAndPort(own)}REDIS_PASSWORD=\n`],
-  ])('leads to the server of the app if it has %s, and the command names that server', async (_, content) => {
+  ])('leads to the server of the app if it has %s, and the CLI names that server', async (_, content) => {
     const result = await listBeside(content());
 
     expect(result).toMatchObject(FOUND);

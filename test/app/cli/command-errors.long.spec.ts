@@ -65,7 +65,7 @@ it.each<[string[], number, RegExp]>([
   [['list', '--url', 'rediss://:secret@127.0.0.1:1?rejectUnauthorized=false'], 2, /"rejectUnauthorized".*--insecure/u],
   [['list', 'redis://:secret@127.0.0.1:1'], 2, /Got a URL where a key or key prefix is expected.*--url/u],
   [['-h'], 0, /^Usage:/u],
-])('the command %j exits with %i, and prints no password', async (args, code, text) => {
+])('the CLI %j exits with %i, and prints no password', async (args, code, text) => {
   const result = await run(args);
 
   expect(result.code).toBe(code);

@@ -18,7 +18,7 @@ beforeEach(async () => {
   locks = await startLocks({ connection: server.url });
 });
 
-it('jobs shows those in trouble first, with their errors, and tells a script if it is asked to', async () => {
+it('jobs shows those in trouble first, with their errors, and exits with 1 only with --exit-code', async () => {
   await leaveJobRecord(locks, 'a-fine', { next: Date.now() + HOUR });
   expect(await run(['jobs', '--exit-code'], env)).toMatchObject({ code: 0 });
 
@@ -35,7 +35,7 @@ it('jobs shows those in trouble first, with their errors, and tells a script if 
   expect((await Promise.all(codes)).map((result) => result.code)).toEqual([1, 1, 0, 1]);
 });
 
-it('jobs names a missed tick, and tells a script until the job has run again', async () => {
+it('jobs names a missed tick, and --exit-code fails until the job has run again', async () => {
   const missedTick = new Date(Math.floor(Date.now() / HOUR) * HOUR - HOUR);
   await locks.runOnce('export', { due: missedTick }, () => undefined);
 
@@ -112,7 +112,7 @@ it.each(['+del', '+del +get +set +time', '+del +@read', '+del +@read +time'])(
   },
 );
 
-it('list hides the keys of ticks unless they are asked for, and its JSON has them all', async () => {
+it('list hides tick keys unless they are asked for, and its JSON has them all', async () => {
   for (const name of ['a', 'b', 'c']) await locks.runOnce(name, { due: new Date(), minHold: HOUR }, () => 1);
   await locks.acquire('seat@2030-01-01T00:00:00.000Z');
 
@@ -123,7 +123,7 @@ it('list hides the keys of ticks unless they are asked for, and its JSON has the
   expect((await runJson(['list'], env)).locks).toHaveLength(4);
 });
 
-it('list marks the lock of a job, and release says what becomes of that job, and keeps it from being repeated', async () => {
+it('list marks the lock of a job, and release explains the effect on that job, whose run is not repeated', async () => {
   const started = deferred();
   let runs = 0;
   const running = locks.runOnce('mail', { due: new Date(), catchUp: HOUR, onInterrupted: 'repeat' }, (lock) => {

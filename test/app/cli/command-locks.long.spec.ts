@@ -134,7 +134,7 @@ describe('release', () => {
   });
 });
 
-it('the command releases a lock of an app, whose holder is notified', async () => {
+it('the CLI releases a lock of an app, whose holder is notified', async () => {
   const keyPrefix = `${uniqueKey('app')}:`;
   const { locks } = await startContext({ lock: { keyPrefix, shutdownGrace: 0 } });
   // The lease is so long that no renewal can notify the holder.

@@ -29,7 +29,7 @@ async function startGateway(
   return { port: (gateway.address() as AddressInfo).port, ca: certificates.ca.cert };
 }
 
-it('the command sends the host as the server name, and accepts an unknown certificate only with --insecure', async () => {
+it('the CLI sends the host as the server name, and accepts an unknown certificate only with --insecure', async () => {
   const { port, ca } = await startGateway('localhost', await startRedis());
   const list = async (...flags: string[]) =>
     (await run(['list', '--url', `rediss://localhost:${port}`, ...flags])).code;
@@ -43,14 +43,14 @@ it('the options for TLS also apply to the server in REDIS_HOST', async () => {
   expect(await run(['list', '--tls-ca', ca], { REDIS_HOST: 'localhost', REDIS_PORT: port })).toMatchObject({ code: 0 });
 });
 
-it('the command sends the server name of --sni', async () => {
+it('the CLI sends the server name of --sni', async () => {
   const { port, ca } = await startGateway('redis.example', await startRedis());
   const flags = ['--url', `rediss://127.0.0.1:${port}`, '--tls-ca', ca, '--sni', 'redis.example'];
 
   expect(await run(['list', ...flags])).toMatchObject({ code: 0 });
 });
 
-it('the command uses TLS for the Sentinels as well as for their master', async () => {
+it('the CLI uses TLS for the Sentinels as well as for their master', async () => {
   const certificates = makeCertificates();
   const master = await startGateway('redis.example', await startRedis(), certificates);
   const { port, ca } = await startGateway('redis.example', await startFakeSentinel(master.port), certificates);

@@ -13,7 +13,7 @@ const LONG = { ttl: 3_600_000 };
 
 const urlOf = ({ port }: { readonly port?: number }): string => `redis://locks:${PASSWORD}@127.0.0.1:${port ?? 0}`;
 
-describe.each(TOPOLOGIES)('the command on the topology %s, with the least ACL and +scan', (name) => {
+describe.each(TOPOLOGIES)('the CLI on the topology %s, with the least ACL and +scan', (name) => {
   let topology: Topology;
   let locks: RedisLockService;
   let flags: string[];
@@ -82,7 +82,7 @@ describe.each(TOPOLOGIES)('the command on the topology %s, with the least ACL an
   });
 });
 
-it('the command lists and releases on a quorum of which one server hangs', async () => {
+it('the CLI lists and releases on a quorum of which one server hangs', async () => {
   const { connection, nodes } = await STARTS.quorum();
   const lock = await (await startLocks({ connection })).acquire('a', LONG);
   const env = { REDIS_URL: connection.join(' ') };
@@ -95,7 +95,7 @@ it('the command lists and releases on a quorum of which one server hangs', async
   nodes[0]?.resume();
 });
 
-it('the command does not call a lock free whose majority includes a server that is down', async () => {
+it('the CLI does not call a lock free whose majority includes a server that is down', async () => {
   const { connection, nodes } = await STARTS.quorum();
   await (await startLocks({ connection })).acquire('a', LONG);
   const env = { REDIS_URL: connection.join(' ') };
@@ -108,7 +108,7 @@ it('the command does not call a lock free whose majority includes a server that 
   expect(await runJson(['inspect', 'b', '--quorum'], env)).toMatchObject({ code: 1 });
 });
 
-it('the command writes nothing to the servers of a quorum that no app has used with its prefix', async () => {
+it('the CLI writes nothing to the servers of a quorum that no app has used with its prefix', async () => {
   const { connection, nodes } = await STARTS.quorum();
   const env = { REDIS_URL: connection.join(' ') };
 

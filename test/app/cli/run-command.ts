@@ -18,7 +18,7 @@ export async function commandPath(): Promise<string> {
   return process.env.LOCK_COMMAND_BIN ?? compileOnce('../lib/cli/main.ts');
 }
 
-/** Starts a program that knows no server except those in `env`. */
+/** Starts a program with only `PATH` and `env` as its environment, so it finds no other Redis server. */
 export function start(program: string, args: readonly string[], env: object = {}): ChildProcessWithoutNullStreams {
   const child = spawn(program, args, { env: { PATH: process.env.PATH, ...env } });
   cleanUp(() => child.kill('SIGKILL'));
@@ -33,7 +33,7 @@ export async function resultOf(child: ChildProcessWithoutNullStreams): Promise<R
   return { code, ...output };
 }
 
-/** Runs the command without a terminal. */
+/** Runs the CLI without a terminal. */
 export async function run(args: readonly string[], env: object = {}): Promise<Result> {
   return resultOf(start(process.execPath, [await commandPath(), ...args], env));
 }
@@ -43,7 +43,7 @@ export async function runJson(args: readonly string[], env: object = {}): Promis
   return { code, ...(JSON.parse(stdout) as object) };
 }
 
-/** Runs the command in a terminal, which `script` provides. Resolves at its question, with a function that answers. */
+/** Runs the CLI in a terminal that `script` provides. Resolves at its prompt, with a function to answer it. */
 export async function untilAsked(
   args: readonly string[],
   env: object = {},

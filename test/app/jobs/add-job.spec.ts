@@ -89,7 +89,7 @@ describe('a job of addJob()', () => {
     expect(fleet.outcomes).toEqual([]);
   });
 
-  it('is refused twice, without a CronJob, and with wrong options', async () => {
+  it('is refused if its name exists, without a CronJob, and with wrong options', async () => {
     const { first } = await startEmpty(1);
     const { locks } = first;
     addReport(first, () => 1);

@@ -28,7 +28,7 @@ describe('after a tick for which all replicas were down,', () => {
   it.each([
     ['catches up on it', CATCH_UP, 'succeeded'],
     ['reports it', {}, 'missed: down'],
-  ])('a script leaves it to the server, which %s after catchUpDelay', async (_, options, outcome) => {
+  ])('a short-lived script leaves it to the next replica, which %s after catchUpDelay', async (_, options, outcome) => {
     const fleet = await missTick({ options, module: { catchUpDelay: 5_000 } });
 
     await fleet.add();
@@ -116,7 +116,7 @@ it('the log says that a late run catches up on its tick', async () => {
   );
 });
 
-describe('with waitForCompletion, a tick that cron withholds', () => {
+describe('with waitForCompletion, a tick that cron skips during a run', () => {
   it.each([
     ['is reported', {}, ['missed: overlap', 'succeeded']],
     ['runs with catchUp', { catchUp: HOUR }, ['succeeded', 'succeeded']],

@@ -5,7 +5,7 @@ import { EVERY_SECOND, expectNoTickTwice, ProcessFleet, type Replica } from './r
 
 const JOB = 'second';
 
-/** More than the period, so a replica that joins with such a clock supersedes the others' ticks. */
+/** Longer than the job's period, so a replica that joins with such a clock supersedes the others' ticks. */
 const SKEW_MS = 3_000;
 
 afterEach(expectNoTickTwice);

@@ -11,8 +11,8 @@ import { NAME } from './support/fleet.js';
 
 afterEach(() => void jest.useRealTimers());
 
-describe('a run knows', () => {
-  it('its tick, and that it is on time, late or a repetition', async () => {
+describe('a run can read', () => {
+  it('its tick, its attempt, and whether it is on schedule or catches up', async () => {
     const { fleet, seen, first } = await startAtNight(1, { options: REPEAT });
     await pass(HOUR);
     await first.app.close();
@@ -34,7 +34,7 @@ describe('a run knows', () => {
     ]);
   });
 
-  it('itself while Redis is down and after maxHold, but not after it has returned', async () => {
+  it('currentRun() while Redis is down and after maxHold, but not after it has returned', async () => {
     const { fleet, first } = await startAtNight(1, { options: { maxHold: MINUTE } });
     const looks: (RunningJob | undefined)[] = [];
     const afterRun = deferred();
@@ -74,7 +74,7 @@ describe('a run knows', () => {
     expect(seen).toEqual([{ due: THREE, attempt: 1, trigger: 'schedule' }]);
   });
 
-  it('itself as the second argument in runOnce(), and as a parameter with @CurrentRun(), also in a route', async () => {
+  it('its details from the second argument in runOnce(), and from @CurrentRun(), also in a route', async () => {
     @Controller()
     class Poll {
       @Get('poll')
@@ -103,7 +103,7 @@ describe('a value for the parameter of @CurrentRun()', () => {
     }
   }
 
-  it('is replaced, with one warning, unless it is the present run', async () => {
+  it('is replaced, with one warning, unless it is the current run', async () => {
     const { app, log } = await startHttpApp({ imports: [ScheduleModule.forRoot()], providers: [Export] });
     const job = app.get(Export);
     const warnings = (): string[] => log.at('warn').filter((line) => line.includes('runNow('));

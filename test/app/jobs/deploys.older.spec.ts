@@ -22,10 +22,10 @@ const VERSIONS = [
   { version: '0.7.0', commit: 'dd476aeb', hasNoRecords: false },
   { version: '0.6.0', commit: 'a28a094d', hasNoRecords: false },
   { version: '0.5.0', commit: '3328d1e4', hasNoRecords: false },
-  // It has format 4.
+  // The records of this commit have format 4.
   { version: '9d14f57b', commit: '9d14f57b', hasNoRecords: false },
   { version: '0.3.0', commit: '770c85ab', hasNoRecords: false },
-  // It has neither `catchUp` nor intervals.
+  // This version has neither `catchUp` nor intervals.
   { version: '0.2.0', commit: '3e7680b3', hasNoRecords: true },
 ];
 
@@ -39,7 +39,7 @@ const SHORT: readonly JobPlan[] = [
   { name: 'busy', schedule: EVERY_SECOND, work: 600 },
   { name: 'busy-repeated', schedule: EVERY_SECOND, work: 600, options: REPEAT },
 ];
-/** These drop ticks, because a run takes longer than the period. */
+/** These jobs miss ticks, because a run takes longer than the period. */
 const OVERLONG: readonly JobPlan[] = [
   { name: 'overlong', schedule: EVERY_SECOND, work: 1_800 },
   { name: 'overlong-made-up', schedule: EVERY_SECOND, work: 1_800, options: CATCH_UP },
@@ -140,7 +140,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
     expectNoTickLost(fleet);
   });
 
-  // With a tick in each second, the next tick makes the record right again. A daily job has no such help.
+  // For a job of every second, the next tick corrects a wrong record. A daily job shows the mistake.
   it.each([
     ['has seen the tick', false],
     ['was down at the tick', true],
@@ -177,7 +177,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
       const fleet = await ProcessFleet.of([{ name: 'export', schedule: EVERY_SECOND }]);
       const old = await addOld(fleet);
       await fleet.add({ jobs: [{ name: 'export', schedule: DISTANT_PATTERN }] });
-      // By then, the new replica has finished its start.
+      // After four more runs, the new replica has finished its startup.
       await untilMoreRuns(old, 4, fleet.jobs);
       await old.stop();
 
@@ -255,7 +255,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
   });
 
   it.each(['lock:', ''])('its list() shows no record as a lock, with the keyPrefix %j', async (prefix) => {
-    // They have a record, but no tick and so no lock.
+    // This job has a record, but no tick during the test, and so no lock.
     const jobs = [{ name: 'yearly', schedule: DISTANT_PATTERN }];
     const fleet = await ProcessFleet.of(jobs, { keyPrefix: prefix });
     await fleet.server.command('ACL', 'SETUSER', 'locks', '+scan', ...(prefix === '' ? ['~*', '&*'] : []));

@@ -76,7 +76,7 @@ describe('under fake timers,', () => {
     expect([reads.length, new Set(reads).size]).toEqual([600, 600]);
   });
 
-  it('an outage adds one retry in 2 s to those reads, and all jobs go on when it succeeds', async () => {
+  it('an outage adds one retry in 2 s to those reads, and all jobs resume when a retry succeeds', async () => {
     const { locks, control, readsIn } = await startReplica();
     control.fail();
     addJobs(locks, 300);
@@ -105,7 +105,7 @@ describe('under fake timers,', () => {
     expect(await records.describe('healthy')).toBeDefined();
   });
 
-  it('records that vanish again and again, as on a server that evicts, do not lift the limit', async () => {
+  it('records that vanish again and again, as on a server that evicts, do not lift the limit on reads', async () => {
     const { locks, control, readsIn } = await startReplica();
     addJobs(locks, 300);
 
@@ -114,7 +114,7 @@ describe('under fake timers,', () => {
       for (let job = 0; job < 300; job += 1) await control.store.records.remove(`tenant:${job}`, 0);
       readsPerRound.push((await readsIn(5 * SECOND)).length);
     }
-    // A poll that writes reads twice.
+    // A poll that restores a record reads it twice, so the ten polls in 5 s make 20 reads.
     expect(Math.max(...readsPerRound.slice(5))).toBe(20);
   });
 

@@ -8,7 +8,7 @@ import { Fleet, jobsWith, lastTick, NAME, startReplicas, type FleetInit } from '
 
 afterEach(() => void jest.useRealTimers());
 
-describe('the lease of a job', () => {
+describe('the ttl of a job', () => {
   it.each<[string, FleetInit, number]>([
     ['5 s by default', {}, 5_000],
     ["30 s with 'repeat'", { options: { catchUp: HOUR, onInterrupted: 'repeat' } }, 30_000],
@@ -80,7 +80,7 @@ describe('the options of @WithLock() apply to a job', () => {
     await expect(fleet.replicas[0]!.call()).rejects.toThrow(LockLostError);
   });
 
-  it('maxHold, also under the lock of a caller, and a hung run releases its tick key', async () => {
+  it("maxHold, also under a caller's lock, and a hung run releases its tick key", async () => {
     jest.useFakeTimers();
     const fleet = await startReplicas(1, { options: { maxHold: 100, ttl: 500 } });
     const replica = fleet.replicas[0]!;
@@ -167,7 +167,7 @@ it('with passThrough, a job runs although its lock is taken', async () => {
   expect(await fleet.replicas[0]!.call()).toBe('done');
 });
 
-it('withLock() and lead() take their options after the function too', async () => {
+it('withLock() and lead() also accept their options after the function', async () => {
   const { locks } = (await startReplicas(1)).replicas[0]!;
   const abort = new AbortController();
   const seen: unknown[] = [];

@@ -65,7 +65,7 @@ it.each([
   ['this version is repeated', true, { endsInTrace: true }, true],
   ['version 0.7.0 is not repeated, because it may have finished', true, {}, false],
   ['version 0.6.0 is not repeated either', false, {}, false],
-])('after a removal, a run without an end of %s', async (_, hasKeepUntil, fields, ran) => {
+])('after a removal, an unfinished run of %s', async (_, hasKeepUntil, fields, ran) => {
   const { server, fleet } = await start(1);
   const due = lastTick() - HOUR;
   const run = { due, startedAt: due, state: 'running', attempt: 1, owner: 'host:1:a#1' };
@@ -137,7 +137,7 @@ it('a job is removed from a server whose memory is full, and leaves its tombston
   expect(await server.command('EXISTS', TOMBSTONE)).toBe(1);
 });
 
-it('a first deploy runs nothing, and a changed pattern leaves no tick unmet', async () => {
+it('a first deploy runs nothing, and a changed pattern neither catches up on a tick nor reports one', async () => {
   const hourAt = (offset: number): string => `0 ${new Date(Date.now() + offset * HOUR).getUTCHours()} * * *`;
   const options = { catchUp: 24 * HOUR };
   const { server, fleet } = await start(1, { schedule: Cron(hourAt(-2), { timeZone: 'UTC' }), options });
@@ -229,7 +229,7 @@ it('a job with catchUp runs once if the replies to the first write of its record
   const { locks } = fleet.replicas[0]!;
   await locks.runOnce('loads the scripts', { due: new Date() }, () => 1);
 
-  // The connection sends a command once more by itself.
+  // The connection resends a command once by itself, so two replies have to be lost.
   proxy.loseReplies(2, '"state":"running"');
   const result = await locks.runOnce(NAME, { due: new Date(), catchUp: HOUR }, () => 1);
   expect(result).toEqual({ ran: true, result: 1 });
@@ -291,6 +291,6 @@ it('a thousand jobs need about as many commands for each tick as one', async () 
   await commandsPerJob(2);
 
   const one = await commandsPerJob(1);
-  // A process renews its leases when it first holds a lock for long, which adds a command for each of the two locks.
+  // When a process first holds a lock for long, it renews its leases: one more command for each of a job's two locks.
   expect(await commandsPerJob(1_000)).toBeLessThan(one + 3);
 });

@@ -130,7 +130,7 @@ describe('a job whose schedule has become less frequent is not in trouble', () =
     expect({ alarms, warnings: fleet.warnings }).toEqual({ alarms: [], warnings: [] });
   });
 
-  it('after a canary with the frequent one is rolled back', async () => {
+  it('after a canary with the frequent schedule is rolled back', async () => {
     const { fleet, look, monitor, alarms } = await startFleet(yearly);
     await pass(2 * MINUTE);
     const canary = await fleet.add(everyMinute);
@@ -177,7 +177,7 @@ describe('a job whose schedule has become less frequent is not in trouble', () =
     expect(alarms).toEqual([]);
   });
 
-  it('if all replicas were down at a tick of the old one, which the log names', async () => {
+  it('if all replicas were down at a tick of the old schedule, and the log names that tick', async () => {
     const { fleet, first, look } = await startFleet(everyMinute);
     await pass(0);
     await first.app.close();
@@ -190,7 +190,7 @@ describe('a job whose schedule has become less frequent is not in trouble', () =
   });
 });
 
-describe('after an outage at its tick,', () => {
+describe('after a Redis outage at its tick,', () => {
   const SCHEDULES = [
     ['a cron job', Cron('30 0 * * * *', { timeZone: 'UTC' })],
     ['an interval', Interval(HOUR)],
@@ -211,7 +211,7 @@ describe('after an outage at its tick,', () => {
     expect(await alarmsAfterOutage({ schedule })).toHaveLength(10);
   });
 
-  it.each(SCHEDULES)("%s with onBackendError: 'run' is not", async (_, schedule) => {
+  it.each(SCHEDULES)("%s with onBackendError: 'run' is not in trouble", async (_, schedule) => {
     expect(await alarmsAfterOutage({ schedule, options: { onBackendError: 'run' } })).toEqual([]);
   });
 });
@@ -239,7 +239,7 @@ describe('after a fault of Redis,', () => {
     },
   );
 
-  it.each(ALL_SCHEDULES)('%s is known again if its record was lost', async (_, schedule) => {
+  it.each(ALL_SCHEDULES)('%s gets a new record if its record was lost', async (_, schedule) => {
     const { first, look } = await startFleet({ schedule: schedule() });
     await pass(MINUTE);
     await first.locks.internals.jobs.records.remove(NAME);

@@ -73,7 +73,7 @@ describe.each(Object.entries(BUILDERS))('with %s and fake timers', (_, build) =>
     expect(log.at('warn', 'error')).toEqual([]);
   });
 
-  it('they also do if the clock moves by three days in one step', async () => {
+  it('three replicas run it once a night even if the clock jumps by three days', async () => {
     await start(3, Nightly, new LockTestServer());
     jest.advanceTimersByTime(72 * HOUR);
     await jest.advanceTimersByTimeAsync(0);
@@ -116,7 +116,7 @@ describe.each(Object.entries(BUILDERS))('with %s and fake timers', (_, build) =>
 });
 
 describe("a test's fake timers", () => {
-  it('come to an end if Redis fails for good at the tick of a job for one date', async () => {
+  it('run out if Redis stays down at the tick of a job for one date', async () => {
     jest.useFakeTimers({ now: START });
     const { fleet, first } = await startFleet({ schedule: Cron(new Date(START + MINUTE)) });
     await pass(MINUTE - SECOND);
@@ -136,7 +136,7 @@ describe("a test's fake timers", () => {
   it.each([
     ['@Timeout()', () => Timeout(MINUTE)],
     ['one date', () => Cron(new Date(START + MINUTE))],
-  ])('come to an end for a job with %s', async (_, schedule) => {
+  ])('run out for a job with %s', async (_, schedule) => {
     jest.useFakeTimers({ now: START });
     const { runTimes } = await startFleet({ schedule: schedule() });
     await jest.runAllTimersAsync();

@@ -68,11 +68,11 @@ describe.each(Object.keys(TROUBLES))('if %s,', (trouble) => {
     expect(await warningsOf(trouble, {})).toMatch(/Set catchUp/u);
   });
 
-  it("the log does not for a job with onBackendError: 'run', which refuses it", async () => {
+  it("the log does not advise catchUp with onBackendError: 'run', which rules it out", async () => {
     expect(await warningsOf(trouble, { onBackendError: 'run' })).not.toMatch(/catchUp|onInterrupted/u);
   });
 
-  it('the log does not advise to set a catchUp that the job has', async () => {
+  it('the log does not advise setting catchUp if the job has it', async () => {
     expect(await warningsOf(trouble, { catchUp: SECOND })).not.toMatch(/(?:Set|With) catchUp/u);
   });
 });
@@ -136,7 +136,7 @@ describe('an error does not advise', () => {
     expect(add).toThrow(/^(?!.*removeJob).*@OnOneReplica/u);
   });
 
-  it('catchUp for a date that it cannot reach', async () => {
+  it('catchUp for a date that is older than the longest catchUp', async () => {
     const { first } = await startFleet({ schedule: hourly() });
     const addFor = (date: number) => () =>
       first.locks.addJob('reminder', new CronJob(new Date(date), () => {}), {}, () => undefined);
@@ -158,7 +158,7 @@ describe.each<[name: string, decorator: (key: string, options: object) => unknow
   ['@OnOneReplica()', OnOneReplica],
   ['@WithLock()', WithLock],
 ])('an error of a scheduled method names %s', (name, decorator) => {
-  /** @param result - what the method returns. The method is not async. */
+  /** The method is not async, and returns `result` unchanged. */
   function jobsWith(result: unknown, options: object = {}): Type<{ run(): unknown }> {
     class Jobs {
       run(): unknown {

@@ -42,7 +42,7 @@ describe('runNow()', () => {
     expect(lastRun).not.toHaveProperty('error');
   });
 
-  it('resolves with the reason, whatever onBusy says, and waits as long as it is asked to', async () => {
+  it('resolves with the reason for not running, whatever onBusy says, and waits up to its wait option', async () => {
     const { fleet, first } = await startAtNight(1, { options: { onBusy: 'throw' } });
     const finish = fleet.blockNextRun();
     await pass(HOUR);
@@ -120,7 +120,7 @@ it('a route that holds the lock of a job runs it, and answers 409 while it runs'
   expect(await (await first).text()).toBe('exported');
 });
 
-it('a job that is a route too runs for each request, with its lock', async () => {
+it('a job that is also a route runs for each request, with its lock', async () => {
   @Controller()
   class Poll {
     @Get('poll')

@@ -13,7 +13,7 @@ const TENANTS = ['ada', 'bob', 'eve'];
 const EVERY_SECOND = '* * * * * *';
 const LONG_LEASE = { ttl: '1h' } as const;
 
-/** Starting it takes as long as starting dozens of jobs does. */
+/** A CronJob that takes as long to start as dozens of ordinary ones. */
 class SlowCronJob extends CronJob {
   override start(): void {
     compute(30);
@@ -47,7 +47,7 @@ it.each([false, true])(
     const seen: [tenant: string, context: string | undefined][] = [];
     const finish = deferred();
 
-    // The first run outlasts a tick, which then waits for it. With waitForCompletion, the module makes the call for that tick.
+    // The first run outlasts the next tick. With waitForCompletion, cron skips that tick, so the module makes the call.
     const dues = new Map<string, number>();
     for (const tenant of TENANTS) {
       const cronJob = Object.assign(new SlowCronJob(EVERY_SECOND, () => {}), { waitForCompletion: waits });

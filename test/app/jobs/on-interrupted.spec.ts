@@ -19,7 +19,7 @@ const untilAborted = (signal: AbortSignal): Promise<void> =>
 
 afterEach(() => void jest.useRealTimers());
 
-describe('at the signal of a shutdown, a job that', () => {
+describe('when a shutdown aborts its signal, a job that', () => {
   it.each([
     ['throws is interrupted', (signal: AbortSignal) => signal.throwIfAborted(), 'interrupted'],
     ['returns has succeeded', () => undefined, 'succeeded'],
@@ -94,7 +94,7 @@ describe("a run with 'repeat'", () => {
     expect(warnings).toEqual([expect.stringContaining('begins again'), expect.stringContaining('crashed twice')]);
   });
 
-  it('is not announced again if catchUp is over', async () => {
+  it('is logged as too late to repeat if catchUp has expired', async () => {
     const fleet = await startOneAtNight({ schedule: nightly(), options: { ...REPEAT, catchUp: 60_000 } });
     fleet.blockNextRun();
     await pass(2 * HOUR);
@@ -103,7 +103,7 @@ describe("a run with 'repeat'", () => {
     expect(fleet.warnings).toEqual([expect.stringContaining('catchUp has expired')]);
   });
 
-  it('is not repeated after a forced release that its holder does not hear of', async () => {
+  it('is not repeated after a forced release, even if its holder is not notified', async () => {
     const server = await startRedis();
     const proxy = await startFaultProxy(server.port);
     const fleet = new Fleet(modulesOn(server.url), { options: REPEAT });

@@ -8,7 +8,7 @@ import { Fleet, testingModules } from './support/fleet.js';
 
 const EVERY_SECOND = '* * * * * *';
 
-it('a run that blocks the only replica has the ticks reported for which the scheduler could not fire', async () => {
+it('if a run blocks the only replica, the ticks that its scheduler could not fire are reported', async () => {
   const fleet = await new Fleet(testingModules(), { schedule: Cron(EVERY_SECOND) }).start(1);
   fleet.work = () => {
     if (fleet.runs.length === 1) blockEventLoop(2_200);
@@ -18,7 +18,7 @@ it('a run that blocks the only replica has the ticks reported for which the sche
   expect(fleet.warnings).toContainEqual(expect.stringMatching(/"export" has missed its tick/u));
 });
 
-it('a tick is recognised for each of two jobs without a name that have one pattern and call each other', async () => {
+it('a tick is told apart from a call by another unnamed cron job with the same pattern', async () => {
   const calls = { first: 0, second: 0 };
   @Injectable()
   class Jobs {

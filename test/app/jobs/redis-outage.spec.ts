@@ -28,7 +28,7 @@ describe('while Redis is down', () => {
     expect(fleet.log.at('warn', 'error')).toEqual([warning, warning]);
   });
 
-  it('the latest tick waits for it with catchUp', async () => {
+  it('with catchUp, the latest tick waits until Redis is back', async () => {
     const { fleet, control, due } = await startWithoutRedis({ catchUp: HOUR });
     const [first, second] = [fleet.fire(due), fleet.fire(due + 1_000)];
     await first;
@@ -61,7 +61,7 @@ describe('while Redis is down', () => {
     await eventually(() => fleet.log.at('error').some((line) => line.includes('Redis is down')));
   });
 
-  it("a tick runs without its lock with onBackendError: 'run', and is not called missed", async () => {
+  it("a tick runs without its lock with onBackendError: 'run', and is not reported as missed", async () => {
     const { fleet, due } = await startWithoutRedis({ onBackendError: 'run' });
     await fleet.fire(due);
 
@@ -85,7 +85,7 @@ it.each([
   expect(fleet.outcomes).toEqual(['succeeded']);
 });
 
-it('the retries for the end of a run do not pile up during a long outage', async () => {
+it('the retries that record the end of a run do not pile up during a long outage', async () => {
   const fleet = await startOneAtNight({ schedule: nightly() });
   fleet.blockNextRun();
   await pass(HOUR);

@@ -114,7 +114,7 @@ describe('a job of addJob()', () => {
     expect(await first.locks.lastRun('report')).toBeNull();
   });
 
-  it('is removed by removeJob() as the callback of map(), which refuses other second arguments', async () => {
+  it('is removed by removeJob() as a map() callback, while other invalid second arguments are refused', async () => {
     const { locks } = (await startEmpty(1)).first;
     locks.addJob('report', nightlyCronJob(), {}, () => 1);
 
@@ -184,7 +184,7 @@ describe.each([
 ])("a job for %s with 'repeat', which is removed during its run,", (_, time) => {
   const options = { ...CATCH_UP, onInterrupted: 'repeat' } as const;
 
-  /** The first replica runs the job, and the second one has removed it. */
+  /** Resolves when the job runs on the first replica, and the second replica has removed it. */
   async function startRun() {
     const started = await start();
     const end = deferred();
@@ -264,8 +264,8 @@ describe.each([
   });
 });
 
-describe('a tick that has run before the removal does not run', () => {
-  it('for a caller of runOnce() that is more ticks behind than the record names', async () => {
+describe('a tick that has run before the removal does not run again', () => {
+  it('for a caller of runOnce() that is more ticks behind than the record lists', async () => {
     const { first, second } = await start();
     const work = jest.fn();
     const dates = Array.from({ length: 12 }, (_, index) => new Date(START - (12 - index) * SECOND));
@@ -278,7 +278,7 @@ describe('a tick that has run before the removal does not run', () => {
     expect(work).toHaveBeenCalledTimes(dates.length);
   });
 
-  it('for a date that has started before eight earlier ones', async () => {
+  it('for a date whose run was followed by runs for eight earlier dates', async () => {
     const { first, ticks, add } = await start();
     const dates = [20, 0, 1, 2, 3, 4, 5, 6, 7].map((seconds) => START - MINUTE + seconds * SECOND);
 

@@ -13,7 +13,7 @@ import type { RunningProgram } from '../../support/run-program.js';
 
 export const EVERY_SECOND = '* * * * * *';
 
-/** A replica whose clock is this far ahead gets the ticks. */
+/** A replica whose clock is this many ms ahead claims each tick before the others. */
 export const HEAD_START_MS = 200;
 
 /** The default of the module's `catchUpDelay`. */
@@ -38,7 +38,7 @@ export interface ReplicaPlan {
   readonly clockAhead?: number;
   /** The main file of a built package. Default: the source. */
   readonly library?: string;
-  /** That package keeps no records, and has no events for jobs. */
+  /** Whether `library` is so old that it keeps no job records and emits no job events. */
   readonly hasNoRecords?: boolean;
 }
 
@@ -56,10 +56,10 @@ export interface Line {
   readonly keys?: readonly string[];
 }
 
-/** Shows that time has passed in a replica: each tick has an outcome there. */
+/** An extra job on each replica. Its outcome for each second shows that time has passed in that process. */
 const PULSE: JobPlan = { name: 'pulse', schedule: EVERY_SECOND };
 
-/** The fleets of the present test, including those of attempts that were given up. */
+/** All fleets that the current test has created. */
 const fleets: ProcessFleet[] = [];
 
 /** One process of job-replica.ts. */
@@ -193,7 +193,7 @@ export class ProcessFleet {
     return inOrder(ticks);
   }
 
-  /** The runs that have started although their tick had one already, and was not to be repeated. */
+  /** The runs whose tick had an earlier run, except for the repetitions that `onInterrupted` allows. */
   doubleRunsOf(job: JobPlan): Line[] {
     const runs = this.lines('began', job.name).sort((one, other) => one.at - other.at);
     return runs.filter((run, index) =>

@@ -71,7 +71,7 @@ describe('a tick that no replica can run', () => {
     expect(fleet.ticksOf('made-up')).toEqual([due]);
     expect(fleet.lines('missed', 'made-up')).toEqual([]);
     expect(fleet.ticksOf('dropped')).toEqual([]);
-    // Without Redis, the replicas cannot agree on one of them.
+    // Without Redis, the replicas cannot agree on which of them reports the miss.
     for (const replica of fleet.replicas) {
       expect(replica.warningsAbout('dropped')).toEqual([expect.stringMatching(/missed.*Redis.*catchUp/u)]);
     }
@@ -96,7 +96,7 @@ describe('a run that is cut off', () => {
 
       const busy = fleet.replicas.filter((replica) => replica.lines('began').some(({ job }) => job !== 'pulse'));
       await Promise.all(busy.map((replica) => replica.stop(signal)));
-      // A replica that was there already repeats the run.
+      // A surviving replica repeats the run, before any new one starts.
       await eventually(() => fleet.lines('succeeded', 'repeated').length > 0);
 
       await fleet.addSeveral(2);
@@ -160,7 +160,7 @@ describe('a job of every second', () => {
     const first = await fleet.add({ clockAhead: HEAD_START_MS });
     const second = await fleet.add();
 
-    // One tick has given way to the next, for which the first replica waits now.
+    // One waiting tick has been superseded. The first replica now waits to run the next one.
     await eventually(() => first.lines('missed', 'long').length > 0 && second.lines('skipped', 'long').length > 0);
     await first.stop();
     const runs = fleet.ticksOf('long').length;

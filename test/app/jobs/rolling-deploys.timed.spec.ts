@@ -17,7 +17,7 @@ const OF_EVERY_SECOND: readonly JobPlan[] = [
 beforeAll(() => compileOnce('app/jobs/job-replica.ts'));
 afterEach(expectNoTickTwice);
 
-it('ten rolling deploys in a row run no tick twice, lose none in silence, and let a long run finish', async () => {
+it('ten rolling deploys in a row run no tick twice, lose none without a report, and let a long run finish', async () => {
   const { fleet, due } = await startBeforeTick(
     [...OF_EVERY_SECOND, { name: 'long', work: HOUR, options: REPEAT }],
     (starting) => starting.addSeveral(3),

@@ -6,7 +6,7 @@ import { startContext } from '../../support/nest-context.js';
 import { CATCH_UP, HOUR } from './support/fake-time.js';
 import { Fleet, startReplicas, testingModules } from './support/fleet.js';
 
-describe('a Date that comes after a later one', () => {
+describe('a tick that runOnce() gets after a later tick', () => {
   async function runOutOfOrder(options: object) {
     const fleet = await new Fleet(testingModules()).start(1);
     const { locks } = fleet.replicas[0]!;
@@ -34,7 +34,7 @@ describe('a Date that comes after a later one', () => {
   });
 });
 
-it('runOnce() passes on the error of another lock that the job throws, and does not run the job again', async () => {
+it('runOnce() rethrows a LockBackendError from the job itself, and does not run the job again', async () => {
   const { locks } = (await startReplicas(1)).replicas[0]!;
   const error = new LockBackendError('Another Redis is down.', {});
   let runs = 0;

@@ -20,7 +20,7 @@ describe('an app does not start', () => {
   });
 });
 
-describe('an app is warned at its start', () => {
+describe('at startup, an app is warned', () => {
   const SCHEDULES = [
     ['@Cron()', Cron(DISTANT_PATTERN)],
     ['@Interval()', Interval(3_600_000)],

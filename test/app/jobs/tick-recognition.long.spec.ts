@@ -12,8 +12,8 @@ const EVERY_SECOND = '* * * * * *';
 
 afterEach(() => void jest.useRealTimers());
 
-describe('a tick is recognised', () => {
-  /** Resolves when a second replica has skipped a tick, which it never does for a manual call. */
+describe('a call by the scheduler is recognised as a tick', () => {
+  /** Resolves when a replica has left a tick to another replica. A manual call never has that outcome. */
   const untilSkipped = (fleet: Fleet) => eventually(() => fleet.outcomes.includes('skipped: elsewhere'));
 
   it.each([{}, { name: 'job' }])('after the app has changed the schedule of a job with %j', async (options) => {
@@ -61,7 +61,7 @@ describe('a tick is recognised', () => {
 
     await importing.release();
     await eventually(() => dues.length >= 3);
-    // A manual call is due at the time of the call.
+    // A manual call's `due` is the time of the call, so it would not be a full second.
     expect(dues).toEqual([...new Set(dues)].filter((due) => due % 1_000 === 0));
   });
 
@@ -75,7 +75,7 @@ describe('a tick is recognised', () => {
     await untilSkipped(fleet);
   });
 
-  it('of the topmost schedule, which is the only one that the scheduler starts', async () => {
+  it('under the topmost of several schedules, which is the only one that the scheduler starts', async () => {
     const between = [Interval(3_600_000), Cron(DISTANT_PATTERN)];
     await untilSkipped(await new Fleet(testingModules(), { schedule: Cron(EVERY_SECOND), between }).start(2));
   });

@@ -36,7 +36,7 @@ describe('behind a proxy that spreads keys over two servers', () => {
     const lock = await one.locks.acquire(KEYS);
     expect(await Promise.all(KEYS.map((key) => two.locks.tryAcquire(key)))).toEqual(KEYS.map(() => null));
     expect(await lock.release()).toBe('released');
-    // The proxy sends the reservation of all keys to the server of the first one, where it soon ends.
+    // The proxy sends the reservation for all keys to the first key's server, where it soon expires.
     await eventually(async () => (await Promise.all(shards.map((shard) => shard.keys('lock:?')))).flat().length === 0);
   });
 
@@ -47,7 +47,7 @@ describe('behind a proxy that spreads keys over two servers', () => {
     expect(await lock.release()).toBe('released');
   });
 
-  it('list() fails alone, because the proxy closes a connection that sends SCAN', async () => {
+  it('list() fails without affecting other calls, because the proxy closes a connection that sends SCAN', async () => {
     const { locks } = processes[0] as NestContext;
     const listing = rejection(locks.list()[Symbol.asyncIterator]().next());
     const others = KEYS.map((key) => locks.withLock(key, { wait: 0 }, () => key));

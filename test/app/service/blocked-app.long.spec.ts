@@ -33,7 +33,7 @@ async function start(connection: NonNullable<RedisLockModuleOptions['connection'
 }
 
 describe('while a later callback blocks the app', () => {
-  it('Redis has the attempt of a quiet process', async () => {
+  it('Redis has already received the attempt of an otherwise idle process', async () => {
     const server = await startRedis();
     const { tryOnce } = await start(server.url);
 
@@ -43,7 +43,7 @@ describe('while a later callback blocks the app', () => {
     await call;
   });
 
-  it('another process can take the key of a busy one, whose caller finds it taken', async () => {
+  it('another process can take a key whose attempt is still unsent, and that attempt then fails', async () => {
     const server = await startRedis();
     const { tryOnce } = await start(server.url);
 
@@ -65,7 +65,7 @@ describe('while a later callback blocks the app', () => {
     expect(begun).toEqual(['before', 'after']);
   });
 
-  it('Redis has a release that follows attempts', async () => {
+  it('Redis has already received a release that follows attempts', async () => {
     const server = await startRedis();
     const { locks, tryOnce } = await start(server.url);
     const lock = await locks.acquire('held');
@@ -76,14 +76,14 @@ describe('while a later callback blocks the app', () => {
     await Promise.all(calls);
   });
 
-  it('Redis has a release over TLS that follows an attempt of the last turn', async () => {
+  it('Redis has already received a release over TLS that follows an attempt of the previous turn', async () => {
     const certificates = makeCertificates();
     const port = await freePort();
     const server = await startRedis({ args: [...tlsArgs(port, certificates), '--tls-auth-clients', 'no'] });
     const tls = { ca: readFileSync(certificates.ca.cert, 'utf8') };
     const { locks, tryOnce } = await start({ host: '127.0.0.1', port, tls });
     const lock = await locks.acquire('held');
-    // An app opens its inbox once it holds a lock, and then renews all. That write must not be pending.
+    // Once an app holds a lock, it opens its inbox and renews its leases. That renewal must not be pending.
     await eventually(() => locks.internals.engine.health.wakeUps === 'open');
     await locks.inspect('held');
 
@@ -100,7 +100,7 @@ describe('while a later callback blocks the app', () => {
     await Promise.all(calls);
   });
 
-  it('Redis has a renewal that follows attempts', async () => {
+  it('Redis has already received a renewal that follows attempts', async () => {
     const server = await startRedis();
     const { locks, tryOnce } = await start(server.url);
     await using lock = await locks.acquire('held', { ttl: '1h' });
@@ -111,7 +111,7 @@ describe('while a later callback blocks the app', () => {
     await Promise.all(calls);
   });
 
-  it('Redis has the ticket of a caller that follows attempts', async () => {
+  it('Redis has already received the ticket of a caller that follows attempts', async () => {
     const server = await startRedis();
     const { locks, tryOnce } = await start(server.url);
     const ticket = await (await locks.acquire('held')).handOff('1h');
@@ -123,7 +123,7 @@ describe('while a later callback blocks the app', () => {
     await Promise.all(calls);
   });
 
-  it('the servers of a quorum have all attempts', async () => {
+  it('the servers of a quorum have already received all attempts', async () => {
     const servers = await Promise.all([startRedis(), startRedis(), startRedis()]);
     const { locks, tryOnce } = await start(servers.map(({ url }) => url));
     // A majority grants a lock, so one server may not be in use yet.

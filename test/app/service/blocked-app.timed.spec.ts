@@ -17,7 +17,7 @@ import { startRedis } from '../../support/redis-server.js';
 import { watch, type Watched } from '../../support/watch.js';
 
 const LIMIT_MS = 300;
-/** Longer than each limit, even where a quorum that still connects has four times as long. */
+/** Longer than each time limit, even the fourfold limit of a quorum that is still connecting. */
 const STALL_MS = 5 * LIMIT_MS;
 /** Longer than the limits for opening a connection, and for the replies of Sentinels. */
 const LONG_STALL_MS = 2_200;
@@ -56,7 +56,7 @@ async function blockInTurns(turns: number, ms: number): Promise<void> {
   }
 }
 
-/** Resolves with what is wrong with the outcomes of all kinds of calls. */
+/** Makes each kind of call, and resolves with a description of each wrong outcome. */
 async function callAll(locks: RedisLockService, methods: Methods): Promise<string[]> {
   const hold = (key: string | string[], options = {}) => locks.withLock(key, options, () => undefined);
   const list = async (): Promise<void> => {

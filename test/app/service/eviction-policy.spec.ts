@@ -10,7 +10,7 @@ type Connection = Exclude<RedisLockModuleOptions['connection'], undefined | read
 
 const EVICTING = ['allkeys-lru', 'volatile-ttl'];
 
-/** Without a limit, Redis evicts nothing. */
+/** Without a memory limit, Redis evicts nothing. */
 const LIMITED = ['--maxmemory', '100mb'];
 
 describe('a server that evicts keys', () => {
@@ -18,7 +18,10 @@ describe('a server that evicts keys', () => {
 
   const setPolicy = (policy: string): Promise<unknown> => server.command('CONFIG', 'SET', 'maxmemory-policy', policy);
   const start = (connection: Connection): Promise<NestContext> => startContext({ lock: { connection } });
-  /** All warnings. The app asks for the policy before it takes its first lock, so the answer has arrived by the second. */
+  /**
+   * Takes two locks, and returns the warnings. The app queries the eviction policy before its first lock, so the reply
+   * has arrived by the second.
+   */
   const warnings = async ({ locks, log }: NestContext): Promise<string[]> => {
     await locks.withLock('a', () => undefined);
     await locks.withLock('b', () => undefined);

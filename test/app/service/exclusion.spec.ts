@@ -85,9 +85,9 @@ describe('mutual exclusion', () => {
     await resetCommandCounts(server.url);
     await Promise.all(Array.from({ length: 1_000 }, () => one.locks.withLock('crowd', enter)));
     expectIncreasing();
-    // The first and the last command, and at most two questions per quantum.
+    // One acquisition, one release, and at most two more scripts for each batch of hand-overs.
     expect((await commandCounts(server.url)).evalsha).toBeLessThanOrEqual(2 + 2 * (1_000 / HAND_OVERS));
-    // Only the fence stays, for a while.
+    // Only the key with the last fencing token remains, and it expires.
     const [fence = '', ...others] = (await server.command('KEYS', '*lock:crowd*')) as string[];
     expect([fence, others]).toEqual([expect.stringContaining('\x1ffence'), []]);
     expect(await server.command('PTTL', fence)).toBeGreaterThan(0);

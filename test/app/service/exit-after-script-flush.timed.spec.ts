@@ -4,7 +4,7 @@ import { startContext } from '../../support/nest-context.js';
 import { startRedis } from '../../support/redis-server.js';
 import { runCompiled } from '../../support/run-compiled.js';
 
-/** Each starts its own servers, because other specs count on the scripts of the shared one. */
+/** Each topology has its own servers, because other specs need the shared server to keep its scripts. */
 const TOPOLOGIES = {
   'one server': async () => {
     const { url } = await startRedis();

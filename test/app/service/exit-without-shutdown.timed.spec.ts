@@ -25,7 +25,7 @@ it.each([
   ['process.exit()', 'a quorum'],
   ['process.exit() while no command is in flight', 'an encrypted connection'],
 ])(
-  'a process that ends without a shutdown leaves no lock and no queue behind, and says nothing: %s, on %s',
+  'a process that ends without a shutdown leaves no lock and no queue behind, and logs nothing: %s, on %s',
   async (END, where) => {
     const connection = await (BACKENDS[where] ?? encrypted)();
     const keyPrefix = `${uniqueKey('app')}:`;
@@ -35,7 +35,7 @@ it.each([
     const env = { END, KEY_PREFIX: keyPrefix, CONNECTION: JSON.stringify(connection) };
     const { exited, output } = await runCompiled('app/service/programs/ended-process.ts', env);
     await exited;
-    // Only what the exception itself prints.
+    // Only the uncaught exception may print anything.
     expect(output()).not.toMatch(/lock|warning/iu);
     const left: string[] = [];
     await eventually(async () => {

@@ -53,7 +53,7 @@ const SERVERS: Record<TopologyName, () => Promise<Servers>> = {
     const failOver = async (): Promise<void> => {
       await untilStoredOn(nodes);
       await nodes[0]!.kill();
-      // An app that is closed waits for its servers.
+      // Closing an app waits for its servers, so they have to be reachable again by then.
       cleanUp(() => nodes[0]!.restart());
     };
     return { connection, failOver };

@@ -14,7 +14,10 @@ const KINDS: Record<string, LockOptions> = {
   'on several keys': {},
 };
 
-/** `liveness/cluster-resharding.timed.spec.ts` tries it while a slot moves. Without a message, the holder would only notice at its next renewal, with the reason `expired` or `stolen`. */
+/**
+ * A forced release sends the holder a message. Without it, the holder would only notice at its next renewal, with the
+ * reason `expired` or `stolen`. `liveness/cluster-resharding.timed.spec.ts` covers a slot that moves.
+ */
 describe.each(Object.entries(BACKENDS))('forceRelease() on %s', (where, open) => {
   let contexts: NestContext[];
   let one: RedisLockService;
@@ -32,7 +35,7 @@ describe.each(Object.entries(BACKENDS))('forceRelease() on %s', (where, open) =>
   };
 
   it('aborts the signal of a holder in another process at once', async () => {
-    // The process may not listen yet when the first lock is taken away.
+    // The holder's process may not be subscribed yet at the first forced release, so the test uses two locks.
     for (const key of ['a', 'b']) {
       const lock = await one.acquire(key, { ttl: 600_000 });
       expect(await other.forceRelease(key)).toBe(true);
@@ -59,7 +62,7 @@ describe.each(Object.entries(BACKENDS))('forceRelease() on %s', (where, open) =>
   });
 
   it.each(Object.entries(KINDS))("notifies the holder with the reason 'forced': a lock %s", async (what, options) => {
-    // A process that did not listen yet finds out when it begins to, with the reason `expired`.
+    // A process that is not subscribed yet gets the reason `expired` once it subscribes, so wait until it is.
     await eventually(async () => {
       const lock = await one.acquire('heard', { ttl: 600_000 });
       await other.forceRelease('heard');

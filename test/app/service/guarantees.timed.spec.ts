@@ -14,7 +14,7 @@ import { warmUp } from '../../support/warm-up.js';
 const LONG = { ttl: 600_000, wait: 60_000 };
 
 let server: RedisServer;
-/** Each app is a process of its own for Redis. */
+/** To Redis, each app looks like a separate process. */
 let one: RedisLockService;
 let two: RedisLockService;
 let three: RedisLockService;
@@ -26,7 +26,9 @@ async function open(): Promise<RedisLockService> {
   return locks;
 }
 
-/** Waits until this many processes sleep in the queue. A process polls until its inbox is open, and can be overtaken. */
+/**
+ * Waits until this many processes sleep in the queue. A process polls until its inbox is open, and can be overtaken.
+ */
 async function untilQueued(processes: number): Promise<void> {
   await eventually(async () => {
     const [queue = ''] = (await server.command('KEYS', '*queue*')) as string[];

@@ -16,7 +16,7 @@ const ROUNDS = 3;
 const WORK_MS = 20;
 /** So short that a round can wait for a renewal. */
 const SHORT_TTL = 2_000;
-/** No replica of a server takes over. */
+/** So long that no Redis replica is promoted during a test. */
 const DOWN_AFTER_MS = 60_000;
 
 @Injectable()
@@ -87,7 +87,7 @@ interface Row extends Conditions {
 const ROWS = [2, 30].flatMap((roundTripMs): Row[] => [
   ...TOPOLOGIES.map((topology) => ({ topology, roundTripMs })),
   { topology: 'single', roundTripMs, replicaRoundTripMs: 10 },
-  // Sentinels would lead a replica around its relay, so these replicas are not delayed.
+  // Sentinels would point a Redis replica straight at its master, past the relay. So replication is not delayed here.
   { topology: 'sentinel', roundTripMs, minReplicas: 1 },
 ]);
 
@@ -146,7 +146,7 @@ it.each(ROWS)('a healthy system loses no lock, stays up and logs no warning: %j'
     start(`the health check ${index}`, () => checkHealth(replica, unhealthy));
   }
 
-  // If that takes too long, the assertion says what has not run.
+  // A timeout is ignored here, because the assertion below names what has not run.
   await eventually(() => failures.length > 0 || unfinished().length === 0).catch(() => undefined);
   isOver = true;
   await Promise.all(loops);

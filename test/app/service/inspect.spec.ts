@@ -133,7 +133,7 @@ const AGE = `
     if left > 0 then redis.call('PEXPIRE', key, left - ARGV[1]) end
   end`;
 
-/** Something that a caller does with a lock, after which the lock is held for more than a minute. */
+/** A way to keep a lock held for more than a minute. */
 interface Scene {
   readonly options?: LockOptions;
   readonly keys?: readonly string[];
@@ -204,7 +204,7 @@ describe.each([1, 3])(
       },
     );
 
-    it('and Redis forgets it a minute after the release', async () => {
+    it('and Redis deletes that time a minute after the release', async () => {
       const ways = { released: (lock: Lock) => lock.release(), forced: () => locks.forceRelease('forced') };
       for (const [key, end] of Object.entries(ways)) {
         await end(await locks.acquire(key, { ttl: 2 * HOUR }));
@@ -221,7 +221,7 @@ it.each<[string, () => Promise<Connection | Connection[]>]>([
   ['one server', start],
   ['a quorum', () => Promise.all([start(), start(), start()])],
   ['the memory', async () => 'memory:'],
-])('on %s, inspect() and list() say whether somebody works under a lock', async (_, connect) => {
+])('on %s, inspect() and list() show whether a key is held, or only kept by minHold', async (_, connect) => {
   const { locks } = await startContext({ lock: { connection: await connect() } });
   const isReleased = async (key: string): Promise<unknown> => (await locks.inspect(key))?.isReleased;
   for (const ttl of [10_000, 60_000, 300_000]) {

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { startRedis } from '../../support/redis-server.js';
 import { runProgram } from '../../support/run-program.js';
 
-/** Of the calls that are under way when Redis is killed. */
+/** The expected outcomes of the calls that are under way when Redis is killed. */
 const OUTCOMES = {
   acquire: ['rejected', 'rejected'],
   renew: 'unreachable',

@@ -17,11 +17,11 @@ it('60,000 keys and 10,000 callers that gave up leave no memory, timer, listener
   expect(await program.exited).toEqual({ code: 0, signal: null });
   const { before, after, timers, bytesPerKey, channels, left } = JSON.parse(program.output()) as Report;
   expect(after).toEqual(before);
-  // The clocks of the two modules have one timer each, which may still be set although its alarm was cleared.
+  // Each of the two modules has one timer, which may still be set after its last alarm was cleared.
   expect(timers).toBeLessThanOrEqual(2);
-  // Less than one entry of a Map.
+  // A leak of one Map entry per key would exceed this.
   expect(bytesPerKey).toBeLessThan(32);
-  // One for each app, and one for both.
+  // Each app has its own inbox channel, and both share a third.
   expect(channels).toBe(3);
   expect(left).toEqual([]);
 });

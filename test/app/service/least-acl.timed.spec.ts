@@ -29,7 +29,7 @@ async function live(
   return { failures, log: log.filter((line) => !line.includes(`"${name}-forceRelease" was lost`)) };
 }
 
-// ioredis prints there that it may not run INFO.
+// ioredis warns on the console if its user may not run INFO.
 beforeAll(() => {
   jest.spyOn(console, 'warn').mockImplementation(() => undefined);
 });
@@ -76,7 +76,7 @@ describe('the ACL permissions of a Redis user', () => {
     const reader = await one.acquire('a', { shared: true });
     const workers = new Workers();
     await workers.start(server.url);
-    // Until the writer can be woken.
+    // Wait until the writer is queued, and can be woken.
     await eventually(async () => {
       const queue = keyOf({ clientPrefix: '', prefix: 'lock:' }, 'a', 'queue');
       const [place = ''] = (await server.command('ZRANGE', queue, 0, 0)) as string[];

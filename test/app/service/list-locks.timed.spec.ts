@@ -114,11 +114,11 @@ describe('list()', () => {
     expect([all.length, new Set(all).size]).toEqual([10_000, 10_000]);
     expect(scans).toBeGreaterThan(5);
     expect(scans).toBeLessThan(20);
-    // For each lock, one for its lease and one for its last fencing token.
+    // Each lock costs two PTTL calls: for its lease, and for its last fencing token.
     expect(await countCalls(() => keysOf(locks, { limit: 7 }))).toEqual([1, 2 * 7, 0]);
     const listing = locks.list();
     expect(await countCalls(() => listing[Symbol.asyncIterator]().next())).toMatchObject([1, expect.any(Number), 0]);
-    // Each loop begins anew.
+    // Each loop over the same listing starts from the beginning.
     for (const times of [1, 2]) {
       let count = 0;
       for await (const { key } of listing) count += Number(key !== '');
@@ -226,7 +226,7 @@ describe('list()', () => {
   });
 
   it('names the ACL permission that only list() needs', async () => {
-    // ioredis prints there that it may not run INFO.
+    // ioredis warns on the console if its user may not run INFO.
     const warn = jest.spyOn(console, 'warn').mockImplementation(() => undefined);
     await grant(server, LEAST_ACL.server);
     const { locks } = await open('lock:', urlFor(server));
@@ -256,7 +256,7 @@ describe('list()', () => {
     expect(await keysOf(locks, { prefix: 'a' })).toEqual(['a']);
     await lock.release();
     await nodes[1]?.kill();
-    // A lock that the only server does not have may be on the others.
+    // With one server left, an empty list could be wrong: the other two may have a lock.
     expect(await rejection(keysOf(locks, { prefix: 'none' }))).toMatchObject({ code: 'LOCK_BACKEND' });
   });
 });

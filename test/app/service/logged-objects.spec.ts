@@ -6,7 +6,7 @@ import { RedisLockService } from 'nestjs-redis-lock';
 import { startContext } from '../../support/nest-context.js';
 import { startModule } from '../../support/start-module.js';
 
-/** What loggers make of an object: each begins with one of these. */
+/** Ways to turn an object into text. Each logger starts with one of them. */
 const FORMS: Readonly<Record<string, (value: object) => string>> = {
   'console.log()': (value) => inspect(value),
   'console.log() of an object around it': (value) => inspect({ a: { b: { value } } }),

@@ -18,7 +18,7 @@ it(`a process that acquires ${LOCKS} locks at once gets all of them, and leaves 
   expect([ran, refused.slice(0, 1)]).toEqual([LOCKS, []]);
   await app.close();
   expect(log.at('warn', 'error')).toEqual([]);
-  // Fences stay for a minute.
+  // The keys with the last fencing tokens remain for a minute, but do not match this pattern.
   const left = (await server.command('KEYS', 'lock:*')) as string[];
   expect(left).toEqual([]);
 });

@@ -18,11 +18,11 @@ interface Seen {
   readonly declared: readonly string[] | undefined;
 }
 
-/** Only for one server. The others would show a CONFIG whose refusal does no harm. */
+/** Only one server refuses CONFIG. On the others, MONITOR would show a CONFIG whose refusal the module ignores. */
 const WITHOUT_CONFIG = ['--rename-command', 'CONFIG', ''];
 
 /** Checks every command that the servers get while locks are used in all ways: one server, a Cluster and a quorum. */
-describe('the whole life of locks', () => {
+describe('using locks in every way', () => {
   const seen: Seen[] = [];
   let positions: Map<string, readonly [first: number, last: number, step: number]>;
 
@@ -94,13 +94,13 @@ async function live(connection: RedisLockModuleOptions['connection'] & {}, serve
   const [{ locks: one }, { locks: two }] = processes;
   await liveThrough({ processes, server, name: 'life', lockOptions: { ttl: 30_000, wait: 60_000 } });
   await one.withLock(['x', 'y', 'z'], () => undefined);
-  // A quorum refuses the following.
+  // A quorum refuses hand-offs and permits, so their errors are ignored.
   const moved = await one.acquire('moved');
   const ticket = await moved.handOff().catch(() => moved.release());
   await (await two.acquire('moved', { ticket })).release();
   const pairs = Array.from({ length: 16 }, () => one.withLock('pairs', { permits: 2 }, (pair) => pair.extend()));
   await Promise.all(pairs.map((pair) => pair.catch(() => undefined)));
-  // After a refusal, the health check sends a trial.
+  // After Redis has refused a lock, the health check sends a trial script.
   await server.command('ACL', 'SETUSER', 'default', '-set');
   await one.withLock('refused', () => undefined).catch(() => undefined);
   await server.command('ACL', 'SETUSER', 'default', '+set');
@@ -143,7 +143,10 @@ async function keyPositions(server: RedisServer, names: readonly string[]) {
   );
 }
 
-/** Returns the keys among the arguments. Positions count from the name of the command, and a negative `last` from the end. */
+/**
+ * Returns the keys among the arguments. Positions count from the name of the command, and a negative `last` from the
+ * end.
+ */
 function keysOf(args: readonly string[], position: readonly [number, number, number] = [0, 0, 0]): string[] {
   const [first, last, step] = position;
   if (first === 0) return [];

@@ -16,10 +16,10 @@ const NOTICE_MS = 15_000;
 
 type Place = { host: string; port: number };
 
-/** Starts an app, plays `replace` while it needs no lock, and checks how soon it gets one afterwards. */
+/** Starts an app, calls `replace` while the app is idle, and checks how soon it gets a lock afterwards. */
 async function checkRecovery(server: RedisServer, connection: Connection, replace: () => Promise<void>): Promise<void> {
   const { locks } = await startContext({ lock: { connection } });
-  // A released lock would be released again on each new master.
+  // Connect without a lock, because the app would repeat that lock's release on each new master.
   await locks.inspect('a');
   await replace();
   const begin = performance.now();
@@ -35,7 +35,7 @@ describe('locks come back at once after every server was replaced again and agai
   const onCluster = async (connect: (cluster: Place[]) => Connection): Promise<void> => {
     const server = await startBareCluster();
     const doors: FaultProxy[] = [];
-    /** Gives the node a new address. Whoever asks at an old one learns the new one. */
+    /** Gives the node a new address. The old addresses then announce the new one. */
     const move = async (): Promise<void> => {
       const door = await startFaultProxy(server.port);
       doors.push(door);
@@ -74,7 +74,7 @@ describe('locks come back at once after every server was replaced again and agai
     });
   };
 
-  // The apps spend their time waiting, so they do it together.
+  // The apps mostly wait, so each test runs them in parallel.
   it('on a Cluster', () =>
     Promise.all([
       onCluster((cluster) => ({ cluster })),
@@ -107,7 +107,7 @@ it('a server that refuses writes lists its locks, and gets a new connection once
   const [since, before] = [performance.now(), await connections()];
   const error = await rejection(locks.acquire('b', { backendWait: 3_000 }));
   expect(error).toMatchObject({ code: 'LOCK_BACKEND', message: expect.stringContaining('NOREPLICAS') });
-  // One of them asks for this number.
+  // Subtract the connection with which the test reads the count.
   expect((await connections()) - before - 1).toBeLessThanOrEqual(Math.ceil((performance.now() - since) / 1_000));
   const keys: string[] = [];
   for await (const { key } of locks.list()) keys.push(key);

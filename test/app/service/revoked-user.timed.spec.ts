@@ -86,7 +86,7 @@ async function isWoken(server: RedisServer, { locks }: NestContext, other: NestC
   const next = locks.acquire('a', { ttl: 60_000, wait: 60_000, backendWait: TIMEOUT_MS });
   await eventually(async () => {
     const inboxes = (await server.command('PUBSUB', 'CHANNELS', 'lock:inbox:*')) as string[];
-    // One for each app, and one for both.
+    // Each app has its own inbox channel, and both share a third.
     return inboxes.length === 3 && (await other.locks.inspect('a'))?.waitingProcesses === 1;
   }, TIMEOUT_MS);
   await lock.release();

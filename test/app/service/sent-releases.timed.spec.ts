@@ -7,7 +7,7 @@ import { WARM_UP } from '../../support/timeouts.mjs';
 import { BACKENDS } from '../../support/backends.js';
 import { startRedis } from '../../support/redis-server.js';
 
-/** The lease outlasts the test, so a key that is left would be found. */
+/** The lease outlasts the test, so a key that is not released would still be there. */
 const TERMS = { ttl: 600_000, release: 'sent' } as const;
 const CYCLES = 50;
 

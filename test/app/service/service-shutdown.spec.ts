@@ -9,7 +9,7 @@ it('an app that shuts down releases its locks even if it has already closed its 
   const connection = new Redis(server.url);
   const { app, locks, log } = await startContext({ lock: { connection, keyPrefix: 'lock:' } });
   const inside = new Checkpoint();
-  // The lease outlasts the test, so a key that is left would be found.
+  // The lease outlasts the test, so a key that is not released would still be there.
   const work = locks.withLock('job', { ttl: 60_000 }, () => inside.pass());
   await inside.arrived();
   await connection.quit();

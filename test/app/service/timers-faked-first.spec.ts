@@ -1,10 +1,10 @@
 import { afterEach, expect, it, jest } from '@jest/globals';
 import { startRedis } from '../../support/redis-server.js';
 
-/** As Vitest does by default. */
+/** Fakes the timers but not `nextTick()`, as Vitest does by default. */
 const fakeTimers = () => jest.useFakeTimers({ doNotFake: ['nextTick'] });
 
-// A setup file may fake the timers before the package loads, which keeps the `setImmediate()` that it finds.
+// A setup file may fake the timers before the package loads. The package then keeps the fake `setImmediate()`.
 fakeTimers();
 const { startContext } = await import('../../support/nest-context.js');
 jest.useRealTimers();

@@ -46,7 +46,7 @@ const CLUSTER_KINDS: typeof KINDS = {
 };
 
 const urlOf = ({ host, port }: { host: string; port: number }): string => `rediss://${host}:${port}`;
-/** Without TLS. */
+/** This Sentinel does not use TLS. */
 let sentinel: FakeSentinel;
 
 describe('TLS with a private CA and certificates of clients', () => {

@@ -22,7 +22,10 @@ interface Place {
 }
 type Ways = Record<string, (place: Place, sentinel: Place) => unknown>;
 
-/** `tls.long.spec.ts` has the ways to pass a client, a Sentinel or a Cluster, and `redis-address.spec.ts` the spellings of addresses. */
+/**
+ * Ways to ask for TLS. `tls-certificates.long.spec.ts` has the ways to pass a client, a Sentinel or a Cluster, and
+ * `redis-address.spec.ts` the spellings of addresses.
+ */
 const WAYS: Ways = {
   'rediss://': ({ port }) => `rediss://app:hunter2@127.0.0.1:${port}`,
   'tls in a URL': ({ port }) => `redis://:hunter2@127.0.0.1:${port}?tls=true`,

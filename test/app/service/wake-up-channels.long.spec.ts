@@ -11,7 +11,7 @@ import { runJson } from '../cli/run-command.js';
 
 const HASH_TAG = "'{lock}:'";
 
-/** What a process knows about its wake-ups, once it has tried to subscribe. */
+/** Starts an app, and returns what it reports about wake-ups once it has tried to subscribe. */
 async function wakeUpsOfModule(connection: Connection, keyPrefix: string): Promise<object> {
   const { locks, log } = await startContext({ lock: { connection, keyPrefix } });
   const state = await locks.withLock('a', () =>
@@ -38,13 +38,13 @@ describe('where a script may only publish in the slot of its keys', () => {
     cache = await startServerlessCache(['channels have slots']);
   });
 
-  /** With the least permissions that the manual names for these prefixes. */
+  /** Checks the wake-ups of a user who has only the permissions that the manual lists for these prefixes. */
   async function wakeUpsWith(clientPrefix: string, prefix: string): Promise<object> {
     const withPrefixes = (rule: string): string =>
       rule.replace(/^([~&])(.*)lock:/u, (_, sign: string, tag: string) => sign + clientPrefix + tag + prefix);
     // Without any prefix, the first pattern is `~*`, and Redis accepts no pattern after it.
     const rules = LEAST_ACL.cluster.map(withPrefixes).filter((rule) => rule !== '~{*}*');
-    // The stand-in itself asks for the slots, within the user's scripts.
+    // The simulated cache runs CLUSTER KEYSLOT inside the user's scripts, so the user needs that permission.
     await grant(cache, [...rules, '+cluster|keyslot']);
 
     const options = { keyPrefix: clientPrefix, redisOptions: { username: 'locks', password: PASSWORD } };

@@ -35,7 +35,7 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       const second = nextTick();
       await fleet.fire(second);
 
-      // On a busy machine, a tick may pass between the two. The test has not fired it, so it is rightly called missed.
+      // On a busy machine, a tick may pass between the two. The test has not fired it, so it is reported as missed.
       const unfired = fleet.events.filter(({ due }) => due > first && due < second).map(() => 'missed: down');
       expect(fleet.outcomes).toEqual([...ONE_OF_THREE, ...ONE_OF_THREE, ...unfired].sort());
       expect(fleet.runs).toHaveLength(2);
@@ -81,7 +81,7 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       return { fleet, due, finish, running, other };
     }
 
-    it('makes later ticks drop, with one warning', async () => {
+    it('causes later ticks to be missed, with one warning', async () => {
       const { fleet, due, finish, running, other } = await startLongRun();
       await Promise.all([other.fire(due + 1_000), other.fire(due + 2_000)]);
 
@@ -100,7 +100,7 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       const second = fleet.fire(due + 1_000, isQuorum ? [other] : fleet.replicas);
       const third = fleet.fire(due + 2_000);
       await second;
-      // These ticks fire early. By the clock, the dropped one has to fall into the run, as it does with a scheduler.
+      // The test fires ticks early. As with a real scheduler, the run has to last until the dropped tick is due.
       await eventually(() => Date.now() > due + 1_000);
       finish();
       await Promise.all([running, third]);
@@ -264,7 +264,7 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       const before = fleet.runs.length;
       await eventually(() => fleet.runs.length >= before + 4);
 
-      // The first two may have been claimed before the measurement began.
+      // The first two runs may have been claimed before the measurement began.
       expect(performance.now() - since).toBeGreaterThanOrEqual(2 * 360);
       expect(fleet.outcomes.filter((outcome) => outcome === 'skipped: elsewhere').length).toBeGreaterThan(3);
     });
@@ -316,7 +316,7 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
   });
 
   describe(`${store}: after all replicas were down at a tick`, () => {
-    /** Starts and stops a replica before a job's only tick of the day, and returns when that is over. */
+    /** Starts and stops a replica before the job's daily tick, and resolves when that tick has passed. */
     async function missTick(options: FleetInit['options']) {
       const due = new Date(lastTick() + 2_000);
       const pattern = `${due.getUTCSeconds()} ${due.getUTCMinutes()} ${due.getUTCHours()} * * *`;

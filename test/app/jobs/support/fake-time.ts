@@ -28,7 +28,7 @@ export const pass = (ms: number): Promise<void> => jest.advanceTimersByTimeAsync
 export const factsOf = (run?: RunningJob): unknown =>
   run && { due: run.due, attempt: run.attempt, trigger: run.trigger };
 
-/** One replica under fake timers, and a monitor that asks as `jobs --exit-code` does. */
+/** One replica under fake timers, and a monitor that checks the job's status as `jobs --exit-code` does. */
 export async function startFleet(init: FleetInit) {
   jest.useFakeTimers({ now: START });
   const modules = testingModules();
@@ -52,7 +52,7 @@ export async function startFleet(init: FleetInit) {
   return { fleet, first, look, monitor, alarms, runTimes };
 }
 
-/** Replicas that start at two in the morning, under fake timers. Their job notes what it knows of its run. */
+/** Replicas that start at two in the morning, under fake timers. Each run adds its details to `seen`. */
 export async function startAtNight(count: number, init: FleetInit = {}, modules = testingModules()) {
   jest.useFakeTimers({ now: THREE.getTime() - HOUR });
   const fleet = new Fleet(modules, { schedule: nightly(), ...init });

@@ -69,7 +69,7 @@ export class Fleet {
     return this.log.at('warn').filter((line) => /job "|@OnOneReplica/iu.test(line));
   }
 
-  /** Such as `skipped: elsewhere`, sorted. */
+  /** The sorted outcomes of all job events, each with its reason, such as `skipped: elsewhere`. */
   get outcomes(): string[] {
     return this.events.map(({ outcome, reason }) => (reason === undefined ? outcome : `${outcome}: ${reason}`)).sort();
   }
@@ -176,7 +176,7 @@ function noteCalls(calls: Promise<unknown>[]): MethodDecorator {
   });
 }
 
-/** Tries three times. */
+/** A decorator that calls the method up to three times, until it succeeds. */
 export const Retry = around((call) => call().catch(call).catch(call));
 
 /** The last full second, which is a tick of a job of every second. */

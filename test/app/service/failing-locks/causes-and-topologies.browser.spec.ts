@@ -18,7 +18,7 @@ interface Setup {
   readonly topology: TopologyName;
   /** How many of the servers that store the lock are in trouble. */
   readonly struck: number;
-  /** What is left of the locks. The read of the health check goes to a master that is not in trouble. */
+  /** Which locks still work. On a Cluster, the health check reads from a master that is not in trouble. */
   readonly left: 'none' | 'those of other masters' | 'all';
 }
 
@@ -30,7 +30,7 @@ const SETUPS: Record<string, Setup> = {
   'one server of a quorum': { topology: 'quorum', struck: 1, left: 'all' },
 };
 
-/** No replica takes over during a test. */
+/** So long that no Redis replica is promoted during a test. */
 const DOWN_AFTER_MS = 600_000;
 
 const CALLERS = 50;
@@ -155,14 +155,14 @@ describe.each(Object.entries(SETUPS))('%s', (_, { topology: name, struck, left }
     expect(checked.said.filter(namesBoth)).not.toEqual([]);
     if (left !== 'all') expect(checked.code).toBe(1);
 
-    // The app needs no lock from here on, and nobody asks it until its log has reported the end.
+    // From here on, the app gets no lock call and no health check until it has logged the recovery.
     expect(ends()).toEqual([]);
     await repair();
     await eventually(() => ends().length === struck);
     expect(warnings().filter((line) => !line.includes('SUBSCRIBE'))).toHaveLength(struck);
 
     expect(await health()).toBe('up');
-    // What is left is the incident of the last ten minutes.
+    // The dashboard may still mention the incident, because it was in the last ten minutes.
     await eventually(async () => /Nothing is wrong| at /u.test((await firstLine()).text));
     expect((await check()).code).toBe(0);
   });

@@ -77,7 +77,7 @@ describe('one server', () => {
     expect([await health(), await health(), warnings()]).toEqual(['up', 'up', []]);
   });
 
-  it('that refuses and grants locks by turns gets few lines', async () => {
+  it('that alternately refuses and grants locks causes only a few log lines', async () => {
     const server = await startRedis();
     const { tryLock, warnings, ends } = await startApp({ connection: server.url });
 
@@ -91,7 +91,7 @@ describe('one server', () => {
     expect(ends()).toHaveLength(1);
   });
 
-  it('that is full is not reported as repaired because it confirms a lock that a caller has already', async () => {
+  it('that is full is not reported as repaired just because it confirms a lock that is already held', async () => {
     const server = await startRedis();
     const reports: unknown[] = [];
     const store = makeRedisStore({
@@ -129,7 +129,7 @@ describe('one server', () => {
       await TROUBLES[name].begin(server);
       await store.inspect('a');
       await resetCommandCounts(server.url);
-      // Each trial has one script for itself, and two that check the permissions until those have passed.
+      // Each trial runs one script, plus two that check the permissions until that check has passed.
       await eventually(async () => {
         const { eval: texts = 0, evalsha: hashes = 0 } = await commandCounts(server.url);
         return texts + hashes > 3;
@@ -164,7 +164,7 @@ describe('one server', () => {
     await eventually(() => ends().length > 0);
   });
 
-  it('gets another line if its cause changes', async () => {
+  it('gets another log line if the cause of its refusals changes', async () => {
     const server = await startRedis();
     const { tryLock, warnings, ends } = await startApp({ connection: server.url });
     const freeMemory = await fillMemory(server);
@@ -211,7 +211,7 @@ describe('one server', () => {
     proxy.onCommand('subscribe', () => (subscriptions += 1));
     proxy.refuse('OOM command not allowed', 'subscribe');
     await locks.acquire('taken', { wait: 100 }).catch(() => undefined);
-    // After this many refusals, only a process that uses Redis would try again.
+    // After this many refused subscriptions, an idle process stops retrying.
     await eventually(() => subscriptions >= 8);
 
     const repair = await fillMemory(server);
@@ -223,7 +223,7 @@ describe('one server', () => {
     await eventually(async () => (await report()).status === 'up');
   });
 
-  it('with other data in the key of a lock gets one line, and stays up', async () => {
+  it('with other data in the key of a lock gets one log line, and stays up', async () => {
     const server = await startRedis();
     await server.command('HSET', 'lock:cart', 'a', 'b');
     const { tryLock, health, warnings } = await startApp({ connection: server.url });

@@ -7,13 +7,13 @@ import type { RedisServer } from '../../../support/redis-server.js';
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 
 /**
- * The lease outlasts every limit, so the test fails if a caller has to wait for its end. With a longer `wait`, the manual
- * would allow 25 s for a lost wake-up.
+ * The lease outlasts every limit, so the test fails if a caller has to wait for its end. With a longer `wait`, the
+ * manual would allow 25 s for a lost wake-up.
  */
 const TERMS = { ttl: 30_000, wait: 60_000, backendWait: HANG_TIMEOUT_MS };
-/** What a lost wake-up may cost, plus a wake-up and a try. */
+/** The longest delay after a lost wake-up, plus time for one wake-up and one attempt. */
 const FREE_MS = 2_000 + 100;
-/** Less than the shortest time after which a process looks by itself, which is a second. */
+/** Without a wake-up, a process sleeps for at least a second. Getting the lock sooner shows that it was woken. */
 const WOKEN_MS = 900 + 100;
 /** About twice the time in which a waiting process asks its inbox, asks the master, and tries a new connection. */
 const LOGGED_MS = 15_000;
@@ -28,7 +28,7 @@ describe('if the Cluster node that would wake a process', () => {
     cluster = await startCluster();
   });
 
-  // A process that has logged an outage of a node in one test must not pass the next one with that line.
+  // Each test gets new apps, so that an outage logged in one test cannot satisfy the next test.
   beforeEach(async () => {
     [holder, waiter] = await Promise.all([open(), open()]);
   });
@@ -98,7 +98,7 @@ describe('if the Cluster node that would wake a process', () => {
   };
   const openSubscriber = async (): Promise<RedisServer> => {
     let node: RedisServer | undefined;
-    // Connections that only receive grants do not subscribe to the news.
+    // Only the main subscriber has the news channel. Connections that only receive grants do not.
     const find = async (): Promise<unknown> => (node = await inboxBeside(undefined, '*inbox*news'));
     await handOver(await keyOf(() => true), HANG_TIMEOUT_MS, find);
     return node as RedisServer;
@@ -109,7 +109,7 @@ describe('if the Cluster node that would wake a process', () => {
     async (name) => {
       const struck = await openSubscriber();
       const key = await keyOf((master) => master !== struck);
-      // Otherwise all masters refuse all commands while one of them is replaced.
+      // With full coverage required, all masters would refuse commands while one of them is replaced.
       for (const node of cluster.nodes) await node.command('CONFIG', 'SET', 'cluster-require-full-coverage', 'no');
       let end: unknown;
       await handOver(key, FREE_MS, async () => {
@@ -139,7 +139,7 @@ describe('if the Cluster node that would wake a process', () => {
     }
     const struck = await inboxBeside(undefined, '*inbox*news');
     const [, key = ''] = [...takenKeys].find(([master]) => master !== struck) ?? [];
-    // By then, the process has finished the handshake of its inbox.
+    // This wait gives the process time to finish the handshake of its inbox.
     await expect(waiter.locks.acquire(key, { ...TERMS, wait: 2_000 })).rejects.toThrow();
     for (const node of cluster.nodes) await node.command('CONFIG', 'SET', 'cluster-require-full-coverage', 'no');
 

@@ -9,10 +9,10 @@ import type { RedisServer } from '../../../support/redis-server.js';
 /** How long a lock may be delayed by one move after the other. */
 const STALL_MS = 2_000;
 const MOVES = 6;
-/** A message wakes the process, which then asks. Without the message, it would ask after one or two seconds. */
+/** Time for a wake-up and an attempt. Without the wake-up, the process would retry after one or two seconds. */
 const WOKEN_MS = 300;
 
-/** The fault `slots that move` has locks on single keys, and no limits of time. */
+/** The fault matrix also has `slots that move`, but only with single keys and without time limits. */
 describe('a slot that moves to another node while callers contend for its keys', () => {
   let cluster: TestCluster;
   let one: NestContext;
@@ -85,7 +85,7 @@ describe('a slot that moves to another node while callers contend for its keys',
     const tag = '{half}';
     const slot = await cluster.slotOf(tag);
     const held = await Promise.all(['a', 'b', 'c'].map((name) => one.locks.acquire(`${tag}:${name}`, { ttl })));
-    // Just before the next renewal.
+    // Start the move just before the next renewal.
     await pause(0.3 * ttl);
     const move = await reshard(slot);
     await move.moveKeys(3);

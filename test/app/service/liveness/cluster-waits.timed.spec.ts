@@ -12,17 +12,17 @@ import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 import type { RedisServer } from '../../../support/redis-server.js';
 
 const TERMS = { ttl: 60_000, wait: 60_000 };
-/** What killed processes may cost the next caller, plus a wake-up and a try. */
+/** The longest delay that killed processes may cause, plus time for one wake-up and one attempt. */
 const FREE_MS = 2_000 + 100;
-/** As after a deployment, if all processes of the old version were waiting. */
+/** The number of killed waiters, as after a deploy in which all old processes were waiting. */
 const KILLED = 5;
-/** A waiting process asks for the lock once in one or two seconds. */
+/** How many attempts the test observes. A waiting process makes one every one or two seconds. */
 const QUESTIONS = 4;
 
 describe('a process that waits for a lock on a Cluster', () => {
   let server: RedisServer;
   let proxy: FaultProxy;
-  /** Connected before connections are counted. */
+  /** This client connects before the tests count connections. */
   let observer: Redis;
 
   beforeAll(async () => {
@@ -41,13 +41,13 @@ describe('a process that waits for a lock on a Cluster', () => {
   ])(`costs %s at most two seconds if it was killed, even with others (${KILLED})`, async (_, wait, holdFor) => {
     const [holder, waiter] = [await start(options()), await start(options())];
     const lock = await holder.locks.acquire('a', TERMS);
-    // A Cluster node cannot tell whether they still listen.
+    // Queue the killed processes. A Cluster node cannot tell whether they are still subscribed.
     const queue = keyOf({ clientPrefix: '', prefix: 'lock:' }, 'a', 'queue');
     for (let count = 1; count <= KILLED; count += 1)
       await server.command('ZADD', queue, count, `lock:inbox:cluster:killed-${count}`);
     const next = waiter.locks.acquire('a', { ...TERMS, wait });
     const isQueued = (entry: string): boolean => entry.startsWith('lock:');
-    // The waiter can be woken by then.
+    // Once the waiter is queued, it can be woken.
     await eventually(async () => {
       const queued = ((await server.command('ZRANGE', queue, 0, -1)) as string[]).filter(isQueued);
       return queued.length === KILLED + 1 && Date.now() >= lock.acquiredAt + holdFor;
@@ -83,9 +83,9 @@ describe('a process that waits for a lock on a Cluster', () => {
     const lock = await holder.locks.acquire('b', TERMS);
     const next = waiter.locks.acquire('b', TERMS);
     await eventually(async () => (await holder.locks.inspect('b'))?.waitingProcesses === 1, HANG_TIMEOUT_MS);
-    // By then, it has all of its connections.
+    // After two attempts, the waiter has opened all of its connections.
     await untilAsked(2);
-    // If the server stands still for a moment, the module tries another connection.
+    // A brief server stall makes the module open another connection, so the measurement may be repeated.
     await eventually(async () => {
       const before = await opened();
       await untilAsked(QUESTIONS);

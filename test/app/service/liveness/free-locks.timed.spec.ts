@@ -13,13 +13,13 @@ import { redirectSubscriber } from '../../../support/redirect-subscriber.js';
 import { startRedis, type RedisServer } from '../../../support/redis-server.js';
 
 /**
- * The lease outlasts every limit, so the test fails if a caller has to wait for its end. The `wait` is the longest for which
- * two seconds are promised. `long-waits.timed.spec.ts` tests longer ones.
+ * The lease outlasts every limit, so the test fails if a caller has to wait for its end. The `wait` is the longest for
+ * which two seconds are promised. `long-waits.timed.spec.ts` tests longer ones.
  */
 const TERMS = { ttl: 60_000, wait: 60_000 };
-/** What a lost wake-up, or a dead or frozen process, may cost the next caller, plus a wake-up and a try. */
+/** The longest delay after a lost wake-up or a dead or frozen process, plus time for one wake-up and one attempt. */
 const FREE_MS = 2_000 + 100;
-/** A process polls after 20, 40, 80 … ms. One that expects to be woken looks after one or two seconds. */
+/** A process polls after 20, 40, 80 … ms. If it expects a wake-up, it only retries after one or two seconds. */
 const POLLED_MS = 500;
 /** The default time limit of a command, and longer than that. */
 const [COMMAND_MS, STALL_MS] = [1_000, 1_200];
@@ -38,7 +38,7 @@ describe('a free lock that callers wait for', () => {
     await server.command('FLUSHALL');
   });
 
-  /** Starts an app, which is a process of its own for Redis. */
+  /** Starts an app. To Redis, it looks like a separate process. */
   const open = (lock: RedisLockModuleOptions = {}): Promise<NestContext> =>
     startContext({ lock: { connection: server.url, keyPrefix: 'lock:', shutdownGrace: 0, ...lock } });
   const queued = async ({ locks }: NestContext, count: number, key = 'a'): Promise<void> =>
@@ -53,7 +53,7 @@ describe('a free lock that callers wait for', () => {
       await open({ connection: url }),
       await open({ connection: client, commandTimeout: COMMAND_MS }),
     ];
-    // One channel for each process, and one for all.
+    // Each process has its own channel, and all share one more.
     const haveChannels = async (processes: number): Promise<boolean> =>
       ((await server.command('PUBSUB', 'CHANNELS')) as string[]).length === processes + 1;
     const lock = await holder.locks.acquire('a', TERMS);
@@ -144,7 +144,7 @@ describe('a free lock that callers wait for', () => {
       Array.from({ length: 10 }, () => waiter.locks.acquire(key, { ttl, wait: Infinity, signal: stop.signal })),
     );
     const ended = Promise.allSettled(calls);
-    // By then, its pauses have reached their full length.
+    // After 3 s, the waiter's sleeps have reached their full length.
     await sleep(3_000);
     const sent: string[] = [];
     const ends = locks.map(({ key }) => proxy.onCommand(`lock:${key}`, () => sent.push(key)));

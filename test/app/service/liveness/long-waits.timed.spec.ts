@@ -9,7 +9,7 @@ import { startRedis, type RedisServer } from '../../../support/redis-server.js';
 
 /** The lease outlasts every limit, so the test fails if a caller has to wait for its end. */
 const TTL = 120_000;
-/** The two promises, each with the time for an attempt. */
+/** The promised delays for short and for long waits, each plus time for one attempt. */
 const FREE_MS = 2_000 + 100;
 const FREE_FOR_LONG_WAITS_MS = 25_000 + 100;
 /** The shortest sleep of a process whose callers all wait for long. */
@@ -97,7 +97,7 @@ describe('a process that sleeps in the queue', () => {
       const sleptAt = sleeper.attempts.at(-1) ?? NaN;
       await end(sleeper);
       await expectWithin(FREE_FOR_LONG_WAITS_MS, sleeper.acquiredAt);
-      // The commands that the long sleep saves are the reason for the weaker promise.
+      // The 25 s limit exists to save commands, so check that the process really sleeps that long.
       expect((await sleeper.acquiredAt) - sleptAt).toBeGreaterThan(LONG_SLEEP_MS - 100);
     };
     await Promise.all(LONG_WAITS.flatMap((caller) => SILENT_ENDS.map((end) => play(caller, end))));

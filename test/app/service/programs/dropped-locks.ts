@@ -6,7 +6,7 @@ import { collectGarbage } from '../../../support/collect-garbage.js';
 import { eventually } from '../../../support/eventually.js';
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 
-/** Long enough for a busy machine: a lock that is lost is not reported as dropped. */
+/** Long enough not to expire on a busy machine, because a lost lock is not reported as dropped. */
 const TTL = 3_000;
 
 const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 5));

@@ -8,7 +8,7 @@ import { eventually } from '../../../support/eventually.js';
 const KEYS = 60_000;
 const AT_ONCE = 500;
 const WAITERS = 10_000;
-/** Heap growth per key that is no leak: any entry that is kept for a key takes more. */
+/** Heap growth per key up to this size is not a leak, because any entry kept for a key is larger. */
 const SETTLED_BYTES = 16;
 
 const url = process.env.REDIS_URL ?? '';
@@ -63,7 +63,7 @@ function heapUsed(): number {
   return process.memoryUsage().heapUsed;
 }
 
-// Fills everything that remembers a limited number of keys.
+// Fill the bounded caches first, so that their growth does not count as a leak.
 await takeKeys(0, KEYS / 2);
 await crowd();
 const before = await footprint();
@@ -71,7 +71,7 @@ const heapBefore = heapUsed();
 await takeKeys(KEYS, KEYS);
 await crowd();
 const timers = process.getActiveResourcesInfo().filter((name) => name === 'Timeout').length;
-/** On a busy machine, commands may still be under way, some over another connection. What is left for longer is a leak. */
+/** Waits for commands that a busy machine still has under way. Anything that remains after that is a leak. */
 const settle = (isSettled: () => boolean | Promise<boolean>): Promise<unknown> =>
   eventually(isSettled).catch(() => undefined);
 let after: unknown;

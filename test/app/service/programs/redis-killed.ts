@@ -11,7 +11,7 @@ const WORK: Record<string, Work> = {
   acquire: async (locks, untilDown) => {
     const held = await locks.acquire('held');
     await (await locks.tryAcquire('free'))?.release();
-    // On a busy machine, their time may be up before Redis is killed.
+    // On a busy machine, these waits may time out before Redis is killed.
     const waiting = Promise.allSettled([locks.acquire('held', { wait: 400 }), locks.acquire('held', { wait: 400 })]);
     await untilDown();
     void held;
@@ -71,7 +71,7 @@ const untilDown = (): Promise<void> => {
 };
 const works = Object.entries(WORK).map(async ([name, work]) => [name, await work(locks, untilDown)]);
 console.log(JSON.stringify(Object.fromEntries(await Promise.all(works))));
-// For late errors.
+// Give late errors time to appear.
 await new Promise((resolve) => setTimeout(resolve, 300));
 await app.close();
 console.log('closed');

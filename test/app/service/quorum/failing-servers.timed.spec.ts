@@ -8,13 +8,13 @@ import { startContext, type NestContext } from '../../../support/nest-context.js
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 import { rejection, watch } from '../../../support/watch.js';
 
-/** What a wake-up and a try take on an idle machine. */
+/** The time for one wake-up and one attempt on an idle machine. */
 const ROUND_TRIPS_MS = 100;
-/** What a lost wake-up may cost. */
+/** The longest delay after a lost wake-up. */
 const FREE_MS = 2_000;
 const TTL = 1_500;
 
-/** `test/chaos/faults` shows that no fault of a single server is noticed. */
+/** `test/chaos/faults` shows that callers do not notice a fault of a single server. */
 describe('three independent servers', () => {
   let topology: IndependentServers;
   let one: NestContext;
@@ -75,7 +75,7 @@ describe('three independent servers', () => {
       const { message } = await rejection(two.locks.acquire('forgotten', { backendWait: 0 }));
       return /may have forgotten locks for another (\d+) ms/u.exec(message)?.[1];
     };
-    // First, they check for five seconds whether another process is about to set up new servers.
+    // The apps first wait five seconds to see whether another process is about to set up new servers.
     const ms = Number(await eventually(refusal, HANG_TIMEOUT_MS));
     expect(ms).toBeGreaterThan(0);
     expect(ms).toBeLessThanOrEqual(30_000);

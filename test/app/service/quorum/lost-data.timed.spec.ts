@@ -47,7 +47,7 @@ describe('a lock on a bare majority', () => {
   it('is released without waiting for the server that has lost its data to get a new node ID', async () => {
     await flush(0);
     await servers[0]?.command('CONFIG', 'RESETSTAT');
-    // The process learns here that the server has no name. Naming it takes five seconds.
+    // Let the process find out that the server has no node ID. Assigning one takes five seconds.
     await eventually(async () => {
       await locks.withLock('other', () => undefined);
       return String(await servers[0]?.command('INFO', 'commandstats')).includes('cmdstat_get:');

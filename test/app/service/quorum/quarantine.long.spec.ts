@@ -23,7 +23,7 @@ const ISO_TIME = /\d{4}-\d\d-\d\dT[\d:.]+Z/u;
 
 type Servers = readonly [RedisServer, RedisServer, RedisServer, ...RedisServer[]];
 
-/** Apps and the command log in with the least permissions. */
+/** Apps and the CLI log in with the least permissions. */
 async function startServers(count = 3): Promise<Servers> {
   const { nodes } = await startIndependentServers(count);
   for (const node of nodes) await grant(node, LEAST_ACL.server);
@@ -43,7 +43,7 @@ async function startUsedApp(servers: Servers, ttl = SHORTEST_MS): Promise<NestCo
   return app;
 }
 
-/** The numbers are `NaN` for an empty server. */
+/** Reads the server's quarantine marker. On an empty server, its numbers are `NaN`. */
 async function markerOf(server: RedisServer) {
   const [id, , opens, , ttl] = String(await server.command('GET', MARKER)).split(' ');
   return { id, opens: Number(opens), ttl: Number(ttl) };
@@ -51,7 +51,7 @@ async function markerOf(server: RedisServer) {
 
 const markersOf = (servers: readonly RedisServer[]) => Promise.all(servers.map(markerOf));
 
-/** Stores what another process would have stored, or what the passing of time would amount to. */
+/** Rewrites the server's marker, to simulate another process or the passing of time. */
 async function setQuarantineEnd(server: RedisServer, opens: number): Promise<void> {
   const { id, ttl } = await markerOf(server);
   await server.command('SET', MARKER, `${id} opens ${opens} ttl ${ttl}`);
@@ -80,7 +80,7 @@ async function check(servers: Servers) {
 
 const timeIn = (text = ''): number => Date.parse(ISO_TIME.exec(text)?.[0] ?? '');
 
-/** Within five seconds. */
+/** Matches any time within five seconds of `time`. */
 const about = (time: number) => expect.closeTo(time, -4);
 
 describe('the length of a quarantine', () => {
@@ -256,7 +256,7 @@ describe('docs/troubleshooting.md: the command that shortens the quarantine', ()
     return server.command(name, ...args.slice(0, -1));
   }
 
-  /** A process that has ended has left a day as the longest lease. */
+  /** Starts servers on which an app, now closed, has recorded a longest lease of one day. */
   async function startAfterLongLease() {
     const servers = await startServers();
     await (await startUsedApp(servers, DAY_MS)).app.close();

@@ -32,13 +32,13 @@ async function startApp(servers: Servers, ttl = SHORTEST_MS): Promise<RedisLockS
   return locks;
 }
 
-/** The numbers are `NaN` for an empty server. */
+/** Reads the server's quarantine marker. On an empty server, its numbers are `NaN`. */
 async function markerOf(server: RedisServer) {
   const [id, , opens, , ttl] = String(await server.command('GET', MARKER)).split(' ');
   return { id, opens: Number(opens), ttl: Number(ttl) };
 }
 
-/** Stores what another process would have stored, or what the passing of time would amount to. */
+/** Rewrites the server's marker, to simulate another process or the passing of time. */
 async function setMarker(server: RedisServer, change: { opens?: number; ttl?: number }): Promise<void> {
   const { id, opens, ttl } = { ...(await markerOf(server)), ...change };
   await server.command('SET', MARKER, `${id} opens ${opens} ttl ${ttl}`);
@@ -65,7 +65,7 @@ async function cutOff(server: RedisServer): Promise<() => Promise<unknown>> {
 const untilClosedForAnHour = (server: RedisServer): Promise<boolean> =>
   eventually(async () => (await markerOf(server)).opens > Date.now() + HOUR_MS - HANG_TIMEOUT_MS);
 
-/** Within five seconds. */
+/** Matches any time within five seconds of `time`. */
 const about = (time: number) => expect.closeTo(time, -4);
 
 describe('a rolling restart, while the process with the longest lease is idle', () => {
@@ -89,7 +89,7 @@ describe('servers that have forgotten the longest lease of a process', () => {
     minHold: (locks) => locks.withLock('render', { minHold: HOUR_MS, ...PATIENT }, () => undefined),
   };
 
-  /** That is the state after a rolling restart in which a process of version 0.6.0 has assigned the IDs. */
+  /** Sets up the state after a rolling restart in which a process of version 0.6.0 has assigned the IDs. */
   async function startForgetful() {
     const servers = await startServers();
     const idle = await startApp(servers, HOUR_MS);
@@ -153,7 +153,7 @@ describe('a quarantine', () => {
     await emptied.command('FLUSHALL');
     await resetCommandCounts(emptied.url);
     await canLock(busy);
-    // An attempt and its release are two scripts. The others check whether the server has an ID by now.
+    // An attempt and its release are two scripts. Further scripts check whether the server has an ID by now.
     await eventually(async () => ((await commandCounts(emptied.url)).evalsha ?? 0) > 5);
     await emptied.command('SET', MARKER, `other opens ${Date.now() + HANG_TIMEOUT_MS} ttl ${SHORTEST_MS}`, 'NX');
 

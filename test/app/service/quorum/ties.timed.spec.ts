@@ -11,7 +11,7 @@ import { TEST_LIMIT_MS } from '../../../support/timeouts.mjs';
 import { uniqueKey } from '../../../support/unique-key.js';
 import { rejection } from '../../../support/watch.js';
 
-/** One way between two zones. */
+/** The one-way latency between two availability zones. */
 const ZONE_MS = 15;
 const ROUNDS = 4;
 const PREFIX = 'lock:';
@@ -36,7 +36,7 @@ async function startReplicas(
     await locks.withLock(uniqueKey('warm-up'), () => undefined);
 
     for (const [zone, proxy] of proxies.entries()) proxy.delay(zone === index % proxies.length ? 0 : ZONE_MS);
-    // An app that is closed waits for its servers.
+    // Closing an app waits for its servers, so they have to be reachable again by then.
     cleanUp(() => proxies.forEach(heal));
     replicas.push({ locks, proxies });
   }

@@ -6,7 +6,7 @@ import { sentinelOfNodeRedis } from '../../../chaos/faults/support/kinds.js';
 import { STARTS, type TopologyOf } from '../../../chaos/harness/servers/start-topology.js';
 import { startContext } from '../../../support/nest-context.js';
 
-/** What a Sentinel that does not answer may cost, plus a try. */
+/** The longest delay that a silent Sentinel may cause, plus time for one attempt. */
 const SENTINEL_MS = 1_000 + 200;
 const LONG_WAIT = { wait: 30_000, backendWait: 30_000 };
 
@@ -50,7 +50,7 @@ describe('if the first Sentinel', () => {
     },
   );
 
-  it('is dead, that costs no time', async () => {
+  it('is dead, locks are not delayed', async () => {
     const { connection } = topology;
     const dead = { host: '127.0.0.1', port: await freePort() };
     const withDead = { ...connection, sentinels: [dead, ...connection.sentinels] };

@@ -29,7 +29,7 @@ const behind = (...sentinels: readonly { readonly port: number }[]): Promise<Red
 const startSentinels = (length: number): Promise<FakeSentinel[]> =>
   Promise.all(Array.from({ length }, () => startFakeSentinel(old.port)));
 
-/** Whether the service is refused a new key that another one holds on the new master. */
+/** Holds a new key on the new master. If `locks` is refused that key, it uses the new master too. */
 async function isOnNewMaster(locks: RedisLockService): Promise<boolean> {
   const key = `order:${(count += 1)}`;
   const held = await onNewMaster.acquire(key);
@@ -76,7 +76,7 @@ describe.each(['with', 'without'])('%s the permission to read epochs, a process'
   it('gets no lock from the old master after a pause during its first dial', async () => {
     const [sentinel] = sentinels;
     let hasPaused = false;
-    // It is called as soon as the Sentinel has named the master.
+    // `natMap` is called as soon as the Sentinel has named the master, so the pause happens there.
     const natMap = (): null => {
       if (!hasPaused) {
         sentinel.learn(next.port);
@@ -105,7 +105,7 @@ describe.each(['with', 'without'])('%s the permission to read epochs, a process'
     await eventually(() => isOnNewMaster(locks));
 
     informed.close();
-    // Sentinels that are in touch with each other have long agreed by then.
+    // Sentinels that can reach each other would have agreed well within these 6 s.
     blockEventLoop(6_000);
     expect(await isOnNewMaster(locks)).toBe(true);
   });
@@ -200,6 +200,6 @@ it('a busy process asks each Sentinel at most twice a second', async () => {
   const [since, before] = [performance.now(), sentinel.masterQueries];
 
   while (performance.now() - since < 2 * PAUSE_MS) await locks.withLock('a', () => undefined);
-  // The poll after the subscription, and the two queries of a routine check of the address.
+  // The 3 extra queries are the poll after subscribing, and two for a routine address check.
   expect(sentinel.masterQueries - before).toBeLessThanOrEqual((performance.now() - since) / 500 + 3);
 });
