@@ -12,12 +12,12 @@ const ALL_TESTS = ['test/stores', 'test/app/service'];
 
 /** What can differ between servers: scripts, pub/sub, ACLs, full memory and Cluster commands. Also whole locks across processes. */
 const QUICK_TESTS = [
-  'test/stores/cluster-commands.spec.ts',
+  'test/stores/redis-cluster.spec.ts',
   'test/stores/quorum-store.spec.ts',
   'test/stores/redis-full-memory.spec.ts',
   'test/stores/redis-grants.spec.ts',
   'test/stores/redis-keys.spec.ts',
-  'test/stores/redis-rights.spec.ts',
+  'test/stores/redis-missing-permissions.spec.ts',
   'test/stores/redis-scripts.spec.ts',
   'test/stores/redis-server-state.spec.ts',
   'test/stores/redis-store.spec.ts',
@@ -25,9 +25,9 @@ const QUICK_TESTS = [
   'test/app/service/eviction-policy.spec.ts',
   'test/app/service/exclusion.spec.ts',
   'test/app/service/failing-locks/refusals.long.spec.ts',
-  'test/app/service/inspect-shared-locks.spec.ts',
-  'test/app/service/service-on-redis.spec.ts',
-  'test/app/service/whole-life.spec.ts',
+  'test/app/service/inspect.spec.ts',
+  'test/app/service/stored-keys.spec.ts',
+  'test/app/service/redis-commands.spec.ts',
 ];
 
 const CONDA_TITLES = SERVERS.map(titleOf).join(', ');

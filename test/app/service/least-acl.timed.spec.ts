@@ -41,7 +41,7 @@ describe('the ACL permissions of a Redis user', () => {
   const rules = LEAST_ACL.server;
   let server: RedisServer;
 
-  /** `stores/redis-rights.spec.ts` tries the other rights. */
+  /** `stores/redis-missing-permissions.spec.ts` tries the other rights. */
   const liveWithout = async (missing = '') => {
     const name = `user-${rules.indexOf(missing)}`;
     await grant(

@@ -1,17 +1,17 @@
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { createServer, type AddressInfo } from 'node:net';
 import { describe, expect, it } from '@jest/globals';
 import { NestFactory } from '@nestjs/core';
 import { RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
-import { choosePort } from '../../../sample/demo/launcher/choose-port.js';
-import type { Status } from '../../../sample/demo/launcher/status.js';
-import { watchRedis } from '../../../sample/demo/launcher/watch-redis.js';
-import { MutexDemo } from '../../../sample/demo/mutex/mutex-demo.js';
-import { openBackend } from '../../../sample/demo/redis/open-backend.js';
-import { startRedisProcess } from '../../../tools/redis-server/redis-process.js';
-import { cleanUp } from '../../support/clean-up.js';
-import { eventually } from '../../support/eventually.js';
+import { choosePort } from '../../sample/demo/launcher/choose-port.js';
+import type { Status } from '../../sample/demo/launcher/status.js';
+import { watchRedis } from '../../sample/demo/launcher/watch-redis.js';
+import { MutexDemo } from '../../sample/demo/mutex/mutex-demo.js';
+import { openBackend } from '../../sample/demo/redis/open-backend.js';
+import { startRedisProcess } from '../../tools/redis-server/redis-process.js';
+import { cleanUp } from '../support/clean-up.js';
+import { eventually } from '../support/eventually.js';
 
 it('openBackend() throws without the password of REDIS_URL when no Redis replies there', async () => {
   const url = 'redis://user:secret@127.0.0.1:1';
@@ -48,7 +48,7 @@ it('the mutex demo fails with a line for the step that went wrong', async () => 
   await app.close();
 });
 
-const SAMPLE = new URL('../../../sample/', import.meta.url);
+const SAMPLE = new URL('../../sample/', import.meta.url);
 const PAGE = readFileSync(new URL('demo/public/index.html', SAMPLE), 'utf8');
 const BLOCKS = [...PAGE.matchAll(/<pre data-source="([^"]+)"><code>(.*?)<\/code>/gs)].map(
   ([, file = '', html = '']) => ({ file, code: textOf(html) }),
@@ -60,7 +60,7 @@ describe('the page', () => {
   });
 
   it('loads nothing from other sites', () => {
-    const addresses = ['index.html', 'style.css', 'app.js', 'act.js', 'view.js', 'job.js', 'highlight.js']
+    const addresses = readdirSync(new URL('demo/public', SAMPLE))
       .map((file) => readFileSync(new URL(`demo/public/${file}`, SAMPLE), 'utf8'))
       .flatMap((text) => text.match(/\b(?:https?:)?\/\/[\w.-]+\.\w+/g) ?? []);
     expect(addresses).toEqual(['http://www.w3.org']); // The namespace of SVG, which browsers do not load.
