@@ -88,7 +88,7 @@ export class LeaderElection {
       const lock = await this.#tryAcquire(candidate);
       const next = lock === undefined ? 'back off' : await this.#runTerm(candidate, lock);
 
-      // Always sleep on a timer, even for 0 ms. With an in-memory store, this loop could block the event loop.
+      // Always sleep on a timer, even for 0 ms. Otherwise, with an in-memory store, this loop might never yield.
       await this.#sleep(next === 'back off' ? RETRY_DELAY_MS : 0, candidate.stop);
     }
   }

@@ -31,7 +31,7 @@ export class LockInspector {
     try {
       yield* this.#readLocks(scan, limit);
     } finally {
-      // If the caller stopped iterating early, the scan still holds a connection. Ending the scan frees it.
+      // If the scan has not reached its end, it still holds a connection. Ending the scan frees it.
       await scan.return();
     }
   }

@@ -19,7 +19,7 @@ import { unlessAborted } from './util/abort-listeners.js';
  */
 const MAX_OPTIMISTIC_ROUNDS = 5;
 
-/** The lower limit on optimistic rounds for a caller with `wait: 0`, which has no time for many retries. */
+/** The cap on optimistic rounds with `wait: 0`, which leaves no time to go from one taken key to the next. */
 const MAX_OPTIMISTIC_ROUNDS_WITHOUT_WAIT = 2;
 
 /**
@@ -203,7 +203,7 @@ export class MultiKeyAcquirer {
     return !isFirstRound && stopwatch.elapsedMs >= this.context.store.commandTimeout;
   }
 
-  /** Settles like `reply`, but rejects if the command times out, the caller's `wait` ends, or its signal aborts. */
+  /** Settles like `reply`, but rejects on a command timeout, an abort, or (after the first try) the end of `wait`. */
   #withDeadline<T>(request: MultiKeyRequest, reply: Promise<T>): Promise<T> {
     const { wait, signal } = request.options;
     const { clock, store } = this.context;

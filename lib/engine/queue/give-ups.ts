@@ -129,7 +129,7 @@ export class GiveUps {
   }
 }
 
-/** True if giving up hints at a stuck lock. A caller without a time limit, such as a standby leader, never counts. */
+/** A caller without a time limit, such as a standby leader, never counts: it does not give up, but is stopped. */
 function hintsAtStuckLock({ options, requestedAt, triesOnce }: WaitRequest, now: number): boolean {
   if (triesOnce === true || options.expectsRefusal === true || options.wait === Infinity) return false;
   return Math.min(options.wait, Math.round(now - requestedAt)) >= MIN_WAIT_MS;

@@ -2,7 +2,7 @@ import type { Clock } from '../time/clock.js';
 import { Stopwatch, withStall } from '../time/stopwatch.js';
 import { backendError, StoreFailure } from './store-failure.js';
 
-/** Settles like `work`, or rejects with a timeout `StoreFailure` after `ms`, not counting event-loop stalls. */
+/** Settles like `work`, or rejects with a `StoreFailure` (outcome unknown) after `ms`, excluding event-loop stalls. */
 export function withTimeout<T>(clock: Clock, ms: number, work: Promise<T>): Promise<T> {
   return new Promise<T>((resolve, reject) => {
     const onLimit = (): void =>

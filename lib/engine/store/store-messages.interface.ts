@@ -62,7 +62,7 @@ export interface TakenOutcome extends MaybeResent {
   readonly holderWakesQueue: boolean;
   /** Only from one server of a quorum: the value that the key holds. */
   readonly holder?: string;
-  /** Only from a quorum: the attempt won some servers, but no majority. Other processes may have won the rest. */
+  /** Only from a quorum: some servers granted the key, but the attempt failed. Other processes may have failed too. */
   readonly isSplit?: boolean;
   /** Only from a quorum: no value was found on a majority of the servers, so perhaps nobody holds the key. */
   readonly tie?: Tie | undefined;

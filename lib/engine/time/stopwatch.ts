@@ -42,7 +42,7 @@ export class Stopwatch {
   #countedMs = 0;
   #blockedMs = 0;
   #sampledAt: number;
-  #state: 'looking' | 'at the limit' | 'stopped' = 'looking';
+  #state: 'sampling' | 'at the limit' | 'stopped' = 'sampling';
   #timer: Timer;
 
   /** @param limitMs When to stop sampling and call `onLimit`. Stalls shorter than a tenth of it may go unnoticed. */
@@ -86,7 +86,7 @@ export class Stopwatch {
    */
   countAllUntil(at: number, leftMs: number): void {
     const gainedMs = this.limitMs - leftMs - this.#countedMs;
-    if (gainedMs <= 0 || this.#state !== 'looking') return;
+    if (gainedMs <= 0 || this.#state !== 'sampling') return;
 
     const skippedMs = Math.max(0, at - this.#sampledAt);
     this.#countedMs += gainedMs;
@@ -107,7 +107,7 @@ export class Stopwatch {
 
   /** Returns how much of `gap`, the time since the last sample, was an event-loop stall. */
   #stallIn(gap: number): number {
-    if (this.#state !== 'looking') return 0;
+    if (this.#state !== 'sampling') return 0;
 
     const tolerance = Math.max(this.intervalMs * TOLERANCE, MIN_TOLERANCE_MS);
     return Math.max(0, gap - this.intervalMs - tolerance);
