@@ -10,8 +10,8 @@ const UNUSABLE = /\b(?:max number of clients|DENIED|NOAUTH|WRONGPASS|invalid pas
 
 /**
  * The default handshake of a connection. Checks that the server accepts writes, by deleting a key that never exists.
- * That needs no permission beyond those for locks. Rejects if the server is not a master, or if no command can succeed.
- * Other error replies are ignored, because the callers' own commands will report them.
+ * That needs no permission beyond those for locks. Rejects if the server is not a master, refuses the database, or lets
+ * no command succeed. Other error replies are ignored, because the callers' own commands will report them.
  *
  * Resolves with `'impaired'` if an ignored error is transient, such as `BUSY` or `CLUSTERDOWN`.
  */

@@ -5,7 +5,7 @@ export type QuarantineState =
   | { readonly status: 'open' }
   /** The server has lost its data, and grants nothing for another `leftMs` milliseconds. */
   | { readonly status: 'waiting'; readonly leftMs: number }
-  /** The server is new or has lost its data. It grants no locks until a process gives it a node ID. */
+  /** The server is new or has lost its data. It grants no locks before a process has found out which is the case. */
   | { readonly status: 'no id' }
   /** The server has not replied, or has rejected the command for another reason. */
   | { readonly status: 'unknown' };

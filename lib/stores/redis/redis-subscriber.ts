@@ -158,7 +158,7 @@ export class RedisSubscriber {
     }
   }
 
-  /** Pings this process over the command connection. Rejects if it is not subscribed on that very server. */
+  /** Pings this process over the command connection. Rejects unless it is subscribed on that server, not a replica. */
   async #pingSelf(): Promise<void> {
     const { topology, keySpace } = this.init;
     const keys = [keyOf(keySpace, this.#pingKey, 'offers')];

@@ -6,7 +6,7 @@ import { runCommand } from '../connection/script-command.js';
 import { toStoreFailure } from '../connection/redis-failure.js';
 import { Refusal } from '../connection/refusals.js';
 
-/** `WAIT` may block the connection for this fraction of the command timeout, so renewals behind it stay on time. */
+/** `WAIT` blocks the connection for at most this fraction of the command timeout, so that renewals are not late. */
 const WAIT_SHARE = 1 / 4;
 
 /**
@@ -16,7 +16,10 @@ const WAIT_SHARE = 1 / 4;
 const DEGRADED_SHARE = 1 / 10;
 const FULL_WAIT_INTERVAL_MS = 2_000;
 
-/** The reduced timeout is at least this multiple of the last replication time, so distant replicas can meet it. */
+/**
+ * The reduced timeout may be too short for distant replicas that are back. So it is raised to this multiple of the last
+ * replication time, but never above the full timeout.
+ */
 const DEGRADED_WAIT_FACTOR = 2;
 
 /** Links one lock attempt to the `WAIT` that confirms its replication. */
