@@ -4,7 +4,7 @@ import { startRedis, type RedisServer } from './redis-server.js';
 
 const SLOTS = Array.from({ length: 16_384 }, (_, slot) => slot);
 
-/** Starts a Cluster of one server that owns all slots. Also works on Redis 6.2. `args` go to the server. */
+/** Starts a one-server Cluster with all slots, by default on a free port. Works on Redis 6.2. `args` go to Redis. */
 export async function startBareCluster(args: readonly string[] = [], port?: number): Promise<RedisServer> {
   // A lone node cannot learn its own address from other nodes, so pass it explicitly.
   const cluster = ['--cluster-enabled', 'yes', '--cluster-announce-ip', '127.0.0.1'];

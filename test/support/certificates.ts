@@ -61,7 +61,7 @@ export function makeCertificates(): Certificates {
   };
 }
 
-/** Reads a certificate and its key, for use as a client's TLS options. */
+/** Reads a certificate and its key, for use as the TLS options of a client or server. */
 export function contentOf({ cert, key }: Certificate): { readonly cert: Buffer; readonly key: Buffer } {
   return { cert: readFileSync(cert), key: readFileSync(key) };
 }

@@ -3,7 +3,7 @@ import { AbstractConnector, type Redis, type RedisOptions } from 'ioredis';
 
 /**
  * Makes the module's subscriber connect to `url`, while its commands still go to the client's address. The subscriber
- * is recognised by using database 0, so `client` must use another database.
+ * is recognised by its database 0, which it uses because channels ignore databases. So `client` must use another one.
  */
 export function redirectSubscriber(client: Redis, url: string): Redis {
   const subscriber = new URL(url);

@@ -1,7 +1,7 @@
 import { afterAll, afterEach, beforeAll } from '@jest/globals';
 import { LeakWatch, watchServers } from './leak-watch.js';
 
-/** Fails a test if its app leaks a lock key, owner token or password in a response or log. Runs in every spec file. */
+/** In every spec file, fails a test if its app sends or logs an owner token or password, or sends a full Redis key. */
 const watch = (globalThis.leakWatch = new LeakWatch());
 let stop = (): void => undefined;
 

@@ -92,7 +92,7 @@ describe('a command whose reply was lost with its connection', () => {
   });
 
   it('a release is sent again, and does not count as a loss', async () => {
-    // Loads the release script first, so that the server executes the call whose reply is lost.
+    // Loads the release script first, so that the next call sends its hash, which the proxy looks for.
     await one.locks.withLock('a', () => undefined);
     const lock = await one.locks.acquire('a', { ttl: TTL });
     const passed = loseReply(RELEASE);
@@ -101,7 +101,7 @@ describe('a command whose reply was lost with its connection', () => {
   });
 
   it('if the request for the next quantum is sent twice, the next caller gets the lock once', async () => {
-    // Loads the quantum script first, so that the server executes the call whose reply is lost.
+    // Loads the quantum script first, so that the next call sends its hash, which the proxy looks for.
     await Promise.all([one.locks.withLock('a', () => undefined), one.locks.withLock('a', () => undefined)]);
     const holder = await one.locks.acquire('a', { ttl: TTL });
     const waiting = one.locks.acquire('a', { ttl: TTL, wait: 10_000, backendWait: Infinity });

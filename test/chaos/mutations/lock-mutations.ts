@@ -1,6 +1,6 @@
 import { mutations } from './mutation.js';
 
-/** Mistakes in the engine and in the Lua. */
+/** Mutations of the lock engine and the Lua scripts. */
 export const LOCK_MUTATIONS = mutations({
   'a lease counts from the reply, not from the sending': {
     invariant: 'notified in time',
@@ -135,7 +135,7 @@ export const LOCK_MUTATIONS = mutations({
   'a caller that continues a lock gets the fencing token of the former holder': {
     invariant: 'fencing',
     file: 'stores/scripts/replace.script.ts',
-    // oxlint-disable-next-line no-template-curly-in-string -- That is the text of the file.
+    // oxlint-disable-next-line no-template-curly-in-string -- `find` has to match the source text literally.
     find: "${issueTokens({ count: 'tokenCount', leaseMs: 'leaseMs', hasMinToken: false })}",
     replace: "local token = tonumber(redis.call('GET', fence))",
     options: ['--hand-offs', '0.3'],

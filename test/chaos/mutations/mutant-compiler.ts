@@ -15,8 +15,8 @@ const LUA_WORDS = [
 ];
 
 /**
- * Checks that mutants compile. A replacement with a name that no longer exists would fail for that reason alone, and prove
- * nothing. All checks share the parsed files, and each one only checks the mutated file.
+ * Checks that mutants compile. A mutant that uses a name that no longer exists would fail for that reason alone, and
+ * prove nothing. For speed, all checks share the parsed files, and each only type-checks the mutated file.
  */
 export class MutantCompiler {
   readonly #options: ts.CompilerOptions;
@@ -27,7 +27,7 @@ export class MutantCompiler {
   constructor() {
     const { config } = ts.readConfigFile(join(ROOT, 'tsconfig.json'), (path) => ts.sys.readFile(path));
     const { options } = ts.convertCompilerOptionsFromJson(config.compilerOptions, ROOT);
-    // A mistake may well make code unreachable.
+    // A valid mutation may leave unreachable code behind.
     this.#options = {
       ...options,
       allowUnreachableCode: true,
@@ -37,7 +37,7 @@ export class MutantCompiler {
     this.#host = ts.createCompilerHost(this.#options);
   }
 
-  /** Empty if the mutation fits the code, and its mutant compiles. */
+  /** Returns no errors if the `find` text occurs exactly once and the mutated file compiles. */
   errorsOf(mutation: Mutation): string[] {
     let text: string;
     try {
@@ -64,7 +64,7 @@ export class MutantCompiler {
   }
 }
 
-/** To TypeScript, Lua is only text. Each name in the replacement has to be in its script, or be a shared function. */
+/** TypeScript cannot check Lua. So this reports names that neither the script, a shared function nor Lua defines. */
 function unknownLuaNames({ file, replace }: Mutation): string[] {
   const read = (path: string): string => readFileSync(join(LIB, path), 'utf8');
   const withoutComments = read(file).replace(/\/\*[^]*?\*\/|(?:\/\/|--) .*/gu, '');
@@ -73,7 +73,7 @@ function unknownLuaNames({ file, replace }: Mutation): string[] {
     .flatMap((name) => read(join(SCRIPTS, name)).match(/(?<=local function )\w+/gu) ?? []);
   const known = new Set([...LUA_WORDS, ...sharedFunctions, ...(withoutComments.match(LUA_NAME) ?? [])]);
 
-  // Strings, members and the classes of patterns are not names.
+  // Skips string literals, member accesses such as `.call`, and Lua pattern classes such as `%d`.
   const names = replace.replace(/'[^']*'|(?<=\w)\.\w+|%\w/gu, ' ').match(LUA_NAME) ?? [];
   return names.filter((name) => !known.has(name)).map((name) => `The script has no name '${name}'.`);
 }

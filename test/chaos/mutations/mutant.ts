@@ -8,16 +8,16 @@ import { simulate } from '../simulation/simulate.js';
 
 export const ROOT = fileURLToPath(new URL('../../../', import.meta.url));
 const PARTS = ['lib', 'test/chaos/simulation', 'test/support', 'package.json', 'tsconfig.json'];
-/** What jest also needs: its servers, and the specs outside the simulation. */
+/** The extra paths to copy if a spec has to find the mutation: Jest's config, its Redis launcher and the unit specs. */
 const FOR_SPECS = ['jest.config.js', 'test/all.config.js', 'tools/redis-server', 'test/unit'];
 
 const DEFAULT_SEEDS = 900;
 
 export interface Search {
   readonly timeoutMs: number;
-  /** How many seeds to try. Default: 900, or the `worlds` of the mutation. */
+  /** How many seeds to try. Default: the mutation's `worlds`, or else 900. */
   readonly seeds?: number | undefined;
-  /** Default: the `firstSeed` of the mutation. */
+  /** The first seed to try. Default: the mutation's `firstSeed`, or else 1. */
   readonly from?: number | undefined;
 }
 
@@ -27,7 +27,7 @@ export interface Verdict {
   readonly detail: string;
 }
 
-/** Returns the text of the file with the mistake. Throws if the code to replace is not there exactly once. */
+/** Returns the file's text with the mutation applied. Throws unless `find` occurs exactly once. */
 export function mutate({ name, file, find, replace }: Mutation): string {
   const text = readFileSync(join(ROOT, 'lib', file), 'utf8');
   const count = text.split(find).length - 1;
@@ -38,8 +38,8 @@ export function mutate({ name, file, find, replace }: Mutation): string {
 }
 
 /**
- * Makes the mistake in a copy of `lib`. It counts as found if the invariant or the spec that the mutation names fails with
- * the mistake, and passes without it.
+ * Applies the mutation to a copy of `lib`, and runs the invariant or spec that it names. The mutation counts as found
+ * if that check fails on the copy and passes on the original.
  */
 export async function searchFor(mutation: Mutation, search: Search): Promise<Verdict> {
   const folder = mkdtempSync(join(tmpdir(), 'mutant-'));
@@ -65,7 +65,7 @@ export async function searchFor(mutation: Mutation, search: Search): Promise<Ver
   }
 }
 
-/** Where to run the code with and without the mistake, and how much time is left. */
+/** For the mutated and the original code, a function that returns the folder to run in and the time that is left. */
 type Runs = Readonly<Record<'mutant' | 'original', () => BoundedRun>>;
 
 async function searchWorlds(mutation: SimulatedMutation, search: Search, runs: Runs): Promise<Verdict> {
@@ -94,7 +94,7 @@ async function searchWorlds(mutation: SimulatedMutation, search: Search, runs: R
   return { isFound: true, detail: `${invariant}, at seed ${finding.seed} after ${worlds} worlds` };
 }
 
-/** Worlds with one server cost less, but mistakes in the quorum only show in its own worlds. */
+/** Picks the kind of simulated world. Single-server worlds are cheaper, but quorum mutations need quorum worlds. */
 function kindFor({ file, weather = '' }: SimulatedMutation): string {
   if (file.startsWith('jobs/')) return 'jobs';
   return file.startsWith('stores/quorum/') || weather.startsWith('quorum') ? 'quorum' : 'single';

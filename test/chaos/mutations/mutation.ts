@@ -3,7 +3,7 @@ import type { Invariant } from '../simulation/watchers/watched.js';
 /** The folder of the Lua scripts, relative to `lib`. */
 export const SCRIPTS = 'stores/scripts';
 
-/** One deliberate mistake: a text that is in a file exactly once, and its replacement. */
+/** A deliberate bug: `find` has to occur exactly once in `file`, and is replaced by `replace`. */
 interface Mistake {
   /** Relative to `lib`. */
   readonly file: string;
@@ -12,20 +12,20 @@ interface Mistake {
 }
 
 interface FoundBySimulation extends Mistake {
-  /** Has to find the mistake. A violation of another invariant does not count. */
+  /** The invariant that the mutation has to violate. A violation of another one does not count. */
   readonly invariant: Invariant;
-  /** The number of worlds to search, if few worlds show the mistake. */
+  /** How many simulated worlds (seeds) to search. Only set for a mistake that few worlds reveal. */
   readonly worlds?: number;
-  /** The search begins at this seed, which showed the mistake last. Default: 1. */
+  /** The seed at which the search starts: the one that most recently revealed the mistake. Default: 1. */
   readonly firstSeed?: number;
-  /** The only weather that shows the mistake. */
+  /** Limits the search to this weather (fault profile), if no other reveals the mistake. */
   readonly weather?: string;
   /** More options for `run.ts`, if the mistake only shows when callers share locks, hand them off or lead. */
   readonly options?: readonly string[];
 }
 
 interface FoundBySpec extends Mistake {
-  /** A model that runs in Jest, or a unit spec if hardly any world shows the mistake. Relative to `test`. */
+  /** The spec's path, relative to `test`: a model in Jest, or a unit spec if the simulation rarely finds the bug. */
   readonly spec: string;
   /** The spec has to fail with this text. Another failure does not count. */
   readonly finding: string;
@@ -35,6 +35,6 @@ export type SimulatedMutation = FoundBySimulation & { readonly name: string };
 export type SpecMutation = FoundBySpec & { readonly name: string };
 export type Mutation = SimulatedMutation | SpecMutation;
 
-/** Adds the name to each. */
+/** Turns a table of mutations into a list, and adds each key to its mutation as `name`. */
 export const mutations = (byName: Readonly<Record<string, FoundBySimulation | FoundBySpec>>): Mutation[] =>
   Object.entries(byName).map(([name, mutation]) => ({ name, ...mutation }));

@@ -1,6 +1,6 @@
 import { mutations } from './mutation.js';
 
-/** Mistakes in the quorum, whose worlds have their own checks. */
+/** Mutations of the quorum code. The simulation has separate worlds and checks for quorums. */
 export const QUORUM_MUTATIONS = mutations({
   'quorum: half of the servers are a majority': {
     invariant: 'exclusion',

@@ -11,8 +11,8 @@ import { MUTATIONS } from './mutations.js';
 const SEARCH_TIMEOUT_MS = 600_000;
 
 /**
- * Makes each mistake in a copy of `lib`, and lets the simulation or a spec search for it. Exits with code 1 if a mutant does
- * not compile, or if the invariant or spec that it names does not find it.
+ * Applies each mutation to a copy of `lib`, and lets the simulation or a spec search for it. Exits with code 1 if a
+ * mutant does not compile, or if the invariant or spec that its mutation names does not find it.
  */
 const { values } = parseArgs({
   options: {

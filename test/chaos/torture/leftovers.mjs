@@ -89,7 +89,7 @@ export async function findLeftovers(server, { endedPids, killedPids }, { shortTt
   const atLast = (await locksWithOwners(server)).filter(
     ({ key, pid }) => !(killedPids.has(pid) && isLong(key.slice(STORED_PREFIX.length))),
   );
-  // An outage excuses an orphan. This is only checked now, because unplanned Sentinel failovers are noticed late.
+  // An outage excuses an orphan. That is only checked now: if Sentinels fail over on their own, it is noticed late.
   const wasAvailable = ({ since, at }) => !history.outages.some(({ from, to }) => from < at && to > since);
   const describe = ({ what, since, at }) => {
     const faults = history.strikes.filter(({ from, to }) => from < at && to > since).map(({ name }) => name);

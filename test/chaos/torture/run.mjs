@@ -105,7 +105,7 @@ function summarize(found, { longestFree, longestFreeForLongWaits, waits, failOve
     longestBeyond: Math.round(waits.beyond.ms),
     longestTry: Math.round(waits.tries.ms),
     longestFree: Math.round(longestFree.ms),
-    // This is `NaN` if no leader key was ever seen free, which can happen in a short run.
+    // A short run may never see a leader key free. That gives `NaN`, which would fail the run, so it counts as 0.
     longestFreeForLongWaits: Math.round(longestFreeForLongWaits.ms) || 0,
     freeAsMeasured: measureFree('short waits'),
     freeAsMeasuredForLongWaits: measureFree('long waits'),
@@ -116,7 +116,7 @@ function summarize(found, { longestFree, longestFreeForLongWaits, waits, failOve
   };
 }
 
-// Saves the history even if the run crashes. A seed does not repeat the timing, so it may be the only evidence.
+// Also runs after a crash. A seed does not repeat the timing, so the saved history may be the only evidence.
 process.once('exit', (code) => {
   if (code !== 0) console.error(`The history is in ${saveHistory(history, options)}`);
 });

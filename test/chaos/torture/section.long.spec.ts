@@ -17,7 +17,7 @@ it.each([
 ])('a lease that reaches %s does not count as lost early', async (_, plan) => {
   const [server, workers] = [await startRedis(), new Workers()];
   const worker = await workers.start(server.url, { plan: { ...plan, isQuick: false } });
-  // The worker releases or hands off its lock right after its last write. Freezing Redis then withholds that reply.
+  // Freezes Redis at the worker's last write, so that the hand-off or release that follows gets no reply.
   worker.child.prependListener('message', ({ phase }: Message) => phase === 'end' && server.freeze());
   const sections = () => [...workers.history.sections.values()];
   await eventually(

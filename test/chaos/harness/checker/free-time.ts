@@ -5,8 +5,8 @@ import { mayHoldTogether } from './sharing.js';
 /** How long clients may need to connect again after an outage. */
 const RECOVERY_MS = 500;
 /**
- * A waiting process may sleep this long although the lock is free. Pausing the process in this time does not delay its
- * next attempt, so such a pause is no excuse.
+ * A waiting process may sleep this long although the lock is free. Its timers keep counting while it is paused, so a
+ * pause in this time does not delay its next attempt and is no excuse.
  */
 const LONGEST_SLEEP_MS = 1_500;
 /** If all callers of a process have a `wait` above this, the process may sleep for up to 25 s between attempts. */

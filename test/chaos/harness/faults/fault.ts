@@ -54,7 +54,7 @@ export interface Fault extends Effects {
   readonly on?: readonly TopologyName[];
   /** What the fault strikes, if not a server. `names` means this process's DNS lookups for the proxies. */
   readonly needs?: 'proxy' | 'names' | 'login' | 'block';
-  /** If the server has replicas, one takes over. An `abrupt` takeover may lose the last writes. */
+  /** If the server has replicas, one takes over: possibly without the last writes (`abrupt`), or with all data. */
   readonly takeover?: 'abrupt' | 'planned';
   /** Begins the fault. May return a function that ends it. */
   begin(place: Place): unknown;

@@ -25,7 +25,7 @@ export const onServers = ({ name }) =>
       ]),
   );
 
-/** Whether the fault puts a quorum server in quarantine. That blocks other server faults, so it is last and rare. */
+/** Whether the fault quarantines a quorum server. Other server faults then wait a long time, so it is last and rare. */
 const quarantines = (fault, name) => name === 'quorum' && fault.losesData !== undefined;
 
 const weightOf = (fault, name) => (OF_THE_SERVER.includes(fault) || quarantines(fault, name) ? 1 : 3);
