@@ -5,4 +5,4 @@ import { nativeClock, type Clock } from '../engine/time/clock.js';
  * `tick()` of `node:test` do not run the timers that other timers set. A store in memory takes no time, so there is no
  * need to notice event-loop stalls.
  */
-export const testClock: Clock = { ...nativeClock, looksPerLimit: 1 };
+export const testClock: Clock = { ...nativeClock, samplesPerLimit: 1 };

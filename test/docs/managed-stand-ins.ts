@@ -6,7 +6,7 @@ import { freePort } from '../../tools/redis-server/free-port.js';
 import { startBareCluster } from '../support/bare-cluster.js';
 import { contentOf, tlsArgs, type Certificate, type Certificates } from '../support/certificates.js';
 import { cleanUp } from '../support/clean-up.js';
-import { isRelay } from '../support/leak-watch.js';
+import { markAsRelay } from '../support/leak-watch.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { sendCommand } from '../support/send-command.js';
 import { startServerlessCache, type ServerlessRule } from '../support/serverless-cache.js';
@@ -67,7 +67,7 @@ async function startServerlessWithTls(certificate: Certificate, args: readonly s
   const proxy = createServer(contentOf(certificate), (client) => {
     pipeline(client, connect(cache.port, '127.0.0.1'), client, () => undefined);
   });
-  isRelay(proxy);
+  markAsRelay(proxy);
   await once(proxy.listen(0, '127.0.0.1'), 'listening');
   cleanUp(() => proxy.close());
 

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { createServer, type AddressInfo } from 'node:net';
 import type { Checkpoint } from './checkpoint.js';
 import { cleanUp } from './clean-up.js';
-import { isRelay } from './leak-watch.js';
+import { markAsRelay } from './leak-watch.js';
 import { encodeReply } from './resp-frames.js';
 import { FaultySession, type Faults } from './faulty-session.js';
 
@@ -78,7 +78,7 @@ export async function startFaultProxy(port: number | (() => number)): Promise<Fa
     );
     sessions.add(session);
   });
-  isRelay(server);
+  markAsRelay(server);
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
   const cut = (): void => sessions.forEach((session) => session.cut());

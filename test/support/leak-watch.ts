@@ -23,7 +23,7 @@ const MAX_LENGTH = 100_000;
 /** Test proxies and fake Redis servers. Their traffic is not an app's response, so it is not scanned for leaks. */
 const relays = new WeakSet<Server>();
 
-export function isRelay(server: Server): void {
+export function markAsRelay(server: Server): void {
   relays.add(server);
 }
 

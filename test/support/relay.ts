@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { createServer as createTlsServer, type TlsOptions } from 'node:tls';
 import { cleanUp } from './clean-up.js';
-import { isRelay } from './leak-watch.js';
+import { markAsRelay } from './leak-watch.js';
 
 export interface RelayOptions {
   /** Added to each round trip, half in each direction. */
@@ -37,7 +37,7 @@ export async function startRelay(port: number, { roundTripMs = 0, tls }: RelayOp
   };
 
   const server = tls === undefined ? createServer(accept) : createTlsServer(tls, accept);
-  isRelay(server);
+  markAsRelay(server);
   server.on('connection', track);
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net';
 import { startBareCluster } from './bare-cluster.js';
 import { cleanUp } from './clean-up.js';
-import { isRelay } from './leak-watch.js';
+import { markAsRelay } from './leak-watch.js';
 import { startRedis, type RedisServer } from './redis-server.js';
 import { RespFrames, wordsOf } from './resp-frames.js';
 
@@ -92,7 +92,7 @@ async function startScriptProxy(rules: readonly ServerlessRule[], serverPort: ()
     client.on('data', (chunk) => upstream.write(frames.push(chunk).map(applyRules).join(''), 'latin1'));
     upstream.on('data', (chunk) => client.write(chunk));
   });
-  isRelay(proxy);
+  markAsRelay(proxy);
   proxy.listen(0, '127.0.0.1');
   await once(proxy, 'listening');
   cleanUp(() => {

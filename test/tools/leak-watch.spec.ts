@@ -3,7 +3,7 @@ import { createServer as createHttpServer } from 'node:http';
 import { connect, createServer, type AddressInfo } from 'node:net';
 import { afterEach, describe, expect, it } from '@jest/globals';
 import { ValueGenerator } from '../../lib/engine/lease/value-generator.js';
-import { isRelay, LeakWatch, type Channel } from '../support/leak-watch.js';
+import { markAsRelay, LeakWatch, type Channel } from '../support/leak-watch.js';
 import { RecordingLogger } from '../support/recording-logger.js';
 import { uniqueKey } from '../support/unique-key.js';
 import { rejection } from '../support/watch.js';
@@ -40,13 +40,13 @@ describe('LeakWatch', () => {
     });
 
     it('for all data that servers send, except for relays of Redis', async () => {
-      for (const mark of [() => undefined, isRelay]) {
+      for (const mark of [() => undefined, markAsRelay]) {
         const server = createServer((socket) => void socket.end(TOKEN)).listen(0, '127.0.0.1');
         mark(server);
         await once(server, 'listening');
         await once(connect((server.address() as AddressInfo).port, '127.0.0.1').resume(), 'close');
         server.close();
-        expect(found()).toHaveLength(mark === isRelay ? 0 : 1);
+        expect(found()).toHaveLength(mark === markAsRelay ? 0 : 1);
       }
     });
 

@@ -25,7 +25,7 @@ export interface Clock {
   /** From now on, clears the native timer as soon as no timer is pending. New timers still work. */
   close?(): void;
   /** How many times a `Stopwatch` samples this clock within its limit. Default: enough to notice event-loop stalls. */
-  readonly looksPerLimit?: number;
+  readonly samplesPerLimit?: number;
 }
 
 /**

@@ -18,7 +18,7 @@ export interface StopwatchInit {
   /** Called when `elapsedMs` has reached the limit, and the replies that have arrived by then were read. */
   readonly onLimit?: () => void;
   /** Called with `elapsedMs` each time the stopwatch samples the clock. */
-  readonly onLook?: (elapsedMs: number) => void;
+  readonly onSample?: (elapsedMs: number) => void;
   /** Whether the stopwatch's timer keeps the process alive (see `Clock.setTimer()`). Default: `'background'`. */
   readonly keepAlive?: 'process' | 'background';
   /** When the measurement began, by `Clock.now()`. Default: now. */
@@ -42,7 +42,8 @@ export class Stopwatch {
   #countedMs = 0;
   #blockedMs = 0;
   #sampledAt: number;
-  #state: 'sampling' | 'at the limit' | 'stopped' = 'sampling';
+  /** While it is `'looking'`, the stopwatch samples the clock. */
+  #state: 'looking' | 'at the limit' | 'stopped' = 'looking';
   #timer: Timer;
 
   /** @param limitMs When to stop sampling and call `onLimit`. Stalls shorter than a tenth of it may go unnoticed. */
@@ -86,7 +87,7 @@ export class Stopwatch {
    */
   countAllUntil(at: number, leftMs: number): void {
     const gainedMs = this.limitMs - leftMs - this.#countedMs;
-    if (gainedMs <= 0 || this.#state !== 'sampling') return;
+    if (gainedMs <= 0 || this.#state !== 'looking') return;
 
     const skippedMs = Math.max(0, at - this.#sampledAt);
     this.#countedMs += gainedMs;
@@ -102,12 +103,12 @@ export class Stopwatch {
   }
 
   #intervalFor(ms: number): number {
-    return Math.max(ms / (this.clock.looksPerLimit ?? SAMPLES_PER_LIMIT), MIN_INTERVAL_MS);
+    return Math.max(ms / (this.clock.samplesPerLimit ?? SAMPLES_PER_LIMIT), MIN_INTERVAL_MS);
   }
 
   /** Returns how much of `gap`, the time since the last sample, was an event-loop stall. */
   #stallIn(gap: number): number {
-    if (this.#state !== 'sampling') return 0;
+    if (this.#state !== 'looking') return 0;
 
     const tolerance = Math.max(this.intervalMs * TOLERANCE, MIN_TOLERANCE_MS);
     return Math.max(0, gap - this.intervalMs - tolerance);
@@ -136,7 +137,7 @@ export class Stopwatch {
 
     if (this.#countedMs >= this.limitMs) this.#reachLimit();
     else this.#scheduleSample();
-    this.init.onLook?.(this.#countedMs);
+    this.init.onSample?.(this.#countedMs);
   }
 
   #reachLimit(): void {

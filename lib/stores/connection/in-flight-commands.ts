@@ -95,7 +95,7 @@ export class InFlightCommands {
     const startMs = this.#nowMs;
     const limitMs = this.init.commandTimeout();
 
-    const onLook = (elapsedMs: number): void => {
+    const onSample = (elapsedMs: number): void => {
       this.#nowMs = startMs + elapsedMs;
       if (this.#commands.length === 0) {
         this.#stopwatch?.stop();
@@ -106,7 +106,7 @@ export class InFlightCommands {
       if (elapsedMs >= limitMs) this.#startStopwatch();
       this.#checkCommands();
     };
-    this.#stopwatch = new Stopwatch(clockAfterSocketReads, limitMs, { onLook });
+    this.#stopwatch = new Stopwatch(clockAfterSocketReads, limitMs, { onSample });
   }
 
   #checkCommands(): void {

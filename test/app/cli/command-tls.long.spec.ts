@@ -5,7 +5,7 @@ import { expect, it } from '@jest/globals';
 import { contentOf, makeCertificates } from '../../support/certificates.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { startFakeSentinel } from '../../support/fake-sentinel.js';
-import { isRelay } from '../../support/leak-watch.js';
+import { markAsRelay } from '../../support/leak-watch.js';
 import { startRedis } from '../../support/redis-server.js';
 import { run } from './run-command.js';
 
@@ -23,7 +23,7 @@ async function startGateway(
     socket.on('close', () => far.destroy());
     return void socket.pipe(far).pipe(socket);
   });
-  isRelay(gateway);
+  markAsRelay(gateway);
   await once(gateway.listen(0, '127.0.0.1'), 'listening');
   cleanUp(() => void gateway.close());
   return { port: (gateway.address() as AddressInfo).port, ca: certificates.ca.cert };

@@ -7,7 +7,7 @@ import { createCluster } from 'redis';
 import { cleanUp } from '../../support/clean-up.js';
 import { eventually } from '../../support/eventually.js';
 import { startFakeSentinel, type FakeSentinel } from '../../support/fake-sentinel.js';
-import { isRelay } from '../../support/leak-watch.js';
+import { markAsRelay } from '../../support/leak-watch.js';
 import { useAppClient } from '../../support/use-app-client.js';
 import { startContext } from '../../support/nest-context.js';
 import { rejection } from '../../support/watch.js';
@@ -98,7 +98,7 @@ describe('if an app configures TLS', () => {
       });
     });
     cleanUp(() => server.close());
-    isRelay(server);
+    markAsRelay(server);
     server.listen(0, '127.0.0.1');
     await once(server, 'listening');
     place = { host: '127.0.0.1', port: (server.address() as AddressInfo).port };

@@ -14,7 +14,7 @@ import { eventually } from '../../support/eventually.js';
 import { grant, LEAST_ACL, PASSWORD } from '../../support/least-acl.js';
 import { startContext } from '../../support/nest-context.js';
 import { useAppClient } from '../../support/use-app-client.js';
-import { isRelay } from '../../support/leak-watch.js';
+import { markAsRelay } from '../../support/leak-watch.js';
 import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
 import { rejection } from '../../support/watch.js';
@@ -163,7 +163,7 @@ beforeAll(async () => {
   ]);
   cleanUp(() => relay.close());
   await startRedis({ args: [...tlsArgs(ports.strict, certificates), '--tls-auth-clients', 'yes'] });
-  isRelay(relay);
+  markAsRelay(relay);
   relay.listen(ports.relay, '127.0.0.1');
   const settings = [`sentinel monitor mine ${server.host} ${server.port} 1`];
   sentinel = await startRedis({ args: ['--sentinel'], password: PASSWORD, settings });

@@ -5,7 +5,7 @@ import { expect, it } from '@jest/globals';
 import { resetSocket } from '../../../../lib/stores/connection/socket.js';
 import { contentOf, makeCertificates } from '../../../support/certificates.js';
 import { cleanUp } from '../../../support/clean-up.js';
-import { isRelay } from '../../../support/leak-watch.js';
+import { markAsRelay } from '../../../support/leak-watch.js';
 
 // The reset relies on a private handle of Node. Without it, commands could reach the server after they were given up.
 it.each([
@@ -14,7 +14,7 @@ it.each([
 ])('a TLS socket is reset $when', async ({ speaksTls }) => {
   const certificates = makeCertificates();
   const server = speaksTls ? createTlsServer(contentOf(certificates.server)) : createServer();
-  isRelay(server);
+  markAsRelay(server);
   cleanUp(() => server.close());
   await once(server.listen(0, '127.0.0.1'), 'listening');
 
