@@ -61,7 +61,10 @@ function withRunAgain(ordinary: Plan, dice: Dice): Plan {
   return adding({ ...plan, works }, faults.flat());
 }
 
-/** Redis loses the job's record, and the app may remove the job too. Often, all replicas are down at the next tick. */
+/**
+ * The job's record is lost or forgotten. The app may also remove an added job, from one replica or from all. Often, all
+ * replicas are down at the next tick.
+ */
 function withLostRecord(ordinary: Plan, dice: Dice): Plan {
   const plan = { ...healthy(ordinary, dice, dice.pick(MINUTE, 4 * MINUTE, 20 * MINUTE, HOUR)), servers: 1 };
   const { period } = plan;

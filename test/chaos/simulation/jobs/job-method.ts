@@ -86,7 +86,7 @@ export class JobMethod {
     const info = { due: running.due.getTime() - FIRST_TICK, attempt: running.attempt };
     const due = running.trigger === 'hand' ? undefined : info.due;
 
-    const holders = [...this.#running].filter(([, other]) => other.replica.process.isAtRest && other.lock.isHeld);
+    const holders = [...this.#running].filter(([, other]) => other.replica.process.isCaughtUp && other.lock.isHeld);
     const rivals = holders.map(([other]) => other);
     const clicks = history.clicks.filter((click) => click.life === life && click.to === Infinity);
     const isRunAgain = due === undefined && clicks.some((click) => click.due === info.due);

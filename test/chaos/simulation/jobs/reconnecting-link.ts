@@ -9,12 +9,12 @@ export class ReconnectingLink extends SimulatedLink {
     this.#listeners.push(listener);
   }
 
-  /** Call this after each process event. In job simulations, `goodSince` only changes with a new connection. */
+  /** Call this after each process event. In job simulations, `healthySince` only changes with a new connection. */
   notifyIfReconnected(): void {
-    const { goodSince } = this;
-    if (goodSince === Infinity || goodSince === this.#connectedAt) return;
+    const { healthySince } = this;
+    if (healthySince === Infinity || healthySince === this.#connectedAt) return;
 
-    this.#connectedAt = goodSince;
+    this.#connectedAt = healthySince;
     for (const listener of this.#listeners) listener();
   }
 }

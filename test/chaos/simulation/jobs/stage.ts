@@ -30,7 +30,10 @@ export class Stage {
     this.busyUntil = Math.max(this.busyUntil, this.now + ms);
   }
 
-  /** Runs the simulation until `end()`. Fakes `Date.now()` and `performance.now()`, which the tick sources read. */
+  /**
+   * Runs the simulation until `end()`. The tick sources read `Date.now()` and `performance.now()`, so these act as the
+   * clocks of the running process meanwhile.
+   */
   async runUntil(end: () => number): Promise<void> {
     const { time } = this;
     const [wallClock, monotonic] = [Date.now, performance.now];

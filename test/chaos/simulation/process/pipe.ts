@@ -69,7 +69,7 @@ export class Pipe {
     for (const work of this.#kept) time.setTimer(arrival - time.now(), () => this.#deliverLate(work));
   }
 
-  /** The earliest time at which the next connection may deliver, so that it does not overtake this one. */
+  /** The earliest time at which the next connection may deliver. Only `lateDelivery` lets it overtake this one. */
   get drainedAt(): number {
     return this.#drains && this.#lateBy === 0 ? this.#lastArrival : this.#init.notBefore;
   }

@@ -54,7 +54,7 @@ export class SimulatedConnection {
   }
 
   /** The time since which the server has answered every command in time. `Infinity` while it does not. */
-  get goodSince(): number {
+  get healthySince(): number {
     if (this.#state !== 'ready' || this.#pipe.isCut || this.#pipe.silence !== 'none') return Infinity;
     return Math.max(this.#troubleAt, this.#pipe.lateUntil);
   }
@@ -195,7 +195,7 @@ export class SimulatedConnection {
     log?.(process.name, `< ${textOf(command)}: ${describe(reply)}`);
     if (!(reply instanceof StoreFailure)) return resolve(reply);
     // An out-of-memory error only affects new acquisitions, so it does not count as connection trouble.
-    if (this.#init.server.roomSince !== Infinity) this.#troubleAt = time.now();
+    if (this.#init.server.hasMemorySince !== Infinity) this.#troubleAt = time.now();
     reject(reply);
   }
 

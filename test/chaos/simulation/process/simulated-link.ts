@@ -77,8 +77,8 @@ export class SimulatedLink implements LockStore {
   }
 
   /** The time since which the server has answered every command in time. `Infinity` while it does not. */
-  get goodSince(): number {
-    return this.#connection.goodSince;
+  get healthySince(): number {
+    return this.#connection.healthySince;
   }
 
   /** Whether the server does not allow the process to subscribe. */
@@ -199,7 +199,10 @@ export class SimulatedLink implements LockStore {
     this.#inbox?.fallSilent();
   }
 
-  /** Encodes the offer, which lets a release grant the lock to this process. A quorum makes no offers. */
+  /**
+   * Encodes the offer, which lets a release grant the lock to this process. Like the real store, makes no offers to a
+   * quorum server.
+   */
   #offerOf({ value, offer }: QueueingRequest): string {
     if (this.#init.marker) return NO_OFFER;
 

@@ -38,7 +38,7 @@ export class SimulatedProcess {
   readonly random: () => number;
   /** When the process's last pause ended. `Infinity` during a pause. */
   lastPauseAt = -Infinity;
-  /** The prefix of all lock values from this process's engine. `undefined` before the first command. */
+  /** The prefix of this engine's lock values, after any permits prefix. `undefined` before the first command. */
   engineName: string | undefined;
   timerCount = 0;
   readonly #init: ProcessInit;
@@ -68,7 +68,7 @@ export class SimulatedProcess {
   }
 
   /** Whether the process is running, and has caught up on all events and timers. */
-  get isAtRest(): boolean {
+  get isCaughtUp(): boolean {
     return this.#state === 'running' && this.time.now() > this.#timersFrom;
   }
 

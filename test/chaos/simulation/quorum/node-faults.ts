@@ -11,7 +11,9 @@ export interface NodeFaultsInit extends BaseFaultsInit {
   readonly nodes: readonly SimulatedNode[];
 }
 
-/** Server faults in a quorum. All servers may be down for a while, but only a minority leaves or loses its data. */
+/**
+ * Server faults in a quorum. Any number may be unavailable for a while, but only a minority leaves or loses its data.
+ */
 export class NodeFaults extends BaseFaults<NodeFaultsInit> {
   plan(weather: QuorumWeather): void {
     this.#everyNode(weather.everyNodeFreeze, (node) => this.#freeze(node, weather.freezes === 'one'));

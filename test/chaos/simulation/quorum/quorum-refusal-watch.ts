@@ -19,7 +19,7 @@ interface Sighting {
 
 /** Checks that a caller is only refused if its key had a holder at some moment of the call. A tie is not a holder. */
 export class QuorumRefusalWatch {
-  /** Callers that may be refused, because their key had a holder at some moment. */
+  /** Callers that may be refused, because at some moment their key had a holder, or their process another waiter. */
   readonly #blocked = new WeakSet<Waiting>();
   /** For each call, the values seen on the servers during that call, by key and value. */
   readonly #sightings = new WeakMap<Waiting, Map<string, Sighting>>();

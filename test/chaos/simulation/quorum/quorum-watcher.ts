@@ -84,11 +84,11 @@ export class QuorumWatcher extends BaseWatcher {
   }
 
   /** Acquiring needs any majority. A release or extension needs the very servers that hold the lock, so all count. */
-  protected override goodSince(process: SimulatedProcess, what: string): number {
-    if (what.startsWith('acquire')) return this.#init.goodSince(process);
+  protected override healthySince(process: SimulatedProcess, what: string): number {
+    if (what.startsWith('acquire')) return this.#init.healthySince(process);
     const { apps, nodes } = this.#init;
     const links = apps.find((each) => each.process === process)?.links ?? [];
-    return Math.max(...links.map((link, index) => Math.max(link.goodSince, nodes[index]?.goodSince ?? 0)));
+    return Math.max(...links.map((link, index) => Math.max(link.healthySince, nodes[index]?.healthySince ?? 0)));
   }
 
   protected checkToken(holding: Holding): void {
@@ -178,10 +178,10 @@ export class QuorumWatcher extends BaseWatcher {
 
   /** Checks that a waiting caller soon acquires a free key, even if messages were lost. */
   #checkFree(key: string): void {
-    const { nodes, now, weather, goodSince } = this.#init;
+    const { nodes, now, weather, healthySince } = this.#init;
     const readySince = (least: number, { begin, process }: Waiting): number =>
-      Math.min(least, Math.max(begin, process.lastPauseAt, goodSince(process)));
-    const callers = [...this.waitings].filter((caller) => caller.key === key && caller.process.isAtRest);
+      Math.min(least, Math.max(begin, process.lastPauseAt, healthySince(process)));
+    const callers = [...this.waitings].filter((caller) => caller.key === key && caller.process.isCaughtUp);
     const ready = callers.reduce(readySince, Infinity);
     const readyWithLimit = callers.filter(({ limit }) => limit < Infinity).reduce(readySince, Infinity);
     const isHeld = [...this.holdings].some(({ lock }) => lock.keys.includes(key));
@@ -202,13 +202,13 @@ export class QuorumWatcher extends BaseWatcher {
   #isAvailable(key: string, index: number): boolean {
     const { nodes, apps } = this.#init;
     const node = nodes[index] as SimulatedNode;
-    if (node.goodSince === Infinity) return false;
+    if (node.healthySince === Infinity) return false;
     const holder = node.holder(key);
     if (holder === undefined || holder.startsWith(RESERVED)) return true;
     const owner = apps.find(({ process }) => isOf(process, holder));
     // After some failed attempts, a caller that wants several keys keeps those that it has.
     if (this.#wantsSeveral(owner, key) || this.#mayBeForgotten(owner, key, holder)) return false;
-    return owner?.process.isAtRest === true && owner.links[index]?.goodSince !== Infinity;
+    return owner?.process.isCaughtUp === true && owner.links[index]?.healthySince !== Infinity;
   }
 
   /**
@@ -235,9 +235,9 @@ export class QuorumWatcher extends BaseWatcher {
     const holder = node.holder(key);
     const owner = holder === undefined ? undefined : apps.find(({ process }) => isOf(process, holder));
     const isGood =
-      owner?.process.isAtRest === true &&
+      owner?.process.isCaughtUp === true &&
       node.isAwake &&
-      owner.links[nodes.indexOf(node)]?.goodSince !== Infinity &&
+      owner.links[nodes.indexOf(node)]?.healthySince !== Infinity &&
       this.clearSince < Infinity;
     const isUsed = (): boolean =>
       [...this.holdings].some(({ process, lock }) => process === owner?.process && lock.keys.includes(key)) ||

@@ -136,7 +136,7 @@ const STORMS: readonly QuorumWeather[] = named({
   },
 });
 
-/** This weather lasts long enough to restart every server several times. */
+/** This weather lasts long, because each restart has to wait for the previous server's quarantine. */
 const ROLLING_RESTARTS: QuorumWeather = {
   ...CALM,
   name: 'quorum: rolling restarts',

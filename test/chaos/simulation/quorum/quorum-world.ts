@@ -53,7 +53,7 @@ export class QuorumWorld extends BaseWorld<QuorumWeather> {
       weather,
       maxLatency: Math.max(maxLatency(weather), weather.slowLatency),
       keys: KEYS,
-      goodSince: (process) => this.#goodSince(process),
+      healthySince: (process) => this.#healthySince(process),
       nodes: this.#nodes,
       apps: this.apps,
     });
@@ -176,9 +176,11 @@ export class QuorumWorld extends BaseWorld<QuorumWeather> {
   }
 
   /** The time since which a majority of the servers has answered the process in time. */
-  #goodSince(process: SimulatedProcess): number {
+  #healthySince(process: SimulatedProcess): number {
     const links = this.apps.find((app) => app.process === process)?.links ?? [];
-    const since = links.map((link, index) => Math.max(link.goodSince, (this.#nodes[index] as SimulatedNode).goodSince));
+    const since = links.map((link, index) =>
+      Math.max(link.healthySince, (this.#nodes[index] as SimulatedNode).healthySince),
+    );
     return since.sort((one, other) => one - other)[Math.floor(links.length / 2)] ?? Infinity;
   }
 }

@@ -45,7 +45,7 @@ export class SimulatedNode extends SimulatedRedis {
   }
 
   /** The time since which the server has been replying and granting locks. `Infinity` while it is not. */
-  get goodSince(): number {
+  get healthySince(): number {
     if (!this.isAwake || this.isInQuarantine) return Infinity;
     return Math.max(this.#upSince, this.#opensAt);
   }

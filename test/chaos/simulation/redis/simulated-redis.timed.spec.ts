@@ -132,7 +132,7 @@ it.each([
     const seen = calls.map((call, index) => {
       const [failure, reply] = replies[2 * index + 1] ?? [];
       now = begin + index;
-      simulated.roomSince = full[index] ? Infinity : 0;
+      simulated.hasMemorySince = full[index] ? Infinity : 0;
       const real = attempt(call, () => {
         if (failure) throw failure;
         return reply;

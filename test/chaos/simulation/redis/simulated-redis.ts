@@ -50,14 +50,17 @@ export interface Message {
 /** No prefixes, so a lock's Redis key is the same as the key that its caller passes. */
 export const SPACE: KeySpace = { clientPrefix: '', prefix: '' };
 
-/** A Redis server that runs the real scripts, and can freeze, restart and lose data. Its ledger records the truth. */
+/**
+ * A Redis server with its own clock. It runs the real scripts, and can freeze, restart and lose data. Its ledger
+ * records what really happened.
+ */
 export class SimulatedRedis {
   readonly ledger = new Ledger();
   /** When the server's clock was set back, and by how much. */
   readonly setBacks: { readonly at: number; readonly ms: number }[] = [];
   isUp = true;
   /** The time since which the server has had free memory. `Infinity` while it is out of memory. */
-  roomSince = -Infinity;
+  hasMemorySince = -Infinity;
   /** After the clock was set back, leases may last too long until this time. */
   steadySince = -Infinity;
   /** The sum of all `leap()` calls, which move both `TIME` and key expiry. */
@@ -70,7 +73,7 @@ export class SimulatedRedis {
   readonly #data = new RedisData({
     now: () => this.#now(),
     time: () => this.#time(),
-    isFull: () => this.roomSince === Infinity,
+    isFull: () => this.hasMemorySince === Infinity,
     publish: (channel, message) => this.#publish(channel, message),
   });
   readonly #receivers = new Map<string, Set<Receiver>>();
@@ -171,7 +174,7 @@ export class SimulatedRedis {
   }
 
   /** The remaining time of the lease with this value, in ms. 0 if there is none. */
-  leftOf(key: string, value: string): number {
+  remainingMs(key: string, value: string): number {
     const found = this.#holders(key).find((each) => each.value === value);
     return found === undefined ? 0 : found.expiresAt - this.#now();
   }

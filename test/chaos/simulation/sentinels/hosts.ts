@@ -28,7 +28,7 @@ export class Sentinel extends Host {
   readonly peers = new Map<string, Sentinel>();
   /** The master that this Sentinel last named to each process, and when. */
   readonly told = new Map<string, Opinion & { readonly at: number }>();
-  /** When this Sentinel last switched to another master. */
+  /** When this Sentinel last adopted another master or epoch. */
   switchedAt = -Infinity;
   /** Whether subscribers miss this Sentinel's `+switch-master` messages, as they do if their sockets die silently. */
   losesAnnouncements = false;

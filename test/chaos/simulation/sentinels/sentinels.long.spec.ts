@@ -131,7 +131,10 @@ async function playEvents(world: World, running: Process, fail: Fail): Promise<v
   await checkAgreement(world, running, fail);
 }
 
-/** Plays failovers that an idle process misses, so that only the poll for its next lock can reveal them. */
+/**
+ * Plays failovers while the process is idle. If an announcement is lost, then after a quiet second only the poll for
+ * the next lock can reveal that failover.
+ */
 async function playQuietFailovers(world: World, running: Process, fail: Fail): Promise<void> {
   for (let count = 0; count < EVENTS_PER_WORLD; count += 1) {
     await sleep(GOSSIP_MS);

@@ -18,7 +18,7 @@ export interface BaseWatcherInit {
   readonly maxLatency?: number;
   readonly keys: readonly string[];
   /** The time since which the servers have answered every command of the process in time. */
-  readonly goodSince: (process: SimulatedProcess) => number;
+  readonly healthySince: (process: SimulatedProcess) => number;
 }
 
 /** Tracks all waiters and holders, and checks them after each step. Subclasses compare them with the servers' data. */
@@ -76,7 +76,7 @@ export abstract class BaseWatcher {
     const { weather, maxLatency: latency = maxLatency(weather) } = this.#init;
     const roundTrip = 2 * latency + TOLERANCE_MS;
     const isLeaseTooShort = what.startsWith('acquire') && roundTrip > Math.min(...weather.ttls);
-    if (!isLeaseTooShort && this.goodSince(process, what) + AFTEREFFECT_MS < begin)
+    if (!isLeaseTooShort && this.healthySince(process, what) + AFTEREFFECT_MS < begin)
       this.report('no false alarm', `${process.name} ${what} gets an error about Redis, which did not fail`);
   }
 
@@ -133,21 +133,21 @@ export abstract class BaseWatcher {
     for (const holding of this.holdings) {
       const { process, lock } = holding;
       // A signal aborts only once. After a leader was asked to finish, only the lock shows a loss.
-      if (holding.isStopped === true && process.isAtRest) holding.isNotified = lock.loss !== undefined;
+      if (holding.isStopped === true && process.isCaughtUp) holding.isNotified = lock.loss !== undefined;
       if (process.isDead || holding.isNotified) this.holdings.delete(holding);
-      else if (process.isAtRest && !(holding.isHandedOff === true && lock.isReleased))
+      else if (process.isCaughtUp && !(holding.isHandedOff === true && lock.isReleased))
         for (const key of lock.keys) if (this.checkTruth(holding, key)) this.#checkRoom(believers, holding, key);
     }
     for (const waiting of this.waitings) {
       if (waiting.process.isDead) this.waitings.delete(waiting);
-      else if (waiting.process.isAtRest) this.#checkTimeout(waiting);
+      else if (waiting.process.isCaughtUp) this.#checkTimeout(waiting);
     }
     for (const key of this.#init.keys) this.judgeKey(key);
   }
 
   /** The time since which the servers have answered the process in time, for the kind of call that `_what` names. */
-  protected goodSince(process: SimulatedProcess, _what: string): number {
-    return this.#init.goodSince(process);
+  protected healthySince(process: SimulatedProcess, _what: string): number {
+    return this.#init.healthySince(process);
   }
 
   protected onGranted(_holding: Holding): void {

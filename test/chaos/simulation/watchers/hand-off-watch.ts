@@ -83,7 +83,7 @@ export class HandOffWatch {
     handedOff.firstAt = now();
   }
 
-  /** Checks that a new holder continues a handed-off lock if, and only if, its ticket allows that. */
+  /** Checks that a new holder only continues a lock with its ticket, and does continue it if nothing interfered. */
   onGranted(holding: Holding): void {
     const { lock, terms } = holding;
     const handedOff = this.#byTicket.get(terms.ticket ?? '');

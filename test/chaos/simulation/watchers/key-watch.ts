@@ -17,7 +17,7 @@ export class KeyWatch {
   readonly #isCalm: boolean;
   /** By key, the time until which waiting processes may not know of a free permit. */
   readonly #excusedUntil = new Map<string, number>();
-  /** The values of reservations and grants that a key has had since it was last used. */
+  /** For each wait, the values that the key has had during that wait, such as unused reservations and grants. */
   readonly #unused = new Map<string, Set<string>>();
   readonly #states: States;
 
@@ -101,7 +101,10 @@ export class KeyWatch {
       report('liveness', `a process is ready to lead under ${key}, and nobody leads for ${forMs.toFixed(0)} ms`);
   }
 
-  /** Whether the key is unused, or has a permit for the first in the queue. With no queue, every waiter must fit. */
+  /**
+   * Whether the key is unused, or has a permit for the first in the queue. With no queue, every waiter must fit,
+   * because only the processes know which caller is next.
+   */
   #isFree(key: string): boolean {
     const { server, waitings } = this.init;
     const holders = server.holders(key);
@@ -119,8 +122,8 @@ export class KeyWatch {
   #readySince({ process, begin }: Waiting, key: string): number {
     const { server, now } = this.init;
     const mayKnow = !server.ledger.isUnawareOfLoss(key, process, now());
-    if (!process.isAtRest || !mayKnow) return Infinity;
-    return Math.max(begin, process.lastPauseAt, this.init.goodSince(process), server.steadySince);
+    if (!process.isCaughtUp || !mayKnow) return Infinity;
+    return Math.max(begin, process.lastPauseAt, this.init.healthySince(process), server.steadySince);
   }
 
   /**

@@ -62,7 +62,7 @@ export class Ledger {
     }
   }
 
-  /** Records that the holder of this value was notified of the key's forced release. */
+  /** Records that the process with this value has received the message about the key's forced release. */
   notify(key: string, value: string, at: number): void {
     const lease = this.#leases.get(`${key} ${value}`);
     if (lease?.disturbedAt !== undefined) lease.notifiedAt ??= at;
@@ -112,7 +112,10 @@ export class Ledger {
     return this.#blocks.get(key)?.findLast(({ first, last }) => first <= token && token <= last);
   }
 
-  /** Records that a caller with a ticket has replaced the value. Restoring the old value undoes that record. */
+  /**
+   * Records that a caller with a ticket has replaced the value. A caller that gives up restores the old value, and then
+   * counts as never having held the key.
+   */
   replace(key: string, from: string, value: string): void {
     if (this.#successors.get(`${key} ${value}`) === from) {
       this.#successors.delete(`${key} ${value}`);
@@ -141,7 +144,7 @@ export class Ledger {
     return next - last !== 1;
   }
 
-  /** Whether the process may wrongly believe that it holds the key: its lease was taken away before it would expire. */
+  /** Whether the process may wrongly believe that it holds the key: its lease was taken away, but would still last. */
   isUnawareOfLoss(key: string, process: SimulatedProcess, at: number): boolean {
     return this.#disturbed.some(
       (lease) => lease.key === key && lease.disturbedAt !== undefined && lease.until >= at && process.made(lease.value),

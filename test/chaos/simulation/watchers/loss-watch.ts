@@ -85,7 +85,7 @@ export class LossWatch {
     const { server, now, weather, report } = this.init;
     const { lock, ttl } = holding;
     const [key = ''] = lock.keys;
-    const left = server.leftOf(key, server.ledger.blockOf(key, lock.fencingToken)?.value ?? '');
+    const left = server.remainingMs(key, server.ledger.blockOf(key, lock.fencingToken)?.value ?? '');
     // A lease that another process's release has granted lasts `GRANT_MS`, even if the `ttl` is shorter.
     if (left <= Math.max(ttl + EXCESS_MS, GRANT_MS, this.#minHoldOfTicket(holding)))
       return void this.#tooLong.delete(holding);
@@ -124,7 +124,7 @@ export class LossWatch {
 
   /** The time since which the process has been able to renew the lock. */
   #workingSince({ process, grantedAt }: Holding): number {
-    return Math.max(grantedAt, process.lastPauseAt, this.init.goodSince(process));
+    return Math.max(grantedAt, process.lastPauseAt, this.init.healthySince(process));
   }
 
   /** Over all keys of the lock: the shortest `ttl`, the earliest start and expiry, and the latest disturbance. */

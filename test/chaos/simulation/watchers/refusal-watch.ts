@@ -41,7 +41,7 @@ export class RefusalWatch {
     if (!(error instanceof RedisLockError) || !NO_ROOM.has(error.code)) return;
     this.#observe(waiting);
     const { process, what, begin, permits = 1, wait = 0 } = waiting;
-    if (this.#blocked.has(waiting) || this.init.goodSince(process) >= begin) return;
+    if (this.#blocked.has(waiting) || this.init.healthySince(process) >= begin) return;
     if (wait > 0 && !this.#couldBeWoken(waiting)) return;
     const { ledger } = this.init.server;
     // A refusal is excused if the caller's process has lost the key, but may not know that yet.

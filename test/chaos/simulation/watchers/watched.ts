@@ -91,7 +91,7 @@ export interface WatchInit {
   readonly now: () => number;
   readonly weather: Weather;
   /** The time since which the server has answered every command of the process in time. */
-  readonly goodSince: (process: SimulatedProcess) => number;
+  readonly healthySince: (process: SimulatedProcess) => number;
   readonly holdings: ReadonlySet<Holding>;
   /** The calls in progress, oldest first. */
   readonly waitings: ReadonlySet<Waiting>;

@@ -37,7 +37,7 @@ export class Watcher extends BaseWatcher {
     this.#isReliable = isLinkReliable(init.weather);
     const report = (invariant: Invariant, what: string): void => this.report(invariant, what);
     const about = { ...init, holdings: this.holdings, waitings: this.waitings, report };
-    const aboutNew = { ...about, goodSince: (process: SimulatedProcess) => this.goodSince(process, 'acquire') };
+    const aboutNew = { ...about, healthySince: (process: SimulatedProcess) => this.healthySince(process, 'acquire') };
     this.handOffs = new HandOffWatch(about);
     this.#keys = new KeyWatch(aboutNew, this.handOffs);
     this.#kept = new KeptWatch(about);
@@ -47,7 +47,7 @@ export class Watcher extends BaseWatcher {
 
   override onReleased(holding: Holding): void {
     super.onReleased(holding);
-    // After a hand-off, the ticket's `ttl` decides how long the key stays taken, and `HandOffWatch` checks that.
+    // After a hand-off, `HandOffWatch` checks how long the key stays taken.
     if (!this.handOffs.hasHandedOff(holding)) this.#kept.onReleased(holding);
   }
 
@@ -87,9 +87,9 @@ export class Watcher extends BaseWatcher {
   }
 
   /** A server that is out of memory only refuses acquisitions. */
-  protected override goodSince(process: SimulatedProcess, what: string): number {
-    const since = super.goodSince(process, what);
-    return what.startsWith('acquire') ? Math.max(since, this.#init.server.roomSince) : since;
+  protected override healthySince(process: SimulatedProcess, what: string): number {
+    const since = super.healthySince(process, what);
+    return what.startsWith('acquire') ? Math.max(since, this.#init.server.hasMemorySince) : since;
   }
 
   protected override onLost(holding: Holding, loss: LockLostError): void {
@@ -131,7 +131,8 @@ export class Watcher extends BaseWatcher {
     const lease = this.#init.server.ledger.lease(key, value);
     if (this.#init.server.holders(key).includes(value)) {
       const claimed = this.#init.now() + (lock.expiresAt - process.clock.epoch()) / process.rate;
-      // After the server's clock jumps forward, the holder needs a round trip to learn that its lease ends earlier.
+      // After the server's clock jumps forward, only the next renewal reply shows the holder that its lease ends
+      // earlier.
       const mayKnow = this.#init.now() > this.#init.server.ledger.disturbedAt(key) + 2 * this.#init.weather.latency;
       if (mayKnow && claimed > (lease?.until ?? 0))
         this.report(

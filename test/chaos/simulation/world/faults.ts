@@ -116,12 +116,12 @@ export class Faults extends BaseFaults<FaultsInit> {
 
   #fill(): void {
     const { server, time, log } = this.init;
-    if (server.roomSince === Infinity) return;
+    if (server.hasMemorySince === Infinity) return;
     log?.('server', 'has no memory left');
-    server.roomSince = Infinity;
+    server.hasMemorySince = Infinity;
     time.setTimer(this.upTo(LONGEST_FULL_MS), () => {
       log?.('server', 'has free memory again');
-      server.roomSince = time.now();
+      server.hasMemorySince = time.now();
     });
   }
 

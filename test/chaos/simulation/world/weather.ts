@@ -126,7 +126,7 @@ export function isLinkReliable({
   );
 }
 
-/** Whether a waiting process always acquires a free key at once, because no fault can delay it. */
+/** Whether no fault can keep a woken process from acquiring a free key at once. */
 export function isCalm(weather: Weather): boolean {
   return (
     weather.isGentle &&

@@ -25,7 +25,7 @@ export const CALM: Conditions = {
   participants: 'mixed',
 };
 
-/** These leases outlast the storm. So a process that sleeps until one of them expires violates an invariant. */
+/** These leases outlast the storm and the queue. So a process that sleeps until one expires violates an invariant. */
 const LONG_LEASES = [30_000];
 
 const BROKEN_CONNECTIONS: Conditions = {

@@ -25,7 +25,10 @@ const ONE_SERVER = 0.7;
 
 /** The longest fair wait for a process that gets wake-ups: long enough for a few turns of the other processes. */
 const WOKEN_LIMIT_MS = 400;
-/** The longest fair wait for a polling process. One attempt in ten fails, so a longer wait is not just bad luck. */
+/**
+ * The longest fair wait for a polling process. One attempt in ten fails because of another process, so a longer wait is
+ * not just bad luck.
+ */
 const POLLER_LIMIT_MS = 3_400;
 /** The longest fair wait for a process that may miss its wake-up, and then sleeps until its next attempt. */
 const EITHER_LIMIT_MS = 3_000;
@@ -89,7 +92,7 @@ export class World extends BaseWorld<Weather> {
       weather,
       keys: KEYS,
       maxTtl: this.maxTtl,
-      goodSince: (process) => this.apps.find((app) => app.process === process)?.links[0]?.goodSince ?? Infinity,
+      healthySince: (process) => this.apps.find((app) => app.process === process)?.links[0]?.healthySince ?? Infinity,
     });
     // Hand-offs are off in two cases. A late duplicate of an old command could make a used ticket valid again. And
     // after a move to another server, no ticket is valid.
@@ -155,7 +158,7 @@ export class World extends BaseWorld<Weather> {
 
   /**
    * Process p1 wants a key all the time. It competes with p2, which gets wake-ups, and p3, which always polls. If
-   * wake-ups are unreliable, p1 and p2 poll too. Then p3 only gets the key by chance, so its wait has no limit.
+   * wake-ups are unreliable, p1 and p2 sometimes poll too. Then p3 gets the key by chance, so its wait has no limit.
    */
   #crowd(): Participant[] {
     const permits = drawPermits(this.#sharing, this.random);

@@ -61,12 +61,15 @@ export class Inquiry {
     return this.works(life, { from: at, to });
   }
 
-  /** True if Redis lost its data, or the job's record was deleted, between these times. */
+  /**
+   * True if Redis lost its data, or the job's record was deleted, between these times. After a deletion, only the ticks
+   * that have started are still known.
+   */
   losesData(from: number, to: number): boolean {
     return this.losesLocks(from, to) || this.history.deletions.some((at) => from <= at && at <= to);
   }
 
-  /** True if a quorum server was down while the record was deleted, so it may still have the old record at `time`. */
+  /** True if a quorum server missed a deletion and no run has started since, so it may still have the old record. */
   hasUndeletedRecord(time: number): boolean {
     const { serverOutages, deletions, starts } = this.history;
     const missed = serverOutages.filter(({ from, to }) => deletions.some((at) => from <= at && at <= to));
@@ -152,7 +155,7 @@ export class Inquiry {
 
   // Ticks and runs
 
-  /** The period in which the tick is active: from when the fastest clock reaches it until no call can run it. */
+  /** From when the fastest clock reaches the tick until the record has moved past it and no call can run it. */
   timeOf(due: number): Span {
     const { writes, runs } = this.history;
     // After a data loss, an older record may come back, and the watermark passes the tick again. Use the last time.

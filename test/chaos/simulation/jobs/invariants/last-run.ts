@@ -29,7 +29,7 @@ export function checkLastRun(inquiry: Inquiry, status: Status): void {
     const hasLock = history.holds.some((hold) => hold.value.includes(shown.owner) && overlaps(hold, status));
     if (!hasLock) report('running, but it has no lock');
   } else if (!isTrue) {
-    // The record may show the run as ended before the run itself notices that its lock is gone.
+    // The status may show the run as ended before the run itself notices that its lock is gone.
     const lastSeen = Math.min(endedAt, status.to);
     const isInProgress = (inquiry.endOf(start)?.at ?? Infinity) >= status.from;
     const isUnrecorded = !inquiry.couldWrite(run.life, lastSeen) || inquiry.isLockRemoved(run, status.to);

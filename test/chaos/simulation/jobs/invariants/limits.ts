@@ -14,7 +14,10 @@ export type Limit =
   | 'twiceAfterEarlyRun'
   /** Edge cases: A forced release may count as a crash if Redis fails during it, or the run is just starting. */
   | 'twiceAfterUnrecordedRelease'
-  /** Edge cases: After a forced release or data loss, the former holder may run until it notices the lost lock. */
+  /**
+   * Edge cases: After a forced release or data loss, the former holder may still start or continue its run until it
+   * notices the lost lock.
+   */
   | 'unnoticedLoss'
   /** Edge cases: A holder that has not yet noticed its lost lock may record the next holder's run as interrupted. */
   | 'closedByFormerHolder'
@@ -77,11 +80,14 @@ export type Limit =
    * then counts as interrupted although the job never started.
    */
   | 'startWithoutRun'
-  /** Edge cases: A replica does not restore a deleted record while one of the job's calls is waiting for the lock. */
+  /** Edge cases: A replica does not restore a deleted record while its own tick of that job waits for the lock. */
   | 'deletedWhileWaiting'
 
   // Catching up on a tick
-  /** Limits: A missed tick may not be caught up without a record: if Redis has lost its data, or the job is new. */
+  /**
+   * Limits: If Redis loses its data, a missed tick may not be caught up. Ticks that are not caught up: A new job has no
+   * record yet.
+   */
   | 'noRecord'
   /** Edge cases: Without catchUp, a call only waits backendWait for Redis. */
   | 'outageWithoutCatchUp'

@@ -1,4 +1,4 @@
-// Computes by when replicas must have repaired a missing or wrong record, from the times that the manual states.
+// Computes by when replicas must have repaired the record. Uses the manual's times, not the replicas' actual reads.
 import { overlaps, type Life, type Span } from '../history.js';
 import { AFTERMATH_MS, REACTION_MS, type Inquiry } from './inquiry.js';
 
@@ -11,7 +11,10 @@ export function reactionOf({ plan }: Inquiry): number {
   return REACTION_MS + (jobs > 50 ? 500 * jobs : 0);
 }
 
-/** True if the replica was up and had the job throughout the span. Only cron and interval jobs count. */
+/**
+ * True if the replica was up and knew the job's schedule throughout the span. `runOnce()` and `@Timeout()` jobs have no
+ * schedule.
+ */
 export function hasJob({ plan }: Inquiry, life: Life, span: Span): boolean {
   const knowsSchedule = plan.scheduler === 'cron' || plan.scheduler === 'interval';
   const isUp = life.from <= span.from && span.to < life.to;

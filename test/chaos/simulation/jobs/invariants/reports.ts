@@ -142,7 +142,10 @@ function laterTicksBefore({ history }: Inquiry, { due, at }: Report): number {
   return history.starts.filter((start) => start.at <= at && start.run.due > due).length;
 }
 
-/** True if an earlier miss with the reason `down` covers this tick. It covers all ticks up to the next run. */
+/**
+ * True if the miss of an earlier tick with the reason `down` covers this tick. That report also covers the ticks that
+ * were due when it was made, up to the next one that ran.
+ */
 function isCoveredByEarlierReport({ history, maxSkew }: Inquiry, due: number): boolean {
   return history.reports.some((down) => {
     if (down.reason !== 'down' || down.due > due || down.at + maxSkew < due) return false;

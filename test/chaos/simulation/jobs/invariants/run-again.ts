@@ -1,4 +1,4 @@
-// Checks that the dashboard's "Run again" never repeats a tick that has succeeded, and does not refuse other ticks.
+// Checks that "Run again" never repeats a tick that has succeeded, and refuses no other tick as out of date.
 import type { Click, Run } from '../history.js';
 import { describeRun, type Inquiry } from './inquiry.js';
 import { outcomeOf } from './reports.js';

@@ -1,4 +1,5 @@
-// Checks that a replica restores the latest record after Redis loads an older snapshot. No limit excuses a violation.
+// Checks that a replica restores the last record that it saw, after Redis loads an older snapshot. No limit excuses a
+// violation.
 import type { Run, Span } from '../history.js';
 import { describeRun, type Inquiry } from './inquiry.js';
 import { hasJob, noticedAt } from './noticing.js';

@@ -1,4 +1,5 @@
-// Checks that each tick either runs or soon shows as trouble. operator-view.ts covers ticks that no replica called.
+// Checks that each tick either runs or soon shows as trouble. operator-view.ts covers calendar ticks that no replica
+// called.
 import { overlaps, type Call, type Status, type Span } from '../history.js';
 import { hasTimer } from '../plan.js';
 import { isRedisBehind } from './catching-up.js';

@@ -20,7 +20,10 @@ export function ticksOfInterval(inquiry: Inquiry): Claim[] {
   return ticks;
 }
 
-/** The period in which the tick may have been claimed. A fault or shutdown extends it until the tick is recorded. */
+/**
+ * A tick counts from its claim, which lies in this period. After a fault or shutdown, the tick may be claimed again
+ * until it is recorded.
+ */
 function timeOfTick(inquiry: Inquiry, due: number): Span {
   const { calls, claims, writes } = inquiry.history;
   const claim = claims.find((each) => each.due === due);
