@@ -10,7 +10,7 @@ import { grant, LEAST_ACL, urlFor } from '../../support/least-acl.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
 import { run, runJson, startLocks } from './run-command.js';
 
-/** The lease is so long that no renewal can notify the holder. */
+/** No renewal is due during a test, so a holder only learns of a forced release if the CLI notifies it. */
 const LONG = { ttl: 3_600_000 };
 
 /** These keys are spread over all three masters. */
@@ -126,7 +126,7 @@ it('the CLI fails for a dead master, and for slots without one, with and without
   for (const key of KEYS) await (await cluster.ownerOf(`lock:${key}`)).command('SET', `lock:${key}`, 'holder');
   for (const node of nodes) await node.command('CONFIG', 'SET', 'cluster-require-full-coverage', 'no');
 
-  // The other masters would fill a list with this limit.
+  // The two live masters have enough locks for `--limit 1`, but `list` still has to fail for the dead one.
   await dead.kill();
   expect(await runJson(['list', '--limit', '1', '--cluster'], env)).toEqual(failure(`:${dead.port}`));
   expect(await runJson(['jobs'], env)).toEqual(failure(`:${dead.port}`));

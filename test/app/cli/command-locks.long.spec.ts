@@ -137,7 +137,7 @@ describe('release', () => {
 it('the CLI releases a lock of an app, whose holder is notified', async () => {
   const keyPrefix = `${uniqueKey('app')}:`;
   const { locks } = await startContext({ lock: { keyPrefix, shutdownGrace: 0 } });
-  // The lease is so long that no renewal can notify the holder.
+  // No renewal is due during the test, so the holder only learns of the release if the CLI notifies it.
   const lock = await locks.acquire('order:1', { ttl: '1h' });
 
   const env = { REDIS_URL: process.env.TEST_REDIS_URL ?? '' };

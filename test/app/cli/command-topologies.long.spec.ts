@@ -8,7 +8,7 @@ import { leaveJobRecord } from '../../support/job-records.js';
 import { grant, LEAST_ACL, PASSWORD } from '../../support/least-acl.js';
 import { run, runJson, startLocks, untilAsked } from './run-command.js';
 
-/** The lease is so long that no renewal can notify the holder. */
+/** No renewal is due during a test, so a holder only learns of a forced release if the CLI notifies it. */
 const LONG = { ttl: 3_600_000 };
 
 const urlOf = ({ port }: { readonly port?: number }): string => `redis://locks:${PASSWORD}@127.0.0.1:${port ?? 0}`;

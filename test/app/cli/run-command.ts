@@ -63,7 +63,6 @@ export async function untilAsked(
   };
 }
 
-/** The lock service of an app. */
 export async function startLocks(options: RedisLockModuleOptions): Promise<RedisLockService> {
   const module = await startModule({
     imports: [RedisLockModule.forRoot({ ...LONG_TIMEOUTS, shutdownGrace: 0, ...options })],

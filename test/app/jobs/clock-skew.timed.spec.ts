@@ -5,7 +5,7 @@ import { EVERY_SECOND, expectNoTickTwice, ProcessFleet, type Replica } from './r
 
 const JOB = 'second';
 
-/** Longer than the job's period, so a replica that joins with such a clock supersedes the others' ticks. */
+/** Longer than the job's period, so a replica that joins with its clock this far ahead makes the others miss ticks. */
 const SKEW_MS = 3_000;
 
 afterEach(expectNoTickTwice);
@@ -28,7 +28,8 @@ it('each tick runs once or is reported once, although the clocks differ and a re
   await untilMoreRuns(await fleet.add({ clockAhead: SKEW_MS }));
   await fleet.stopAll();
 
-  // A report is lost if its process ends before Redis has confirmed the update, here the start of a run.
+  // A killed replica may have died before it could report missed ticks: it only reports them once Redis has recorded
+  // the start of its run. So the ticks between its last success and the interrupted run are not checked.
   const lastReported = Math.max(...killed.lines('succeeded', JOB).map(({ due = NaN }) => due));
   const cutOff = fleet.lines('interrupted', JOB)[0]?.due ?? -Infinity;
   const isCertain = (due: number): boolean => due <= lastReported || due >= cutOff;

@@ -68,7 +68,7 @@ function expectNoTickLost(fleet: ProcessFleet): void {
     expect(found).toEqual({ name, gaps: [], reports: [] });
   }
 
-  // When the replica that ran last goes away, up to two periods may pass.
+  // When the replica that last ran an interval job stops, up to two periods may pass until the next run.
   for (const { name } of fleet.jobs.filter((job) => INTERVALS.includes(job))) {
     const pauses = fleet.ticksOf(name).map((due, index, all) => due - (all[index - 1] ?? due));
     expect({ name, tooLong: pauses.filter((ms) => ms > 2.5 * PERIOD_MS) }).toEqual({ name, tooLong: [] });
@@ -105,7 +105,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
       const fleet = await ProcessFleet.of(allJobs);
       const regular = [...SHORT, ...intervals];
 
-      // Each step lasts until the added replica has begun to catch up. At the end, its version runs the jobs alone.
+      // Replaces the replicas one by one, each once its successor has begun to catch up. Then the successors run alone.
       const rollTo = async (add: Add, clockAhead: number): Promise<void> => {
         for (const replica of fleet.running) {
           await add(fleet, clockAhead);
@@ -132,7 +132,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
     const old = await addOld(fleet, HEAD_START_MS);
     await untilMoreRuns(old, 2);
 
-    // No new replica sees these ticks.
+    // The old replica runs the next ticks alone, so no new replica sees them.
     await first.stop();
     await untilMoreRuns(old, 3);
     await (await addNew(fleet)).settle();
@@ -160,7 +160,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
       });
       await eventually(() => jobs.every(({ name }) => fleet.lines('finished', name).length > 0));
 
-      // A replica without records leaves only the tick key behind, which expires after a minute.
+      // An old replica without job records leaves only the tick key, which a new one has to see within a minute.
       if (isDown) await addNew(fleet);
       await fleet.settle();
       await fleet.stopAll();
@@ -177,7 +177,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
       const fleet = await ProcessFleet.of([{ name: 'export', schedule: EVERY_SECOND }]);
       const old = await addOld(fleet);
       await fleet.add({ jobs: [{ name: 'export', schedule: DISTANT_PATTERN }] });
-      // After four more runs, the new replica has finished its startup.
+      // Four more runs of the old replica give the new replica time to finish its startup.
       await untilMoreRuns(old, 4, fleet.jobs);
       await old.stop();
 

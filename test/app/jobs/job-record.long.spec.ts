@@ -291,6 +291,6 @@ it('a thousand jobs need about as many commands for each tick as one', async () 
   await commandsPerJob(2);
 
   const one = await commandsPerJob(1);
-  // When a process first holds a lock for long, it renews its leases: one more command for each of a job's two locks.
+  // A process renews all leases when it first holds a lock for long. A job has two locks, so that adds two commands.
   expect(await commandsPerJob(1_000)).toBeLessThan(one + 3);
 });

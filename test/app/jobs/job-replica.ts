@@ -49,8 +49,7 @@ function providerOf({ name, schedule, options, work = 0 }: JobPlan): new (locks:
     @OnOneReplica(name, options)
     async run(): Promise<void> {
       const { due, attempt } = await presentRun(this.locks, name);
-      // Version 0.2.0 reads the next tick after cron has set its timer. A stall in between leaves the run without a
-      // tick.
+      // In 0.2.0, a run has no tick if the process stalls between setting the cron timer and reading the next tick.
       if (plan.hasNoRecords === true && Number.isNaN(due)) return;
 
       print({ kind: 'began', job: name, due, attempt });

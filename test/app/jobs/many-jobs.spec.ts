@@ -47,7 +47,7 @@ it.each([false, true])(
     const seen: [tenant: string, context: string | undefined][] = [];
     const finish = deferred();
 
-    // The first run outlasts the next tick. With waitForCompletion, cron skips that tick, so the module makes the call.
+    // The first run outlasts the next tick. With waitForCompletion, cron skips that tick, and the module catches it up.
     const dues = new Map<string, number>();
     for (const tenant of TENANTS) {
       const cronJob = Object.assign(new SlowCronJob(EVERY_SECOND, () => {}), { waitForCompletion: waits });
@@ -96,7 +96,7 @@ it('the event loop turns between jobs that are due together and compute, so that
     Array.from({ length: 20 }, (_, job) => locks.runOnce(`${job}`, { ...LONG_LEASE, due }, work)),
   );
 
-  // Two jobs can fall into one turn, if the first has started while the event loop was polling.
+  // Two of the 20 jobs can share a turn of the event loop, if the first one starts in the loop's poll phase.
   const turns = new Set(outcomes.map((outcome) => outcome.ran && outcome.result));
   expect(turns.size).toBeGreaterThanOrEqual(10);
 });

@@ -34,7 +34,7 @@ export interface JobPlan {
 export interface ReplicaPlan {
   readonly jobs: readonly JobPlan[];
   readonly module: RedisLockModuleOptions;
-  /** Milliseconds. */
+  /** How far the replica's clock is ahead of the true time, in ms. */
   readonly clockAhead?: number;
   /** The main file of a built package. Default: the source. */
   readonly library?: string;
@@ -204,8 +204,8 @@ export class ProcessFleet {
   }
 
   /**
-   * Timers have no tick in common, but their claims are at least `minHold` apart. A claim lies between the `due` of its
-   * run and the start of that run, so this comparison holds at any speed.
+   * Whether two runs share a tick. With `@Interval()`, `due` differs between replicas, but ticks are claimed at least
+   * `minHold` apart. A run claims its tick between its `due` and its start, so this check holds on a slow machine.
    */
   #isSameTick({ schedule }: JobPlan, earlier: Line, later: Line): boolean {
     if (earlier.due === later.due) return true;
@@ -264,7 +264,7 @@ export function expectNoTickTwice(): void {
   expect({ doubleRuns }).toEqual({ doubleRuns: [] });
 }
 
-/** Each tick of a job of every second has either run or been reported once. */
+/** For a job that runs every second: checks that each tick has either run or been reported as missed, exactly once. */
 export function expectTicksToAddUp(fleet: ProcessFleet, job: string): void {
   const { all, ran, missed } = fleet.accountOf(job);
   expect({ job, ticks: inOrder([...ran, ...missed]) }).toEqual({ job, ticks: all });

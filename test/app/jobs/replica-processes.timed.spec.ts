@@ -29,7 +29,7 @@ describe('a tick that no replica can run', () => {
   const JOBS = [{ name: 'made-up', options: { catchUp: HOUR } }, { name: 'dropped' }];
 
   it('runs once with catchUp after all replicas were down, and is reported once without it', async () => {
-    // Until minHold is over, a replica whose clock is behind may still run the tick.
+    // A tick only counts as missed after `minHold`, because until then a replica with a slow clock may still run it.
     const jobs = JOBS.map((job) => ({ ...job, options: { ...job.options, minHold: 1_000 } }));
     const { fleet, due } = await startBeforeTick(jobs, async (starting) => {
       await addThree(starting);
@@ -160,7 +160,7 @@ describe('a job of every second', () => {
     const first = await fleet.add({ clockAhead: HEAD_START_MS });
     const second = await fleet.add();
 
-    // One waiting tick has been superseded. The first replica now waits to run the next one.
+    // Wait until a newer tick has replaced one that waited for the long run. The first replica now waits to run it.
     await eventually(() => first.lines('missed', 'long').length > 0 && second.lines('skipped', 'long').length > 0);
     await first.stop();
     const runs = fleet.ticksOf('long').length;

@@ -23,7 +23,7 @@ it('ten rolling deploys in a row run no tick twice, lose none without a report, 
     (starting) => starting.addSeveral(3),
     { shutdownGrace: 300 },
   );
-  // At any speed of the machine, the long run outlasts each deploy and can finish after the last one.
+  // The long job takes an hour, so each deploy interrupts it. On the last replicas it takes 2 s, so that it can finish.
   const lastJobs = fleet.jobs.map((job) => (job.name === 'long' ? { ...job, work: 2_000 } : job));
   const isLongRunGoing = (): boolean => fleet.running.some((replica) => replica.lines('began', 'long').length > 0);
 
@@ -51,7 +51,7 @@ it('ten rolling deploys in a row run no tick twice, lose none without a report, 
 
   for (const { name } of OF_EVERY_SECOND) {
     expectTicksToAddUp(fleet, name);
-    // The sum covers all deploys only if the job was still running after them.
+    // The check above ends at the job's last run, so it only covers all deploys if the final replicas ran the job.
     expect(fleet.replicas.slice(-3).flatMap((replica) => replica.lines('began', name))).not.toEqual([]);
   }
   expect(fleet.accountOf('overlong').missed).not.toEqual([]);

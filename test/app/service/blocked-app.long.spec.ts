@@ -83,7 +83,7 @@ describe('while a later callback blocks the app', () => {
     const tls = { ca: readFileSync(certificates.ca.cert, 'utf8') };
     const { locks, tryOnce } = await start({ host: '127.0.0.1', port, tls });
     const lock = await locks.acquire('held');
-    // Once an app holds a lock, it opens its inbox and renews its leases. That renewal must not be pending.
+    // An app that holds a lock subscribes to wake-ups, and then renews its leases. Wait until that renewal is done.
     await eventually(() => locks.internals.engine.health.wakeUps === 'open');
     await locks.inspect('held');
 
@@ -126,7 +126,7 @@ describe('while a later callback blocks the app', () => {
   it('the servers of a quorum have already received all attempts', async () => {
     const servers = await Promise.all([startRedis(), startRedis(), startRedis()]);
     const { locks, tryOnce } = await start(servers.map(({ url }) => url));
-    // A majority grants a lock, so one server may not be in use yet.
+    // A majority is enough for a lock, so the app may not be using this server yet. Wait until it does.
     const [server] = servers;
     await eventually(() => locks.withLock('used', async () => (await server.command('EXISTS', 'lock:used')) === 1));
 

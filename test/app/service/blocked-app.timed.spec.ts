@@ -83,7 +83,7 @@ async function callAll(locks: RedisLockService, methods: Methods): Promise<strin
   const failures = Object.entries(calls).map(([name, call]) =>
     call.then(
       () => [],
-      // Behind another caller, the wait may end during a stall.
+      // 'a shared attempt' waits behind another caller of its key, so its `wait` may run out during a stall.
       (error: Error & { code: string }) =>
         name === 'a shared attempt' && error.code === 'LOCK_NOT_ACQUIRED' ? [] : `${name}: ${error.message}`,
     ),
@@ -256,7 +256,7 @@ describe.each(TOPOLOGIES)('an app whose event loop is blocked, on the topology %
       const { locks } = await startInOutage();
       const call = watch(locks.acquire('a'));
 
-      // Without the stalls, half of backendWait passes. The process dials between them.
+      // The sleeps let the process try to reconnect. They are too short to use up `backendWait` without the stalls.
       for (let turn = 0; turn < 4; turn += 1) {
         await sleep(100);
         blockEventLoop(BACKEND_WAIT_MS / 2);
@@ -269,7 +269,7 @@ describe.each(TOPOLOGIES)('an app whose event loop is blocked, on the topology %
       const { locks, repair } = await startInOutage();
       const call = locks.withLock('a', () => 'done');
 
-      // The fourth dial fails after the stall, so the fifth is only due after backendWait.
+      // The stall delays the failure of the fourth reconnect, so the fifth would only be due after `backendWait`.
       await sleep(500);
       blockEventLoop(1_000);
       await sleep(100);

@@ -54,7 +54,7 @@ describe('mutual exclusion', () => {
   });
 
   it('an uncontended lock costs two commands: no PING, no EVAL, nothing while it is held', async () => {
-    // The other processes may be old enough to check their address by now, which would add commands.
+    // Uses a new server and app. The older apps may run their periodic address check by now, which would add commands.
     const { url } = await startRedis();
     const { locks } = await startContext({ lock: { connection: url, keyPrefix: 'lock:', defaults: LONG_TIMEOUTS } });
     await locks.withLock('warm-up', () => undefined);

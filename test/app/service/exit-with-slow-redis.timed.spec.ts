@@ -10,7 +10,7 @@ import { runCompiled } from '../../support/run-compiled.js';
 import type { RunningProgram } from '../../support/run-program.js';
 import { HANG_TIMEOUT_MS, TEST_LIMIT_MS, WARM_UP } from '../../support/timeouts.mjs';
 
-/** Redis reads 16 KB at a time. The releases of this many locks fill that several times. */
+/** Redis reads 16 KB at a time, so it needs several reads for the releases of this many locks. */
 const LOCKS = 1_000;
 
 /** How long Redis stays frozen after the exit has begun. A process that does not wait for Redis is gone by then. */

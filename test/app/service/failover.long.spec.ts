@@ -36,7 +36,7 @@ const SERVERS: Record<TopologyName, () => Promise<Servers>> = {
     return { connection: sentinels.connection, failOver };
   },
   async cluster() {
-    // Nodes also gossip by this timeout, so a longer one would slow down the start.
+    // The node timeout also sets how often nodes gossip, so `NEVER` would slow down the start of the Cluster.
     const cluster = await STARTS.cluster(60_000);
     const failOver = async (): Promise<unknown> => {
       const master = await cluster.ownerOf(STORED);

@@ -15,8 +15,8 @@ const KINDS: Record<string, LockOptions> = {
 };
 
 /**
- * A forced release sends the holder a message. Without it, the holder would only notice at its next renewal, with the
- * reason `expired` or `stolen`. `liveness/cluster-resharding.timed.spec.ts` covers a slot that moves.
+ * A forced release notifies the holder. Otherwise, the holder would only notice at its next renewal, with the reason
+ * `expired` or `stolen`. `liveness/cluster-resharding.timed.spec.ts` tests this with a Cluster slot that moves.
  */
 describe.each(Object.entries(BACKENDS))('forceRelease() on %s', (where, open) => {
   let contexts: NestContext[];

@@ -26,9 +26,7 @@ async function open(): Promise<RedisLockService> {
   return locks;
 }
 
-/**
- * Waits until this many processes sleep in the queue. A process polls until its inbox is open, and can be overtaken.
- */
+/** Waits until this many processes are queued for a wake-up. Processes that still poll can be overtaken. */
 async function untilQueued(processes: number): Promise<void> {
   await eventually(async () => {
     const [queue = ''] = (await server.command('KEYS', '*queue*')) as string[];

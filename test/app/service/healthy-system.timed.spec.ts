@@ -11,10 +11,10 @@ import { TOPOLOGIES, type TopologyName } from '../../chaos/harness/servers/start
 import { eventually } from '../../support/eventually.js';
 import { Fleet, type Replica } from '../jobs/support/fleet.js';
 
-/** How often each kind has to run on each replica, and the job on any. */
+/** How often each replica has to use each kind of lock. The job has to run this often in total. */
 const ROUNDS = 3;
 const WORK_MS = 20;
-/** So short that a round can wait for a renewal. */
+/** Short enough for the test to wait until a lock is renewed. */
 const SHORT_TTL = 2_000;
 /** So long that no Redis replica is promoted during a test. */
 const DOWN_AFTER_MS = 60_000;
@@ -91,7 +91,6 @@ const ROWS = [2, 30].flatMap((roundTripMs): Row[] => [
   { topology: 'sentinel', roundTripMs, minReplicas: 1 },
 ]);
 
-/** Adds the report to `unhealthy` unless it is `up`. */
 async function checkHealth({ app }: Replica, unhealthy: RedisLockHealth[]): Promise<RedisLockHealth> {
   const { locks: health } = await app.get(RedisLockHealthIndicator).check();
   if (health.status !== 'up') unhealthy.push(health);

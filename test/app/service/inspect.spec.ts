@@ -196,9 +196,9 @@ describe.each([1, 3])(
         const { owner, since = NaN, fencingToken = NaN } = (await locks.inspect(key)) ?? {};
         expect(owner).toBe(before?.owner);
         expect(fencingToken).toBeGreaterThanOrEqual(lock.fencingToken);
-        // The clocks of Redis and of this process differ a little, and so do the tokens of the servers of a quorum.
+        // `since` comes from a fencing token. Allow for clock skew between Redis and this process, and within a quorum.
         expect(since).toBeGreaterThan(start - 100);
-        // A slow server of a quorum takes the key after acquire() has returned, but before it replies to inspect().
+        // In a quorum, a slow server may store the lock after acquire() has returned, which makes `since` later.
         expect(since).toBeLessThan(Date.now() + 100);
         await lock.release();
       },

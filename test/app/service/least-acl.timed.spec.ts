@@ -11,7 +11,7 @@ import { startBareCluster } from '../../support/bare-cluster.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
 import { rejection, watch } from '../../support/watch.js';
 
-/** Without these rights, waiting processes poll. */
+/** The permissions for wake-ups. Without them, waiting processes poll. */
 const OF_WAKING = ['&lock:inbox:*', '+publish', '+subscribe'];
 const LONG_WAIT = { ttl: 30_000, wait: 60_000 };
 
@@ -41,7 +41,7 @@ describe('the ACL permissions of a Redis user', () => {
   const rules = LEAST_ACL.server;
   let server: RedisServer;
 
-  /** `stores/redis-missing-permissions.spec.ts` tries the other rights. */
+  /** Runs `live()` without one permission. `stores/redis-missing-permissions.spec.ts` covers those not tried here. */
   const liveWithout = async (missing = '') => {
     const name = `user-${rules.indexOf(missing)}`;
     await grant(

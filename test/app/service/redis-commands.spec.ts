@@ -18,7 +18,7 @@ interface Seen {
   readonly declared: readonly string[] | undefined;
 }
 
-/** Only one server refuses CONFIG. On the others, MONITOR would show a CONFIG whose refusal the module ignores. */
+/** Only one server refuses CONFIG. The others allow it, so MONITOR would reveal a CONFIG whose failure is ignored. */
 const WITHOUT_CONFIG = ['--rename-command', 'CONFIG', ''];
 
 /** Checks every command that the servers get while locks are used in all ways: one server, a Cluster and a quorum. */
@@ -52,7 +52,7 @@ describe('using locks in every way', () => {
   });
 
   it('uses scripts for all locks, so every server does the same', () => {
-    // After 25 s, each process also writes a key to check where the name of the server leads.
+    // Leaves out the `-turn` keys, which a process writes to check that its address still leads to the same server.
     const ofLocks = seen.filter(({ declared, args: [key = ''] }) => declared === undefined && !key.includes('-turn'));
     const asked = new Set(ofLocks.map(({ name }) => name));
     expect([...asked]).toEqual(expect.arrayContaining(['eval', 'evalsha', 'subscribe']));
@@ -143,10 +143,7 @@ async function keyPositions(server: RedisServer, names: readonly string[]) {
   );
 }
 
-/**
- * Returns the keys among the arguments. Positions count from the name of the command, and a negative `last` from the
- * end.
- */
+/** Returns the keys in `args`. Position 0 is the command name, and a negative `last` counts from the end. */
 function keysOf(args: readonly string[], position: readonly [number, number, number] = [0, 0, 0]): string[] {
   const [first, last, step] = position;
   if (first === 0) return [];

@@ -29,7 +29,7 @@ afterEach(() => {
   Object.assign(stage, { work: new Checkpoint(), seen: [] });
 });
 
-/** On Express, Apollo's context has the response. On Fastify, it only has the socket. */
+/** Apollo runs on both platforms, because its context has the response on Express, but only the socket on Fastify. */
 describe.each([
   { platform: 'Express', driver: 'Apollo' },
   { platform: 'Fastify', driver: 'Apollo' },
@@ -70,7 +70,7 @@ describe.each([
   });
 });
 
-/** Apollo closes the HTTP server before Nest closes anything else. */
+/** Apollo has its own cases, because it closes the HTTP server before Nest closes anything else. */
 it.each([
   { platform: 'Express', driver: 'none', transport: 'microservice' },
   { platform: 'Express', driver: 'none', transport: 'socket' },
@@ -130,7 +130,7 @@ it('a shutdown lets events finish before databases close, including one that wai
   await stage.work.arrived();
   await untilWaiting(app.get(RedisLockService), 'order');
   const closed = app.close();
-  // The shutdown now waits for the first event, and could close the database after it.
+  // The shutdown now waits for the first event. A faulty one would close the database before the second event ends.
   await sleep(50);
   stage.work.letOne();
   await stage.work.arrived(2);

@@ -49,7 +49,7 @@ class OrderResolver extends StockResolver {
     return Promise.resolve((lock ?? this.locks.current())?.key ?? 'none');
   }
 
-  /** If interceptors run for fields, they run before Nest has created the arguments. */
+  /** Interceptors for fields, if enabled, run before Nest has created `args`. The key then comes from `execution`. */
   @ResolveField(() => String)
   @WithLock(({ execution, args }: LockKeyContext<[Order]>) => `stock:${(execution?.getArgByIndex(0) ?? args[0]).id}`)
   async byFunction(@Parent() _order: Order): Promise<string> {

@@ -23,7 +23,10 @@ class Orders {
   }
 }
 
-/** Does not subscribe to the handlers' result. Nest 10, which `test/package` runs, drops it if one handler fails. */
+/**
+ * Delivers an event whose handler has to wait for its lock, and returns the result without subscribing to it. Nest 10,
+ * which `test/package` runs, never subscribes to that result if one of the handlers fails.
+ */
 async function startWaiting(data: object, providers: Provider[] = []) {
   const consumer = await startConsumer({ controllers: [Orders], providers });
   const lock = await consumer.locks.acquire('order');

@@ -59,7 +59,6 @@ interface Microservice extends HttpApp {
   readonly client: ClientProxy;
 }
 
-/** Starts an app with a microservice by TCP, and a client. */
 async function start(inheritAppConfig: boolean, filters: readonly Type[] = []): Promise<Microservice> {
   const providers = filters.map((useClass) => ({ provide: APP_FILTER, useClass }));
   const tcp = { transport: Transport.TCP, options: { host: '127.0.0.1', port: await freePort() } } as const;
@@ -97,7 +96,7 @@ describe('@WithLock() on a microservice by TCP', () => {
     const answers = Array.from({ length: 30 }, () => lastValueFrom(service.client.send<number>('message', {})));
     await untilWaiting(service.locks, 'order', 30);
     await lock.release();
-    // Node and Nest add listeners too.
+    // Each response is a listener count. It is more than one, because Node and Nest add listeners too.
     expect(Math.max(...(await Promise.all(answers)))).toBeLessThan(10);
   });
 

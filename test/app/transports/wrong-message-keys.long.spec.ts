@@ -22,7 +22,7 @@ describe.each([
     for (const transport of TRANSPORTS) {
       const response = JSON.stringify(await hybrid.call[transport]('text').response.catch((error: unknown) => error));
       expect([transport, response]).toEqual([transport, expect.stringContaining('LOCK_KEY')]);
-      // A GraphQL client cannot send an argument that the schema does not have.
+      // A GraphQL client cannot send an argument that the schema lacks, so there a missing field is the app's fault.
       expect([transport, BUG.test(response)]).toEqual([transport, isBug || transport === 'graphql']);
     }
     expect(hybrid.log.at('error')).toHaveLength(isBug ? TRANSPORTS.length : 1);

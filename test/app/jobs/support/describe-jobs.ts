@@ -35,7 +35,7 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       const second = nextTick();
       await fleet.fire(second);
 
-      // On a busy machine, a tick may pass between the two. The test has not fired it, so it is reported as missed.
+      // On a busy machine, a tick may pass between `first` and `second`. Nobody fires it, so it is reported as missed.
       const unfired = fleet.events.filter(({ due }) => due > first && due < second).map(() => 'missed: down');
       expect(fleet.outcomes).toEqual([...ONE_OF_THREE, ...ONE_OF_THREE, ...unfired].sort());
       expect(fleet.runs).toHaveLength(2);
@@ -100,7 +100,7 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       const second = fleet.fire(due + 1_000, isQuorum ? [other] : fleet.replicas);
       const third = fleet.fire(due + 2_000);
       await second;
-      // The test fires ticks early. As with a real scheduler, the run has to last until the dropped tick is due.
+      // The test has fired the ticks early. With a real scheduler, the run would last until the dropped tick is due.
       await eventually(() => Date.now() > due + 1_000);
       finish();
       await Promise.all([running, third]);
@@ -264,7 +264,7 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       const before = fleet.runs.length;
       await eventually(() => fleet.runs.length >= before + 4);
 
-      // The first two runs may have been claimed before the measurement began.
+      // Two of the four runs may have been claimed before `since`, so only two gaps of 360 ms are certain.
       expect(performance.now() - since).toBeGreaterThanOrEqual(2 * 360);
       expect(fleet.outcomes.filter((outcome) => outcome === 'skipped: elsewhere').length).toBeGreaterThan(3);
     });
@@ -349,7 +349,7 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       const [{ locks }] = await Promise.all([fleet.add(), fleet.add()]);
       await eventually(async () => (await locks.internals.jobs.records.list(1))[0]?.nextTick === due + 24 * HOUR);
 
-      // A manual call has to get the lock after both replicas have looked at the record.
+      // This manual call waits for the job's lock, so it returns after both replicas have looked for missed ticks.
       await (await fleet.add()).call();
       expect(fleet.events.filter(({ outcome }) => outcome === 'missed')).toMatchObject([{ due, reason: 'down' }]);
       expect(fleet.warnings).toEqual([expect.stringMatching(/"export" has missed its tick.*Set catchUp/u)]);

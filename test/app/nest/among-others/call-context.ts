@@ -25,7 +25,7 @@ export function runInContext<T>(changes: Partial<CallContext>, body: () => T): T
   return contexts.run({ ...currentContext(), ...changes }, body);
 }
 
-/** Binds only this storage. The library still sees the async context in which a queue starts the job. */
+/** Binds `job` to the current `CallContext` only. The library still sees the async context in which a queue runs it. */
 export function keepContext(job: () => unknown): () => unknown {
   const context = currentContext();
   return () => contexts.run(context, async () => await job());

@@ -62,7 +62,7 @@ async function compareAmongBareWrappers(stage: Stage, scenario: Scenario): Promi
   const twin = await stage.playInTurns('twin');
   const round = await stage.playTogether();
 
-  // With the lock, Nest may also run interceptors that a wrapper hides in the twin.
+  // The locked method may run more interceptors than its unlocked twin, in which a wrapper can hide some from Nest.
   for (const [call, { outcome, interceptors, runs }] of twin.calls) {
     expect(round.calls.get(call)).toMatchObject({
       outcome,
@@ -115,14 +115,14 @@ function seenIn({ calls }: History, scenario: Scenario): unknown {
   }));
 }
 
-/** A key function runs in an async context that the twin has at the same place. */
+/** Checks that each key function runs in an async context that the unlocked twin has at the same layer. */
 function expectContextsOfKeys({ calls }: History, twin: History): void {
   for (const [call, { keyContexts }] of calls) {
     expect(twin.calls.get(call)?.keyContexts).toEqual(expect.arrayContaining(keyContexts));
   }
 }
 
-/** The body finds the lock of each `@WithLock()`. The lowest is the innermost, unless a neighbour locks inside it. */
+/** Checks that the method sees each lock, and by default the lowest one, unless another layer locks inside that one. */
 function expectOwnLocks({ calls }: History, scenario: Scenario): void {
   const { stack } = scenario;
   const visible = positionsOf(stack, (layer, index) => isLock(layer) && !manual.queueHidesLock(scenario, index));

@@ -21,7 +21,7 @@ export interface Surroundings {
   onKey(index: number): void;
 }
 
-/** Detects a call that never gets its lock. */
+/** The `wait` option of the locks. A call that never gets its lock fails after this time. */
 const WAIT = '5s';
 
 type Args = readonly unknown[];
@@ -31,7 +31,7 @@ export interface Order {
   readonly id: string;
 }
 
-/** Calls with the same `id` get the same object, so not even its identity tells them apart. */
+/** Calls with the same `id` share one argument object, so the library cannot tell them apart by its identity. */
 export const ORDERS: Readonly<Record<string, Order>> = { a: { id: 'a' }, b: { id: 'b' } };
 
 const isPlain = (value: unknown): value is object => (value as object | undefined)?.constructor === Object;
@@ -86,7 +86,7 @@ export function decoratorsOfTwin(stack: readonly Layer[], app: Surroundings): Me
       return call(args);
     }, 'Proxy');
 
-  // The interceptor of the lowest lock makes all keys that need no arguments.
+  // The lowest `@WithLock()` creates all keys that need no arguments in its interceptor, so their probes go there.
   const earlyProbes = positionsOf(stack, ({ lock }) => lock === 'function of request').map(probeBeforePipes);
   return stack.flatMap((layer, index) => {
     if (!isLock(layer)) return neighbourOf(layer, index, app);

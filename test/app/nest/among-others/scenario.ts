@@ -27,7 +27,7 @@ const INTERCEPTORS = ['sets the context', 'retries', 'times out', 'calls twice',
 
 const PROMISES = ['async', 'promise', 'lazy query'] as const;
 const ITERABLES = ['generator', 'iterable'] as const;
-/** With these results, the work continues after the method has returned. */
+/** The kinds of result with which a handler's work continues after the method has returned. */
 const RESPONSES = ['download', 'own response', 'function', 'procedure'] as const;
 
 export type KeyKind = 'constant' | (typeof KEYS_OF_ARGUMENTS)[number] | (typeof KEYS_OF_REQUEST)[number];
@@ -40,7 +40,7 @@ export interface Layer {
   readonly lock?: KeyKind;
   readonly decorator?: DecoratorKind;
   readonly wrapsBy?: 'function' | 'Proxy';
-  /** A bare wrapper copies no metadata. */
+  /** Whether the decorator wraps the method without copying its metadata. */
   readonly isBare?: boolean;
   readonly interceptor?: InterceptorKind;
   readonly guard?: true;
@@ -51,13 +51,13 @@ export interface CallPlan {
   readonly id: string;
   /** The second argument. Calls with the same `id` and `note` have identical arguments. */
   readonly note: string;
-  /** What the body does in its first runs. Later runs return. A stall makes a neighbour time out. */
+  /** What the method does in its first runs. Later runs succeed. `stalls` makes a layer with a timeout give up. */
   readonly runs: readonly ('fails' | 'stalls')[];
 }
 
 export interface Scenario {
   readonly host: 'provider' | 'handler' | 'serverless handler';
-  /** From the top to the bottom. */
+  /** The decorators of the method, from top to bottom. */
   readonly stack: readonly Layer[];
   readonly result: ResultKind;
   /** The async context in which a provider's Observable is subscribed, or its iterable is iterated. */

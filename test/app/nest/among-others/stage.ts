@@ -27,16 +27,16 @@ import { defineSubject, type Subject, type Version, type Witness } from './subje
 
 /** Detects a lock that is never released. It is short, because shrinking a failure waits for it many times. */
 const RELEASE_LIMIT_MS = 3_000;
-/** Detects a call that waits for the holder of another key. */
+/** How long calls may take while another key is held. A call that wrongly waits for that key exceeds this. */
 const CALL_LIMIT_MS = 10_000;
 
-/** What one run of the body has seen. */
+/** What the method under test has seen in one of its runs. */
 export interface Run {
   readonly self: string;
   readonly args: readonly unknown[];
   /** The async context in which the method was called. */
   readonly context: CallContext;
-  /** The async context in which its work began. An Observable, an iterable and a lazy query begin theirs later. */
+  /** The async context in which the work began. An Observable, an iterable or a lazy query begins after the call. */
   readonly contextOfWork: CallContext;
   /** The positions in the stack of the layers whose locks `locks.current(key)` finds. */
   readonly heldLayers: readonly number[];
@@ -65,7 +65,7 @@ export class CallRecord {
   ) {}
 }
 
-/** The start of work under a lock: by a call, or by the rival that asked for its first key right after it. */
+/** Records who began work under a lock: a call, or its rival, which requests the call's first key right after it. */
 export interface Turn {
   readonly call: string;
   readonly by: 'call' | 'rival';
@@ -86,7 +86,7 @@ export class Stage implements Witness {
   readonly #types: Record<Version, Type<Subject>>;
   #app!: INestApplication;
   #history = new History();
-  /** The pending rivals. Only set during `playTogether()`. */
+  /** The `withLock()` calls that compete with the scenario's calls for their keys. Only set during `playTogether()`. */
   #rivals: Promise<unknown>[] | undefined;
   readonly #working = new Set<{ readonly name: string; readonly keys: readonly string[] }>();
 
@@ -100,7 +100,7 @@ export class Stage implements Witness {
     const members = host === 'provider' ? { providers: types } : { controllers: types };
     const root = { module: RootModule, imports: [RedisLockTestingModule.forRoot()], ...members };
 
-    // A bare Proxy would break the classes of any package that has private members, so only the subject gets one.
+    // A plain Proxy would break packages' classes with private members, so only the classes under test get one.
     const wrapSubject = (each: any): unknown => (types.includes(each?.constructor) ? new Proxy(each, {}) : each);
     const instanceDecorator = instrument === 'tracer' ? trace : wrapSubject;
     const options = instrument === 'none' ? {} : { instrument: { instanceDecorator } };
@@ -223,7 +223,7 @@ export class Stage implements Witness {
       staleKeys: locksOfFailedRuns.filter(({ isHeld, key }) => isHeld && !keys.includes(key)).map(({ key }) => key),
     });
 
-    // A run that stalls may still be working when the next one begins, possibly under the lock of a failed run.
+    // A stalled run may overlap the next run and still use a failed run's lock, so that lock is not a stale one.
     const task = plan.runs[runs.length - 1];
     if (task === 'stalls') locksOfFailedRuns.length = 0;
     if (task === 'fails') locksOfFailedRuns.push(...keys.flatMap((key) => this.locks.current(key) ?? []));
@@ -283,7 +283,7 @@ export class Stage implements Witness {
     const isConsumedElsewhere = this.scenario.consumedIn === 'another context';
     const outcome = isConsumedElsewhere ? runInContext({ setBy: 'the consumer' }, consume) : consume();
 
-    // Without an async decorator, the call has asked for its lock by now.
+    // Without an async decorator, the call has already requested its lock, so the rival can follow at once.
     this.#sendRival(call, hasAsyncDecorator ? nextTurn() : undefined);
     return outcome;
   }
@@ -324,9 +324,9 @@ export class Stage implements Witness {
   }
 
   /**
-   * A run that has timed out continues after its response, and may be followed by one that waits for it.
+   * Waits until all work has ended. A run may continue after its timeout, and another run may be waiting for it.
    *
-   * @throws if a lock is left.
+   * @throws if a lock is still held afterwards.
    */
   async #untilIdle(): Promise<void> {
     const hasNoLockLeft = async (): Promise<boolean> => {

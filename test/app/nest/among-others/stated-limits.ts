@@ -1,5 +1,5 @@
-// The exceptions to the properties. Each one names the heading in docs/decorator-reference.md or
-// docs/other-libraries.md that states it.
+// The documented limits of `@WithLock()`, for which the test relaxes its checks. The quotes below are the headings in
+// docs/decorator-reference.md or docs/other-libraries.md that state each limit.
 import {
   is,
   isAbove,
@@ -25,15 +25,15 @@ function resolvesToIterable(scenario: Scenario): boolean {
   return isIterated(scenario) && isAbove(scenario.stack, isLock, isAsync);
 }
 
-/** "Interceptors that retry or time out": attempts only take turns if the interceptor is above the lock. */
+/** "Interceptors that retry or time out": parallel attempts only take turns if their interceptor is above the lock. */
 function runsTwiceAtOnce({ stack, result }: Scenario): boolean {
   const isUnderLock = stack.findIndex(is('calls twice')) < stack.findLastIndex(isLock);
   return stack.some(is('calls twice')) && !(isUnderLock && ['async', 'promise', 'lazy query'].includes(result));
 }
 
 /**
- * "ts-rest and oRPC handlers": a timeout releases the lock, although the work of their interceptor continues. Here
- * the time is up before that work begins, so it only runs if another interceptor awaits it.
+ * "ts-rest and oRPC handlers": a timeout releases the lock, although the interceptor that does the work continues. In
+ * this test, the timeout comes before the work begins, so the work only runs if an interceptor in between awaits it.
  */
 function abandonsWorkOfInterceptor({ stack }: Scenario): boolean {
   const interceptors = stack.filter(isInterceptor);
@@ -41,13 +41,13 @@ function abandonsWorkOfInterceptor({ stack }: Scenario): boolean {
   return isAbove(interceptors, is('does the work'), awaits) && isAbove(interceptors, awaits, is('times out'));
 }
 
-/** "Interceptors that retry or time out": to the lock, the timeout of a decorator below it is the end of the method. */
+/** "Interceptors that retry or time out": a timeout decorator below the lock releases it while the method runs. */
 function timesOutBelowLock({ stack, calls }: Scenario): boolean {
   const stalls = calls.some(({ runs }) => runs.includes('stalls'));
   return stalls && isAbove(stack, isLock, ({ decorator }) => decorator === 'times out');
 }
 
-/** For each `@WithLock()` of a handler, the decorators between it and the one above. */
+/** For each `@WithLock()` of a handler, the decorators above it, up to the next `@WithLock()`. */
 function carriedLayers({ host, stack }: Scenario): Layer[][] {
   if (host === 'provider') return [];
 
@@ -59,7 +59,7 @@ function carriedLayers({ host, stack }: Scenario): Layer[][] {
   return groups.slice(0, -1);
 }
 
-/** "Decorators that wrap the method": the rules about the hidden argument. */
+/** "Decorators that wrap the method": whether the layers break a rule for the argument that identifies the request. */
 function disturbsCarrier(layers: readonly Layer[]): boolean {
   const isLost = layers.some(is('copies', 'names its parameters'));
   const isNeeded = layers.some(is(...RETRIES, ...QUEUES));
@@ -67,7 +67,7 @@ function disturbsCarrier(layers: readonly Layer[]): boolean {
   return (isLost && isNeeded) || readsAppendedArgument;
 }
 
-/** "Interceptors that retry or time out": a retry keeps the lock while it waits for a queue in front of that lock. */
+/** "Interceptors that retry or time out": a retry holds its lock while it queues behind a call that needs that lock. */
 export function mayDeadlock({ host, stack }: Scenario): boolean {
   const innerInterceptors = stack.slice(0, stack.findLastIndex(isLock)).filter(isInterceptor).reverse();
   const steps = [...innerInterceptors, ...stack.filter((layer) => !isInterceptor(layer))];
@@ -88,12 +88,12 @@ export function queueHidesLock({ stack }: Scenario, index: number): boolean {
   return inner.some(is(...QUEUES));
 }
 
-/** "Methods that are not handlers": if an iterable result is awaited first, its iteration asks for the lock anew. */
+/** "Methods that are not handlers": an iterable that is awaited first requests the lock again when it is iterated. */
 export function asksAgainToIterate(scenario: Scenario): boolean {
   return isIterated(scenario) && (scenario.instrument === 'tracer' || scenario.stack.some(isAsync));
 }
 
-/** "Decorators that wrap the method": a bare wrapper hides metadata, unless it is a Proxy around a lock. */
+/** "Decorators that wrap the method": a wrapper that copies no metadata hides layers, unless it proxies a lock. */
 export function wrapperHidesLayer({ stack }: Scenario, index: number): boolean {
   const replacesMethod = (layer: Layer): boolean => isLock(layer) || layer.decorator !== undefined;
   const isProxyOfLock = (layer: Layer, at: number): boolean =>
@@ -106,7 +106,7 @@ export function makesKeyInIteration({ result }: Scenario): boolean {
   return result === 'generator';
 }
 
-/** "Methods that are not handlers": the decorator returns a promise of its own, so it is what starts a lazy query. */
+/** "Methods that are not handlers": `@WithLock()` returns its own promise, so it starts a lazy query itself. */
 export function startsQueryItself({ result, stack }: Scenario): boolean {
   return result === 'lazy query' && isAbove(stack, is('sets the context'), isLock);
 }

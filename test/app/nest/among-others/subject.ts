@@ -119,7 +119,7 @@ class Body {
   }
 }
 
-/** The decorator checks whether a method is `async` or `async *`, so these two cannot use `returning()`. */
+/** `@WithLock()` detects `async` and `async *` methods, so those two are written out instead of using `returning()`. */
 function methodOf(result: ResultKind, witness: Witness): Subject['run'] {
   const returning = (make: (body: Body) => unknown): Subject['run'] =>
     function (this: object, ...args) {

@@ -1,4 +1,5 @@
-// Healthy apps whose code resembles a changed package. Each has a locked Observable, so most false alarms fail a start.
+// Healthy apps whose code could be mistaken for a change in a package's internals. Each app has a locked method that
+// returns an Observable, so that most false alarms stop it from starting.
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it, jest } from '@jest/globals';
 import { assignMetadata, Controller, Get, SetMetadata, type ModuleMetadata } from '@nestjs/common';

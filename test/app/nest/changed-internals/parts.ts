@@ -10,7 +10,7 @@ import { OnOneReplica, RedisLockService, WithLock } from '../../../../lib/index.
 import { DISTANT_PATTERN } from '../../../support/distant-tick.js';
 
 export interface Tally {
-  /** How often the callers have asked for the work, and how often it has ended. */
+  /** `calls` counts the requests for the work, and `runs` counts how often the work has finished. */
   calls: number;
   runs: number;
   running: number;

@@ -51,7 +51,8 @@ describe.each(PLATFORMS)(
     it.each([...OUTSIDE_LOCK, ...INSIDE_LOCK])('beside each shape of interceptor: %s', async (place) => {
       const app = await new ShapedApp([place]).start(adapter);
       for (const shape of SHAPES) {
-        // The transports mainly differ in how they treat a promise. The random pairs try them with the other shapes.
+        // Transports mainly differ in how they treat an emitted promise, so the other shapes only use HTTP here.
+        // The random pairs below try those shapes on the other transports.
         const cases = casesOf([shape]).filter(({ transport }) => transport === 'http' || shape.emitsPromise);
         await Promise.all(cases.map((given) => expectNoDifference(app, given)));
       }

@@ -14,7 +14,7 @@ import { eventually } from '../../../support/eventually.js';
 import { startHttpApp, type HttpApp, type Platform } from '../../../support/http-app.js';
 import { appContext, type Shape, type Tools } from './shapes.js';
 
-/** Where an interceptor is applied. "After ours" means that the app first applies `WithLockInterceptor` there. */
+/** The places for an interceptor. "After ours" means that it follows a `WithLockInterceptor` at the same level. */
 export const OUTSIDE_LOCK = ['global', 'class', 'below the lock'] as const;
 export const INSIDE_LOCK = ['above the lock', 'global, after ours', 'class, after ours'] as const;
 export type Place = (typeof OUTSIDE_LOCK | typeof INSIDE_LOCK)[number];
@@ -33,7 +33,7 @@ export interface Case {
   /** One shape for each of the app's `places`. */
   readonly shapes: readonly Shape[];
   readonly transport: keyof typeof TRANSPORTS;
-  /** With `'key is held'`, the unlocked handler throws a 409 in place of the lock. */
+  /** With `'key is held'`, the handler without a lock throws a 409 itself, to mimic the refusal of the locked ones. */
   readonly outcome: 'returns' | 'throws' | 'key is held';
 }
 

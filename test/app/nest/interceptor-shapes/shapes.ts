@@ -40,11 +40,11 @@ export interface Tools {
 export interface Shape {
   readonly name: string;
   readonly intercept: (next: CallHandler, tools: Tools) => Observable<unknown> | Promise<Observable<unknown>>;
-  /** Nest waits for the commit before it responds. */
+  /** True if the interceptor commits a transaction as part of its result, so an HTTP response waits for the commit. */
   readonly awaitsCommit?: true;
-  /** Nest awaits an emitted promise for HTTP and GraphQL, but not in a microservice. */
+  /** True if the interceptor emits a promise. Nest awaits it for HTTP and GraphQL, but not in a microservice. */
   readonly emitsPromise?: true;
-  /** The shape can wrap any other: it waits for the completion, and does not drop or delay an emitted promise. */
+  /** True if it can wrap any other shape: it waits for completion, and does not drop or delay an emitted promise. */
   readonly wrapsAny?: true;
   readonly needsHttp?: true;
   readonly skipsHandler?: true;

@@ -21,7 +21,6 @@ async function all<T>(rows: AsyncIterable<T>): Promise<T[]> {
   return values;
 }
 
-/** Reads one value, and ends the iteration. */
 async function readOne(rows: AsyncIterable<unknown>): Promise<void> {
   let count = 0;
   for await (const _ of rows) if ((count += 1) === 1) break;
@@ -224,7 +223,7 @@ const SOURCE = `(class Rows {
 })`;
 
 describe('an async generator with @WithLock() that does not look like one', () => {
-  /** For engines that have no async generators. */
+  /** Compiles `SOURCE` to ES5, where the async generator becomes an ordinary function. */
   const compiledForES5 = async (): Promise<string> => {
     const jsc = { target: 'es5', externalHelpers: false, parser: { syntax: 'ecmascript' } } as const;
     return (await transform(SOURCE, { isModule: false, jsc })).code;

@@ -290,7 +290,7 @@ describe("a provider's method that returns an Observable without declaring it", 
   beforeAll(() => void realProcess.on('unhandledRejection', onUnhandled));
   afterAll(() => void realProcess.off('unhandledRejection', onUnhandled));
 
-  /** A later caller gets the lock once the refused call has released it. */
+  /** Checks that the refused call has released its locks, and has caused no unhandled rejection. */
   async function expectCleanEnd(): Promise<void> {
     await locks.withLock('upper', () => locks.withLock('rate', () => undefined));
     await nextTurn();

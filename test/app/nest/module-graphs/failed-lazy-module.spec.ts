@@ -36,7 +36,7 @@ it('jobs look for missed ticks if an optional module has failed to load beside t
   const app = await NestFactory.createApplicationContext(root, { logger: false, abortOnError: false });
   closeLater(app);
 
-  // The job never fires, so only its search for missed ticks writes a record.
+  // The job never fires, so its record proves that the module has searched for its missed ticks.
   const { records } = app.get<RedisLockService>('locks').internals.jobs;
   await eventually(async () => ((await records.describe('yearly'))?.nextTick ?? 0) > Date.now());
 });

@@ -100,7 +100,7 @@ describe.each(Object.entries(LOADERS))('a .env file that is read by %s', (_loade
     const ttl = await client.pttl('lock:order');
     expect(ttl).toBeGreaterThan(30_000);
     expect(ttl).toBeLessThanOrEqual(90_000);
-    // With the exception filter, the status would be 409.
+    // The file turns `exceptionFilter` off. Otherwise the status would be 409.
     expect((await fetch(`${url}/order`)).status).toBe(500);
     expect(await (await fetch(`${url}/locks/data`)).json()).toMatchObject({ allowForceRelease: false });
   });

@@ -36,7 +36,7 @@ describe('the connection of RedisLockModule', () => {
   it('is not opened before the app starts', async () => {
     const imports = [RedisLockModule.forRoot({ connection: OWNED['a URL']! })];
     const module = await Test.createTestingModule({ imports }).compile();
-    // Gives the module time to connect: after this line, an app that was created later has reached Redis.
+    // Waits until a second app has reached Redis. If the first module were connecting, it would be connected by then.
     await (await startContext({})).locks.inspect('it');
     expect(await connections()).toBe(0);
     await module.close();

@@ -199,7 +199,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
       await stage.work.arrived();
       const closed = watch(app.close());
       await stage.draining.arrived();
-      // Meanwhile, Nest calls the other hooks of this kind.
+      // Lets Nest call the other `beforeApplicationShutdown()` hooks while `Drain` is still waiting.
       await afterPromises();
       expect((await get('pay')).status).toBe(200);
       const waiter = get('work');

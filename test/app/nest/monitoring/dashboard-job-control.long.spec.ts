@@ -103,7 +103,7 @@ const linesNamingAlice = ({ log }: HttpApp, level: 'log' | 'warn' = 'log'): stri
   log.at(level).filter((line) => line.includes('"alice"') && line.includes('"export"'));
 
 describe.each(PLATFORMS)('the actions for jobs on $platform', ({ adapter }) => {
-  /** Sends a request to each route that would have an effect there, and checks that none has. */
+  /** Sends each route a request that would affect a job if it were allowed, and checks that all are refused. */
   async function expectRefusals(app: HttpApp, status: number, headers: object = {}): Promise<void> {
     const work = jest.fn();
     await addJob(app, work);

@@ -58,7 +58,6 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     await Promise.all([meterProvider.shutdown(), tracerProvider.shutdown()]);
   });
 
-  /** The current metrics by name. */
   async function metrics(): Promise<Record<string, MetricData>> {
     metricExporter.reset();
     await meterProvider.forceFlush();

@@ -64,7 +64,7 @@ const proxied: MethodDecorator = (_target, _key, descriptor: PropertyDescriptor)
   descriptor.value = proxyOf(descriptor.value);
 };
 
-/** The guard is a class, so Nest has to find it in its first scan. It refuses requests whose `id` is `name`. */
+/** A guard that refuses requests whose `id` is `name`. It is a class, so Nest has to find it in its first scan. */
 const guard = (name: string): MethodDecorator =>
   UseGuards(
     class {

@@ -25,7 +25,7 @@ const retrying: NestInterceptor = { intercept: (_, next) => next.handle().pipe(r
 /** An interceptor that stays subscribed to the handler after an outer interceptor has timed out. */
 const awaiting: NestInterceptor = { intercept: (_, next) => defer(() => lastValueFrom(next.handle())) };
 
-/** Nest runs the pipes again for each attempt. */
+/** A pipe that changes the ID to `spare` after the first run. Nest runs the pipes again for each attempt. */
 const spareOnRetry = { transform: (id: string): string => (runs.length === 0 ? id : 'spare') };
 
 const RetryWith = (spare: string | undefined): MethodDecorator =>

@@ -343,7 +343,7 @@ describe('a locked handler', () => {
     await using _taken = await http.locks.acquire('order');
 
     const response = requestWithoutServer(http.app, '/pay');
-    // The request must have asked for its lock within this turn of the event loop.
+    // The request has to start waiting for its lock within this turn of the event loop, before the timers advance.
     await new Promise((resolve) => process.nextTick(resolve));
     jest.advanceTimersByTime(11_000);
 

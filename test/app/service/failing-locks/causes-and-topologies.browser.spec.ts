@@ -41,7 +41,7 @@ beforeAll(async () => {
 });
 afterAll(() => browser.close());
 
-/** A key whose master on a Cluster is not the one that the health check reads from. */
+/** Picks a lock key, and returns its servers. On a Cluster, it avoids the master that the health check reads from. */
 async function chooseKey(topology: Topology): Promise<{ key: string; servers: RedisServer[] }> {
   const [ofHealthCheck] = await topology.ownersOf('lock:nestjs-redis-lock:health');
   const hasOneOwner = (await topology.masters()).length === 1;

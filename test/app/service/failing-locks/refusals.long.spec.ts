@@ -1,4 +1,4 @@
-// `causes-and-topologies.browser.spec.ts` has the whole table. These are the cases that do not fit into it.
+// Servers that refuse locks: the cases that do not fit into the table in `causes-and-topologies.browser.spec.ts`.
 import { describe, expect, it, jest } from '@jest/globals';
 import type { RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { RedisLockHealthIndicator } from 'nestjs-redis-lock/terminus';
@@ -99,7 +99,7 @@ describe('one server', () => {
       commandTimeout: HANG_TIMEOUT_MS,
       onRefusal: (reason) => reports.push(reason),
     });
-    // A waiter with a reservation or a grant sends such an attempt.
+    // Repeating this attempt mimics a waiter for which Redis has already reserved or granted the lock.
     const own = { key: 'a', value: 'host:1:a#1', ttl: HANG_TIMEOUT_MS, tokens: 1 };
     await eventually(() => store.acquire(own));
 
@@ -111,7 +111,7 @@ describe('one server', () => {
     expect(reports).toEqual([expect.any(Error)]);
   });
 
-  // After each reconnect, a process renews all its leases, wakes all its waiters and reads the records of its jobs.
+  // A reconnect is costly: the process renews all its leases, wakes all its waiters and reads the records of its jobs.
   it.each(seenByReads.filter((name) => stopsLocks(TROUBLES[name])))(
     'with %s keeps its connection through the trials of an idle process',
     async (name) => {
@@ -129,7 +129,7 @@ describe('one server', () => {
       await TROUBLES[name].begin(server);
       await store.inspect('a');
       await resetCommandCounts(server.url);
-      // Each trial runs one script, plus two that check the permissions until that check has passed.
+      // Wait for a second trial of whether locks work again. A trial runs one script, and at most two for permissions.
       await eventually(async () => {
         const { eval: texts = 0, evalsha: hashes = 0 } = await commandCounts(server.url);
         return texts + hashes > 3;
@@ -142,7 +142,7 @@ describe('one server', () => {
 
   it('that forbids most keys is up again when it grants one', async () => {
     const server = await startRedis();
-    // The health check can read its key, but has no key for a trial.
+    // The health check may read its own key, but may not use the key with which it tests whether locks are granted.
     await server.command('ACL', 'SETUSER', 'default', 'resetkeys', '~*lock:a*', '~*lock:nestjs*[^l]');
     const { tryLock, health } = await startApp({ connection: server.url });
 

@@ -15,7 +15,7 @@ const TERMS = { ttl: 30_000, wait: 60_000, backendWait: HANG_TIMEOUT_MS };
 const FREE_MS = 2_000 + 100;
 /** Without a wake-up, a process sleeps for at least a second. Getting the lock sooner shows that it was woken. */
 const WOKEN_MS = 900 + 100;
-/** About twice the time in which a waiting process asks its inbox, asks the master, and tries a new connection. */
+/** How long logging an outage may take: about twice what a waiter needs to probe its connections and redial. */
 const LOGGED_MS = 15_000;
 
 describe('if the Cluster node that would wake a process', () => {
@@ -48,7 +48,7 @@ describe('if the Cluster node that would wake a process', () => {
     expect(log.at('warn', 'error')).toEqual([]);
   });
 
-  /** An idle process asks a node for the slots every 10 s, and may find a frozen one by chance. This app never asks. */
+  /** Opens an app without the slot query that an idle process sends every 10 s, which could find a frozen node too. */
   const openWithoutPeriodicChecks = async (): Promise<NestContext> => {
     const { setInterval } = globalThis;
     const spy = jest.spyOn(globalThis, 'setInterval').mockImplementation((_, ms) => setInterval(() => undefined, ms));
@@ -98,7 +98,7 @@ describe('if the Cluster node that would wake a process', () => {
   };
   const openSubscriber = async (): Promise<RedisServer> => {
     let node: RedisServer | undefined;
-    // Only the main subscriber has the news channel. Connections that only receive grants do not.
+    // Finds the node of the main subscriber by its `news` channel, which connections that only receive grants lack.
     const find = async (): Promise<unknown> => (node = await inboxBeside(undefined, '*inbox*news'));
     await handOver(await keyOf(() => true), HANG_TIMEOUT_MS, find);
     return node as RedisServer;
@@ -126,10 +126,10 @@ describe('if the Cluster node that would wake a process', () => {
   );
 
   it('is frozen and gets no commands, a waiting process notices that through its subscriber', async () => {
-    // All apps of a process share the logger of Nest, so no other app may find the node either.
+    // Close the other apps: they share Nest's logger with the waiter, and could log the frozen node too.
     await Promise.all([holder.app.close(), waiter.app.close()]);
     waiter = await openWithoutPeriodicChecks();
-    // A new connection also tests the inbox, so the process connects to all masters before the fault.
+    // Opening a connection also checks the subscriber, which would reveal the fault. So connect to all masters now.
     const takenKeys = new Map<RedisServer, string>();
     for (const tag of ['{a}', '{b}', '{c}']) {
       const master = await cluster.ownerOf(`lock:${tag}`);

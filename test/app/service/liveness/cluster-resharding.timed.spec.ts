@@ -6,13 +6,13 @@ import { eventually } from '../../../support/eventually.js';
 import { startContext, type NestContext } from '../../../support/nest-context.js';
 import type { RedisServer } from '../../../support/redis-server.js';
 
-/** How long a lock may be delayed by one move after the other. */
+/** The longest that a `withLock()` call may take while the slot of its keys moves again and again. */
 const STALL_MS = 2_000;
 const MOVES = 6;
 /** Time for a wake-up and an attempt. Without the wake-up, the process would retry after one or two seconds. */
 const WOKEN_MS = 300;
 
-/** The fault matrix also has `slots that move`, but only with single keys and without time limits. */
+/** The fault matrix in `test/chaos` also moves slots, but only with single keys and without time limits. */
 describe('a slot that moves to another node while callers contend for its keys', () => {
   let cluster: TestCluster;
   let one: NestContext;

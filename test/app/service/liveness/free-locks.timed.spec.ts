@@ -13,15 +13,15 @@ import { redirectSubscriber } from '../../../support/redirect-subscriber.js';
 import { startRedis, type RedisServer } from '../../../support/redis-server.js';
 
 /**
- * The lease outlasts every limit, so the test fails if a caller has to wait for its end. The `wait` is the longest for
- * which two seconds are promised. `long-waits.timed.spec.ts` tests longer ones.
+ * The lease outlasts every time limit here, so a test fails if a caller has to wait for it to expire. Up to this
+ * `wait`, the manual promises a free lock within two seconds. `long-waits.timed.spec.ts` tests longer waits.
  */
 const TERMS = { ttl: 60_000, wait: 60_000 };
 /** The longest delay after a lost wake-up or a dead or frozen process, plus time for one wake-up and one attempt. */
 const FREE_MS = 2_000 + 100;
-/** A process polls after 20, 40, 80 … ms. If it expects a wake-up, it only retries after one or two seconds. */
+/** Enough for a process that polls (after 20, 40, 80 … ms), but not for one that sleeps 1 to 2 s for a wake-up. */
 const POLLED_MS = 500;
-/** The default time limit of a command, and longer than that. */
+/** The default `commandTimeout`, and an event-loop stall that outlasts it. */
 const [COMMAND_MS, STALL_MS] = [1_000, 1_200];
 
 describe('a free lock that callers wait for', () => {
@@ -66,8 +66,8 @@ describe('a free lock that callers wait for', () => {
     const taken = await next;
     judge(free);
     await taken.release();
-    // Only an attempt tests the inbox, and the last one may have come too early. A caller behind a holder of its own
-    // process makes no attempts, so the other process has to hold the lock.
+    // The waiter only checks its subscriber when it attempts a lock, and its last attempt may have come too early. So
+    // make it wait again, behind the other process: a caller behind a holder in its own process sends no attempts.
     const again = await holder.locks.acquire('a', TERMS);
     const last = waiter.locks.acquire('a', TERMS);
     await eventually(() => haveChannels(2));
@@ -97,7 +97,7 @@ describe('a free lock that callers wait for', () => {
       await queued(one, 1);
       const next = two.locks.acquire('a', { ...TERMS, wait });
       await queued(one, 2);
-      // Only after a long hold are callers without a time limit woken too.
+      // A caller with `wait: Infinity` that is second in the queue is only woken if the lock was held for 2 s.
       await eventually(() => wait < Infinity || Date.now() >= lock.acquiredAt + 2_000, HANG_TIMEOUT_MS);
       await act();
       await lock.release();

@@ -53,7 +53,7 @@ describe('a process that sleeps in the queue', () => {
     proxy.onCommand(`lock:${key}`, () => attempts.push(performance.now()));
     const acquiredAt = caller(locks, key).then(() => performance.now());
 
-    // A process polls until its inbox is open, and then falls silent.
+    // A process polls until it has subscribed to wake-ups, so 500 ms without an attempt show that it sleeps.
     await eventually(() => {
       const last = attempts.at(-1) ?? Infinity;
       return performance.now() - last > 500;

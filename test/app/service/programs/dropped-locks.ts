@@ -15,8 +15,8 @@ const pause = (): Promise<void> => new Promise((resolve) => setTimeout(resolve, 
 class AppModule {}
 
 /**
- * An app that drops some of its `Lock` objects. It prints the warnings about them and of Node, and whether it still
- * holds the others.
+ * An app that drops some of its `Lock` objects without releasing them. It prints the module's warnings about them,
+ * Node's warnings, and whether it still holds the other locks.
  */
 const warnings: string[] = [];
 const logger = {
@@ -58,7 +58,7 @@ await eventually(() => {
   collectGarbage();
   return warnings.length === 5;
 }, HANG_TIMEOUT_MS);
-// Without the clean-up, the process would renew these leases for as long as it lives.
+// The dropped locks have to become free. If the module did not clean them up, it would renew them forever.
 for (const key of ['acquired', 'tried', 'read by nobody else', 'shared with its caller'])
   await (await locks.acquire(key, { wait: HANG_TIMEOUT_MS })).release();
 console.log(JSON.stringify({ warnings, ofNode, isHeld: held.isHeld && reader.isHeld, reason: String(signal.reason) }));

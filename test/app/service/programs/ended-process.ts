@@ -8,7 +8,7 @@ import { LONG_TIMEOUTS } from '../../../support/timeouts.mjs';
 /** More than the listeners of one event that Node allows without a warning. */
 const APPS = 12;
 
-/** All locks of the program. A lock that is dropped would be reported. */
+/** Keeps the acquired locks referenced, because the module warns about a lock that is garbage-collected. */
 const held: Lock[] = [];
 
 const { CONNECTION = '', KEY_PREFIX = '', END = '' } = process.env;
@@ -33,12 +33,12 @@ async function end(): Promise<void> {
   }
   await new Promise((resolve) => void locks.lead('lead', () => new Promise(() => resolve(undefined))));
   void locks.acquire('of the test', { wait: Infinity });
-  // The other process gets this lock when the first one ends.
+  // The second app waits for a lock of the first, so it gets that lock when the first releases it at the exit.
   void other.acquire('plain 0', { wait: Infinity });
   await eventually(async () => (await other.inspect('of the test'))?.waitingProcesses === 1);
   await eventually(async () => (await other.inspect('plain 0'))?.waitingProcesses === 1);
   if (END.includes('no command')) {
-    // An app renews its locks when its inbox is open.
+    // An app renews its locks once it has subscribed to wake-ups. Wait for that, so that no command is in flight.
     await eventually(() => apps.every(({ internals }) => internals.engine.health.wakeUps === 'open'));
     await Promise.all(apps.map((each) => each.inspect('plain 0')));
     // Node ends an encrypted write in the next turn of the event loop, even if the reply was faster.

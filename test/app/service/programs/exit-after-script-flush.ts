@@ -6,7 +6,7 @@ import { RedisLockModule, RedisLockService, type RedisLockModuleOptions } from '
 import { eventually } from '../../../support/eventually.js';
 import { LONG_TIMEOUTS } from '../../../support/timeouts.mjs';
 
-/** More commands than a connection keeps in flight, and than Node writes at once as separate chunks. */
+/** More commands than a connection keeps in flight, and more chunks than Node writes to a socket at once. */
 const MANY = 2_500;
 
 const { CONNECTION = '', SERVERS = '', LIBRARY = '', STATE = '' } = process.env;
@@ -17,7 +17,7 @@ const options = { ...LONG_TIMEOUTS, connection, keyPrefix: 'lock:' } as RedisLoc
 const root = { module: class RootModule {}, imports: [RedisLockModule.forRoot(options)] };
 const locks = (await NestFactory.createApplicationContext(root, { logger: ['error'] })).get(RedisLockService);
 
-// From here on, the process would only send the hash of the release script.
+// Loads the release script, so that ordinary releases from now on only send its hash.
 await locks.withLock('earlier', () => undefined);
 
 const keys = Array.from({ length: STATE === 'releases in the backlog' ? MANY : 3 }, (_, index) => `held ${index}`);

@@ -3,8 +3,7 @@ import { NestFactory } from '@nestjs/core';
 import { RedisLockModule, RedisLockService, type Lock, type RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { eventually } from '../../../support/eventually.js';
 
-// Holds `LOCKS` locks, and calls `process.exit()` when it gets SIGUSR2. With `IS_BUSY`, it asks for two more before
-// that.
+// Holds `LOCKS` locks, and calls `process.exit()` on SIGUSR2. With `IS_BUSY`, it requests two more just before.
 
 const { OPTIONS = '', LOCKS = '', IS_BUSY } = process.env;
 
@@ -16,7 +15,7 @@ const locks = (await NestFactory.createApplicationContext(root, { logger: false 
 const acquiring = Array.from({ length: Number(LOCKS) }, (_, index) => locks.acquire(`key ${index}`, { ttl: '1h' }));
 const held: Lock[] = await Promise.all(acquiring);
 
-// Over TLS, no write may be pending at the exit. So wait for the inbox to open, and for the renewals that follow.
+// With TLS, a pending write would block the releases at the exit. So wait for the renewals after subscribing.
 await locks.withLock('warm-up', () => eventually(() => locks.internals.engine.health.wakeUps === 'open'));
 await Promise.all(held.map(({ key }) => locks.inspect(key)));
 

@@ -80,7 +80,7 @@ let heapGrowth = 0;
 await settle(() => (heapGrowth = heapUsed() - heapBefore) <= SETTLED_BYTES * KEYS);
 const channels = (await client.pubsub('CHANNELS')) as string[];
 const keysLeft = async (): Promise<string[]> => (await client.keys('*')).filter((key) => !key.endsWith('\x1ffence'));
-// A lock that was granted to a caller which has given up is being released.
+// Redis may have granted a lock to a caller that has given up. Wait until the app has released it.
 let left: unknown;
 await settle(async () => isDeepStrictEqual((left = await keysLeft()), []));
 console.log(JSON.stringify({ before, after, timers, bytesPerKey: heapGrowth / KEYS, channels: channels.length, left }));

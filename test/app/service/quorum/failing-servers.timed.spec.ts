@@ -28,7 +28,7 @@ describe('three independent servers', () => {
   });
 
   it('get a line in the log if one of them refuses locks, and another line when it grants them again', async () => {
-    // All apps of a process share the logger of Nest.
+    // All apps in a process share Nest's logger, so the lines of app `one` appear in the log of app `two`.
     const lines = (): string[] => two.log.at('warn', 'log').filter((line) => line.includes('Server 1 of 3'));
     const [first] = topology.nodes;
     for (const memory of [1, 0]) {
@@ -49,7 +49,7 @@ describe('three independent servers', () => {
     const gone = topology.nodes.slice(0, 2);
     for (const server of gone) server.freeze();
     const begin = performance.now();
-    // Longer than the time limit of a command, so the error says how many servers have failed.
+    // `backendWait` is longer than `commandTimeout`, so that the error can say how many servers have failed.
     const waiter = rejection(two.locks.acquire('free', { backendWait: 2_000 }));
     await eventually(() => held.signal.aborted);
     expect(performance.now() - begin).toBeLessThan(TTL + ROUND_TRIPS_MS);

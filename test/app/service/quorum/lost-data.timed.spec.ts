@@ -6,7 +6,7 @@ import { startContext } from '../../../support/nest-context.js';
 import type { RedisServer } from '../../../support/redis-server.js';
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 
-/** A lock is on two of three servers if the third one was still taken when its holder asked. */
+/** A lock is on only two of three servers if its key was still taken on the third when the holder acquired it. */
 describe('a lock on a bare majority', () => {
   let servers: readonly RedisServer[];
   let locks: RedisLockService;
@@ -21,7 +21,7 @@ describe('a lock on a bare majority', () => {
     servers = nodes;
     ({ locks } = await startContext({ lock: { connection, keyPrefix: 'lock:', shutdownGrace: 0 } }));
     lock = await locks.acquire('k', { ttl: HANG_TIMEOUT_MS });
-    // The process renews its leases when its inbox opens. That must not put the lock back on the third server.
+    // The process renews its leases once it has subscribed. Wait for that, or the renewal could undo the DEL below.
     for (const server of servers)
       await eventually(async () => ((await server.command('PUBSUB', 'CHANNELS')) as string[]).length > 0);
     await eventually(async () => {
@@ -47,7 +47,7 @@ describe('a lock on a bare majority', () => {
   it('is released without waiting for the server that has lost its data to get a new node ID', async () => {
     await flush(0);
     await servers[0]?.command('CONFIG', 'RESETSTAT');
-    // Let the process find out that the server has no node ID. Assigning one takes five seconds.
+    // Wait until the process has noticed that the server has no node ID. It only assigns a new ID five seconds later.
     await eventually(async () => {
       await locks.withLock('other', () => undefined);
       return String(await servers[0]?.command('INFO', 'commandstats')).includes('cmdstat_get:');

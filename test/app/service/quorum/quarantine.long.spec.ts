@@ -111,7 +111,7 @@ describe('the length of a quarantine', () => {
   it('lets a pause end when a majority has lost it, after which the job can be paused again', async () => {
     const servers = await startServers();
     const { locks } = await startUsedApp(servers);
-    // The last server only grants the lock after its release, and has to keep the pause too.
+    // The frozen server only grants the job's lock after `pause()` has released it, but still has to store the pause.
     servers[2].freeze();
     await pause(locks);
     servers[2].resume();

@@ -61,7 +61,7 @@ async function cutOff(server: RedisServer): Promise<() => Promise<unknown>> {
   return () => server.command('ACL', 'SETUSER', 'locks', 'on');
 }
 
-/** Resolves once the quarantine ends in about an hour. */
+/** Waits until the server's marker says that its quarantine lasts for about another hour. */
 const untilClosedForAnHour = (server: RedisServer): Promise<boolean> =>
   eventually(async () => (await markerOf(server)).opens > Date.now() + HOUR_MS - HANG_TIMEOUT_MS);
 
@@ -89,7 +89,7 @@ describe('servers that have forgotten the longest lease of a process', () => {
     minHold: (locks) => locks.withLock('render', { minHold: HOUR_MS, ...PATIENT }, () => undefined),
   };
 
-  /** Sets up the state after a rolling restart in which a process of version 0.6.0 has assigned the IDs. */
+  /** Starts servers that have forgotten the longest lease, as after a rolling restart in which 0.6.0 gave them IDs. */
   async function startForgetful() {
     const servers = await startServers();
     const idle = await startApp(servers, HOUR_MS);
@@ -136,7 +136,7 @@ describe('a quarantine', () => {
     await setMarker(knowing, { ttl: HOUR_MS });
     const reconnect = await cutOff(knowing);
 
-    // The server might be gone for good, so the other two have to recover without it.
+    // The unreachable server might be gone for good, so the other two set the quarantine without it.
     expect(await restart(emptied, busy)).toEqual(about(Date.now() + HANG_TIMEOUT_MS));
     await reconnect();
 
@@ -153,7 +153,7 @@ describe('a quarantine', () => {
     await emptied.command('FLUSHALL');
     await resetCommandCounts(emptied.url);
     await canLock(busy);
-    // An attempt and its release are two scripts. Further scripts check whether the server has an ID by now.
+    // Wait until the process polls for the server's ID. The first two scripts are only the attempt and its release.
     await eventually(async () => ((await commandCounts(emptied.url)).evalsha ?? 0) > 5);
     await emptied.command('SET', MARKER, `other opens ${Date.now() + HANG_TIMEOUT_MS} ttl ${SHORTEST_MS}`, 'NX');
 
@@ -166,7 +166,7 @@ describe('a quarantine', () => {
     const locks = await startApp(servers);
     const lock = await locks.acquire('daily', { ttl: HANG_TIMEOUT_MS, minHold: HOUR_MS, renew: false, ...PATIENT });
     for (const server of servers) await eventually(async () => (await server.command('EXISTS', 'lock:daily')) === 1);
-    // The process renews its leases when its inbox opens. That must not put the lock back on a server.
+    // The process renews its leases once it has subscribed. Wait for that, or the renewal could undo the DELs below.
     for (const server of servers)
       await eventually(async () => ((await server.command('PUBSUB', 'CHANNELS')) as string[]).length > 0);
     await lock.extend();

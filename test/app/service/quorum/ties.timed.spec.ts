@@ -16,13 +16,12 @@ const ZONE_MS = 15;
 const ROUNDS = 4;
 const PREFIX = 'lock:';
 
-/** An app, and its connections to the servers. */
 interface Replica {
   readonly locks: RedisLockService;
   readonly proxies: readonly FaultProxy[];
 }
 
-/** Each replica is near another server, so each one reaches a different server first. */
+/** Starts apps that each have one nearby server, and reach the other servers `ZONE_MS` later. */
 async function startReplicas(
   servers: IndependentServers,
   count: number,
@@ -116,7 +115,7 @@ describe.each([3, 5])('callers that try a lock once on %d independent servers', 
       key,
       Array.from({ length: majority }, () => 'holder'),
     );
-    // The free servers reply last, so the decision cannot be made without the others.
+    // The servers where the key is free reply last, so the app cannot decide before the holder's servers reply.
     for (const [index, proxy] of proxies.entries()) proxy.delay(index < majority ? 0 : 200);
     let commands = 0;
     proxies[0]?.onCommand(key, () => (commands += 1));

@@ -31,7 +31,7 @@ jest.setTimeout(TEST_LIMIT_MS * Math.ceil(SCENARIOS / 200));
 
 const KEYS = ['a', 'b'];
 
-/** A pattern has the handlers of an event in the order of their registration, or one with `@MessagePattern()`. */
+/** An event pattern has its handlers in the order of their registration. A `@MessagePattern()` has a single handler. */
 interface Pattern {
   readonly isEvent: boolean;
   readonly handlers: readonly Handler[];
@@ -140,7 +140,7 @@ function controllersOf({ isEvent, handlers }: Pattern, name: string): Type[] {
   return handlers.map((handler) => classWith(handler, route, Payload()));
 }
 
-/** Nest does not wait for its subscriptions. */
+/** Waits until the microservice has subscribed to its channels, because Nest starts without waiting for that. */
 async function untilSubscribed(prefix: string, count: number): Promise<void> {
   const channels = () => sendCommand(REDIS_URL, 'PUBSUB', 'CHANNELS', `${prefix}.*`) as Promise<unknown[]>;
   await eventually(async () => (await channels()).length === count);

@@ -1,4 +1,4 @@
-// One read from a WebSocket may bring several messages too. This app has no microservice.
+// The order of calls in an app with gateways and no microservice. One read from a WebSocket may bring several messages.
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
 import { UseGuards, type WebSocketAdapter } from '@nestjs/common';
