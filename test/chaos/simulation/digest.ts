@@ -8,7 +8,7 @@ import { Watcher } from './watchers/watcher.js';
 /** The part of an owner token that differs from run to run: host, process and engine. */
 const ENGINE = new RegExp(`${new ValueGenerator().next().replace(/\w+#\w+$/u, '')}\\w+#`, 'gu');
 
-/** Match a job record's `receipts` list, and one random receipt in it. This is nested JSON, so quotes are escaped. */
+/** Patterns for a job record's `receipts` list and for one random receipt. Quotes are escaped, as JSON is nested. */
 const RECEIPT_LIST = /(?<=receipts\\":)\[.*?\]/gu;
 const RANDOM_RECEIPT = /(?<=\\")[\w-]+(?=\\")/gu;
 
@@ -49,7 +49,7 @@ function withoutNames(_name: string, value: unknown): unknown {
   return typeof value === 'object' && value !== null ? Object.values(value) : value;
 }
 
-/** Feeds each world's events into the current digest. It patches prototypes, so other runs have no overhead. */
+/** Patches prototypes to feed each world's events into the current digest. Runs without a digest have no overhead. */
 export function recordEvents(current: () => Digest | undefined): void {
   after(SimulatedRedis.prototype, 'run', (server, [{ script, keys, args }], reply) => {
     const digest = current();

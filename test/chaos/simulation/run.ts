@@ -69,12 +69,12 @@ const from = readNumber('from', values.from ?? String(values.digest ? 1 : Date.n
 const count = readNumber('seeds', values.seeds, 1);
 const named = [...WEATHERS, ...TARGETED_WEATHERS].find(({ name }) => name === values.weather);
 
-// The three periods below share no factor with the number of weathers, so every combination occurs.
+// The three `…_EVERY` constants share no factor with the number of weathers, so the seeds reach every combination.
 /** One world in this many has a quorum. Such a world costs as much as ten others. */
 const QUORUM_EVERY = 41;
 /** One world in this many has one of `TARGETED_WEATHERS`. */
 const TARGETED_EVERY = 6;
-/** Out of this many worlds, one gets each entry of `USES`. In the rest, callers only hold exclusive locks. */
+/** With general weathers, each entry of `USES` applies to one world in this many. The rest get no extra workload. */
 const USES_EVERY = 11;
 const SHARING: WorldOptions = { sharing: { chance: 0.7, permits } };
 const USES = [SHARING, SHARING, { leaders: 1 }, { handOffs: 0.3 }, { several: 0.5 }];

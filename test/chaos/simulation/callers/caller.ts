@@ -21,9 +21,7 @@ const SENT_EVERY = 3;
 const EXPECTED = new Set(['LOCK_NOT_ACQUIRED', 'LOCK_BACKEND', 'LOCK_QUEUE_FULL']);
 
 export interface CallerInit extends BaseCallerInit {
-  /** Default: no sharing. */
   readonly sharing?: Sharing;
-  /** Default: no hand-offs. */
   readonly handOffs?: HandOffs | undefined;
   /** How often the caller wants several keys, from 0 to 1. Default: `SEVERAL` divided by the callers per process. */
   readonly several?: number | undefined;
@@ -176,7 +174,7 @@ export class Caller extends BaseCaller<CallerInit> {
     return [this.chance(0.75) ? 'a' : 'b'];
   }
 
-  /** How long `acquire()` may take. One attempt needs a command per key, plus one for several keys or a ticket. */
+  /** How long `acquire()` may take. An attempt sends a command per key, and one more with several keys or a ticket. */
   #limitFor({ wait, ticket }: AcquireOptions, { length }: readonly string[]): number {
     const commands = length === 1 && ticket === undefined ? 1 : length + 1;
     return Math.max(wait, this.init.commandTimeout * commands);

@@ -13,7 +13,7 @@ export interface ForeignProgramInit {
   readonly key: string;
   /** After this time, the program stops acquiring the key. */
   readonly until: number;
-  /** The longest fair wait, in ms. */
+  /** The longest wait for the key that still counts as fair, in ms. */
   readonly limit: number;
   readonly onUnfair: (what: string) => void;
 }

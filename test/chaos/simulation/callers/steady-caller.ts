@@ -9,7 +9,7 @@ export interface SteadyCallerInit extends BaseCallerInit {
   readonly holds: number;
   /** The longest pause between two locks, in ms. */
   readonly pauses: number;
-  /** The longest fair wait, in ms. */
+  /** The longest wait for the key that still counts as fair, in ms. */
   readonly limit: number;
 }
 

@@ -45,7 +45,7 @@ export function strike(targets: Targets, { kind, slot, ms }: Omit<Fault, 'at'>):
     case 'removes the job':
       return fleet.removeJob(slot, ms);
     case 'adds the job anew':
-      // Half of the time, the job is added at once, as for a change of its options.
+      // Half of the time, add the job again at once, as an app does to change the job's options.
       return fleet.removeJob(slot, ms % 2 === 0 ? 0 : ms, true);
     case 'all remove the job':
       return stage.plan.skews.forEach((_, each) => stage.at(stage.now + 5 * each, () => fleet.removeJob(each, ms)));

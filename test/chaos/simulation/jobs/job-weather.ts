@@ -147,7 +147,7 @@ function withCatchUp(plan: Plan, dice: Dice): Plan {
   const skews = plan.skews.map((skew) => skew % 1_000);
   const waitsForCompletion = (scheduler === 'cron' || scheduler === 'recipe') && dice.chance(0.3);
 
-  // Freeze a process for longer than its lease while it records a start. It then has to roll that start back.
+  // Freeze a process for longer than its lease while it records a run's start, so that it has to undo that start.
   const pause = { write: dice.below(STORM_TICKS), kind: 'freezes', ms: ttlOf(options) + dice.below(4_000) } as const;
   const traps = dice.chance(0.4) ? [pause] : [];
 

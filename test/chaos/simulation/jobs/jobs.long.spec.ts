@@ -52,7 +52,7 @@ it(
   HEAVY_WORK_LIMIT_MS,
 );
 
-// Random seeds rarely reach these cases. Changing the plans or the command order can make a seed miss its case.
+// Random seeds rarely reach these cases. If the plans or the command order change, a seed may no longer reach its case.
 it.each([
   ['a tick still runs if its process freezes after recording the start, and then adds the job again', 35_703],
   ['an interval that misses its tick in its second period shows as trouble in time', 502_413],

@@ -12,7 +12,7 @@ import type { Stage } from './stage.js';
 
 const STATUS_READS = 8;
 
-/** Delays for status reads after a fault. Each is just past a documented time: seconds, `minHold`, five minutes. */
+/** When to read the status after a fault: just past the manual's deadlines of a few seconds, `minHold` and 5 min. */
 const FOLLOW_UPS_MS = [9_000, 70_000, 310_000];
 
 /** A process without a scheduler that reads the job's status and controls the job. Only Redis faults affect it. */

@@ -84,7 +84,7 @@ export class SimulatedFleet {
     });
   }
 
-  /** Stops the slot's replica for good. Keeps the last slot, in case shrinking the plan dropped its replacement. */
+  /** Stops the slot's replica for good, unless it is the last one: shrink.ts may have dropped its replacement. */
   scaleDown(slot: number): void {
     const isLast = [...this.#slots.keys()].every((other) => other === slot || !this.#isInUse(other));
     if (isLast) return;

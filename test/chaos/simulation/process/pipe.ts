@@ -69,7 +69,7 @@ export class Pipe {
     for (const work of this.#kept) time.setTimer(arrival - time.now(), () => this.#deliverLate(work));
   }
 
-  /** The earliest time at which the next connection may deliver. Only `lateDelivery` lets it overtake this one. */
+  /** The earliest time at which the next connection may deliver. It may only overtake this one with `lateDelivery`. */
   get drainedAt(): number {
     return this.#drains && this.#lateBy === 0 ? this.#lastArrival : this.#init.notBefore;
   }

@@ -160,7 +160,7 @@ export class SimulatedConnection {
     });
   }
 
-  /** Runs a command, which may fail for good before or after it executes. Releases never do, as they get no retry. */
+  /** Runs a command, and may inject a permanent error before or after it. Spares releases, which would get no retry. */
   #executeOne(command: Command): unknown {
     const { server, random, weather } = this.#init;
     const isPoisoned = random() < weather().poison && !/^(?:release|leave)/u.test(command.script.name);
@@ -178,7 +178,7 @@ export class SimulatedConnection {
     if (replies === 'NOSCRIPT') {
       // The delay models a Cluster slot migration, during which a command is retried for up to half of its timeout.
       const ms = this.#init.random() < 0.5 ? 0 : (this.#init.random() * COMMAND_TIMEOUT_MS) / 2;
-      // The retry may time out if the process was blocked, so the connection does not count as healthy until then.
+      // A blocked process may time out during the retry delay, so the connection only counts as healthy after it.
       this.#troubleAt = Math.max(this.#troubleAt, this.#init.time.now() + ms);
       return void this.#init.time.setTimer(ms, () => {
         if (this.#init.process.isDead) return;

@@ -209,7 +209,6 @@ export class SimulatedLink implements LockStore {
     return offer ? `${offer.tokens} ${offer.value} ${offer.attempt}.0.0` : permitsPrefixOf(value) || '-';
   }
 
-  /** Runs a script for one lock. */
   #send<T>(script: LockScript<T>, key: string, args: ScriptArgs, value?: string): Promise<T> {
     return this.#run(script, keysOf(SPACE, key, script.keys, this.#init.marker), args, script.decode, value);
   }

@@ -6,8 +6,8 @@ import type { FakeClock } from '../../../support/fake-clock.js';
 const LATENESS_MS = 1;
 
 /**
- * How late a Node timer may fire after a suspend, during which timers stand still. This is the longest delay that the
- * engine gives a native timer.
+ * How late a Node timer may fire after the machine was suspended. Timers stand still during a suspend, so a timer can
+ * be late by its whole delay. The engine never gives a native timer a longer delay than this.
  */
 const LONGEST_SLEEP_MS = 1_000;
 

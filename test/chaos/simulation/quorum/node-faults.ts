@@ -11,9 +11,7 @@ export interface NodeFaultsInit extends BaseFaultsInit {
   readonly nodes: readonly SimulatedNode[];
 }
 
-/**
- * Server faults in a quorum. Any number may be unavailable for a while, but only a minority leaves or loses its data.
- */
+/** Faults of quorum servers. Any number may be down for a while, but only a minority stops for good or loses data. */
 export class NodeFaults extends BaseFaults<NodeFaultsInit> {
   plan(weather: QuorumWeather): void {
     this.#everyNode(weather.everyNodeFreeze, (node) => this.#freeze(node, weather.freezes === 'one'));

@@ -3,7 +3,7 @@ import { TOLERANCE_MS, type Waiting, type WatchInit } from '../watchers/watched.
 import { isQuiet, type QuorumWeather } from './quorum-weather.js';
 import type { SimulatedNode } from './simulated-node.js';
 
-/** While a server is not replying, a value that stays this long on another counts as a holder. See docs/design.md. */
+/** While one server is silent, a value that stays this long on another server counts as a holder (docs/design.md). */
 const STAYS_MS = 100;
 
 interface QuorumRefusalWatchInit extends Pick<WatchInit, 'now' | 'holdings' | 'waitings' | 'report'> {
@@ -11,15 +11,15 @@ interface QuorumRefusalWatchInit extends Pick<WatchInit, 'now' | 'holdings' | 'w
   readonly nodes: readonly SimulatedNode[];
 }
 
-/** Where a value was stored during a call, and when it was first seen. */
+/** The servers on which a lock value was seen during an `acquire()` call, and when it was first seen. */
 interface Sighting {
   readonly nodes: Set<SimulatedNode>;
   readonly since: number;
 }
 
-/** Checks that a caller is only refused if its key had a holder at some moment of the call. A tie is not a holder. */
+/** Checks that a caller is only refused if its key had a holder during the call. A split vote is not a holder. */
 export class QuorumRefusalWatch {
-  /** Callers that may be refused, because at some moment their key had a holder, or their process another waiter. */
+  /** Callers that may be refused: at some moment, their key had a holder or another waiter in the same process. */
   readonly #blocked = new WeakSet<Waiting>();
   /** For each call, the values seen on the servers during that call, by key and value. */
   readonly #sightings = new WeakMap<Waiting, Map<string, Sighting>>();
@@ -52,7 +52,7 @@ export class QuorumRefusalWatch {
   #hasOwnReply({ keys = [], wait = 0, begin }: Waiting): boolean {
     const { now, weather } = this.init;
     if (wait === 0) return true;
-    // A caller that waits for several keys backs off in a tie, and treats that key as taken from then on.
+    // After a split vote on one of several keys, a waiting caller backs off and treats that key as taken from then on.
     if (keys.length > 1) return false;
     // The servers have to reply twice: for an earlier caller of the process, and for this one.
     return isQuiet(weather) && now() - begin > 4 * weather.latency + TOLERANCE_MS;
@@ -62,7 +62,7 @@ export class QuorumRefusalWatch {
     return [...this.init.holdings].some(({ lock }) => lock.keys.includes(key));
   }
 
-  /** Whether an earlier caller of the same process gets the key first, or has seen its holder. */
+  /** Whether an earlier caller of the same process gets the key first, or has already found the key held. */
   #isBehindWaiter(waiting: Waiting, key: string): boolean {
     for (const other of this.init.waitings) {
       if (other === waiting || other.process !== waiting.process || other.keys?.includes(key) !== true) continue;

@@ -9,7 +9,7 @@ import { QuorumRefusalWatch } from './quorum-refusal-watch.js';
 import { isMild, isQuiet, type QuorumWeather } from './quorum-weather.js';
 import type { SimulatedNode } from './simulated-node.js';
 
-/** How long a wanted key may stay free: a waiter's longest sleep, an expiring reservation, and a failed attempt. */
+/** How long a key with waiters may stay free: a waiter's longest sleep, plus a reservation, plus a failed attempt. */
 const FREE_MS = 3_000;
 /** How long a wanted key may stay free if no message is lost: a few split votes, each with its backoff. */
 const MILD_FREE_MS = 700;
@@ -30,7 +30,7 @@ export interface QuorumWatcherInit extends BaseWatcherInit {
   readonly apps: readonly App[];
 }
 
-/** Compares the servers' data with what callers believe. Only a minority loses its data, so that excuses nothing. */
+/** Compares the servers' data with what callers believe. Data loss only hits a minority, so it must break no lock. */
 export class QuorumWatcher extends BaseWatcher {
   readonly #init: QuorumWatcherInit;
   readonly #isReliable: boolean;
@@ -83,7 +83,7 @@ export class QuorumWatcher extends BaseWatcher {
     this.#refusals.judge();
   }
 
-  /** Acquiring needs any majority. A release or extension needs the very servers that hold the lock, so all count. */
+  /** Acquiring needs any majority. Releasing or extending needs the lock's own servers, so all must be healthy. */
   protected override healthySince(process: SimulatedProcess, what: string): number {
     if (what.startsWith('acquire')) return this.#init.healthySince(process);
     const { apps, nodes } = this.#init;
@@ -123,7 +123,7 @@ export class QuorumWatcher extends BaseWatcher {
       this.report('no false loss', `${name(holding)} was lost ${left.toFixed(1)} ms before its time: "${message}"`);
   }
 
-  /** Checks that a majority stores the lease for as long as its holder believes. A wiped lease still counts. */
+  /** Checks that a majority has the lease as long as its holder believes, counting servers that lost it in a wipe. */
   protected checkTruth(holding: Holding, key: string): boolean {
     if (this.#isTakenAway(holding)) return false;
     const { process, lock } = holding;
@@ -206,14 +206,14 @@ export class QuorumWatcher extends BaseWatcher {
     const holder = node.holder(key);
     if (holder === undefined || holder.startsWith(RESERVED)) return true;
     const owner = apps.find(({ process }) => isOf(process, holder));
-    // After some failed attempts, a caller that wants several keys keeps those that it has.
+    // After some failed attempts, a caller that wants several keys keeps the acquired ones while it waits for the rest.
     if (this.#wantsSeveral(owner, key) || this.#mayBeForgotten(owner, key, holder)) return false;
     return owner?.process.isCaughtUp === true && owner.links[index]?.healthySince !== Infinity;
   }
 
   /**
-   * Whether the value may belong to a lock that its caller lets expire, as callers do without `isGentle`. A majority
-   * once had such a value, but after data loss only a minority may still have it.
+   * Whether the value may belong to a lock that its caller leaves to expire, which happens if the weather is not
+   * `isGentle`. Such a value was once on a majority of the servers, but after data loss only a minority may have it.
    */
   #mayBeForgotten(owner: App | undefined, key: string, holder: string): boolean {
     const { nodes, weather } = this.#init;

@@ -24,7 +24,7 @@ export interface QuorumWeather extends Weather {
 }
 
 const ALL_ALIKE = { callers: 2, pauses: 30 };
-/** A process that nearly always holds the key, and passes it between its callers, as others seldom want it. */
+/** A process that nearly always holds the key and passes it between its callers, because others seldom want the key. */
 const BUSY = { callers: 5, pauses: 5 };
 const SELDOM = { callers: 1, pauses: 1_000 };
 

@@ -19,7 +19,7 @@ import { isQuiet, quorumWeatherOf, type QuorumWeather } from './quorum-weather.j
 import { RollingRestart } from './rolling-restart.js';
 import { SimulatedNode } from './simulated-node.js';
 
-/** How far a clock's speed may be off. A process's and a server's drift add up to just under the engine's limit. */
+/** How far a clock's speed may be off. Twice this, for a process and a server, is just under what the engine allows. */
 const DRIFT = 0.0045;
 /** The share of worlds with three servers. The other worlds have five. */
 const THREE = 0.6;
@@ -27,7 +27,7 @@ const THREE = 0.6;
 const CROWD_LIMIT_MS = 4_000;
 /** How long a server grants nothing after data loss: the longest lease, plus the time until a process contacts it. */
 const QUARANTINE_MS = 35_000;
-/** The share of fault-free worlds whose servers start with node IDs. In the rest of them, all servers are new. */
+/** The share of fault-free worlds whose servers start with node IDs. In the other ones, no server has an ID yet. */
 const IDENTIFIED_SHARE = 0.8;
 /** In rolling restarts, two processes are busy and the rest idle. `pauses`: the longest gap between locks, in ms. */
 const BUSY = { processes: 2, pauses: 10_000 };
@@ -75,7 +75,7 @@ export class QuorumWorld extends BaseWorld<QuorumWeather> {
     if (await this.until(this.time.now() + SWEEPS_MS)) await this.#close();
   }
 
-  /** `isExcused`: whether a value may still be stored, because only its expiry removes it. */
+  /** `isExcused` returns true for a value that may remain on a server, because nothing but its expiry removes it. */
   protected checkLeft(isExcused: (holder: string) => boolean = () => false): void {
     for (const node of this.#nodes) {
       for (const key of KEYS) {

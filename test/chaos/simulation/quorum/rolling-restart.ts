@@ -13,9 +13,12 @@ import type { SimulatedNode } from './simulated-node.js';
 const MARKER = markerOf(SPACE);
 const CHECK_EVERY_MS = 1_000;
 const LONGEST_RESTART_MS = 8_000;
-/** A second server's outage begins before the emptied server gets its ID, and ends within the shortest quarantine. */
+/**
+ * How long a second server may be down during a restart. Its outage begins before the emptied server gets its node ID,
+ * and has to end within the shortest quarantine.
+ */
 const LONGEST_OUTAGE_MS = 18_000;
-/** The share of worlds in which a process of version 0.6.0 is always the first to assign a node ID. */
+/** The share of worlds in which each emptied server gets its node ID from a process that runs version 0.6.0. */
 const OLDER_RELEASES = 0.35;
 /** In worlds without an older release, the share of restarts in which a second server is down, but keeps its data. */
 const OUTAGES = 0.5;

@@ -14,7 +14,6 @@ export interface RedisDataInit {
   readonly now: () => number;
   /** The time of day in microseconds. */
   readonly time: () => number;
-  /** Whether the memory is full. */
   readonly isFull: () => boolean;
   /** Returns how many clients have received the message. */
   readonly publish: (channel: string, message: string) => number;

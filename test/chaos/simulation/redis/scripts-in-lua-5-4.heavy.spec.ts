@@ -66,7 +66,7 @@ interface Call {
 const random = randomFrom(SEED);
 const oneOf = <T>(items: readonly T[]): T => items[Math.floor(random() * items.length)] as T;
 
-/** Picks a random script call. `marker` has the marker key on a quorum server, and is empty otherwise. */
+/** Picks a random script call. For a quorum server, `marker` contains its marker key. Otherwise, `marker` is empty. */
 function draw(values: readonly string[], marker: readonly string[], nowUs: number): Call {
   const [value, inbox, ttl] = [oneOf(values), oneOf(INBOXES), oneOf([500, 3_000, 100_000])];
   const floor = marker.map(() => nowUs + oneOf([-5_000, 5_000]));

@@ -20,7 +20,7 @@ import { NEWS, readMessage, SimulatedRedis, SPACE, type Message, type ScriptCall
 
 const ROUNDS = 40;
 const CALLS = 40;
-/** The time that a round may take. No key expires this soon. In a slower round, the two servers may rightly differ. */
+/** How long a round of calls may take. No key expires this soon. In a slower round, Redis and the fake may differ. */
 const ROUND_MS = 200;
 const TTL = 1_000_000;
 const PLAIN = ['host:1:a#1', 'host:2:b#1', 'host:3:c#1 about it'];
@@ -84,7 +84,7 @@ function split(seen: object): readonly [text: string, numbers: readonly number[]
   return [text.replaceAll(/\d{3,}/gu, 'N'), (text.match(/\d{3,}/gu) ?? []).map(Number)];
 }
 
-/** Fixes the time that a script reads. Both servers need the same one, because it decides the order of a queue. */
+/** Makes a script read a fixed time. Time decides the queue order, so Redis and the fake need the same time. */
 function withClockAt(ms: number, lua: string): string {
   return lua.replaceAll("= redis.pcall('TIME')", `= {'${Math.floor(ms / 1_000)}', '${(ms % 1_000) * 1_000}'}`);
 }

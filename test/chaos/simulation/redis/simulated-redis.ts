@@ -163,8 +163,8 @@ export class SimulatedRedis {
   /** Sets the server's clock forward, or back if `ms` is negative. All leases expire that much earlier or later. */
   leap(keys: readonly string[], ms: number): void {
     const now = this.#clock.now();
-    // To a holder, a lease that ends too early looks as if the key had been taken away.
     if (ms < 0) this.setBacks.push({ at: now, ms: -ms });
+    // A jump forward ends leases early. To their holders, that looks as if the keys had been taken away.
     if (ms > 0) for (const key of keys) this.ledger.disturb(key, this.holders(key), now);
     else {
       this.ledger.prolong(-ms, now);
@@ -255,7 +255,7 @@ export class SimulatedRedis {
     return this.#receivers.get(channel)?.size ?? 0;
   }
 
-  /** `last`: the last fencing token of the key when the message was sent. */
+  /** `last` is the key's latest fencing token at the time of sending. A grant reserves the tokens up to that one. */
   #deliver(channel: string, message: Message, last: number): void {
     const { key, granted } = message;
     if (granted !== undefined) {

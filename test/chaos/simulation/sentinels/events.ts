@@ -112,7 +112,7 @@ function isDispensable({ pods, upSentinels, truth }: World, { sentinel }: Pod): 
   return sentinel.state === 'up' && others.length > pods.length / 2;
 }
 
-/** Fresh settings name the pod's own server as the master. It may really be a replica, or a restarted, empty master. */
+/** Fresh settings name the pod's server as master, although it may be a replica or a restarted, empty master. */
 function freshOpinion(world: World, pod: Pod): Opinion {
   if (pod.server !== world.truth.master) {
     if (pod.server.state !== 'up') pod.server = world.startServer();

@@ -26,8 +26,8 @@ export function findWitness(world: World, process: string, server: Server): Sent
 
 /**
  * The epoch that a new master must exceed to replace this server. It only differs from `promotedIn` after all Sentinels
- * were replaced, because the new ones count from 0. While a process remembers the old Sentinels, a new one seems to
- * have missed failovers, and so must not move the process.
+ * were replaced, because new Sentinels count epochs from 0. To a process that still remembers the old epochs, a new
+ * Sentinel seems to have missed failovers, so the process must not follow it to another master.
  */
 function epochOf({ sentinels }: World, process: string, server: Server): number {
   const remembered = sentinels

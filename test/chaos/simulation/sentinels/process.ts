@@ -14,7 +14,6 @@ export class Process {
   onLeave: (server: Server) => void = () => undefined;
   /** Called at the moment at which a caller gets its lock. */
   onGrant: (server: Server) => void = () => undefined;
-  /** When a lock last failed. */
   failedAt = -Infinity;
   readonly #connection: Connection;
 

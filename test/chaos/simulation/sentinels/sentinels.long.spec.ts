@@ -42,7 +42,7 @@ function watchGrants(world: World, running: Process, fail: Fail): void {
   };
 }
 
-/** Checks that a minority of Sentinels only moves a process away from a working master if its epoch is greater. */
+/** Checks that a process only follows a minority of Sentinels away from a working master if their epoch is greater. */
 function watchMoves(world: World, running: Process, fail: Fail): void {
   running.onLeave = (server) => {
     world.log(`${running.name} leaves ${server.address}`);
@@ -55,8 +55,8 @@ function watchMoves(world: World, running: Process, fail: Fail): void {
     const epoch = Math.max(...inFavour.map((each) => each.epoch));
     const against = heard.filter(({ master }) => master !== server);
     const isOutranked = against.some((each) => each.epoch > epoch);
-    // Without epochs, a process treats a running Sentinel's switch to another master as a failover. An idle process
-    // sees the switch late and remembers it from then on, so allow twice `MEMORY_MS`.
+    // Without epochs, a process treats a running Sentinel's switch to another master as a failover. An idle process may
+    // see the switch late, and only then starts to remember it for `MEMORY_MS`. So allow twice that time.
     const looksLikeFailover =
       !world.showsEpochs && against.some(({ sentinel }) => ago(sentinel.switchedAt) < 2 * MEMORY_MS);
     if (!isOutranked && !looksLikeFailover) fail(`a minority has moved the process away from ${server.address}`);
@@ -113,8 +113,8 @@ async function checkAgreement(world: World, running: Process, fail: Fail): Promi
 }
 
 async function playEvents(world: World, running: Process, fail: Fail): Promise<void> {
-  // Even an idle process gets a reply and reconnects every 25 s, because of its `EndpointWatcher`. If its options have
-  // only one address, all Sentinels that it knows could vanish in between. So such a process is always busy here.
+  // Even an idle process gets a reply and reconnects every 25 s, because of its `EndpointWatcher`. If its options list
+  // only one address, all Sentinels that it knows could vanish in those 25 s. So such a process is always busy here.
   const isBusy = world.dice.pick(true, true, false) || world.listing === 'one address';
   world.log(`the process is ${isBusy ? 'busy' : 'idle'}`);
   setInterval(() => (isBusy ? void checkLock(world, running, true, fail) : undefined), 400);
@@ -132,8 +132,8 @@ async function playEvents(world: World, running: Process, fail: Fail): Promise<v
 }
 
 /**
- * Plays failovers while the process is idle. If an announcement is lost, then after a quiet second only the poll for
- * the next lock can reveal that failover.
+ * Triggers failovers while the process is idle. If a failover's announcement is lost and the process stays idle for a
+ * second, it can only learn of the new master by polling the Sentinels for its next lock.
  */
 async function playQuietFailovers(world: World, running: Process, fail: Fail): Promise<void> {
   for (let count = 0; count < EVENTS_PER_WORLD; count += 1) {

@@ -10,7 +10,7 @@ const LISTINGS = ['addresses', 'names', 'a balancer', 'one address'] as const;
 
 const HELLO_PERIOD_MS = 2_000;
 
-/** A Sentinel's highest extra round-trip time. It still connects and replies within the 400 ms that a process waits. */
+/** A Sentinel's highest extra round-trip time. Connecting and replying still fit into a process's 400 ms timeout. */
 const MAX_DISTANCE_MS = 150;
 
 /** A Sentinel and a server that are scheduled together, as Helm charts run them. */

@@ -69,7 +69,7 @@ export abstract class BaseWatcher {
   /** Called when `acquire()` rejects. */
   abstract onRejected(waiting: Waiting, error: unknown): void;
 
-  /** Checks that Redis really failed. A pause of the process only excuses an error that names a stall as its cause. */
+  /** Checks that Redis really failed, unless the error blames an event-loop stall and the process recently had one. */
   onBackendError({ process, what, begin }: Waiting, error: unknown): void {
     if (isDueToStall(error) && process.lastPauseAt + AFTEREFFECT_MS >= begin) return;
 
@@ -82,7 +82,7 @@ export abstract class BaseWatcher {
 
   /** Called when `forceRelease()` starts. Call the returned function when it has succeeded. */
   onForceRelease(_key: string): () => void {
-    // Subclasses may excuse the holders.
+    // Subclasses may note that the key's holders can now lose it without a violation.
     return () => undefined;
   }
 
@@ -132,7 +132,7 @@ export abstract class BaseWatcher {
     const believers = new Map<string, Holding[]>();
     for (const holding of this.holdings) {
       const { process, lock } = holding;
-      // A signal aborts only once. After a leader was asked to finish, only the lock shows a loss.
+      // Asking a leader to finish aborts its signal, which cannot abort again. So only `lock.loss` shows a later loss.
       if (holding.isStopped === true && process.isCaughtUp) holding.isNotified = lock.loss !== undefined;
       if (process.isDead || holding.isNotified) this.holdings.delete(holding);
       else if (process.isCaughtUp && !(holding.isHandedOff === true && lock.isReleased))
@@ -160,7 +160,7 @@ export abstract class BaseWatcher {
 
   protected abstract checkToken(holding: Holding): void;
 
-  /** Checks that the servers store the holder's lock. Returns false if they do not, even if the holder is excused. */
+  /** Checks that the servers store the holder's lock. Returns false if they do not, even if that is not a violation. */
   protected abstract checkTruth(holding: Holding, key: string): boolean;
 
   /** Checks what the servers store for this key. */

@@ -130,7 +130,7 @@ export class HandOffWatch {
     for (const handedOff of this.#tried) this.#checkTried(handedOff);
   }
 
-  /** A caller that gives up restores the giver's value, so the ticket can be used again. */
+  /** Marks tickets as usable again if a caller tried one, gave up, and restored the previous holder's value. */
   #reopen(): void {
     const { server } = this.init;
     for (const handedOff of this.#byTicket.values()) {
@@ -186,12 +186,12 @@ export class HandOffWatch {
       report('exclusion', `${name(holding)} continues ${name(giver)}, and another caller had the key in between`);
   }
 
-  /** Whether the caller had to continue the lock: it alone used the ticket, in time, and no fault interfered. */
+  /** Whether continuing the lock had to succeed: only this caller used the ticket, in time, and no fault interfered. */
   #hadToContinue(handedOff: HandedOff, { terms, process }: Holding): boolean {
     const { first, firstAt, triedBy } = handedOff;
     const { server, weather } = this.init;
     if (first !== terms || triedBy.length > 1 || process.lastPauseAt >= firstAt) return false;
-    // The caller is excused if its process has lost the key, but may not know that yet.
+    // A process that has lost the key without knowing it yet may fail to continue the lock.
     if (server.ledger.isUnawareOfLoss(handedOff.lease.key, process, firstAt)) return false;
     return isLinkReliable(weather) && !this.#isDisturbed(handedOff);
   }
@@ -202,8 +202,8 @@ export class HandOffWatch {
 }
 
 /**
- * The time until which the key must stay taken. It allows for the fastest clock among the giver and the processes that
- * have used the ticket, because a process that gives up restores the ticket's remaining time.
+ * The time until which the key must stay taken. A process that uses the ticket and gives up restores the remaining
+ * time, measured on its own clock. So this assumes the fastest clock among those processes and the previous holder.
  */
 function untilOf({ giver, triedBy, since, ttl }: HandedOff): number {
   return since + ttl / Math.max(1, ...[giver.process, ...triedBy].map(({ rate }) => rate)) - TOLERANCE_MS;

@@ -6,7 +6,7 @@ import type { SimulatedProcess } from '../process/simulated-process.js';
 import { overdueBy, States, TOLERANCE_MS, type Holding, type Waiting, type WatchInit } from './watched.js';
 import { isCalm, isLinkReliable } from '../world/weather.js';
 
-/** How long a waiting process may sleep, with late timers and slow clocks. */
+/** How long a waiting process may sleep between attempts, including a margin for late timers and slow clocks. */
 const MAX_SLEEP_MS = 2_000;
 /** How long the value of a late command may stay in Redis until the sweeper removes it. */
 const LONGEST_SWEEP_MS = 5_000;
@@ -17,7 +17,7 @@ export class KeyWatch {
   readonly #isCalm: boolean;
   /** By key, the time until which waiting processes may not know of a free permit. */
   readonly #excusedUntil = new Map<string, number>();
-  /** For each wait, the values that the key has had during that wait, such as unused reservations and grants. */
+  /** For each period in which callers wait for a key, the values that the key had: unused reservations and grants. */
   readonly #unused = new Map<string, Set<string>>();
   readonly #states: States;
 
@@ -71,15 +71,15 @@ export class KeyWatch {
     const free = this.#states.since(`the way to ${key}`, ready === Infinity ? undefined : 'free');
     const forMs = overdueBy(this.init.now(), free, { ready, readyWithLimit, weather });
     const limit = MAX_SLEEP_MS + 6 * weather.latency + (this.#isReliable ? 0 : COMMAND_TIMEOUT_MS);
-    // Up to one wake-up in three is lost. A process that missed its wake-up passes the key on when it gives up, and the
-    // next process may miss its wake-up too. So the limit allows for two more reservations.
+    // Up to one wake-up in three is lost. A process that missed its wake-up passes the key on when it stops waiting,
+    // and the next process may miss its wake-up too. So if wake-ups get lost, allow time for two more reservations.
     const lost = Math.min(forMs, this.init.now() - server.ledger.messageLostAt(key));
     const unused = this.#countUnused(key, `the way to ${key}`, ready < Infinity) * RESERVATION_MS;
     if (lost > limit + unused || forMs > limit + unused + (weather.lostWakeUps === 0 ? 0 : 2) * RESERVATION_MS)
       this.init.report('liveness', `a caller waits, and ${key} is ${this.#describe(key)} for ${forMs.toFixed(0)} ms`);
   }
 
-  /** Counts the unused reservations and grants of the key during the wait `what`. Each delays the next process. */
+  /** Counts the key's unused reservations and grants in the waiting period `what`. Each delays the next process. */
   #countUnused(key: string, what: string, lasts: boolean): number {
     const values = (lasts ? this.#unused.get(what) : undefined) ?? new Set();
     for (const value of this.init.server.holders(key)) values.add(value);
@@ -102,8 +102,8 @@ export class KeyWatch {
   }
 
   /**
-   * Whether the key is unused, or has a permit for the first in the queue. With no queue, every waiter must fit,
-   * because only the processes know which caller is next.
+   * Whether the key is unused, or has a free permit for the first process in the server's queue. If that queue is
+   * empty, only the processes know which caller is next, so the permit has to suit every waiting caller.
    */
   #isFree(key: string): boolean {
     const { server, waitings } = this.init;
@@ -134,14 +134,14 @@ export class KeyWatch {
   #checkCalm(key: string): void {
     const { server, weather, waitings, now, report } = this.init;
     const given = server.holders(key).filter((value) => !server.isUsed(value));
-    // Shared holders come and go while permits are free, so count no longer than the oldest caller has waited.
+    // Permits can stay free while shared holders come and go, so cap the key's free time at the oldest caller's wait.
     const first = [...waitings].find((waiting) => waiting.key === key);
     const waits = given.length === 0 && this.#isFree(key) && first !== undefined;
     const forMs = Math.min(
       this.init.now() - this.#states.since(key, waits ? 'free' : given[0]),
       waits ? now() - first.begin : Infinity,
     );
-    // Callers that want several keys try in turn, and each may fail on another key. So allow a round trip for each.
+    // Callers that want several keys take turns, and each may fail on another key. So allow a round trip per caller.
     const severals = [...waitings].filter((waiting) => waiting.key === undefined).length;
     if (forMs <= (6 + 2 * severals) * weather.latency + 4 * TOLERANCE_MS) return;
     if (given.some((value) => permitsOf(value) !== 1 && value.includes('inbox:')))

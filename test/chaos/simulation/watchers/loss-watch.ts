@@ -26,7 +26,7 @@ export class LossWatch {
     for (const holding of this.init.holdings) {
       const { terms, isNotified, lock } = holding;
       if (isNotified || lock.isReleased) continue;
-      // Skip readers: those of one process share a lease, which has the longest `ttl` of them all.
+      // Skip readers, because all readers in a process share one lease, which uses the longest of their `ttl` values.
       if (terms.renew && terms.permits !== Infinity) this.#checkLength(holding);
       this.#checkForced(holding);
     }
@@ -56,17 +56,17 @@ export class LossWatch {
     const { least, since, endsAt, disturbedAt } = this.#leasesOf(holding);
     const { weather } = this.init;
     const roundTrip = 2 * maxLatency(weather);
-    // The key was taken away. Look back one round trip, because the server grants a lock before its caller knows.
+    // The loss is real if the key was taken away since the server's grant, up to a round trip before `grantedAt`.
     if (disturbedAt >= Math.min(since, grantedAt - roundTrip)) return;
     if (holding.lock.isReleased) {
       if (now() < endsAt) report('no false loss', `${name(holding)} was released in time, and "${message}"`);
       return;
     }
     if (!terms.renew) {
-      // An early expiry is excused with several keys, because the first is acquired long before the last. It is also
-      // excused after `extend()`, because a shortened lease may expire before the next extension arrives.
+      // A lock on several keys may expire early, because its first key is acquired long before its last. So may a lock
+      // after `extend()`, because a shortened lease may expire before the next extension arrives.
       if (holding.lock.keys.length > 1 || holding.ttl !== terms.ttl || !isLinkReliable(weather)) return;
-      // If the process was paused, it may have sent the command long before the grant. The lease counts from then.
+      // A lease counts from when its command was sent. If the process was paused, that may be long before the grant.
       const wasBusy = holding.process.lastPauseAt >= grantedAt - least;
       const missing = grantedAt + least * USABLE_SHARE - roundTrip - TOLERANCE_MS - now();
       if (missing > 0 && !wasBusy)
@@ -86,13 +86,13 @@ export class LossWatch {
     const { lock, ttl } = holding;
     const [key = ''] = lock.keys;
     const left = server.remainingMs(key, server.ledger.blockOf(key, lock.fencingToken)?.value ?? '');
-    // A lease that another process's release has granted lasts `GRANT_MS`, even if the `ttl` is shorter.
+    // If a release passes the lock directly to this process, the lease lasts `GRANT_MS`, even with a shorter `ttl`.
     if (left <= Math.max(ttl + EXCESS_MS, GRANT_MS, this.#minHoldOfTicket(holding)))
       return void this.#tooLong.delete(holding);
     const before = this.#tooLong.get(holding);
     const since = before?.ttl === ttl ? before.since : now();
     this.#tooLong.set(holding, { ttl, since });
-    // One renewal notices the excess, and the next one shortens the lease.
+    // Allow two renewals: the first notices that the lease is too long, and the second shortens it.
     const limit = 2 * RENEWS_WITHIN * ttl + 4 * maxLatency(weather) + TOLERANCE_MS;
     if (now() - Math.max(since, this.#workingSince(holding)) > limit)
       report('kept', `${name(holding)} wants ${key} for ${ttl} ms, and its lease lasts ${left.toFixed(0)} ms`);

@@ -44,7 +44,7 @@ export class RefusalWatch {
     if (this.#blocked.has(waiting) || this.init.healthySince(process) >= begin) return;
     if (wait > 0 && !this.#couldBeWoken(waiting)) return;
     const { ledger } = this.init.server;
-    // A refusal is excused if the caller's process has lost the key, but may not know that yet.
+    // A process that has lost the key without knowing it yet may still refuse its other callers.
     if (waiting.keys?.some((key) => ledger.isUnawareOfLoss(key, process, begin)) === true) return;
     if (waiting.keys?.some((key) => this.#isBehindDead(key, permits)) === true) return;
     this.init.report(
@@ -54,8 +54,8 @@ export class RefusalWatch {
   }
 
   /**
-   * Whether a dead process in the queue excuses the refusal. A Cluster node cannot tell a dead process from one that
-   * subscribes on another node, until that process fails to react to a wake-up.
+   * Whether the caller may be refused because a dead process is in the queue. A Cluster node cannot tell a dead process
+   * from one that subscribes on another node, until that process fails to react to a wake-up.
    */
   #isBehindDead(key: string, permits: number): boolean {
     const { server, now } = this.init;

@@ -86,7 +86,7 @@ export class Watcher extends BaseWatcher {
     this.#losses.onGranted(holding);
   }
 
-  /** A server that is out of memory only refuses acquisitions. */
+  /** A server that is out of memory only refuses acquisitions, so it still counts as healthy for other calls. */
   protected override healthySince(process: SimulatedProcess, what: string): number {
     const since = super.healthySince(process, what);
     return what.startsWith('acquire') ? Math.max(since, this.#init.server.hasMemorySince) : since;
@@ -120,8 +120,8 @@ export class Watcher extends BaseWatcher {
   }
 
   /**
-   * Checks that the server stores the holder's value, and returns whether it does. A missing value is only excused if
-   * the key was taken away and the holder cannot know that yet.
+   * Checks that the server stores the holder's value, and returns whether it does. A missing value is a violation,
+   * unless the key was taken away and the holder cannot know that yet.
    */
   protected checkTruth(holding: Holding, key: string): boolean {
     const { lock, process } = holding;
@@ -131,8 +131,8 @@ export class Watcher extends BaseWatcher {
     const lease = this.#init.server.ledger.lease(key, value);
     if (this.#init.server.holders(key).includes(value)) {
       const claimed = this.#init.now() + (lock.expiresAt - process.clock.epoch()) / process.rate;
-      // After the server's clock jumps forward, only the next renewal reply shows the holder that its lease ends
-      // earlier.
+      // If the server's clock jumps forward, the lease ends earlier. The holder only learns that from the reply to its
+      // next renewal.
       const mayKnow = this.#init.now() > this.#init.server.ledger.disturbedAt(key) + 2 * this.#init.weather.latency;
       if (mayKnow && claimed > (lease?.until ?? 0))
         this.report(
@@ -162,7 +162,7 @@ export class Watcher extends BaseWatcher {
     const instance = value?.slice(0, value.indexOf('#') + 1);
     const takenAt = this.#init.server.ledger.disturbedAt(key);
     const lease = this.#init.server.ledger.lease(key, holder ?? '');
-    // A value that is newer than the grant may belong to another caller of the process, which has used a ticket.
+    // Ignore a value stored after the grant: another caller of the same process may have stored it with a ticket.
     const isTheSame = (lease?.since ?? Infinity) <= grantedAt;
     if (isTheSame && instance !== undefined && holder?.startsWith(instance) === true) return true;
     if (takenAt >= grantedAt - this.#init.maxTtl && this.#init.now() <= takenAt + this.#init.maxTtl) return false;

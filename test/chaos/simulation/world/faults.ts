@@ -6,9 +6,9 @@ import type { SimulatedRedis } from '../redis/simulated-redis.js';
 import type { BaseWatcher } from '../watchers/base-watcher.js';
 import type { Weather } from './weather.js';
 
-/** The shutdown grace period, which is longer than most locks are held. Half of the shutdowns have none. */
+/** The shutdown grace period. Most locks are released within it. Half of the shutdowns have no grace period. */
 const GRACE_MS = 300;
-/** How far the server's time of day may step back. Tokens still increase, because Redis stores the last one. */
+/** How far the server's `TIME` may jump back. Fencing tokens still increase, because Redis stores the last token. */
 const LONGEST_STEP_BACK_MS = 10_000;
 const LONGEST_STEP_MS = 3_600_000;
 /** How far the server's clock may jump in either direction. A jump moves the expiry of every lease. */

@@ -45,13 +45,13 @@ export interface Weather {
   readonly everyRestart?: number;
   readonly everyForce?: number;
   readonly everyForeigner?: number;
-  /** The server's time of day steps, as after a failover to a replica. */
+  /** The server's `TIME` jumps, as after a failover to a replica. Keys still expire when they would have. */
   readonly everyStep?: number;
-  /** The server's clock is set, so every lease ends earlier or later than it should. */
+  /** The server's clock jumps forward or back, so every lease ends earlier or later than it should. */
   readonly everyLeap?: number;
   /** Whether callers only acquire, hold, give up and release: no extensions, no `maxHold`, no `minHold`. */
   readonly isGentle: boolean;
-  /** The `ttl` values that callers pick from. With few values, the next caller can often take over a lease. */
+  /** The `ttl` values that callers pick from. With few values, the next caller in a process can often reuse a lease. */
   readonly ttls: readonly number[];
   /** Chance that a holder extends its lock between two steps. */
   readonly extensions: number;
@@ -72,7 +72,6 @@ export interface Weather {
    * processes. `crowd and foreign program`: it competes with a program that does not use this package.
    */
   readonly participants: 'mixed' | 'crowd' | 'crowd and foreign program';
-  /** Default: no sharing. */
   readonly sharing?: Sharing;
   /** All callers acquire at the same moment, once per this many ms. Default: at random times. */
   readonly beat?: number;

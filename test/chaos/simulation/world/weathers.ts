@@ -25,7 +25,7 @@ export const CALM: Conditions = {
   participants: 'mixed',
 };
 
-/** These leases outlast the storm and the queue. So a process that sleeps until one expires violates an invariant. */
+/** These leases outlast the fault phase and any queue. So a process that sleeps until one expires fails a check. */
 const LONG_LEASES = [30_000];
 
 const BROKEN_CONNECTIONS: Conditions = {
@@ -138,7 +138,7 @@ export const WEATHERS: readonly Weather[] = named({
     callers: 2,
     ttls: LONG_LEASES,
   },
-  // Latency is high, so a grant and a command from its receiver are often in flight at the same time.
+  // Latency is high, so a message that grants a lock often crosses a command from the process that gets the lock.
   'grants that cross': { ...CALM, latency: 150, doubledWakeUps: 0.3, holds: 40, callers: 4, ttls: LONG_LEASES },
   'a crowd': { ...CALM, ttls: LONG_LEASES, participants: 'crowd' },
   'a crowd whose inboxes fail': {
@@ -207,7 +207,7 @@ const FAILED_EXTENSIONS: Conditions = {
   steps: 12,
 };
 
-/** Each of these weathers has its own workload for one situation, so run.ts does not add one of its `USES`. */
+/** Each of these weathers targets one situation with its own workload, so run.ts adds no workload from `USES`. */
 export const TARGETED_WEATHERS: readonly Weather[] = named({
   'extensions that fail': FAILED_EXTENSIONS,
   'readers that try once from afar': FROM_AFAR,

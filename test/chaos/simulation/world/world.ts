@@ -26,8 +26,8 @@ const ONE_SERVER = 0.7;
 /** The longest fair wait for a process that gets wake-ups: long enough for a few turns of the other processes. */
 const WOKEN_LIMIT_MS = 400;
 /**
- * The longest fair wait for a polling process. One attempt in ten fails because of another process, so a longer wait is
- * not just bad luck.
+ * The longest fair wait for a polling process. It loses only one attempt in ten to another process, so bad luck alone
+ * cannot explain a longer wait.
  */
 const POLLER_LIMIT_MS = 3_400;
 /** The longest fair wait for a process that may miss its wake-up, and then sleeps until its next attempt. */
@@ -175,7 +175,7 @@ export class World extends BaseWorld<Weather> {
   /** Callers of all processes share a key all the time, and one caller wants it alone. */
   #crowdThatShares(permits: number): Participant[] {
     const woken = permits === Infinity ? READERS_LIMIT_MS : SHARED_LIMIT_MS;
-    // Other processes may get ahead of a process that polls, again and again.
+    // With unreliable wake-ups, a process may poll and be overtaken again and again, so its wait has no limit.
     const limit = areWakeUpsReliable(this.weather) ? woken : Infinity;
     const sharing = { permits, holds: SHARED_HOLD_MS, pauses: 0, limit };
     return [

@@ -91,7 +91,7 @@ function checkCalendar(inquiry: Inquiry): void {
   }
 }
 
-/** Lists the ticks of each schedule while it was in use. Omits the last period, whose tick may not have settled. */
+/** Lists each schedule's ticks while it was in use. Omits the simulation's last period, whose outcome may be open. */
 function ticksOf({ history, maxSkew }: Inquiry): number[] {
   const { lives, calm } = history;
   const remaining = lives.filter(({ to }) => to === Infinity);

@@ -71,7 +71,7 @@ function isKeptByTombstone(inquiry: Inquiry, run: Run, chance: Chance): boolean 
   const { deletions, starts } = inquiry.history;
   const from = inquiry.lockedAt(run);
   const removedAt = deletions.find((at) => from <= at && at <= chance.to);
-  // "A run in which the job has removed itself is not taken over."
+  // If the job removed itself during this run, the manual says that the run is not repeated.
   if (removedAt === undefined || run.removedJobAt !== undefined) return false;
 
   const hasManualRun = starts.some(({ isOfRunNow, at }) => isOfRunNow && removedAt <= at && at <= chance.to);
@@ -119,8 +119,8 @@ export function isRedisBehind({ history, plan, tolerance, maxSkew }: Inquiry, du
   const followsClosely = (time: number): boolean =>
     due + maxSkew + plan.period >= time && due <= time + 2 * (plan.period + tolerance) + maxSkew;
 
-  // Suppose all replica clocks are ahead of Redis. A tick that is recorded late then happens to match the Redis clock.
-  // So at the next tick, the Redis clock seems to have just fallen behind.
+  // If all replica clocks are ahead of Redis, a tick that is recorded late can match the Redis clock by chance. At the
+  // next tick, the Redis clock then seems to have just fallen behind, so the job may miss ticks again.
   const moves = history.writes.filter(({ watermark }, index) => watermark !== history.writes[index - 1]?.watermark);
   const agreeing = moves.filter(({ at, watermark = Infinity }) => {
     const redisNow = at < history.setBackAt ? at : at - history.setBackMs;

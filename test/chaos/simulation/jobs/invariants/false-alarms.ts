@@ -13,7 +13,7 @@ const OVERDUE_AFTER_MS = 5_000;
 
 const NOTICE_MS = 1_500;
 
-/** The period before a status read. It begins with the call for the latest tick that ran, or at the first startup. */
+/** The period up to a status read, from the call for the latest tick that ran, or else from the first startup. */
 interface Stretch extends Span {
   readonly due: number;
   /** The processes that were alive at any time in this period. */
@@ -58,8 +58,8 @@ function isWithoutFault(inquiry: Inquiry, stretch: Stretch): boolean {
 }
 
 /**
- * True if all live replicas have started, share one schedule, and either replaced the replicas with another schedule
- * or, after running beside them as before a rollback, have had time to notice that those are gone.
+ * True if all live replicas have finished starting and share one schedule. Any replica with another schedule must have
+ * been replaced by them. If it ran beside them, as before a rollback, they must have had time to notice it is gone.
  */
 function isDeployOver({ plan, history }: Inquiry, { lives }: Stretch, status: Status): boolean {
   const present = lives.filter(({ endedAt }) => endedAt > status.from);
@@ -88,13 +88,13 @@ function runsWell({ history }: Inquiry, stretch: Stretch): boolean {
   return runs.every((run) => (run.lost?.at ?? run.to) > stretch.to || outcomeOf(run) === 'succeeded');
 }
 
-/** True if no tick has become due since the last run. An interval may take two periods if its last runner is gone. */
+/** True if no tick has come due since the last run. An interval may take two periods if that run's replica is gone. */
 function isOnSchedule({ plan, history, maxSkew }: Inquiry, { from, to, due, lives }: Stretch): boolean {
   if (plan.scheduler === 'timeout') return !history.calls.some(({ at }) => from < at && at <= to);
 
   if (hasTimer(plan)) {
     const isCalledAgain = history.calls.some(({ at, life }) => from + 0.9 * life.period <= at && at <= to);
-    // An interval's tick is lost unless some replica is up when it is due, and stays up long enough to notice it.
+    // An interval's tick is lost unless some replica is up at the due time and stays long enough to notice the tick.
     const wasAnyUp = ({ period }: Life): boolean =>
       to < from + period || lives.some((life) => life.from < from + period && from + period + NOTICE_MS < life.to);
     return (
@@ -102,7 +102,7 @@ function isOnSchedule({ plan, history, maxSkew }: Inquiry, { from, to, due, live
     );
   }
 
-  // Ticks from before a schedule's first replica started do not count.
+  // For each schedule, ignore the ticks that were due before the first replica with that schedule started.
   return lives.every(({ period, to: end }) => {
     const since = Math.min(...lives.filter((life) => life.period === period).map((life) => life.from)) - maxSkew;
     const nextTick = (Math.floor(Math.max(due, since) / period) + 1) * period;

@@ -62,8 +62,8 @@ export class Inquiry {
   }
 
   /**
-   * True if Redis lost its data, or the job's record was deleted, between these times. After a deletion, only the ticks
-   * that have started are still known.
+   * True if Redis lost its data, or the job's record was deleted, between these times. After a deletion, Redis only
+   * remembers which of the job's ticks have started.
    */
   losesData(from: number, to: number): boolean {
     return this.losesLocks(from, to) || this.history.deletions.some((at) => from <= at && at <= to);
@@ -80,7 +80,7 @@ export class Inquiry {
     return this.history.dataLosses.some((at) => from <= at && at <= to);
   }
 
-  /** Like `losesData()`, but also true if a replica read the record before a loss and wrote it back in this span. */
+  /** Like `losesData()`, but also true if a write in this span is based on a read from before a loss or deletion. */
   forgets(from: number, to: number): boolean {
     return this.#reaches(from, to, (...span) => this.losesData(...span));
   }
@@ -155,7 +155,7 @@ export class Inquiry {
 
   // Ticks and runs
 
-  /** From when the fastest clock reaches the tick until the record has moved past it and no call can run it. */
+  /** The span from when the fastest clock reaches the tick until the watermark is past it and no call can run it. */
   timeOf(due: number): Span {
     const { writes, runs } = this.history;
     // After a data loss, an older record may come back, and the watermark passes the tick again. Use the last time.

@@ -85,8 +85,8 @@ export type Limit =
 
   // Catching up on a tick
   /**
-   * Limits: If Redis loses its data, a missed tick may not be caught up. Ticks that are not caught up: A new job has no
-   * record yet.
+   * Limits: If Redis loses its data, a missed tick may not be caught up. Section "Ticks that are not caught up": A new
+   * job has no record yet, so it cannot catch up on ticks from before its first deploy.
    */
   | 'noRecord'
   /** Edge cases: Without catchUp, a call only waits backendWait for Redis. */
@@ -116,7 +116,7 @@ export type Limit =
   | 'wrongClock'
   /**
    * Edge cases: If the Redis clock falls behind by more than minHold, the job misses its ticks for up to two periods
-   * plus twice minHold. This happens again after a tick that starts so late that it agrees with Redis.
+   * plus twice minHold. This happens again if a tick starts so late that its due time matches the Redis clock.
    */
   | 'redisFallsBehind'
   /** Edge cases: While a deploy shortens an interval, an old tick key can delay one run by up to a period. */

@@ -25,7 +25,7 @@ export function isWatching(inquiry: Inquiry, life: Life, span: Span): boolean {
   return hasJob(inquiry, life, span) && inquiry.works(life, span);
 }
 
-/** The time at which the replica last added the job. If the job is removed at `time`, the time it is added again. */
+/** When the replica last added the job up to `time`. If the job is absent at `time`, when it is added again. */
 export function addedAt({ from, removals }: Life, time: number): number {
   return removals.findLast((removal) => removal.from <= time)?.to ?? from;
 }
@@ -35,14 +35,14 @@ export function lastLossBefore({ history }: Inquiry, time: number): number {
   return Math.max(...[...history.dataLosses, ...history.deletions].filter((at) => at <= time));
 }
 
-/** The last time a replica with another period could write the record. Writes sent to a frozen Redis land later. */
+/** The last time a replica with another period could write the record. If Redis was frozen, the write lands later. */
 export function endOfOtherSchedule({ history }: Inquiry, period: number, time: number): number {
   const rivals = history.lives.filter((life) => life.period !== period && life.from <= time);
   const endedAt = Math.max(...rivals.map((life) => life.endedAt));
   return history.outages.find(({ from, to }) => from <= endedAt && endedAt <= to)?.to ?? endedAt;
 }
 
-/** The deadline for one of these replicas to read and repair the record after `since`. `Infinity` if none must. */
+/** The deadline for one of these replicas to read and repair the record after `since`. `Infinity` if none has to. */
 export function noticedAt(inquiry: Inquiry, lives: readonly Life[], since: number): number {
   const reads = lives.flatMap((life) =>
     timesToRead(inquiry, life, since).filter((span) => isWatching(inquiry, life, span)),
@@ -50,7 +50,7 @@ export function noticedAt(inquiry: Inquiry, lives: readonly Life[], since: numbe
   return Math.min(...reads.map(({ to }) => to));
 }
 
-/** The deadline for the record to match this period again, after the last loss or schedule change before `time`. */
+/** When the record must match the schedule with this period again, after the last loss or deploy before `time`. */
 export function followsScheduleAt(inquiry: Inquiry, period: number, time: number): number {
   const lives = inquiry.history.lives.filter((life) => life.period === period && !inquiry.hasWrongClock(life, time));
   return noticedAt(inquiry, lives, Math.max(lastLossBefore(inquiry, time), endOfOtherSchedule(inquiry, period, time)));
@@ -77,7 +77,7 @@ export function isDeletedWhileWaiting(inquiry: Inquiry, status: Span): boolean {
   });
 }
 
-/** The periods after `since` in each of which the replica must read the record, unless it has a fault then. */
+/** The replica must read the record within each of the returned spans, unless it has a fault during that span. */
 function timesToRead(inquiry: Inquiry, life: Life, since: number): Span[] {
   const reaction = reactionOf(inquiry);
   const additions = [life.from, ...life.removals.map(({ to }) => to)];

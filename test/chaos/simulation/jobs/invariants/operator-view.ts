@@ -29,7 +29,7 @@ export function checkMissedTick(inquiry: Inquiry, status: Status): void {
   if (miss === undefined || hasStartSince(inquiry, miss.due, status)) return;
 
   if (!status.isInTrouble || missedTick < miss.due - marginOf(inquiry)) {
-    // A frozen process may report a miss long after recording it, so start the span at the write.
+    // A frozen process may report a miss long after writing it to the record, so look for data loss from that write on.
     const update = history.writes.find(({ life, watermark }) => life === miss.life && watermark === miss.due);
     const span = { from: Math.min(miss.at - REACTION_MS, update?.at ?? Infinity), to: status.to };
     inquiry.report('operator', 'a missed tick does not show', `${at}, tick ${miss.due}`, limitsOf(inquiry, span));
@@ -54,7 +54,7 @@ export function checkTickWithoutRun(inquiry: Inquiry, due: number): void {
   }
 }
 
-/** True if this miss was also written to the record. Outages, wrong clocks and superseded ticks are only reported. */
+/** True if the reported miss is also in the record. Misses due to outages, wrong clocks or a later tick are not. */
 function isInRecord({ history }: Inquiry, { outcome, reason, due, at }: Report): boolean {
   const isSuperseded =
     reason === 'late' && history.writes.some((write) => write.at <= at && (write.watermark ?? due) > due);

@@ -11,7 +11,7 @@ export function checkReportsOfTick(inquiry: Inquiry, due: number): void {
   const hasRun = inquiry.runsOf(due).length > 0;
   const what = `tick ${due}, ${misses.map(({ reason, life }) => `${reason} on ${life.name}`).join(', ')}`;
 
-  // A tick that did not run should have one report: preferably the first one that came with a record update.
+  // A tick that did not run should get one report: the first that came with a record update, or else the very first.
   const expected = hasRun ? undefined : (misses.find((miss) => !isWithoutRecord(miss)) ?? misses[0]);
   for (const miss of misses.filter((each) => each !== expected)) {
     const excuses: Excuses = {
@@ -121,12 +121,12 @@ function hasCause(inquiry: Inquiry, { reason, life, due, at }: Report): boolean 
   return !inquiry.works(life, { from: Math.max(life.from, due - life.skew), to: at });
 }
 
-/** True if the replica's only fault was one freeze. That extends `backendWait`, so it must not count as an outage. */
+/** True if the replica's only fault was one freeze. A freeze extends `backendWait`, and is not a Redis outage. */
 function isOnlyPaused({ history }: Inquiry, { life, due, at }: Report): boolean {
   const pause = life.troubles.find((each) => each.isPause && overlaps(each, { from: due - life.skew, to: at }));
   if (pause === undefined) return false;
 
-  // If a connection breaks while the process is frozen, it only reconnects afterwards. So look back past the freeze.
+  // A frozen process cannot reconnect until it resumes, so also look for faults from just before the freeze.
   const span = { from: Math.min(pause.from, due - life.skew) - REACTION_MS, to: at };
   const troubles = [...life.troubles, ...history.outages, ...history.serverOutages];
   return troubles.every((each) => each === pause || !overlaps(each, span));
@@ -143,8 +143,8 @@ function laterTicksBefore({ history }: Inquiry, { due, at }: Report): number {
 }
 
 /**
- * True if the miss of an earlier tick with the reason `down` covers this tick. That report also covers the ticks that
- * were due when it was made, up to the next one that ran.
+ * True if an earlier tick was reported as missed with the reason `down`, and that report stands for this tick too. Such
+ * a report includes all later ticks that were due when it was made, up to the next tick that ran.
  */
 function isCoveredByEarlierReport({ history, maxSkew }: Inquiry, due: number): boolean {
   return history.reports.some((down) => {
@@ -167,7 +167,7 @@ function hasEndedBeforeReply(inquiry: Inquiry, update: Write | undefined): boole
   return !hadTime(at, 2 * inquiry.plan.latency);
 }
 
-/** True if a fault delayed the reply to the update, and Redis lost its data before the writer could confirm it. */
+/** True if a fault delayed the reply to the update, and Redis lost its data before the writer had a confirmation. */
 function isLostBeforeReply(inquiry: Inquiry, update: Write | undefined): boolean {
   if (update === undefined) return false;
 
@@ -184,7 +184,7 @@ export function hasFaultAt(inquiry: Inquiry, { life, at }: Write): boolean {
   return !inquiry.works(life, { from: at, to: at + inquiry.commandsMs }) || isReleased;
 }
 
-/** True if the record at `time` was written early enough to know about this tick, or should have been. */
+/** True if the record that exists at `time` goes back far enough to include this tick, or should do so by then. */
 export function isKnownToRecord(inquiry: Inquiry, due: number, time: number): boolean {
   const { history } = inquiry;
   if (mustBeExpected(inquiry, due, time)) return true;
@@ -196,7 +196,7 @@ export function isKnownToRecord(inquiry: Inquiry, due: number, time: number): bo
   return (first?.watermark ?? first?.next ?? Infinity) <= due;
 }
 
-/** True if the tick was passed as a plain `Date`. That has no schedule, so the record could not predict the tick. */
+/** True if the tick was passed as a plain `Date`. Without a schedule, the record could not predict the tick. */
 function isBetweenDates({ plan, history }: Inquiry, due: number, passing: Write | undefined): boolean {
   if (plan.scheduler === 'date') return true;
 
@@ -204,7 +204,7 @@ function isBetweenDates({ plan, history }: Inquiry, due: number, passing: Write 
   return plan.scheduler === 'recipe' && before?.next === undefined && passing?.next === undefined;
 }
 
-/** True if a replica whose schedule lacks this tick wrote the record around it, too late for others to correct. */
+/** True if a replica whose schedule lacks this tick wrote the record near the tick, too late for others to fix it. */
 export function isInScheduleChange(inquiry: Inquiry, due: number): boolean {
   const { writes } = inquiry.history;
   const { from, to } = inquiry.timeOf(due);

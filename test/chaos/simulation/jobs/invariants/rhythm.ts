@@ -30,7 +30,7 @@ export function checkTimerGaps(inquiry: Inquiry): void {
     const before = runs[index - 1];
     if (before === undefined) continue;
 
-    // The gap counts from the claim, which happens between a tick's first call and its run. So measure from the call.
+    // `minHold` starts when a tick is claimed, some time between its first call and its run. So measure from that call.
     const calledAt = ({ due, from }: Run): number => history.calls.find((call) => call.due === due)?.at ?? from;
     const earliest = Math.min(calledAt(before), calledAt(run));
     if (run.from - earliest >= Math.min(minHoldOf(before), minHoldOf(run)) - inquiry.commandsMs) continue;
@@ -46,12 +46,12 @@ export function checkTimerGaps(inquiry: Inquiry): void {
   }
 }
 
-/** Returns the claim of the run's tick, but only if the claimant had a shorter period than the replica that ran it. */
+/** Returns the claim of the run's tick, if the claiming replica had a shorter period than the replica that ran it. */
 function claimUnderShorterPeriod({ history }: Inquiry, run: Run): Call | undefined {
   return history.claims.find(({ due, life }) => due === run.due && life.period < run.life.period);
 }
 
-/** Returns the call that led to the run, if a fault stalled that call until the tick's claimant was called. */
+/** Returns the call that led to the run, if a fault that hit this call lasted at least until `claimantCalledAt`. */
 function stalledCallOf({ history, commandsMs }: Inquiry, run: Run, claimantCalledAt: number): Call | undefined {
   const call = history.calls.findLast(({ life, at }) => life === run.life && at <= run.from);
   if (call === undefined) return undefined;
@@ -108,7 +108,8 @@ export function checkIntervalRhythm(inquiry: Inquiry, run: Run): void {
     (life.endedAt > span.to || life.hasShutDown === true) &&
     inquiry.works(life, { from: Math.max(span.from, life.from), to: Math.min(span.to, life.endedAt) });
   const isReady = ({ from, to }: Life): boolean => from + plan.catchUpDelay < calledAt + period && to > span.to;
-  // After a period change, an old tick key can delay one run. A frozen Redis may set that key after its replica ends.
+  // After a period change, an old tick key can delay one run. If Redis was frozen, it may set that key only after the
+  // replica that sent the command has ended.
   const lastClaimOf = ({ endedAt }: Life): number =>
     history.outages.find(({ from, to }) => from <= endedAt && endedAt <= to)?.to ?? endedAt;
   const hasNewPeriod = history.lives.some(

@@ -3,7 +3,7 @@ import type { Click, Run } from '../history.js';
 import { describeRun, type Inquiry } from './inquiry.js';
 import { outcomeOf } from './reports.js';
 
-/** Checks that "Run again" repeats no successful tick, and `'repeat'` no tick for which "Run again" succeeded. */
+/** Checks that "Run again" repeats no successful tick, and that `'repeat'` does not follow a successful "Run again". */
 export function checkRunAgain(inquiry: Inquiry, run: Run): void {
   const { runs } = inquiry.history;
   const last = runs.slice(0, runs.indexOf(run)).findLast(({ info }) => info.due === run.info.due);

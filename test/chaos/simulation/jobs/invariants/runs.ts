@@ -28,7 +28,7 @@ export function checkKnowsItself(inquiry: Inquiry, run: Run): void {
   if (!isTrue) inquiry.report('knows itself', 'a run is not the one in the record', describeRun(run));
 }
 
-/** "A tick does not begin later than minHold and catchUp allow, or after a later tick has." For calendars. */
+/** Checks that a calendar tick starts no later than `minHold` and `catchUp` allow, and not after a later tick. */
 export function checkUnmet(inquiry: Inquiry, run: Run): void {
   const { plan, history, catchUp, tolerance } = inquiry;
   const { due, from, life } = run;

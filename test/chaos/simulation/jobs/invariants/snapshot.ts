@@ -24,7 +24,7 @@ export function checkRestored(inquiry: Inquiry, lost: Span): void {
   }
 }
 
-/** The deadline for the run's replica to restore the record. `Infinity` if it cannot, or a new replica interferes. */
+/** When the run's replica must have restored the record. `Infinity` if it cannot, or if a new replica starts first. */
 function restoredAt(inquiry: Inquiry, run: Run, lost: Span): number {
   const { writes, deletions, lives, starts } = inquiry.history;
   const to = noticedAt(inquiry, [run.life], lost.to);

@@ -17,9 +17,9 @@ import {
 import { outcomeOf } from './reports.js';
 
 /**
- * Checks the status after a tick that a replica called but none started. The tick must first show as overdue. It must
- * show as missed once Redis works and both `minHold` and `catchUp` are over. After that, a successful manual run must
- * clear the trouble.
+ * Checks the status after a replica called the job for a tick, but no replica started the run. The tick must first show
+ * as overdue. It must show as missed once Redis works and both `minHold` and `catchUp` are over. After that, a
+ * successful manual run must clear the trouble.
  */
 export function checkCalledTick(inquiry: Inquiry, status: Status): void {
   const { history, plan, maxSkew } = inquiry;
@@ -49,7 +49,7 @@ export function checkCalledTick(inquiry: Inquiry, status: Status): void {
   if (isSinceTick && hasSucceeded) report('a manual run does not end the trouble');
 }
 
-/** Checks that an interval is in trouble after two periods without a run, or one if no replica was up at its tick. */
+/** Checks that an interval shows trouble two periods after its last run, or one if no replica was up at its tick. */
 export function checkIdleInterval(inquiry: Inquiry, status: Status): void {
   const { history, maxSkew } = inquiry;
   const latest = history.lives.filter(({ from }) => from <= status.to).toSorted((one, other) => one.to - other.to || 0);
@@ -74,7 +74,7 @@ export function checkIdleInterval(inquiry: Inquiry, status: Status): void {
   });
 }
 
-/** The latest call by a replica that has had the job ever since, and had no fault during `lately`. */
+/** The latest call whose replica has had the job ever since that call, and had no fault during the span `lately`. */
 function latestWatchedCall(inquiry: Inquiry, lately: Span): Call | undefined {
   const { history, plan } = inquiry;
 

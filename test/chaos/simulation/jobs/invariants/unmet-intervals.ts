@@ -5,7 +5,7 @@ import { REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';
 import { isWatching, endOfOtherSchedule, followsScheduleAt, reactionOf } from './noticing.js';
 import { hasFaultAt } from './reports.js';
 
-/** Returns one claim per tick. A claim within `minHold` of another tick is part of that tick, whose key ended early. */
+/** Returns one claim per tick. If a tick key ends early, another claim within `minHold` belongs to the same tick. */
 export function ticksOfInterval(inquiry: Inquiry): Claim[] {
   const { history, commandsMs } = inquiry;
   const begun = history.starts.flatMap(({ watermark, run }) => (watermark === run.due ? [watermark] : []));
@@ -21,8 +21,8 @@ export function ticksOfInterval(inquiry: Inquiry): Claim[] {
 }
 
 /**
- * A tick counts from its claim, which lies in this period. After a fault or shutdown, the tick may be claimed again
- * until it is recorded.
+ * The span in which the tick was claimed. The tick's time is the time of that claim. After a fault or shutdown, the
+ * tick may be claimed again, so the span then lasts until the tick is in the record.
  */
 function timeOfTick(inquiry: Inquiry, due: number): Span {
   const { calls, claims, writes } = inquiry.history;

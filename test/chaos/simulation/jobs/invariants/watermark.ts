@@ -6,7 +6,8 @@ import type { Inquiry } from './inquiry.js';
 export function checkWatermark(inquiry: Inquiry, write: Write): void {
   const { history, plan } = inquiry;
   const readAt = inquiry.earliestReadFor(write);
-  // A single server rejects a write that is based on a stale read. A lagging server of a quorum may accept it.
+  // A single server rejects a write that is based on a stale read, so the writer must have seen all earlier writes. A
+  // lagging quorum server may accept such a write, so in a quorum, only consider the writes from before the read.
   const knownUntil = plan.servers === 1 ? write.at : readAt;
   // Skip tombstones: a job that is added again does not inherit the tombstone's watermark.
   const known = history.writes.findLast(
@@ -14,7 +15,7 @@ export function checkWatermark(inquiry: Inquiry, write: Write): void {
   );
   if (known === undefined || (write.watermark ?? -Infinity) >= (known.watermark ?? -Infinity)) return;
 
-  // A write that missed `known` on its way to a majority is harmless if its version is lower: no read will prefer it.
+  // The writer may have missed `known` if that had no majority yet. With a lower version, no read prefers this write.
   if (inquiry.majorityAt(known) >= knownUntil && write.version < known.version) return;
 
   // Timer ticks come from different clocks, so a lower watermark is only wrong if it is an old value that came back.
@@ -32,7 +33,7 @@ export function checkWatermark(inquiry: Inquiry, write: Write): void {
   });
 }
 
-/** True if a write from before a deletion reached a server after `known`, and won because of its higher version. */
+/** True if a write from before a deletion reached a server after `known`, and has a higher version than `known`. */
 function isReplacedByDeletedRecord({ history }: Inquiry, known: Write, until: number): boolean {
   const wasDeleted = (old: Write): boolean => history.deletions.some((at) => old.at <= at && at <= known.at);
   const arrivesLate = (old: Write): boolean => [...old.servers.values()].some((at) => known.at < at && at <= until);
