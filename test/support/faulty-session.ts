@@ -32,7 +32,7 @@ interface Count {
 /** What the proxy does with a reply: forward it, break the connection (`lose`), or send a replacement. */
 type Fate = 'pass' | 'lose' | { readonly replacement: string };
 
-/** Sent to Redis in place of a command with a fake reply. Replacing the PONG keeps all replies in order. */
+/** Sent to Redis instead of a command whose reply is faked. The fake replaces the PONG, so replies stay in order. */
 const PING = '*1\r\n$4\r\nPING\r\n';
 
 /** One client connection through the proxy, together with its connection to Redis. */

@@ -9,8 +9,8 @@ const SECRETS: readonly (readonly [what: string, form: RegExp])[] = [
 ];
 
 /**
- * Clients must not see full Redis keys, which start with the app's prefix. Keys without the prefix are allowed, because
- * tests send those themselves. So is the dashboard's title, which shows the prefix to operators.
+ * Clients must not see full Redis keys, which start with the app's prefix. The pattern ignores keys without the prefix,
+ * which tests send themselves, and the dashboard's title, which shows the prefix to operators.
  */
 const SERVER_SECRETS: typeof SECRETS = [['a key', /(?<!"location":\{"keyPrefix":")\bapp-[0-9a-f]{8}-[0-9a-f-]{27}:/]];
 

@@ -14,7 +14,7 @@ import { sendCommand } from './send-command.js';
 const AOF_PATHS = ['appendonly.aof', 'appendonlydir'];
 
 export interface RedisServerOptions extends Omit<RedisProcessOptions, 'configFile'> {
-  /** Lines for the config file. The server may rewrite them, as in a failover. `args` apply again at each restart. */
+  /** Config file lines, which the server may rewrite, as in a failover. `args` instead apply anew at each restart. */
   readonly settings?: readonly string[];
 }
 

@@ -10,7 +10,7 @@ export interface SampleProcess {
   readonly shopPids: readonly number[];
   /** The process ID of the Redis that the sample started. */
   redisPid(): Promise<number>;
-  /** Freezes the processes in `shopPids` while `work` runs. A sale that opens meanwhile stays open. */
+  /** Freezes the processes in `shopPids` while `work` runs, so a sale that starts meanwhile cannot finish. */
   whileShopsAreFrozen(work: () => Promise<void>): Promise<void>;
   /** Everything that the sample has printed so far. */
   output(): string;
@@ -31,7 +31,7 @@ export async function startSample(
 ): Promise<SampleProcess> {
   const env = { ...process.env, REDIS_URL: undefined, PORT: '0', ...variables };
   const [program, ...args] = COMMANDS[how];
-  // A separate process group, because a terminal sends signals to the whole group.
+  // `npm start` gets its own process group, so that the test can signal the whole group, as a terminal does.
   const isGroup = how === 'npm start';
   const child = spawn(program, args, { env, detached: isGroup, stdio: ['ignore', 'pipe', 'pipe'] });
   const send = (signal: NodeJS.Signals): void => void (isGroup ? signalGroup(child, signal) : child.kill(signal));

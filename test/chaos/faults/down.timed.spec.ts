@@ -9,7 +9,7 @@ import { startRedis, type RedisServer } from '../../support/redis-server.js';
 import { warmUp } from '../../support/warm-up.js';
 import { rejection } from '../../support/watch.js';
 
-/** The callers' `wait`. It is longer than the first attempt, which every caller may finish. */
+/** The callers' `wait`. It exceeds `TRY`, because a caller may finish its first attempt however short its `wait`. */
 const WAIT = 1_400;
 /** How much longer than `wait` a call may take. */
 const TOLERANCE = 50;
@@ -17,7 +17,7 @@ const TOLERANCE = 50;
 const TRY = 1_000;
 /** How long Redis is down. By then, each caller's backoff has reached its maximum, which is up to 1.75 s. */
 const OUTAGE_MS = 4_000;
-/** All callers have to get their locks within this time of each other. It allows for one attempt. */
+/** The longest allowed time between the first and the last caller getting its lock. It is enough for one attempt. */
 const MAX_SPREAD_MS = 300;
 
 let server: RedisServer;

@@ -28,7 +28,7 @@ describe('a command whose reply was lost with its connection', () => {
   let two: NestContext;
 
   const valueOf = (key = 'a'): Promise<unknown> => server.command('GET', `lock:${key}`);
-  /** Breaks the connection between this script's next call and its reply. Resolves when the call was sent. */
+  /** Breaks the connection after the script's next call, so that its reply is lost. Resolves when the call is sent. */
   const loseReply = (script: Script): Promise<void> => {
     const sha = shaOf(script);
     proxy.loseReplies(1, sha);
@@ -131,7 +131,7 @@ describe('a command whose reply was lost with its connection', () => {
       },
     ],
   ])('an acquire that is %s leaves no key', async (what, act) => {
-    // Each case needs a new key. For a key that callers have waited for, the command would not be a plain acquire.
+    // Each case needs a new key, because a key that has had waiters is acquired with a different command.
     const key = what.replaceAll(/[^a-z]+/gu, '-');
     const abort = new AbortController();
     const stop = proxy.onCommand(shaOf(ACQUIRE), () => {

@@ -12,7 +12,7 @@ import { STARTS, TOPOLOGIES, type TopologyName } from '../harness/servers/start-
 import { Witness } from './support/witness-process.js';
 import { DOWN_AFTER_MS, startProxies, throughProxies } from './support/world.js';
 
-/** The recovery times that docs/monitoring.md states. An idle process only checks its address every 25 s. */
+/** Recovery times from docs/monitoring.md. A changed address takes longer, as an idle process checks it every 25 s. */
 const RECOVERY_MS = 15_000;
 const RECOVERY_AFTER_A_MOVE_MS = 40_000;
 
@@ -36,13 +36,13 @@ const MACHINE_VANISHES: Fault = {
 /** Faults with other `needs` act inside the test's own process, so they cannot reach the child processes. */
 const strikesFromOutside = ({ needs }: Fault): boolean => needs === undefined || needs === 'proxy';
 
-/** A quorum server that has lost its data grants no locks during its quarantine. This ends it, as an operator may. */
+/** Ends a quorum server's quarantine, as an operator may. After a data loss, the quarantine blocks its locks. */
 async function endQuarantine(server: RedisServer): Promise<void> {
   const marker = (await eventually(() => server.command('GET', QUORUM_MARKER))) as string;
   await server.command('SET', QUORUM_MARKER, marker.replace(/opens \d+/u, 'opens 0'));
 }
 
-/** Checks the log before the health check, whose commands could help an idle process to recover. */
+/** Waits until the process has recovered. Reads the log first, because a health check could itself cause recovery. */
 async function untilRecovered(witness: Witness, limitMs: number): Promise<void> {
   const checkLog = (): void => expect(witness.linesWithoutEnd).toEqual([]);
 
@@ -117,7 +117,7 @@ describe.each(TOPOLOGIES)('recovery on the topology "%s"', (name: TopologyName) 
     await play(fault);
     await untilAllRecovered(limitMs);
     await lockEverywhere();
-    // An idle process may only learn of a fault through its next locks.
+    // Checks again, because an idle process may only have noticed the fault through the locks that it just took.
     await untilAllRecovered(limitMs);
 
     await cutOffUntilLogged();

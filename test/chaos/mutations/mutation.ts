@@ -14,18 +14,18 @@ interface Mistake {
 interface FoundBySimulation extends Mistake {
   /** The invariant that the mutation has to violate. A violation of another one does not count. */
   readonly invariant: Invariant;
-  /** How many simulated worlds (seeds) to search. Only set for a mistake that few worlds reveal. */
+  /** How many seeds of the simulation to search. Only set for a mistake that few seeds reveal. */
   readonly worlds?: number;
   /** The seed at which the search starts: the one that most recently revealed the mistake. Default: 1. */
   readonly firstSeed?: number;
-  /** Limits the search to this weather (fault profile), if no other reveals the mistake. */
+  /** Limits the search to this fault profile of the simulation. Set it if no other profile reveals the mistake. */
   readonly weather?: string;
-  /** More options for `run.ts`, if the mistake only shows when callers share locks, hand them off or lead. */
+  /** More options for the simulation, if the mistake only shows when callers share locks, hand them off or lead. */
   readonly options?: readonly string[];
 }
 
 interface FoundBySpec extends Mistake {
-  /** The spec's path, relative to `test`: a model in Jest, or a unit spec if the simulation rarely finds the bug. */
+  /** The spec that must find the bug, relative to `test`. Unit specs are for bugs that the simulation rarely finds. */
   readonly spec: string;
   /** The spec has to fail with this text. Another failure does not count. */
   readonly finding: string;

@@ -20,7 +20,7 @@ const section = (worker: string, begin: number, heldUntil: number, more: Partial
 });
 const foreign = (begin: number, heldUntil: number): Section =>
   section('outside', begin, heldUntil, { token: undefined, renew: false });
-/** Callers with these permits that hold the key from 0, 1, 2 … to 100. */
+/** Creates one holder per `permits` value. Each holds the key from its index (0, 1, 2 …) until time 100. */
 const together = (...permits: readonly number[]): Section[] =>
   permits.map((each, index) => section(`w${index}`, index, 100, { permits: each }));
 

@@ -77,10 +77,10 @@ export async function reportLocksOf({ pid, name }, since, server, history) {
 }
 
 /**
- * What is left in Redis after all processes have ended:
+ * Finds what is wrongly left in Redis after all processes have ended:
  *
- * - at once, the locks of processes that shut down completely, except those that they handed off
- * - after `shortTtl`, all locks except the long ones of processes that were killed
+ * - locks of processes that shut down completely, unless the lock was handed off
+ * - locks that outlast a wait of `shortTtl`, except the long leases of killed processes
  * - queues that should have expired, and keys that never expire
  */
 export async function findLeftovers(server, { endedPids, killedPids }, { shortTtl }, history) {
@@ -89,7 +89,7 @@ export async function findLeftovers(server, { endedPids, killedPids }, { shortTt
   const atLast = (await locksWithOwners(server)).filter(
     ({ key, pid }) => !(killedPids.has(pid) && isLong(key.slice(STORED_PREFIX.length))),
   );
-  // An outage excuses an orphan. That is only checked now: if Sentinels fail over on their own, it is noticed late.
+  // Locks left behind during an outage are tolerated. This is decided last, as unplanned failovers are recorded late.
   const wasAvailable = ({ since, at }) => !history.outages.some(({ from, to }) => from < at && to > since);
   const describe = ({ what, since, at }) => {
     const faults = history.strikes.filter(({ from, to }) => from < at && to > since).map(({ name }) => name);

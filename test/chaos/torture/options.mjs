@@ -2,14 +2,14 @@ import { readOptions } from '../../support/options.mjs';
 import { TOPOLOGIES } from './topologies/index.mjs';
 import { GRANTED_TTL_MS } from './worker/sharing-plan.mjs';
 
-/** The longest lease of most locks. */
+/** The longest ttl that callers use, except on the few keys with long leases. */
 const SHORT_TTL_MS = 1_500;
 
-/** `longTtl` is the lease on the keys that only two workers use. `backendWait` is the module's option. */
+/** Defaults for one server. `longTtl` is the ttl of keys that just two workers use. The module gets `backendWait`. */
 const ONE_SERVER = { processes: 8, keys: 200, longTtl: 30_000, backendWait: 2_000 };
 /**
- * Callers that share locks seldom wait, so there are fewer keys. An operator cannot delete the lease of a dead process
- * beside other holders, so long leases have to expire within the run.
+ * Uses fewer keys, because callers that share locks would otherwise seldom wait. Long leases must expire within the
+ * run, because the test cannot delete a dead process's lease from a key that has other holders.
  */
 const SHARED_LOCKS = { ...ONE_SERVER, keys: 60, longTtl: 8_000 };
 /** Several servers leave less CPU for the workers, and a failover takes longer than the default of `backendWait`. */

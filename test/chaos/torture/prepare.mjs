@@ -8,7 +8,7 @@ const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const BUILDS = join(ROOT, '.cache/builds');
 const PART = 'dist/esm';
 
-// Only the table goes to stdout.
+// Sends a command's output to stderr, because stdout is reserved for the table of results.
 const run = (cwd, command, ...args) => execFileSync(command, args, { cwd, stdio: ['ignore', 2, 2] });
 
 function copyPackage(from, to) {
@@ -53,8 +53,8 @@ function provideBuild(commit) {
 }
 
 /**
- * Copies the built package, because workers start during the whole run and another build must not change them. The
- * versions in `package` and `other` (a folder or a commit) are copied too, so all use the same Nest and Redis client.
+ * Copies the built package, so that a rebuild cannot affect workers that start later in the run. The versions in
+ * `package` and `other` (a folder or a commit) are copied too, so that all use the same Nest and Redis client.
  */
 export function prepare(options) {
   const { 'no-build': isBuilt, package: version, other } = options;

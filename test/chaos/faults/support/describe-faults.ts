@@ -14,7 +14,7 @@ import { startOpener, type Opener } from './world.js';
  * - a holder still has its key, or was notified once and in time
  * - nothing is left in Redis, and the next caller gets the lock
  *
- * The conditions apply to the first kind of client. So each fault also strikes an app without them.
+ * `conditions`, such as TLS, only apply to the first kind of client, so each fault is also tested without them.
  */
 export function describeFaults(topology: TopologyName, conditions: Conditions = {}): void {
   describe(`faults on the topology "${topology}"`, () => {

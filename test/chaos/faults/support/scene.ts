@@ -19,11 +19,11 @@ export interface Scene {
   report(text: string): void;
 }
 
-/** A lock, and when and why its holder was notified of a loss. */
+/** A lock that a test has acquired. `loss` records why the lock was lost, and how late its holder was notified. */
 export interface Hold {
   readonly key: string;
   readonly lock: Lock;
-  /** Another caller holds the key on another server. If the app reconnects there, its lock counts as stolen. */
+  /** Whether another caller holds the key on another server. If so, the lock may be reported as stolen. */
   readonly hasRival: boolean;
   loss: { readonly reason: string; readonly late: number } | undefined;
 }

@@ -18,9 +18,9 @@ import type { Lock } from 'nestjs-redis-lock';
 export interface Steps {
   /** Runs in the same turn of the event loop in which the fault begins. */
   strike?(): void;
-  /** Runs when the fault has begun. Calls are timed from here, because servers may take any time for a failover. */
+  /** Runs once the fault has begun. Time limits for calls start here, because a failover can take arbitrarily long. */
   during?(): void;
-  /** After a failover, the old master stays away until this has resolved. */
+  /** After a failover, the test waits for this step before it brings the old master back. */
   beforeReturn?(): Promise<unknown>;
   /** Runs when the fault is over. */
   check(): Promise<void>;
@@ -28,7 +28,7 @@ export interface Steps {
 
 export type Stage = (scene: Scene) => Promise<Steps>;
 
-/** How long a free lock may wait for its next holder. */
+/** How long a lock may stay free while a caller waits for it. */
 const FREE_MS = 2_000;
 /** Long enough that a key which was left behind is still there when the test looks for it. */
 const LONG_TTL = 30_000;
@@ -236,8 +236,8 @@ const shuttingDown: Stage = async (scene) => {
   const addHolder = watchHolders(scene, lock);
   let closing: Call<void> | undefined;
   /**
-   * Whether the waiting caller may get the lock. It may if the lease ends during the fault, or if the lock is lost
-   * before the shutdown begins.
+   * Whether the waiter may legitimately get the lock: true if the fault can delete the holder's key, or if the holder
+   * lost its lock before the shutdown began.
    */
   let isSuccessor = false;
   const acquired = locks.acquire(key, { wait: Infinity, backendWait: Infinity }).then((next) => {
@@ -251,7 +251,7 @@ const shuttingDown: Stage = async (scene) => {
   return {
     during: () => {
       closing = watchCall(`${key}, close`, leaving.close());
-      // The waiter is only timed from here, because the other stages may have taken long to begin.
+      // The waiter's time limit only starts here, because setting up the other stages may have taken a long time.
       waiter = watchCall(`${key}, waiter`, acquired);
     },
     beforeReturn: untilClosed,

@@ -26,7 +26,7 @@ function lock(work) {
 }
 
 const REQUESTS = {
-  /** Holds the locks long enough that the process also opens its Pub/Sub subscription. */
+  /** Locks enough keys to reach each master, and holds them until the process has had time to subscribe to Pub/Sub. */
   lockEverywhere: () => Promise.all(Array.from({ length: KEYS }, () => lock(() => sleep(150)))),
   startTraffic: () => {
     traffic ??= setInterval(() => lock(() => undefined).catch(() => undefined), CALL_INTERVAL_MS);

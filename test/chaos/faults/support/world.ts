@@ -23,7 +23,7 @@ export const LEAVE_GRACE = 200;
 /** How long a master has to be silent before a replica takes over. */
 export const DOWN_AFTER_MS = 800;
 
-/** During a silent fault, the apps run their periodic check at this interval instead of every 25 s. */
+/** If a fault breaks no connection, only the apps' check every 25 s detects it. This interval replaces the 25 s. */
 const CHECK_INTERVAL_MS = 300;
 
 /** An app with one kind of connection. */

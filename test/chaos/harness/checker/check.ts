@@ -6,7 +6,7 @@ import { findTokenDisorder } from './tokens.js';
 
 const REASONS_FROM_REDIS = ['expired', 'stolen'];
 
-/** Finds all violations in a history. `belief` and `lastPlaces` measure how much was checked. */
+/** Finds all violations in a history. The result's `belief` and `lastPlaces` are statistics on how much was checked. */
 export function check(history: History) {
   const sections = [...history.sections.values()];
   const keys = [...new Set(sections.flatMap((section) => section.keys))];
@@ -25,7 +25,7 @@ export function check(history: History) {
     refusedWhileHeld: findRefusedWhileHeld(history),
     notifiedLate: findNotifiedLate(sections, history),
     wronglyContinued: ofEachKey(findWronglyContinued).flat(),
-    /** For how many ms in total holders considered their locks held, and how many of these ms had no excuse. */
+    /** Total ms in which holders considered their locks held, and the ms among them that were checked for overlaps. */
     belief: {
       believed: sum(sections.map(({ begin, heldUntil, keys: { length } }) => length * (heldUntil - begin))),
       checked: sum(ofEachKey(piecesOf).flatMap((pieces) => pieces.map(({ from, to }) => to - from))),
@@ -54,7 +54,7 @@ function goneAt({ end }: Section): number | undefined {
   return isHeldAtEnd && REASONS_FROM_REDIS.includes(outcome) && settledAt < validUntil ? settledAt : undefined;
 }
 
-/** Finds writes that were refused although the writer held its lock. A loss that began earlier excuses a refusal. */
+/** Finds writes that were refused while the writer held its lock, unless a fault may have deleted its key earlier. */
 function findRefusedWhileHeld(history: History): Finding[] {
   return history.refusedWhileHeld.flatMap(({ section, phase, at, key, causedBy }) => {
     const [first, second] = [section, causedBy].map((id) => history.sections.get(id)) as [Section, Section];
@@ -71,7 +71,7 @@ function findNotifiedLate(sections: readonly Section[], history: History): Findi
   const sure = history.losses.filter(({ isTrusted }) => isTrusted);
   return sections.flatMap((section) => {
     const { keys, begin, heldUntil, worker, isHeldAtBegin } = section;
-    // A foreign program trusts its own clock, and is never notified.
+    // Skips foreign programs: they use plain `SET NX PX`, trust their own clock, and are never notified.
     if (!isHeldAtBegin || worker === 'outside') return [];
     const hits = sure.filter((loss) => begin < loss.from && (loss.keys?.some((key) => keys.includes(key)) ?? true));
     const ms = Math.max(0, ...hits.map((loss) => heldUntil - notifiedBy(section, loss, history)));

@@ -19,7 +19,7 @@ export function findWronglyContinued(key: string, sections: readonly Section[], 
   return found;
 }
 
-/** Fencing tokens show the order of the holders. Foreign programs have none, so their times are compared. */
+/** Whether `other` held the key between `before` and `after`: by fencing token, or by time if `other` has none. */
 function isBetween(other: Section, before: Section, after: Section, key: string, history: History): boolean {
   if (other.token !== undefined) return (before.token ?? 0) < other.token && other.token < (after.token ?? 0);
   const kept = subtract(other.begin, other.heldUntil, excusesOf(other, key, history));
@@ -27,8 +27,8 @@ function isBetween(other: Section, before: Section, after: Section, key: string,
 }
 
 /**
- * Whether a failover happened between the hand-off and its use. That is an excuse: the new master may not know that the
- * ticket was used, and the old master may not know of later holders.
+ * Whether a failover happened between the hand-off and the ticket's use. Then a wrongly continued lock is tolerated:
+ * the new master may not know that the ticket was used, and the old master may not know of later holders.
  */
 const isFailedOver = (before: Section, after: Section, { losses }: History): boolean =>
   losses.some(({ isFailOver, from, to }) => isFailOver && from < after.begin && to > before.heldUntil);

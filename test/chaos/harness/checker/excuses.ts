@@ -1,25 +1,25 @@
 import type { History, Loss, Section, Time } from './history.js';
 
-/** A holder is notified of a loss by its next renewal, a third of the ttl after the last one. */
+/** A holder renews every third of its ttl, and learns at its next renewal that its key is gone. */
 const RENEWALS_PER_TTL = 3;
 /** How late a renewal may be on a busy machine. */
 const SLACK_MS = 150;
-/** A fencing token may be a little ahead of the server's clock, and the two clocks are not read at the same moment. */
+/** Tolerance for comparing a token's time with our clock: tokens may run slightly ahead, and clock reads differ. */
 const TOKEN_SLACK_MS = 5;
 
 /** The parts of the history that can explain why a holder did not know that it had lost its lock. */
 export type Circumstances = Pick<History, 'losses' | 'outages' | 'pauses' | 'epoch'>;
 
 /**
- * Whether the section may have got its lease before the loss. A fencing token is the server's time in microseconds. So
- * if the token is younger than the loss, this section lost nothing.
+ * Whether the section may have acquired its lock before `loss` deleted the key. A fencing token is the server's time in
+ * microseconds, so a token from after the deletion shows that the section was not affected.
  */
 function mayBeHit({ token, begin, keys }: Section, loss: Loss, epoch: number): boolean {
   const mintedAt = token === undefined ? begin : token / 1_000 - epoch;
   return mintedAt <= loss.to + TOKEN_SLACK_MS && (loss.keys?.some((key) => keys.includes(key)) ?? true);
 }
 
-/** When a holder must know of a loss: at its next renewal, or at its deadline if that renewal could get no reply. */
+/** When a holder must know that its key is gone: at its next renewal if Redis can reply to it, or else at lease end. */
 export function notifiedBy({ worker, ttl, renew }: Section, loss: Loss, { outages, pauses }: Circumstances): number {
   const deadline = loss.to + ttl;
   if (!renew) return deadline;

@@ -5,8 +5,8 @@ import { mayHoldTogether } from './sharing.js';
 /** How long clients may need to connect again after an outage. */
 const RECOVERY_MS = 500;
 /**
- * A waiting process may sleep this long although the lock is free. Its timers keep counting while it is paused, so a
- * pause in this time does not delay its next attempt and is no excuse.
+ * A waiting process may sleep this long although the lock is free. Pausing the process during that sleep does not delay
+ * its next attempt, so such a pause is not subtracted from the time that the lock stayed free.
  */
 const LONGEST_SLEEP_MS = 1_500;
 /** If all callers of a process have a `wait` above this, the process may sleep for up to 25 s between attempts. */
@@ -14,7 +14,7 @@ const LONG_WAIT_MS = 60_000;
 
 /** The longest time that a lock was free while a call waited that could have taken it. */
 interface LongestFree {
-  /** `NaN` if no call ever met a free lock. Then nothing was checked. */
+  /** The duration. `NaN` if no lock was ever seen free while a call waited, which means that nothing was checked. */
   readonly ms: number;
   readonly from?: number;
   readonly to?: number;
@@ -22,7 +22,7 @@ interface LongestFree {
 }
 
 /**
- * Measures the calls with a `wait` of up to a minute, or those with a longer one, such as `lead()`.
+ * Finds the longest time that a lock stayed free while a call waited. "Long waits" exceed a minute, as in `lead()`.
  *
  * The measurement restarts after each Redis outage. It leaves out times in which an attempt was due, but the process or
  * the whole machine was paused.
@@ -53,7 +53,7 @@ export function findLongestFree(
   return longest;
 }
 
-/** The time by which a process must have reconnected after an outage. Its pauses do not count towards that limit. */
+/** When a process must have reconnected: `RECOVERY_MS` after the outage, plus any time that it was paused. */
 function recoveredAt(outageEnd: number, standstills: readonly Time[]): number {
   let leftMs = RECOVERY_MS;
   for (const [begin, end] of subtract(outageEnd, Infinity, standstills)) {
@@ -72,7 +72,7 @@ function findFreePlaces({ wants, looks }: Pick<History, 'wants' | 'looks'>): Map
   const free = new Map<Want, Time[]>();
   for (const [key, looksAtKey] of looks) {
     const calls = [...wants.values()].filter(({ keys }) => keys.includes(key));
-    /** Since when each call could have held the lock. */
+    /** For each waiting call, the time since which the lock has had room for it. */
     let open = new Map<Want, number>();
     for (const { at, permits: holders } of looksAtKey) {
       const waiting = calls.filter(({ from, until, to }) => from < until && from <= at && at <= to);
@@ -91,7 +91,7 @@ function findFreePlaces({ wants, looks }: Pick<History, 'wants' | 'looks'>): Map
   return free;
 }
 
-/** The longest waiting call of each process, and all calls for several keys. */
+/** Returns each process's oldest single-key call, and all calls that wait for several keys. */
 function firstOfEach(waiting: readonly Want[]): Want[] {
   const first = new Map<string, Want>();
   for (const call of waiting.filter(({ keys }) => keys.length === 1))
@@ -99,7 +99,7 @@ function firstOfEach(waiting: readonly Want[]): Want[] {
   return [...first.values(), ...waiting.filter(({ keys }) => keys.length > 1)];
 }
 
-/** The torture sets this `commandTimeout`. The default grows after slow replies, which would leave waits unbounded. */
+/** The torture test's `commandTimeout`. The default grows after slow replies, so waits would have no fixed limit. */
 export const COMMAND_TIMEOUT_MS = 1_000;
 
 /**
@@ -121,7 +121,7 @@ export function findLongestWait({ wants, pauses }: Pick<History, 'wants' | 'paus
   return longest;
 }
 
-/** How many ms of `[from, to]` lie within any of the times. */
+/** How many ms of `[from, to]` lie within at least one of the spans in `times`. */
 export function lengthWithin(from: number, to: number, times: readonly Time[]): number {
   const inside = times.filter(([begin, end]) => begin < to && end > from).sort(([one], [other]) => one - other);
   let length = 0;

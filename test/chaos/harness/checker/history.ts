@@ -27,14 +27,14 @@ export interface Section {
   readonly token?: number | undefined;
   /** How the caller acquired the lock. `ticket` is set if another caller had handed the lock off to it. */
   readonly plan?: { readonly way?: string; readonly ticket?: string };
-  /** The caller's ticket was still valid, so it continued the lock that was handed off. */
+  /** True if the caller's ticket was still valid, so that the caller continued a lock that was handed off. */
   readonly isContinued?: boolean;
   readonly ttl: number;
   readonly renew: boolean;
   readonly calledAt: number;
   readonly begin: number;
   readonly isHeldAtBegin: boolean;
-  /** Until when its holder believed that it had the lock. */
+  /** Until when the section's holder believed that it had the lock. */
   heldUntil: number;
   end?: {
     readonly isHeldAtEnd: boolean;
@@ -45,13 +45,13 @@ export interface Section {
   };
 }
 
-/** A fault removed these keys from Redis at some moment in this span. */
+/** A time span during which a fault may have removed keys from Redis. */
 export interface Loss extends Span {
-  /** `undefined`: all keys. */
+  /** The keys that may have been removed. `undefined` means all keys. */
   readonly keys: readonly string[] | undefined;
-  /** A master was replaced before its successor had all data. */
+  /** True if the cause was a failover, in which the new master may have lacked the latest writes. */
   readonly isFailOver?: boolean;
-  /** It is certain, not just possible, that every lease on these keys was lost. */
+  /** True if every lease on these keys was certainly lost. Otherwise the leases may have survived. */
   isTrusted?: boolean;
 }
 
@@ -59,7 +59,7 @@ export interface Loss extends Span {
 export interface Want extends Span {
   readonly worker: string;
   readonly permits: number;
-  /** The call wants all of them at once. */
+  /** The keys that the call wants to lock together. */
   readonly keys: readonly string[];
   /** When the call's `wait` ends. Equals `from` for a single attempt. */
   readonly until: number;
@@ -71,11 +71,11 @@ export interface FailOver {
   /** The keys that the old master had. `undefined` means all keys. */
   readonly keys: readonly string[] | undefined;
   readonly from: number;
-  /** When a plain client could write again. */
+  /** When an ordinary Redis client could first write to the new master. */
   writable: number | undefined;
 }
 
-/** A write that the register refused, because another holder had written a greater fencing token. */
+/** A write that the protected resource (`Register`) refused, because it had already seen a greater fencing token. */
 export interface Refusal {
   /** The id of the section that wrote. */
   readonly section: string;
@@ -99,21 +99,21 @@ export interface Message {
   readonly [name: string]: any;
 }
 
-/** Everything that happened, as plain data for the checker. */
+/** Everything that happened during a test run, as plain data for the checker. */
 export class History {
   sections = new Map<string, Section>();
   losses: Loss[] = [];
   /** The time spans in which some or all workers could not use the server. */
   outages: Span[] = [];
-  /** All server faults, including those that excuse nothing. The report prints them next to each finding. */
+  /** All server faults, even those that the checks make no allowance for. The report prints them next to findings. */
   strikes: (Span & { readonly name: string })[] = [];
   /** For each worker, the time spans in which its process was paused. */
   pauses = new Map<string, Time[]>();
   refusals: Refusal[] = [];
-  /** The refusals of sections that kept their lease from before the write until after its refusal. */
+  /** The refused writes whose writer held its lock the whole time, from before the write until after the refusal. */
   refusedWhileHeld: Refusal[] = [];
   wants = new Map<string, Want>();
-  /** The permits of all holders of each key, at several moments. `undefined` if the holders are not known. */
+  /** Polled snapshots of each key: the `permits` option of each holder, or `undefined` if the holders are unknown. */
   looks = new Map<string, { readonly at: number; readonly permits: readonly number[] | undefined }[]>();
   /** For each worker, the time span from its start until it stopped making new calls. */
   lives = new Map<string, Span>();
@@ -127,13 +127,13 @@ export class History {
   counts: Record<string, number> = {};
   /** Unexpected errors, such as unhandled rejections. */
   troubles: string[] = [];
-  /** The difference between the clock of this history and the epoch, on which fencing tokens are based. */
+  /** Add this to a time in this history to get Unix time in ms, on which fencing tokens are based. */
   epoch = Date.now() - now();
   /** The time of each worker's last message. */
   readonly #heard = new Map<string, number>();
-  /** When workers ran, but could not reach the server. */
+  /** The time spans in which a worker was running, but could not reach the server. */
   readonly #cutOffs: { readonly worker: string; readonly pause: [number, number] }[] = [];
-  /** Losses that are not over yet, by worker and id. */
+  /** The `forceRelease()` calls that are still in flight, by worker and call id. */
   readonly #open = new Map<string, Loss>();
 
   /** Records the start of a server outage. Returns a function that records its end. */
@@ -143,7 +143,7 @@ export class History {
     return (to) => void (outage.to = to);
   }
 
-  /** Records that this worker cannot reach the server, which counts as a pause. The returned function ends that. */
+  /** Records that a worker cannot reach the server, so it counts as paused. Returns a function to record the end. */
   cutOffFrom(worker: string, from: number): (to: number) => void {
     const pause: [number, number] = [from, Infinity];
     this.#paused(worker, pause);
@@ -170,8 +170,8 @@ export class History {
   }
 
   /**
-   * Records the start of a failover. `losesWrites` means that the new master may lack the last locks, because
-   * replication is asynchronous. In that case there are two masters until every process has left the old one.
+   * Records the start of a failover, and returns functions that record its later steps. With `losesWrites`, the latest
+   * locks may not have been replicated, so two holders are tolerated while processes may still use the old master.
    */
   failOver({
     losesWrites,
@@ -186,23 +186,23 @@ export class History {
     if (losesWrites) this.losses.push(loss);
     return {
       entry,
-      /** All running Sentinels name the new master. */
+      /** Records that all running Sentinels now name the new master. */
       isNamed: (at: number): void => {
         if (hasSentinels) loss.to = at + LEAVES_SENTINEL_MASTER_WITHIN_MS;
       },
-      /** A plain client can write to the new master. */
+      /** Records that an ordinary Redis client can now write to the new master. */
       isWritable: (at: number): void => {
         entry.writable = at;
         endOutage(at);
         if (!hasSentinels) loss.to = at + LEAVES_CLUSTER_MASTER_WITHIN_MS;
       },
-      /** The frozen old master resumes with stale data. On a Cluster that excuses overlaps, but not with Sentinels. */
+      /** Records that the frozen old master resumes. Only on a Cluster may its stale data cause two holders. */
       comesBack: (at: number): void => {
         if (hasSentinels) return;
         loss = { ...loss, from: at, to: at + LEAVES_CLUSTER_MASTER_WITHIN_MS };
         if (losesWrites) this.losses.push(loss);
       },
-      /** The old master has died or lost its role. */
+      /** Records that the old master has died or has become a replica. */
       isOver: (at: number): void => void (loss.to = Math.min(loss.to, at)),
     };
   }
@@ -272,7 +272,7 @@ export class History {
 
   workerReady(worker: string, at: number): void {
     if (this.lives.has(worker)) throw new Error(`Two workers are called ${worker}, so their sections would be mixed.`);
-    // If the worker is paused before its first heartbeat, the pause counts from now.
+    // Treats the start as a first heartbeat, so that a worker that dies without sending one counts as paused from now.
     if (!this.#heard.has(worker)) this.#heard.set(worker, at);
     this.lives.set(worker, { from: at, to: Infinity });
   }
@@ -283,7 +283,7 @@ export class History {
     if (life !== undefined) life.to = Math.min(life.to, at);
   }
 
-  /** Counts the time since the worker's last message as a pause. The server may still execute its last commands. */
+  /** Marks a worker as ended, and as paused since its last message. A `forceRelease()` that it sent may still run. */
   workerEnded(worker: string, at: number): void {
     this.#paused(worker, [this.#heard.get(worker) ?? at, at]);
     this.workerStopsCalling(worker, at);
@@ -302,7 +302,7 @@ export class History {
   #refusedWhileHeld({ section, phase }: Message): void {
     const refusals = this.refusals.filter((one) => one.section === section && one.phase === phase);
     this.refusedWhileHeld.push(...refusals);
-    // If the worker is killed before its next beat, only this message shows that it considered the lock held.
+    // Extends `heldUntil` now, because the worker may be killed before its next heartbeat reports the lock as held.
     for (const { at } of refusals) this.#held(section, at);
   }
 

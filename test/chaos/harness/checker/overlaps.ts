@@ -21,7 +21,7 @@ export const piecesOf = (key: string, sections: readonly Section[], history: Cir
 
 const permitsIn = (together: readonly Piece[]): number[] => together.map(({ section: { permits = 1 } }) => permits);
 
-/** For each new holder of the key: the new holder, and all others at that moment. */
+/** Each time a caller begins to hold the key, yields that caller, followed by the other holders at that moment. */
 function* holdersAtBegins(pieces: readonly Piece[]): Generator<[Piece, ...Piece[]]> {
   let others: Piece[] = [];
   for (const piece of pieces) {
@@ -46,8 +46,8 @@ export function findOverlaps(key: string, sections: readonly Section[], history:
 }
 
 /**
- * Returns the cause of each excused overlap: the test took the key away, or a failover lost the lock or left two
- * masters. An overlap is an acquire that gave the key more holders than it may have.
+ * Finds each acquire that gave the key too many holders because of a fault, and returns its cause. `loss`: the test
+ * deleted the key. `failover`: a failover lost the lock or left two masters.
  */
 export function causesOfOverlaps(
   key: string,

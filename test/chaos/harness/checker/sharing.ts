@@ -1,4 +1,4 @@
-/** How many callers may hold a lock at once, by the options of one of them. `Infinity` for a reader. */
+/** How many callers may hold a lock at once, according to one caller's options. `Infinity` for a reader. */
 export const permitsOf = ({ permits = 1, shared = false }: { permits?: number; shared?: boolean }): number =>
   shared ? Infinity : permits;
 

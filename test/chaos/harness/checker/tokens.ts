@@ -8,7 +8,7 @@ interface Entry {
   readonly section: Section;
 }
 
-/** The order of the fencing tokens of one key. Callers that may hold the key together get theirs in any order. */
+/** Tracks the greatest fencing tokens of one key. Tokens need not be ordered among callers that may share the key. */
 class TokenOrder {
   readonly #greatest = new Map<number, Entry>();
 
@@ -58,7 +58,7 @@ export function findTokenDisorder(key: string, sections: readonly Section[], his
     const twin = byToken.get(token);
     if (twin !== undefined) found.push({ key, first: twin, second: section, what: 'the same token twice' });
     byToken.set(token, section);
-    // A section that may have lost its lease before it began can begin after a later holder, so it is skipped.
+    // Skips a holder that may have lost its lock before it began to work: its token may rightly be out of order.
     if (!section.isHeldAtBegin || isExcusedAtBegin(section, key, history)) continue;
     const { section: first, token: greatest = 0 } = order.before(permits) ?? {};
     if (first !== undefined && token < greatest)

@@ -19,7 +19,7 @@ export interface Place {
   block?(ms: number): unknown;
   /** Changes the Redis user in the clients of the apps. Only for faults with `needs: 'login'`. */
   logIn?(user: string): void;
-  /** Varies the length of a fault. The torture draws a factor for each strike. */
+  /** Scales a fault's duration. The torture test picks a random factor each time it injects a fault. */
   scaled(ms: number): number;
 }
 
@@ -27,34 +27,34 @@ export interface Place {
 export interface Effects {
   /** How long the fault lasts in ms, before `scaled()`. */
   readonly lasts: number;
-  /** How soon locks must work again while the fault goes on, in ms before `scaled()`. Default: only after its end. */
+  /** If set, locks must work again after this many ms (before `scaled()`), even though the fault is still active. */
   readonly worksAfter?: number;
-  /** Every call must succeed in spite of the fault. */
+  /** True if every call must succeed in spite of the fault. */
   readonly isHarmless?: boolean;
-  /** Which keys vanish. Then there may be two holders, and a lock may be lost although Redis answers. */
+  /** Set if the fault deletes all or some keys. A lock may then have two holders, or be lost while Redis responds. */
   readonly losesData?: 'all' | 'some';
-  /** A lock that was just acquired or renewed must outlive the fault. */
+  /** True if a lock that was just acquired or renewed must still be held after the fault. */
   readonly keepsLocks?: boolean;
-  /** The event loop of the app is blocked. */
+  /** Whether the fault blocks the app's event loop. */
   readonly blocksProcess?: boolean;
-  /** No connection breaks, so apps only notice the fault in a check every 25 s. `test/chaos/faults` speeds that up. */
+  /** True if no connection breaks, so only the apps' check every 25 s detects the fault. Fault specs check sooner. */
   readonly isSilent?: boolean;
-  /** Callers are rejected whatever their `backendWait`. `all`: nobody may get a lock, as it could not be renewed. */
+  /** Set if Redis refuses locks, so `backendWait` does not help. `all`: no call may succeed, as renewals would fail. */
   readonly refuses?: 'some' | 'all';
-  /** The address leads to another server, while open connections stay on the old one. */
+  /** Whether the server's address now leads to another server, while open connections stay on the old one. */
   readonly movesAddress?: boolean;
-  /** Another server takes over. */
+  /** Whether the fault causes a failover. */
   readonly isTakenOver?: boolean;
 }
 
-/** Something that goes wrong for a while. Each test injects all faults whose `needs` it can provide. */
+/** A fault that tests can inject. `needs` says what a test must provide for it, such as a proxy. */
 export interface Fault extends Effects {
   readonly name: string;
   /** The topologies on which it can happen. Default: all of them. */
   readonly on?: readonly TopologyName[];
-  /** What the fault strikes, if not a server. `names` means this process's DNS lookups for the proxies. */
+  /** What a test must provide to inject the fault. `names`: apps in this process that look up the proxies by DNS. */
   readonly needs?: 'proxy' | 'names' | 'login' | 'block';
-  /** If the server has replicas, one takes over: possibly without the last writes (`abrupt`), or with all data. */
+  /** Set if the fault makes a replica take over, where there is one: after a failure (`abrupt`), or on request. */
   readonly takeover?: 'abrupt' | 'planned';
   /** Begins the fault. May return a function that ends it. */
   begin(place: Place): unknown;

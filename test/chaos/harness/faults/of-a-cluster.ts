@@ -3,13 +3,13 @@ import { named } from '../../../support/named.js';
 import type { RedisServer } from '../../../support/redis-server.js';
 import { SHORT, type Fault } from './fault.js';
 
-/** How many slots move at the same time, at most. */
+/** The maximum number of slots that move at the same time. */
 const SLOTS = 15;
 
 export const OF_A_CLUSTER: readonly Fault[] = named({
   'slots that move': {
     on: ['cluster'],
-    // Holders only keep their locks if the whole move takes less than half of their `ttl`. Its steps take time too.
+    // Kept short, because holders lose their locks unless this time plus the move's steps is under half their `ttl`.
     lasts: SHORT / 2,
     keepsLocks: true,
     isHarmless: true,
@@ -21,7 +21,7 @@ export const OF_A_CLUSTER: readonly Fault[] = named({
       const slots = await slotsInUse(cluster, server);
       // The slots move in parallel to keep the move short, because a lock cannot be renewed while its slot moves.
       const moves = await Promise.all(slots.map((slot) => cluster.reshard(slot, target)));
-      // Only one key of each slot moves before the fault ends, so callers are redirected in both directions.
+      // Moves one key per slot now and the rest when the fault ends, so callers are redirected in both directions.
       await Promise.all(moves.map((move) => move.moveKeys(1)));
       return async () => void (await Promise.all(moves.map((move) => move.finish())));
     },

@@ -33,10 +33,10 @@ const replaced = (refusal: string): Omit<NetworkFault, 'name'> => ({
   begin: (proxy) => proxy.replaceServer(`${refusal} This server was replaced`),
 });
 
-/** A delay so long that a second connection attempt starts while the first is still pending. */
+/** The delay in ms of the "slow" faults. It is so long that a client starts a second connection attempt meanwhile. */
 const SLOW = 3_500;
 
-/** The original `dns.lookup`. It is saved here, because "slow names" replaces the function once for each server. */
+/** The original `dns.lookup`. The "slow names" fault begins once per server, and must not wrap its own replacement. */
 const { lookup } = dns;
 
 const slow = { on: TOPOLOGIES, lasts: 2 * SLOW, worksAfter: 1.2 * SLOW };

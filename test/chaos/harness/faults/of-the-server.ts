@@ -51,7 +51,7 @@ export const OF_THE_SERVER: readonly Fault[] = named({
   },
   FLUSHALL: { lasts: 0, losesData: 'all', begin: ({ server }) => server.command('FLUSHALL') },
   READONLY: {
-    // A Cluster refuses the command, and Sentinels undo it.
+    // A Cluster refuses `REPLICAOF`, and Sentinels would undo it.
     on: WITHOUT_REPLICAS,
     lasts: SHORT,
     keepsLocks: true,
@@ -67,7 +67,7 @@ export const OF_THE_SERVER: readonly Fault[] = named({
     isSilent: true,
     refuses: 'all',
     begin: async ({ server, scaled }) => {
-      // Only renewals need PEXPIRE.
+      // Revokes PEXPIRE, a command that only renewals need.
       await server.command('ACL', 'SETUSER', 'default', '-pexpire');
       await sleep(scaled(SHORT));
       return () => server.command('ACL', 'SETUSER', 'default', '+pexpire');

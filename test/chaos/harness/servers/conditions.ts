@@ -7,13 +7,13 @@ import type { NatMap, Topology } from './topology.js';
 
 const PASSWORD = 'of-the-servers';
 
-/** Production conditions, such as TLS and latency. Unlike faults, they last for the whole run and excuse nothing. */
+/** Production conditions, such as TLS and latency. Unlike faults, they last for the whole run and relax no check. */
 export interface Conditions {
-  /** Apps connect with TLS, and the servers require a password. */
+  /** Whether apps connect with TLS, and the servers require a password. */
   readonly tls?: boolean | undefined;
   /** The added round-trip time between an app and each server or Sentinel. */
   readonly roundTripMs?: number | undefined;
-  /** Apps set `minReplicas: 1`, and the server has a replica this far away. Only for one server. */
+  /** Gives a single server a replica with this round-trip time, and makes apps set `minReplicas: 1`. */
   readonly replicaRoundTripMs?: number | undefined;
 }
 
@@ -57,7 +57,7 @@ type Address = NatMap[string];
 /** Starts a relay to this address, and returns the relay's address. */
 type Relay = (to: Address) => Promise<Address>;
 
-/** The TLS options of the relays and of the apps. The certificate fits whichever host an app dials. */
+/** Creates TLS options for the relays and the apps. A fixed `servername` makes the certificate fit any host. */
 async function makeTlsEnds(): Promise<{ readonly server: TlsOptions; readonly client: object }> {
   const removeFiles = cleanUpSince();
   const { ca, elsewhere } = makeCertificates();

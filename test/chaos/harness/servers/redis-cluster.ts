@@ -67,7 +67,7 @@ async function join(cluster: TestCluster, masters: number): Promise<void> {
   const ids = await Promise.all(nodes.map(async (node) => String(await node.command('CLUSTER', 'MYID'))));
   await Promise.all(
     nodes.slice(masters).map((node, index) =>
-      // The node may not know yet that the other one is a master.
+      // Retries, because the future replica may not know yet that its master has that role.
       untilServers(() => node.command('CLUSTER', 'REPLICATE', ids[index % masters] ?? '')),
     ),
   );
@@ -120,7 +120,7 @@ export class TestCluster implements Topology {
     return masters.map(({ node }) => node);
   }
 
-  /** Queries only one node. Tests call this often, and only at times when all nodes agree. */
+  /** The master that stores this key. Asks only one node, as tests call this often, and only when all nodes agree. */
   async ownersOf(stored: string): Promise<RedisServer[]> {
     const [view, slot] = await Promise.all([this.view(this.#running()[0]), this.slotOf(stored)]);
     return [ownerIn(view, slot)?.node].filter((node) => node !== undefined);
@@ -134,7 +134,7 @@ export class TestCluster implements Topology {
 
   /** Makes a replica the master of its slots with a planned failover, and waits until all running nodes agree. */
   async failOver(replica: RedisServer): Promise<void> {
-    // The replica refuses while its connection to the master is down.
+    // Retries, because the replica refuses the command while its connection to the master is down.
     await untilServers(() => replica.command('CLUSTER', 'FAILOVER'));
     await untilServers(async () => {
       const views = await this.#views();
@@ -148,7 +148,7 @@ export class TestCluster implements Topology {
     await this.failOver(replica);
   }
 
-  /** Waits until all running nodes know another master for the last slots of `from`. */
+  /** Waits until all running nodes agree on the master that has taken over the slots of `from`, and returns it. */
   async untilPromoted(from: RedisServer): Promise<RedisServer> {
     const slot = this.#lastSlots.get(from);
     if (slot === undefined) throw new Error('It was no master with slots.');
@@ -178,9 +178,9 @@ export class TestCluster implements Topology {
   }
 
   /**
-   * Waits until every node runs, reports `ok` and suspects no other node, and each replica follows its master. If a
-   * master is still suspected some seconds after its return, the Cluster counts it as lost. With the loss of another
-   * one, a Cluster of three would be down.
+   * Waits until every node runs, reports `ok` and suspects no other node, and each replica follows its master. A master
+   * that has just returned can stay suspected for some seconds, and counts as lost meanwhile. If the next fault then
+   * struck a second master, a Cluster of three would be down.
    */
   async untilSettled(): Promise<void> {
     await untilServers(async () => {

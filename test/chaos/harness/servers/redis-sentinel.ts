@@ -13,16 +13,16 @@ const DEFAULT_PERIODS = { 'publish-period': 2_000, 'info-period': 10_000 };
 const FAST_PERIODS = { 'publish-period': 100, 'info-period': 200 };
 
 /**
- * A Sentinel tries to connect to its master once per ping period, by default 1,000 ms. An attempt on the dead master
- * also counts for its successor. So with a `downAfterMs` of about a second, Sentinels would mark a healthy new master
- * as down before connecting to it, and replace it too (`sentinelReconnectInstance()`, seen with Redis 7.0).
+ * Shortens the ping period from 1,000 ms. A Sentinel tries to connect to the master once per period, even if the master
+ * has changed since the last try. With a `downAfterMs` of about a second, it would mark a healthy new master as down
+ * before connecting to it, and replace it too (`sentinelReconnectInstance()`, seen with Redis 7.0).
  */
 const PING_PERIOD = { 'ping-period': 400 };
 
 const PASSWORD = 'of-the-servers';
 const SENTINEL_PASSWORD = 'of-the-sentinels';
 
-/** The options with which ioredis finds the master, also for the option `connection` of the module. */
+/** The ioredis options that find the master through the Sentinels. The module's `connection` accepts them too. */
 export interface SentinelConnection {
   readonly sentinels: { host: string; port: number }[];
   readonly name: string;
@@ -61,7 +61,7 @@ async function hasReplicas(master: RedisServer): Promise<boolean> {
 
 /** One master, two replicas and three Sentinels. Each of them can be frozen, killed and restarted. */
 export class Sentinels implements Topology {
-  /** The first server was the master at the start. */
+  /** The Redis servers. `nodes[0]` is the initial master. */
   readonly nodes: RedisServer[] = [];
   readonly sentinels: RedisServer[] = [];
 
@@ -93,7 +93,7 @@ export class Sentinels implements Topology {
     await untilServers(() => this.#running()[0]?.command('SENTINEL', 'FAILOVER', MASTER_NAME));
   }
 
-  /** Waits until the running Sentinels agree on another master than `from`, and that server has the role. */
+  /** Waits until the running Sentinels agree on a master other than `from`, and that server reports the master role. */
   async untilPromoted(from: RedisServer): Promise<RedisServer> {
     const promoted = await untilServers(async () => {
       const ports = new Set(await this.#ask((sentinel) => masterPort(sentinel)));
@@ -134,8 +134,8 @@ export class Sentinels implements Topology {
   }
 
   /**
-   * Starts a fourth Sentinel that names this master forever. It lacks the servers' password, so it finds no other
-   * Sentinel and hears of no failover, as if it were cut off from them.
+   * Starts a fourth Sentinel that forever reports the given server as master. It lacks the servers' password, so it
+   * finds no other Sentinel and hears of no failover, as if it were cut off from them.
    */
   startOutdatedSentinel({ host, port }: RedisServer): Promise<RedisServer> {
     const settings = [`sentinel monitor ${MASTER_NAME} ${host} ${port} ${QUORUM}`];
@@ -143,8 +143,8 @@ export class Sentinels implements Topology {
   }
 
   /**
-   * Restarts a Sentinel at epoch 0, with an empty server as master. It keeps its ID and address, as in a Helm chart.
-   * Resolves with a function that gives it its former settings again.
+   * Restarts a Sentinel at epoch 0, with an empty server as its master. The Sentinel keeps its ID and address, as in a
+   * Helm chart. Resolves with a function that restores the Sentinel's former settings.
    */
   async restartAfresh(sentinel: RedisServer): Promise<() => Promise<void>> {
     const empty = await startRedis({ password: PASSWORD });
@@ -167,7 +167,7 @@ export class Sentinels implements Topology {
     };
   }
 
-  /** A resumed Sentinel stays passive for 30 s (TILT), which would delay the next failover. This sets TILT to 1 s. */
+  /** Freezes a Sentinel. First cuts its passive time after resuming (TILT) from 30 s to 1 s, to not delay failovers. */
   async freezeSentinel(sentinel: RedisServer): Promise<void> {
     await this.#setPeriods({ 'tilt-period': 1_000 });
     sentinel.freeze();

@@ -15,14 +15,14 @@ export class SlotMove {
     private readonly masters: readonly RedisServer[],
   ) {}
 
-  /** From now on, the source redirects commands for keys that it does not have to the target. */
+  /** Starts the move. From now on, if the source lacks a key of the slot, it redirects the command to the target. */
   async begin(): Promise<void> {
     const { slot, source, target } = this;
     await target.node.command('CLUSTER', 'SETSLOT', slot, 'IMPORTING', source.id);
     await source.node.command('CLUSTER', 'SETSLOT', slot, 'MIGRATING', target.id);
   }
 
-  /** Moves all keys, or `count` of them, and returns their names. */
+  /** Moves up to `count` of the slot's keys to the target, and returns their names. */
   async moveKeys(count = Infinity): Promise<string[]> {
     const { slot, source, target } = this;
     const { host, port, password } = target.node;
@@ -32,7 +32,7 @@ export class SlotMove {
       const limit = Math.min(count - moved.length, 100);
       const keys = (await source.node.command('CLUSTER', 'GETKEYSINSLOT', slot, limit)) as string[];
       if (keys.length === 0) break;
-      // On a busy machine, the target may not answer in time. Then the keys may be on both servers.
+      // Retries, as the target may time out on a busy machine. The keys may then be on both servers, hence `REPLACE`.
       await eventually(
         () => source.node.command('MIGRATE', host, port, '', 0, MIGRATE_MS, 'REPLACE', ...login, 'KEYS', ...keys),
         HANG_TIMEOUT_MS,

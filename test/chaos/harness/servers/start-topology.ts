@@ -12,7 +12,7 @@ const KEEPS_DATA = ['appendonly yes', 'appendfsync no'];
 interface ServerOptions {
   /** Ignored with Sentinels, whose servers always have a password. */
   readonly password?: string | undefined;
-  /** Gives a single server a replica this far away, which never takes over. */
+  /** Adds a replica to the single server, with this round-trip time between them. The replica never takes over. */
   readonly replicaRoundTripMs?: number | undefined;
 }
 

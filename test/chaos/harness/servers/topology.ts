@@ -1,7 +1,7 @@
 import type { RedisLockModuleOptions } from 'nestjs-redis-lock';
 import type { RedisServer } from '../../../support/redis-server.js';
 
-/** For apps that reach the servers at other addresses than those that the servers report. */
+/** Maps the `host:port` that a server reports to the address at which apps actually reach that server. */
 export type NatMap = Record<string, { host: string; port: number }>;
 
 /** The servers of one topology. They end with this process at the latest. */
@@ -13,9 +13,9 @@ export interface Topology {
   masters(): Promise<RedisServer[]>;
   /** The servers that store this Redis key, which includes its prefix. */
   ownersOf(stored: string): Promise<RedisServer[]>;
-  /** Lets a replica take over from this master without losing data. Only if there are replicas. */
+  /** Requests a planned failover from this master to a replica. Missing on topologies without replicas. */
   replace?(master: RedisServer): Promise<void>;
-  /** Waits until another server has taken over from `master`. Only if there are replicas. */
+  /** Waits until another server has taken over from `master`. Missing on topologies without replicas. */
   untilPromoted?(master: RedisServer): Promise<RedisServer>;
   /** Waits until the servers have recovered, so that the next fault may happen. */
   untilSettled(): Promise<void>;

@@ -28,7 +28,7 @@ const WAYS = {
     await enter(lock);
     await lock[Symbol.asyncDispose]();
   },
-  /** Like a process that stalls between the end of its section and the release. */
+  /** Releases only after the lock was lost, like a process that stalls between its work and the release. */
   async releaseAfterLoss(locks, { keys, options }, enter) {
     const lock = await locks.acquire(keys, options);
     await enter(lock);

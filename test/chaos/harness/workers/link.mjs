@@ -1,6 +1,6 @@
 import { now } from '../clock.mjs';
 
-// The connection to the parent process, which keeps the register and the history. A worker ends with its parent.
+// A worker reports to its parent process, which keeps the history and checks tokens. It exits if the parent is gone.
 process.on('disconnect', () => process.exit());
 
 const pending = new Map();

@@ -43,7 +43,7 @@ export class Section {
     if (!isQuick) await written;
     if (extendTo > 0) await this.#changeTtl(extendTo, (ttl) => this.#lock.extend(ttl));
     this.#checkHeld();
-    // A leader stops when it is asked to. All other holders go on, so some of them write too late.
+    // A leader stops working when its signal aborts. Other holders ignore it, so some write after losing their lock.
     await sleep(work, undefined, way === 'lead' ? { signal: this.#lock.signal } : {}).catch(() => undefined);
     if (!isQuick) await this.#write('end');
     if (handOffFor > 0) await this.#changeTtl(handOffFor, (ttl) => this.#handOff(ttl));
@@ -52,7 +52,7 @@ export class Section {
 
   /** Reports the section's end after the release. `outcome` is the result of the release, if it is known. */
   reportEnd(outcome) {
-    // `maxHold` can end between the last check and the release. A release without a reply then returns 'expired' too.
+    // If `maxHold` ends after the last check, an unanswered release also returns 'expired'. That is not an early loss.
     const isHeldAtEnd = this.#end?.isHeldAtEnd && this.#lost?.reason !== 'maxHold';
     report({ type: 'over', section: this.#id, ...this.#end, isHeldAtEnd, outcome, settledAt: now() });
   }
@@ -60,7 +60,7 @@ export class Section {
   async #write(phase, about) {
     const held = this.#checkHeld();
     const isAccepted = await write({ section: this.#id, phase, ...held, ...about });
-    // The lock was held from before the write was sent until after it was refused.
+    // Reports a refused write if the lock was held the whole time, from before the write until after the refusal.
     if (this.#checkHeld().held && !isAccepted) report({ type: 'refusedWhileHeld', section: this.#id, phase });
   }
 
@@ -100,7 +100,7 @@ export class Section {
     this.#pulse.unwatch(this.#id);
     const lastUntil = now() + (this.#lock.expiresAt - Date.now());
     const { held } = this.#checkHeld();
-    // If the lock was lost while the event loop was blocked, the holder believed in it until the deadline.
+    // A lost lock counts as held until its signal aborted, or until its deadline if a blocked event loop delayed that.
     const believedUntil = this.#lost === undefined ? 0 : Math.min(this.#lost.at, lastUntil);
     this.#end = {
       heldUntil: Math.max(this.#heldUntil, believedUntil),

@@ -49,7 +49,7 @@ export class WorkerProcess {
     const init = JSON.stringify({ name, library, role, settings, ...ofModule });
     this.child = fork(WORKER, [init], { stdio: ['ignore', 2, 2, 'ipc'], execArgv: [] });
     this.pid = this.child.pid ?? 0;
-    // The worker ends with this process at the latest.
+    // Starts a guardian process, which kills the worker if this process dies first.
     const guardian = guard(this.pid, '');
     this.exited = new Promise((resolve) => {
       this.child.once('exit', (code, signal) => {

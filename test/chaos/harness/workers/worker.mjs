@@ -1,4 +1,4 @@
-// An app with the module whose callers take locks all the time. SIGTERM shuts it down like any app.
+// A worker process: a Nest app in which callers take locks all the time. SIGTERM shuts it down like any app.
 import 'reflect-metadata';
 import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
@@ -16,7 +16,7 @@ for (const event of ['unhandledRejection', 'uncaughtException']) {
 const { RedisLockModule, RedisLockService } = await import(library);
 const { begin } = await import(role);
 const running = new Set();
-/** During its shutdown, an app finishes its work and begins no more. */
+/** Stops the callers at shutdown. They finish their current calls, and start no new ones. */
 class AppModule {
   beforeApplicationShutdown() {
     for (const caller of running) caller.isClosed = true;

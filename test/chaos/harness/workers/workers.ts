@@ -6,7 +6,7 @@ import { History } from '../checker/history.js';
 import { Register } from '../checker/tokens.js';
 import { WorkerProcess } from './worker-process.js';
 
-/** What the callers of a worker do again and again. */
+/** Settings for a worker's callers, which lock one key in a loop. */
 interface CrowdSettings {
   /** Default: `a`. */
   readonly key?: string;
@@ -16,7 +16,7 @@ interface CrowdSettings {
   readonly ttl?: number;
   /** Default: no limit. */
   readonly wait?: number;
-  /** Replaces fields of the plan that `section.mjs` follows. */
+  /** Overrides fields of each call's plan, such as `way` or `work`. See `crowd.mjs`. */
   readonly plan?: object;
 }
 

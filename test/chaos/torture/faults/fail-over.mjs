@@ -3,9 +3,9 @@ import { now } from '../../harness/clock.mjs';
 import { until, untilWritable } from '../topologies/until.mjs';
 
 /**
- * Lets a fault strike a master. Records when its successor accepts writes, and when the old master has lost its role.
- * `away`: how long the fault lasts after the successor has taken over, in ms. `onTakeover` runs before that time.
- * `isHurried`: the old master is demoted right after that time. Otherwise Sentinels take about ten seconds to do so.
+ * Injects a fault that replaces a master. Records when the new master accepts writes, and when the old one is demoted.
+ * After the takeover, `onTakeover` runs, and then the fault lasts another `away` ms. With `isHurried`, the old master
+ * is demoted as soon as the fault ends. Otherwise Sentinels take about ten seconds to demote it.
  */
 export async function failOver({
   server,
@@ -49,7 +49,7 @@ export async function failOver({
     if (!isDead) record.isOver(await until(async () => (await clients.of(old).role())[0] !== 'master'));
     if (!isHurried) await topology.untilSettled();
 
-    // Waits for workers that were halted since the takeover. Otherwise the next outage would count as their wait here.
+    // Waits until even paused workers have got a lock, or the next outage would inflate this failover's downtime.
     await until(haveAllGotLocks);
     return true;
   } finally {

@@ -32,7 +32,7 @@ async function deleteFromOutside({ server, history, random, keyCount }) {
     try {
       deleted = await client.del(STORED_PREFIX + key);
     } finally {
-      // Even without a reply, the key may have been deleted. That cannot happen later, as the connection is closed.
+      // Without a reply, `DEL` may still have run. It cannot run later than now, because the connection is closed.
       history.loss({ keys: [key], from, to: now(), isTrusted: deleted !== undefined });
     }
     return deleted === 1;

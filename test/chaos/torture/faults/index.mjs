@@ -9,8 +9,8 @@ import { onTheWay } from './on-the-way.mjs';
 import { onWorkers } from './on-workers.mjs';
 
 /**
- * The sources run in parallel, and each injects one fault at a time. `rest` is the longest usual pause between two
- * faults in ms. `calm` is an occasional longer pause, in which clients can reconnect and be hit by other faults.
+ * Lists the fault sources, which run in parallel and each inject one fault at a time. `rest` is the longest usual pause
+ * between faults in ms. `calm` is an occasional longer pause, in which clients can reconnect and meet other faults.
  */
 const sourcesOf = (server) => [
   { faults: onWorkers(server), rest: 700 },
@@ -24,14 +24,14 @@ const sourcesOf = (server) => [
 ];
 
 const CALM_SHARE = 0.3;
-/** The longest pause between two faults of the opening, in ms. */
+/** The longest pause in ms between two faults during a source's first pass through its faults. */
 const OPENING_REST_MS = 400;
 
-/** Each source begins with an opening, in which each of its faults strikes once. Then it picks faults at random. */
+/** Injects faults from several parallel sources. Each source first runs all its faults once, then picks at random. */
 export class Faults {
   injected = {};
   #isOver = false;
-  /** When any source last moved on to the next fault of its opening. */
+  /** When a source last moved on to another fault during its first pass through its faults. */
   #advancedAt = 0;
   #context;
   #running = [];
@@ -63,7 +63,7 @@ export class Faults {
     return Object.keys(this.injected).filter((name) => this.injected[name] === 0);
   }
 
-  /** Whether some fault has not struck yet. False if the openings have made no progress for `HANG_TIMEOUT_MS`. */
+  /** Whether some fault has not struck yet. Turns false after `HANG_TIMEOUT_MS` without progress, so the run ends. */
   get isOpening() {
     return this.missing.length > 0 && performance.now() - this.#advancedAt < HANG_TIMEOUT_MS;
   }
@@ -77,7 +77,7 @@ export class Faults {
     const placeOf = (name) => ({ first: -1, last: 1 })[faults[name].comes] ?? 0;
     for (const name of random.shuffled(Object.keys(faults)).toSorted((a, b) => placeOf(a) - placeOf(b))) {
       this.#advancedAt = performance.now();
-      // Retries, because a fault may find no target. It also counts if another source injects the same fault.
+      // Retries until some source has injected this fault, because an attempt may find nothing to strike.
       while (this.injected[name] === 0 && !this.#isOver) {
         await sleep(random.between(0, Math.min(rest, OPENING_REST_MS)));
         if (await this.#inject(faults[name], random)) this.injected[name] += 1;

@@ -1,6 +1,6 @@
 // The faults that need Sentinels. Most are planned failovers that a process could miss. The old master stays writable,
 // so a process that keeps using it becomes a second holder. A running process can always reach a Sentinel that knows of
-// the failover. So the manual's promise applies, and these faults excuse no more than any other failover.
+// the failover, so the manual's promise applies: processes leave the old master within a second, as usual.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { faultNamed } from '../../harness/faults/faults.ts';
 import { now } from '../../harness/clock.mjs';
@@ -11,12 +11,12 @@ import { failOver } from './fail-over.mjs';
 const PLANNED = faultNamed('replaced as planned');
 const FRESH_SETTINGS = 'a Sentinel restarts with fresh settings';
 
-/** How long the old master stays writable after the takeover, in ms. A failover only excuses the first second. */
+/** The range in ms for how long the old master stays writable after the takeover. Workers must leave it within 1 s. */
 const TWO_MASTERS_MS = [2_000, 3_000];
 
 /**
- * Each function prepares a failover. It returns `repair()`, and maybe `onTakeover()`, which runs once the Sentinels
- * name the new master. `proxies` are between `victim` and the Sentinels.
+ * Each function prepares one failover fault. It returns `repair()`, and maybe `onTakeover()`, which runs once the
+ * Sentinels name the new master. `victim` is the targeted worker, and `proxies` connect it to the Sentinels.
  */
 const SETUPS = {
   async 'failover while a Sentinel is frozen'({ server: { topology }, random }) {
@@ -37,12 +37,12 @@ const SETUPS = {
   },
 
   async 'failover while a worker is halted in a dial'({ server, crew, victim, proxies, processes }) {
-    // A new process has no subscriptions yet, so no announcement waits for it when it resumes.
+    // Replaces the worker, since a new process has no subscriptions and so cannot receive the failover announcement.
     await crew.kill(victim);
     const successor = crew.successorOf(victim);
     successor.isReserved = true;
 
-    // The Sentinel's reply will name the old master, and the halted worker only reads it after the failover.
+    // The worker freezes with a query in flight. After the failover, it reads a reply that still names the old master.
     await haltAtNextQuery(successor, proxies);
     await clearAfter(victim.pid, server, processes);
 
@@ -59,7 +59,7 @@ const SETUPS = {
   async 'failover after which a worker starts beside an outdated Sentinel'(context) {
     const { server, crew, master, victim, proxies, processes } = context;
     const outdated = await server.topology.startOutdatedSentinel(master);
-    // A process that asks the Sentinels in turn begins with this one.
+    // Redirects the first Sentinel's address, because a process that asks the Sentinels in turn starts there.
     const [first] = proxies;
     first.leadTo(outdated.port);
     first.cut();
@@ -87,11 +87,11 @@ export function onSentinels({ name: topology }) {
   if (topology !== 'sentinel') return {};
 
   const failOvers = Object.keys(SETUPS).map((name) => [name, { weight: 2, inject: (context) => play(name, context) }]);
-  // The restart comes first, because a fresh Sentinel's epoch only equals that of the others until the first failover.
+  // The restart comes first: only before the first failover does a fresh Sentinel have the same epoch as the others.
   return { ...Object.fromEntries(failOvers), [FRESH_SETTINGS]: { weight: 2, comes: 'first', inject: restartAfresh } };
 }
 
-/** Restarts a Sentinel with an empty master, like a new pod. The other two outvote it, so this excuses nothing. */
+/** Restarts a Sentinel like a new pod, with an empty server as master. It is outvoted, so all checks still apply. */
 async function restartAfresh({ server, history, random }) {
   if (!(await server.isReadyForFault())) return false;
 
@@ -113,7 +113,7 @@ async function play(name, context) {
   const victim = crew.pick(random);
   if (victim === undefined) return false;
 
-  // A restart or a long pause would make the worker query the Sentinels again, which could hide a fault.
+  // Shields the victim from other faults. After a restart or long pause it would query the Sentinels, hiding a bug.
   victim.isReserved = true;
   const from = now();
   let setup;

@@ -25,7 +25,7 @@ export const onServers = ({ name }) =>
       ]),
   );
 
-/** Whether the fault quarantines a quorum server. Other server faults then wait a long time, so it is last and rare. */
+/** Whether the fault quarantines a quorum server. Such a fault delays other server faults, so it is last and rare. */
 const quarantines = (fault, name) => name === 'quorum' && fault.losesData !== undefined;
 
 const weightOf = (fault, name) => (OF_THE_SERVER.includes(fault) || quarantines(fault, name) ? 1 : 3);
@@ -44,8 +44,8 @@ async function play(fault, context) {
 }
 
 /**
- * The quarantine only begins after one process has watched the empty server for five seconds. Few workers last that
- * long, so one is protected from faults meanwhile. Otherwise, the next server fault might never get its turn.
+ * A server that lost its data only begins its quarantine once one worker has watched it for five seconds. Few workers
+ * run undisturbed that long, so this shields one from faults. Otherwise the next server fault might wait forever.
  */
 async function untilQuarantineBegins({ crew, server, random }) {
   const worker = await untilServers(() => crew.pick(random));

@@ -25,9 +25,9 @@ async function play(fault, context) {
   const end = await fault.begin({ ...site, proxy: server.proxy });
   await sleep(site.scaled(fault.lasts));
   await end?.();
-  // Connections that were begun during the fault may still be slow.
+  // Waits longer, because connections that were opened during the fault may still be slow.
   await sleep(site.scaled(fault.worksAfter ?? 0));
-  // The worker may have been replaced meanwhile.
+  // The worker may have been replaced meanwhile, so its successor is recorded as cut off too.
   cutOff();
   for (const endCutOff of ends.values()) endCutOff(now() + RECONNECT_MS);
   return true;

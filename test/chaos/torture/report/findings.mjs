@@ -60,7 +60,7 @@ function ofFree({ ms, from, to, want }, history) {
 
 const NEAR_MS = 2_000;
 const NEXT_TO_MS = 100;
-/** A busy machine causes many shorter pauses. The saved history has all of them. */
+/** Shorter pauses are not printed, because a busy machine causes many. The saved history has all of them. */
 const NOTEWORTHY_PAUSE_MS = 200;
 
 function around({ id, keys, begin, heldUntil, worker }, { sections, losses, outages, strikes, pauses }) {

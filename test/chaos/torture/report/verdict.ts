@@ -12,7 +12,7 @@ interface Run {
   readonly missing?: readonly string[];
 }
 
-/** How long a lock may be free while a caller waits for it: with a `wait` of up to a minute, and with a longer one. */
+/** How long a lock may stay free while a caller waits. The second limit applies if `wait` exceeds a minute. */
 const FREE_MS = 2_000;
 const FREE_FOR_LONG_WAITS_MS = 25_000;
 
@@ -28,16 +28,16 @@ const LIMITS: Readonly<Record<string, readonly [most: number, title: string]>> =
   endless: [0, 'keys without an expiry'],
   troubles: [0, 'unhandled rejections and other errors'],
   longestBeyond: [1_000, 'ms that a caller waited beyond what it had asked'],
-  // Each command may take a second. An attempt sends one for each of up to three keys, and one for the fencing token.
+  // Allows a second per command. An attempt sends one command per key (up to three), and one for the fencing token.
   longestTry: [4_500, 'ms that a single try took'],
   // The manual promises that running processes take a free lock within two seconds, whatever was lost.
   longestFree: [FREE_MS, 'ms that a lock was free while a caller with a wait of up to 60 s waited'],
   longestWithout: [2_000, 'ms that a process got no lock after a plain client could write again'],
 };
 
-/** The limits of a run. Only runs in which callers share their locks check when holders were notified. */
+/** Returns the limit for each figure. Late loss notifications only fail a run in which callers share their locks. */
 export function limitsOf(permits?: number, leaderTtl = Infinity): typeof LIMITS {
-  // A process in a long sleep also retries when the holder's lease would end, so short leases allow a tighter limit.
+  // A waiter also retries when the leader's lease would end, so a short `leaderTtl` allows a tighter limit.
   const freeMs = Math.min(FREE_FOR_LONG_WAITS_MS, leaderTtl + FREE_MS);
   return {
     ...LIMITS,
@@ -46,9 +46,9 @@ export function limitsOf(permits?: number, leaderTtl = Infinity): typeof LIMITS 
   };
 }
 
-/** Only runs of this length have to contain every kind of event. */
+/** A run of at least this many seconds fails if an expected event, such as a leader election, never happened. */
 const LONG_RUN_S = 60;
-/** A run of this length goes on until each kind of fault has struck. */
+/** A run of at least this many seconds is extended until each kind of fault has struck. */
 export const RUN_WITH_ALL_FAULTS_S = 40;
 
 /** Returns what is wrong with a run. */

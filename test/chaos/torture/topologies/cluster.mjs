@@ -20,7 +20,7 @@ export async function openCluster({ servers, topology, history, keys }) {
   const reader = new Cluster(topology.connection.cluster, { ...READER, redisOptions });
   reader.on('error', () => undefined);
 
-  /** Commands with one key. Each is sent once, to the node that has the slot. */
+  /** Runs `send` on the node that owns the key's slot. Its command is never retried. */
   const at = async (key, send) => useClient((await topology.ownerOf(key)).url, send);
   const byKey = {
     get: (key) => at(key, (client) => client.get(key)),

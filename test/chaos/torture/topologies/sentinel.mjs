@@ -15,28 +15,28 @@ export async function openSentinel({ servers, topology, clients, history, keys, 
   const sentinelClients = new NodeClients(sentinels);
 
   let master = await topology.master();
-  /** When `master` was last known to be the only master. */
+  /** When `master` was last known to be the only master. An unplanned failover is dated from then. */
   let seenAt = now();
-  /** Disconnects foreign programs from a replaced master. If it was frozen, it would grant them locks on resuming. */
+  /** Aborted at a failover, to disconnect foreign programs. A frozen old master would grant them locks on resuming. */
   let takeover = new AbortController();
 
-  /** Resolves with `undefined` while a failover is under way. */
+  /** Reads the value of each key from the master. Resolves with `undefined` while a failover is under way. */
   async function read() {
     if (servers.isFailingOver) return undefined;
     const client = clients.of(master);
     const askedAt = now();
     const [values, role] = await Promise.all([client.mget(keys.map((key) => STORED_PREFIX + key)), client.role()]);
-    // An old master keeps its role for about ten seconds, which would all be excused. So the Sentinels are asked too.
+    // Also asks the Sentinels, as an old master keeps its role for about 10 s. Overlaps would go unchecked that long.
     if (role[0] !== 'master' || (await isAnotherNamed())) {
       await noticeFailOver();
       return undefined;
     }
-    // Sentinels promote a replica long before they demote its master. `ROLE` lists the replicas that still follow.
+    // Sentinels promote a replica long before they demote the master. If `ROLE` lists all replicas, none was promoted.
     if (role[2].length === topology.nodes.length - 1) seenAt = askedAt;
     return servers.isFailingOver ? undefined : values;
   }
 
-  /** Whether a Sentinel names another server of the group as master. A fresh Sentinel's empty master does not count. */
+  /** Whether any Sentinel reports another of `topology.nodes` as master. Servers outside that list are ignored. */
   async function isAnotherNamed() {
     const running = sentinels.filter(({ state }) => state === 'running');
     const ask = (sentinel) => sentinelClients.of(sentinel).call('SENTINEL', 'GET-MASTER-ADDR-BY-NAME', connection.name);

@@ -1,7 +1,7 @@
 import { pickKey } from '../keys.mjs';
 
 const TTLS = [300, 500, 800, 1_500];
-/** Most callers want the same `ttl`, because only they can take over each other's lease. */
+/** Most callers use this `ttl`, because a caller can only take over another caller's lease if their ttls are equal. */
 const COMMON_TTL = 500;
 const WAYS = { acquire: 4, withLock: 4, using: 2, tryAcquire: 1 };
 

@@ -12,7 +12,7 @@ export async function begin({ locks, pulse, worker, startCaller }, settings) {
   const { callers, longWaitCallers, keyCount, longKeys, longTtl, shortTtl, handsOff, permits } = settings;
   const random = new Dice(settings.seed);
   const fork = () => new Dice(random.below(2 ** 31));
-  /** An older version refuses options that it does not know. Its callers do without them. */
+  /** Whether this worker's package version supports an option. Older versions refuse options that they do not know. */
   const knows = (option) =>
     locks
       .acquire('probe', { ...option, signal: AbortSignal.abort() })

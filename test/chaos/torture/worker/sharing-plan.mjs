@@ -2,14 +2,14 @@ import { isLong } from '../keys.mjs';
 
 /** The share of callers that want the key for themselves. */
 const ALONE_SHARE = 0.12;
-/** The share of callers that pass fewer `permits` than `--permits`. */
+/** The fraction of callers whose `permits` is a random number from 2 up to the run's `--permits`. */
 const FEWER_SHARE = 0.1;
-/** Keys with long leases rarely have more than two callers at once. */
+/** The `permits` on keys with long leases. It is low, because these keys rarely have more than two callers at once. */
 const PERMITS_OF_LONG_KEYS = 2;
-/** The share of holders that work for over 2 s. Only then can a permit that stays unused exceed the run's limit. */
+/** The fraction of holders that work for over 2 s, long enough to reveal a free permit that no waiter takes in time. */
 const LONG_WORK_SHARE = 0.08;
 const LONG_WORK_MS = [2_500, 3_900];
-/** A release grants the lock to a waiting process only if its lease is longer than 1.9 s. */
+/** A ttl above 1.9 s. Only a waiter with such a ttl can be granted the lock directly by a release. */
 export const GRANTED_TTL_MS = 2_500;
 
 /**
@@ -27,7 +27,7 @@ export function planSharing(plan, random, permits) {
   if (isAlone || others.length > 0) return { ...plan, options };
   if (number % 2 === 0)
     return { ...plan, work, options: { ...options, permits: isLong(key) ? PERMITS_OF_LONG_KEYS : allowed } };
-  // Readers cannot have a `minHold`. A process's readers share one lease, so an extension must keep the same `ttl`.
+  // Drops `minHold`, which readers cannot have. Readers in one process share a lease, so `extend()` keeps the same ttl.
   const { minHold: _minHold, ...ofReader } = options;
   return { ...plan, work, options: { ...ofReader, shared: true }, extendTo: plan.extendTo && options.ttl };
 }

@@ -1,4 +1,4 @@
-/** The share of plain locks that are handed off. Runs with `--permits` have few plain locks, and use the second. */
+/** The fraction of exclusive single-key locks to hand off. Runs with `--permits` have few, so they use a higher one. */
 const HANDED_OFF_SHARE = 0.06;
 const HANDED_OFF_SHARE_OF_FEW = 0.3;
 /** The share of continued locks that are handed off again. */
