@@ -1,4 +1,4 @@
-// `SEED=7 GRAPHS=1000 npm test -- module-graphs` tries more.
+// `SEED=7 GRAPHS=1000 npm run test:all -- module-graphs` tries more.
 import { expect, it } from '@jest/globals';
 import { SEED } from '../../../support/seed.js';
 import { brokenPromises } from './broken-promises.js';
