@@ -9,7 +9,7 @@ export interface Address {
  */
 export type AddressMap = Readonly<Record<string, Address>> | ((address: string) => Address | null | undefined);
 
-/** Returns `host:port`, the form that redirections and the address maps of both libraries use. */
+/** Returns `host:port`, the form used in Cluster redirections and in the address maps of ioredis and node-redis. */
 export function formatAddress({ host, port }: Address): string {
   return `${host}:${port}`;
 }

@@ -8,9 +8,9 @@ import type { CreateClient } from './session.js';
 
 /** Creates the ioredis clients for one server, from the user's options or from those of the app's client. */
 export interface ClientFactory {
-  /** The connection options that the store reads too. `db` is only final once a client has been created. */
+  /** The client options that the store itself needs. `db` may still change until the first client is created. */
   readonly options: { readonly keyPrefix: string; readonly db: number; readonly enableReadyCheck: boolean };
-  /** Whether the process may exit while the connections are idle. If the app passed a client, that client decides. */
+  /** Whether idle connections let the process exit. True if the app passed a client, which then decides that. */
   readonly isBackground: boolean;
   readonly createClient: CreateClient;
   /** What each Sentinel has last reported. Only set if this package queries the Sentinels itself. */

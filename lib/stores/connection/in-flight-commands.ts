@@ -40,7 +40,7 @@ export interface InFlightCommandsInit {
 export class InFlightCommands {
   /** Oldest first. Performance: a `Map` is slower than an array here, because the collection is so often emptied. */
   readonly #commands: Command[] = [];
-  /** The current time for command timeouts: the total ms that the stopwatches had measured at the last sample. */
+  /** The clock for command timeouts, in ms: the total stopwatch time so far. It advances with each sample. */
   #nowMs = 0;
   #lastReceivedAtMs = 0;
   #stopwatch: Stopwatch | undefined;
@@ -51,7 +51,7 @@ export class InFlightCommands {
     return this.#commands.length;
   }
 
-  /** Oldest first. */
+  /** The commands that have no reply yet, oldest first. */
   get all(): readonly Command[] {
     return this.#commands;
   }
@@ -63,7 +63,7 @@ export class InFlightCommands {
     if (this.#stopwatch === undefined) this.#startStopwatch();
   }
 
-  /** Returns false if the command has already timed out, or was returned by `close()`. */
+  /** Stops tracking the command. Returns false if it has already timed out, or was returned by `close()`. */
   tryRemove(command: Command): boolean {
     // Replies arrive in the order of the commands, so the search is short.
     const index = this.#commands.indexOf(command);
@@ -73,7 +73,7 @@ export class InFlightCommands {
     return true;
   }
 
-  /** An upper bound on the command's round trip in ms, without event-loop stalls. Unknown after a timeout. */
+  /** An upper bound on the command's round trip in ms, not counting event-loop stalls. `Infinity` if it timed out. */
   maxRoundTripOf({ sentAtMs = 0 }: Command): number {
     const timeout = this.init.commandTimeout();
     const age = this.#nowMs - sentAtMs;

@@ -27,7 +27,7 @@ export function completeOptions(given: ServerOptions): ServerOptions {
   return options;
 }
 
-/** @throws {RedisLockOptionsError} when only the client class is mocked, which the startup checks let through. */
+/** @throws {RedisLockOptionsError} when only the client class is mocked. The checks at startup miss such a mock. */
 export function newClient(options: ServerOptions): ioredis.Redis {
   const connector = options.socket && { Connector: socketConnectorOf(ioredis.AbstractConnector) };
   const client = new ioredis.Redis({ ...options, ...connector } as object);

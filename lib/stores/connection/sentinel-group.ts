@@ -10,12 +10,12 @@ import type { CreateClient } from './session.js';
 /** How long a poll of the Sentinels waits for the first one to reply. */
 const FIRST_REPORT_TIMEOUT_MS = 1_500;
 
-/** How long a poll then waits for the other Sentinels. The slowest may be the only one that knows of a failover. */
+/** How long a poll waits for more Sentinels after the first reply. A slow one may be alone in knowing of a failover. */
 export const OTHER_REPORTS_TIMEOUT_MS = 400;
 
 const DEFAULT_SENTINEL_PORT = 26_379;
 
-/** The Sentinels that monitor one master. After each change, `sentinelsToAsk()` decides which ones are kept. */
+/** The Sentinels that monitor one master. When a report changes, `sentinelsToAsk()` picks the Sentinels to keep. */
 export class SentinelGroup {
   readonly #seeds: readonly string[];
   #sentinels: readonly Sentinel[];
@@ -59,7 +59,7 @@ export class SentinelGroup {
     for (const sentinel of this.#sentinels) sentinel.forget();
   }
 
-  /** Queries each Sentinel once. Never rejects. A report that arrives after the poll has ended still counts. */
+  /** Queries each Sentinel once. Never rejects. A reply that arrives after the poll has ended is still recorded. */
   async poll(): Promise<void> {
     const startedAt = performance.now();
     const queries = new Map<Sentinel, Promise<void>>();

@@ -31,8 +31,8 @@ export class WriteBatches {
     }
     this.#heldBack += 1;
 
-    // Never linger with TLS. After a write, a TLS socket delays further writes until the event loop next runs its
-    // immediates. So a write at the end of this turn would delay a release, a renewal or an exit in the next turn.
+    // With TLS, ignore `mayLinger`. After a write, a TLS socket delays further writes until the event loop next runs
+    // its immediates. So a write at the end of this turn would delay a release, a renewal or an exit in the next turn.
     const lingers = mayLinger && !('encrypted' in socket);
     if (!lingers && this.#flushAt !== 'next tick') {
       this.#flushAt = 'next tick';
@@ -44,9 +44,9 @@ export class WriteBatches {
   }
 
   /**
-   * Flushes the commands that were held for the end of the turn, because after this reply the server may be idle.
-   * Commands are only held while an earlier one is in flight. So this also flushes them if fake timers have replaced
-   * `setImmediate()`.
+   * Flushes the commands that were held for the end of the event-loop turn, because after this reply the server may be
+   * idle. Commands are only held while an earlier one awaits its reply, so they are flushed here even if fake timers
+   * have replaced `setImmediate()`.
    */
   onReply(): void {
     if (this.#flushAt === 'end of turn') this.#flush();

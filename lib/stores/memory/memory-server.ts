@@ -138,7 +138,7 @@ export class MemoryServer {
     return reply;
   }
 
-  /** Issues a range of fencing tokens and returns the first: the time in microseconds, or more if it has to be. */
+  /** Issues a range of fencing tokens. Returns the first: the greatest of the time in µs, `minToken` and last + 1. */
   mint(tokens: number, minToken = 0): number {
     const first = Math.max(this.#lastToken + 1, minToken, Math.floor(this.clock.epoch() * 1_000));
     this.#lastToken = first + tokens - 1;

@@ -31,7 +31,6 @@ const STRAGGLER_GRACE_MS = 5;
 interface BroadcastInit<Reply, Result> {
   readonly nodes: readonly QuorumNode[];
   readonly clock: Clock;
-  /** Sends the command to one server. */
   readonly send: (node: QuorumNode) => Promise<Reply>;
   /** Returns the result, or `undefined` if it needs more votes. Called after each vote, and at the deadline. */
   readonly decide: (votes: Votes<Reply>) => Result | undefined;
@@ -155,7 +154,7 @@ export class Votes<Reply> {
     const first = failures[0] ?? timeoutFailure(withStall('they did not answer in time', this.#stopwatch.blockedMs));
     const notApplied = failures.filter(({ applied }) => applied === 'no').length;
     const permanent = failures.filter(({ transient }) => !transient).length;
-    // The quorum is down while more than `size - majority` servers are. So skip that many of the greatest times.
+    // The quorum is down while n = `size - majority + 1` servers are down. So its time is the n-th greatest of theirs.
     const timeForQuorum = (time: 'certainUntil' | 'outageMs'): number | undefined =>
       failures.map((failure) => failure[time]).sort((one, other) => other - one)[this.size - this.majority];
 

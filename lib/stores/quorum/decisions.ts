@@ -60,7 +60,7 @@ function tieOf(votes: Votes<AcquireOutcome>, value: string): Tie | undefined {
   const silent = votes.size - votes.replies.size;
   const suspects = rivals.filter(([, servers]) => servers + silent >= votes.majority).map(([rival]) => rival);
 
-  // The favourite retries first. It has won the most servers or, in a draw, the earliest server in `connection`.
+  // The favourite retries first. That is the value on the most servers or, in a draw, on the earliest-listed server.
   const [favourite = value] = shares.sort(([, one], [, other]) => other - one)[0] ?? [];
   return { suspects, isFavourite: favourite === value };
 }
@@ -83,7 +83,7 @@ function serversByValue(votes: Votes<AcquireOutcome>, value: string): Map<string
   return shares;
 }
 
-/** The decision on a renewal. It is never `'longer'`, because `QuorumLock` derives that from the late replies too. */
+/** The outcome of a renewal, or `undefined` if undecided. `QuorumLock` adds `'longer'`, as it sees late replies. */
 type RenewalDecision = Exclude<RenewOutcome, 'longer'> | undefined;
 
 /** A lease is renewed if a majority still has it. */
@@ -112,14 +112,14 @@ export function decideRaised(votes: Votes<RenewOutcome>): RenewalDecision {
 export function decideReleased(votes: Votes<ReleaseOutcome>): ReleaseOutcome | undefined {
   if (votes.count((outcome) => outcome === 'released') >= votes.majority) return 'released';
 
-  // Unless the votes prove that the lease was lost, the silent servers may have had it. Their copies are removed later,
-  // so the lock counts as released.
+  // Unless the replies prove that the lease was lost, the servers that did not reply may have had it. They are cleaned
+  // up later, so the lock counts as released.
   return decideLost(votes) ?? (votes.pending === 0 ? 'released' : undefined);
 }
 
 /**
- * Decides whether a force-release has removed the lock on any server. The first server to do so notifies the holder,
- * whose own release may then reach the others first. So the result is only `false` once no vote is pending.
+ * Decides whether a force-release has removed the lock on any server. The first server to remove it notifies the
+ * holder, whose own release may then free the other servers first. So `false` is only returned when no vote is pending.
  */
 export function decideForceReleased(votes: Votes<boolean[]>): boolean | undefined {
   if (votes.replies.size < votes.majority) return undefined;
@@ -128,7 +128,7 @@ export function decideForceReleased(votes: Votes<boolean[]>): boolean | undefine
   return votes.pending === 0 ? false : undefined;
 }
 
-/** Decides whether quarantines block the quorum. Only `open` is returned early: a pending vote can change the rest. */
+/** Decides whether quarantines block the quorum. Any verdict but `open` waits for all votes, which may change it. */
 export function decideQuarantine(votes: Votes<QuarantineState>): QuorumVerdict | undefined {
   const verdict = judgeQuorum([...votes.replies.values()], votes.majority);
   return verdict === 'open' || votes.pending === 0 ? verdict : undefined;
@@ -144,7 +144,7 @@ export function decideStored(votes: Votes<StoredLock | null>): { readonly lock: 
   return mayReachMajority || hasTooFewReplies ? undefined : { lock: null };
 }
 
-/** The copies of the lock that the most servers store. */
+/** Groups the servers' locks by value, ignoring attempt numbers, and returns the largest group. */
 function mostCommonLock(locks: readonly StoredLock[]): readonly StoredLock[] {
   const groups = locks.map((lock) => locks.filter((other) => withoutNumber(other.value) === withoutNumber(lock.value)));
   return groups.sort((one, other) => other.length - one.length)[0] ?? [];
@@ -163,8 +163,8 @@ function mergeCopies(copies: readonly StoredLock[], majority: number): StoredLoc
 }
 
 /**
- * Whether no other process can have acquired the key: each server of a majority has the lease, or is quarantined. A
- * silent server does not count, because another process may have held the lock there.
+ * Whether the lease may be restored on servers that lack it. True if a majority has the lease or is quarantined, so no
+ * other process can have acquired the key. A silent server does not count: another process may have held the key there.
  */
 export function isSafeToRepair(votes: Votes<RenewOutcome>): boolean {
   return votes.count(hasValue) + votes.quarantined >= votes.majority;

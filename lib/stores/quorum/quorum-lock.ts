@@ -71,11 +71,11 @@ const ROLLED_BACK: AcquireOutcome = {
  */
 export class QuorumLock {
   #state: 'acquiring' | 'held' | 'failed' | 'released' = 'acquiring';
-  /** The lease that the servers may have for the value, in ms. 0 if this object has never sent them the value. */
+  /** How long the servers may keep this lock's value, in ms. 0 if this object has never sent them the value. */
   #ttl = 0;
-  /** Until when the key stays taken after its release, as `steadyNow()` counts. 0 if it is freed at once. */
+  /** The `steadyNow()` time until which the key stays taken after its release. 0 if it is freed at once. */
   #keepUntil = 0;
-  /** Each server's last reply to a renewal. A reply that arrives after the decision is used by the next renewal. */
+  /** Each server's last reply to a renewal. If a reply comes too late for its own renewal, the next one uses it. */
   readonly #lastRenewals = new Map<QuorumNode, RenewOutcome | StoreFailure>();
 
   /**
@@ -134,8 +134,8 @@ export class QuorumLock {
   }
 
   /**
-   * Renews the lease on all servers, and repairs those that lack it. If the lock was on a bare majority and one of
-   * those servers has lost its data, this renewal fails and the next one succeeds. Rejects with a `StoreFailure`.
+   * Renews the lease on all servers, and restores it where it is missing. If just enough servers had the lock and one
+   * of them has lost its data, this renewal fails and the next one succeeds. Rejects with a `StoreFailure`.
    *
    * @param shortens - whether `command` may make the lease shorter.
    */
@@ -192,9 +192,9 @@ export class QuorumLock {
   }
 
   /**
-   * Protects a key that must stay taken for `keepFor` after its release, if only a minority has confirmed that. Another
-   * server may have lost the key with its data, and its quarantine only covers the longest lease. `keepFor` may be
-   * longer, so this prolongs the quarantine. Otherwise a majority could grant the key too early.
+   * Handles a release that must keep the key taken for `keepFor`, but that only a minority has confirmed. The servers
+   * that did not reply may have lost the key with their data, and a quarantine only lasts as long as the longest lease.
+   * `keepFor` may be longer, so this prolongs their quarantines. Otherwise a majority could grant the key too early.
    */
   #keepTakenOnMajority(votes: Votes<ReleaseOutcome>, keepFor: number): void {
     const isOnMajority = votes.count((outcome) => outcome === 'released') >= votes.majority;
@@ -240,7 +240,7 @@ export class QuorumLock {
     if (quorum.nodes.filter(knowsToken).length >= majorityOf(quorum.nodes)) return true;
 
     const lastToken = fencingToken + tokens - 1;
-    // Performance: the lease is already set, so a short `ttl` is enough. A long one costs each server a marker read.
+    // Performance: the lease is already set, so a short `ttl` is enough. A long one costs each server an extra `GET`.
     const ttl = Math.min(this.#ttl, DEFAULT_TTL_MS);
     const raise = (store: LockStore): Promise<RenewOutcome> => raiseToken(store, { key, value, ttl }, lastToken);
 
@@ -267,7 +267,7 @@ export class QuorumLock {
     }
   }
 
-  /** Stores the value again on each server where a renewal has found the key free. Tries once per such reply. */
+  /** Stores the value again on each server whose last renewal found the key free. Tries once per such renewal. */
   #repair(ttl: number): void {
     const { quorum, key, value } = this;
     const request: AcquireRequest = { key, value, ttl, tokens: 1, minToken: quorum.floor.next() };
@@ -290,8 +290,8 @@ export class QuorumLock {
     if (!this.#hasEnded) return;
 
     // The lock ended before this reply, so clean up what the server has stored or may still store. If the key has to
-    // stay taken after its release, this server keeps it until then too. Otherwise it might be on a bare majority,
-    // where one restart would free it.
+    // stay taken after its release, this server keeps it that long too. Otherwise so few servers might have the key
+    // that one restart would free it.
     const isGranted = !isFailure && reply.status === 'acquired';
     if (isGranted || node.cleaner.isInDoubt(this.value)) this.#cleanUpOn(node, this.#keepUntil);
   }
@@ -300,7 +300,7 @@ export class QuorumLock {
   #rollBack(votes?: Votes<AcquireOutcome>): void {
     if (this.#hasEnded) return;
 
-    // Release without waking any waiting process, because it would not get a majority either.
+    // Roll back without waking a waiting process, because that process would not get a majority either.
     const keepUntil = steadyNow(this.quorum.clock) + SILENT_RELEASE_MS;
     this.#end('failed');
 

@@ -5,7 +5,7 @@ import type { Session } from '../connection/session.js';
 import { runScript } from '../connection/script-command.js';
 import { CHECK_ACL } from '../scripts/check-acl.script.js';
 
-/** The ACL is rechecked rarely: a check costs four times as many commands as a lock, and some providers bill each. */
+/** How often the ACL is rechecked. A check costs four times a lock's commands, and some providers bill per command. */
 const CHECK_INTERVAL_MS = 600_000;
 
 /**

@@ -29,8 +29,8 @@ export function broadcastChannelOf(channelPrefix: string): string {
 }
 
 /**
- * Creates a random channel for one process. It is tested by a ping with `pingKey`, which must fail wherever real
- * wake-ups fail because of their slot. So a name that falls into the slot of `pingKey` is generated once more.
+ * Creates a random channel name for one process. Some servers refuse to publish outside a script's slot. The test ping
+ * with `pingKey` must reveal that, so a name that happens to be in the slot of `pingKey` is generated once more.
  */
 export function createInbox(channelPrefix: string, keySpace: KeySpace, pingKey: string): string {
   const inbox = channelPrefix + randomName();
@@ -48,8 +48,8 @@ export function isSlotRefusal({ message }: Error): boolean {
 }
 
 /**
- * Like `toStoreFailure()`, for an error from SUBSCRIBE or the ping. The usual CROSSSLOT advice, to connect as a
- * Cluster, would mislead here. The message keeps the code, by which the logger and the CLI choose their advice.
+ * Like `toStoreFailure()`, for an error from SUBSCRIBE or the test ping. The usual CROSSSLOT advice, to connect as a
+ * Cluster, would mislead here. The message still says CROSSSLOT, because the logger and the CLI pick advice by it.
  */
 export function toWakeUpFailure(error: unknown): StoreFailure {
   const failure = toStoreFailure(error);

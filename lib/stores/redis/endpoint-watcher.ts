@@ -13,7 +13,7 @@ const CHECK_INTERVAL_MS = 25_000;
 /** Each process randomly shortens its interval by up to this fraction, so that they do not all check at once. */
 const JITTER = 0.2;
 
-/** The probe key must outlast the slowest connection attempt. It is only left to expire if that attempt fails. */
+/** The probe key's TTL, which must outlast the slowest connection attempt. Normally, the check deletes the key. */
 const PROBE_TTL_MS = 60_000;
 
 export interface EndpointWatcherInit extends Pick<TopologyInit, 'keySpace' | 'evictionCheck'> {
@@ -48,7 +48,7 @@ export class EndpointWatcher {
   async #check(): Promise<void> {
     const { topology, keySpace } = this.init;
 
-    // Other versions of this package use keys that end in `-turn` and `-turn-note`. The random suffix avoids both.
+    // The probe key gets a random suffix, so it differs from the `-turn` and `-turn-note` keys of other versions.
     const probe = `${keyOf(keySpace, NO_LOCK, 'offers')}-turn${uniqueBytes(9).toString('base64url')}`;
     let current: Redis;
     try {
@@ -74,7 +74,7 @@ export class EndpointWatcher {
     return (await this.init.topology.runOn(NO_LOCK, (connection) => runCommand(connection, write))) as Redis;
   }
 
-  /** Reconnects if `fresh` has another server or user. Runs even if `hedgedQuery()` has already timed out. */
+  /** Reconnects if `fresh` reaches another server or user than `current`, even after `hedgedQuery()` has timed out. */
   async #compare(current: Redis, fresh: Redis, probe: string): Promise<void> {
     const { topology, evictionCheck } = this.init;
     const deleted = await fresh.del(probe);

@@ -30,7 +30,7 @@ export class EvictionCheck {
     private readonly hasReadyCheck: boolean,
   ) {}
 
-  /** Checks the server of a new session. Uses a temporary connection if `INFO` may close this one. Never rejects. */
+  /** Checks a new session's eviction policy, over a spare connection if `INFO` may close `client`. Never rejects. */
   async askBeside(client: Redis, createClient: CreateClient): Promise<void> {
     if (this.listener.onEviction === undefined) return;
 
@@ -38,7 +38,7 @@ export class EvictionCheck {
     else await hedgedQuery([createClient], (spare) => this.#ask(spare)).catch(() => undefined);
   }
 
-  /** Checks over a connection that is no longer needed, unless the last `INFO` closed its connection. Never rejects. */
+  /** Checks the eviction policy over a spare connection, unless the last `INFO` caused a disconnect. Never rejects. */
   async askOverSpare(spare: Redis): Promise<void> {
     if (this.listener.onEviction !== undefined && !this.#hasClosedOnInfo) await this.#ask(spare);
   }

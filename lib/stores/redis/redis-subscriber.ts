@@ -28,13 +28,13 @@ const FAILURES_BEFORE_REPORT = 5;
 /** A grant message: the value, the attempt's ID, the first fencing token, and the key, which may contain spaces. */
 const GRANT = new RegExp(`^${GRANTED}\\S+ \\d+\\.\\d+\\.\\d+ \\d+ ([^]+)$`, 'u');
 
-/** In the stored format, an attempt's number is followed by two counters. Only versions up to 0.9.0 use them. */
+/** Fills the two counters that follow the attempt number in a stored offer. Only versions up to 0.9.0 use them. */
 const UNUSED_COUNTERS = '.0.0';
 
 /** An empty message only tests whether a process is subscribed. */
 const PING = '';
 
-/** The offer that a process stores if it wants an exclusive lock, but only a wake-up instead of a grant. */
+/** The offer of a process that waits for an exclusive lock, and wants to be woken instead of being handed the lock. */
 const EXCLUSIVE_OFFER = '-';
 
 export interface RedisSubscriberInit extends Pick<TopologyInit, 'keySpace' | 'commandTimeout'> {
@@ -86,7 +86,7 @@ export class RedisSubscriber {
    * If the request accepts no grant, the offer only states the number of permits, which other processes need.
    */
   offerOf({ key, value, offer }: QueueingRequest): string {
-    // On a Cluster, the subscriber's master may get no other commands, so only this probe would notice a freeze.
+    // On a Cluster, the subscriber's node may get no other commands, so only this probe would notice that it hangs.
     this.#connection?.probe((client) => client.subscribe(this.channel), this.check);
     if (offer === undefined) return permitsPrefixOf(value) || EXCLUSIVE_OFFER;
 
@@ -130,7 +130,7 @@ export class RedisSubscriber {
   /** Reconnects if the subscriber is not on the server that executes the commands. */
   readonly check = (): void => {
     if (this.#connection?.isOpen !== true) {
-      // Dial now, even after refusals. The commands may go to another server by now, which may allow subscribing.
+      // Dial now, even if subscribing was refused before. The store may have moved to a server that allows it.
       this.#connection?.open();
       return;
     }
@@ -144,7 +144,7 @@ export class RedisSubscriber {
     void this.#connection?.close();
   }
 
-  /** Subscribes, and pings itself. That also tests the PUBLISH permission, without which all processes must poll. */
+  /** Subscribes, and pings this process. The ping also tests the PUBLISH permission, without which processes poll. */
   async #subscribe(client: Redis, listener: WakeListener): Promise<void> {
     try {
       await client.subscribe(this.channel, this.broadcastChannel);
@@ -158,7 +158,7 @@ export class RedisSubscriber {
     }
   }
 
-  /** Pings this process over the command connection. Rejects unless it is subscribed on that server, not a replica. */
+  /** Pings this process via the command connection. Rejects unless the subscriber is on the very same server. */
   async #pingSelf(): Promise<void> {
     const { topology, keySpace } = this.init;
     const keys = [keyOf(keySpace, this.#pingKey, 'offers')];

@@ -1,9 +1,9 @@
 import { nativeClock, type Timer } from '../../engine/time/clock.js';
 
-/** Limits how many different messages are reported per refusal period. A proxy may word each error differently. */
+/** The most distinct error messages to report until the server recovers. A proxy may word each error differently. */
 const MAX_REASONS = 5;
 
-/** If a refusal returns within this time, its next end is only reported after this long without a refusal. */
+/** If the same refusal recurs this soon after a recovery, the next recovery must last this long to be reported. */
 const QUIET_PERIOD_MS = 10_000;
 
 export interface RefusalListener {
@@ -16,8 +16,8 @@ export interface RefusalListener {
 /**
  * Throttles the reports that a server refuses locks, so that the log does not grow with the traffic.
  *
- * A server whose memory is nearly full refuses and grants locks by turns, many times a second. That gives four reports:
- * the refusal, its end, its return, and its final end.
+ * A server whose memory is nearly full alternates between refusing and granting locks, many times a second. Only four
+ * reports are made: the first refusal, the first recovery, the second refusal, and the final recovery.
  */
 export class RefusalReports {
   /** The error messages that were reported since the last recovery was reported. */

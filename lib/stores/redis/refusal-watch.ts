@@ -45,7 +45,7 @@ interface RefusingServer {
 export class RefusalWatch {
   /** The servers that refuse locks, by address. */
   readonly #refusing = new Map<string, RefusingServer>();
-  /** The runs of `#tryOtherKey()` in flight, by address. */
+  /** The tests in flight that check whether a server's ACL forbids other keys too, by the server's address. */
   readonly #keyTrials = new Map<string, Promise<void>>();
   readonly #reports: RefusalReports;
   #trialTimer: NodeJS.Timeout | undefined;
@@ -84,7 +84,7 @@ export class RefusalWatch {
     else if (quarantineLeftMs !== undefined) this.#markRefusing(key, this.#describeQuarantine(quarantineLeftMs));
   }
 
-  /** Sends a trial to each server that refuses locks, unless one is in flight. Never rejects. */
+  /** Tests whether the servers that refuse locks grant them again. Joins any test that is in flight. Never rejects. */
   async retry(): Promise<void> {
     const trials = [...this.#refusing].map(([address, server]) => (server.trial ??= this.#runTrial(address, server)));
     await Promise.all(trials);
@@ -99,8 +99,8 @@ export class RefusalWatch {
   }
 
   /**
-   * Sends a trial if a refusing server has granted a lock. The grant alone does not prove a recovery, because a server
-   * whose memory is full still passes locks on to waiters.
+   * Tests a server again if it was refusing locks and has just granted one. That alone does not prove a recovery,
+   * because a server whose memory is full still passes locks on to waiters.
    */
   #noteGrant(key: string): void {
     const address = this.init.addressOf(key);

@@ -10,15 +10,15 @@ import { Refusal } from '../connection/refusals.js';
 const WAIT_SHARE = 1 / 4;
 
 /**
- * While replicas are missing, each `WAIT` runs until its timeout, which would block the connection all the time. So
- * `WAIT` then gets only this fraction of its timeout, and the full timeout once per `FULL_WAIT_INTERVAL_MS`.
+ * While replicas are missing, each `WAIT` runs until its timeout, which would block the connection all the time. So the
+ * timeout is then cut to this fraction, except for one full-length `WAIT` per `FULL_WAIT_INTERVAL_MS`.
  */
 const DEGRADED_SHARE = 1 / 10;
 const FULL_WAIT_INTERVAL_MS = 2_000;
 
 /**
- * The reduced timeout may be too short for distant replicas that are back. So it is raised to this multiple of the last
- * replication time, but never above the full timeout.
+ * When distant replicas come back, the reduced `WAIT` timeout may be too short for them. So it is at least this
+ * multiple of the last replication time, but never above the full timeout.
  */
 const DEGRADED_WAIT_FACTOR = 2;
 
@@ -73,8 +73,8 @@ export class ReplicaWait {
   }
 
   /**
-   * Returns the outcome of a `WAIT` that follows all commands that the session is sending now. The session writes the
-   * first of them at once and collects the others at least until the next tick, so `WAIT` follows one tick after that.
+   * Schedules one `WAIT` behind the commands that the session is sending now, and returns its outcome. The session
+   * holds back all but the first command at least until the next tick, so `WAIT` is sent one tick after that.
    */
   #scheduleWait(session: OpenSession): Promise<void> {
     if (this.#scheduledFor === session) return this.#latestWait;

@@ -3,10 +3,10 @@ import { checkWritable } from '../connection/check-writable.js';
 import type { ConnectionInit } from '../connection/connection.interface.js';
 import { Connection } from '../connection/connection.js';
 
-/** Automatic reconnects stop after this many refused subscriptions. They take about 7 s, longer than a brief fault. */
+/** Automatic reconnects stop after this many refused subscriptions. That takes about 7 s, and outlasts brief faults. */
 const MAX_REFUSALS = 8;
 
-/** After that, the pause between retries doubles from the minimum to the maximum. Some providers bill each command. */
+/** The bounds of the doubling pause between `retry()` dials, which saves money where each command is billed. */
 const MIN_PAUSE_MS = 5_000;
 const MAX_PAUSE_MS = 60_000;
 

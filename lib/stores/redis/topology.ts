@@ -10,8 +10,8 @@ import { keyOf, NO_LOCK, type KeySpace } from './redis-keys.js';
 import { WHOLE_STORE, type ServerMonitor } from './server-monitor.js';
 
 /**
- * The servers that have the locks of a store: one server, or the masters of a Cluster. A topology owns the connections
- * for commands, and offers the members of `Connection` for all of them together.
+ * The servers that have the locks of a store: one server, or the masters of a Cluster. A topology owns the command
+ * connections to them, and methods such as `open()` and `close()` treat those connections as one.
  */
 export interface Topology extends Pick<Connection, 'isOpen' | 'effectiveTimeout' | 'open' | 'beginExit' | 'close'> {
   /** Calls `send` with the connection to the server of this lock. On a Cluster, a redirection calls it again. */

@@ -19,7 +19,8 @@ export const NO_NODE_ID = -4_000_000_000_000_000;
  */
 
 /**
- * If this lease is the longest so far and not forgettable, sets `newIdentity` to the marker's new content.
+ * If this lease is the longest so far, sets `newIdentity` to the marker key's new content. Skips a lock that a store is
+ * allowed to lose (see `isForgettable()`).
  *
  * @param ms A Lua expression for the length of the lease, as text.
  * @reads identity, value

@@ -4,7 +4,7 @@ import { CLOCK_MS, READ_CLOCK } from './fencing.lua.js';
 import { READ_RECORD_TEXT } from './job-record.lua.js';
 import { lua } from './lua-template.js';
 
-/** Must match every record in which `WRITE_RECORD` finds a version. Otherwise, no write would ever succeed. */
+/** Splits a record into version and text. It must accept all that `WRITE_RECORD` does, or no write would succeed. */
 const VERSION_AND_TEXT = /^(\d+) (.*)$/su;
 
 /**

@@ -10,7 +10,7 @@ import type { CreateClient } from '../../connection/session.js';
 export class ClusterClientFactory {
   constructor(private readonly endpoint: ClusterEndpoint) {}
 
-  /** The connection options that the store reads too. They are the same for all nodes. */
+  /** The client options that the store itself needs. They are the same for all nodes. */
   get options(): ClientFactory['options'] {
     return this.#clientsFor({}).options;
   }
@@ -29,7 +29,6 @@ export class ClusterClientFactory {
     return this.#clientsFor({ ...startNode, host, port });
   }
 
-  /** Translates the `host:port` that a node announces into the one that this process has to connect to. */
   mapAddress(announced: string): string {
     return mapAddress(announced, this.endpoint.addressMap);
   }

@@ -29,7 +29,7 @@ const INTERVALS_PER_IDLE_REFRESH = 20;
 /** The delay before a redirected command is sent again. Moving a few keys to another node takes about as long. */
 const REDIRECT_DELAY_MS = 20;
 
-/** The replies of a node whose keys belong to another node, or are moving, or that is cut off from the others. */
+/** Errors from a node if the slot belongs to another node or is moving, or if the node is cut off from the Cluster. */
 const REDIRECTION = /^(MOVED|ASK|TRYAGAIN|CLUSTERDOWN)\b/u;
 
 /**
@@ -45,7 +45,7 @@ export class ClusterTopology implements Topology {
   #slotMap: SlotMap;
   #intervals = 0;
   #hasFailedSinceRefresh = false;
-  /** A slot that has no known master. The outage lasts until a master is found, even if no lock needs the slot. */
+  /** The slot whose master could not be found. The outage lasts until a master is found, even if no lock needs it. */
   #slotWithoutMaster: number | undefined;
   #isClosed = false;
 
@@ -118,8 +118,8 @@ export class ClusterTopology implements Topology {
   }
 
   /**
-   * A master only grants a lock to a process that is subscribed on that master. Any other process only gets a
-   * reservation, which is much shorter than a grant. So this process subscribes on each master where it waits.
+   * A master only hands a released lock directly to a process that is subscribed on that master. For other processes it
+   * only reserves the lock, for a much shorter time. So this process subscribes on each master where it waits.
    */
   subscribeToGrants(key: string, channel: string, onMessage: (message: string) => void): void {
     const slot = this.#slotOf(key);
@@ -183,7 +183,7 @@ export class ClusterTopology implements Topology {
     if (this.#isClosed) throw closedFailure();
     if (address === undefined) return undefined;
 
-    // Ignore a dropped connection. It still dials while it drains, and an outage that it reported would never end.
+    // A dropped connection still dials while it closes. Ignore its reports, or a reported outage would never end.
     const monitorIfCurrent = () => (this.#connections.get(address) === connection ? this.init.monitor : undefined);
     const monitor: TopologyInit['monitor'] = {
       markAvailable: () => monitorIfCurrent()?.markAvailable(address),
@@ -279,7 +279,7 @@ function redirectionOf({ cause }: StoreFailure): string | undefined {
   return REDIRECTION.exec((cause as Error | undefined)?.message ?? '')?.[1];
 }
 
-/** Rejects a client prefix with an empty hash tag. It starts every key, so no valid tag can be put before it. */
+/** Rejects a client prefix with an empty hash tag. The prefix starts every key, so no valid tag can come before it. */
 function checkClientPrefix(clientPrefix: string): void {
   if (!hasEmptyTag(clientPrefix)) return;
 

@@ -13,7 +13,7 @@ type Node = readonly [host: string | null, port: number, id?: string, details?: 
 
 /** Caches which master of a Cluster serves each slot. All addresses are `host:port`, as this process reaches them. */
 export class SlotMap {
-  /** A slot that may hold locks. If the client's prefix has a hash tag, all locks are in this slot. Otherwise 0. */
+  /** The slot of all locks, if the client's prefix has a hash tag. Otherwise 0, as one slot that may hold locks. */
   readonly lockSlot: number;
   /** When the last finished refresh began, by `performance.now()`. A refresh that no node has answered counts too. */
   askedAt = -Infinity;
