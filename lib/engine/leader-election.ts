@@ -119,7 +119,7 @@ export class LeaderElection {
     const startedAt = steadyNow(clock);
     const wasShort = (): boolean => steadyNow(clock) - startedAt < RETRY_DELAY_MS;
 
-    // Read the signal as soon as `fn` ends. The release that follows also aborts the signal if it finds the lock gone.
+    // Check for an abort as soon as `fn` ends. Later, the release could abort the signal too, if the lock is gone.
     const term = { wasInterrupted: false };
     const run = async (): Promise<void> => {
       try {

@@ -19,12 +19,12 @@ import { unlessAborted } from './util/abort-listeners.js';
  */
 const MAX_OPTIMISTIC_ROUNDS = 5;
 
-/** The cap on optimistic rounds with `wait: 0`, which leaves no time to go from one taken key to the next. */
+/** The same limit for a caller with `wait: 0`, which has no time to try one taken key after another. */
 const MAX_OPTIMISTIC_ROUNDS_WITHOUT_WAIT = 2;
 
 /**
- * How many fencing tokens each reserved key gets. Tokens count microseconds, and Redis issues them for all keys at
- * about the same moment. So each range usually includes the lock's token, and `#tryRaise()` needs no command.
+ * How many fencing tokens each reserved key gets. Tokens are microsecond timestamps, issued for all keys at about the
+ * same moment. So the ranges usually overlap, and all keys can share one token without an extra command.
  */
 const TOKENS_PER_RESERVED_KEY = 128;
 
@@ -145,7 +145,7 @@ export class MultiKeyAcquirer {
     if (typeof takenKey === 'string') return takenKey;
 
     // Without a reservation, competing callers could each get some of the keys, and all fail. Callers that cannot wait
-    // get no retry, so they acquire in sorted order, which lets one of them get all its keys.
+    // would not retry. So they acquire the keys one by one in sorted order, which lets one caller get them all.
     const isReserved = takenKey === null;
     const cannotWait = wait === 0 || maxWaiters === 0;
     if (!isReserved && cannotWait) return this.#acquireInOrder(request, acquired, keys);
@@ -161,7 +161,7 @@ export class MultiKeyAcquirer {
     if (failure === undefined) return undefined;
     if (isReserved) cancelReservation();
 
-    // With no time left, another round could only report that the key was taken, which would hide the real error.
+    // If `wait` is over, throw any error other than "taken" now. Another round would hide it behind a "taken" error.
     const error: unknown = failure.reason;
     const wasTaken = error instanceof LockNotAcquiredError;
     if (!wasTaken && steadyNow(this.context.clock) >= request.requestedAt + wait) throw error;
@@ -196,8 +196,8 @@ export class MultiKeyAcquirer {
   }
 
   /**
-   * True once `wait` may cut commands short: after the first round, and after one command timeout has passed. Until
-   * then, commands get their full timeout. Otherwise a short `wait` could fail where `wait: 0` succeeds.
+   * True once the first round is over and `commandTimeout` has passed since the call began. Until then, the end of
+   * `wait` does not cut commands short. Otherwise a short `wait` could fail where `wait: 0` succeeds.
    */
   #hasHadFirstTry({ stopwatch, isFirstRound }: MultiKeyRequest): boolean {
     return !isFirstRound && stopwatch.elapsedMs >= this.context.store.commandTimeout;
@@ -215,8 +215,8 @@ export class MultiKeyAcquirer {
   }
 
   /**
-   * The lock has one fencing token, the greatest of its keys. The next holder of any key must get a greater one, so the
-   * counters of the other keys are raised. Resolves with a key for which that failed, or that was lost meanwhile.
+   * The lock uses the greatest of its keys' fencing tokens. The next holder of any key must get a greater one, so this
+   * raises the other keys' token counters. Resolves with a key for which that failed, or that was lost meanwhile.
    */
   async #raiseFencingTokens(request: MultiKeyRequest, acquired: readonly AcquiredKey[]): Promise<string | undefined> {
     const minToken = greatestToken(acquired);

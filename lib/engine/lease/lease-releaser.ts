@@ -55,7 +55,7 @@ export class LeaseReleaser {
       },
       (error: unknown) => {
         this.#onSettled(task);
-        // If this is a ticket's value, a caller with the ticket may write it back. So repeat the release later.
+        // If the value is a hand-off ticket, a caller with the ticket may write it back. So repeat the release later.
         if (keepFor > 0) this.cleaner.markInDoubt(task.value);
         this.cleaner.remove(task);
         throw asStoreFailure(error);
@@ -72,10 +72,10 @@ export class LeaseReleaser {
     this.release(lease, keepFor).catch(() => undefined);
   }
 
-  /** Ends the lease without releasing the key, which stays taken for `keepFor` ms until the ticket is redeemed. */
+  /** Ends the lease but leaves the key taken, so that another caller can continue the lock within `keepFor` ms. */
   handOff(lease: HeldLease, keepFor: number): void {
     lease.detach();
-    // If an unanswered command arrives late, it could extend the key beyond the ticket. So set the expiry again later.
+    // A command that got no reply may still arrive, and keep the key beyond `keepFor`. So set the expiry again later.
     this.cleaner.removeAgainIfInDoubt(lease.toCleanupTask(keepFor));
   }
 
@@ -128,8 +128,8 @@ export class LeaseReleaser {
 
     for (const renewal of lease.renewalsInFlight ?? []) {
       void renewal.then(() => {
-        // After `keepUntil`, the repeated release deletes the key. It then has to wait for the original release, which
-        // would otherwise find no key and report a lost lock.
+        // Once `keepUntil` has passed, repeating the release deletes the key. In that case, wait for the original
+        // release first. Otherwise the original would find no key, and report the lock as lost.
         if (steadyNow(this.clock) < task.keepUntil) repeat();
         else released.then(repeat, repeat);
       });

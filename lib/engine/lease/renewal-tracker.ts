@@ -11,8 +11,8 @@ const RETRIES_PER_TTL = 12;
 const MIN_RETRY_MS = 10;
 
 /**
- * The share of the `ttl` that Redis should get to confirm a renewal. If an event-loop stall left it less, a lost lease
- * is blamed on the stall and not on Redis.
+ * The fraction of the `ttl` that Redis should be given to confirm a renewal. If Redis had less time than this because
+ * of an event-loop stall, a lost lease is blamed on the stall.
  */
 const FAIR_SHARE_OF_TTL = 1 / 6;
 
@@ -58,7 +58,7 @@ export class RenewalTracker {
    * the holder has lowered the `ttl`, or when the Redis clock was set back.
    */
   needsShortening: boolean;
-  /** Whether the key may still have the later expiry of a ticket. Cleared by the first confirmed renewal. */
+  /** Whether the key may still have a hand-off ticket's expiry, beyond `ttl`. A confirmed renewal clears this. */
   hasTicketExpiry: boolean;
 
   #lastSentSequence = 0;
@@ -99,7 +99,6 @@ export class RenewalTracker {
     return Math.max(0, now - lastRenewedAt - ttl / RENEWALS_PER_TTL);
   }
 
-  /** Sets the `ttl` of later renewals. */
   setTtl(ttl: number): void {
     this.ttl = ttl;
     this.needsShortening = this.longestTtl > ttl;
@@ -108,8 +107,8 @@ export class RenewalTracker {
   /** Records a renewal that is about to be sent, and returns it with the `ttl` to send. */
   onSent(sentAt: number, requestedTtl: number, mode: RenewalMode): Renewal {
     const shortens = mode === 'exactly';
-    // The confirmation will replace the deadline. Send at least the longest `ttl` so far, so that a renewal that should
-    // only extend the lease cannot make the deadline earlier.
+    // Once confirmed, this renewal's `ttl` determines the deadline. A renewal that should only extend the lease must
+    // not make the deadline earlier, so it sends at least the longest `ttl` so far.
     const ttl = shortens ? requestedTtl : Math.max(requestedTtl, this.longestTtl);
 
     this.longestTtl = Math.max(ttl, this.longestTtl);
@@ -124,7 +123,7 @@ export class RenewalTracker {
     return renewal;
   }
 
-  /** Describes the renewal that is part of a request for the next quantum. It reuses the last sequence number. */
+  /** A request for the next quantum also renews the lease. Returns that renewal, with the last sequence number. */
   quantumRenewal(sentAt: number): Renewal {
     return { sequence: this.#lastSentSequence, sentAt, ttl: this.ttl, shortens: false };
   }
@@ -153,8 +152,8 @@ export class RenewalTracker {
     this.#confirmedTtl = ttl;
     this.hasTicketExpiry = false;
 
-    // Replace the previous deadline even if it was later, because the Redis clock may have been changed since. Redis
-    // may execute a pending shortening after this renewal, so count its `ttl` from whichever was sent later.
+    // Replace the previous deadline even if it was later, because the Redis clock may have changed. An unconfirmed
+    // renewal that shortens the lease may run after this one, so apply its `ttl` too, from the later send time.
     this.validUntil = this.#pendingShortenings.reduce(
       (earliest, other) => Math.min(earliest, leaseDeadline(Math.max(sentAt, other.sentAt), other.ttl)),
       leaseDeadline(sentAt, ttl),
@@ -191,7 +190,7 @@ export class RenewalTracker {
     return { reason: 'unreachable', detail, cause, failure: failure?.message };
   }
 
-  /** The delay until the next renewal: a fraction of `ttl`, at most half the time left, but never a tight loop. */
+  /** The delay until the next renewal: a fraction of `ttl`, capped at half the time left, and with a lower limit. */
   #delayAt(now: number, renewalsPerTtl: number): number {
     const { ttl } = this;
     const delay = Math.min(ttl / renewalsPerTtl, (this.validUntil - now) / 2);

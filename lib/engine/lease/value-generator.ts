@@ -18,7 +18,7 @@ const EXCLUSIVE_VALUE = /^([A-Za-z0-9._-]+:\d+:[a-z0-9]+#[a-z0-9]+)(?: (.*))?$/s
 /** Matches a holder's expiry in ms since 1970. Allows extra digits, in case the server's clock is wrong. */
 const EXPIRY = /^\d{1,15}$/u;
 
-/** Only these characters are percent-encoded in shared metadata, to keep the value short: every command reads it. */
+/** The characters to percent-encode in shared metadata. Encoding more would lengthen a value that all commands read. */
 // oxlint-disable-next-line no-control-regex -- Control characters too.
 const SEPARATORS = /[\u0000-\u0020\u007f%/]/gu;
 
@@ -62,7 +62,6 @@ export class ValueGenerator {
     return `${permitsPrefixFor(permits)}${token}/${wellFormed.replace(SEPARATORS, encodeURIComponent)}`;
   }
 
-  /** Whether the value came from this generator. */
   isOwn(value: string): boolean {
     return value.startsWith(this.#prefix, permitsPrefixOf(value).length);
   }

@@ -2,7 +2,7 @@ import type { EngineContext } from '../context/engine-context.interface.js';
 import { steadyNow } from '../time/clock.js';
 import type { WaitRequest } from './wait-request.js';
 
-/** Shorter waits are not counted. Such callers expect to be refused, as when `wait: 0` blocks a double click. */
+/** Giving up sooner than this is no sign of a stuck lock. Such callers expect refusals, as after a double click. */
 const MIN_WAIT_MS = 1_000;
 
 /** How many callers must give up before a key counts as stuck. Fewer could be one user retrying during a long task. */
@@ -105,8 +105,8 @@ export class GiveUps {
   }
 
   /**
-   * Shrinks the records to half of `MAX_KEYS`, keeping the keys with the longest streaks (on a tie, the older key).
-   * Dropping the oldest instead would let thousands of stuck keys evict each other before any had enough callers.
+   * Shrinks the records to half of `MAX_KEYS`, keeping the keys with the most give-ups in a row (if equal, the older).
+   * If the oldest were dropped instead, thousands of stuck keys would evict each other before any caused a warning.
    */
   #makeRoom(now: number): void {
     const callersOf = ({ streak }: KeyRecord): number => streak?.callers ?? 0;
@@ -129,7 +129,7 @@ export class GiveUps {
   }
 }
 
-/** A caller without a time limit, such as a standby leader, never counts: it does not give up, but is stopped. */
+/** Whether giving up suggests a stuck lock. Callers without a time limit, like standby leaders, are merely stopped. */
 function hintsAtStuckLock({ options, requestedAt, triesOnce }: WaitRequest, now: number): boolean {
   if (triesOnce === true || options.expectsRefusal === true || options.wait === Infinity) return false;
   return Math.min(options.wait, Math.round(now - requestedAt)) >= MIN_WAIT_MS;

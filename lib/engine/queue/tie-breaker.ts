@@ -1,9 +1,9 @@
 import type { Tie } from '../store/lock-store.interface.js';
 
-/** The minimum length of a round. A very fast attempt says little about how long other processes need to roll back. */
+/** The shortest round (the unit of backoff). A very fast attempt says little about how fast others can roll back. */
 const MIN_ROUND_MS = 5;
 
-/** The others give the favourite this many rounds: one to sleep, one for its attempt, and one for slow connections. */
+/** The head start, in rounds, of the process that retries first. It allows for a sleep, an attempt and slow links. */
 const HEAD_START_ROUNDS = 3;
 
 /** The longest delay after a tie. A free lock must be found within 2 s if the caller's `wait` is a minute or less. */
@@ -29,8 +29,8 @@ export class TieBreaker {
   constructor(private readonly random: () => number) {}
 
   /**
-   * Records a tie, and returns `'held'` if the key turns out to have a holder. Each attempt stores a new value, so a
-   * value that outlasts a rollback must belong to a holder whose majority includes an unresponsive server.
+   * Records a tie, and returns `'held'` if the key turns out to have a holder. Each attempt stores a new value, and
+   * soon removes it if it fails. So a value that stays is a holder's, whose majority includes an unresponsive server.
    */
   record({ suspects }: Tie, sentAt: number, now: number): 'tie' | 'held' {
     this.#tieCount += 1;
@@ -43,7 +43,7 @@ export class TieBreaker {
   /** Returns the delay before the next attempt, in ms. It aims to retry before the first waiter's `timeLeft` ends. */
   delay({ isFavourite }: Tie, attemptMs: number, timeLeft: number): number {
     const round = Math.max(MIN_ROUND_MS, attemptMs);
-    // The favourite backs off too. If it keeps failing, it is blocked by values that no process is rolling back.
+    // The favourite (the process that retries first) backs off too, in case values that nobody removes are blocking it.
     const spread = 2 ** Math.min(this.#tieCount, 10) * this.random();
     const rounds = isFavourite ? 1 + spread / 8 : HEAD_START_ROUNDS + 2 * spread;
 

@@ -36,8 +36,8 @@ class Burst {
   }
 
   /**
-   * Ends the burst once the microtask queue is empty, which is when Node runs a `nextTick()` callback scheduled from a
-   * microtask. If another such callback has added a message in the meantime, this waits again.
+   * Ends the burst of messages once the microtask queue is empty. A `nextTick()` callback that is scheduled from a
+   * microtask runs at that moment. If another `nextTick()` callback has added a message by then, this waits again.
    */
   #endWhenSettled(): void {
     inMicrotask(() => {
@@ -58,8 +58,8 @@ let latestBurst: Burst | undefined;
 let isFallbackScheduled = false;
 
 /**
- * Schedules a fallback that ends the burst slightly later. It is needed if fake timers were installed before this
- * package was loaded, because the `nextTick()` callback then never runs.
+ * Schedules a fallback that starts the held-back acquisitions slightly later. It is needed if fake timers were
+ * installed before this package was loaded, because the `nextTick()` callback that normally starts them never runs.
  */
 function scheduleFallbackEnd(): void {
   if (isFallbackScheduled) return;
@@ -71,7 +71,7 @@ function scheduleFallbackEnd(): void {
   });
 }
 
-/** A message's position among the messages that arrived in the same burst. Create it when the message arrives. */
+/** A message's position in a burst, a group of messages that arrive together. Create it when the message arrives. */
 export class Arrival implements ScopeMarker {
   readonly lock = undefined;
   scope: Scope | undefined;
@@ -89,17 +89,17 @@ export class Arrival implements ScopeMarker {
     return this.#burst.isOver;
   }
 
-  /** True if an earlier message of the same burst may not have requested its lock yet. */
+  /** True if a message that arrived just before this one, in the same burst, may not have requested its lock yet. */
   get isBehindOthers(): boolean {
     return this.#position > 0 && !this.isOver;
   }
 
-  /** Runs the message's handler. Performance: async contexts slow promises, so a burst's first message gets none. */
+  /** Runs the message's handler. Performance: skips the costly async context unless earlier messages must go first. */
   run<T>(body: () => T): T {
     return this.isBehindOthers ? runWithMarker(this, body) : body();
   }
 
-  /** Calls `acquire` when the burst ends, in the present async context. */
+  /** Defers `acquire`, so that messages that arrived just before this one go first. Preserves the async context. */
   holdBack<T>(acquire: () => Promise<T>): Promise<T> {
     const context = new AsyncResource('nestjs-redis-lock:arrival');
 
@@ -117,7 +117,7 @@ export class Arrival implements ScopeMarker {
   }
 }
 
-/** Returns the `Arrival` of the message being handled, if its locks must wait for earlier messages of its burst. */
+/** Returns the `Arrival` of the message being handled, if earlier messages have to request their locks first. */
 export function arrivalBehindOthers(): Arrival | undefined {
   return findMarker(isBehindOthers);
 }

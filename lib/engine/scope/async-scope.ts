@@ -11,7 +11,7 @@ export interface ScopeMarker {
   /** The scope that `runWithMarker()` created for this marker. `runAgain()` re-enters it. */
   scope: Scope | undefined;
   /**
-   * Called before nested code acquires one of the keys of `lock`. The call may release `lock` to let that code in.
+   * Called before nested code acquires one of the keys of `lock`. The holder may release `lock` to let that code in.
    *
    * @param willWait - true if the nested code would wait for `lock`, instead of sharing it or failing.
    */
@@ -70,11 +70,11 @@ export function runWithMarker<T>(marker: ScopeMarker, body: () => T): T {
 }
 
 /**
- * Runs `body` in the scope where `marker` was set, although the running code may have the async context of another
- * call. Other async storages keep their values.
+ * Runs `body` in the scope that was created for `marker`, even if the running code has the async context of another
+ * call. Other `AsyncLocalStorage` instances keep their current values.
  *
- * The code between the marker and this point may have taken locks of its own, which `body` has to see. So scopes that
- * are newer than the marker are kept, unless `isStale` returns true for their own marker.
+ * Code that ran since the marker was set may hold locks of its own, which `body` has to see. So scopes that were
+ * created after the marker's scope are kept, except those with a marker for which `isStale` returns true.
  */
 export function runAgain<T>({ scope }: ScopeMarker, isStale: (marker: ScopeMarker) => boolean, body: () => T): T {
   const moveOntoMarker = (level: Scope | undefined): Scope | undefined => {

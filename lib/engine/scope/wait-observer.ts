@@ -1,6 +1,6 @@
 import { findMarker, type Scope, type ScopeMarker } from './async-scope.js';
 
-/** Marks an async context that is notified while its code waits for a lock, for example to send heartbeats. */
+/** An object that is notified when code in its async context waits for a lock, for example to send Kafka heartbeats. */
 export abstract class WaitObserver implements ScopeMarker {
   abstract readonly isOver: boolean;
   readonly lock = undefined;

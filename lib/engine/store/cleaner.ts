@@ -7,7 +7,7 @@ import type { LockStore } from './lock-store.interface.js';
 const FIRST_RETRY_MS = 50;
 const MAX_RETRY_MS = 1_000;
 
-/** Removals are retried for this many times the `ttl`, because a Redis client may delay a command beyond its lease. */
+/** How many `ttl` periods a removal is retried for. A Redis client may delay a write for longer than one `ttl`. */
 const GIVE_UP_FACTOR = 2;
 
 /** The delays before a value is removed a second and third time, in case an unanswered command writes it late. */
@@ -38,8 +38,8 @@ export interface TicketToRestore {
 }
 
 /**
- * Removes values and queue entries that no caller wants from one store, so that other processes need not wait for them
- * to expire. Each removal is retried until the store confirms it, or until the value must have expired. A removal
+ * Cleans up one store: removes values and queue entries that no caller wants, so that other processes need not wait for
+ * them to expire. Each removal is retried until the store confirms it, or until the value must have expired. A removal
  * compares the value before it changes the key, so it is safe to repeat.
  *
  * A value is *in doubt* if a command that writes it got no reply. That command may reach Redis after the removal, so
@@ -77,7 +77,7 @@ export class Cleaner {
     void this.removals.track(this.#removeWithRetries(task)).then(() => this.removeAgainIfInDoubt(task));
   }
 
-  /** If the value is in doubt, removes it during the next seconds, in case a delayed command writes it. */
+  /** If a delayed command may still write the value (see `markInDoubt()`), removes it again in the next seconds. */
   removeAgainIfInDoubt(task: CleanupTask): void {
     if (this.#inDoubt.has(task.value)) void this.#removeAgainLater(task);
   }
@@ -114,7 +114,7 @@ export class Cleaner {
   async #removeAgainLater(task: CleanupTask): Promise<void> {
     for (const delay of IN_DOUBT_DELAYS_MS) {
       await this.#sleep(delay);
-      // By now the process may be in the queue for another caller, so its queue entry has to stay.
+      // Only remove the value. By now, the process may have joined the Redis queue again for another caller.
       if (!this.#isStopped) await this.#send({ ...task, isQueued: false }).catch(() => undefined);
     }
     this.#inDoubt.delete(task.value);

@@ -20,7 +20,7 @@ export function timeoutFailure(message: string): StoreFailure {
   return new StoreFailure(message, { transient: true, applied: 'unknown' });
 }
 
-/** Converts any error to a `StoreFailure`. Stores must not throw other errors, so their outcome counts as unknown. */
+/** Converts any error to a `StoreFailure`. Another error type is a bug in the store, so the outcome is unknown. */
 export function asStoreFailure(error: unknown): StoreFailure {
   if (error instanceof StoreFailure) return error;
 

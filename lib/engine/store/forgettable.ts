@@ -9,7 +9,7 @@
 
 export const FORGETTABLE_MARK = '0';
 
-/** True if the value has the mark. Its first `#` is always in the owner token, because any metadata comes later. */
+/** True if the counter after the value's first `#` has the mark. Metadata may contain `#` too, but comes later. */
 export function isForgettable(value: string): boolean {
   const separator = value.indexOf('#');
   return separator >= 0 && value.startsWith(FORGETTABLE_MARK, separator + 1);

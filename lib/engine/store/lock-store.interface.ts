@@ -37,9 +37,9 @@ export const IGNORE_WAITERS = -1;
 export interface WakeListener {
   /** The key may be free for this process, which should send an attempt. */
   onWake(key: string): void;
-  /** Like `onWake()`, but the store has already put this process's offered value into the key. Not all stores do so. */
+  /** Like `onWake()`, but the store has already written this process's value into the key. Not all stores do that. */
   onGranted?(key: string): void;
-  /** The key was force-released while it held `value`. At least the processes of its holders get this call. */
+  /** The key was force-released while it held `value`. Its holders' processes are notified, and others may be too. */
   onForceReleased?(key: string, value: string): void;
   /** The subscription is open, so wake-ups arrive from now on. Wake-ups sent before this are lost. */
   onOpen(): void;
@@ -123,8 +123,8 @@ export interface LockStore {
   renewQuantum(request: RenewQuantumRequest): Promise<RenewQuantumOutcome>;
 
   /**
-   * Removes this process from the queue of the key. If the key is free, reserved for this process, or holds the `value`
-   * that it offered, the next process gets it.
+   * Removes this process from the key's queue. The next process in the queue then gets the key if it is free, is
+   * reserved for this process, or was already granted to this process with `value`.
    */
   leaveQueue(key: string, value?: string): Promise<void>;
 
@@ -150,12 +150,12 @@ export interface LockStore {
   replace?(key: string, from: string, value: string, change: LeaseChange): Promise<ReplaceOutcome>;
 
   /**
-   * Releases the key if it holds `value`. The process that has waited longest gets it, or else the next attempt.
+   * Releases the key if it holds `value`. It goes to the process that has waited longest, or else to the next to ask.
    *
    * @param keepFor If above 0, the key expires after this many milliseconds instead, and the first waiting process is
    * woken to learn that. The exception is `SILENT_RELEASE_MS`, which wakes nobody.
-   * @param heldFor How long the next holder will probably keep the key, in ms; default: 0. The key is reserved for a
-   * process that polls if its next poll is due within that time. Otherwise the process behind it goes first.
+   * @param heldFor How long the next holder will probably keep the key, in ms; default: 0. If the next process in the
+   * queue polls, the key is only reserved for it if it will poll within that time. Otherwise that process is skipped.
    */
   release(key: string, value: string, keepFor: number, heldFor?: number): Promise<ReleaseOutcome>;
 
@@ -169,8 +169,8 @@ export interface LockStore {
   checkQuarantine?(): Promise<void>;
 
   /**
-   * Rejects if a server was found to refuse locks or to be unreachable, and still is. Only sends a command to a server
-   * that has refused. A quorum only rejects if the working servers are not a majority.
+   * Rejects if a server has been refusing locks or unreachable, and still is. A command is only sent to recheck a
+   * server that has refused locks. A quorum only rejects if the working servers are not a majority.
    */
   checkGrants?(): Promise<void>;
 

@@ -4,7 +4,7 @@ export const EXCLUSIVE = 1;
 /** The `permits` of a reader, which shares the key with any number of other readers. */
 export const READERS = Infinity;
 
-/** The value of a holder that shares its key begins with its permits between dots: `.3.`, or `.0.` for a reader. */
+/** Matches the start of a shared holder's value: its permits between dots, as in `.3.`, or `.0.` for a reader. */
 const PERMITS_PREFIX = /^\.(\d+)\./u;
 
 /** The prefix that the value of a holder with these permits must have. */
@@ -31,8 +31,8 @@ export function permitsOf(value: string): number {
 }
 
 /**
- * Whether one more caller may hold the key. Each holder accepts at most as many holders as its own permits, itself
- * included, and readers only accept readers.
+ * Whether a new caller with `permits` may join the holders. The resulting number of holders must not exceed the
+ * `permits` of any holder, including the new one. Readers only share a key with other readers.
  */
 export function hasRoom(permitsOfHolders: readonly number[], permits: number): boolean {
   const holderCount = permitsOfHolders.length;

@@ -7,20 +7,20 @@ export interface StoreFailureInit {
   /** Whether the command took effect. It is `'unknown'` if Redis may have executed it, or may still do so. */
   readonly applied: 'no' | 'unknown';
   /**
-   * Set if a server of a quorum is new or has lost its data, and so grants no locks. It has `'no id'` until a process
-   * identifies it as a member, and is then `'waiting'` for the leases that it may have forgotten to end.
+   * Set if a quorum server is new or has lost its data, and so grants no locks. The state is `'no id'` until a process
+   * gives the server an ID. It is then `'waiting'` until all leases that the server may have forgotten have expired.
    */
   readonly quarantine?: 'waiting' | 'no id' | undefined;
   /** How many more ms the server's quarantine lasts, if `quarantine` is `'waiting'`. */
   readonly quarantineLeftMs?: number | undefined;
   /**
-   * Until when the store is known to fail, by `steadyNow()`, whether or not this process stalls. If that time is in the
-   * future and the store recovers earlier, it calls its `onReconnect()` listeners. Default: `-Infinity`.
+   * Until when the store is known to keep failing, by `steadyNow()`, regardless of event-loop stalls. If that time is
+   * in the future and the store recovers earlier, the store calls its `onReconnect()` listeners. Default: `-Infinity`.
    */
   readonly certainUntil?: number | undefined;
   /**
-   * How long Redis has actually been seen failing, in ms. Only set if it might recover unnoticed before `certainUntil`.
-   * Default: `Infinity`.
+   * For how many ms Redis has actually been seen to be down. Only set if Redis could come back before `certainUntil`
+   * without this process noticing. Default: `Infinity`.
    */
   readonly outageMs?: number | undefined;
   readonly cause?: unknown;

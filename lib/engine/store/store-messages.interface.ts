@@ -10,14 +10,13 @@ export interface AcquireRequest {
   /** A lower bound for the new fencing tokens. Tokens are roughly the time in microseconds. */
   readonly minToken?: number;
   /**
-   * Whether the attempt may wait for the end of the event loop's turn, to share its write with those of other requests.
-   * The event loop may stall before that write. So leave this off when claiming something that expires, such as a
-   * ticket.
+   * Whether the attempt may be delayed until the end of the event-loop turn, to share a socket write with others. The
+   * event loop may stall before that write. So leave this off when claiming something that expires, such as a ticket.
    */
   readonly mayLinger?: boolean;
 }
 
-/** A value that a waiting process leaves in the queue. Redis may grant it the freed key, with a lease of `GRANT_MS`. */
+/** A value that a process leaves in the queue. On a release, Redis may write it into the key, for `GRANT_MS`. */
 export interface Offer {
   readonly value: string;
   readonly tokens: number;
@@ -41,8 +40,8 @@ export interface RenewQuantumRequest {
   readonly ttl: number;
   readonly tokens: number;
   /**
-   * How long the quantum would last, in ms. A process whose next poll is due within that time counts as waiting. With
-   * `IGNORE_WAITERS`, this process keeps the key even if others wait.
+   * How long the quantum would last, in ms. The request is also refused if another process will poll for the key within
+   * that time. With `IGNORE_WAITERS`, this process keeps the key even if others wait.
    */
   readonly lookaheadMs: number;
   /** A lower bound for the new fencing tokens. */
@@ -70,9 +69,9 @@ export interface TakenOutcome extends MaybeResent {
 
 /** The details of a quorum attempt that found no value on a majority of the servers. */
 export interface Tie {
-  /** The values that may belong to a holder: they would have a majority if the unresponsive servers store them too. */
+  /** Values that may belong to a holder, because each would have a majority if the unresponsive servers had it too. */
   readonly suspects: readonly string[];
-  /** Whether this process should retry first. Processes that got the same replies agree on one favourite. */
+  /** Whether this process should retry first. All processes that got the same replies pick the same process. */
   readonly isFavourite: boolean;
 }
 
@@ -81,7 +80,7 @@ export interface AcquiredOutcome extends MaybeResent {
   readonly fencingToken: number;
   /** How many milliseconds the lease lasts, if that may be longer than the `ttl`. */
   readonly lasts?: number;
-  /** When the command that set the lease was sent, if the attempt may take several. On the monotonic clock. */
+  /** When the command that set the lease was sent, by `Clock.now()`. Set if an attempt may take several commands. */
   readonly sentAt?: number;
 }
 
@@ -124,9 +123,9 @@ export type RenewOutcome = 'renewed' | 'resent' | 'longer' | 'expired' | 'stolen
 export interface IdentifyRequest {
   /** The ID for a server that has none yet. */
   readonly nodeId?: string;
-  /** How long the server grants no locks if it adopts `nodeId`, in ms. Also the minimum for a running quarantine. */
+  /** For how many ms the server grants no locks if it adopts `nodeId`. A quarantine in progress is extended to this. */
   readonly quarantineMs?: number;
-  /** The longest lease that this process uses, or that another server has noted, in milliseconds. */
+  /** The longest `ttl` that this process uses, or that it has learned from another quorum server, in ms. */
   readonly longestTtl: number;
 }
 

@@ -22,7 +22,7 @@ export interface Clock {
   clearTimer(timer: Timer): void;
   /** Calls back after the event loop has read the data that has arrived by now. */
   afterReads(callback: () => void): void;
-  /** From now on, clears the native timer as soon as no timer is pending. New timers still work. */
+  /** Makes the clock cancel its underlying Node timer whenever no timer is pending. New timers still work. */
   close?(): void;
   /** How many times a `Stopwatch` samples this clock within its limit. Default: enough to notice event-loop stalls. */
   readonly samplesPerLimit?: number;
@@ -38,7 +38,7 @@ export function steadyNow(clock: Clock): number {
   return now - clock.jumpedMs;
 }
 
-/** A clock with one native timer for each timer. It reads the globals at each call, so fake timers take effect. */
+/** A clock that calls `setTimeout()` for each timer. It reads the globals at each call, so fake timers take effect. */
 export const nativeClock: Clock = {
   now: () => performance.now(),
   jumpedMs: 0,

@@ -77,7 +77,7 @@ class ReplacedTimer implements NativeTimer {
   }
 
   #onCallback(earlyMs: number): void {
-    // If a stub called back too early, wait for the rest on a real timer. Even Node's timers may be 1 ms early.
+    // If a stub of `setTimeout()` called back too early, wait the rest on a real timer. Up to 1 ms early is normal.
     if (earlyMs > 1 && !isTimer(this.#timer)) {
       this.#standIn(earlyMs);
     } else {

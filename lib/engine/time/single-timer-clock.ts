@@ -9,7 +9,7 @@ import type { Clock } from './clock.js';
  */
 const MAX_SLEEP_MS = 1_000;
 
-/** The clock may fire 1 ms late per this many pending timers, so that it searches a long list less often. */
+/** Timers may fire 1 ms later for each group of this many pending timers, so a long list is searched less often. */
 const TIMERS_PER_MS_OF_SLACK = 1_000;
 
 /**
@@ -78,7 +78,7 @@ export class SingleTimerClock implements Clock {
     return entry;
   }
 
-  /** Before `close()`, leaves the native timer running: letting it fire needlessly is cheaper than resetting it. */
+  /** Leaves the native timer running, unless the clock is closed. A needless firing is cheaper than a reset. */
   clearTimer(entry: TimerEntry | undefined): void {
     if (entry === undefined || entry.isOver) return;
 
@@ -103,9 +103,9 @@ export class SingleTimerClock implements Clock {
   }
 
   /**
-   * True if a test may have discarded the native timer, by switching timers or with `clearAllTimers()`. The fake
-   * `setTimeout()` of sinon, Jest and Vitest has a `clock` property. While a caller waits, its test is still running,
-   * so the fake timer is kept: a new one would fire after others that are due at the same time.
+   * True if a test may have discarded the native timer: by replacing `setTimeout()`, or with `clearAllTimers()` on the
+   * fake timers of sinon, Jest or Vitest, which have a `clock` property. While a caller waits, its test is running, so
+   * the fake timer is assumed to exist. Setting it anew would make it fire after others that are due at the same time.
    */
   get #mayHaveLostNativeTimer(): boolean {
     return this.#nativeTimerSource !== setTimeout || (this.#keepAliveCount === 0 && 'clock' in setTimeout);

@@ -93,8 +93,8 @@ export class Stopwatch {
     this.#countedMs += gainedMs;
     this.#blockedMs = Math.max(0, this.#blockedMs + skippedMs - gainedMs);
     this.#sampledAt += skippedMs;
-    // Redis may be back at `at`, and reconnecting takes several event-loop turns. So fit a full set of samples into the
-    // remaining time.
+    // Redis may be back at the time `at`, and reconnecting takes several event-loop turns. Each sample allows one turn,
+    // so shorten the interval to fit the usual number of samples into the remaining time.
     this.intervalMs = this.#intervalFor(leftMs);
 
     this.clock.clearTimer(this.#timer);

@@ -15,7 +15,7 @@ const subscriptions = new WeakMap<AbortSignalLike, Subscription>();
 
 /** Calls `handler` when the signal aborts. Throws if the object is not a signal. */
 export function listenForAbort(signal: AbortSignalLike, handler: AbortHandler): void {
-  // A token belongs to a single request and never warns of a leak, so its handlers need not share a listener.
+  // A `CancellationToken` serves one request and never warns of a leak, so its handlers need not share a listener.
   if (signal instanceof CancellationToken) {
     signal.addEventListener('abort', handler);
     return;
@@ -40,7 +40,6 @@ export function listenForAbort(signal: AbortSignalLike, handler: AbortHandler): 
   subscriptions.set(signal, { handlers, listener });
 }
 
-/** Removes the handler. If it was the signal's last handler, also removes the shared listener. */
 export function stopListening(signal: AbortSignalLike, handler: AbortHandler): void {
   if (signal instanceof CancellationToken) {
     signal.removeEventListener('abort', handler);
