@@ -106,7 +106,7 @@ describe('the buttons of a job', () => {
     app.locks.addJob(name, cronJob, {}, () => void (runs += 1));
   }
 
-  /** Waits for a poll that changes the order of the sections and of the rows. */
+  /** Records a failed job, and waits until the page shows it. That reorders the page's sections and rows. */
   async function failAnotherJob(): Promise<void> {
     await leaveJobRecord(app.locks, 'backup', { next: Date.now() + HOUR_MS, state: 'failed' });
     await page.locator('[data-key=backup]').waitFor();

@@ -59,7 +59,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
   afterEach(async () => {
     await page.close();
     await Promise.all(held.map((lock) => lock.release()));
-    // Requests to data: have the origin null.
+    // A `data:` URL has the origin 'null', and does not reach any server.
     expect([...asked].filter((origin) => origin !== 'null')).toEqual([new URL(app.url).origin]);
   });
 
@@ -236,7 +236,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
   it('sends no requests while it is hidden, and one as soon as it is visible', async () => {
     await page.clock.install();
     await open();
-    // The page may poll just before its visibility changes. So requests are counted inside the page, from that change.
+    // The page may poll just before it is hidden, so count inside the page, starting at each visibility change.
     const setHidden = (isHidden: boolean): Promise<number> =>
       page.evaluate(`
         globalThis.realFetch ??= fetch;

@@ -90,7 +90,7 @@ describe("the demo's page", () => {
     });
     await sale.getByText('Sold out: exactly 10 of 10.').waitFor();
     expect(await score(sale)).toEqual({ delivered: 10, sold: 10, oversold: 0 });
-    // The page must not show "nobody" even between two holders, because a buyer may be paying then.
+    // Between two holders, the page must not show "nobody" as the holder, because a buyer may already be paying.
     expect(await page.evaluate('holders')).not.toContainEqual(expect.stringContaining('nobody'));
     expect(await hue('#with [data-field=sold]')).toBe('green');
     expect(await sale.locator('[data-field=peak]').innerText()).toBe('1');

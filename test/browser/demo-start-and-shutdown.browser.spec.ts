@@ -16,7 +16,7 @@ describe('npm start', () => {
       const port = String(await freePort());
       const pids = await start({ PORT: port });
       expect(sample.url).toBe(`http://localhost:${port}`);
-      // The message has no stack trace.
+      // The output must be just this message, without a stack trace.
       await expect(startSample({ PORT: port })).rejects.toThrow(
         `The sample did not start:\nPort ${port}, which PORT names, is in use.\n`,
       );

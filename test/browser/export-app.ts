@@ -9,7 +9,7 @@ import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import { ExportController } from '../../sample/recipes/nightly-job/export.controller.js';
 
 const LAST_NIGHT = new Date(process.env.LAST_NIGHT ?? '');
-/** The pattern only has the date of that night, so no other tick falls into the test. */
+/** The job is only due on the date of `LAST_NIGHT`, so it does not fire by itself during the test. */
 const PATTERN = `0 22 ${LAST_NIGHT.getUTCDate()} ${LAST_NIGHT.getUTCMonth() + 1} *`;
 
 @Injectable()

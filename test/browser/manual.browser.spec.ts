@@ -13,7 +13,7 @@ import { HANG_TIMEOUT_MS, HEAVY_WORK_LIMIT_MS } from '../support/timeouts.mjs';
 
 const SOURCES = [...PAGES, ...RECIPES, 'CHANGELOG.md'];
 
-/** Jest sets `NODE_ENV` to `test`, which Vite would take over. */
+/** Unsets `NODE_ENV`, because Jest sets it to `test`, and Vite would use that value too. */
 const IN_ROOT = { cwd: ROOT, env: { ...process.env, NODE_ENV: undefined } };
 
 let browser: Browser;

@@ -41,7 +41,7 @@ const LOCK_FAILURES: Readonly<Record<RedisLockErrorCode, () => RedisLockError>> 
     new RedisLockOptionsError({ option: 'ttl', value: SECRET_KEY, remedy: 'pass more', key: SECRET_KEY }),
 };
 
-/** Asks for work whose signal aborts with a `LockLostError`. */
+/** A client sends this instead of an error code to run work whose signal aborts with a `LockLostError`. */
 const ABORTED = 'ABORTED';
 
 const LOCK_CODES = Object.keys(LOCK_FAILURES) as RedisLockErrorCode[];

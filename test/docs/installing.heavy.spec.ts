@@ -13,7 +13,7 @@ const PAGE = 'docs/installing.md';
 const COMMIT = 'git add --all && git commit --message change';
 
 interface Manager {
-  /** Its row in the page's table. */
+  /** The name of this package manager's row in the table of docs/installing.md. */
   readonly row: string;
   readonly release: string;
   /** Starts Node so that it finds the app's packages. */
@@ -88,7 +88,7 @@ function tableRow(name: string): Record<'add' | 'frozenInstall' | 'remove', stri
   return { add, frozenInstall, remove };
 }
 
-/** Replaces npm's lines with those of the table, as the page tells its readers to. */
+/** Returns the page's commands for a package manager: the npm commands, replaced with those in its table row. */
 function commandsFor(row: string): Record<'install' | 'update' | 'frozenInstall', string> {
   const npm = tableRow('npm');
   const { add, frozenInstall, remove } = tableRow(row);
@@ -123,7 +123,7 @@ async function createSandbox({ release }: Manager): Promise<Sandbox> {
     const cwd = join(root, folder);
     for (const dir of [home, cwd]) await mkdir(dir, { recursive: true });
     const path = [join(root, 'manager/node_modules/.bin'), dirname(process.execPath), process.env.PATH];
-    // Nothing else is inherited: `npm test` exports the path of its cache, and a CI server sets CI.
+    // Pass only these variables. Otherwise the script would inherit the cache path of `npm test`, or `CI`.
     const env = {
       HOME: home,
       XDG_CACHE_HOME: join(home, '.cache'), // as root, Yarn 1 ignores HOME

@@ -108,7 +108,7 @@ describe('the README and its pages', () => {
     for (const [, path = '', anchor] of readExample(page).matchAll(/\]\((?!https?:)([^)#]*)(?:#([^)]+))?\)/gu)) {
       const target = path === '' ? page : join(dirname(page), path);
       expect([target, existsSync(join(ROOT, target))]).toEqual([target, true]);
-      // The links of an installed page must also work in the package.
+      // A page that ships in the package may only link to files that also ship in it.
       const isInstalled = /^(?:README\.md|CHANGELOG\.md|LICENSE|docs\/.+)$/u.test(target) && !leftOut.includes(target);
       expect([target, isInstalled || [...leftOut, ...FOR_CONTRIBUTORS].includes(page)]).toEqual([target, true]);
       if (anchor !== undefined) expect(anchorsOf(readExample(target))).toContain(anchor);

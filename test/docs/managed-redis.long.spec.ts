@@ -12,7 +12,7 @@ import { readExample } from './readme-code.js';
 
 interface Service extends Traits {
   readonly name: string;
-  /** The heading above its setting. */
+  /** The heading in docs/managed-redis.md under which the configuration for this service appears. */
   readonly section: string;
 }
 
@@ -69,7 +69,7 @@ const BLOCKS = readExample('docs/managed-redis.md')
 const codeOf = (section: string, language: string): string =>
   BLOCKS.find((block) => block.section === section && block.language === language)?.code ?? '';
 
-/** The title of the page. The code below it is shared by all settings. */
+/** The page's first section. Its code is shared by the configurations in all later sections. */
 const INTRODUCTION = '# Managed Redis';
 
 /** The setting of a section, with the shared code, as one JavaScript expression. */

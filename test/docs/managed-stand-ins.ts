@@ -14,17 +14,17 @@ import { startServerlessCache, type ServerlessRule } from '../support/serverless
 /** How a managed service differs from a plain Redis. */
 export interface Traits {
   readonly kind: 'one endpoint' | 'Cluster of names' | 'Cluster of addresses' | 'serverless';
-  /** `public CA` is for a name only, and the system trusts it. `own CA` is for an address. */
+  /** The certificate. `public CA`: for a host name only, and trusted by the system. `own CA`: for an IP address. */
   readonly tls: 'public CA' | 'own CA' | 'self-signed';
   readonly login: 'user' | 'password' | 'none';
   /** Commands that the service blocks. */
   readonly blocked?: readonly string[];
   readonly databases?: number;
-  /** Default: `noeviction`, which the page tells its readers to set. */
+  /** The `maxmemory-policy`. Default: `noeviction`, as docs/managed-redis.md recommends. */
   readonly eviction?: string;
 }
 
-/** With characters that a URL has to encode. */
+/** The password contains characters that have to be encoded in a URL. */
 const PASSWORD = 'pass/word+1=';
 
 /** Starts a local server with these traits. Returns the environment of an app that uses it. */
@@ -62,7 +62,7 @@ async function startServer(traits: Traits, certificates: Certificates): Promise<
   return { port, command };
 }
 
-/** The cache's own proxy has no TLS, so a second proxy adds it. The Cluster announces that second one. */
+/** Starts the mock serverless cache, which has no TLS, behind a TLS proxy. The Cluster announces that proxy's port. */
 async function startServerlessWithTls(certificate: Certificate, args: readonly string[]) {
   const proxy = createServer(contentOf(certificate), (client) => {
     pipeline(client, connect(cache.port, '127.0.0.1'), client, () => undefined);

@@ -1,4 +1,4 @@
-// The table of docs/microservices.md, on real brokers and on each major version of Nest.
+// Checks the table in docs/microservices.md against real brokers, with each major version of Nest.
 import { cp, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import '@swc-node/register/esm-register';
@@ -22,7 +22,7 @@ const nest = (version) =>
 
 export const BROKER_APPS = [
   { name: 'Nest 10, on brokers', major: '10', packages: [...nest('10.4.22'), 'nats@2.29.3'] },
-  // When one handler of an event fails, this version unsubscribes from the others. 11.2.12 does not.
+  // When one handler of an event fails, Nest 11.1.6 unsubscribes from the other handlers. 11.2.12 does not.
   { name: 'Nest 11, on brokers', major: '11', packages: [...nest('11.1.6'), 'nats@2.29.3'] },
   { name: 'Nest 12, on brokers', major: '12', packages: [...nest(), '@nats-io/transport-node@3.5.0'] },
 ];
@@ -47,7 +47,7 @@ export async function checkBrokers(report, apps, { dir, tarball, env }) {
 }
 
 async function build(dir, packages) {
-  // The folders keep their places, so that their imports resolve.
+  // Copy the folders to the same relative paths, so that the imports between them resolve.
   for (const folder of [FOLDER, 'test/support', 'tools/redis-server'])
     await cp(join(ROOT, folder), join(dir, folder), { recursive: true });
   await cp(join(dir, FOLDER, 'package.json'), join(dir, 'package.json'));

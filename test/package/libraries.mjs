@@ -44,7 +44,7 @@ async function build(dir, tarball) {
     await cp(join(import.meta.dirname, '..', folder), join(dir, folder), { recursive: true });
   await copyFile(join(dir, 'package/libraries/package.json'), join(dir, 'package.json'));
 
-  // The declarations of several libraries import optional peers.
+  // `skipLibCheck` is needed because the declarations of several libraries import optional peers.
   const compilerOptions = { ...COMPILER_OPTIONS, module: 'NodeNext', allowJs: true, skipLibCheck: true };
   await writeFile(join(dir, 'tsconfig.json'), JSON.stringify({ compilerOptions, include: ['package/libraries'] }));
   await npmInstall(dir, '--strict-peer-deps', tarball);

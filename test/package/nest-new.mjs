@@ -15,7 +15,7 @@ const { startCollector } = await import('../support/telemetry-collector.ts');
 
 export const NEST_NEW = 'nest new, with Observe';
 
-/** The schematics have the templates of the app. */
+/** The schematics are pinned too, because they contain the templates from which `nest new` generates the app. */
 const CLI = { '@nestjs/cli': '12.0.15', '@nestjs/schematics': '12.0.17' };
 const PACKAGES_OF_PAGE = ['@nestjs/config', '@nestjs/schedule'];
 const PACKAGES_OF_ROUTES = [
@@ -63,7 +63,7 @@ const MODULES = `
     ScheduleModule.forRoot(),
     ShopModule,`;
 
-/** What `ProcedureController` implements, and the routes of a first and a second call. */
+/** Where `ProcedureController` puts `@WithLock()`, and the routes of two calls that must not overlap. */
 const PROCEDURES = [
   ['above @Implement() of a procedure', ['above/pay', 'above/pay']],
   ['below @Implement() of a procedure', ['below/pay', 'below/pay']],
@@ -103,7 +103,7 @@ export async function checkNestNew(report, { dir, tarball, env }) {
       await request('GET', url);
       const received = (text) => eventually(() => collector.batches.join().includes(text), HANG_TIMEOUT_MS);
       await received(`/orders/${newOrder}/payment`);
-      // Observe only traces the calls of providers if the app has kept its `instrument`.
+      // Observe only traces provider calls if the app still passes the `instrument` option to `NestFactory.create()`.
       await received('AppService');
     });
     await check('Observe records a tick as completed on a replica that skipped it', () =>
@@ -144,7 +144,7 @@ async function createApp(dir, { tarball, redisUrl, collectorUrl }) {
   await writeFile(join(cli, 'package.json'), JSON.stringify({ dependencies: CLI }));
   await npmInstall(cli);
 
-  // The defaults include Observe. The CLI would ignore a failed installation, and the skills are only text for agents.
+  // Observe is on by default. Install separately, because the CLI ignores a failed install. Skills are for AI agents.
   const flags = ['--no-interactive', '--package-manager=npm', '--skip-install', '--skip-skills'];
   await mustRun(join(cli, 'node_modules/.bin/nest'), ['new', 'shop', ...flags], { cwd: dir });
   const app = join(dir, 'shop');
@@ -163,11 +163,11 @@ async function createApp(dir, { tarball, redisUrl, collectorUrl }) {
   for (const file of ['order.controller.ts', 'order.controller.spec.ts', 'created-with-new.spec.ts', 'reminders.ts'])
     await copyFile(join(EXAMPLES, file), join(src, file));
 
-  // The pages show the specs without these lines.
+  // Remove the Jest imports, because the manual shows these specs without them.
   await edit(join(src, 'created-with-new.spec.ts'), { "import { beforeAll, expect, it } from '@jest/globals';\n": '' });
   await edit(join(src, 'order.controller.spec.ts'), { "import { expect, it } from '@jest/globals';\n": '' });
   await edit(join(src, 'app.module.ts'), {
-    // Without an endpoint, Observe sends to its vendor. The end-to-end test also loads this module.
+    // Without an endpoint, Observe sends traces to its vendor. Set it in the module, which the e2e test also loads.
     'ObserveModule.forRoot({': `$& endpoint: '${collectorUrl}',`,
     'import { AppController }': `${IMPORTS}$&`,
     'imports: [': `$&${MODULES}`,
@@ -294,7 +294,7 @@ async function payTwice(url, order) {
   assert.deepStrictEqual(bodies.sort(), [`{"order":${order},"charged":false}`, `{"order":${order},"charged":true}`]);
 }
 
-/** Waits until Observe has more completed ticks than the job has had runs. */
+/** Waits until Observe reports more completed ticks than real runs, so at least one of them was a skipped tick. */
 async function skipTick(first, second, batches) {
   const completedTicks = () =>
     batches()

@@ -1,4 +1,4 @@
-// An app without a client for Redis, where each package only finds its own dependencies.
+// Runs an app that installs no Redis client under Yarn Plug'n'Play, where a package only finds its own dependencies.
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import ts from 'typescript';
@@ -51,7 +51,7 @@ export async function runWithPlugNPlay({ dir, tarball, env }) {
   // Marks the folder as a project.
   await writeFile(join(app, 'yarn.lock'), '');
 
-  // Yarn does not know the registry of npm.
+  // Yarn does not read npm's configuration, so pass it the registry that npm uses.
   const registry = (await mustRun('npm', ['config', 'get', 'registry'], { cwd: app })).stdout.trim();
   await mustRun(process.execPath, [join(manager, 'node_modules/@yarnpkg/cli-dist/bin/yarn.js'), 'install'], {
     cwd: app,

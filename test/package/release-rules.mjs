@@ -4,7 +4,7 @@ import { mustRun } from './run.mjs';
 
 const DAY_MS = 86_400_000;
 
-/** `changes`: the uncommitted changes. `tagged`: the commit that has the tag of this version, or ''. */
+/** In the result, `changes` lists uncommitted changes, and `tagged` is the commit with this version's tag, or ''. */
 export async function describeRelease(root) {
   const git = async (...args) => (await mustRun('git', args, { cwd: root })).stdout.trim();
   const manifest = JSON.parse(await readFile(join(root, 'package.json'), 'utf8'));

@@ -9,7 +9,7 @@ import { npmInstall } from './run.mjs';
 
 const ROOT = resolve(import.meta.dirname, '..', '..');
 
-// These tools check the tarball. The job that runs this file may publish, so their scripts must not run.
+// Install the tools that check the tarball. This CI job is allowed to publish, so their install scripts must not run.
 await npmInstall(import.meta.dirname, '--ignore-scripts');
 
 const report = new Report();

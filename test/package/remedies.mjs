@@ -88,7 +88,7 @@ async function ask(app, method, path, init) {
   return `${response.status} ${await response.text()}`;
 }
 
-/** Throws if the lock is lost meanwhile. */
+/** Runs `body` while `app` holds the lock. Throws if the lock is lost meanwhile. */
 async function whileHeld(app, key, body) {
   await ask(app, 'POST', `control/locks/${key}`);
   try {

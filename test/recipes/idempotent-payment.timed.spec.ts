@@ -7,7 +7,7 @@ import { startHttpApp } from '../support/http-app.js';
 it('a payment without an idempotency key is refused, and charges nothing', async () => {
   const http = await startHttpApp({
     controllers: [PaymentController],
-    // If the controller called one of their methods, the status would be 500.
+    // These mocks are empty, so any call to them would give a 500 instead of the expected 400.
     providers: [Receipts, CardProvider].map((provide) => ({ provide, useValue: {} })),
   });
   const body = new URLSearchParams({ cents: '1' });

@@ -78,7 +78,7 @@ describe('the migration of a cron job from redlock', () => {
     WithLock(key, { wait: 0, minHold: '10s', onBusy: 'skip' }),
   ];
 
-  /** Starts two new replicas with these decorators below `@Cron()`. A default redlock client plays the old ones. */
+  /** Starts two migrated replicas with these decorators below `@Cron()`. Old replicas use redlock's defaults. */
   async function startRollOut(decoratorsFor: (key: string) => (MethodDecorator | PropertyDecorator)[]) {
     const key = uniqueKey();
     const work = new Checkpoint();
@@ -125,7 +125,7 @@ describe('the migration of a cron job from redlock', () => {
     const first = tickOnOldReplica();
     await work.arrived();
 
-    // The job lasts until another old replica has given up.
+    // The first run keeps going until a second old replica has given up on the lock.
     tickOnNewReplicas();
     await expect(tickOnOldReplica()).rejects.toThrow('quorum');
     work.open();
@@ -220,7 +220,7 @@ describe('a migration from murlock', () => {
 describe('a migration from other decorators', () => {
   let lines: string[];
 
-  // murlock loads Nest by require(). Before Node 24, this does not work in jest.
+  // Use a separate process, because murlock loads Nest with require(), which fails in Jest before Node 24.
   beforeAll(async () => {
     const RECIPE = 'sample/recipes/from-other-decorators/main.js';
     const { exited, output } = runProgram('recipes/programs/other-decorators.ts', { REDIS_URL: url, RECIPE });

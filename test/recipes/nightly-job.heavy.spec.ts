@@ -52,7 +52,7 @@ it('PostgreSQL refuses the total of a run that has lost its lock to a later one'
   const startReplica = async (countStock: Warehouse['countStock']) => {
     const providers = [StockTotal, { provide: Warehouse, useValue: { countStock } }, { provide: Pool, useValue: db }];
     const { app, locks } = await startContext({ lock, imports: [withoutTicks()], providers });
-    // The decorator passes the lock.
+    // `run()` is typed without its parameter here, because the decorator passes the lock as that argument.
     return { locks, job: app.get<{ run(): Promise<void> }>(StockTotal) };
   };
   const counting = new Checkpoint();

@@ -29,7 +29,7 @@ const namesIn = (text: string): string[] => [...new Set(text.match(/\bnestjs_red
 interface Dashboard {
   readonly panels: readonly { readonly title: string; readonly targets: readonly { readonly expr: string }[] }[];
 }
-/** The queries are those that Grafana sends for all apps and all locks. */
+/** The dashboard's panels, with the queries that Grafana sends when all apps and all locks are selected. */
 const panels = (JSON.parse(read('grafana-dashboard.json')) as Dashboard).panels.map(({ title, targets }) => ({
   title,
   queries: targets.map(({ expr }) => expr.replaceAll('$__rate_interval', '1m').replaceAll(/\$\w+/gu, '.*')),

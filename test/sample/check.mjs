@@ -35,7 +35,7 @@ const SERVERS = ['redis-server', 'valkey-server'];
 const SOURCES = [DEBIAN_PACKAGE, CONDA_FORGE];
 const SPEC = 'test/stores/redis-keys.spec.ts';
 
-/** Changes to a copy of the sources, which has its own `dist` and its own cache. */
+/** Copies the sources, and makes the copy the working directory. The copy has its own `dist` and its own cache. */
 function enterCopy() {
   const copy = join(scratch, 'checkout');
   mkdirSync(copy);

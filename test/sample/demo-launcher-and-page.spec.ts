@@ -74,7 +74,7 @@ function textOf(html: string): string {
     .replaceAll('&amp;', '&');
 }
 
-/** The narrow page has other line breaks than the source, and a trailing comma after an argument on its own line. */
+/** Removes white space and trailing commas, because the demo page wraps its code differently from the source files. */
 function withoutLayout(code: string): string {
   return code.replace(/\s+/g, '').replaceAll(',)', ')');
 }

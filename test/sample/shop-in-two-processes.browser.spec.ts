@@ -37,7 +37,7 @@ describe('two processes of sample/src on one Redis, without the demo', () => {
     other = await startShop(connection);
   });
 
-  /** Freezes `shop` between a sale's read and its write. The returned function resumes it, and gets the HTTP status. */
+  /** Freezes `shop` between a sale's read and write. The returned function resumes `shop`, and gets the HTTP status. */
   async function freezeInSale(item: string): Promise<() => Promise<number>> {
     await post(shop, `items/${item}/deliveries`, { id: 'first', amount: 9 });
     const readFence = () => redis.command('HGET', `shop:item:${item}`, 'fence');

@@ -12,7 +12,7 @@ export interface StoreUnderTest {
   age(key: string): Promise<void>;
 }
 
-/** Tests what all stores have in common. A quorum takes one key at a time, and hands no lock off. */
+/** Tests what all stores have in common. A quorum store cannot reserve several keys at once, or hand off a lock. */
 export function describeLockStore(name: string, open: () => Promise<StoreUnderTest>, isQuorum = false): void {
   describe(name, () => {
     let subject: StoreUnderTest;
@@ -41,7 +41,7 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
         store.records.write({ key, version, text, ttl: TTL, base: version, ...more });
       const read = async () => (await store.records.read(key)).record;
       const remove = () => store.records.remove(key, TTL);
-      /** As great as a fencing token, which Lua would print with an exponent. */
+      /** A version as large as a fencing token. By default, Lua would print such a number with an exponent. */
       const VERSION = 1_800_000_000_000_001;
 
       it('keeps the text with the greatest version, and accepts a second write of that version', async () => {
@@ -164,7 +164,7 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
       await acquire('a', keys[1]);
       expect(await store.reserve?.(keys, 'b')).toBe(keys[1]);
       expect(await holders()).toEqual([undefined, 'a']);
-      // A reservation that arrives late must not shorten the lease. Reservations expire soon, so send all at once.
+      // Reserving a held key must not shorten its lease. Send the commands together, because reservations expire soon.
       const sent = [Promise.resolve(store.reserve?.(keys, 'a')), holders(), acquire('b', keys[0])];
       expect(await Promise.all(sent)).toMatchObject([null, ['a', 'a'], { status: 'taken' }]);
       expect((await store.inspect(keys[1]))?.ttl).toBeGreaterThan(0.8 * TTL);
@@ -199,7 +199,7 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
           expect(await store.renew(key, value, TTL)).toBe('renewed');
           expect(await store.renew(key, value, TTL / 2)).toBe('longer');
           expect(await remaining()).toBeGreaterThan(0.8 * TTL);
-          // In a quorum, one server may reply after the others.
+          // A quorum reports 'resent' if one of its servers has not confirmed the shorter lease yet.
           expect(['renewed', 'resent']).toContain(await store.renew(key, value, TTL / 2, true));
           expect(await remaining()).toBeLessThanOrEqual(TTL / 2);
           await store.release(key, value, 0);

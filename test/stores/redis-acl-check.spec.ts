@@ -32,7 +32,7 @@ beforeEach(async () => {
 it('an acquire after a periodic endpoint check still costs only one script call', async () => {
   await open({ recheckAfter: 100 });
   await resetCommandCounts(server.url);
-  // Each check deletes its probe.
+  // Wait for two endpoint checks. Each check ends by deleting its probe key.
   await eventually(async () => ((await commandCounts(server.url)).del ?? 0) >= 2);
 
   await acquire();
@@ -41,7 +41,7 @@ it('an acquire after a periodic endpoint check still costs only one script call'
   expect(byText + byHash).toBe(1);
 });
 
-// Acquiring a free lock needs none of these commands, so only the check can notice that one is missing.
+// Acquiring a free lock does not use the revoked commands, so only the store's permission check can notice them.
 describe('a revoked permission makes acquires fail', () => {
   it('on a new connection', async () => {
     await open();

@@ -14,7 +14,7 @@ const VALUE = 'mine';
 /** Replies are delayed this long, so a `close()` that did not wait for them would finish first. */
 const ON_THE_WIRE_MS = 50;
 
-/** In `single.faults.spec.ts`, apps shut down while servers are frozen, disconnect or forget their scripts. */
+/** `single.faults.spec.ts` also covers shutdowns while servers freeze, disconnect or forget their scripts. */
 describe('closing a RedisStore', () => {
   let server: RedisServer;
   let proxy: FaultProxy;
@@ -57,7 +57,7 @@ describe('closing a RedisStore', () => {
     expect([first.state, last.value]).toEqual(['rejected', 'released']);
   });
 
-  // On a Cluster, a shutdown and a new slot map can both close the connection to a frozen master.
+  // This happens on a Cluster, if a shutdown and a new slot map both close the connection to a frozen master.
   it('finishes if it is closed a second time while it waits for a frozen server', async () => {
     await reopen(1_000);
     server.freeze();

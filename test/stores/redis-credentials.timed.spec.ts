@@ -13,7 +13,7 @@ import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
 import type { RedisServer } from '../support/redis-server.js';
 import { rejection } from '../support/watch.js';
 
-/** Longer than an attempt to connect with this `commandTimeout`. */
+/** A delay that is longer than the store allows for one connection attempt, given `COMMAND_TIMEOUT`. */
 const SLOW_MS = 2_500;
 const COMMAND_TIMEOUT = 500;
 const USER = 'locks';
@@ -26,7 +26,7 @@ interface Listener {
   onNext(login: Login): void;
 }
 
-/** Gives the password of Redis to clients, and may take long or fail. */
+/** A mock credentials provider that gives clients the Redis password. Tests can make it slow, or make it fail. */
 class Tokens {
   password = 'first';
   beforeLogin: () => Promise<unknown> = () => Promise.resolve();
@@ -57,7 +57,7 @@ class Tokens {
   }
 }
 
-/** The password of a client of ioredis is in its options. */
+/** ioredis reads the password from its options, so this adds a getter there that returns the current one. */
 const ofIoredis = (client: Redis | Redis5, tokens: Tokens): Connection => {
   tokens.isAsked = false;
   return Object.assign(client, {

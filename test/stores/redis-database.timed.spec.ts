@@ -91,7 +91,7 @@ describe.each(Object.entries(CLIENTS))('the database of the locks, with a client
     await server.command('CLIENT', 'KILL', 'TYPE', 'normal', 'SKIPME', 'yes');
     expect(await locks.tryAcquire('a')).toBeNull();
     expect(await lock.release()).toBe('released');
-    // The client of the app also reconnects, and cannot be closed meanwhile.
+    // The app's own client was disconnected too. Wait for it, because it cannot be closed while it reconnects.
     await eventually(() => appClient?.client.ping());
   });
 
@@ -128,7 +128,7 @@ describe('a database that the server does not have', () => {
   };
   it.each([
     ['the server lacks it', startRedis],
-    // Other processes, with another user, may have their locks there.
+    // Falling back is unsafe here: processes that log in as another user may have their locks in database 30.
     ['the user may not select it, on a node of a Cluster', startBareCluster],
   ])('is named in the error if %s, and no other database is used', async (_, startServer) => {
     server = await startServer();

@@ -17,7 +17,7 @@ import { rejection } from '../support/watch.js';
 const TTL = 60_000;
 /** The interval between endpoint checks, which is 25 s by default. */
 const RECHECK_AFTER = 100;
-/** In older versions, only the process that holds this key runs the check. The others trust its `-note` key. */
+/** In older releases, only this key's holder checks the endpoint. Other processes read the result in `<key>-note`. */
 const TURN = `${keyOf({ clientPrefix: '', prefix: 'lock:' }, '', 'offers')}-turn`;
 
 describe('the endpoint watcher of a connected RedisStore', () => {
@@ -201,7 +201,7 @@ describe('the endpoint watcher of a connected RedisStore', () => {
 
   it('notices that the app has changed the login', async () => {
     for (const user of ['app', 'next']) await grant(server, LEAST_ACL.server, user);
-    // This process keeps its login, and checks more often.
+    // A second store keeps the old login, and checks the endpoint more often than the store under test.
     await open(clientsLike(urlFor(server, 'app')), RECHECK_AFTER / 5);
     const client = new Redis(urlFor(server, 'app'), { lazyConnect: true });
     const store = await open(clientsLike(client));

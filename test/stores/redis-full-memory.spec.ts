@@ -8,7 +8,7 @@ const TTL = 60_000;
 let server: RedisServer;
 let holder: TestRedisStore;
 let waiter: TestRedisStore;
-/** A separate store gets the OOM errors, because they make a store reconnect and report commands as resent. */
+/** A separate store for the OOM errors, because a store reconnects after one, and reports commands as 'resent'. */
 let newcomer: TestRedisStore;
 
 beforeAll(async () => {

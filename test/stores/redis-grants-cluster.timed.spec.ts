@@ -69,7 +69,7 @@ describe('a lock of a Cluster that is released while a process waits', () => {
     const isGranted = async (): Promise<boolean> => {
       await eventually(async () => (await hold(holder, 'a')).status === 'acquired');
       expect(await acquireOrQueue(waiter, 'a')).toMatchObject({ status: 'taken' });
-      // A process that waits retries, and then subscribes on the new master.
+      // Retry as a waiting process does. A retry makes the store subscribe on the key's new master.
       await eventually(async () => {
         await acquireOrQueue(waiter, 'a');
         return isMasterNotifying();

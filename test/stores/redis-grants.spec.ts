@@ -43,7 +43,7 @@ describe('a lock that is granted to a waiting process', () => {
     if (outcome.status !== 'acquired') throw new Error('The key is taken.');
     return outcome.fencingToken;
   };
-  /** Releases locks and inspects their keys in the same batch, because a grant expires within two seconds. */
+  /** Releases locks and inspects them in one batch, because a lock granted to a waiter expires within two seconds. */
   const release = (...keys: string[]) => {
     const outcomes = keys.map((each) => holder.store.release(each, 'holder', 0));
     return Promise.all([holder.store.inspectAll(keys), ...outcomes]);
@@ -183,7 +183,7 @@ describe('a lock that is granted to a waiting process', () => {
       listener.on('message', (_, message: string) => void published.push(message));
       await listener.subscribe(astray);
       await acquireOrQueue(waiter.store, key, `${mark}second`, {});
-      // After a planned failover, a process may still listen on the old master.
+      // Queue a process that listens on the replica. After a planned failover, it may still be on the old master.
       await command('ZADD', part('queue'), 1, astray);
       await command('HSET', part('offers'), astray, `1 ${mark}astray 7.0.0`);
       const [[stored]] = await release(key);
@@ -210,7 +210,7 @@ describe('a lock that is granted to a waiting process', () => {
     await acquireOrQueue(waiter.store, key, 'host:2:b#1', offer);
     expect(await tryToRead()).toBe('taken');
     await eventually(async () => (await tryToRead()) === 'acquired');
-    // The writer was woken once, and did not react.
+    // The waiting writer got one wake-up message, which it ignored.
     expect(received).toEqual([key]);
   });
 
@@ -222,7 +222,7 @@ describe('a lock that is granted to a waiting process', () => {
     async (mark, third) => {
       const join = async (name: string): Promise<string> =>
         (await holder.store.acquire({ key, value: mark + name, ttl: TTL, tokens: 1 })).status;
-      // Such a version stores the offered value alone, without the end of its lease.
+      // Imitate that older version, which stores only the waiter's value, without the time at which its lease ends.
       await command('SET', `lock:${key}`, `${mark}first`, 'PX', TTL);
 
       expect([await join('second'), await join('third')]).toEqual(['acquired', third]);

@@ -14,12 +14,12 @@ let cluster: RedisServer;
 
 beforeAll(async () => {
   [server, cluster] = await Promise.all([startRedis(), startBareCluster()]);
-  // Only `scan()` needs the last permission.
+  // `+scan` is added to the minimal permissions, because `scan()` needs it. No other method does.
   await grant(server, [...LEAST_ACL.server, '+scan']);
   await grant(cluster, [...LEAST_ACL.cluster, '+scan']);
 });
 
-/** A store whose user has only these permissions. The test changes keys as another user. */
+/** Prepares a store with minimal permissions for the suite. `expire` and `age` change keys as an unrestricted user. */
 function storeOn({ command }: RedisServer, store: LockStore, clientPrefix = ''): StoreUnderTest {
   return {
     store,

@@ -16,7 +16,7 @@ import { rejection } from '../support/watch.js';
 const COMMAND_TIMEOUT = 2_000;
 /** How long WAIT may block the connection. */
 const WAIT_MS = 500;
-/** While replicas are missing, WAIT gets its full time once in this interval, and otherwise a tenth. */
+/** While replicas are missing, WAIT gets its full timeout once per this interval. Other WAITs get a tenth of it. */
 const FULL_WAIT_INTERVAL_MS = 2_000;
 
 describe('a store with minReplicas', () => {
@@ -173,7 +173,7 @@ describe('a store with minReplicas', () => {
     replica.freeze();
     const lost = rejection(acquire('b'));
     await eventually(async () => (await master.command('EXISTS', 'lock:b')) === 1);
-    // The store sends WAIT again, over a connection that has written nothing.
+    // After the cut, the store resends WAIT on a new connection. That one has no writes, so WAIT proves nothing.
     proxy.cut();
     replica.resume();
     expect(await lost).toMatchObject({ transient: true, applied: 'unknown' });
@@ -208,7 +208,7 @@ it('a store with minReplicas acquires locks as soon as a distant replica is back
     startRedis({ args: ['--repl-diskless-sync-delay', '0'] }),
     startRedis(),
   ]);
-  // Redis notices the timeout of a WAIT at its next tick, which by default comes up to 100 ms late.
+  // Raise `hz`. Redis only notices a WAIT timeout in its periodic timer, so by default up to 100 ms late.
   await master.command('CONFIG', 'SET', 'hz', 500);
   await replica.command('REPLICAOF', '127.0.0.1', await startRelay(master.port, { roundTripMs: WAIT_MS / 5 }));
   const store = makeRedisStore({ clients: clientsLike(master.url), commandTimeout: COMMAND_TIMEOUT, minReplicas: 1 });

@@ -12,14 +12,13 @@ import { LONG_TIMEOUTS } from '../support/timeouts.mjs';
 const TTL = 60_000;
 const KINDS = { plain: 'host:1:a#1', permits: '.2.host:1:a#1', shared: '.0.host:1:a#1' };
 const PERMISSIONS = grants(LEAST_ACL.server);
-/** Only other processes need these permissions once a lock is held. */
+/** The permissions that a lock's holder only needs in order to serve other processes that wait. */
 const OF_OTHERS = PERMISSIONS.filter((permission) => /^\+(?:z|h|publish)/u.test(permission));
 
 describe('a missing permission never makes a holder lose its lock', () => {
   let server: RedisServer;
   let other: TestRedisStore;
 
-  /** Opens a store for a user with these permissions. */
   const open = async (user: string, rules: readonly string[]): Promise<RedisStore> => {
     await grant(server, rules, user);
     return makeRedisStore({
@@ -66,7 +65,7 @@ describe('a missing permission never makes a holder lose its lock', () => {
       await wait(key, '.2.host:2:b#1');
       await server.command('ACL', 'SETUSER', user, permission.replace('+', '-'));
       const renewals = new Set<unknown>();
-      // Until the lease of the second holder has ended.
+      // Keep renewing the first holder's lease until the second holder's lease has expired.
       await eventually(async () => {
         renewals.add(await store.renew(key, KINDS.permits, TTL).catch((error: unknown) => error));
         return (await other.store.inspect(key))?.value.includes('a#2') === false;

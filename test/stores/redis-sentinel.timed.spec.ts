@@ -24,7 +24,7 @@ const SETUPS: Record<string, (options: Options) => ClientFactory> = {
     clientsLike(createSentinel({ name, sentinelRootNodes: sentinels })),
 };
 
-/** How many open sessions of the present connection have broken or were replaced. */
+/** How often the connection under test has lost or replaced an open socket. */
 let disconnects = 0;
 
 async function connect(clients: ClientFactory): Promise<Connection> {
@@ -70,7 +70,7 @@ describe.each(Object.entries(SETUPS))('a connection to the master that Sentinels
   it('moves once as soon as a Sentinel reports another master, although the others still name the old one', async () => {
     const [old, next] = servers.map((server) => server.port) as [number, number];
     for (const [round, master] of [next, old, next, old].entries()) {
-      // Sentinels tell each other of a failover within two seconds.
+      // The second Sentinel announces the failover later, because real Sentinels take up to two seconds to learn of it.
       const [first, second] = round < 2 ? sentinels : sentinels.toReversed();
       first?.announce(master);
       await eventually(() => disconnects === round + 1);
@@ -79,7 +79,7 @@ describe.each(Object.entries(SETUPS))('a connection to the master that Sentinels
     }
   });
 
-  // `natMap` can give the old and the new master one address.
+  // This can happen if `natMap` maps the old and the new master to the same address.
   it('stays open after a failover that leads to the same address', async () => {
     const [master] = servers;
     const [first] = sentinels;
@@ -95,7 +95,7 @@ describe.each(Object.entries(SETUPS))('a connection to the master that Sentinels
     const [master, other] = servers;
     for (const sentinel of sentinels) sentinel.announceOther('main-2', other.port);
 
-    // Closing a Sentinel triggers a new query, which shows that the process has read that Sentinel's message.
+    // Closing the first Sentinel makes the process query the second. By then, it has read the first one's message.
     const [first, second] = sentinels;
     const before = second.masterQueries;
     first.close();
@@ -128,7 +128,7 @@ describe.each(Object.entries(SETUPS))('a connection to the master that Sentinels
         if ((await port()) !== present) connection.reconnect();
         return (await port()) === present;
       });
-      // A connection that distrusted the Sentinel would keep querying it for five seconds.
+      // If the connection still distrusted this Sentinel, it would keep querying it for five seconds.
       expect(late.masterQueries - before).toBeLessThan(4);
     }
   });

@@ -31,7 +31,7 @@ describe('RedisStore, depending on the state of its server', () => {
 
   it.each([
     ['no script', async () => void (await loadScripts(), await acquire(), await forgetScripts())],
-    // This is the state at a process's first hand-over.
+    // A server is in this state when a process first releases a lock and at once acquires it for the next caller.
     ['only the acquire script', () => acquire()],
   ])('keeps the order of a release and an acquire if the server knows %s', async (_, prepare) => {
     await prepare();

@@ -12,7 +12,7 @@ import { HANG_TIMEOUT_MS, LONG_TIMEOUTS } from '../support/timeouts.mjs';
 import { openSubscriber } from './open-subscriber.js';
 
 const SUBSCRIBE = '\r\nsubscribe\r\n';
-/** Matches the script that pings the subscriber's channel, by the end of its key and the start of the channel. */
+/** Matches the script call that pings the subscriber's channel: the end of its key, and the start of the channel. */
 const PUBLISH = 'offers\r\n$25\r\nlock:inbox:';
 const REQUEST = { key: 'a', value: 'mine', ttl: 600_000, tokens: 1 };
 

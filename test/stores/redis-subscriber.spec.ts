@@ -17,7 +17,7 @@ describe('if one address leads to several servers, the subscriber of a RedisStor
   let one: RedisServer;
   let other: RedisServer;
   let store: RedisStore;
-  /** The server behind the address, for commands or for the inbox. */
+  /** Chooses which server a new connection reaches, depending on whether it is the subscriber's or for commands. */
   let leadsTo: (isSubscriber: boolean) => RedisServer;
 
   const listensOn = async (server: RedisServer): Promise<boolean> =>

@@ -127,7 +127,7 @@ describe('the subscriber of a RedisStore', () => {
     await server.command('CLIENT', 'KILL', 'TYPE', 'pubsub');
     const begin = performance.now();
     await eventually(() => events.filter((each) => each === 'open').length === 2);
-    // Less than the last backoff.
+    // The successful SUBSCRIBE has reset the backoff, so reconnecting takes less than the previous delay.
     expect(performance.now() - begin).toBeLessThan(3_200);
   }, 60_000);
 
@@ -136,7 +136,7 @@ describe('the subscriber of a RedisStore', () => {
     await untilEvent('open');
     await server.stop('SIGKILL');
     await untilEvent('closed');
-    // Wait for so many failed attempts that the subscriber would normally report trouble.
+    // In two seconds, enough connection attempts fail that the subscriber would otherwise report trouble.
     const until = performance.now() + 2_000;
     await eventually(() => performance.now() > until);
     expect(events).toEqual(['open', 'closed']);
@@ -162,16 +162,16 @@ describe('the subscriber of a RedisStore', () => {
 
   describe('checks its connection while a caller waits', () => {
     it('at most once a second, and replaces it if there is no reply', async () => {
-      // Long enough for all other commands on a busy machine.
+      // Raise the command timeout, so that only the unanswered check times out, even on a busy machine.
       listen(undefined, 10 * COMMAND_TIMEOUT);
       await untilEvent('open');
-      // Once this reply arrives, the store knows that its channel has a subscriber. Without that knowledge, it would
-      // replace the connection at once.
+      // Wait for a reply, so that the store has confirmed that its channel has a subscriber. Otherwise it would
+      // replace the subscriber's connection at once, without the check.
       await store.acquire({ key: 'c', value: 'mine', ttl: 60_000, tokens: 1 });
       proxy.halfOpen('subscribers');
       await contendUntil(() => events.length === 3);
       expect(events).toEqual(['open', 'closed', 'open']);
-      // The first SUBSCRIBE, the check, and the SUBSCRIBE of the next connection.
+      // SUBSCRIBE was sent three times: at the start, to check the connection, and on the new connection.
       expect(attempts).toHaveLength(3);
       expect((attempts[1] ?? 0) - (attempts[0] ?? 0)).toBeGreaterThan(1_000 - 2);
       await isWoken();

@@ -150,7 +150,7 @@ if (!isRedis6) {
       { value: VALUE, tokens: 5_000 },
       { value: '.2.host:1:a#1', tokens: 128 },
     ])('issues growing tokens to holders that follow each other at once: %j', async ({ value, tokens }) => {
-      // The first round loads the scripts, so that the server runs the others in their order.
+      // Load the scripts first. Otherwise the server might run the concurrent commands below out of order.
       await store.acquire(attempt('a', value));
       await store.release('a', value, 0);
       const rounds = Array.from({ length: 200 }, () =>
@@ -199,7 +199,7 @@ if (!isRedis6) {
     });
 
     it.each([VALUE, '.2.host:1:a#1'])('with full memory, serves the holder %j and admits no new one', async (value) => {
-      // A separate store gets the OOM errors, because they make a store reconnect and report commands as resent.
+      // Use a separate store for the OOM errors. A store reconnects after one, and reports commands as 'resent'.
       const { store: newcomer } = await openRedisStore(server.url);
       await store.acquire(attempt('a', value));
       await fillMemory();

@@ -2,7 +2,7 @@ import { expect, it } from '@jest/globals';
 import { freePort } from '../../tools/redis-server/free-port.js';
 import { runProgram } from '../support/run-program.js';
 
-/** By chance alone, two processes would have about nine ports in common. */
+/** With this many ports each, two processes that picked at random would have about nine in common. */
 const COUNT = 300;
 
 it('two processes never get the same port, although no server listens on it yet', async () => {

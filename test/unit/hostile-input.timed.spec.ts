@@ -70,7 +70,7 @@ it.each([
   expect(printValue(value)).toBe(printed);
 });
 
-// A search for the hash tag of each key would take thousands of hashes, and billions for all these keys.
+// Finding a hash tag by brute force would take thousands of hashes per key, and so billions in this test.
 it('keys with a stray brace do not make the process hang', () => {
   const KEYS = 200_000;
   const deadline = performance.now() + HANG_TIMEOUT_MS;

@@ -1,4 +1,4 @@
-// Follows the advice about jobs and shutdowns, beside the mistake that it prevents.
+// Tests the manual's advice about jobs and shutdowns, and shows the mistakes that the advice prevents.
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { Injectable, type Provider, type Type } from '@nestjs/common';
 import { Cron, ScheduleModule } from '@nestjs/schedule';

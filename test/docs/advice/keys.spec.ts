@@ -1,4 +1,4 @@
-// Follows the advice about keys, beside the mistake that it prevents.
+// Tests the manual's advice about keys, and shows the mistakes that the advice prevents.
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { Body, Controller, Injectable, Param, Post, type PipeTransform } from '@nestjs/common';
 import { lockKey, RedisLockService, WithLock } from 'nestjs-redis-lock';

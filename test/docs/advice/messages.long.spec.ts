@@ -63,7 +63,7 @@ describe('docs/microservices.md: events that are not redelivered', () => {
     for (const pattern of Object.keys(stored)) {
       for (const reading of READINGS) await lastValueFrom(client.emit(pattern, reading), { defaultValue: undefined });
     }
-    // The outage lasts until the defaults of both options have run out.
+    // Keep Redis down until the two handlers with a default `wait` or `backendWait` have given up on all events.
     await eventually(() => refusals >= 2 * READINGS.length, HANG_TIMEOUT_MS);
     await redis.restart();
     await eventually(() => stored.both.length >= READINGS.length, HANG_TIMEOUT_MS);

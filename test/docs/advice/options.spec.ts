@@ -1,4 +1,4 @@
-// Follows the advice about lock options, beside the mistake that it prevents.
+// Tests the manual's advice about lock options, and shows the mistakes that the advice prevents.
 import { once } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { beforeEach, describe, expect, it } from '@jest/globals';

@@ -22,7 +22,7 @@ beforeEach(async () => {
   const lock = { connection: url, keyPrefix: 'lock:', shutdownGrace: 0, defaults: { ttl: TTL_MS } };
   env = { REDIS_URL: url };
   caller = (await startContext({ lock })).locks;
-  // Nest has one logger in a process, which is that of the last app.
+  // Start the holder last. Nest has one logger per process, so the last app receives all log lines.
   holder = await startContext({ lock });
 });
 
@@ -35,7 +35,7 @@ async function hangUnderLock(options: LockOptions = {}): Promise<void> {
   await started.promise;
 }
 
-/** Step 1: two runs of `inspect`, a third of the `ttl` apart. */
+/** Diagnoses the lock as docs/troubleshooting.md says: runs `inspect` twice, a third of the `ttl` apart. */
 async function diagnose(): Promise<'renewed' | 'counts down'> {
   const leaseEnd = async (): Promise<number> => {
     const { stdout } = await run(['inspect', KEY], env);

@@ -12,7 +12,7 @@ import { HANG_TIMEOUT_MS, LONG_TIMEOUTS } from '../../support/timeouts.mjs';
 
 const log = new RecordingLogger();
 
-/** What a setting may use. The module gets timeouts that suit a busy machine. */
+/** The names that the code in SETTING may use. `forRoot()` adds long timeouts, for busy machines. */
 const scope = {
   readFileSync,
   Redis,

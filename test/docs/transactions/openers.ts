@@ -11,7 +11,7 @@ import {
 import { concatMap, from, lastValueFrom, tap } from 'rxjs';
 import { Bank } from './bank.js';
 
-/** Wraps the method. */
+/** Opens the transaction by replacing the method with a wrapper. */
 export function Transactional() {
   return (_target: object, _name: string, descriptor: PropertyDescriptor): void => {
     const method = descriptor.value as (...args: unknown[]) => Promise<unknown>;
@@ -30,7 +30,7 @@ export class TransactionInterceptor implements NestInterceptor {
   }
 }
 
-/** Applies an interceptor. */
+/** Opens the transaction in an interceptor. */
 export const Transaction = () => applyDecorators(UseInterceptors(TransactionInterceptor));
 
 @Injectable()

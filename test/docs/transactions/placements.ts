@@ -56,7 +56,7 @@ type Decorator = (target: object, name: any, descriptor: PropertyDescriptor) => 
 const argumentLock = () => WithLock('account:{0}') as Decorator;
 const rawLock = () => WithLock(({ params }) => lockKey`account:${Number(params.id)}`) as Decorator;
 
-/** Each list goes from top to bottom. */
+/** The decorators of each part of the app. Lists are in source order, from top to bottom. */
 interface Decorations {
   readonly handler?: Decorator[];
   readonly provider?: Decorator[];

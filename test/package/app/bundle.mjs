@@ -8,10 +8,10 @@ import { createRequire } from 'node:module';
 const [bundler, variant] = process.argv.slice(2);
 const entry = resolve('bundled.mjs');
 const outfile = resolve('bundles', `${bundler}.mjs`);
-/** The bundlers are installed in test/package, or in the root of the repository. */
+/** Loads a bundler from the `node_modules` of test/package, or else from that of the repository. */
 const load = (name) => createRequire(process.env.TOOLS)(name);
 
-/** Optional packages of Nest that the app does not have, and one that Nest loads by itself. */
+/** Not bundled: Nest's optional packages that the app lacks, and one package that Nest loads at runtime. */
 const EXTERNAL = [
   ...['class-transformer', 'class-validator', '@nestjs/platform-socket.io', '@grpc/grpc-js', '@grpc/proto-loader'],
   ...['kafkajs', 'mqtt', 'amqplib', 'amqp-connection-manager', '@nats-io/transport-node', '@nats-io/nats-core', 'ws'],
@@ -47,7 +47,7 @@ const BUNDLERS = {
           experiments: { outputModule: true },
           externals: EXTERNAL,
           externalsType: 'node-commonjs',
-          // Nest distinguishes classes by their names.
+          // Do not minimize: that renames classes, and Nest distinguishes classes by their names.
           optimization: { minimize: false, splitChunks: false },
         },
         (error, stats) =>

@@ -12,7 +12,7 @@ assert.strictEqual(run('--version'), `${version}\n`);
 assert.strictEqual(JSON.parse(run('check', '--json')).ok, true);
 assert.deepStrictEqual(JSON.parse(run('list', '--prefix', 'unused:', '--json')), { locks: [], isCut: false });
 
-// npx keeps some arguments for itself. The one that an error recommends has to reach the command.
+// npx consumes some arguments itself. The help argument that our errors recommend must still reach the CLI.
 const npx = (...args) => spawnSync('npx', ['--offline', '--no', 'nestjs-redis-lock', ...args], { encoding: 'utf8' });
 for (const mistake of [['lsit'], ['list', '--unknown']]) {
   const [advice] = /-*help\b/u.exec(npx(...mistake).stderr);
@@ -31,6 +31,6 @@ function packagesOf(entry) {
   return [...packages].sort();
 }
 
-// The command shares its files with the entries, and still starts without Nest.
+// The CLI shares files with the package's entry points, but must not load Nest through them.
 assert.deepStrictEqual(packagesOf(bin['nestjs-redis-lock']), ['dotenv', 'ioredis']);
 assert.ok(!packagesOf('dist/esm/testing/index.js').includes('ioredis'), 'the testing module loads ioredis');

@@ -153,14 +153,14 @@ async function check(layout: string): Promise<void> {
 
   for (const name of DAILY) assert.deepStrictEqual(fleet.ticksOf(name), [fleet.due], `${layout}: "${name}"`);
   for (const name of EVERY_SECOND) {
-    // A tick that is taken for a manual call runs on each replica, and is due at the time of the call.
+    // If a tick were mistaken for a manual call, each replica would run it, and `due` would not be a whole second.
     const ticks = fleet.ticksOf(name);
     const wholeSeconds = new Set(ticks.filter((due) => Number(due) % 1_000 === 0));
     assert.strictEqual(wholeSeconds.size, ticks.length, `${layout}: "${name}" has run for ${ticks.join(', ')}`);
   }
 }
 
-// A bundle has other programs too, which set the exit code.
+// Fails on an early exit. This needs a listener, because other programs in the same bundle also set the exit code.
 const failOnEarlyExit = (): void => {
   process.exitCode = 1;
 };

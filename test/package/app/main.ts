@@ -1,4 +1,4 @@
-// An app as users write it: it takes locks in memory, by a URL and by a client.
+// A typical user's app. It runs three times: with in-memory locks, with a Redis URL, and with its own Redis client.
 import 'reflect-metadata';
 import * as assert from 'node:assert';
 import { Controller, type DynamicModule, Module, Param, Post } from '@nestjs/common';
@@ -30,7 +30,7 @@ async function serve(locks: DynamicModule): Promise<void> {
 }
 
 async function main(url = ''): Promise<void> {
-  // Stays if the process ends too early.
+  // If the process exits before the last step, it reports a failure.
   process.exitCode = 1;
   // Other apps use the same server. On a busy machine, it may take longer than the default to connect.
   const options = { keyPrefix: `app-${process.pid}:`, defaults: { backendWait: 60_000 } };

@@ -1,4 +1,4 @@
-// An app whose clients must get the code of a taken lock, also where packages are hard to find.
+// Checks that clients get the error code of a taken lock, even in a bundle or under Plug'n'Play.
 import 'reflect-metadata';
 import * as assert from 'node:assert';
 import { createHash } from 'node:crypto';
@@ -48,7 +48,7 @@ async function askSocket(url: string, event: string): Promise<unknown> {
   return (JSON.parse(String(answer)) as { data: unknown }).data;
 }
 
-/** The page has its whole script, and its policy lets a browser run that script. */
+/** Checks that the dashboard page contains its whole script, and that its Content-Security-Policy allows it. */
 async function checkDashboard(url: string): Promise<void> {
   const response = await fetch(url);
   const page = await response.text();
@@ -63,7 +63,7 @@ async function checkDashboard(url: string): Promise<void> {
   assert.strictEqual(/script-src ([^;]*)/u.exec(policy)?.[1], `'sha256-${hash}'`);
 }
 
-/** Without the filter, the decorator makes the errors for clients. */
+/** Starts and checks an app. If `exceptionFilter` is false, `@WithLock()` itself converts lock errors for clients. */
 async function serve(connection: string, exceptionFilter: boolean, handler: string): Promise<void> {
   const locks = RedisLockModule.forRoot({
     ...{ connection, keyPrefix: `transports-${process.pid}:`, exceptionFilter },
@@ -96,7 +96,7 @@ async function serve(connection: string, exceptionFilter: boolean, handler: stri
 }
 
 async function main(url = ''): Promise<void> {
-  // Stays if the process ends too early.
+  // If the process exits before the last step, it reports a failure.
   process.exitCode = 1;
   await serve(url, false, 'decorator');
   await serve(url, true, 'service');

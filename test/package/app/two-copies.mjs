@@ -21,7 +21,7 @@ const settings = {
 const COPIES =
   /2 copies of nestjs-redis-lock are loaded \(\S+\/dist\/(esm|cjs)\/\S+, \S+\/dist\/(?!\1)(esm|cjs)\/\S+\)/u;
 
-/** Calls a locked method of a class that one copy has decorated, in an app with the modules of `serving`. */
+/** Calls a method locked by the `decorating` copy of the package, in an app whose modules come from `serving`. */
 async function order(serving, isMadeByNest) {
   class Orders {
     async order() {

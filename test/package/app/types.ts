@@ -1,4 +1,4 @@
-// Only compiled: uses the public types like an app, also with the oldest TypeScript that has the types for templates.
+// Uses the public types as an app does. This file is compiled, also with the oldest supported TypeScript, but not run.
 import { Controller, Injectable, Module, Param, Post } from '@nestjs/common';
 import {
   CurrentLock,

@@ -24,7 +24,7 @@ const compare = (release: string, record: string): Difference[] =>
 
 const idOf = ({ fact, at }: Difference): string => [fact, ...at].join('|');
 
-/** The explanation, narrowed to each of its releases, each of its cases and each of its changes. */
+/** Splits an explanation into narrower copies, each with only one of its releases, cases or changes. */
 function partsOf(explanation: Explanation): Explanation[] {
   const { releases, cases, changes } = explanation;
   return [

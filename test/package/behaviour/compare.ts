@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { parseRecord, type Observation } from './record-format.js';
 
-/** A fact about one case that differs from a release. `''` means that it was not observed. */
+/** A fact whose value for one case differs between a release (`was`) and today (`now`). `''` means not observed. */
 export interface Difference {
   readonly release: string;
   readonly fact: string;
@@ -10,21 +10,21 @@ export interface Difference {
   readonly now: string;
 }
 
-/** A function computes the new value from the old one. A number is an upper bound. */
+/** An allowed change to a fact. If `now` is a function, it maps `was` to the new value. A number is an upper bound. */
 type Change = readonly [fact: string, was: string | RegExp, now: string | RegExp | number | ((was: string) => string)];
 
 /** Allows some cases to differ from some releases. The records of all other releases still apply to them. */
 export interface Explanation {
-  /** The header of explanations.ts defines these. */
+  /** The comment at the top of explanations.ts defines these kinds. */
   readonly kind: 'corrected result' | 'conflict between releases' | 'released break';
   readonly reason: string;
   readonly releases: readonly string[];
-  /** Written as in a record. */
+  /** The cases that may differ, in the notation of record-format.ts. */
   readonly cases: readonly string[];
   readonly changes: readonly Change[] | 'as in the other records';
 }
 
-/** A count of commands that has fallen is not a difference. */
+/** Compares today's behaviour with a release's record. Sending fewer Redis commands does not count as a difference. */
 export function differencesFrom(release: string, record: string, today: string): Difference[] {
   const [before, after] = [parseRecord(record), parseRecord(today)];
   if (!isDeepStrictEqual(before.axes, after.axes)) {

@@ -28,7 +28,7 @@ const firstRun = (runs: string): string => runs.split('; ')[0]!;
 
 // The columns of a case in the grid: method | lock | neighbour | order | caller
 
-/** The record of 0.4.0 says what these cases have to do. */
+/** Cases that 0.5.0 broke. Their correct behaviour is in the record of 0.4.0. */
 export const REGRESSIONS_OF_0_5_0: readonly Explanation[] = [
   {
     kind: 'corrected result',
@@ -56,7 +56,7 @@ export const REGRESSIONS_OF_0_5_0: readonly Explanation[] = [
   },
 ];
 
-/** The record of 0.5.0 says what these cases have to do. */
+/** Cases that 0.6.0 broke. Their correct behaviour is in the record of 0.5.0. */
 export const REGRESSIONS_OF_0_6_0: readonly Explanation[] = [
   {
     kind: 'corrected result',

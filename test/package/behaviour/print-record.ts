@@ -8,7 +8,7 @@ import { prepare } from '../../chaos/torture/prepare.mjs';
 const { library, remove } = prepare({ package: process.argv[2] });
 const redis = await startRedisProcess();
 try {
-  // Inside the built package, and without the `paths` of tsconfig.json, the package's name leads to that build.
+  // Put the program inside the built package, and ignore tsconfig's `paths`, so that it imports that build.
   const outfile = join(library, '../behaviour.mjs');
   const entryPoints = [join(import.meta.dirname, 'program/main.ts')];
   await build({ entryPoints, outfile, bundle: true, format: 'esm', packages: 'external', tsconfigRaw: {} });

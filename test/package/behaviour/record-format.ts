@@ -5,7 +5,7 @@
 //
 // A line stands for all combinations of its columns. `*` stands for each value of an axis in the section `axes`.
 
-/** One fact about one case. `at` has a value for each axis, or only a name if the case is not in the grid. */
+/** One fact about one test case. `at` identifies the case: by a value for each axis of the grid, or else by name. */
 export interface Observation {
   readonly fact: string;
   readonly at: readonly string[];
@@ -14,7 +14,7 @@ export interface Observation {
 
 export type Axes = Readonly<Record<string, readonly string[]>>;
 
-/** The value of a fact, followed by the columns. */
+/** One line of a record: the value of a fact, followed by the columns that identify its cases. */
 type Row = readonly string[];
 
 export function formatRecord(axes: Axes, observations: readonly Observation[]): string {

@@ -34,7 +34,7 @@ export class AppProcess {
     return this.#entries.filter(({ kind }) => kind === step).length;
   }
 
-  /** How many runs have begun at another place than their message has arrived. */
+  /** The number of messages whose position in the order of runs differs from their position in the order of arrival. */
   get outOfOrder(): number {
     const routesOf = (step: Step) => this.#entries.filter(({ kind }) => kind === step).map(({ text = '' }) => text);
     const arrived = routesOf('delivery');

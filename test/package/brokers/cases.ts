@@ -10,7 +10,7 @@ const EVENT = CALLS['emit to @EventPattern'];
 const MESSAGE = CALLS['emit to @MessagePattern'];
 const REQUEST = CALLS['send to @MessagePattern'];
 
-/** The module also warns once of a handler that has never had a valid key. */
+/** If a handler has never had a valid key, the module also logs one warning about that. */
 const KEY_WARNING = { warnings: 1 };
 
 const entriesOf = Object.entries as <Key extends string, Value>(record: { [K in Key]?: Value }) => [Key, Value][];
@@ -43,7 +43,7 @@ function tableCases(): void {
       for (const [situation, expected] of entriesOf(cells)) check({ transport, ...CALLS[call] }, situation, expected);
 }
 
-/** The last responses leave before the transport closes. A hybrid app closes its transports at another step. */
+/** Responses must be sent before the transport closes. Hybrid apps close it in another shutdown step, so test both. */
 function shutdownCases(): void {
   const slowRequest = { verb: 'send', controller: 'SlowMessages' } as const;
   for (const transport of ['Kafka', 'TCP', 'Redis', 'MQTT', 'NATS', 'RabbitMQ, noAck: false'] as const)
@@ -75,7 +75,7 @@ function kafkaCases(): void {
 function rabbitMqCases(): void {
   const event: Setup = { transport: 'RabbitMQ, noAck: false', ...EVENT };
 
-  // A message keeps waiting, whether or not the broker will deliver it again.
+  // After the channel is lost, a handler keeps waiting for its lock, even if the broker redelivers its message.
   check(event, 'released after the channel is lost', { deliveries: 2, runs: 2 });
   check({ ...event, transport: 'RabbitMQ' }, 'released after the channel is lost', { runs: 1 });
   check({ ...event, controller: 'AcknowledgedEvents' }, 'released after the channel is lost', { runs: 1 });
@@ -87,7 +87,7 @@ function rabbitMqCases(): void {
   check(requeued, 'no value for the key', { errors: 1, ...KEY_WARNING });
   check(requeued, 'shutdown, stays taken', { errors: 1, kept: 1 });
 
-  // Nest drops a refused event, and leaves a refused message unacknowledged.
+  // With `nackOnInternalError` and a taken lock, Nest drops an event, but leaves a message unacknowledged.
   if (NEST_MAJOR >= 12) {
     const serverOptions = { nackOnInternalError: true };
     check({ ...event, serverOptions }, 'stays taken', { errors: 1, kept: 0 });

@@ -15,7 +15,7 @@ import { WIRINGS, type TransportName, type Wiring } from './wirings.js';
 
 /** What has become of a message when the app has ended. */
 export interface Outcome {
-  /** How often it reached the guards of the handler. Default: 1. The other numbers default to 0. */
+  /** How often the message reached the handler's guards. Default: 1. The other numbers default to 0. */
   readonly deliveries?: number;
   readonly runs?: number;
   readonly outOfOrder?: number;
@@ -35,7 +35,7 @@ export interface Setup extends Partial<Omit<Settings, 'server' | 'pattern' | 'ac
   readonly transport: TransportName;
   readonly verb: 'emit' | 'send';
   readonly controller: Settings['controller'];
-  /** The further patterns of a burst. */
+  /** The suffixes of the extra patterns that a test uses to send several messages at once. */
   readonly routes?: readonly string[];
   /** Options of the transport that only the app has. */
   readonly serverOptions?: object;
@@ -103,7 +103,7 @@ export async function startScene(test: TestContext, setup: Setup) {
         ...DEFAULT_OUTCOME,
         ...(typeof expected === 'function' ? expected(app.count('delivery')) : expected),
       });
-      // After a timeout, the assertion shows the difference.
+      // Do not throw on a timeout here, because the assertion below shows how the outcome differs.
       const isInTime = await eventually(() => isDeepStrictEqual(observe(wanted().kept), wanted())).catch(() => false);
       await app.shutDown();
 

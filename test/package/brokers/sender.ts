@@ -21,7 +21,7 @@ export class Sender {
     private readonly pattern: string,
     routes: readonly string[] = [],
   ) {
-    // RabbitMQ's reply queue needs `noAck`. Without replies, Kafka's client need not wait for a consumer group.
+    // RabbitMQ's reply queue needs `noAck`. `producerOnlyMode` saves Kafka's client the wait for a consumer group.
     const options = { ...server.options, noAck: true, producerOnlyMode: verb === 'emit' };
     this.client = ClientProxyFactory.create({ ...server, options } as ClientOptions);
     if (!(this.client instanceof ClientKafka)) return;

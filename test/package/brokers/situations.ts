@@ -9,7 +9,7 @@ import { SESSION_TIMEOUT_MS, WIRINGS } from './wirings.js';
 
 const SHORT_WAIT_MS = 1_000;
 
-/** The controllers that take the place of the usual one in a burst, and their routes in the order of sending. */
+/** For the situation 'in a burst': the controller that replaces the usual one, and the routes in sending order. */
 const BURSTS: Partial<Record<Setup['controller'], Required<Pick<Setup, 'controller' | 'routes'>>>> = {
   Events: { controller: 'BurstOfEvents', routes: ['scoped', 'function', 'argument', 'provider', 'data'] },
   Messages: { controller: 'BurstOfMessages', routes: ['function', 'argument', 'provider', 'data'] },
@@ -48,7 +48,7 @@ export const SITUATIONS = {
   },
 
   async 'shutdown, stays taken'(test, setup) {
-    // kafkajs only stops after its current message, so `shutdownGrace` does not limit that wait.
+    // kafkajs finishes its current message before it stops, so `wait` has to limit the handler, not `shutdownGrace`.
     const limit = setup.transport === 'Kafka' ? { wait: 5_000 } : { shutdownGrace: 1_000 };
     const scene = await startScene(test, { ...setup, ...limit });
     await scene.publishWaiter();

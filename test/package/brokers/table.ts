@@ -1,5 +1,5 @@
-// A message that would have been handled without `@WithLock()` is handled with it, or its sender gets the error, or the
-// log names the handler that did not run. Messages with one key begin in the order in which they have arrived.
+// The table checks that `@WithLock()` loses no message silently: the handler runs, the sender gets the error, or the
+// log names the handler that did not run. It also checks that messages with the same key start in order of arrival.
 import type { Expected, Outcome, Setup } from './scene.js';
 import type { TransportName } from './wirings.js';
 
@@ -20,7 +20,7 @@ type Situation =
 
 type Rows = Partial<Record<keyof typeof CALLS, Record<Situation, Expected>>>;
 
-/** The broker delivers the message again and again, and the log counts each refusal. */
+/** The outcome if the broker keeps redelivering a message. The log reports each refused delivery at this `level`. */
 export const retried =
   (level: 'errors' | 'warnings', atLeast = 2) =>
   (deliveries: number): Outcome => ({ deliveries: Math.max(deliveries, atLeast), [level]: deliveries, kept: 1 });
@@ -61,7 +61,7 @@ export const TABLE: Record<TransportName, Rows> = {
   NATS: AT_MOST_ONCE,
   RabbitMQ: AT_MOST_ONCE,
 
-  // A refused message stays unacknowledged, and returns to the queue when the channel closes.
+  // If the lock is refused, the message stays unacknowledged, and returns to the queue when the channel closes.
   'RabbitMQ, noAck: false': {
     'emit to @EventPattern': {
       released: { runs: 1 },
@@ -103,7 +103,7 @@ export const TABLE: Record<TransportName, Rows> = {
       'in a burst': inOrder(5),
       'stays taken': retried('warnings'),
       'Redis down': retried('warnings'),
-      // kafkajs may begin a retry before Nest stops the consumer.
+      // The number of deliveries varies, because kafkajs may begin a retry before Nest stops the consumer.
       'shutdown, released': retried('warnings', 1),
       'shutdown, stays taken': retried('warnings', 1),
     },

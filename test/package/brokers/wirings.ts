@@ -6,7 +6,7 @@ import { eventually } from '../../support/eventually.js';
 
 const HOST = '127.0.0.1';
 
-/** The shortest that a Kafka broker accepts by default. */
+/** The shortest session timeout that a Kafka broker accepts by default. */
 export const SESSION_TIMEOUT_MS = 6_000;
 
 /** How to use a transport. `id` is unique to a case, and names its pattern, its queue and its consumer group. */
@@ -46,7 +46,7 @@ const kafka: Wiring = {
       subscribe: { fromBeginning: true },
     },
   }),
-  // Each case on Kafka sends one message.
+  // Each test case sends one message to this topic, so a committed offset of 1 means that Kafka keeps none.
   async kept(port, id) {
     const admin = new Kafka({ brokers: [`${HOST}:${port}`], logLevel: logLevel.NOTHING }).admin();
     await admin.connect();

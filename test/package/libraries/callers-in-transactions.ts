@@ -1,4 +1,4 @@
-// Which locks in the transaction of a caller get a warning. The cases are the same for each library.
+// Tests which locks cause a warning if they are acquired inside a caller's transaction. Each library runs these cases.
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { Controller, Post, UseInterceptors, type ModuleMetadata, type NestInterceptor } from '@nestjs/common';

@@ -1,4 +1,4 @@
-// The exit code of a command of nest-commander whose lock is taken.
+// Checks the exit code of a nest-commander command that finds its lock taken.
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { randomUUID } from 'node:crypto';

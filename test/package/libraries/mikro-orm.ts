@@ -1,4 +1,4 @@
-// Deposits into an account in PostgreSQL with MikroORM, whose decorators copy no metadata. Version 7 needs Node 22.
+// Tests locks around MikroORM transactions on PostgreSQL. Its decorators copy no metadata. MikroORM 7 needs Node 22.
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import { CreateRequestContext, RequestContext, Transactional } from '@mikro-orm/core';
@@ -29,7 +29,7 @@ const DATABASE = { driver: PostgreSqlDriver, clientUrl: process.env.POSTGRES_URL
 
 let reads = 0;
 
-/** A method is warned about once in a process, so each test has its own class. */
+/** Defines a new class for each test, because the module only warns about a method once per process. */
 function defineAccounts(...decorators: MethodDecorator[]) {
   @Controller()
   class Accounts {
@@ -125,7 +125,7 @@ for (const scope of [Scope.DEFAULT, Scope.REQUEST]) {
     assert.equal((await bank.request('POST', '?user=bob')).status, 403);
   });
 
-  // The warnings say to move the lock above the transaction, together with all other decorators below it.
+  // Follow the warnings' advice: move the lock, and all other decorators below `@Transactional()`, above it.
   for (const order of [
     [guard, lock],
     [lock, guard],

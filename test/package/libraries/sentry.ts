@@ -120,7 +120,7 @@ async function checkInsOf(t: TestContext, job: Type) {
     const outcomes = new Set<string>();
     for (const { app, locks } of replicas) {
       locks.events$.subscribe((event) => event.type === 'job' && outcomes.add(event.outcome));
-      // Sentry does not monitor a job whose decorator has such a pattern.
+      // Set the every-second pattern only now, because Sentry does not monitor a job that has it in `@Cron()`.
       for (const cronJob of app.get(SchedulerRegistry).getCronJobs().values())
         cronJob.setTime(new CronTime('* * * * * *'));
     }

@@ -56,7 +56,7 @@ test('the web process runs no tick and logs no warning, but can look up and run 
 });
 
 test('with only cronJobs: false, the web process still runs intervals', async (t) => {
-  // With the records of the test above, a tick between the two tests would be logged as missed.
+  // Use a new prefix. With the previous test's job records, a tick between the tests would be logged as missed.
   const options = { keyPrefix: `${randomUUID()}:` };
   const web = await start(t, { imports: [ScheduleModule.forRoot({ cronJobs: false })], providers: [Jobs] }, options);
 

@@ -11,7 +11,7 @@ export class HookController {
     response.end(`received ${id}`);
   }
 
-  /** A mistake: the global pipe converts this ID. */
+  /** A deliberate mistake: the key uses the raw `params.id`, but the global pipe converts the ID to a number. */
   @Post('numbered/:id')
   @WithLock('hook:{params.id}')
   async numbered(@Param('id') id: number) {

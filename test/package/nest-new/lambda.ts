@@ -10,7 +10,7 @@ const app = await NestFactory.create(AppModule, { instrument: ObserveInstrument,
 await app.init();
 const handler = configure({ app: app.getHttpAdapter().getInstance() });
 
-/** Asks from another process. This one is frozen meanwhile, like a function that has returned. */
+/** Inspects the lock from another process. `spawnSync()` freezes this one, as Lambda does after a function returns. */
 function isTakenWhileFrozen(key: string) {
   const { stdout } = spawnSync('node_modules/.bin/nestjs-redis-lock', ['inspect', key, '--json'], { encoding: 'utf8' });
   return JSON.parse(stdout).lock !== null;
@@ -27,7 +27,7 @@ async function invoice(route: string) {
   const { statusCode, body } = await handler(event, {});
   const isTaken = isTakenWhileFrozen('invoice:7');
 
-  // Throws unless the process releases the lock once it runs again.
+  // Once this process runs again, it must release the lock. Otherwise this call throws.
   await app.get(RedisLockService).withLock('invoice:7', () => {});
   return `${statusCode} ${body}, ${isTaken ? 'taken' : 'free'}`;
 }

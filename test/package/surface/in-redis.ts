@@ -6,9 +6,8 @@ import { readLuaScripts } from './lua-scripts.js';
 
 /** What other versions of the package, other programs and operators may rely on in Redis. */
 export interface SurfaceInRedis {
-  /** Types and values by key, for locks for which a process waits, and for one with several holders. */
+  /** The type and value of each Redis key, for locks with a waiting process and for a lock with several holders. */
   readonly keys: Record<string, string>;
-  /** Names of channels. */
   readonly channels: readonly string[];
   /** SHA-1 of the code of each script, by name. */
   readonly scripts: Record<string, string>;
@@ -35,20 +34,19 @@ export async function readSurfaceInRedis(): Promise<SurfaceInRedis> {
   };
 }
 
-/** Leaves out the comments, so their words are free to change. No string in a script has two hyphens in a row. */
+/** Hashes a script without its comments, so they are free to change. This assumes that no Lua string contains `--`. */
 function hashOfCode(lua: string): string {
   const code = lua.replaceAll(/\s*--.*/gu, '').trim();
   return createHash('sha1').update(code).digest('hex');
 }
 
-/** @throws while a process still polls, because its inbox is not open yet. */
+/** Reads all keys. Throws if a waiting process is still queued as polling, because it has not subscribed yet. */
 async function readKeysOfQueue(server: RedisServer): Promise<Record<string, string>> {
   const keys = await readKeys(server);
   if (Object.values(keys).some((value) => value.startsWith('zset: poll '))) throw new Error('A process still polls.');
   return keys;
 }
 
-/** The command that reads a key of each type. */
 const READ: Readonly<Record<string, readonly [string, ...number[]]>> = {
   zset: ['ZRANGE', 0, -1],
   hash: ['HGETALL'],

@@ -12,7 +12,7 @@ const FOLDER = new URL('../../../lib/stores/scripts/', import.meta.url);
 export async function readLuaScripts(): Promise<readonly LuaScript[]> {
   const files = readdirSync(FOLDER).filter((file) => /\.scripts?\.ts$/u.test(file));
 
-  // Jest fails to link modules that are imported at the same time and share a dependency, so each waits for the last.
+  // Import one file at a time. Jest fails to link modules that are imported concurrently and share a dependency.
   const modules = await files.reduce<Promise<readonly object[]>>(
     async (earlier, file) => [...(await earlier), (await import(new URL(file, FOLDER).href)) as object],
     Promise.resolve([]),

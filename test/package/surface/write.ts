@@ -6,5 +6,5 @@ import { readSurface } from './read-surface.js';
 
 await writeFile(new URL('./surface.json', import.meta.url), await readSurface());
 for (const [path, text] of renderPages()) await writeFile(join(ROOT, path), text);
-// Its apps still hold locks.
+// Exit explicitly, because the apps that `readSurface()` has started still hold locks.
 process.exit();

@@ -1,5 +1,5 @@
-// Programs build values of our types, as tests and mocks do, and they read them, as wrappers do with options. So a type
-// may only gain optional members. released-calls.ts covers functions and classes. `npm run typecheck` checks both files.
+// Users both create values of our types (in tests and mocks) and read them (in wrappers). So a type may only gain
+// optional members. released-calls.ts covers functions and classes. `npm run typecheck` checks both files.
 import type * as Today from 'nestjs-redis-lock';
 import type * as Dashboard from 'nestjs-redis-lock/dashboard';
 import type * as Telemetry from 'nestjs-redis-lock/opentelemetry';
@@ -7,7 +7,7 @@ import type * as Terminus from 'nestjs-redis-lock/terminus';
 import type * as Testing from 'nestjs-redis-lock/testing';
 import type * as Released from './released-types.js';
 
-/** An assignment does not compare everything that programs rely on, so each member is also compared by itself. */
+/** Checks assignability both ways. That misses some breaking changes, so `BrokenMembers` also compares each member. */
 type Compatible<Old, New> = [Old] extends [New]
   ? [New] extends [Old]
     ? [BrokenMembers<Old, New>] extends [never]
@@ -91,7 +91,7 @@ export type AllTypes = [
   Assert<Compatible<Released.RunningJob, Today.RunningJob>>,
   Assert<Compatible<Released.JobRun, Today.JobRun>>,
   Assert<Compatible<Released.LockJobMessage, Today.LockJobMessage>>,
-  // A new channel adds a case to these two, which a switch of the program lacks.
+  // A new event type would widen the next two unions, and break a user's exhaustive `switch`.
   Assert<Compatible<Released.LockEventType, Today.LockEventType>>,
   Assert<Compatible<Released.LockEvent, Today.LockEvent>>,
   Assert<Compatible<Released.Duration, Today.Duration>>,
@@ -107,7 +107,7 @@ export type AllTypes = [
   Assert<Compatible<Released.RedisLockModuleOptionsInput, Today.RedisLockModuleOptionsInput>>,
   Assert<Compatible<Released.RedisLockModuleAsyncOptionsInput, Today.RedisLockModuleAsyncOptionsInput>>,
 
-  // Type arguments.
+  // Generic types, with type arguments.
   Assert<Compatible<Released.RunOnceResult<string>, Today.RunOnceResult<string>>>,
   Assert<Compatible<Released.LockEvent<'lost'>, Today.LockEvent<'lost'>>>,
   Assert<Compatible<Released.LockKey<[id: string]>, Today.LockKey<[id: string]>>>,
@@ -130,7 +130,7 @@ export type AllTypes = [
   Assert<Compatible<Released.CronJobLike['cronTime'], Today.CronJobLike['cronTime']>>,
 ];
 
-/** The check can fail. */
+/** Examples of breaking changes, which prove that `Compatible` detects them. */
 export type Breaks = [
   // @ts-expect-error -- a new required member
   Assert<Compatible<Released.LockInfo, Today.LockInfo & { readonly isStuck: boolean }>>,

@@ -1,4 +1,4 @@
-// An option that the package does not list would cause a false warning. Nothing runs this file.
+// Checks at compile time that the package lists every valid option. An unlisted one would cause a false warning.
 import type * as Six from 'ioredis';
 import type * as Five from 'ioredis5';
 import type { RedisLockModuleAsyncOptions } from 'nestjs-redis-lock';

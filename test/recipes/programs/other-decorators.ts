@@ -42,7 +42,7 @@ class After {
   }
 }
 
-/** Whether each call is refused while the other one runs. */
+/** Returns true if the calls exclude each other: each is refused while the other one runs. */
 async function exclude(...calls: [(work: Work) => Promise<void>, (work: Work) => Promise<void>]): Promise<boolean> {
   const refusals: boolean[] = [];
   for (const [first, second] of [calls, calls.toReversed() as typeof calls]) {

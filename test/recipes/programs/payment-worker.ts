@@ -5,7 +5,7 @@ import { Bank, Payments } from '../../../sample/recipes/one-job-per-customer/pay
 
 const { REDIS_URL: url = '', KEY_PREFIX: keyPrefix = '', PREFIX: prefix = '' } = process.env;
 
-/** If this worker dies, its jobs stall after a second. A long `stalledInterval` would delay other workers' checks. */
+/** BullMQ sees this worker's jobs as stalled 1 s after it dies. A long `stalledInterval` would delay other workers. */
 @Processor('payments', { lockDuration: 1_000, stalledInterval: 200 })
 class KilledPayments extends Payments {}
 

@@ -1,7 +1,7 @@
 import type { Reply, Run } from './journal.js';
 import type { Check, History } from './row.js';
 
-/** These statuses invite a retry, so the work must not have happened. */
+/** Clients retry after these HTTP statuses, so a request that gets one must not have done its work. */
 const REFUSALS = [409, 429, 503];
 
 export const accepted = ({ replies }: History): Reply[] =>

@@ -13,7 +13,7 @@ import type { History, Row } from './row.js';
 import { ROWS } from './rows/all.js';
 import type { Trouble } from './troubles.js';
 
-/** Longer than a lock that waits for its ticket, and than BullMQ needs to find a stalled job. */
+/** The time limit for each wait. It outlasts a handed-off lock, and the time BullMQ needs to find a stalled job. */
 const PHASE_LIMIT_MS = 90_000;
 
 export interface Outcome {
@@ -21,7 +21,7 @@ export interface Outcome {
   readonly historyOf: (row: Row) => History;
 }
 
-/** Runs all rows under load through one kind of trouble. All replicas have exited when it returns. */
+/** Runs all recipes under load during one disruption, such as a Redis restart. Stops all replicas before returning. */
 export async function goThrough(trouble: Trouble, postgresUrl: string): Promise<Outcome> {
   const { outlastsGrace = false } = trouble;
   const redis = await startRedis({ settings: ['appendonly yes'] });
@@ -48,7 +48,7 @@ export async function goThrough(trouble: Trouble, postgresUrl: string): Promise<
   journal.add({ type: 'phase', phase: 'trouble' });
   await trouble.strike(fleet, redis);
 
-  // 3. Each row does new work, and finishes what is left.
+  // 3. After the trouble, each recipe must complete new work, and then finish its background work.
   journal.add({ type: 'phase', phase: 'recovery' });
   const recovery = journal.startOf('recovery');
   await untilEachRowHas(({ begin, outcome }) => begin > recovery && outcome === 'done');

@@ -2,7 +2,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 
 /** A step of a recipe that has an effect outside of the app, such as a payment. */
 export interface Work {
-  /** Two runs with the same ID are a repeat. */
+  /** Identifies the work. If two runs have the same ID, the work was repeated. */
   readonly id: string;
   /** What the lock has to protect. */
   readonly resource: string;

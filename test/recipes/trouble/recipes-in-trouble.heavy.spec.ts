@@ -1,5 +1,5 @@
-// Each recipe runs under load through Redis restarts and deploys. No work may be lost or repeated, unless its caller
-// gets an error or its page says so. A row's `unless…` checks name those exceptions.
+// Runs each recipe under load during Redis restarts and deploys. No work may be lost or repeated, unless the caller
+// gets an error or the recipe's page allows it. The `unless…` checks of each recipe name those exceptions.
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import { RECIPES } from '../../docs/readme-code.js';
 import { cleanUpSince } from '../../support/clean-up.js';

@@ -16,7 +16,7 @@ import type { Row, World } from './row.js';
 import { ROWS } from './rows/all.js';
 
 const WORK_MS = 30;
-/** Longer than the spec's short `shutdownGrace`. */
+/** How long a paused BullMQ job keeps running after SIGTERM. This exceeds the spec's short `shutdownGrace`. */
 const QUEUE_WORK_AFTER_SIGTERM_MS = 1_500;
 
 const { REDIS_URL = '', QUEUE_URL = '', POSTGRES_URL, JOURNAL = '', SHUTDOWN_GRACE } = process.env;

@@ -3,19 +3,19 @@ import type { RedisLockService } from 'nestjs-redis-lock';
 import type { Pool } from 'pg';
 import type { Reply, Run, Work } from './journal.js';
 
-/** What a replica gives to a row's stand-ins, such as its bank or its printer. */
+/** What a replica provides to the mocks that a recipe calls, such as its bank or its printer. */
 export interface World {
   readonly db: Pool;
   readonly app: () => INestApplication;
   readonly locks: () => RedisLockService;
-  /** The number of the current request. Each row counts its requests from 0. */
+  /** Returns the number of the current request. Requests are numbered from 0 for each recipe. */
   readonly task: () => number;
   /**
-   * Takes a moment, or for as long as the spec pauses this replica, and records that in the journal. By default, the ID
-   * is the current task, and the whole row has one resource. Rejects if `signal` aborts.
+   * Simulates work, and records it in the journal. It ends quickly, unless the spec has paused this replica. By
+   * default, its ID is the current task, and its resource is the recipe's name. Rejects if `signal` aborts.
    */
   readonly work: (work?: Partial<Work>, signal?: AbortSignal) => Promise<void>;
-  /** Work in a BullMQ job. A shutdown waits for it without a limit, so its pause also ends soon after SIGTERM. */
+  /** Like `work`, for BullMQ jobs. A shutdown would wait for them forever, so their pause ends soon after SIGTERM. */
   readonly queueWork: World['work'];
 }
 
@@ -38,10 +38,10 @@ export interface RouteCall {
   readonly body?: object;
 }
 
-/** A recipe under load. A row without `route` and `call` starts its own work. */
+/** One recipe to test under load. Without `route` and `call`, it gets no requests and starts its work itself. */
 export interface Row {
   readonly name: string;
-  /** Relative to `docs`. */
+  /** The path of the recipe's page, relative to `docs`. */
   readonly page: string;
   /** SQL that runs before the replicas start. */
   readonly tables?: string;

@@ -4,15 +4,15 @@ import type { Fleet, Replica } from './fleet.js';
 
 export interface Trouble {
   readonly name: string;
-  /** BullMQ has another Redis, so it keeps delivering jobs during the outage. */
+  /** Whether BullMQ uses a separate Redis server, and so keeps delivering jobs during the outage. */
   readonly hasQueueServer?: boolean;
-  /** The replicas get a short `shutdownGrace`, and their work takes longer. */
+  /** Whether the replicas get a `shutdownGrace` that is shorter than their work. */
   readonly outlastsGrace?: boolean;
   /** Begins when both replicas are paused in the middle of their work, and has to resume them. */
   readonly strike: (fleet: Fleet, redis: RedisServer) => Promise<void>;
 }
 
-/** The work of one replica ends while Redis is down, and that of the other lasts through the outage. */
+/** Restarts Redis. One replica finishes its work during the outage, and the other one only after it. */
 const restart =
   (downMs: number): Trouble['strike'] =>
   async ({ replicas: [first, second] }, redis) => {

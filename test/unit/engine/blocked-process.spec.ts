@@ -97,7 +97,7 @@ describe('a process that is blocked', () => {
   });
 
   it.each([0, 50])('waits for an attempt that another caller has sent, with a wait of %d ms', async (wait) => {
-    // The command only leaves the process after the stall.
+    // The command is delayed by a timer, so it only reaches Redis after the event loop stall below.
     world.store.intercept('acquire', async (call, run) => {
       await replyAfter(1)(call, () => Promise.resolve());
       return replyAfter(ROUND_TRIP_MS)(call, run);

@@ -110,7 +110,7 @@ describe('LeaderElection: candidates', () => {
       calls.push(fn.mock.calls.length);
     }
 
-    // The steps cover the time from before the function is called until after that.
+    // Check that the first round aborted before `fn` was called, and the last round after that.
     expect([calls.at(0), calls.at(-1)]).toEqual([0, 1]);
   });
 

@@ -96,7 +96,7 @@ describe('a lock on several keys', () => {
 
 it('a signal ends the wait for several keys, even while it requests their common fencing token', async () => {
   const { clock, store, acquire } = testEngine();
-  // The caller sends `renewQuantum` only after it has acquired all keys.
+  // The caller requests that token with `renewQuantum`, after it has acquired all keys. Leave it unanswered.
   store.intercept('renewQuantum', silence);
   const controller = new AbortController();
   const lock = watch(acquire(['a', 'b'], { wait: 5_000, signal: controller.signal }));
@@ -136,7 +136,7 @@ it.each([
   if (!isOneServer) for (const { store } of [one, other]) store.intercept('reserve', refuse);
   const { clock } = one;
   const sleep = (ms: number): Promise<void> => new Promise((resolve) => clock.setTimer(ms, resolve));
-  /** Redis executes the commands of a process after these delays, in ms. The replies take longer. */
+  /** Delays a process's acquire command for each key by the given ms. Each reply takes another 10 ms. */
   const delay = ({ store }: TestEngine, delays: Readonly<Record<string, number>>): void =>
     store.intercept('acquire', async ({ key }, run) => {
       await sleep(delays[key] ?? 0);

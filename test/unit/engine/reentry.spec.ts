@@ -166,7 +166,7 @@ describe('a nested acquire', () => {
       [Infinity, 1, false],
       [Infinity, 3, false],
     ])(
-      // The nested call may rely on its own limit of holders.
+      // A nested call may rely on its own `permits`, so it cannot share a lock that allows more holders than that.
       'with %d permits, shares the lock with a nested call with %d permits: %s',
       async (outer, inner, isServed) => {
         const nested = holding('a', () => holding('a', () => 'shared', { ...share, permits: inner }), {

@@ -81,7 +81,7 @@ describe('errors', () => {
     const { status, grpc } = ERROR_RESPONSES.LOCK_LOST;
     expect([408, 409, 413, 425, 429]).not.toContain(status);
     expect(status).toBeLessThan(500);
-    // DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, ABORTED, INTERNAL, UNAVAILABLE.
+    // Clients also retry these gRPC codes: DEADLINE_EXCEEDED, RESOURCE_EXHAUSTED, ABORTED, INTERNAL, UNAVAILABLE.
     expect([4, 8, 10, 13, 14]).not.toContain(grpc);
   });
 });

@@ -77,7 +77,7 @@ describe('keys', () => {
   it('must not be an empty array, or one with arrays or holes', () => {
     expect(() => toKeys([])).toThrow(/array is empty/);
     expect(() => toKeys([['a']])).toThrow(LockKeyError);
-    // A hole would lock the key "undefined".
+    // Without this check, a hole in a sparse array would lock the key "undefined".
     expect(() => toKeys(Object.assign(['a'], { length: 2 }))).toThrow(LockKeyError);
   });
 

@@ -1,4 +1,4 @@
-// The mocks of Vitest only reach the package if it is inlined. They throw when a missing export is read.
+// Vitest's mocks only apply to the package if Vitest inlines it. A mock throws when a missing export is read.
 import { afterEach, describe, test, vi } from 'vitest';
 import defineSpecs from './specs.cjs';
 

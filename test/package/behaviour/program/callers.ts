@@ -15,7 +15,7 @@ export interface Scene {
   readonly note: Note;
 }
 
-/** A way for Nest to know a method. Its callers share one class. */
+/** A role in which Nest calls a method, such as a route or a job. All `callers` of a host use the same class. */
 interface Host {
   readonly top: readonly MethodDecorator[];
   readonly metadata: (name: string, note: Note) => MethodDecorator[];
@@ -63,7 +63,7 @@ export const HOSTS: Record<string, Host> = {
   },
 };
 
-/** Nest only runs a guard that is a class if it has found that class at the start. */
+/** Returns a guard class. Nest only runs such a guard if it has discovered the class at startup. */
 function guardClass(note: Note): new () => unknown {
   return class Guard {
     canActivate(execution: any): boolean {

@@ -2,7 +2,7 @@
 import type { Observation } from '../record-format.js';
 import { dailyJob, HOUR, SECOND, type NewWorld, type World } from './world.js';
 
-/** Each scene prepares its apps, and returns the part that is counted. */
+/** Each scene starts its apps, and returns the function whose Redis commands are counted. */
 const SCENES: Record<string, (world: World) => Promise<() => Promise<unknown>>> = {
   'a free lock': async (world) => {
     const locks = await world.startApp();
@@ -65,7 +65,7 @@ export async function observeCost(newWorld: NewWorld): Promise<Observation[]> {
   return [{ fact: 'searches by cron', at: ['an idle hour'], value: String(searches) }, ...observations];
 }
 
-/** A search for the next tick takes milliseconds of CPU time. Jobs with one pattern share it, so this has its own. */
+/** Counts `cron`'s slow searches for the next tick. Jobs with the same pattern share them, so this one has its own. */
 async function countSearches(world: World): Promise<number> {
   const job = dailyJob(Date.now() + 6 * HOUR);
   const search = job.cronTime.getNextDateFrom.bind(job.cronTime);

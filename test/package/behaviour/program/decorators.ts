@@ -28,7 +28,7 @@ export const AXES = {
   caller: Object.values(HOSTS).flatMap(({ callers }) => Object.keys(callers)),
 };
 
-/** A call that nobody awaits needs no timer and no I/O. If it runs at all, it is over after this many turns. */
+/** Event loop turns to wait for a call that nobody awaits. That is enough, because it needs no timer and no I/O. */
 const TURNS_OF_A_CALL = 5;
 
 /** The facts about the call that is being played. A fact that is never noted is left out of the record. */
@@ -78,7 +78,7 @@ class GridApp {
     const observations: Observation[] = [];
     for (const { name, type, host, method, lock, neighbour, order } of this.#cases) {
       for (const [caller, call] of Object.entries(HOSTS[host]!.callers)) {
-        // A job would wait for its lock in real time, and has no option against that.
+        // Skip jobs that find their lock taken: they would wait in real time, and no option turns that off.
         if (lock === 'job' && caller === 'rival') continue;
 
         facts.clear();

@@ -64,7 +64,7 @@ export const NEIGHBOURS: Record<string, Neighbour> = {
   'bare function': { by: 'function', copiesMetadata: false },
   Proxy: { by: 'Proxy', copiesMetadata: true },
   retry: { by: 'Proxy', copiesMetadata: true, around: (call) => (async () => call())().catch(call) },
-  // It tells an Observable from a promise by its members.
+  // This decorator checks the result for `subscribe` to tell an Observable from a promise.
   timer: {
     by: 'function',
     copiesMetadata: true,
@@ -112,7 +112,7 @@ export interface Case {
 }
 
 export interface SubjectInit {
-  /** These stand above all others. */
+  /** The decorators that go above all others. */
   readonly top: readonly MethodDecorator[];
   readonly metadata: readonly MethodDecorator[];
   readonly note: Note;

@@ -1,4 +1,4 @@
-// Key functions that read `args` of a route before its pipes have produced them.
+// Tests key functions that read a route's `args` before the route's pipes have produced them.
 import { Get, Param, type INestApplication, type PipeTransform } from '@nestjs/common';
 import { RedisLockService, WithLock, type LockKeyContext } from 'nestjs-redis-lock';
 import { deferred } from '../../../support/deferred.js';
@@ -10,7 +10,7 @@ type KeyFunction = (context: LockKeyContext) => string;
 const KEY_FUNCTIONS: Record<string, KeyFunction> = {
   'reads args': ({ args }) => `account:${args[0]}`,
   'counts args': ({ args }) => `account:${args.length === 0 ? 'all' : args[0]}`,
-  // As pino does it, which never throws.
+  // Serializes the arguments and swallows any error, as the pino logger does.
   'logs args': ({ args, params }) => {
     orElse(() => JSON.stringify(args), 'unreadable');
     return `account:${params.id}`;
@@ -78,14 +78,14 @@ async function respondBeside(takenKey: string, key: KeyFunction): Promise<{ resp
 }
 
 interface Accounts {
-  /** Its route responds with the lock of the method. */
+  /** An app whose route responds with the key of the lock under which the method ran. */
   readonly app: INestApplication;
   readonly locks: RedisLockService;
-  /** The lock of each pipe that has begun. */
+  /** For each call of the pipe so far, the key of the lock under which it began, or 'no lock'. */
   readonly pipes: readonly string[];
 }
 
-/** @param gate - each pipe waits for it. */
+/** @param gate - if given, each call of the pipe waits until this promise resolves. */
 async function startAccounts(key: KeyFunction, options = {}, gate?: Promise<void>): Promise<Accounts> {
   const pipes: string[] = [];
   const pipe: PipeTransform = {

@@ -11,7 +11,7 @@ const PATTERNS: Record<string, unknown> = { event: EventPattern('order'), reques
 
 interface Situation {
   readonly lock: () => unknown;
-  /** `run` notes the lock that it finds. */
+  /** The handler's body. Calling `run` records that the handler ran, and under which lock. */
   readonly body?: (run: () => string) => unknown;
   readonly returns?: unknown;
   readonly isTaken?: boolean;

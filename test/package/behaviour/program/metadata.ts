@@ -53,7 +53,7 @@ export function observeMetadata(): Promise<Observation[]> {
   return observe('a decorator above the lock', SCENES);
 }
 
-/** Switches a method off, as an app may do it in production. */
+/** Returns a decorator that deletes matching metadata. Apps do this to disable a method in production. */
 function deleting(pattern: RegExp): MethodDecorator {
   return (_target, _name, { value }: PropertyDescriptor) => {
     const keys = Reflect.getMetadataKeys(value).filter((key) => pattern.test(String(key)));

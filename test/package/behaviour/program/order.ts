@@ -55,7 +55,7 @@ export async function observeOrder(): Promise<Observation[]> {
   return [...observations, ...(await observe('the order of five waiters', queues))];
 }
 
-/** The first waiter is a special case, so two callers do not show the order of a queue. */
+/** Returns the order in which five waiters get the lock. Two are too few, because the first is a special case. */
 async function playQueue(start: (begin: Begin) => Promise<Stage>): Promise<string> {
   const begun: string[] = [];
   const { locks, kinds, callTogether } = await start(({ place }) => void begun.push(place));
@@ -126,7 +126,7 @@ async function stageOfRoutes(begin: Begin): Promise<Stage> {
   const app = await startHttpApp({ controllers });
   const { port } = new URL(await app.getUrl());
 
-  // Only the requests of one connection have an order, and the server gets those of one write together.
+  // Pipeline all requests in one write on one connection, so that the server gets them together and in order.
   const callTogether: Stage['callTogether'] = (calls) => {
     const requests = calls.map(([kind, { id, place }], index) => {
       const connection = index === calls.length - 1 ? 'close' : 'keep-alive';

@@ -16,7 +16,7 @@ import { applyDecorators } from '../../../support/apply-decorators.js';
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 import type { Observation } from '../record-format.js';
 
-/** Each scene returns what it observes. ` | ` divides its name into the columns of the record. */
+/** Scenarios by name, each returning what it observes. In a name, ` | ` separates the columns of the record. */
 export type Scenes = Record<string, () => Promise<unknown>>;
 
 export type Worker = Type<{ work(value?: unknown): any }>;
@@ -26,15 +26,15 @@ export interface AppInit extends Pick<ModuleMetadata, 'imports' | 'controllers' 
   readonly shutdownGrace?: number;
 }
 
-/** No scene waits this long, unless the package has a fault. */
+/** The `wait` and default `shutdownGrace` of the apps. A scene only reaches this limit if the package has a bug. */
 const LONG_WAIT_MS = 30_000;
 
-/** Work that needs no timer and no I/O is over after this many turns. */
+/** Work that needs no timer and no I/O has finished after this many turns of the event loop. */
 const TURNS_TO_SETTLE = 10;
 
 const cleanUps: (() => unknown)[] = [];
 
-/** A scene that throws or hangs ends the program. Otherwise a mistake in a scene would be the same in all records. */
+/** Plays the scenes. If one throws or hangs, the program exits, so that a broken scene is not recorded as behaviour. */
 export async function observe(fact: string, scenes: Scenes): Promise<Observation[]> {
   const observations: Observation[] = [];
   for (const [name, play] of Object.entries(scenes)) {

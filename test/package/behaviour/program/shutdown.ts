@@ -130,7 +130,7 @@ function handlersOf(work: (caller: string) => unknown): Worker[] {
   );
 }
 
-/** The holder ends when the shutdown has gone as far as it can without a timer. */
+/** Closes the app while `caller` holds the lock. The holder finishes once the shutdown cannot go on without a timer. */
 async function closeDuring(caller: string): Promise<{ steps: string[]; result: unknown }> {
   const steps: string[] = [];
   const gate = deferred();
@@ -150,13 +150,13 @@ async function closeDuring(caller: string): Promise<{ steps: string[]; result: u
   return { steps, result: await result };
 }
 
-/** The lock stays taken until the clients of both requests have their outcome. */
+/** Closes the app while callers wait. The lock is held until the HTTP request and the TCP request have an outcome. */
 async function closeWithWaiters(): Promise<string> {
   const runs: string[] = [];
   const work = (caller: string): number => runs.push(caller);
 
   const released = deferred();
-  // A worker of a queue waits for its jobs in the same way. Without that, the last waiters would race the shutdown.
+  // Delay the last hook, as a queue worker does for its jobs. Otherwise the last waiters would race the shutdown.
   const lastHook = hooks((name) => name === 'onApplicationShutdown' && released.promise.then(settle));
   const hybrid = await HybridApp.start({ controllers: handlersOf(work), providers: [lastHook] });
   const rival = await hybrid.locks.acquire('key');
@@ -182,7 +182,7 @@ async function closeWithWaiters(): Promise<string> {
   ].join('; ');
 }
 
-/** `untilClosing` resolves when the shutdown has gone as far as it can without a timer. */
+/** Holds the lock during a shutdown. `untilClosing()` resolves once the shutdown cannot go on without a timer. */
 type Holder = (locks: RedisLockService, steps: string[], untilClosing: () => Promise<void>) => Promise<unknown>;
 
 /** Closes an app without a server, once `hold` has acquired the key. */

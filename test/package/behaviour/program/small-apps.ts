@@ -58,7 +58,7 @@ export function observeSmallApps(): Promise<Observation[]> {
   return observe('small apps', SMALL_APPS);
 }
 
-/** As a logger does it. */
+/** Serializes the arguments without ever throwing, as a logger does. */
 function printArguments({ args }: LockKeyContext): string {
   try {
     return JSON.stringify(args);
@@ -78,7 +78,7 @@ async function runsOfListener(above: readonly MethodDecorator[]): Promise<number
   const app = await start(defineWorker([OnEvent('paid'), ...above, WithLock('key')], () => of(++runs), Observable));
   await app.get(EventEmitter2).emitAsync('paid');
 
-  // Callers take turns, so each run that has started is over when this one gets the lock.
+  // Read `runs` under the same lock, so that any listener call that has started has also finished.
   await nextTurn();
   return app.get(RedisLockService).withLock('key', () => runs);
 }

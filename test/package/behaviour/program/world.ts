@@ -12,7 +12,7 @@ import { sendCommand } from '../../../support/send-command.js';
 export const SECOND = 1_000;
 export const HOUR = 3_600 * SECOND;
 
-/** The counting itself sends these, and so does ioredis when it connects. They differ between versions of Redis. */
+/** Commands that the counter itself sends, or ioredis when it connects. Their number varies with the Redis version. */
 const NOT_COUNTED = /^(?:hello|client|info|config|quit)\b/u;
 
 export function dailyJob(firstTick: number): CronJob {
@@ -23,9 +23,9 @@ export function dailyJob(firstTick: number): CronJob {
 
 export type NewWorld = () => Promise<World>;
 
-/** Call this last, because it changes ioredis and `Math.random()`. Each new world empties the server. */
+/** Call this last, because it patches ioredis and `Math.random()` for good. Each new `World` flushes Redis. */
 export function worldsOn(redisUrl: string): NewWorld {
-  // Intervals have a random jitter.
+  // Fix the random jitter of intervals, so that each run counts the same commands.
   Math.random = () => 0.5;
   const pending = trackPending();
 
@@ -50,7 +50,7 @@ function trackPending(): ReadonlySet<Promise<unknown>> {
   return pending;
 }
 
-/** Apps on a fake clock, which stands still while they wait for Redis. So a slow machine gets the same counts. */
+/** Runs apps on a fake clock that stops while they wait for Redis, so command counts do not depend on machine speed. */
 export class World {
   readonly #apps: INestApplicationContext[] = [];
   readonly #clock: Clock = install({
@@ -97,7 +97,7 @@ export class World {
     }
   }
 
-  /** A reply may cause the next command at the end of its turn. */
+  /** Waits until no command is in flight. The extra event loop turns catch commands that are sent after a reply. */
   async untilQuiet(): Promise<void> {
     do {
       await Promise.all(this.pending);

@@ -1,4 +1,4 @@
-// Handlers with one key, which reach their lock after different numbers of microtasks. The slowest come first.
+// Handlers that lock the same key, but need different numbers of microtasks to reach the lock. The slowest come first.
 import { applyDecorators, Controller, Scope, UseGuards, type CanActivate } from '@nestjs/common';
 import { Ctx, EventPattern, GrpcMethod, MessagePattern, Payload } from '@nestjs/microservices';
 import { WithLock } from 'nestjs-redis-lock';
@@ -7,7 +7,7 @@ import { LockedProvider, work, type Order } from './work.js';
 
 const { pattern } = settings;
 
-/** The first message blocks the process, so that the others arrive together. */
+/** Reports each delivery. For the first message, it blocks the process, so that the later ones arrive together. */
 const reportArrival: CanActivate = {
   canActivate(execution) {
     const { route = '' } = execution.switchToRpc().getData<Order>();
@@ -56,7 +56,7 @@ function burstWith(Pattern: (pattern: string) => MethodDecorator) {
   return Burst;
 }
 
-/** The further handlers of an event are registered on both sides of the locked one. */
+/** Defines an extra, unlocked handler for these events. One is registered before the locked handler, and one after. */
 function siblings(...routes: string[]) {
   @Controller()
   class Siblings {
@@ -66,7 +66,7 @@ function siblings(...routes: string[]) {
   return Siblings;
 }
 
-/** Nest calls this handler as soon as the event arrives, unlike the request-scoped one. */
+/** Reports the arrival of `Scoped`'s event. Nest calls this handler at once, but the request-scoped one only later. */
 @Controller()
 class BeforeScoped {
   @Reported(EventPattern(`${pattern}-scoped`) as MethodDecorator)

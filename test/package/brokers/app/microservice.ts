@@ -23,7 +23,7 @@ const { server, controller, redisUrl, wait, shutdownGrace } = settings;
 })
 class AppModule {
   onModuleDestroy() {
-    // The module's timeout of 250 ms is in the same process, so it comes first however busy the machine is.
+    // This timer is in the same process as the shutdown's 250 ms request timeout, so it fires later even under load.
     setTimeout(() => report('1 s of shutdown'), 1_000).unref();
   }
 }
@@ -48,12 +48,12 @@ async function startHybrid(options: MicroserviceOptions): Promise<void> {
 
 async function startReplica(): Promise<void> {
   const start = settings.isHybrid ? startHybrid : startStandalone;
-  // Nest appends to the `groupId` in the options that it is given.
+  // Pass a copy, because Nest appends a suffix to the `groupId` in the options that it is given.
   await start(structuredClone(server));
-  // Some transports only write their subscriptions at the end of this tick.
+  // Wait before reporting, because some transports only send their subscriptions at the end of this tick.
   setImmediate(() => report('ready'));
 }
 
-// The pipe closes if the process of the cases is killed.
+// Exit if the test process is killed, which closes stdin.
 process.stdin.on('end', () => process.exit(1)).resume();
 await startReplica();

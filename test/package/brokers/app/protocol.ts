@@ -1,4 +1,4 @@
-// A case passes its settings as the argument of the app. The app reports what happens as lines of JSON.
+// A test case passes `Settings` to the app as a command-line argument. The app reports what happens as lines of JSON.
 import type { MicroserviceOptions } from '@nestjs/microservices';
 import type * as controllers from './controllers.js';
 import type * as filters from './filters.js';

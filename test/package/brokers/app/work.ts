@@ -5,7 +5,7 @@ import { report, settings } from './protocol.js';
 
 export interface Order {
   readonly id?: string;
-  /** Which handler of a burst gets the message. */
+  /** Selects the handler, in tests that send several messages at once. */
   readonly route?: string;
 }
 

@@ -37,7 +37,7 @@ const oneGuestPerSeat: Check = async ({ db }) => {
 };
 
 const quotesAreConsistent: Check = (history) => {
-  // The page says that readers can see half of a change whose writer has lost its lock.
+  // The recipe allows a reader to see a half-written change if the writer lost its lock, so skip the check then.
   if (history.runs.some(({ resource, hasLostLock }) => resource === 'write' && hasLostLock)) return [];
   return accepted(history)
     .filter(({ result }) => result !== undefined && result !== NET_PRICE)
@@ -109,7 +109,7 @@ export const DATA_ROWS: readonly Row[] = [
     tables: `create table file (name text, value integer);
       insert into file values ('price', ${NET_PRICE}), ('discount', 0)`,
     module: ({ work, db }) => {
-      // Reads and writes do their work after the price file and before the discount file.
+      // The simulated work happens between the price file and the discount file, where a change is half done.
       const files: Files = {
         async read(name) {
           if (name === 'discount') await work({ resource: 'read' });

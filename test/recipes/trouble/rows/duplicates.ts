@@ -10,7 +10,7 @@ import { WebhookController } from '../../../../sample/recipes/webhook/webhook.co
 import { accepted, atMost, nothingLost, nothingRepeated, unlessLockIsLost } from '../checks.js';
 import type { Check, Row } from '../row.js';
 
-/** Three tasks in a row ask for the same work. */
+/** Every three consecutive tasks get the same ID, so they request the same work. */
 const idOf = (task: number): string => `item-${Math.floor(task / 3)}`;
 
 const ONCE_FOR_ALL: readonly Check[] = [nothingLost(idOf), unlessLockIsLost(nothingRepeated), atMost(1)];

@@ -29,7 +29,7 @@ async function workOnTick({ locks, work }: World): Promise<number> {
 
 const range = (from: number, to: number): number[] => Array.from({ length: to - from + 1 }, (_, index) => from + index);
 
-/** Each second has a tenant, whose ID is that second and whose daily report is due then. */
+/** Returns a cron pattern by tenant ID. There is one tenant per second: its ID is the time when its report is due. */
 function tenantPatterns(): Map<string, string> {
   const seconds = range(Math.floor(performance.timeOrigin / 1_000), Math.floor(Date.now() / 1_000) + NOTICE_SECONDS);
   return new Map(
@@ -40,7 +40,7 @@ function tenantPatterns(): Map<string, string> {
   );
 }
 
-/** Returns the tenants that got no report, from the first paused report to the latest report. */
+/** Returns the tenants that got no report. It only considers those between the first paused report and the latest. */
 function tenantsWithoutReport({ runs }: History): number[] {
   const tenants = runs.map(({ id }) => Number(id));
   const first = Number(runs.find(({ isPaused }) => isPaused)?.id);
@@ -59,7 +59,7 @@ const tokensNeverFall: Check = ({ runs }) =>
 
 export const SCHEDULE_ROWS: readonly Row[] = [
   {
-    // The page says that a tick is lost while Redis is down or the previous run is still going.
+    // Lost ticks are not checked: jobs.md allows them while Redis is down or the previous run is still going.
     name: 'a nightly job',
     page: 'jobs.md',
     module: (world) => ({

@@ -31,7 +31,7 @@ describe('sharing a key with other processes', () => {
     await world.clock.advance(200);
 
     expect(servedAt).toHaveLength(100);
-    // The first quantum has only a few tokens.
+    // Ignore the first ten callers, because the first batch of reserved fencing tokens is too small to avoid a wait.
     const later = servedAt.slice(10);
     expect(Math.max(...later) - Math.min(...later)).toBe(later.length - 1);
   });
@@ -118,7 +118,7 @@ describe('the number of fencing tokens that a process reserves', () => {
   });
 
   it('is small for a single caller, so the tokens never get ahead of the clock of the server', () => {
-    // Two round trips take more microseconds than this, even on the fastest loopback.
+    // Tokens follow the server's clock at one per µs, and two round trips take over 20 µs even on loopback.
     expect(tokenCountFor({ handOvers: 10_000, ms: 20 }, 1, 1)).toBeLessThan(20);
   });
 });

@@ -71,7 +71,7 @@ describe('extend()', () => {
       const lock = await world.acquire(key, { ttl: TTL, permits });
       loseReplies('a');
       expect(await rejection(lock.extend(ttl))).toMatchObject({ code: 'LOCK_BACKEND', key: 'a' });
-      // The lease has more time left than this.
+      // The lease has more than `TTL / 2` left, so the lock stays held although the replies to renewals are lost.
       await world.clock.advance(TTL / 2);
       expect(lock.isHeld).toBe(true);
       world.store.intercept('renew');

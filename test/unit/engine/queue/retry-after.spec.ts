@@ -9,7 +9,7 @@ describe('retryAfterMs', () => {
   const estimate = async (): Promise<number | undefined> =>
     (await rejection(world.acquire('a', { wait: 0, permits }))).retryAfterMs as number | undefined;
 
-  /** Lets queued callers hold the key for these times, one after the other. Returns one more lock, still held. */
+  /** Lets queued callers hold the key in turn, each for the given ms. Returns a last lock, which is still held. */
   async function holds(...lengths: readonly number[]): Promise<{ release(): Promise<unknown> }> {
     const callers = [...lengths, 0].map(() => watch(world.acquire('a', { wait: Infinity, permits })));
     await world.clock.settle();

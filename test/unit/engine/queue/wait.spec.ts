@@ -67,7 +67,7 @@ describe('a caller that waits for a key', () => {
     const ticket = await (await holder.acquire('a')).handOff();
     const waiter = watch(other.acquire('a', { wait: 150 }));
     await other.clock.advance(100);
-    // The reply to its next attempt arrives after it has given up.
+    // Delay the reply to the waiter's next attempt, so that it arrives after the waiter has given up.
     other.store.intercept('acquireOrQueue', (_, run) =>
       run().then((outcome) => new Promise((resolve) => other.clock.setTimer(100, () => resolve(outcome)))),
     );

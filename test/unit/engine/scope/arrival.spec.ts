@@ -16,7 +16,7 @@ it('messages that arrive in separate ticks acquire in order, and before the next
   const deliverInTick = (id: number, steps: number): void =>
     process.nextTick(() => void deliver(steps, async () => order.push(id)));
 
-  // These ticks come just before the one that would end the burst of the first message.
+  // Three more messages arrive just before the `nextTick()` callback that would stop ordering them behind the first.
   queueMicrotask(() => [30, 20, 10].forEach((steps, index) => deliverInTick(index + 1, steps)));
   void deliver(0, async () => order.push(0));
 

@@ -17,7 +17,7 @@ describe('a time limit for Redis', () => {
     const { clock, reply, result } = start();
     await clock.advance(LIMIT_MS - 1);
 
-    // Node fires timers before it reads its sockets.
+    // Fire the timeout before the reply is read, because Node runs timers before it reads its sockets.
     expect(clock.ring(clock.now() + 1)).toBe(true);
     reply.resolve();
     await clock.settle();

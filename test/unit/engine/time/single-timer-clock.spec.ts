@@ -113,7 +113,7 @@ describe('SingleTimerClock', () => {
 
   it('never sets a timer with a delay below 0, of which Node warns', () => {
     const setTimer = jest.spyOn(globalThis, 'setTimeout');
-    // Time passes while the callback runs, so no timer can fire.
+    // The first callback takes 50 ms, so the second timer is already overdue when the clock schedules it.
     timerIn(10, () => jest.advanceTimersByTime(50));
     timerIn(20, () => undefined);
     jest.advanceTimersByTime(100);

@@ -9,7 +9,7 @@ import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';
 export const MINUTE = 60_000;
 export const HOUR = 60 * MINUTE;
 
-/** A full hour. */
+/** The time of the tick under test. It is exactly on the hour. */
 export const T = Date.parse('2030-01-01T03:00:00Z');
 
 export const HOURLY: KnownSchedule = {
@@ -57,5 +57,5 @@ export function afterRun(due: number, ending: Ending | undefined, crashes = 0): 
 
 export const endedBy = (ending: Ending | undefined, crashes = 0): JobRecord => afterRun(T, ending, crashes);
 
-/** The previous tick has succeeded, and the next fire time is `T`. */
+/** A job record in which the previous tick has succeeded, and the tick at `T` has not run yet. */
 export const UNMET = afterRun(T - HOUR, 'succeeded');

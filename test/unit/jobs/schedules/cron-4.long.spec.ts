@@ -5,7 +5,7 @@ import { describeTicksOf, Replica } from './cron-nights.js';
 
 describeTicksOf(CronJob, 'quick');
 
-// In cron 4.4, an empty `timeZone` means UTC. That only differs from the default zone on some machines.
+// In cron 4.4, an empty `timeZone` means UTC. The test changes the default zone, because the machine's may be UTC too.
 it("an empty timeZone is not taken for the machine's zone", () => {
   const { Settings } = createRequire(createRequire(import.meta.url).resolve('cron'))('luxon') as {
     Settings: { defaultZone: string };

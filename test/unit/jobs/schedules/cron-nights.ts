@@ -14,11 +14,11 @@ const DAY = 24 * HOUR;
 const CHANGES = {
   'Europe/Berlin': { forward: '2027-03-28T01:00Z', back: '2027-10-31T01:00Z' },
   'Australia/Sydney': { forward: '2027-10-02T16:00Z', back: '2027-04-03T16:00Z' },
-  // By half an hour.
+  // On Lord Howe Island, the clocks change by only half an hour.
   'Australia/Lord_Howe': { forward: '2027-10-02T15:30Z', back: '2027-04-03T15:00Z' },
-  // At a quarter to the hour.
+  // On the Chatham Islands, the clocks change at a quarter to the hour.
   'Pacific/Chatham': { forward: '2027-09-25T14:00Z', back: '2027-04-03T14:00Z' },
-  // At midnight.
+  // In the next three zones, the clocks change around midnight.
   'America/Santiago': { forward: '2027-09-05T04:00Z', back: '2027-04-04T03:00Z' },
   'America/Havana': { forward: '2027-03-14T05:00Z', back: '2027-11-07T05:00Z' },
   'Africa/Cairo': { forward: '2027-04-29T22:00Z', back: '2027-10-28T21:00Z' },
@@ -91,7 +91,7 @@ function expectTicksAt({ job }: Pick<Replica, 'job'>, ticks: readonly number[], 
 }
 
 export function describeTicksOf(version: typeof CronJob, effort: 'quick' | 'thorough'): void {
-  /** Searches for ticks at each of these `minutes` after the clock change. A second replica starts at the first. */
+  /** Checks the computed ticks at these `minutes` after a clock change. A second replica starts at `minutes[0]`. */
   function expectNight(timeZone: ZoneName, direction: Direction, pattern: string, minutes: readonly number[]): void {
     const change = Date.parse(CHANGES[timeZone][direction]);
     const times = minutes.map((minute) => change + minute * MINUTE);

@@ -69,10 +69,9 @@ describe('toStoreFailure', () => {
       'ERR Error running script (call to f_a0b1): @user_script:12: WRONGTYPE Operation against a key holding the wrong kind of value ',
       /another type.*choose another key/,
     ],
-    // Valkey 9.1 adds this line number. It differs between scripts, so the log would count each as a new reason.
+    // Valkey 9.1 adds a line number. It must be removed, or the log would treat each script's OOM as a new failure.
     ['OOM command not allowed. script: on @user_script:98.', /^OOM command not allowed\.$/],
     ['NOPERM No permissions to access database', /^NOPERM No permissions to access database$/],
-    // The address may lead to the master of this key by the next attempt.
     ['MOVED 6035 10.0.0.7:6379', /Cluster node.*connect with \{ cluster: \[\.\.\.\] \}/],
   ])('explains: %s', (message, remedy) => {
     expect(toStoreFailure(reply(message), "redis.call('GET', key)").message).toMatch(remedy);

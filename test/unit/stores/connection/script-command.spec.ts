@@ -9,7 +9,7 @@ import { readLuaScripts } from '../../../package/surface/lua-scripts.js';
 
 const SKIPPING: readonly Script[] = [INSPECT, RELEASE, RENEW];
 
-/** The scripts that wait for the check. `RENEW_QUANTUM` has the same name as `RENEW`, but issues fencing tokens. */
+/** The scripts whose replies wait for the master check. `RENEW_QUANTUM` is named like `RENEW`, but issues tokens. */
 const waiting = ((await readLuaScripts()) as readonly Script[]).filter((script) => !SKIPPING.includes(script));
 
 function commandFor(script: Script): Promise<Command> {

@@ -23,7 +23,7 @@ it.each([
   client.on('error', () => undefined).write('PING\r\n');
   const [accepted] = (await once(server, speaksTls ? 'secureConnection' : 'connection')) as [Socket];
   await once(accepted, 'data');
-  // A pending write would swallow the reset error. So wait until the server has sent its TLS session tickets.
+  // A write that is pending on the server would hide ECONNRESET, so wait until it has sent its TLS session tickets.
   if (speaksTls) {
     accepted.write('+PONG\r\n');
     await once(client, 'data');

@@ -5,7 +5,7 @@ import { WriteBatches } from '../../../../lib/stores/connection/write-batches.js
 
 const nextTick = (): Promise<void> => new Promise((resolve) => process.nextTick(resolve));
 
-/** `sizes` has the number of commands in each write. */
+/** Starts a mock session. The returned `sizes` lists how many commands each socket write contained. */
 function startSession(inFlight: number) {
   const sizes: number[] = [];
   const socket = new Writable({

@@ -96,7 +96,7 @@ describe('QuorumStore', () => {
   });
 
   it('the second round of an attempt does not wait for a frozen server after a majority has replied', async () => {
-    // The servers mint different tokens, and the lease ends on one of them before its token is raised.
+    // The servers issue different tokens, so a second round has to raise them. By then, one server's lease is over.
     await nodes[0].inner.acquire({ ...request(), key: 'ahead', minToken: 2 ** 52 });
     nodes[1].intercept('renewQuantum', () => Promise.resolve({ status: 'expired' }));
     for (const method of ['acquire', 'renewQuantum'] as const) nodes[2].intercept(method, silence);
@@ -122,7 +122,7 @@ describe('QuorumStore', () => {
 
   it('a grant that comes after the removal of its value is removed too', async () => {
     await occupy(nodes[0], nodes[1]);
-    // As if the server had forgotten the script, and got it again after the removal.
+    // The acquire runs after the cleanup of its value, as it does if the server lacks the script and it is sent again.
     nodes[2].intercept('acquire', (_, run) => new Promise((resolve) => clock.setTimer(100, () => resolve(run()))));
     void store.acquire(request());
     await clock.advance(200);

@@ -3,10 +3,10 @@ import { readLuaScripts } from '../../../package/surface/lua-scripts.js';
 import { namesInLua } from './lua-names.js';
 import { readFragments, type Fragment } from './read-fragments.js';
 
-/** A Lua expression that adds no name to those of the fragment. */
+/** A placeholder argument for fragments. It only uses a Lua built-in, so it adds no variable to the fragment. */
 const ANY = 'ARGV[1]';
 
-/** Arguments for the fragments that are functions. They select the variant that uses all of the fragment's names. */
+/** Arguments for the Lua fragments that are functions. They make each fragment use all variables that it declares. */
 const ARGUMENTS: Readonly<Record<string, readonly unknown[]>> = {
   compareWithLongest: [ANY],
   failIfReadOnly: [ANY],

@@ -40,7 +40,7 @@ async function fragmentsOf(file: string): Promise<readonly Fragment[]> {
   });
 }
 
-/** A fragment is a function that uses the `lua` tag, or any text other than a plain literal. */
+/** A Lua fragment is a function that uses the `lua` tag, or a string that is not written as a plain quoted literal. */
 function isFragment(node: Declaration, value: unknown): value is Fragment['value'] {
   if (typeof value === 'function') return node.getText().includes('lua`');
   return typeof value === 'string' && !node.getChildren().some(ts.isStringLiteral);
@@ -71,7 +71,7 @@ async function evaluate(source: string, names: readonly string[]): Promise<reado
   return run({}, (path: string) => modules[paths.indexOf(path)]);
 }
 
-/** Jest fails to link modules that are imported at the same time and share a dependency, so each waits for the last. */
+/** Loads one path at a time. Jest fails to link modules that are imported concurrently and share a dependency. */
 function mapInTurn<Result>(paths: readonly string[], load: (path: string) => Promise<Result>): Promise<Result[]> {
   return paths.reduce<Promise<Result[]>>(
     async (earlier, path) => [...(await earlier), await load(path)],

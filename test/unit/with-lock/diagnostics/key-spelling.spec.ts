@@ -71,7 +71,7 @@ describe('a key that was built without escaping', () => {
 
   it('is misspelt for exactly the characters that templates escape, except for the colon', () => {
     const wrong = [];
-    // Keys cannot have control characters. All white space is below U+3001, except for U+FEFF.
+    // Try all characters up to U+3000, plus U+FEFF, to cover all white space. Keys cannot have control characters.
     for (const code of [...Array(0x3001).keys(), 0xfeff, 0x1f600].filter((each) => each >= 0x20 && each !== 0x7f)) {
       const value = `a${String.fromCodePoint(code)}z`;
       const key = `k:${value}`;

@@ -7,7 +7,7 @@ import { MemoryStore } from '../../../../../lib/stores/memory/memory-store.js';
 import { testEngine } from '../../../../support/test-engine.js';
 import { afterRun, jobWith, T } from '../sample-records.js';
 
-// On a quorum, the refused write can stay on a minority. A read prefers the greater version.
+// On a quorum, a refused write may remain on a minority of servers, and reads pick the greatest version they find.
 it("a holder's next write outranks its refused one", async () => {
   const { engine, clock } = testEngine();
   const store = new MemoryStore(new MemoryServer(clock)).records;

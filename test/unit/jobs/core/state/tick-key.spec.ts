@@ -15,7 +15,7 @@ it.each([
   const tick = tickAt(now());
   expect(await claimTick(crashed.engine, job, tick, now)).toMatchObject({ kind: 'won' });
 
-  // No timer fires, so the first replica neither renews nor releases the key.
+  // `block()` fires no timers, so the first replica neither renews nor releases the key, as if it had crashed.
   clock.block(elapsed);
 
   expect((await claimTick(late.engine, job, tick, now)).kind).toBe(kind);

@@ -7,7 +7,7 @@ import { ClusterClientFactory } from '../../../../../lib/stores/redis/cluster/cl
 import type { ClusterEndpoint } from '../../../../../lib/stores/connection/endpoint.js';
 import type { Session } from '../../../../../lib/stores/connection/session.js';
 
-/** As if the client had found a node that is not in its options, after the app had passed it in. */
+/** Creates the clients for the start nodes, after the app's Cluster client has discovered a node not in its options. */
 async function startClients(client: Cluster, password?: string): Promise<readonly Redis[]> {
   const nodes = new ClusterClientFactory(toAppCluster(client as unknown as ClusterClient));
   Object.assign(client, { nodes: () => [{ options: { host: '127.0.0.9', port: 7_009, password } }] });
