@@ -19,7 +19,7 @@ import { unlessAborted } from './util/abort-listeners.js';
  */
 const MAX_OPTIMISTIC_ROUNDS = 5;
 
-/** The same limit for a caller with `wait: 0`, which has no time to try one taken key after another. */
+/** A caller with `wait: 0` tries all keys at once only this many times, because it has no time for more rounds. */
 const MAX_OPTIMISTIC_ROUNDS_WITHOUT_WAIT = 2;
 
 /**

@@ -152,8 +152,8 @@ export class RenewalTracker {
     this.#confirmedTtl = ttl;
     this.hasTicketExpiry = false;
 
-    // Replace the previous deadline even if it was later, because the Redis clock may have changed. An unconfirmed
-    // renewal that shortens the lease may run after this one, so apply its `ttl` too, from the later send time.
+    // Replace the previous deadline even if it was later, because the Redis clock may have changed. Redis may still
+    // execute a pending renewal that shortens the lease, so apply its `ttl` too, from the later of the two send times.
     this.validUntil = this.#pendingShortenings.reduce(
       (earliest, other) => Math.min(earliest, leaseDeadline(Math.max(sentAt, other.sentAt), other.ttl)),
       leaseDeadline(sentAt, ttl),
@@ -190,7 +190,10 @@ export class RenewalTracker {
     return { reason: 'unreachable', detail, cause, failure: failure?.message };
   }
 
-  /** The delay until the next renewal: a fraction of `ttl`, capped at half the time left, and with a lower limit. */
+  /**
+   * The delay until the next renewal: a fraction of `ttl`, and at most half the time left. A lower limit keeps renewals
+   * from running in a tight loop near the deadline.
+   */
   #delayAt(now: number, renewalsPerTtl: number): number {
     const { ttl } = this;
     const delay = Math.min(ttl / renewalsPerTtl, (this.validUntil - now) / 2);

@@ -99,7 +99,7 @@ export class Arrival implements ScopeMarker {
     return this.isBehindOthers ? runWithMarker(this, body) : body();
   }
 
-  /** Defers `acquire`, so that messages that arrived just before this one go first. Preserves the async context. */
+  /** Defers `acquire` until this burst of messages ends, so earlier messages go first. Keeps the async context. */
   holdBack<T>(acquire: () => Promise<T>): Promise<T> {
     const context = new AsyncResource('nestjs-redis-lock:arrival');
 

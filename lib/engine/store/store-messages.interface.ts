@@ -80,7 +80,10 @@ export interface AcquiredOutcome extends MaybeResent {
   readonly fencingToken: number;
   /** How many milliseconds the lease lasts, if that may be longer than the `ttl`. */
   readonly lasts?: number;
-  /** When the command that set the lease was sent, by `Clock.now()`. Set if an attempt may take several commands. */
+  /**
+   * When the command that set the lease was sent, by `Clock.now()`. Only set after redeeming a hand-off ticket, which
+   * may take two commands.
+   */
   readonly sentAt?: number;
 }
 
@@ -125,7 +128,7 @@ export interface IdentifyRequest {
   readonly nodeId?: string;
   /** For how many ms the server grants no locks if it adopts `nodeId`. A quarantine in progress is extended to this. */
   readonly quarantineMs?: number;
-  /** The longest `ttl` that this process uses, or that it has learned from another quorum server, in ms. */
+  /** The longest lease (`ttl` or `keepFor`) that this process uses or has learned from another server, in ms. */
   readonly longestTtl: number;
 }
 

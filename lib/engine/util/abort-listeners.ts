@@ -15,7 +15,7 @@ const subscriptions = new WeakMap<AbortSignalLike, Subscription>();
 
 /** Calls `handler` when the signal aborts. Throws if the object is not a signal. */
 export function listenForAbort(signal: AbortSignalLike, handler: AbortHandler): void {
-  // A `CancellationToken` serves one request and never warns of a leak, so its handlers need not share a listener.
+  // A `CancellationToken` never warns of a listener leak, so its handlers need not share a listener.
   if (signal instanceof CancellationToken) {
     signal.addEventListener('abort', handler);
     return;

@@ -15,7 +15,7 @@ export const OTHER_REPORTS_TIMEOUT_MS = 400;
 
 const DEFAULT_SENTINEL_PORT = 26_379;
 
-/** The Sentinels that monitor one master. When a report changes, `sentinelsToAsk()` picks the Sentinels to keep. */
+/** The Sentinels that monitor one master. Whenever one replies or fails, `sentinelsToAsk()` picks which to keep. */
 export class SentinelGroup {
   readonly #seeds: readonly string[];
   #sentinels: readonly Sentinel[];

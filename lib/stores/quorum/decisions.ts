@@ -163,8 +163,9 @@ function mergeCopies(copies: readonly StoredLock[], majority: number): StoredLoc
 }
 
 /**
- * Whether the lease may be restored on servers that lack it. True if a majority has the lease or is quarantined, so no
- * other process can have acquired the key. A silent server does not count: another process may have held the key there.
+ * Whether the lease may be restored on servers that lack it. True if the servers that have the lease and those in
+ * quarantine together form a majority, so no other process can have acquired the key. A silent server does not count:
+ * another process may have held the key there.
  */
 export function isSafeToRepair(votes: Votes<RenewOutcome>): boolean {
   return votes.count(hasValue) + votes.quarantined >= votes.majority;

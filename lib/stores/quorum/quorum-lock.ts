@@ -192,9 +192,10 @@ export class QuorumLock {
   }
 
   /**
-   * Handles a release that must keep the key taken for `keepFor`, but that only a minority has confirmed. The servers
-   * that did not reply may have lost the key with their data, and a quarantine only lasts as long as the longest lease.
-   * `keepFor` may be longer, so this prolongs their quarantines. Otherwise a majority could grant the key too early.
+   * Handles a release that must keep the key taken for `keepFor`, but that only a minority has confirmed. A server that
+   * refused the release or did not reply may have lost the key with its data. Its quarantine only lasts as long as the
+   * longest lease, and `keepFor` may be longer, so this prolongs the quarantine. Otherwise a majority could grant the
+   * key too early.
    */
   #keepTakenOnMajority(votes: Votes<ReleaseOutcome>, keepFor: number): void {
     const isOnMajority = votes.count((outcome) => outcome === 'released') >= votes.majority;

@@ -158,7 +158,10 @@ export class RedisSubscriber {
     }
   }
 
-  /** Pings this process via the command connection. Rejects unless the subscriber is on the very same server. */
+  /**
+   * Pings this process via the command connection. Rejects unless the subscriber is on the same server. A subscriber on
+   * a replica gets the ping too, but does not count.
+   */
   async #pingSelf(): Promise<void> {
     const { topology, keySpace } = this.init;
     const keys = [keyOf(keySpace, this.#pingKey, 'offers')];
