@@ -19,6 +19,6 @@ export interface HoldOptions {
    * `location` (file and line) is a lazy getter, because it is rarely needed.
    */
   origin?: { readonly location: string | undefined } | undefined;
-  /** Called with the lock before the caller gets it, in any async context. It must not throw. */
+  /** Called with the lock before the caller gets it. It must not throw, or rely on the caller's async context. */
   readonly onHeld?: ((lock: Lock) => void) | undefined;
 }

@@ -41,7 +41,7 @@ export function explainAclRefusal(message: string, lua: string): string {
     return 'the user may not publish to the wake-up channels (NOPERM); grant &<keyPrefix>inbox:* to the user';
   }
 
-  // Outside a script, some other permission is missing, such as the one for a database in Valkey 9.1.
+  // If the error is not from a script, keep the server's message. In Valkey 9.1, it may be about a database.
   if (!IN_SCRIPT.test(message)) return message;
 
   const line = LINE.exec(message)?.[1];

@@ -112,8 +112,8 @@ export function decideRaised(votes: Votes<RenewOutcome>): RenewalDecision {
 export function decideReleased(votes: Votes<ReleaseOutcome>): ReleaseOutcome | undefined {
   if (votes.count((outcome) => outcome === 'released') >= votes.majority) return 'released';
 
-  // Unless the replies prove that the lease was lost, the servers that did not reply may have had it. They are cleaned
-  // up later, so the lock counts as released.
+  // The servers that did not reply may have had the lease, and the value is removed from them later. So the lock counts
+  // as released, unless the replies prove that the lease was lost.
   return decideLost(votes) ?? (votes.pending === 0 ? 'released' : undefined);
 }
 

@@ -1,4 +1,4 @@
-// Deposits into an account in PostgreSQL. The argument names the library that provides `@Transactional()`.
+// Tests deposits into a PostgreSQL account. The command line names the library that provides `@Transactional()`.
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import * as cls from '@nestjs-cls/transactional';

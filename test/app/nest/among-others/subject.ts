@@ -60,7 +60,7 @@ class Body {
     private readonly args: readonly unknown[],
   ) {}
 
-  /** The main part. `onBegun` gets a function that ends the work early, for a result that can be cancelled. */
+  /** Does the method's work. `onBegun` gets a function that ends the work early, as an unsubscribe has to. */
   async run(onBegun?: (cancel: () => void) => void): Promise<string> {
     const { witness, context, call, args } = this;
     const end = witness.onWork(context);

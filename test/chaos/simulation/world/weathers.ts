@@ -219,7 +219,7 @@ export const TARGETED_WEATHERS: readonly Weather[] = named({
     sharing: { chance: 0.5, permits: [2, 5, Infinity] },
     handOffs: 0.2,
   },
-  // With the shorter leases, a release only wakes the next process. With the longer ones, it grants the key.
+  // The two `ttls` are on either side of `GRANT_MS`. Below it, a release only wakes the next process, without a grant.
   'leaders that hang and die': {
     ...CALM,
     isGentle: false,

@@ -12,7 +12,7 @@ export async function useClient(url, action, signal) {
     disconnectTimeout: 100,
   });
   client.on('error', () => undefined); // The commands report the same errors.
-  // Commands under way fail with their connection.
+  // Disconnecting rejects the pending commands.
   const close = () => client.disconnect();
   const hangTimer = setTimeout(close, TIMEOUT_MS);
   signal?.addEventListener('abort', close);

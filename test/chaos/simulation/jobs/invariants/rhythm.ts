@@ -5,7 +5,7 @@ import { isRedisBehind } from './catching-up.js';
 import { describeRun, type Inquiry } from './inquiry.js';
 import { isInScheduleChange, hasFaultAt } from './reports.js';
 
-/** If a replica catches up on an interval's tick to keep the runs evenly spaced, the run may start this late. */
+/** How late an interval's run may start if a replica catches up on its tick. */
 const RHYTHM_DELAY_MS = 1_000;
 
 /** Checks that every calendar tick runs once the faults are over. */
