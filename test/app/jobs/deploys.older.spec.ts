@@ -18,6 +18,7 @@ import {
 import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 
 const VERSIONS = [
+  { version: '0.9.0', commit: 'e5baee84', hasNoRecords: false },
   { version: '0.8.0', commit: '2f445fc4', hasNoRecords: false },
   { version: '0.7.0', commit: 'dd476aeb', hasNoRecords: false },
   { version: '0.6.0', commit: 'a28a094d', hasNoRecords: false },
