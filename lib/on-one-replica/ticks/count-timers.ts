@@ -1,5 +1,5 @@
 import type { ModulesContainer } from '@nestjs/core';
-import { controllersAndProvidersOf, type InstanceWrapper } from '../../nest/reflection/discovery.js';
+import { controllersAndProvidersOf, dependenciesOf, type InstanceWrapper } from '../../nest/reflection/discovery.js';
 import { countSchedulers, type MethodSchedule } from '../../nest/reflection/schedule-metadata.js';
 
 type TimerSchedule = Exclude<MethodSchedule, { readonly decorator: '@Cron()' }>;
@@ -21,19 +21,28 @@ export function countTimers(
   if (schedule.name !== undefined) return schedulers;
 
   const providers = controllersAndProvidersOf(modules).filter((each) => instances.has(each.instance) && !each.isAlias);
-  // Apps rely on the `@Timeout()` of each such instance running, so the further timers stay manual calls.
+  // Instances that may do different work each have to run, so the further timers stay manual calls.
   if (instances.size > 1 && mayDoDifferentWork(providers)) return 1;
 
   return schedulers * Math.max(1, providers.length);
 }
 
-/** True for subclasses, for instances from factories or values, and for a dynamic module that is registered twice. */
+/**
+ * True for subclasses, for instances from factories or values, for instances that inject different providers, and for a
+ * dynamic module that is registered twice.
+ */
 function mayDoDifferentWork(providers: readonly InstanceWrapper[]): boolean {
-  const isOneClass = providers.every(
-    ({ isNotMetatype, metatype }) => !isNotMetatype && metatype === providers[0]?.metatype,
-  );
+  const [first] = providers;
+  const areAlike = first === undefined || providers.every((each) => isBuiltAlike(each, first));
   const hosts = [...new Set(providers.map(({ host }) => host))];
   const hostClasses = new Set(hosts.map((host) => host?.metatype));
 
-  return !isOneClass || hostClasses.size < hosts.length;
+  return !areAlike || hostClasses.size < hosts.length;
+}
+
+function isBuiltAlike(one: InstanceWrapper, other: InstanceWrapper): boolean {
+  if (one.isNotMetatype || one.metatype !== other.metatype) return false;
+
+  const [own, others] = [dependenciesOf(one), dependenciesOf(other)];
+  return own.length === others.length && own.every((dependency, index) => dependency === others[index]);
 }

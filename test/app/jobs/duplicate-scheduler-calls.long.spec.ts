@@ -2,12 +2,14 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import {
   applyDecorators as compose,
+  Inject,
   Injectable,
   type DynamicModule,
   type ModuleMetadata,
   type Provider,
   type Type,
 } from '@nestjs/common';
+import { ModuleRef } from '@nestjs/core';
 import { Cron, Interval, ScheduleModule, SchedulerRegistry, Timeout } from '@nestjs/schedule';
 import { CronJob } from 'cron';
 import { OnOneReplica, RedisLockService } from 'nestjs-redis-lock';
@@ -137,6 +139,39 @@ it('each registration of a dynamic module runs its @Timeout(), because their opt
   await startReplica(Timeout(MINUTE), (Jobs) => ({ imports: [register(Jobs, 'eu'), register(Jobs, 'us')] }));
   await pass(2 * MINUTE);
   expect(new Set(ranOn).size).toBe(2);
+});
+
+describe('a @Timeout() whose class is in two modules', () => {
+  type Injection = (Jobs: JobClass) => void;
+  const intoConstructor: Injection = (Jobs) => Inject('table')(Jobs, undefined, 0);
+  const intoProperty: Injection = (Jobs) => Inject('table')(Jobs.prototype, 'table');
+  const tableOf = (useValue: string): Provider => ({ provide: 'table', useValue });
+
+  it.each<[string, Injection]>([
+    ['its constructor', intoConstructor],
+    ['a property', intoProperty],
+    ['ModuleRef', (Jobs) => Inject(ModuleRef)(Jobs, undefined, 0)],
+  ])('runs on both instances if each gets a provider of its own module through %s', async (_, inject) => {
+    await startReplica(Timeout(MINUTE), (Jobs) => {
+      inject(Jobs);
+      return { imports: ['users', 'orders'].map((table) => moduleWith({ providers: [Jobs, tableOf(table)] })) };
+    });
+    await pass(2 * MINUTE);
+    expect(new Set(ranOn).size).toBe(2);
+  });
+
+  it.each([
+    ['their constructor', intoConstructor],
+    ['a property', intoProperty],
+  ])('runs once if both instances get the same provider through %s', async (_, inject) => {
+    const tables = moduleWith({ providers: [tableOf('users')], exports: ['table'] });
+    await startReplica(Timeout(MINUTE), (Jobs) => {
+      inject(Jobs);
+      return { imports: [1, 2].map(() => moduleWith({ imports: [tables], providers: [Jobs] })) };
+    });
+    await pass(2 * MINUTE);
+    expect(runs).toBe(1);
+  });
 });
 
 it('a named @Timeout() with two schedulers runs once, and a manual call runs too', async () => {
