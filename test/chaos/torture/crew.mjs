@@ -28,6 +28,8 @@ export class Crew {
   endedPids = new Set();
   /** Workers that were killed, or shut down while Redis may have been unavailable. */
   killedPids = new Set();
+  /** The name of each worker that was started, by its process id. */
+  names = new Map();
   started = 0;
 
   /** `context`: workerOptions, proxy, libraries, options, history, register. */
@@ -117,6 +119,7 @@ export class Crew {
     });
     Object.assign(worker, { index, isHalted: false, isKilled: false, isReserved: false, isBehindProxy });
     this.#workers.set(name, worker);
+    this.names.set(worker.pid, name);
     worker.child.on('message', (message) => {
       if (message.type === 'handedOff') this.#bring(message);
     });

@@ -83,7 +83,7 @@ export async function reportLocksOf({ pid, name }, since, server, history) {
  * - locks that outlast a wait of `shortTtl`, except the long leases of killed processes
  * - queues that should have expired, and keys that never expire
  */
-export async function findLeftovers(server, { endedPids, killedPids }, { shortTtl }, history) {
+export async function findLeftovers(server, { endedPids, killedPids, names }, { shortTtl }, history) {
   const ofEnded = await locksOfEnded(server, endedPids, history);
   await sleep(shortTtl);
   const atLast = (await locksWithOwners(server)).filter(
@@ -95,9 +95,10 @@ export async function findLeftovers(server, { endedPids, killedPids }, { shortTt
     const faults = history.strikes.filter(({ from, to }) => from < at && to > since).map(({ name }) => name);
     return `${what}, which ended from ${since.toFixed()} to ${at.toFixed()}; faults: ${faults.join(', ') || 'none'}`;
   };
+  const describeLast = ({ key, text, pid }) => `${key}, held by ${text} of ${names.get(pid)}`;
   const orphans = [
     ...history.orphans.filter(wasAvailable).map(describe),
-    ...new Map([...ofEnded, ...atLast].map(({ key, text }) => [key, `${key}, held by ${text}`])).values(),
+    ...new Map([...ofEnded, ...atLast].map((lock) => [lock.key, describeLast(lock)])).values(),
   ];
   const queuesAtFirst = (await queuesOf(server)).length;
   const queues = await queuesAfterExpiry(server);
