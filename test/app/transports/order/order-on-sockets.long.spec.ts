@@ -1,7 +1,7 @@
 // The order of calls in an app with gateways and no microservice. One read from a WebSocket may bring several messages.
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
-import { UseGuards, type WebSocketAdapter } from '@nestjs/common';
+import { UseGuards, UseInterceptors, type WebSocketAdapter } from '@nestjs/common';
 import { MessageBody, SubscribeMessage, WebSocketGateway } from '@nestjs/websockets';
 import { cleanUp } from '../../../support/clean-up.js';
 import { eventually } from '../../../support/eventually.js';
@@ -9,12 +9,17 @@ import { startHttpApp } from '../../../support/http-app.js';
 import { SOCKET_PLATFORMS } from '../../../support/transport-sockets.js';
 import { classWith, LOCKED_KINDS, Orders } from './handlers.js';
 
-it.each([
-  ['Socket.IO', SOCKET_PLATFORMS[0]!],
-  ['ws', SOCKET_PLATFORMS[1]!],
-])('on %s, calls with one key begin in the order of their messages', async (_, { adapter, connect }) => {
+/** What docs/microservices-reference.md recommends for the versions of Nest that skip an empty list of interceptors. */
+const passThrough = UseInterceptors({ intercept: (_, next) => next.handle() });
+
+it.each<[string, (typeof SOCKET_PLATFORMS)[number], ClassDecorator[]]>([
+  ['Socket.IO', SOCKET_PLATFORMS[0]!, []],
+  ['ws', SOCKET_PLATFORMS[1]!, []],
+  ['Socket.IO with an interceptor', SOCKET_PLATFORMS[0]!, [passThrough]],
+  ['ws with an interceptor', SOCKET_PLATFORMS[1]!, [passThrough]],
+])('on %s, calls with one key begin in the order of their messages', async (_, { adapter, connect }, decorators) => {
   const gateways = LOCKED_KINDS.map((kind) => classWith({ kind }, SubscribeMessage(kind), MessageBody()));
-  for (const gateway of gateways) WebSocketGateway()(gateway);
+  for (const gateway of gateways) for (const decorate of [WebSocketGateway(), ...decorators]) decorate(gateway);
   const { app, url } = await startHttpApp({
     providers: [Orders, ...gateways],
     configure: (created) => void created.useWebSocketAdapter(adapter(created)),
