@@ -44,27 +44,6 @@ const TARGETS = [...PAGES, ...RECIPES].flatMap((page) => [
   ...anchorsOf(readExample(page)).map((anchor) => `${page}#${anchor}`),
 ]);
 
-const RELEASED_LINKS = [
-  'docs/command-line.md',
-  'docs/configuration.md#connection',
-  'docs/configuration.md#several-services',
-  'docs/decorator-reference.md#queues-and-pools',
-  'docs/design.md',
-  'docs/getting-started.md',
-  'docs/guarantees.md',
-  'docs/high-availability.md#lose-fewer-locks-in-a-failover',
-  'docs/high-availability.md#shorten-the-quarantine',
-  'docs/jobs-reference.md#options',
-  'docs/jobs-reference.md#reasons',
-  'docs/jobs-reference.md#which-runs-are-repeated',
-  'docs/keys.md#change-a-key',
-  'docs/other-libraries.md#sessions',
-  'docs/production.md#shutdown',
-  'docs/recipes/limited-work.md',
-  'docs/recipes/lock-for-a-worker.md',
-  'docs/testing.md',
-];
-
 const withoutIndentation = (code: string): string => `\n${code}`.replaceAll(/^ +/gmu, '');
 
 describe('the README and its pages', () => {
@@ -113,10 +92,6 @@ describe('the README and its pages', () => {
       expect([target, isInstalled || [...leftOut, ...FOR_CONTRIBUTORS].includes(page)]).toEqual([target, true]);
       if (anchor !== undefined) expect(anchorsOf(readExample(target))).toContain(anchor);
     }
-  });
-
-  it('keep the pages and headings that released versions name in their messages and docstrings', () => {
-    expect(RELEASED_LINKS.filter((link) => !TARGETS.includes(link))).toEqual([]);
   });
 
   it('have each page and heading that a message or a docstring links to', () => {

@@ -1,4 +1,4 @@
-// What jobs cost between their ticks, and how soon they notice a change. test/package/behaviour counts real commands.
+// What jobs cost between their ticks, and how soon they notice a change.
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { CronJob } from 'cron';
 import { LockBackendError, type RedisLockService } from 'nestjs-redis-lock';
