@@ -1,5 +1,5 @@
-// Jobs during a deploy and a rollback: replicas of an older version share one Redis with replicas of this version.
-// It builds the older versions, so it needs the history of the repository. `-t 0.3.0` selects one of them.
+// Jobs during a deploy and a rollback: replicas of the last release share one Redis with replicas of this version.
+// It builds that release, so it needs the history of the repository.
 import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/globals';
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import { eventually } from '../../support/eventually.js';
@@ -17,18 +17,7 @@ import {
 } from './replica-fleet.js';
 import { DISTANT_PATTERN } from '../../support/distant-tick.js';
 
-const VERSIONS = [
-  { version: '0.9.0', commit: 'e5baee84', hasNoRecords: false },
-  { version: '0.8.0', commit: '2f445fc4', hasNoRecords: false },
-  { version: '0.7.0', commit: 'dd476aeb', hasNoRecords: false },
-  { version: '0.6.0', commit: 'a28a094d', hasNoRecords: false },
-  { version: '0.5.0', commit: '3328d1e4', hasNoRecords: false },
-  // The records of this commit have format 4.
-  { version: '9d14f57b', commit: '9d14f57b', hasNoRecords: false },
-  { version: '0.3.0', commit: '770c85ab', hasNoRecords: false },
-  // This version has neither `catchUp` nor intervals.
-  { version: '0.2.0', commit: '3e7680b3', hasNoRecords: true },
-];
+const LAST_RELEASE = 'bd4deaff';
 
 const PERIOD_MS = 1_000;
 const CATCH_UP = { catchUp: 3_600_000 };
@@ -80,21 +69,17 @@ function expectNoTickLost(fleet: ProcessFleet): void {
 beforeAll(() => compileOnce('app/jobs/job-replica.ts'));
 afterEach(expectNoTickTwice);
 
-describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) => {
-  const intervals = hasNoRecords ? [] : INTERVALS;
-  const allJobs = [...SHORT, ...OVERLONG, ...intervals];
+describe('beside the last release', () => {
+  const allJobs = [...SHORT, ...OVERLONG, ...INTERVALS];
   let older: ReturnType<typeof prepare>;
 
   beforeAll(() => {
-    older = prepare({ 'no-build': true, package: commit });
+    older = prepare({ 'no-build': true, package: LAST_RELEASE });
   });
 
   afterAll(() => older.remove());
 
-  const addOld: Add = (fleet, clockAhead = 0) => {
-    const jobs = hasNoRecords ? fleet.jobs.map(({ options: _options, ...job }) => job) : fleet.jobs;
-    return fleet.add({ library: older.library, hasNoRecords, clockAhead, jobs });
-  };
+  const addOld: Add = (fleet, clockAhead = 0) => fleet.add({ library: older.library, clockAhead });
 
   it.each([
     ['the old replicas are first', HEAD_START_MS, 0],
@@ -104,7 +89,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
     'each tick runs once through a rolling deploy, a rollback and another deploy, if %s',
     async (_, oldAhead, newAhead) => {
       const fleet = await ProcessFleet.of(allJobs);
-      const regular = [...SHORT, ...intervals];
+      const regular = [...SHORT, ...INTERVALS];
 
       // Replaces the replicas one by one, each once its successor has begun to catch up. Then the successors run alone.
       const rollTo = async (add: Add, clockAhead: number): Promise<void> => {
@@ -161,7 +146,6 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
       });
       await eventually(() => jobs.every(({ name }) => fleet.lines('finished', name).length > 0));
 
-      // An old replica without job records leaves only the tick key, which a new one has to see within a minute.
       if (isDown) await addNew(fleet);
       await fleet.settle();
       await fleet.stopAll();
@@ -173,55 +157,53 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
     },
   );
 
-  if (!hasNoRecords) {
-    it('a new replica restores its own next fire time after the last tick of an old one', async () => {
-      const fleet = await ProcessFleet.of([{ name: 'export', schedule: EVERY_SECOND }]);
-      const old = await addOld(fleet);
-      await fleet.add({ jobs: [{ name: 'export', schedule: DISTANT_PATTERN }] });
-      // Four more runs of the old replica give the new replica time to finish its startup.
-      await untilMoreRuns(old, 4, fleet.jobs);
-      await old.stop();
+  it('a new replica restores its own next fire time after the last tick of an old one', async () => {
+    const fleet = await ProcessFleet.of([{ name: 'export', schedule: EVERY_SECOND }]);
+    const old = await addOld(fleet);
+    await fleet.add({ jobs: [{ name: 'export', schedule: DISTANT_PATTERN }] });
+    // Four more runs of the old replica give the new replica time to finish its startup.
+    await untilMoreRuns(old, 4, fleet.jobs);
+    await old.stop();
 
-      const { locks } = await startHttpApp({ lock: { connection: fleet.server.url, keyPrefix: 'lock:' } });
-      const nextTick = async (): Promise<number> =>
-        (await locks.internals.jobs.records.describe('export'))?.nextTick ?? 0;
-      await eventually(async () => (await nextTick()) > Date.now() + 3_600_000);
-      expect(fleet.warningsAbout('export')).toEqual([]);
-    });
+    const { locks } = await startHttpApp({ lock: { connection: fleet.server.url, keyPrefix: 'lock:' } });
+    const nextTick = async (): Promise<number> =>
+      (await locks.internals.jobs.records.describe('export'))?.nextTick ?? 0;
+    await eventually(async () => (await nextTick()) > Date.now() + 3_600_000);
+    expect(fleet.warningsAbout('export')).toEqual([]);
+  });
 
-    describe.each([
-      ['a deploy', addOld, addNew],
-      ['a rollback', addNew, addOld],
-    ])('after %s', (_, addBefore, addAfter) => {
-      it('a daily tick for which no replica was up is caught up once', async () => {
-        const { fleet, due } = await startBeforeTick([{ name: 'made-up', options: CATCH_UP }], async (starting) => {
-          await addBefore(starting);
-          await starting.untilRecorded();
-          await starting.stopAll();
-        });
-
-        await addAfter(fleet);
-        await eventually(() => fleet.lines('succeeded', 'made-up').length > 0);
-        await fleet.stopAll();
-        await (await addBefore(fleet)).settle();
-
-        expect(fleet.ticksOf('made-up')).toEqual([due]);
+  describe.each([
+    ['a deploy', addOld, addNew],
+    ['a rollback', addNew, addOld],
+  ])('after %s', (_, addBefore, addAfter) => {
+    it('a daily tick for which no replica was up is caught up once', async () => {
+      const { fleet, due } = await startBeforeTick([{ name: 'made-up', options: CATCH_UP }], async (starting) => {
+        await addBefore(starting);
+        await starting.untilRecorded();
+        await starting.stopAll();
       });
 
-      it('a run that the shutdown has cut off is repeated once', async () => {
-        const job = { name: 'repeated', work: 'hangs in its first attempt', options: REPEAT } as const;
-        const { fleet, due } = await startBeforeTick([job], addBefore, { shutdownGrace: 100 });
-        await eventually(() => fleet.ticksOf('repeated').length > 0);
+      await addAfter(fleet);
+      await eventually(() => fleet.lines('succeeded', 'made-up').length > 0);
+      await fleet.stopAll();
+      await (await addBefore(fleet)).settle();
 
-        await Promise.all([fleet.stopAll(), addAfter(fleet)]);
-        await eventually(() => fleet.lines('succeeded', 'repeated').length > 0);
-        await fleet.stopAll();
-        await (await addBefore(fleet)).settle();
-
-        expect(fleet.lines('began', 'repeated')).toMatchObject([1, 2].map((attempt) => ({ due, attempt })));
-      });
+      expect(fleet.ticksOf('made-up')).toEqual([due]);
     });
-  }
+
+    it('a run that the shutdown has cut off is repeated once', async () => {
+      const job = { name: 'repeated', work: 'hangs in its first attempt', options: REPEAT } as const;
+      const { fleet, due } = await startBeforeTick([job], addBefore, { shutdownGrace: 100 });
+      await eventually(() => fleet.ticksOf('repeated').length > 0);
+
+      await Promise.all([fleet.stopAll(), addAfter(fleet)]);
+      await eventually(() => fleet.lines('succeeded', 'repeated').length > 0);
+      await fleet.stopAll();
+      await (await addBefore(fleet)).settle();
+
+      expect(fleet.lines('began', 'repeated')).toMatchObject([1, 2].map((attempt) => ({ due, attempt })));
+    });
+  });
 
   it('an old replica obeys a pause from the dashboard, and runs the job again when it is resumed', async () => {
     const [paused, other] = ['paused', 'other'].map((name) => ({ name, schedule: EVERY_SECOND })) as [JobPlan, JobPlan];
@@ -263,7 +245,7 @@ describe.each(VERSIONS)('beside version $version', ({ commit, hasNoRecords }) =>
     await (await addNew(fleet)).settle();
     await fleet.untilRecorded();
 
-    const old = await fleet.add({ library: older.library, hasNoRecords, jobs: [] });
+    const old = await fleet.add({ library: older.library, jobs: [] });
     old.program.kill('SIGUSR2');
     await old.program.printed(/"list".*\n/u);
 

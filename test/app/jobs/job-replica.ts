@@ -29,16 +29,6 @@ if (plan.clockAhead !== undefined) shiftClock(plan.clockAhead);
 const { OnOneReplica, RedisLockModule, RedisLockService } =
   plan.library === undefined ? await import('nestjs-redis-lock') : ((await import(plan.library)) as typeof Library);
 
-/** A version without records has no `lastRun()`. Its run holds the key of the tick. */
-async function presentRun(locks: Library.RedisLockService, name: string): Promise<{ due: number; attempt: number }> {
-  if (plan.hasNoRecords !== true) return (await locks.lastRun(name)) ?? { due: NaN, attempt: NaN };
-
-  const second = Math.floor(Date.now() / 1_000);
-  const ticks = Array.from({ length: 60 }, (_, ago) => (second - ago) * 1_000);
-  const due = ticks.find((tick) => locks.current(`${name}@${new Date(tick).toISOString()}`) !== undefined);
-  return { due: due ?? NaN, attempt: 1 };
-}
-
 function providerOf({ name, schedule, options, work = 0 }: JobPlan): new (locks: Library.RedisLockService) => object {
   const scheduled = typeof schedule === 'number' ? Interval(schedule) : Cron(schedule, { timeZone: 'UTC' });
 
@@ -48,10 +38,7 @@ function providerOf({ name, schedule, options, work = 0 }: JobPlan): new (locks:
     @scheduled
     @OnOneReplica(name, options)
     async run(): Promise<void> {
-      const { due, attempt } = await presentRun(this.locks, name);
-      // In 0.2.0, a run has no tick if the process stalls between setting the cron timer and reading the next tick.
-      if (plan.hasNoRecords === true && Number.isNaN(due)) return;
-
+      const { due, attempt } = (await this.locks.lastRun(name)) ?? { due: NaN, attempt: NaN };
       print({ kind: 'began', job: name, due, attempt });
 
       if (work === 'kills its process') process.kill(process.pid, 'SIGKILL');

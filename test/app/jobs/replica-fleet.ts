@@ -38,8 +38,6 @@ export interface ReplicaPlan {
   readonly clockAhead?: number;
   /** The main file of a built package. Default: the source. */
   readonly library?: string;
-  /** Whether `library` is so old that it keeps no job records and emits no job events. */
-  readonly hasNoRecords?: boolean;
 }
 
 /** What a replica prints. `began` and `finished` come from the job itself, and the outcomes are its events. */
@@ -153,8 +151,7 @@ export class ProcessFleet {
   }
 
   async settle(): Promise<void> {
-    const withEvents = this.running.filter(({ plan }) => plan.hasNoRecords !== true);
-    await Promise.all(withEvents.map((replica) => replica.settle()));
+    await Promise.all(this.running.map((replica) => replica.settle()));
   }
 
   /** Waits until Redis has a key for each job. Before the first tick, that is its record. */

@@ -15,7 +15,7 @@ import type { RedisServer } from '../../support/redis-server.js';
 import { HANG_TIMEOUT_MS, TEST_LIMIT_MS } from '../../support/timeouts.mjs';
 import { EVERY_SECOND, expectNoTickTwice, HEAD_START_MS, ProcessFleet, type Replica } from '../jobs/replica-fleet.js';
 
-const LAST_RELEASE = 'e5baee84';
+const LAST_RELEASE = 'bd4deaff';
 
 const PRODUCTION: Conditions = { tls: true, roundTripMs: 4 };
 /** So long that no Redis replica is promoted during a test. */

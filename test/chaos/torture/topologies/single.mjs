@@ -2,10 +2,7 @@ import { startFaultProxy } from '../../../support/fault-proxy.ts';
 import { STORED_PREFIX } from '../keys.mjs';
 import { useClient } from './use-client.mjs';
 
-/**
- * The index of the worker behind the proxy. It is even, so with `--other`, the network faults strike today's code.
- * Version 0.1.0 can leave a lock behind after them, also in a run without any other version.
- */
+/** The index of the worker behind the proxy. It is even, so with `--other`, the network faults strike today's code. */
 export const BEHIND_PROXY = 0;
 
 /** One server, and a proxy for one of the workers. */

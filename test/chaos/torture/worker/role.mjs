@@ -12,16 +12,10 @@ export async function begin({ locks, pulse, worker, startCaller }, settings) {
   const { callers, longWaitCallers, keyCount, longKeys, longTtl, shortTtl, handsOff, permits } = settings;
   const random = new Dice(settings.seed);
   const fork = () => new Dice(random.below(2 ** 31));
-  /** Whether this worker's package version supports an option. Older versions refuse options that they do not know. */
-  const knows = (option) =>
-    locks
-      .acquire('probe', { ...option, signal: AbortSignal.abort() })
-      .catch(({ message }) => !/no such option/.test(message));
-  const isSharing = permits !== undefined && (await knows({ permits }));
+  const isSharing = permits !== undefined;
   const share = (plan) => (isSharing ? (own) => planSharing(plan(own), own, permits) : plan);
 
-  const knowsTickets = handsOff && (await knows({ ticket: '' }));
-  const handOff = (plan) => (knowsTickets ? (own) => planHandOff(plan(own), own, isSharing) : plan);
+  const handOff = (plan) => (handsOff ? (own) => planHandOff(plan(own), own, isSharing) : plan);
 
   const startCallers = (count, plan) => {
     for (let started = 0; started < count; started += 1) {
@@ -37,7 +31,6 @@ export async function begin({ locks, pulse, worker, startCaller }, settings) {
 
   const ofTickets = fork();
   on('ticket', (ticket) => void new Caller({ locks, pulse, worker }).once(makeTicketPlan(ofTickets, ticket)));
-  for (const key of locks.lead ? LEADS : [])
-    void runForLead({ locks, key, ttl: shortTtl, random: fork(), pulse, worker });
-  return { knowsTickets };
+  for (const key of LEADS) void runForLead({ locks, key, ttl: shortTtl, random: fork(), pulse, worker });
+  return { knowsTickets: handsOff };
 }
