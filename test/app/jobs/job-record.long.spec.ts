@@ -253,19 +253,6 @@ it.each<[string, FleetInit['options']]>([
   expect(fleet.outcomes).toEqual(['skipped: elsewhere', 'succeeded']);
 });
 
-it('a tick that an old replica has claimed is skipped and recorded, so that it is not caught up', async () => {
-  const { server, fleet } = await start(1, { options: { catchUp: HOUR } });
-  const due = lastTick();
-  const tickKey = `lock:${NAME}@${new Date(due).toISOString()}`;
-  await server.command('SET', tickKey, 'host:1:a#1', 'PX', 60_000);
-  await fleet.fire(due);
-  await eventually(async () => String(await server.command('GET', RECORD)).includes(`"tick":${due}`));
-
-  await server.command('DEL', tickKey);
-  await fleet.fire(due);
-  expect(fleet.outcomes).toEqual(['skipped: elsewhere', 'skipped: elsewhere']);
-});
-
 it('a standby runs a tick whose claimant has died before starting the run', async () => {
   const { server, fleet } = await start(2, { options: { catchUp: HOUR } });
   const due = lastTick();

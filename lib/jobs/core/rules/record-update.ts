@@ -52,22 +52,13 @@ export function withKeepUntil(job: Job, record: JobRecord): JobRecord {
  * @param minVersion - a lower bound for the new version, passed only by a writer that holds the job lock. For the first
  *   write under a lock, it is the lock's fencing token.
  */
-export function nextVersion(
-  { version, run, runFormat, staysRemoved }: JobRecord,
-  minVersion: number | undefined,
-): number {
-  // Do not raise the record's version while a replica on v0.3.0 is running the job. If that replica recorded its start
-  // as version 7, it will write its outcome as version 8. Redis would refuse that write if the record had reached 9.
-  const isOldReplicaRunning = run?.state === 'running' && runFormat === undefined;
-  if (isOldReplicaRunning) return version;
-
+export function nextVersion({ version, staysRemoved }: JobRecord, minVersion: number | undefined): number {
   const versionWithoutLock = version + 1;
   if (minVersion === undefined) return versionWithoutLock;
 
   // The lock holder's write must win over a writer without the lock. If both read version 7, the other writer sends 8,
-  // so the holder sends at least 9. A tie at 8 would cause two problems:
-  // - On a quorum, the other write can fail but remain on a minority of servers, and later be read as the newest.
-  // - A v0.3.0 replica has no compare-and-set, and overwrites a record with an equal version.
+  // so the holder sends at least 9. With a tie at 8 on a quorum, the other write could fail but remain on a minority of
+  // the servers, and later be read as the newest.
   //
   // If the job is removed, the holder sends at least 10. The other writer may recreate the record as version 8, and a
   // second removal would raise that to 9.

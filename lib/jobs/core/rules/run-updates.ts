@@ -41,7 +41,7 @@ export function startRun(
 }
 
 /** Makes `tick` the latest handled tick (the watermark), and adds it to the list of started ticks. */
-export function advanceWatermarkForStart(job: Job, view: RecordView, tick: Tick): RecordUpdate {
+function advanceWatermarkForStart(job: Job, view: RecordView, tick: Tick): RecordUpdate {
   const { record, reports } = advanceWatermark(job, view, tick);
   return { record: withBegun(record, tick), reports };
 }

@@ -4,14 +4,12 @@ import { nextVersion } from '../../../../../lib/jobs/core/rules/record-update.js
 import { afterRun, T } from '../sample-records.js';
 
 const DONE = afterRun(T, 'succeeded');
-const RUNNING = afterRun(T, undefined);
 
 it.each<[string, JobRecord, token: number | undefined, version: number]>([
   ['grows by one without the lock', DONE, undefined, 11],
   ['is the fencing token under the lock', DONE, 500, 500],
   ['exceeds that of a writer without the lock even if the token is smaller', DONE, 5, 12],
   ['grows by three in a tombstone, to beat a rival write and its removal', { ...DONE, staysRemoved: true }, 5, 13],
-  ['stays during a run of version 0.3.0', { ...RUNNING, runFormat: undefined }, undefined, 10],
 ])('the version of a record %s', (_, record, token, version) => {
   expect(nextVersion(record, token)).toBe(version);
 });

@@ -15,7 +15,6 @@ import {
   withoutRemovedStart,
 } from '../../../../../lib/jobs/core/rules/record-view.js';
 import { advanceWatermark } from '../../../../../lib/jobs/core/rules/tick-updates.js';
-import { updateForOldReplica } from '../../../../../lib/jobs/core/state/old-replicas.js';
 import { afterRun, HOUR, jobWith, REPEAT, RUN, T, tickAt, TIMER, viewOf } from '../sample-records.js';
 
 const JOB = jobWith();
@@ -40,14 +39,12 @@ it.each<[string, stored: Partial<JobRecord>, seen: JobRecord, isOlder: boolean]>
 
 describe('the tick at the watermark', () => {
   const missed = advanceWatermark(JOB, viewOf(RUNNING), tickAt(hours(1))).record;
-  const ofOldReplica = updateForOldReplica(JOB, viewOf(DONE, hours(1)), tickAt(hours(1)))!.record;
 
   it.each<[string, JobRecord, number | undefined]>([
     ['was missed if it has not started', missed, hours(1)],
     ['was missed if no run was ever recorded', advanceWatermark(JOB, viewOf({ version: 0 }), tickAt(T)).record, T],
     ['was not missed if it has started', DONE, undefined],
     ['does not count after a later manual run', { ...missed, run: { ...RUN, startedAt: hours(1.5) } }, undefined],
-    ['was not missed if a replica without records has claimed it', ofOldReplica, undefined],
     ['was not missed in format 3', { version: 1, watermark: T, run: { ...RUN, due: 1, startedAt: 1 } }, undefined],
   ])('%s', (_, record, missedTick) => {
     expect(missedTickOf(decodeRecord(encodeRecord(record)))).toBe(missedTick);

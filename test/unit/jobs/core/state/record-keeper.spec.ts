@@ -13,7 +13,7 @@ it("a holder's next write outranks its refused one", async () => {
   const store = new MemoryStore(new MemoryServer(clock)).records;
   const records = new StoredRecords(store, engine, clock);
   const reporter = {} as JobReporter;
-  const keeper = new RecordKeeper({ records, reporter, engine, clock, isAddedAgain: () => false });
+  const keeper = new RecordKeeper({ records, reporter, clock, isAddedAgain: () => false });
   const job = jobWith();
   await using lock = await engine.acquire([job.name], job.lock);
 
