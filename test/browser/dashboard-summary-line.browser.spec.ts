@@ -113,14 +113,6 @@ describe('the first line of the dashboard, on a phone', () => {
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(PHONE.width);
   });
 
-  it('works with an older version, which does not say where its locks are', async () => {
-    await changeData(() => ({ location: undefined }));
-    await open();
-
-    await expectFirstLine('well', /Nothing is wrong/u);
-    expect(await page.title()).not.toContain('undefined');
-  });
-
   it('mentions a paused job, which is not trouble', async () => {
     await leaveJob('export');
     await page.request.post(`${app.url}/locks/pause`, { data: { name: 'export', ms: HOUR_MS } });
@@ -169,8 +161,7 @@ describe('the first line of the dashboard, on a phone', () => {
     await open();
     await expectFirstLine('trouble', /stuck.*order:1/u);
 
-    // An older version reports nothing about callers.
-    change = () => ({ contention: undefined });
+    change = () => ({ contention: { stuck: [], givenUp: [] } });
     await page.getByRole('combobox', { name: 'Process' }).waitFor();
     await expectFirstLine('trouble', /stuck.*order:1/u);
 
@@ -206,7 +197,6 @@ describe('the first line of the dashboard, on a phone', () => {
     ['the list of jobs is cut', ({ jobs }) => ({ jobs: { ...jobs, isCut: true } }), /Not all jobs/u],
     ['the list of locks is cut', (data) => ({ redis: { ...data.redis, isCut: true } }), /Not all locks/u],
     ['a list is cached for long', ({ jobs }) => ({ jobs: { ...jobs, restMs: 120_000 } }), /2 min/u],
-    ['an older version responds', ({ jobs }) => ({ jobs: { ...jobs, summary: undefined } }), /older version/u],
   ])('warns that it may be incomplete or out of date if %s', async (_, change, text) => {
     await changeData(change);
     await open();

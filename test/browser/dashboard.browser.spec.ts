@@ -337,7 +337,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
       expect(complaints).toEqual([]);
     });
 
-    it('keeps the jobs while Redis is down, and while an older version responds', async () => {
+    it('keeps the jobs while Redis is down', async () => {
       await leaveJobRecord(app.locks, 'backup', { next: Date.now() + HOUR_MS });
       await open();
       await cellsOf('backup');
@@ -347,14 +347,6 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
       expect(await jobs().getByRole('rowheader').allTextContents()).toEqual(['backup']);
       redis.resume();
       await jobs().getByText('Could not list jobs').waitFor({ state: 'detached' });
-
-      await page.route('**/data', async (route) => {
-        const answer = await (await route.fetch()).json();
-        await route.fulfill({ json: { ...answer, jobs: undefined, process: { ...answer.process, host: 'old' } } });
-      });
-      await page.getByRole('combobox', { name: 'Process' }).waitFor();
-      expect(await jobs().getByRole('rowheader').allTextContents()).toEqual(['backup']);
-      await page.unrouteAll({ behavior: 'ignoreErrors' });
       expect(complaints).toEqual([]);
     });
 

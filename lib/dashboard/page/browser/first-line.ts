@@ -50,7 +50,7 @@ function findStuckLocks(): Line[] {
   const responses = [...processes.values()];
   const latestAt = Math.max(...responses.map(({ at }) => at));
   const valid = responses.filter(({ at }) => latestAt - at < STUCK_VALID_MS);
-  const keys = [...new Set(valid.flatMap(({ contention }) => contention?.stuck ?? []))].sort();
+  const keys = [...new Set(valid.flatMap(({ contention }) => contention.stuck))].sort();
   if (keys.length === 0) return [];
 
   const names = listNames(keys.slice(0, MAX_NAMES), keys.length);
@@ -59,7 +59,7 @@ function findStuckLocks(): Line[] {
 
 /** Not trouble by itself, because an app may turn callers away on purpose. */
 function findGiveUps(): Line[] {
-  const all = [...processes.values()].flatMap(({ contention }) => contention?.givenUp ?? []);
+  const all = [...processes.values()].flatMap(({ contention }) => contention.givenUp);
   const [last] = all.sort((one, other) => other.at - one.at);
   if (last === undefined) return [];
 
@@ -97,7 +97,6 @@ function findDoubts({ redis, jobs }: Seen): Line[] {
   const doubts = [];
 
   if (isResponseLate) doubts.push('The app is slow to respond, so this page may be out of date.');
-  if (jobs.isFromBefore) doubts.push('An older version of the app has responded, so the jobs may be out of date.');
   if (jobs.list?.isCut) doubts.push('Not all jobs were checked: Redis has too many.');
   if (redis.list?.isCut) doubts.push('Not all locks were read: Redis has too many.');
   if (restMs >= STALE_MS) doubts.push(`Scanning Redis is slow, so this page may be ${duration(restMs)} behind.`);

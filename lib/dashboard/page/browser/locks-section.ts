@@ -106,8 +106,7 @@ function makeLockTable({ locks }: LockList, { redis: { problem }, allowForceRele
   ];
 }
 
-/** During a deploy, the response may come from a version that does not count what is held. */
-function describeTotal({ locks, total, held = total, isCut }: LockList): string {
+function describeTotal({ locks, total, held, isCut }: LockList): string {
   const found = isFiltered() ? `${count(total, 'lock', 'locks')} found` : `${count(held, 'lock', 'locks')} held`;
   const shown =
     total > locks.length ? `. The table shows the ${locks.length} that have waiters or have been held longest` : '';

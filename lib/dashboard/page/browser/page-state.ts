@@ -1,6 +1,7 @@
 // What the page knows about the app. Other modules read the variables, and only this one writes them.
+import type { DashboardData } from '../../dashboard.js';
 import { nameOf } from './format.js';
-import type { JobList, LockList, PollResult, Snapshot } from './requests.js';
+import type { JobList, LockList, PollResult } from './requests.js';
 
 interface Known<List> {
   /** The last list that the app could read from Redis. */
@@ -9,16 +10,16 @@ interface Known<List> {
   readonly problem?: string;
 }
 
-export interface Seen extends Omit<Snapshot, 'redis' | 'jobs'> {
+export interface Seen extends Omit<DashboardData, 'redis' | 'jobs'> {
   readonly redis: Known<LockList>;
-  readonly jobs: Known<JobList> & { readonly isFromBefore?: boolean };
+  readonly jobs: Known<JobList>;
 }
 
 /** A process without a response for this long counts as gone. */
 const GONE_MS = 120000;
 
 /** The last response of each process, by host and pid. Behind a load balancer, each may come from another one. */
-export const processes = new Map<string, Pick<Snapshot, 'process' | 'contention'> & { readonly at: number }>();
+export const processes = new Map<string, Pick<DashboardData, 'process' | 'contention'> & { readonly at: number }>();
 
 /** The latest response. While Redis is down, it has the locks and jobs that were known before. */
 export let seen: Seen | undefined;
@@ -49,7 +50,7 @@ export function notePoll(result: PollResult): void {
   remember(result);
 }
 
-function remember(snapshot: Snapshot): void {
+function remember(snapshot: DashboardData): void {
   const { problem } = snapshot.redis;
   const redis = problem === undefined ? { list: snapshot.redis } : { ...seen?.redis, problem };
   seen = { ...seen, ...snapshot, lockingProblem: snapshot.lockingProblem, redis, jobs: latestJobs(snapshot) };
@@ -60,8 +61,6 @@ function remember(snapshot: Snapshot): void {
   for (const [name, { at }] of processes) if (Date.now() - at >= GONE_MS) processes.delete(name);
 }
 
-function latestJobs({ jobs }: Snapshot): Seen['jobs'] {
-  // During a deploy, the response may come from a version that lists no jobs, or does not judge them.
-  if (jobs?.summary === undefined) return { ...seen?.jobs, isFromBefore: true };
+function latestJobs({ jobs }: DashboardData): Seen['jobs'] {
   return jobs.problem === undefined ? { list: jobs } : { ...seen?.jobs, problem: jobs.problem };
 }

@@ -1,23 +1,15 @@
 // The requests to the controller. Only this file gives types to the JSON that comes back.
 import type { ActionResponse, DashboardData, DashboardQuery, ProblemResponse } from '../../dashboard.js';
 
-type Optional<Fields, Name extends keyof Fields> = Omit<Fields, Name> & Partial<Pick<Fields, Name>>;
-
-export type LockList = Optional<DashboardData['redis'], 'held' | 'ticks'>;
+export type LockList = DashboardData['redis'];
 export type JobList = DashboardData['jobs'];
-
-/** During a deploy, the data may come from an older version of the app, which lacks the optional fields. */
-export interface Snapshot extends Omit<DashboardData, 'redis' | 'jobs'> {
-  readonly redis: LockList;
-  readonly jobs?: JobList | { readonly summary?: undefined };
-}
 
 /** The error of a request, or JSON that does not come from the controller. */
 interface Failure {
   readonly message?: string;
 }
 
-export type PollResult = Snapshot | (Failure & { readonly redis?: undefined });
+export type PollResult = DashboardData | (Failure & { readonly redis?: undefined });
 export type ActionResult = Partial<ActionResponse> & Failure;
 
 const REQUEST_TIMEOUT_MS = 60000;
@@ -28,7 +20,7 @@ const BASE = location.origin + location.pathname.replace(/[/]*$/, '/');
 /** Never rejects. */
 export function fetchData({ filter, hidesTicks }: DashboardQuery): Promise<PollResult> {
   const headers = { 'x-filter': encodeURIComponent(filter), 'x-ticks': hidesTicks ? 'hide' : 'show' };
-  return fetchJson<Snapshot>('data', { headers }).catch((error: unknown) => error as Error);
+  return fetchJson<DashboardData>('data', { headers }).catch((error: unknown) => error as Error);
 }
 
 /** Never rejects. */

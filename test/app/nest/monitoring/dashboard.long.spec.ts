@@ -128,9 +128,6 @@ describe.each(PLATFORMS)('nestjs-redis-lock/dashboard on $platform', ({ adapter 
       {
         key: 'order:1',
         holders: [{ process: { pid: process.pid }, metadata: 'POST /orders/1' }],
-        // Programs written for 0.1.0 read `holder` and `metadata`.
-        holder: { pid: process.pid },
-        metadata: 'POST /orders/1',
         isHeldLonger: false,
         waitingHere: 1,
       },
