@@ -9,7 +9,6 @@ import { toStoredKey } from '../options/lock-keys.js';
 import { DEFAULT_OPTIONS } from '../options/lock-options.js';
 import { DEFAULT_BACKEND_WAIT_MS } from '../redis-lock.constants.js';
 import { lockLog } from '../events/redis-lock.logger.js';
-import { OperatorCall } from '../service/operator-call.js';
 import type { RedisLockService } from '../service/redis-lock.service.js';
 
 /** A week, for which Redis keeps the record of an idle job. Without a record, the page cannot show or end a pause. */
@@ -53,8 +52,8 @@ export type PauseOutcome = 'paused' | 'changed' | 'running' | 'unknown';
 export type ResumeOutcome = 'resumed' | 'free' | 'running' | 'unknown';
 
 /**
- * Runs, pauses and resumes jobs for an operator, and logs who did that. It keeps no state: a run is a call of
- * `runNow()`, and a pause is the lock of the job, released but kept taken by `minHold`.
+ * Runs, pauses and resumes jobs for an operator, and logs who did that. It keeps no state: a run is a manual
+ * call, and a pause is the lock of the job, released but kept taken by `minHold`.
  *
  * Each method throws a `LockKeyError` if no job can have the name. `operator` is the operator's name, for the log.
  */
@@ -118,14 +117,10 @@ export class JobControl {
   /** Never rejects. The operator may have a response by the time the call ends, so problems go to the log. */
   async #runNow({ name, due, isAgain }: RunRequest, operator: string): Promise<RunOutcome | 'over'> {
     try {
-      const key = toStoredKey(name);
-      const call = new OperatorCall('runNow', key);
-      const outcome = isAgain
-        ? await this.locks.internals.jobs.runAgain(key, due)
-        : await call.make(() => this.locks.runNow(name, { due: new Date(due), wait: 0 }));
+      const outcome = await this.locks.internals.jobs.runForOperator(toStoredKey(name), due, isAgain);
       if (outcome.ran) return 'over';
 
-      lockLog.jobRunOnDashboardRefused(name, { error: call.cause, ...outcome }, operator);
+      lockLog.jobRunOnDashboardRefused(name, outcome, operator);
       return outcome.reason === 'elsewhere' ? 'changed' : outcome.reason;
     } catch (error) {
       lockLog.jobFailed(name, error);

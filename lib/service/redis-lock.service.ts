@@ -31,7 +31,6 @@ import { toKey, toKeys, toStoredKey } from '../options/lock-keys.js';
 import { checkLockOptions, mergeOptions } from '../options/lock-options.js';
 import { shortenLongKey } from '../options/shorten-long-key.js';
 import { CallSite } from './call-site.js';
-import { OperatorCall } from './operator-call.js';
 import { addCopy } from './package-copies.js';
 import { createInternals, type RedisLockServiceInit, type ServiceInternals } from './service-internals.js';
 
@@ -305,7 +304,7 @@ export class RedisLockService {
   async runNow(name: string, options: RunNowOptions = {}): Promise<RunOnceResult<unknown>> {
     RedisLockService.#assertBound(this, 'runNow');
     const key = toStoredKey(typeof name === 'string' ? shortenLongKey(name) : name);
-    return this.internals.jobs.runNow(key, options, OperatorCall.tryTake('runNow', key));
+    return this.internals.jobs.runNow(key, options);
   }
 
   /**
@@ -503,11 +502,8 @@ export class RedisLockService {
   async forceRelease(key: string): Promise<boolean> {
     RedisLockService.#assertBound(this, 'forceRelease');
     const storedKey = toStoredKey(key);
-    const isOfOperator = OperatorCall.tryTake('forceRelease', storedKey) !== undefined;
 
     await this.internals.jobs.records.stopRun(storedKey);
-    if (isOfOperator) return this.#engine.forceRelease(storedKey, () => undefined);
-
     const wasHeld = await this.#engine.forceRelease(storedKey);
     if (!wasHeld) this.internals.keyChecker?.check(storedKey);
     return wasHeld;

@@ -84,19 +84,6 @@ it("a refused call within an operator's run is logged for the code", async () =>
   expect(log.at('warn')).toEqual([OF_CODE]);
 });
 
-it('a wrapper around runNow() sees "Run now", and only its own calls are logged for the code', async () => {
-  const { press, locks, log } = await start();
-  await locks.withLock(['method', 'added'], { minHold: HOUR_MS }, () => undefined);
-  const runNow = locks.runNow.bind(locks);
-  locks.runNow = async (name, options) => {
-    await runNow('added', { wait: 0 });
-    return runNow(name, { ...options });
-  };
-
-  expect(await press('run', { name: 'method' })).toBe('overlap');
-  expect(log.at('warn')).toEqual([OF_CODE, OF_OPERATOR]);
-});
-
 it('a forced release is logged once, for the operator or for the code', async () => {
   const { press, url, locks, log, takeAsStranger } = await start();
   const releases = (): string[] => log.at('log').filter((line) => line.includes('"invoice"'));
@@ -110,17 +97,6 @@ it('a forced release is logged once, for the operator or for the code', async ()
   await takeAsStranger('invoice');
   await locks.forceRelease('invoice');
   expect(releases()).toEqual([OF_OPERATOR, OF_CODE]);
-});
-
-it('a wrapper around forceRelease() can refuse the release of an operator', async () => {
-  const { press, url, locks, takeAsStranger } = await start();
-  locks.forceRelease = async () => false;
-
-  await takeAsStranger('invoice');
-  const { redis } = (await (await fetch(`${url}/locks/data`)).json()) as DashboardData;
-  const row = redis.locks.find(({ key }) => key === 'invoice')!;
-  expect(await press('release', row)).not.toBe('released');
-  expect(await locks.inspect('invoice')).not.toBeNull();
 });
 
 it.each(['order:a b', 'order:{id}'])('releasing the key %s on the dashboard causes no key warning', async (key) => {

@@ -58,8 +58,8 @@ async function alarms() {
   const { contention } = await dashboard.snapshot({ filter: 'another key', hidesTicks: true });
   return {
     logged: warnings().map((line) => /"(.*?)"/u.exec(line)?.[1]),
-    stuck: contention?.stuck,
-    givenUp: contention?.givenUp.map(({ key }) => key),
+    stuck: contention.stuck,
+    givenUp: contention.givenUp.map(({ key }) => key),
   };
 }
 
