@@ -10,12 +10,6 @@ export interface ScopeMarker {
   readonly lock: Lock | undefined;
   /** The scope that `runWithMarker()` created for this marker. `runAgain()` re-enters it. */
   scope: Scope | undefined;
-  /**
-   * Called before nested code acquires one of the keys of `lock`. The holder may release `lock` to let that code in.
-   *
-   * @param willWait - true if the nested code would wait for `lock`, instead of sharing it or failing.
-   */
-  onReentry?(willWait: boolean): void;
 }
 
 /** One level of the async context. It holds a lock or a marker, and links to the level around it. */
@@ -126,11 +120,6 @@ export function findMarker<T extends ScopeMarker>(matches: (marker: ScopeMarker)
     if (scope.marker !== undefined && matches(scope.marker)) return scope.marker;
   }
   return undefined;
-}
-
-/** Tells the enclosing call that owns `lock`, if there is one, that nested code wants to acquire the same key. */
-export function notifyOfReentry(lock: Lock, willWait: boolean): void {
-  findMarker((marker): marker is ScopeMarker => marker.lock === lock && !marker.isOver)?.onReentry?.(willWait);
 }
 
 /** The innermost lock of the engine that has all `keys` and is not released. */

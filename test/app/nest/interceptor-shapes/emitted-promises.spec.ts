@@ -1,6 +1,5 @@
 // The options of a lock and the timing of its release, below an interceptor that emits a promise.
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import { once } from 'node:events';
 import { PassThrough } from 'node:stream';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import {
@@ -24,7 +23,6 @@ import { PLATFORMS, startHttpApp, type HttpApp } from '../../../support/http-app
 import { startHybridApp } from '../../../support/hybrid-app.js';
 import { startContext } from '../../../support/nest-context.js';
 import { uniqueKey } from '../../../support/unique-key.js';
-import { untilWaiting } from '../../../support/until-waiting.js';
 import { lazy } from './shapes.js';
 
 let app: HttpApp;
@@ -157,6 +155,7 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
 
   describe.each([
     ['of(promise)', Transaction],
+    ['map(async …)', AsyncMap],
     ['from(promise)', Intercept((next) => from(lastValueFrom(next.handle()).then(afterwards)))],
     [
       'concatMap(async …)',
@@ -187,24 +186,6 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     });
   });
 
-  it.each(['order:{0}', 'order:{params.id}'])(
-    'map(async …) can lock the key %s again, and the log warns once',
-    async (key) => {
-      afterwards = () => app.locks.withLock('order:7', () => 'audited', { wait: 0 });
-      await start([AsyncMap, WithLock(key)]);
-      expect([await paid(), await paid()]).toEqual(['audited', 'audited']);
-      expect(app.log.at('warn').filter((line) => line.includes('Orders.pay'))).toHaveLength(1);
-    },
-  );
-
-  it.each(['fail', 'share', 'wait'] as const)('calls in map(async …) take turns with reentry: %s', async (reentry) => {
-    let count = 0;
-    const increment = () => app.locks.withLock('order:7', async () => (count = await nextTurn(count + 1)), { reentry });
-    afterwards = () => Promise.all([increment(), increment(), increment()]);
-    await start([AsyncMap, WithLock('order:{0}')]);
-    expect(await (await pay()).json()).toEqual([1, 2, 3]);
-  });
-
   it.each([
     { until: 'complete', outcome: 'refused' },
     { until: 'return', outcome: 'audited' },
@@ -218,35 +199,8 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     expect(await paid()).toBe(outcome);
   });
 
-  it('map(async …) can lock the upper of two stacked keys again', async () => {
-    afterwards = () => app.locks.withLock('shop', () => 'audited');
-    await start([AsyncMap, WithLock('shop'), WithLock('order:{0}')]);
-    expect(await paid()).toBe('audited');
-  });
-
-  it.each([
-    ['shop', 'order:{0}'],
-    ['order:{0}', 'shop'],
-  ])('map(async …) does not deadlock with a request that waits for the stacked keys %s and %s', async (...keys) => {
-    afterwards = () => commit.pass().then(() => app.locks.withLock('shop', () => 'audited'));
-    await start([AsyncMap, ...keys.map((key) => WithLock(key))]);
-    const first = paid();
-    await commit.arrived();
-    const second = paid();
-    await untilWaiting(app.locks, 'shop');
-
-    commit.open();
-    expect(await Promise.all([first, second])).toEqual(['audited', 'audited']);
-  });
-
   describe('before its first await, map(async …)', () => {
     const ImmediateMap = Intercept((next) => next.handle().pipe(map((value) => afterwards(value))));
-
-    it.each(['order:{0}', 'order:{params.id}'])("can lock the key %s again with reentry: 'wait'", async (key) => {
-      afterwards = () => app.locks.withLock('order:7', () => 'audited', { reentry: 'wait' });
-      await start([ImmediateMap, WithLock(key)]);
-      expect(await paid()).toBe('audited');
-    });
 
     it("can share the handler's lock, which stays held", async () => {
       afterwards = () =>
@@ -269,27 +223,13 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     expect(await response).toBe('paid');
   });
 
-  it.each(['shop', 'order:7'])('map(async …) only gets %s once a handler with @Res() has responded', async (key) => {
-    const outcomes: string[] = [];
-    const lockAgain = () => app.locks.withLock(key, () => 'acquired').catch(({ code }) => code);
-    await start([AsyncMap, WithLock('shop'), WithLock('order:{0}'), OwnResponse]);
-    const request = once(app.app.getHttpServer(), 'request');
-    afterwards = async () => {
-      const [, response] = await request;
-      outcomes.push(await lockAgain());
-      response.end();
-      outcomes.push(await lockAgain());
-    };
-
-    await pay();
-    await eventually(() => outcomes.length === 2);
-    expect(outcomes).toEqual(['LOCK_REENTRY', 'acquired']);
-  });
-
-  it('a transaction around the handler keeps its lock if it locks the same key again', async () => {
+  it.each([
+    ['a transaction around the handler', Transaction],
+    ['map(async …)', AsyncMap],
+  ])('%s keeps its lock if it locks the same key again', async (_, interceptor) => {
     afterwards = () =>
       app.locks.withLock('order:7', () => 'audited').catch(async ({ code }) => [code, ...(await app.takenKeys())]);
-    await start([Transaction, WithLock('order:{0}')]);
+    await start([interceptor, WithLock('order:{0}')]);
     expect(await (await pay()).json()).toEqual(['LOCK_REENTRY', 'order:7']);
   });
 
