@@ -2,7 +2,6 @@ import { beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { Redis } from 'ioredis';
 import { ClusterClientFactory } from '../../lib/stores/redis/cluster/cluster-client-factory.js';
 import type { ClientFactory } from '../../lib/stores/connection/client-factory.js';
-import { keyOf } from '../../lib/stores/redis/redis-keys.js';
 import { RedisStore } from '../../lib/stores/redis/redis-store.js';
 import { startBareCluster } from '../support/bare-cluster.js';
 import { cleanUp } from '../support/clean-up.js';
@@ -17,8 +16,6 @@ import { rejection } from '../support/watch.js';
 const TTL = 60_000;
 /** The interval between endpoint checks, which is 25 s by default. */
 const RECHECK_AFTER = 100;
-/** In older releases, only this key's holder checks the endpoint. Other processes read the result in `<key>-note`. */
-const TURN = `${keyOf({ clientPrefix: '', prefix: 'lock:' }, '', 'offers')}-turn`;
 
 describe('the endpoint watcher of a connected RedisStore', () => {
   let server: RedisServer;
@@ -101,22 +98,7 @@ describe('the endpoint watcher of a connected RedisStore', () => {
       await eventually(async () => (await store.renew(`${index}`, 'a', TTL).catch(() => '')) === 'expired');
   });
 
-  it.each([
-    ['nothing has moved', 'same'],
-    ['their server has moved', 'moved'],
-  ])('runs its own check, although processes of an older version note that %s', async (_, found) => {
-    await server.command('MSET', TURN, '', `${TURN}-note`, found);
-    const checks = count('\r\ndel\r\n');
-    await open(clientsLike(proxy.url));
-    await eventually(() => checks.times >= 3);
-    expect(events).toEqual([]);
-
-    behind = await startRedis();
-    await eventually(() => events.includes('reconnected'));
-    expect(await server.command('MGET', TURN, `${TURN}-note`)).toEqual(['', found]);
-  });
-
-  it('moves its own process while those of another app stay, and leaves them no note', async () => {
+  it('moves its own process while those of another app stay', async () => {
     const next = await startRedis();
     const staying = await open(clientsLike(server.url), RECHECK_AFTER / 5);
     const onReconnect = jest.fn();
@@ -128,7 +110,6 @@ describe('the endpoint watcher of a connected RedisStore', () => {
     await eventually(async () => (await moving.inspect('a')) === null);
     expect(await staying.renew('a', 'mine', TTL)).toBe('renewed');
     expect(onReconnect).not.toHaveBeenCalled();
-    expect(await server.command('EXISTS', TURN, `${TURN}-note`)).toBe(0);
   });
 
   it.each([

@@ -83,7 +83,7 @@ describe('a lock that is granted to a waiting process', () => {
     expect(await command('PTTL', `lock:${key}`)).toBeGreaterThan(TTL / 2);
   });
 
-  it('is announced with the offered number of fencing tokens, which versions up to 0.9.0 use', async () => {
+  it('is announced with the offered number of fencing tokens, without which the last release ignores it', async () => {
     const listener = useAppClient(new Redis(server.url));
     const published: string[] = [];
     listener.on('message', (_, message: string) => void published.push(message));

@@ -1,7 +1,3 @@
-/**
- * Copies of this package in one process, even different versions, share one `MemoryServer` through `globalThis`. So the
- * names and signatures of the public members in this file, and those of `MemoryRecords`, must never change.
- */
 import { EXCLUSIVE, hasRoom, permitsOf } from '../../engine/store/permits.js';
 import { MemoryRecords } from './memory-records.js';
 
@@ -86,8 +82,11 @@ export class MemoryLock {
 /** Commands only trigger a sweep for expired keys once there are this many keys. */
 const MIN_SWEEP_SIZE = 1_000;
 
-/** The `globalThis` property through which all copies of this package in a process share one server. */
-const SHARED_SERVER = Symbol.for('nestjs-redis-lock:memory');
+/**
+ * The `globalThis` property through which all copies of this package in a process share one server. They may have
+ * different versions, so raise the number when a public member of `MemoryServer` or `MemoryRecords` changes.
+ */
+const SHARED_SERVER = Symbol.for('nestjs-redis-lock:memory:1');
 
 /** Plays the part of Redis for the memory stores of one process. Commands run synchronously, so each is atomic. */
 export class MemoryServer {

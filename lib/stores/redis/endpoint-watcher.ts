@@ -48,8 +48,7 @@ export class EndpointWatcher {
   async #check(): Promise<void> {
     const { topology, keySpace } = this.init;
 
-    // The probe key gets a random suffix, so it differs from the `-turn` and `-turn-note` keys of other versions.
-    const probe = `${keyOf(keySpace, NO_LOCK, 'offers')}-turn${uniqueBytes(9).toString('base64url')}`;
+    const probe = `${keyOf(keySpace, NO_LOCK, 'trial')}-${uniqueBytes(9).toString('base64url')}`;
     let current: Redis;
     try {
       current = await this.#writeProbe(probe);

@@ -13,31 +13,27 @@ export const REMOVE_RECORD = defineLockScript('remove-record', {
   args: { defaultMs: 'how long after its tick the copy stays, if the record does not say' },
   skipsMasterCheck: false,
   body: lua`
-    local record = redis.pcall('GET', job) -- data of another type is deleted too
-    local recordLeft = redis.pcall('PTTL', job)
+    local record = redis.pcall('GET', job)
+    -- Data of another type is deleted too. After any other error, GET runs again, to fail the script.
+    if type(record) == 'table' then
+      record = not string.find(record.err, 'WRONGTYPE', 1, true) and redis.call('GET', job)
+    end
 
-    -- DEL comes first, because a server with full memory refuses a script that begins with SET.
-    local deleted = redis.call('DEL', job)
-    if type(record) ~= 'string' then return deleted end
-
-    local version, text = string.match(record, '^(%d+) (.*)')
-    if not version then return deleted end
-
-    local function leaveTrace()
+    -- The tombstone is written first, so that a missing permission fails the script before the record is gone.
+    local version, text = string.match(record or '', '^(%d+) (.*)')
+    if version then
       ${READ_CLOCK}
 
       local tick = string.match(text, '"tick":(%d+)')
       local keepUntil = string.match(text, '"keepUntil":(%d+)') or (tick and tick + defaultMs) or 0
-      local ttl = math.min(keepUntil - (${CLOCK_MS}), recordLeft)
+      local ttl = math.min(keepUntil - (${CLOCK_MS}), redis.call('PTTL', job))
       if ttl > 0 then
+        redis.call('DEL', removed) -- a server with full memory refuses a script that begins with SET
         redis.call('SET', removed, string.format('%.0f', version + 1) .. ' ' .. text, 'PX', string.format('%.0f', ttl))
       end
     end
 
-    -- An operator may have the right to delete keys, but not to run PTTL or SET. Without TIME, even the clock needs SET.
-    -- The record is gone either way.
-    pcall(leaveTrace)
-    return deleted
+    return redis.call('DEL', job)
   `,
   decode: (reply) => reply === 1,
 });

@@ -2,7 +2,7 @@ import { beforeEach, expect, it } from '@jest/globals';
 import type { RedisLockService } from 'nestjs-redis-lock';
 import { deferred } from '../../support/deferred.js';
 import { leaveJobRecord } from '../../support/job-records.js';
-import { grant, PASSWORD, urlFor } from '../../support/least-acl.js';
+import { grant, LEAST_ACL, PASSWORD, urlFor } from '../../support/least-acl.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
 import { run, runJson, startLocks } from './run-command.js';
 
@@ -98,17 +98,19 @@ it('inspect takes the name of a job, and forget deletes its record', async () =>
   expect(await locks.lastRun('export')).toBeNull();
 });
 
-it.each(['+del', '+del +get +set +time', '+del +@read', '+del +@read +time'])(
-  'forget works with %s',
+it.each(['+del', '+del +pttl +set +time', '+del +@read', '+del +@read +time'])(
+  'forget keeps the record if %s is not enough to leave a tombstone',
   async (rights) => {
     await locks.runOnce('export', { due: new Date(), minHold: HOUR }, () => undefined);
     await grant(server, ['on', `>${PASSWORD}`, '~*', '+eval', '+evalsha', ...rights.split(' ')]);
 
-    expect(await runJson(['forget', 'export'], { REDIS_URL: urlFor(server) })).toEqual({
-      code: 0,
-      outcome: 'forgotten',
-    });
-    expect(await locks.lastRun('export')).toBeNull();
+    const { code, stderr } = await run(['forget', 'export'], { REDIS_URL: urlFor(server) });
+    expect(code).toBe(2);
+    expect(stderr).toMatch(/permission/u);
+    expect(await locks.lastRun('export')).not.toBeNull();
+
+    await grant(server, LEAST_ACL.server);
+    expect(await runJson(['forget', 'export'], { REDIS_URL: urlFor(server) })).toMatchObject({ outcome: 'forgotten' });
   },
 );
 

@@ -52,8 +52,8 @@ describe('using locks in every way', () => {
   });
 
   it('uses scripts for all locks, so every server does the same', () => {
-    // Leaves out the `-turn` keys, which a process writes to check that its address still leads to the same server.
-    const ofLocks = seen.filter(({ declared, args: [key = ''] }) => declared === undefined && !key.includes('-turn'));
+    // Leaves out the `trial-` keys, which a process writes to check that its address still leads to the same server.
+    const ofLocks = seen.filter(({ declared, args: [key = ''] }) => declared === undefined && !key.includes('trial-'));
     const asked = new Set(ofLocks.map(({ name }) => name));
     expect([...asked]).toEqual(expect.arrayContaining(['eval', 'evalsha', 'subscribe']));
     // ZADD and EXISTS come from `liveThrough()`.

@@ -1,7 +1,5 @@
-import { DEFAULT_TTL_MS } from '../../../../lib/redis-lock.constants.js';
 import { TRIAL_RENEWAL } from '../../../../lib/stores/quorum/quarantine.js';
 import { keysOf, markerOf } from '../../../../lib/stores/redis/redis-keys.js';
-import { encodeIdentify, IDENTIFY, parseMarker } from '../../../../lib/stores/scripts/identify.script.js';
 import { NO_NODE_ID } from '../../../../lib/stores/scripts/quorum.lua.js';
 import { encodeRenew, RENEW } from '../../../../lib/stores/scripts/renew.script.js';
 import { SPACE } from '../redis/simulated-redis.js';
@@ -18,9 +16,7 @@ const LONGEST_RESTART_MS = 8_000;
  * and has to end within the shortest quarantine.
  */
 const LONGEST_OUTAGE_MS = 18_000;
-/** The share of worlds in which each emptied server gets its node ID from a process that runs version 0.6.0. */
-const OLDER_RELEASES = 0.35;
-/** In worlds without an older release, the share of restarts in which a second server is down, but keeps its data. */
+/** The share of restarts in which a second server is down, but keeps its data. */
 const OUTAGES = 0.5;
 
 export interface RollingRestartInit extends NodeFaultsInit {
@@ -37,29 +33,25 @@ export class RollingRestart implements Participant {
 
   async live(): Promise<void> {
     const { nodes, time, until, random } = this.init;
-    const hasOlderRelease = random() < OLDER_RELEASES;
     await this.#sleep(random() * 20_000);
 
     for (let turn = 0; time.now() < until; turn += 1) {
       const node = nodes[turn % nodes.length] as SimulatedNode;
-      await this.#restart(node, hasOlderRelease);
+      await this.#restart(node);
       await this.#waitForQuarantine(node);
       if (random() < 0.3) await this.#sleep(random() * 30_000);
     }
     this.isOver = true;
   }
 
-  async #restart(node: SimulatedNode, hasOlderRelease: boolean): Promise<void> {
+  async #restart(node: SimulatedNode): Promise<void> {
     const { nodes, keys, random, log } = this.init;
     log?.(node.name, 'restarts empty');
     node.lose(keys, Infinity);
     await this.#stopFor(node, random() * LONGEST_RESTART_MS);
 
-    const others = nodes.filter((other) => other !== node);
-    if (hasOlderRelease) {
-      await this.#sleep(random() * 1_000);
-      this.#identifyAsOlderRelease(node, others);
-    } else if (random() < OUTAGES) {
+    if (random() < OUTAGES) {
+      const others = nodes.filter((other) => other !== node);
       const other = others[Math.floor(random() * others.length)] as SimulatedNode;
       await this.#stopFor(other, random() * LONGEST_OUTAGE_MS);
     }
@@ -74,17 +66,6 @@ export class RollingRestart implements Participant {
     await this.#sleep(ms);
     log?.(node.name, 'is up again');
     node.start();
-  }
-
-  /**
-   * Assigns the node ID as versions up to 0.6.0 do. They base the quarantine on the other servers' longest lease, but
-   * do not copy that length into the new marker.
-   */
-  #identifyAsOlderRelease(node: SimulatedNode, others: readonly SimulatedNode[]): void {
-    const known = others.map((other) => parseMarker(other.holder(MARKER))?.longestTtl ?? 0);
-    const request = { nodeId: node.name, quarantineMs: Math.max(DEFAULT_TTL_MS, ...known), longestTtl: DEFAULT_TTL_MS };
-    this.init.log?.(node.name, `gets its ID from an older release, and a quarantine of ${request.quarantineMs} ms`);
-    node.run({ script: IDENTIFY, keys: [MARKER], args: encodeIdentify(request) });
   }
 
   /** Polls like `check --quorum`. Stops with the storm, after which there may be no process to start a quarantine. */
