@@ -19,18 +19,6 @@ export type DurationSetting<Text extends string> =
   | ([Text] extends [Duration] ? `${Text}` : never)
   | ([Text] extends [Duration] ? string : string extends Text ? string : never);
 
-/**
- * A `Duration` string as the argument of a `Lock` method. It is a number where `Text` is not known. So callers may pass
- * a string, and the parameter of a mock or of another implementation of `Lock` is still a number.
- */
-export type DurationArgument<Text extends string> = Text extends unknown
-  ? string extends Text
-    ? number
-    : Text extends Duration
-      ? Text
-      : Duration
-  : never;
-
 /** The options that are durations. `RulesFor` refuses a duration rule for an option that is missing here. */
 export type DurationName =
   | 'ttl'

@@ -1,4 +1,4 @@
-import type { DurationArgument } from './duration.interface.js';
+import type { Duration } from './duration.interface.js';
 
 /**
  * What a release found in Redis: the holder's lock, which is free now (`released`), no lock (`expired`), or another
@@ -66,7 +66,7 @@ export interface Lock extends AsyncDisposable {
    *   previous `ttl`.
    * @throws {RedisLockOptionsError} when `ttl` is out of range.
    */
-  extend<Text extends string = never>(ttl?: number | DurationArgument<Text>): Promise<void>;
+  extend(ttl?: Duration): Promise<void>;
 
   /**
    * Hands the lock off to a caller in any process, which passes the result as its `ticket` option. The lock is no
@@ -81,7 +81,7 @@ export interface Lock extends AsyncDisposable {
    * @throws {RedisLockOptionsError} when `ttl` is out of range, or for a lock that has several keys or holders, or is
    *   on a quorum. Also while an inner call shares the lock with `reentry: 'share'`. The lock remains held.
    */
-  handOff<Text extends string = never>(ttl?: number | DurationArgument<Text>): Promise<string>;
+  handOff(ttl?: Duration): Promise<string>;
 
   /**
    * Releases the lock. Further calls return the same outcome and send nothing.

@@ -18,12 +18,7 @@ import type {
 import type { JobRun, RunningJob, RunOnceResult } from '../interfaces/job.interface.js';
 import type { LockEvent } from '../interfaces/lock-events.interface.js';
 import type { ListOptionsInput, LockInfo } from '../interfaces/lock-info.interface.js';
-import type {
-  LeadOptions,
-  LeadOptionsInput,
-  LockOptions,
-  LockOptionsInput,
-} from '../interfaces/lock-options.interface.js';
+import type { LeadOptionsInput, LockOptions, LockOptionsInput } from '../interfaces/lock-options.interface.js';
 import type { Lock } from '../interfaces/lock.interface.js';
 import { toLeadOptions } from '../options/lead-options.js';
 import { toListQuery } from '../options/list-options.js';
@@ -33,8 +28,6 @@ import { shortenLongKey } from '../options/shorten-long-key.js';
 import { CallSite } from './call-site.js';
 import { addCopy } from './package-copies.js';
 import { createInternals, type RedisLockServiceInit, type ServiceInternals } from './service-internals.js';
-
-// oxlint-disable typescript/unified-signatures -- mocks take their types from the last overload, which keeps numbers
 
 type LockBody<T> = (lock: Lock) => T | PromiseLike<T>;
 type JobBody<T> = (lock: Lock, run: RunningJob) => T | PromiseLike<T>;
@@ -106,8 +99,7 @@ export class RedisLockService {
     key: string | readonly string[],
     options: LockOptions,
     cancellation: CancellationToken | undefined,
-  ): Promise<Lock>;
-  acquire(key: string | readonly string[], options?: LockOptions): Promise<Lock>;
+  ): Promise<LockHandle>;
   acquire(
     key: string | readonly string[],
     options?: LockOptionsInput,
@@ -156,8 +148,6 @@ export class RedisLockService {
    * }
    * ```
    */
-  tryAcquire(key: string | readonly string[], options?: LockOptionsInput): Promise<Lock | null>;
-  tryAcquire(key: string | readonly string[], options?: LockOptions): Promise<Lock | null>;
   async tryAcquire(key: string | readonly string[], options?: LockOptionsInput): Promise<Lock | null> {
     RedisLockService.#assertBound(this, 'tryAcquire');
     try {
@@ -193,7 +183,6 @@ export class RedisLockService {
    */
   withLock<T>(key: string | readonly string[], fn: LockBody<T>, options?: LockOptionsInput): Promise<T>;
   withLock<T>(key: string | readonly string[], options: LockOptionsInput, fn: LockBody<T>): Promise<T>;
-  withLock<T>(key: string | readonly string[], options: LockOptions, fn: LockBody<T>): Promise<T>;
   withLock<T>(key: string | readonly string[], ...args: OptionsAndBody<LockOptionsInput, T>): Promise<T> {
     // Performance: not async, like `acquire()`.
     try {
@@ -241,7 +230,6 @@ export class RedisLockService {
    */
   lead(key: string, fn: (lock: Lock) => unknown, options?: LeadOptionsInput): Promise<void>;
   lead(key: string, options: LeadOptionsInput, fn: (lock: Lock) => unknown): Promise<void>;
-  lead(key: string, options: LeadOptions, fn: (lock: Lock) => unknown): Promise<void>;
   async lead(key: string, ...args: OptionsAndBody<LeadOptionsInput, unknown>): Promise<void> {
     RedisLockService.#assertBound(this, 'lead');
     const [options, fn] = optionsFirst(args);
@@ -275,8 +263,6 @@ export class RedisLockService {
    * @returns the result of `fn`, or why this replica did not run it. A tick that did not run anywhere is also logged.
    * @throws the reason of `options.signal` when it aborts before `fn` has begun.
    */
-  runOnce<T>(name: string, options: RunOnceOptionsInput, fn: JobBody<T>): Promise<RunOnceResult<T>>;
-  runOnce<T>(name: string, options: RunOnceOptionsInput, fn: LockBody<T>): Promise<RunOnceResult<T>>;
   async runOnce<T>(name: string, options: RunOnceOptionsInput, fn: JobBody<T>): Promise<RunOnceResult<T>> {
     RedisLockService.#assertBound(this, 'runOnce');
     if (typeof fn !== 'function') {
@@ -354,12 +340,9 @@ export class RedisLockService {
    * @throws {RedisLockOptionsError} when the job is a method under `@OnOneReplica()`.
    * @throws {LockBackendError} when Redis fails. The job is stopped anyway.
    */
-  removeJob(name: string): Promise<void>;
-  removeJob(name: string, options?: RemoveJobOptions): Promise<void>;
-  async removeJob(name: string, options: RemoveJobOptions | number = {}): Promise<void> {
+  async removeJob(name: string, options: RemoveJobOptions = {}): Promise<void> {
     RedisLockService.#assertBound(this, 'removeJob');
-    // As the callback of `map()` or `forEach()`, this method gets an index.
-    await this.internals.jobs.removeJob(toStoredKey(name), typeof options === 'number' ? {} : options);
+    await this.internals.jobs.removeJob(toStoredKey(name), options);
   }
 
   /**

@@ -8,7 +8,6 @@ const WRAPPERS: readonly (readonly [RegExp, string])[] = [
   // Type arguments that the compiler infers
   [/<(?:DurationSetting<Text>|ArgsOf<Method>|Method|Method, TemplateOf<Key>)>/gu, ''],
   [/^Key$/gu, 'LockKey'],
-  [/number \| DurationArgument<Text>/gu, 'Duration'],
   // Option types that are widened to accept strings
   [/Omit<(\w+<\w+>), '\w+'> & InputOf<Pick<.+>>/gu, '$1'],
   [/InputOf<(\w+)>/gu, '$1'],

@@ -9,14 +9,13 @@ import { isThenable, startIfLazy } from '../../nest/reflection/thenable.js';
 import type { RedisLockService } from '../../service/redis-lock.service.js';
 import { acquireForCall } from '../call/acquire-for-call.js';
 import { lossToThrow, type CallDecision } from '../call/call-policy.js';
-import { adapterOf, releaseAfterCall } from '../call/service-adapter.js';
+import { requireRealService } from '../call/real-service.js';
 import { callContext } from '../key/key-context.js';
 import { decoratorOf, type LockedMethod, type DirectCall } from '../method/locked-method.js';
 import { findLockService } from './find-lock-service.js';
 
 /**
- * Acquires the lock, runs an async method, and releases the lock. This mirrors `LockEngine.hold()`, which cannot be
- * reused because the lock service may be a mock without an engine.
+ * Acquires the lock, runs an async method, and releases the lock.
  *
  * Performance: this is not split up, because each extra async function would add a promise to every call.
  */
@@ -35,7 +34,7 @@ export async function callLocked(call: DirectCall, acquire = acquireForDirectCal
     noteInterrupted(error);
     throw error;
   } finally {
-    const released = releaseAfterCall(lock);
+    const released = lock.releaseAfterCall();
     if (released !== undefined) await released;
   }
 
@@ -46,13 +45,13 @@ export async function callLocked(call: DirectCall, acquire = acquireForDirectCal
 
 export function acquireForDirectCall(call: DirectCall, cancellation?: CancellationToken): Promise<CallDecision> {
   const { method, args } = call;
-  return acquireForCall(method, adapterOf(serviceOf(call)), callContext(method.target, args), cancellation);
+  return acquireForCall(method, serviceOf(call), callContext(method.target, args), cancellation);
 }
 
 /** Returns the lock service that Nest injected into the instance. If there is none, looks it up in the app. */
 export function serviceOf({ method, self }: Pick<DirectCall, 'method' | 'self'>): RedisLockService {
   const injected = (self as { [property: symbol]: RedisLockService | undefined } | undefined)?.[method.serviceProperty];
-  return injected ?? findLockService(method, self);
+  return requireRealService(method, injected ?? findLockService(method, self));
 }
 
 /**

@@ -3,7 +3,6 @@ import { inMicrotask } from '../../engine/time/real-time.js';
 import { lockLog } from '../../events/redis-lock.logger.js';
 import { ignoreFailure, isThenable } from '../../nest/reflection/thenable.js';
 import type { CallDecision } from '../call/call-policy.js';
-import { releaseAfterCall } from '../call/service-adapter.js';
 import type { MethodBody, DirectCall } from '../method/locked-method.js';
 import { captureCaller, type AsCaller } from './caller-context.js';
 import { acquireForDirectCall, callLocked, isAsyncIterable } from './direct-call.js';
@@ -209,7 +208,7 @@ class EarlyRequest {
    */
   releaseIfUnused(): void {
     const release = (decision: CallDecision): unknown =>
-      decision.action === 'run' && decision.lock !== undefined ? releaseAfterCall(decision.lock) : undefined;
+      decision.action === 'run' ? decision.lock?.releaseAfterCall() : undefined;
     ignoreFailure(this.#unused?.then(release));
     this.#unused = undefined;
   }

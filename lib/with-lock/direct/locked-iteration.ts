@@ -3,7 +3,6 @@ import { noteInterrupted } from '../../errors/interrupted-work.js';
 import type { Lock } from '../../interfaces/lock.interface.js';
 import { isThenable, startIfLazy } from '../../nest/reflection/thenable.js';
 import { lossToThrow } from '../call/call-policy.js';
-import { releaseAfterCall } from '../call/service-adapter.js';
 import type { LockedMethod, DirectCall } from '../method/locked-method.js';
 import { acquireForDirectCall, isAsyncIterable } from './direct-call.js';
 
@@ -34,7 +33,7 @@ export async function* iterateLocked(call: DirectCall, acquire = acquireForDirec
     if (lock !== undefined) noteInterrupted(error);
     throw error;
   } finally {
-    if (lock !== undefined) await releaseAfterCall(lock);
+    if (lock !== undefined) await lock.releaseAfterCall();
   }
 }
 

@@ -120,7 +120,7 @@ describe('a job of addJob()', () => {
 
     await expect(locks.removeJob('report', true as never)).rejects.toThrow('pass an object');
     await expect(locks.removeJob('report', { keep: true } as never)).rejects.toThrow('keepRecord');
-    await Promise.all(['report'].map(locks.removeJob.bind(locks)));
+    await locks.removeJob('report');
     await expect(locks.runNow('report')).rejects.toThrow('no such job');
   });
 });

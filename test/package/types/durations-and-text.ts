@@ -1,4 +1,3 @@
-import type { jest } from '@jest/globals';
 import type { ConfigService } from '@nestjs/config';
 import {
   OnOneReplica,
@@ -135,30 +134,5 @@ export const durationsAndText = {
     RedisLockModule.forRootAsync(async);
     RedisLockTestingModule.forRoot(testing);
     useLocksInMemory(builder, memory);
-  },
-
-  'mocks of the service still get numbers'(mocked: jest.Mocked<RedisLockService>, lock: Lock): unknown {
-    const acquire = (_key: string | readonly string[], _options?: LockOptions): Promise<Lock> => Promise.resolve(lock);
-    mocked.acquire.mockImplementation(acquire);
-    numbers(mocked.acquire.mock.calls[0]?.[1]?.ttl, mocked.tryAcquire.mock.calls[0]?.[1]?.wait);
-    numbers(mocked.withLock.mock.calls[0]?.[1].ttl, mocked.lead.mock.calls[0]?.[1].ttl);
-    return { acquire } satisfies Pick<RedisLockService, 'acquire'>;
-  },
-
-  'implementations and mocks of Lock still get numbers'(real: Lock, mocked: jest.Mocked<Lock>): unknown {
-    class Declared implements Pick<Lock, 'extend'> {
-      extend(ttl?: number): Promise<void> {
-        return real.extend(ttl);
-      }
-    }
-    const inferred: Pick<Lock, 'extend' | 'handOff'> = {
-      extend: (ttl) => Promise.resolve(numbers(ttl, Date.now() + (ttl ?? 0))),
-      handOff: (ttl = 1_000) => real.handOff(ttl * 2),
-    };
-    const wrapped: Pick<Lock, 'extend'> = { extend: (ttl) => real.extend(ttl) };
-    mocked.extend.mockImplementation((ttl) => Promise.resolve(numbers(ttl)));
-    const read = (...[ttl]: Parameters<Lock['extend']>): void => numbers(ttl);
-    const extend: (ttl?: number) => Promise<void> = real.extend.bind(real);
-    return [Declared, inferred, wrapped, read, extend];
   },
 };

@@ -39,10 +39,13 @@ declare function typeOf<A>(value: A): { is<B>(_: Same<A, B>): void };
 declare const service: RedisLockService;
 
 /** An app may pass the options of its own decorator on to the service. */
-export function ownDecorator({ metadata, ...options }: WithLockOptions): [unknown, LockOptions] {
+export function ownDecorator({ metadata, ticket, ...options }: WithLockOptions): [unknown, LockOptions] {
   const passed: LockOptions = options;
-  return [metadata, passed];
+  return [[metadata, ticket], passed];
 }
+
+// @ts-expect-error Only the decorator takes a function.
+void service.acquire('a', { ticket: () => 'ticket' });
 
 declare const redis: Redis;
 declare const cluster: Cluster;

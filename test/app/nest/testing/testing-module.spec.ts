@@ -140,7 +140,7 @@ describe('a mock in place of the service', () => {
     ['without acquire()', {}],
     // Automatic mockers create such objects.
     ['whose members are all functions', { internals: { isPassThrough: jest.fn() }, acquire: jest.fn() }],
-    ['that returns no lock', { acquire: () => Promise.resolve({ release: jest.fn(), signal: jest.fn() }) }],
+    ['that returns a lock', { acquire: () => Promise.resolve({ keys: ['order'], [Symbol.asyncDispose]: jest.fn() }) }],
   ])('%s causes an error in direct calls and requests, and the method does not run', async (_, mock) => {
     const app = await start(mock);
     const orders = app.get(OrderController);
@@ -149,13 +149,5 @@ describe('a mock in place of the service', () => {
     expect(error.message).toMatch(/OrderController\.order.*Do not mock RedisLockService: use RedisLockTestingModule/);
     expect((await fetch(`${await app.getUrl()}/order`)).status).toBe(500);
     expect(orders.runs).toBe(0);
-  });
-
-  it('works if it returns a lock with keys and a dispose method', async () => {
-    const lock = { keys: ['order'], [Symbol.asyncDispose]: jest.fn() };
-    const app = await start({ acquire: () => Promise.resolve(lock) });
-    expect(await app.get(OrderController).order()).toBe('done');
-    expect((await fetch(`${await app.getUrl()}/order`)).status).toBe(200);
-    expect(lock[Symbol.asyncDispose]).toHaveBeenCalledTimes(2);
   });
 });
