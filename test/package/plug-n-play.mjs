@@ -12,7 +12,7 @@ const PACKAGES = {
   '@nestjs/microservices': '12.6.3',
   '@nestjs/platform-express': '12.8.0',
   '@nestjs/platform-ws': '12.6.3',
-  '@nestjs/websockets': '12.6.3',
+  '@nestjs/websockets': '12.8.0',
   'reflect-metadata': '0.2.2',
   rxjs: '7.8.2',
   ws: '8.23.0',

@@ -1,7 +1,7 @@
 /*
- * Gives each message an `Arrival`: its position among the messages received together, which decides the order of their
- * lock requests. Usually that happens when Nest calls the handler's guards or interceptors. In two cases Nest calls
- * them too late to show the order, so this file hooks into an earlier step:
+ * Gives each microservice message an `Arrival`: its position among the messages received together, which decides the
+ * order of their lock requests. Usually that happens when Nest calls the handler's guards or interceptors. In two cases
+ * Nest calls them too late to show the order, so this file hooks into an earlier step:
  *
  * - A request-scoped controller has to be created first, which also delays the later handlers of its event.
  * - Behind the pre-request hooks of Nest 12, a handler only starts when the transport subscribes to it.
@@ -10,6 +10,7 @@ import type { ExecutionContext } from '@nestjs/common';
 import { ApplicationConfig, ContextIdFactory } from '@nestjs/core';
 import { isObservable, Observable } from 'rxjs';
 import { Arrival } from '../../engine/scope/arrival.js';
+import { changedInternalError } from '../reflection/changed-internal.js';
 
 /** Nest's `RequestContextHost`. `context` is the second argument of each handler of the message. */
 interface ScopedMessage {
@@ -46,15 +47,14 @@ function unlessOver(arrival: Arrival | undefined): Arrival | undefined {
  * `ContextIdFactory.getByRequest()`, which Nest calls just before.
  */
 export function noteArrivalsBeforeScopes(): void {
-  const { getByRequest } = ContextIdFactory as Partial<typeof ContextIdFactory>;
-  if (getByRequest === undefined) return;
+  const getByRequest = ContextIdFactory.getByRequest.bind(ContextIdFactory);
 
-  ContextIdFactory.getByRequest = function (this: unknown, request, ...rest) {
+  ContextIdFactory.getByRequest = (request, ...rest) => {
     const { context } = isScopedMessage(request) ? request : {};
     if (typeof context === 'object' && context !== null) {
       arrivalsByContext.set(context, unlessOver(arrivalsByContext.get(context)) ?? new Arrival());
     }
-    return getByRequest.call(this, request, ...rest);
+    return getByRequest(request, ...rest);
   };
 }
 
@@ -67,11 +67,17 @@ type PreRequestHook = (execution: ExecutionContext, next: () => unknown) => unkn
 /**
  * Prepends a pre-request hook that records each message's arrival. An app without such hooks gets none, because with
  * any hook, Nest delays every handler until the transport subscribes to it.
+ *
+ * @throws {RedisLockOptionsError} when Nest has such hooks, but no longer reads them through the patched method.
  */
 export function noteArrivalsBeforeHooks(): void {
   const config = ApplicationConfig.prototype as { getGlobalPreRequestHooks?: () => PreRequestHook[] };
+  if (!('registerPreRequestHook' in config)) return;
+
   const { getGlobalPreRequestHooks } = config;
-  if (getGlobalPreRequestHooks === undefined) return;
+  if (getGlobalPreRequestHooks === undefined) {
+    throw changedInternalError('@nestjs/core', 'getGlobalPreRequestHooks()', 'keep messages in order');
+  }
 
   const firstHook: PreRequestHook = (execution, next) => {
     noteArrival(execution.getArgs());
@@ -84,7 +90,7 @@ export function noteArrivalsBeforeHooks(): void {
 }
 
 /**
- * Runs the interceptors (`step`) of a gRPC or WebSocket call inside its `Arrival`, so that it requests its locks in
+ * Runs the interceptors (`step`) of a gRPC call inside its `Arrival`, so that it requests its locks in
  * arrival order. If the result is an Observable, Nest's later subscription runs inside the `Arrival` too.
  *
  * This returns a thenable, because `pending.then()` would delay the response by a microtask, and a later response could
@@ -95,11 +101,14 @@ export function runInArrival(arrival: Arrival, step: () => unknown): unknown {
   if (!arrival.isBehindOthers) return step();
 
   const pending = Promise.resolve(arrival.run(step));
-  const inArrival = (result: unknown): unknown =>
-    isObservable(result) ? new Observable((subscriber) => arrival.run(() => result.subscribe(subscriber))) : result;
-
   return {
     then: (resolve: (result: unknown) => unknown, reject: (error: unknown) => unknown) =>
-      pending.then((result) => resolve(inArrival(result)), reject),
+      pending.then((result) => resolve(subscribedInArrival(arrival, result)), reject),
   };
+}
+
+/** If a handler's result is an Observable, returns one whose subscription runs inside the `Arrival`. */
+export function subscribedInArrival(arrival: Arrival, result: unknown): unknown {
+  if (!isObservable(result)) return result;
+  return new Observable((subscriber) => arrival.run(() => result.subscribe(subscriber)));
 }

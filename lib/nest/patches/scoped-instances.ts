@@ -1,4 +1,5 @@
 import type { ModulesContainer } from '@nestjs/core';
+import { changedInternalError } from '../reflection/changed-internal.js';
 import { controllersAndProvidersOf, isObject, type InstanceWrapper } from '../reflection/discovery.js';
 
 /**
@@ -13,6 +14,7 @@ import { controllersAndProvidersOf, isObject, type InstanceWrapper } from '../re
  * objects that Nest keeps for instances that it has not constructed yet.
  *
  * @param listenerFor - returns the listener for the class with this prototype, or `undefined` to skip the class.
+ * @throws {RedisLockOptionsError} when Nest no longer has that method.
  */
 export function watchScopedInstances(
   modules: ModulesContainer,
@@ -23,8 +25,13 @@ export function watchScopedInstances(
     if (wrapper.isDependencyTreeStatic() || !isObject(prototype) || watchedWrappers.has(wrapper)) continue;
 
     const listener = listenerFor(prototype);
+    if (listener === undefined) continue;
+
     const { getInstanceByContextId } = wrapper as Partial<InstanceWrapper>;
-    if (listener === undefined || getInstanceByContextId === undefined) continue;
+    if (getInstanceByContextId === undefined) {
+      const purpose = 'keep the guards on the locked handlers of a request-scoped class';
+      throw changedInternalError('@nestjs/core', 'InstanceWrapper.getInstanceByContextId()', purpose);
+    }
 
     watchedWrappers.add(wrapper);
     wrapper.getInstanceByContextId = (...context) => {

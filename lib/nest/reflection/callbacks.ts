@@ -2,7 +2,7 @@
  * Recognises the methods that Nest calls outside of a request: lifecycle hooks, listeners, queue processors and
  * scheduled methods. If one of them returns an Observable, Nest never subscribes to it.
  *
- * The keys of the metadata are not part of any API (internals.ts).
+ * The keys of the metadata are not part of any API.
  */
 import { GATEWAY } from './nest-metadata.js';
 import { scheduleOf } from './schedule-metadata.js';

@@ -1,7 +1,7 @@
 /*
  * Finds the classes, instances and methods of an app, and replaces methods.
  *
- * `ModulesContainer` is exported by Nest, but its `Module` and `InstanceWrapper` objects are internal (internals.ts).
+ * `ModulesContainer` is exported by Nest, but its `Module` and `InstanceWrapper` objects are internal.
  */
 import type { InjectionToken, Type } from '@nestjs/common';
 import { ApplicationConfig, ModulesContainer } from '@nestjs/core';
@@ -21,13 +21,9 @@ export function getCoreProvider<T>(modules: ModulesContainer, type: Type<T>): T 
   return (coreModuleOf(modules)?.providers.get(type)?.instance as T | null | undefined) ?? undefined;
 }
 
-/**
- * Returns Nest's internal `ApplicationConfig`. The type is partial because a Nest release may drop any method. Callers
- * skip a missing method, and ../version-checks/check-internals.ts warns about it, except for the getters of global
- * interceptors.
- */
-export function configOf(modules: ModulesContainer): Partial<ApplicationConfig> {
-  return getCoreProvider(modules, ApplicationConfig) ?? {};
+/** A standalone app on Nest 10.0 has none. */
+export function configOf(modules: ModulesContainer): ApplicationConfig | undefined {
+  return getCoreProvider(modules, ApplicationConfig);
 }
 
 export function providersOf(modules: ModulesContainer): InstanceWrapper[] {
@@ -65,20 +61,20 @@ export function exportedInstanceOf(modules: ModulesContainer, token: InjectionTo
 
 /**
  * True if the interceptor class is registered globally or in the provider's module, so that Nest can run it for the
- * provider's handlers. Also true if Nest no longer has `Module.injectables` to check.
+ * provider's handlers.
  */
 export function canIntercept(modules: ModulesContainer, provider: object, interceptor: Type): boolean {
-  const globals = configOf(modules).getGlobalInterceptors?.() ?? [];
+  const globals = configOf(modules)?.getGlobalInterceptors() ?? [];
   if (globals.some((each) => each instanceof interceptor)) return true;
 
   return [...modules.values()]
-    .filter(({ injectables }: Partial<Module>) => injectables?.has(interceptor) !== false)
+    .filter(({ injectables }) => injectables.has(interceptor))
     .some(({ providers }) => [...providers.values()].some(({ instance }) => instance === provider));
 }
 
 export function hasGlobalInterceptors(modules: ModulesContainer): boolean {
   const config = configOf(modules);
-  return [config.getGlobalInterceptors?.(), config.getGlobalRequestInterceptors?.()].some((list) => list?.length !== 0);
+  return [config?.getGlobalInterceptors(), config?.getGlobalRequestInterceptors()].some((list) => list?.length !== 0);
 }
 
 export interface ExportedProvider {
@@ -103,15 +99,6 @@ export function singletonsOf(modules: ModulesContainer): ReadonlySet<object> {
 }
 
 /**
- * True if the class, or something that it injects, is request-scoped. Call this only after Nest has created the
- * providers: `isDependencyTreeStatic()` caches its result, which may be wrong before then.
- */
-export function isRequestScoped(modules: ModulesContainer, prototype: object): boolean {
-  const wrappers = controllersAndProvidersOf(modules).filter(({ metatype }) => metatype?.prototype === prototype);
-  return wrappers.some((wrapper) => !wrapper.isDependencyTreeStatic());
-}
-
-/**
  * Returns the instances of all controllers and providers, including Nest's empty placeholders for those it has not
  * constructed. Unlike `singletonsOf()`, this is safe while Nest is still creating providers, because it avoids
  * `isDependencyTreeStatic()`, which would cache a premature result.
@@ -121,14 +108,10 @@ export function instancesOf(modules: ModulesContainer): ReadonlySet<object> {
   return new Set(instances.filter(isObject));
 }
 
-/** Returns the providers whose class has all these methods. Matching by class name would fail in a minified bundle. */
-export function providersWithMethods(modules: ModulesContainer, names: readonly string[]): unknown[] {
-  const hasMethods = (prototype: Readonly<Record<string, unknown>> | undefined): boolean =>
-    names.every((name) => typeof prototype?.[name] === 'function');
-
-  return providersOf(modules)
-    .filter(({ metatype }) => hasMethods(metatype?.prototype as Record<string, unknown> | undefined))
-    .map(({ instance }): unknown => instance);
+/** True if `type` is a class whose instances have all these methods. */
+export function hasMethods(type: unknown, names: readonly string[]): boolean {
+  const prototype = (typeof type === 'function' ? type.prototype : undefined) as Record<string, unknown> | undefined;
+  return names.every((name) => typeof prototype?.[name] === 'function');
 }
 
 /**

@@ -1,36 +1,30 @@
 /*
- * The metadata that Nest's decorators write on classes and methods. Its keys are not part of Nest's API, so all of them
- * are in this file. Each has a row in internals.ts, except those of `@Render()`, `@Redirect()` and `@Next()`, on which
- * no lock depends, and the compiler's `design:` keys.
+ * Reads the metadata that Nest's decorators write on classes and methods. The keys of `@nestjs/common` are imported.
+ * Those of the optional packages are copied, because an app may lack them. test/app/nest/internals.spec.ts compares the
+ * copies with the originals.
  */
+import {
+  FILTER_CATCH_EXCEPTIONS,
+  INTERCEPTORS_METADATA,
+  PATH_METADATA,
+  PIPES_METADATA,
+  REDIRECT_METADATA,
+  RENDER_METADATA,
+  RESPONSE_PASSTHROUGH_METADATA,
+  ROUTE_ARGS_METADATA,
+  SSE_METADATA,
+} from '@nestjs/common/constants.js';
+import { RouteParamtypes } from '@nestjs/common/enums/route-paramtypes.enum.js';
 
-export const PATH = 'path';
-export const METHOD = 'method';
-export const PASSTHROUGH = '__responsePassthrough__';
-export const EVENT_STREAM = '__sse__';
-const RENDER = '__renderTemplate__';
-const REDIRECT = '__redirect__';
-
-/** The decorated parameters of a handler, in all transports including `@nestjs/graphql`. */
-export const PARAMETERS = '__routeArguments__';
-
-// The kinds of parameters. Source: RouteParamtypes of @nestjs/common.
-export const REQUEST = '0';
-export const RESPONSE = '1';
-const NEXT = '2';
+// The kinds of parameters, as they appear in the keys of their metadata.
+export const REQUEST = String(RouteParamtypes.REQUEST);
+const RESPONSE = String(RouteParamtypes.RESPONSE);
+const NEXT = String(RouteParamtypes.NEXT);
 /** The kind of `@Body()`. Nest uses the same number for `@Payload()`, `@MessageBody()` and GraphQL's `@Args()`. */
-export const PAYLOAD = '3';
-export const QUERY = '4';
-export const ROUTE_PARAMS = '5';
-export const HEADERS = '6';
-/** The highest number that Nest uses for a parameter kind, in any transport. */
-export const LAST_KIND = 15;
-
-export const PIPES = '__pipes__';
-export const INTERCEPTORS = '__interceptors__';
-export const FILTERS = '__exceptionFilters__';
-/** The arguments of `@Catch()`. The list is empty if the filter catches everything. */
-export const CAUGHT_CLASSES = '__filterCatchExceptions__';
+export const PAYLOAD = String(RouteParamtypes.BODY);
+export const QUERY = String(RouteParamtypes.QUERY);
+export const ROUTE_PARAMS = String(RouteParamtypes.PARAM);
+export const HEADERS = String(RouteParamtypes.HEADERS);
 
 export const MESSAGE_PATTERN = 'microservices:pattern';
 /** Has the value `EVENT_HANDLER` on handlers of events, whose senders wait for no response. */
@@ -52,36 +46,38 @@ export function getMetadataList(target: object, key: unknown): readonly unknown[
 
 /** The interceptors of a class or handler, the outermost first. */
 export function interceptorsOf(target: object): readonly unknown[] {
-  return getMetadataList(target, INTERCEPTORS);
+  return getMetadataList(target, INTERCEPTORS_METADATA);
 }
 
 /** Replaces the interceptors of a class or handler. Has no effect once Nest has created its routes. */
 export function setInterceptors(target: object, interceptors: readonly unknown[]): void {
-  Reflect.defineMetadata(INTERCEPTORS, interceptors, target);
+  Reflect.defineMetadata(INTERCEPTORS_METADATA, interceptors, target);
 }
 
 /** Whether the handler has `@Sse()`. */
 export function isEventStream(handler: object): boolean {
-  return Reflect.getMetadata(EVENT_STREAM, handler) === true;
+  return Reflect.getMetadata(SSE_METADATA, handler) === true;
 }
 
 /** Whether the handler has `@Res()` without `passthrough`, so that Nest leaves the response to it. */
 export function sendsOwnResponse(controller: object, name: string | symbol): boolean {
   const hasResponse = parametersOf(controller, name).some(([kind]) => kind === RESPONSE);
-  return hasResponse && Reflect.getMetadata(PASSTHROUGH, controller, name) !== true;
+  return hasResponse && Reflect.getMetadata(RESPONSE_PASSTHROUGH_METADATA, controller, name) !== true;
 }
 
 /** Whether Nest sends nothing when the handler has returned. Source: RouterExecutionContext of @nestjs/core. */
 export function isResultIgnored(controller: object, name: string | symbol, handler: object): boolean {
-  if ([RENDER, REDIRECT, EVENT_STREAM].some((key) => Reflect.hasMetadata(key, handler))) return false;
+  if ([RENDER_METADATA, REDIRECT_METADATA, SSE_METADATA].some((key) => Reflect.hasMetadata(key, handler))) return false;
 
   const canRespond = parametersOf(controller, name).some(([kind]) => kind === RESPONSE || kind === NEXT);
-  return canRespond && Reflect.getMetadata(PASSTHROUGH, controller, name) !== true;
+  return canRespond && Reflect.getMetadata(RESPONSE_PASSTHROUGH_METADATA, controller, name) !== true;
 }
 
 /** The names of the parameters in the paths of a controller and its handler. */
 export function routeParametersOf(controller: object, handler: object): readonly string[] {
-  return parameterNamesIn([controller, handler].map((each): unknown => Reflect.getMetadata(PATH, each)).join());
+  return parameterNamesIn(
+    [controller, handler].map((each): unknown => Reflect.getMetadata(PATH_METADATA, each)).join(),
+  );
 }
 
 export function parameterNamesIn(path: string): readonly string[] {
@@ -90,7 +86,7 @@ export function parameterNamesIn(path: string): readonly string[] {
 
 /** Whether a filter, or its class, catches the exception. */
 export function catches(filter: object, exception: unknown): boolean {
-  const classes = getMetadataList(typeof filter === 'function' ? filter : filter.constructor, CAUGHT_CLASSES);
+  const classes = getMetadataList(typeof filter === 'function' ? filter : filter.constructor, FILTER_CATCH_EXCEPTIONS);
   return classes.length === 0 || classes.some((each) => exception instanceof (each as new () => unknown));
 }
 
@@ -115,7 +111,9 @@ export interface MethodParameter {
 
 /** The decorated parameters of a method, each with its kind, such as `PAYLOAD`. */
 export function parametersOf(type: object, name: string | symbol): readonly (readonly [string, MethodParameter])[] {
-  const metadata = (Reflect.getMetadata(PARAMETERS, type, name) ?? {}) as Readonly<Record<string, MethodParameter>>;
+  const metadata = (Reflect.getMetadata(ROUTE_ARGS_METADATA, type, name) ?? {}) as Readonly<
+    Record<string, MethodParameter>
+  >;
   // A key consists of the kind and the position, as in `5:0`.
   return Object.entries(metadata).map(([key, parameter]) => [key.split(':')[0] ?? '', parameter]);
 }
@@ -158,5 +156,5 @@ export function returnTypeOf(prototype: object, name: string | symbol): { readon
  */
 export function isPiped({ pipes, schema }: MethodParameter, type: object, method: unknown): boolean {
   if ((pipes?.length ?? 0) > 0 || schema !== undefined) return true;
-  return [type, method].some((target) => typeof target === 'function' && Reflect.hasMetadata(PIPES, target));
+  return [type, method].some((target) => typeof target === 'function' && Reflect.hasMetadata(PIPES_METADATA, target));
 }

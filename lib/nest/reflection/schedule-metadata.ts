@@ -1,18 +1,26 @@
 /*
  * What the decorators of `@nestjs/schedule` write on methods, and where its module keeps its options. The names are not
- * part of its API (internals.ts).
+ * part of its API.
  */
 import type { ModulesContainer } from '@nestjs/core';
+import { changedInternalError } from './changed-internal.js';
+import { hasMethods, providersOf } from './discovery.js';
 
-export const SCHEDULER_TYPE = 'SCHEDULER_TYPE';
-export const SCHEDULER_NAME = 'SCHEDULER_NAME';
-export const CRON_OPTIONS = 'SCHEDULE_CRON_OPTIONS';
-export const TIMEOUT_OPTIONS = 'SCHEDULE_TIMEOUT_OPTIONS';
-export const INTERVAL_OPTIONS = 'SCHEDULE_INTERVAL_OPTIONS';
-export const OPTIONS_TOKEN = 'SCHEDULE_MODULE_OPTIONS';
+const SCHEDULER_TYPE = 'SCHEDULER_TYPE';
+const SCHEDULER_NAME = 'SCHEDULER_NAME';
+const CRON_OPTIONS = 'SCHEDULE_CRON_OPTIONS';
+const TIMEOUT_OPTIONS = 'SCHEDULE_TIMEOUT_OPTIONS';
+const INTERVAL_OPTIONS = 'SCHEDULE_INTERVAL_OPTIONS';
+const OPTIONS_TOKEN = 'SCHEDULE_MODULE_OPTIONS';
 
-/** The methods by which `SchedulerRegistry` is recognised. */
-export const REGISTRY_LISTS = ['getCronJobs', 'getIntervals', 'getTimeouts'];
+/** The part of `SchedulerRegistry` that this package uses. */
+export interface SchedulerRegistry {
+  getCronJobs(): ReadonlyMap<string, object>;
+  getIntervals(): readonly string[];
+  getTimeouts(): readonly string[];
+}
+
+const REGISTRY_LISTS: readonly (keyof SchedulerRegistry)[] = ['getCronJobs', 'getIntervals', 'getTimeouts'];
 
 /** The options of `@Cron()`. The scheduler passes this object on to the `CronJob` that it makes. */
 export interface CronOptions {
@@ -52,6 +60,26 @@ export function scheduleOf(method: object): MethodSchedule | undefined {
 
   const [options, name] = [active.key, SCHEDULER_NAME].map((key): unknown => Reflect.getMetadata(key, method));
   return { decorator: active.decorator, options, name } as MethodSchedule;
+}
+
+/**
+ * Returns the registry of each scheduler in the app. It is recognised by its methods, because a minified bundle has no
+ * class names.
+ *
+ * @throws {RedisLockOptionsError} when the app has a scheduler whose registry lacks those methods. Its ticks would
+ *   count as manual calls, and run on every replica.
+ */
+export function registriesOf(modules: ModulesContainer): readonly SchedulerRegistry[] {
+  const providers = providersOf(modules);
+  const hasScheduler = providers.some(({ token }) => token === OPTIONS_TOKEN);
+  // A test may have replaced the registry by a mock, which keeps the token.
+  if (hasScheduler && !providers.some(({ token }) => hasMethods(token, REGISTRY_LISTS))) {
+    throw changedInternalError('@nestjs/schedule', 'SchedulerRegistry', 'tell a tick from a manual call');
+  }
+
+  return providers
+    .filter(({ metatype }) => hasMethods(metatype, REGISTRY_LISTS))
+    .map(({ instance }) => instance as SchedulerRegistry);
 }
 
 /** The option of `ScheduleModule` that switches each kind of job on or off. */

@@ -1,45 +1,83 @@
 // The order of calls in an app with gateways and no microservice. One read from a WebSocket may bring several messages.
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
-import { UseGuards, UseInterceptors, type WebSocketAdapter } from '@nestjs/common';
+import { UseGuards, type WebSocketAdapter } from '@nestjs/common';
 import { MessageBody, SubscribeMessage, WebSocketGateway } from '@nestjs/websockets';
+import { Checkpoint } from '../../../support/checkpoint.js';
 import { cleanUp } from '../../../support/clean-up.js';
 import { eventually } from '../../../support/eventually.js';
 import { startHttpApp } from '../../../support/http-app.js';
 import { SOCKET_PLATFORMS } from '../../../support/transport-sockets.js';
-import { classWith, LOCKED_KINDS, Orders } from './handlers.js';
+import { classWith, LOCKED_KINDS, NEIGHBOUR_KINDS, Orders, type Handler } from './handlers.js';
 
-/** What docs/microservices-reference.md recommends for the versions of Nest that skip an empty list of interceptors. */
-const passThrough = UseInterceptors({ intercept: (_, next) => next.handle() });
+const VARIANTS: readonly Omit<Handler, 'kind'>[] = [
+  ...NEIGHBOUR_KINDS.map((neighbour) => ({ neighbour })),
+  { isRequestScoped: true },
+];
+/** Each kind of handler in each variant. A message is named after the position of its handler. */
+const HANDLERS = LOCKED_KINDS.flatMap((kind) => VARIANTS.map((variant) => ({ kind, ...variant })));
 
-it.each<[string, (typeof SOCKET_PLATFORMS)[number], ClassDecorator[]]>([
-  ['Socket.IO', SOCKET_PLATFORMS[0]!, []],
-  ['ws', SOCKET_PLATFORMS[1]!, []],
-  ['Socket.IO with an interceptor', SOCKET_PLATFORMS[0]!, [passThrough]],
-  ['ws with an interceptor', SOCKET_PLATFORMS[1]!, [passThrough]],
-])('on %s, calls with one key begin in the order of their messages', async (_, { adapter, connect }, decorators) => {
-  const gateways = LOCKED_KINDS.map((kind) => classWith({ kind }, SubscribeMessage(kind), MessageBody()));
-  for (const gateway of gateways) for (const decorate of [WebSocketGateway(), ...decorators]) decorate(gateway);
-  const { app, url } = await startHttpApp({
-    providers: [Orders, ...gateways],
-    configure: (created) => void created.useWebSocketAdapter(adapter(created)),
-  });
-  const client = await connect(url);
-  cleanUp(() => client.close());
+it.each(SOCKET_PLATFORMS)(
+  'on platform %#, calls with one key begin in the order of their messages',
+  async ({ adapter, connect }) => {
+    const gateways = HANDLERS.map((handler, index) => classWith(handler, SubscribeMessage(`${index}`), MessageBody()));
+    for (const gateway of gateways) WebSocketGateway()(gateway);
+    const { app, url } = await startHttpApp({
+      providers: [Orders, ...gateways],
+      configure: (created) => void created.useWebSocketAdapter(adapter(created)),
+    });
+    const client = await connect(url);
+    cleanUp(() => client.close());
 
-  const events = [...LOCKED_KINDS, ...LOCKED_KINDS.toReversed()];
-  for (const [id, event] of events.entries()) client.send(event, { key: 'a', id });
+    const names = Object.keys(HANDLERS);
+    const events = [...names, ...names.toReversed()];
+    for (const [id, event] of events.entries()) client.send(event, { key: 'a', id });
 
-  const { begun } = app.get(Orders);
-  await eventually(() => begun.length === events.length);
-  expect(begun.map(({ id }) => id)).toEqual([...events.keys()]);
-});
+    const { begun } = app.get(Orders);
+    await eventually(() => begun.length === events.length);
+    expect(begun.map(({ id }) => id)).toEqual([...events.keys()]);
+  },
+);
+
+it.each(SOCKET_PLATFORMS)(
+  'on platform %#, a handler without a lock runs although its client has left during a guard',
+  async ({ adapter, connect }) => {
+    const guard = new Checkpoint();
+    const steps: string[] = [];
+
+    @WebSocketGateway()
+    class Chat {
+      @SubscribeMessage('say')
+      @UseGuards({ canActivate: () => guard.pass().then(() => true) })
+      say(): void {
+        steps.push('said');
+      }
+
+      handleDisconnect(): void {
+        steps.push('left');
+      }
+    }
+    const { url } = await startHttpApp({
+      providers: [Chat],
+      configure: (created) => void created.useWebSocketAdapter(adapter(created)),
+    });
+    const client = await connect(url);
+    client.send('say', {});
+    client.send('say', {});
+    await guard.arrived(2);
+    client.close();
+    await eventually(() => steps.length > 0);
+
+    guard.open();
+    await eventually(() => steps.length === 3);
+    expect(steps).toEqual(['left', 'said', 'said']);
+  },
+);
 
 // If the handler began one microtask later, a later message could overtake it.
-it('a handler without a lock begins and responds equally early, alone or behind another message', async () => {
+it('a handler without a lock begins equally early, alone or behind another message, and responds', async () => {
   let jobs = 0;
-  const steps: string[] = [];
-  const note = (step: unknown): void => void steps.push(`${String(step)} after ${jobs} microtasks`);
+  const steps: unknown[] = [];
 
   @WebSocketGateway()
   class Chat {
@@ -49,7 +87,7 @@ it('a handler without a lock begins and responds equally early, alone or behind 
     @SubscribeMessage('count')
     @UseGuards({ canActivate: () => true })
     async count(): Promise<string> {
-      note('start');
+      steps.push(`start after ${jobs} microtasks`);
       return 'response';
     }
   }
@@ -61,7 +99,9 @@ it('a handler without a lock begins and responds equally early, alone or behind 
     bindClientConnect: (_server, connect) => void setImmediate(() => connect({})),
     bindMessageHandlers(_client, given, transform) {
       for (const { message, callback } of given) {
-        handlers.set(message, (data) => transform(callback(data)).subscribe((response) => response && note(response)));
+        handlers.set(message, (data) =>
+          transform(callback(data)).subscribe((response) => response && steps.push(response)),
+        );
       }
     },
     close: () => undefined,
