@@ -127,7 +127,7 @@ export class Crew {
   }
 
   #bring(ticket) {
-    const others = [...this.#workers.values()].filter(({ about }) => about?.knowsTickets);
+    const others = [...this.#workers.values()].filter(({ about }) => about?.takesTickets);
     if (others.length > 0) this.#tickets.bring(ticket, others);
   }
 

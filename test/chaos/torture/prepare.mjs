@@ -23,7 +23,7 @@ function buildCommit(hash, target) {
   try {
     run(ROOT, 'git', 'clone', '--quiet', '.', clone);
     run(clone, 'git', 'checkout', '--quiet', hash, '--');
-    // Without `--ignore-scripts`, commits from 0.4.0 on would be built twice.
+    // Without `--ignore-scripts`, the package would be built twice.
     run(clone, 'npm', 'install', '--ignore-scripts', '--no-audit', '--no-fund');
     run(clone, 'npm', 'run', 'build');
     copyPackage(clone, target);

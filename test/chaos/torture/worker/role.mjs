@@ -32,5 +32,5 @@ export async function begin({ locks, pulse, worker, startCaller }, settings) {
   const ofTickets = fork();
   on('ticket', (ticket) => void new Caller({ locks, pulse, worker }).once(makeTicketPlan(ofTickets, ticket)));
   for (const key of LEADS) void runForLead({ locks, key, ttl: shortTtl, random: fork(), pulse, worker });
-  return { knowsTickets: handsOff };
+  return { takesTickets: handsOff };
 }
