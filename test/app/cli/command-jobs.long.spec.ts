@@ -105,8 +105,8 @@ it.each(['+del', '+del +pttl +set +time', '+del +@read', '+del +@read +time'])(
     await grant(server, ['on', `>${PASSWORD}`, '~*', '+eval', '+evalsha', ...rights.split(' ')]);
 
     const { code, stderr } = await run(['forget', 'export'], { REDIS_URL: urlFor(server) });
-    expect(code).toBe(2);
-    expect(stderr).toMatch(/permission/u);
+    expect(code).toBe(3);
+    expect(stderr).toContain('NOPERM');
     expect(await locks.lastRun('export')).not.toBeNull();
 
     await grant(server, LEAST_ACL.server);
