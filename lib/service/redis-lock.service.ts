@@ -99,7 +99,7 @@ export class RedisLockService {
     key: string | readonly string[],
     options: LockOptions,
     cancellation: CancellationToken | undefined,
-  ): Promise<LockHandle>;
+  ): Promise<Lock>;
   acquire(
     key: string | readonly string[],
     options?: LockOptionsInput,

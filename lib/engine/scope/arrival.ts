@@ -57,6 +57,11 @@ class Burst {
 let latestBurst: Burst | undefined;
 let isFallbackScheduled = false;
 
+function openBurst(): Burst {
+  if (latestBurst === undefined || latestBurst.isOver) latestBurst = new Burst();
+  return latestBurst;
+}
+
 /**
  * Schedules a fallback that starts the held-back acquisitions slightly later. It is needed if fake timers were
  * installed before this package was loaded, because the `nextTick()` callback that normally starts them never runs.
@@ -76,14 +81,8 @@ export class Arrival implements ScopeMarker {
   readonly lock = undefined;
   scope: Scope | undefined;
 
-  readonly #burst: Burst;
-  readonly #position: number;
-
-  constructor() {
-    if (latestBurst === undefined || latestBurst.isOver) latestBurst = new Burst();
-    this.#burst = latestBurst;
-    this.#position = latestBurst.add();
-  }
+  #burst = openBurst();
+  #position = this.#burst.add();
 
   get isOver(): boolean {
     return this.#burst.isOver;
@@ -92,6 +91,14 @@ export class Arrival implements ScopeMarker {
   /** True if a message that arrived just before this one, in the same burst, may not have requested its lock yet. */
   get isBehindOthers(): boolean {
     return this.#position > 0 && !this.isOver;
+  }
+
+  /** If the message has waited until its burst was over, gives it a position among the messages that continue now. */
+  rejoin(): void {
+    if (!this.isOver) return;
+
+    this.#burst = openBurst();
+    this.#position = this.#burst.add();
   }
 
   /** Runs the message's handler. Performance: skips the costly async context unless earlier messages must go first. */
@@ -115,6 +122,11 @@ export class Arrival implements ScopeMarker {
       this.#burst.holdBack({ position: this.#position, start });
     });
   }
+}
+
+/** Returns the innermost `Arrival` in the async context. */
+export function currentArrival(): Arrival | undefined {
+  return findMarker((marker) => marker instanceof Arrival);
 }
 
 /** Returns the `Arrival` of the message being handled, if earlier messages have to request their locks first. */

@@ -6,23 +6,36 @@
  * its client is still connected once the guards have finished.
  */
 import type { WebSocketAdapter, WsMessageHandler } from '@nestjs/common';
-import { ApplicationConfig } from '@nestjs/core';
-import { Arrival } from '../../engine/scope/arrival.js';
+import { ApplicationConfig, type ModulesContainer } from '@nestjs/core';
+import { Arrival, currentArrival } from '../../engine/scope/arrival.js';
+import { runWithMarker } from '../../engine/scope/async-scope.js';
+import { consumersOf } from '../messages/consumers.js';
 import { subscribedInArrival } from './message-arrivals.js';
 
-let isConfigWrapped = false;
+let isNestWrapped = false;
 const wrappedAdapters = new WeakSet<WebSocketAdapter>();
 
 /**
- * Wraps each adapter when Nest looks it up, which Nest does for every new connection. A lifecycle hook would be too
- * late: before Nest 12.8, a gateway with its own port serves clients while the app is still starting.
+ * Patches Nest once per process.
+ *
+ * @throws {RedisLockOptionsError} when Nest has changed the method that applies guards.
  */
-export function noteGatewayArrivals(): void {
-  if (isConfigWrapped) return;
+export function noteGatewayArrivals(modules: ModulesContainer): void {
+  if (isNestWrapped) return;
 
-  isConfigWrapped = true;
+  rejoinAfterGuards(modules);
+  wrapAdapters();
+  isNestWrapped = true;
+}
+
+/**
+ * Wraps each adapter when Nest looks it up, which Nest does for every new connection. A lifecycle hook would be too
+ * late: in some versions of Nest, a gateway with its own port serves clients while the app is still starting.
+ */
+function wrapAdapters(): void {
   const config: { getIoAdapter: () => WebSocketAdapter | null } = ApplicationConfig.prototype;
   const { getIoAdapter } = config;
+
   config.getIoAdapter = function () {
     const adapter = getIoAdapter.call(this);
     if (adapter && !wrappedAdapters.has(adapter)) wrapAdapter(adapter);
@@ -41,10 +54,26 @@ function wrapAdapter(adapter: WebSocketAdapter): void {
 function withArrival(handler: WsMessageHandler): WsMessageHandler {
   const callback: WsMessageHandler['callback'] = (...args: unknown[]) => {
     const arrival = new Arrival();
-    if (!arrival.isBehindOthers) return handler.callback(...args);
-
-    const pending = Promise.resolve(arrival.run(() => handler.callback(...args)));
+    // Even the first message of a burst gets the marker, because it may be behind others once its guards have finished.
+    const pending = Promise.resolve(runWithMarker(arrival, () => handler.callback(...args)));
     return pending.then((result) => subscribedInArrival(arrival, result));
   };
   return { ...handler, callback };
+}
+
+/** The guards of several messages may wait for one thing, such as a login. Those messages then continue together. */
+function rejoinAfterGuards(modules: ModulesContainer): void {
+  const { guardsConsumer: guards } = consumersOf(modules);
+  const { tryActivate } = guards;
+
+  guards.tryActivate = function (...call) {
+    const verdict = tryActivate.apply(this, call);
+    const arrival = call.includes('ws') ? currentArrival() : undefined;
+    if (arrival === undefined) return verdict;
+
+    // This runs before Nest continues, because Nest awaits the same promise later. Nest also handles its rejection.
+    const rejoin = (): void => arrival.rejoin();
+    Promise.resolve(verdict).then(rejoin, rejoin);
+    return verdict;
+  };
 }

@@ -84,9 +84,9 @@ const MIN_SWEEP_SIZE = 1_000;
 
 /**
  * The `globalThis` property through which all copies of this package in a process share one server. They may have
- * different versions, so raise the number when a public member of `MemoryServer` or `MemoryRecords` changes.
+ * different versions, so add a format number when a public member of `MemoryServer` or `MemoryRecords` changes.
  */
-const SHARED_SERVER = Symbol.for('nestjs-redis-lock:memory:1');
+const SHARED_SERVER = Symbol.for('nestjs-redis-lock:memory');
 
 /** Plays the part of Redis for the memory stores of one process. Commands run synchronously, so each is atomic. */
 export class MemoryServer {

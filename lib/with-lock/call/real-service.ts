@@ -1,23 +1,30 @@
+// The decorators use the internals of their service and of its locks, so they refuse mocks of both.
 import { LockEngine } from '../../engine/lock-engine.js';
+import { LockHandle } from '../../engine/lock/lock-handle.js';
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import { describeCopies } from '../../service/package-copies.js';
 import type { RedisLockService } from '../../service/redis-lock.service.js';
 import { decoratorOf, type LockedMethod } from '../method/locked-method.js';
 
-/**
- * The decorators use the internals of their service, so every call passes this check first.
- *
- * @throws {RedisLockOptionsError} if the service is a mock, or comes from another copy of this package.
- */
+/** @throws {RedisLockOptionsError} if the service is a mock, or comes from another copy of this package. */
 export function requireRealService(method: LockedMethod, service: Partial<RedisLockService>): RedisLockService {
   if (service.internals?.engine instanceof LockEngine) return service as RedisLockService;
+  throw mockError(method);
+}
 
+/** @throws {RedisLockOptionsError} if a stub of `acquire()` has made up the lock. The method would run unlocked. */
+export function requireRealLock(method: LockedMethod, lock: unknown): LockHandle {
+  if (lock instanceof LockHandle) return lock;
+  throw mockError(method);
+}
+
+function mockError(method: LockedMethod): RedisLockOptionsError {
   const copies = describeCopies();
   const aboutCopies =
     copies === undefined ? '' : ` If it is not a mock, load only one copy of this package: ${copies}.`;
   const message =
-    `${decoratorOf(method)} on ${method.target} got a lock service that its lock module has not created. ` +
+    `${decoratorOf(method)} on ${method.target} got a lock service that it cannot use. ` +
     'Do not mock RedisLockService: use RedisLockTestingModule or useLocksInMemory() from nestjs-redis-lock/testing, ' +
     `with passThrough if locks do not matter. If a tool mocks every dependency, see docs/testing.md.${aboutCopies}`;
-  throw new RedisLockOptionsError({ option: 'RedisLockService', message });
+  return new RedisLockOptionsError({ option: 'RedisLockService', message });
 }

@@ -13,7 +13,7 @@ import {
   UseInterceptors,
   type CallHandler,
 } from '@nestjs/common';
-import { WithLock } from 'nestjs-redis-lock';
+import { WithLock, type WithLockOptions } from 'nestjs-redis-lock';
 import { concatMap, finalize, from, lastValueFrom, map, of, Subject, takeUntil, type Observable } from 'rxjs';
 import { applyDecorators } from '../../../support/apply-decorators.js';
 import { Checkpoint } from '../../../support/checkpoint.js';
@@ -197,6 +197,17 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     afterwards = () => other.locks.withLock('order:7', { wait }, () => 'audited').catch(() => 'refused');
 
     expect(await paid()).toBe(outcome);
+  });
+
+  it.each<[string, WithLockOptions, () => Promise<unknown>]>([
+    ['with a further key', {}, () => app.locks.withLock(['order:7', 'account'], () => 'audited')],
+    ['alone after a reader', { shared: true }, () => app.locks.withLock('order:7', () => 'audited')],
+    ['alone after a permit', { permits: 3 }, () => app.locks.withLock('order:7', () => 'audited')],
+    ['to hand it off', {}, async () => (await app.locks.acquire('order:7')).handOff().then(() => 'audited')],
+  ])("map(async …) can lock the key again %s, with until: 'return'", async (_, options, lockAgain) => {
+    afterwards = lockAgain;
+    await start([AsyncMap, WithLock('order:{0}', { ...options, until: 'return' })]);
+    expect(await paid()).toBe('audited');
   });
 
   describe('before its first await, map(async …)', () => {

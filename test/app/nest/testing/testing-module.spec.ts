@@ -11,6 +11,7 @@ import {
 import { RedisLockTestingModule, useLocksInMemory } from 'nestjs-redis-lock/testing';
 import { cleanUp } from '../../../support/clean-up.js';
 import { RecordingLogger } from '../../../support/recording-logger.js';
+import { startModule } from '../../../support/start-module.js';
 import { rejection, watch } from '../../../support/watch.js';
 
 @Controller()
@@ -125,6 +126,19 @@ it('a spy on acquire() sees direct calls and requests, also if it is set after t
 
   const call = { key: 'order', options: { wait: 0 } };
   expect(acquire.mock.calls.map(([key, options]) => ({ key, options }))).toMatchObject([call, call]);
+});
+
+it.each([
+  ['nothing', undefined],
+  ['a lock of its own', { keys: ['order'], [Symbol.asyncDispose]: jest.fn() }],
+])('a stub of acquire() that returns %s causes an error, and the method does not run', async (_, lock) => {
+  const imports = [RedisLockTestingModule.forRoot(), RedisLockTestingModule.forRoot({ name: 'stock' })];
+  const module = await startModule({ imports, controllers: [OrderController] });
+  jest.spyOn(module.get(RedisLockService), 'acquire').mockResolvedValue(lock as never);
+
+  const orders = module.get(OrderController);
+  await expect(orders.order()).rejects.toThrow(RedisLockOptionsError);
+  expect(orders.runs).toBe(0);
 });
 
 describe('a mock in place of the service', () => {

@@ -40,6 +40,34 @@ it.each(SOCKET_PLATFORMS)(
 );
 
 it.each(SOCKET_PLATFORMS)(
+  'on platform %#, messages whose guards wait for one login keep their order',
+  async ({ adapter, connect }) => {
+    const login = new Checkpoint();
+    const gateways = HANDLERS.filter(({ neighbour }) => neighbour !== 'guard').map((handler, index) =>
+      classWith(handler, SubscribeMessage(`${index}`), MessageBody()),
+    );
+    const guard = UseGuards({ canActivate: () => login.pass().then(() => true) });
+    for (const gateway of gateways) for (const decorate of [WebSocketGateway(), guard]) decorate(gateway);
+    const { app, url } = await startHttpApp({
+      providers: [Orders, ...gateways],
+      configure: (created) => void created.useWebSocketAdapter(adapter(created)),
+    });
+    const client = await connect(url);
+    cleanUp(() => client.close());
+
+    for (const id of gateways.keys()) {
+      client.send(`${id}`, { key: 'a', id });
+      await login.arrived(id + 1);
+    }
+    login.open();
+
+    const { begun } = app.get(Orders);
+    await eventually(() => begun.length === gateways.length);
+    expect(begun.map(({ id }) => id)).toEqual([...gateways.keys()]);
+  },
+);
+
+it.each(SOCKET_PLATFORMS)(
   'on platform %#, a handler without a lock runs although its client has left during a guard',
   async ({ adapter, connect }) => {
     const guard = new Checkpoint();
@@ -75,9 +103,10 @@ it.each(SOCKET_PLATFORMS)(
 );
 
 // If the handler began one microtask later, a later message could overtake it.
-it('a handler without a lock begins equally early, alone or behind another message, and responds', async () => {
+it('a handler without a lock begins and responds equally early, alone or behind another message', async () => {
   let jobs = 0;
-  const steps: unknown[] = [];
+  const steps: string[] = [];
+  const note = (step: unknown): void => void steps.push(`${String(step)} after ${jobs} microtasks`);
 
   @WebSocketGateway()
   class Chat {
@@ -87,7 +116,7 @@ it('a handler without a lock begins equally early, alone or behind another messa
     @SubscribeMessage('count')
     @UseGuards({ canActivate: () => true })
     async count(): Promise<string> {
-      steps.push(`start after ${jobs} microtasks`);
+      note('start');
       return 'response';
     }
   }
@@ -99,9 +128,7 @@ it('a handler without a lock begins equally early, alone or behind another messa
     bindClientConnect: (_server, connect) => void setImmediate(() => connect({})),
     bindMessageHandlers(_client, given, transform) {
       for (const { message, callback } of given) {
-        handlers.set(message, (data) =>
-          transform(callback(data)).subscribe((response) => response && steps.push(response)),
-        );
+        handlers.set(message, (data) => transform(callback(data)).subscribe((response) => response && note(response)));
       }
     },
     close: () => undefined,
