@@ -18,12 +18,12 @@ const wrappedAdapters = new WeakSet<WebSocketAdapter>();
 /**
  * Patches Nest once per process.
  *
- * @throws {RedisLockOptionsError} when Nest has changed the method that applies guards.
+ * @throws {RedisLockOptionsError} when Nest has changed the methods that apply guards and interceptors.
  */
 export function noteGatewayArrivals(modules: ModulesContainer): void {
   if (isNestWrapped) return;
 
-  rejoinAfterGuards(modules);
+  rejoinAfterWaits(modules);
   wrapAdapters();
   isNestWrapped = true;
 }
@@ -54,17 +54,21 @@ function wrapAdapter(adapter: WebSocketAdapter): void {
 function withArrival(handler: WsMessageHandler): WsMessageHandler {
   const callback: WsMessageHandler['callback'] = (...args: unknown[]) => {
     const arrival = new Arrival();
-    // Even the first message of a burst gets the marker, because it may be behind others once its guards have finished.
+    // Even the first message of a burst gets the marker, because it may be behind others after a wait.
     const pending = Promise.resolve(runWithMarker(arrival, () => handler.callback(...args)));
     return pending.then((result) => subscribedInArrival(arrival, result));
   };
   return { ...handler, callback };
 }
 
-/** The guards of several messages may wait for one thing, such as a login. Those messages then continue together. */
-function rejoinAfterGuards(modules: ModulesContainer): void {
-  const { guardsConsumer: guards } = consumersOf(modules);
+/**
+ * Several messages may wait for one thing, such as a login in a guard or in the factory of a request-scoped provider.
+ * They then continue together, so they take new positions after their guards and before their interceptors.
+ */
+function rejoinAfterWaits(modules: ModulesContainer): void {
+  const { guardsConsumer: guards, interceptorsConsumer: interceptors } = consumersOf(modules);
   const { tryActivate } = guards;
+  const { intercept } = interceptors;
 
   guards.tryActivate = function (...call) {
     const verdict = tryActivate.apply(this, call);
@@ -75,5 +79,9 @@ function rejoinAfterGuards(modules: ModulesContainer): void {
     const rejoin = (): void => arrival.rejoin();
     Promise.resolve(verdict).then(rejoin, rejoin);
     return verdict;
+  };
+  interceptors.intercept = function (...call) {
+    if (call.includes('ws')) currentArrival()?.rejoin();
+    return intercept.apply(this, call);
   };
 }

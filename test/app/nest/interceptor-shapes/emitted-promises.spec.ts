@@ -13,7 +13,7 @@ import {
   UseInterceptors,
   type CallHandler,
 } from '@nestjs/common';
-import { WithLock, type WithLockOptions } from 'nestjs-redis-lock';
+import { WithLock, type LockOptions } from 'nestjs-redis-lock';
 import { concatMap, finalize, from, lastValueFrom, map, of, Subject, takeUntil, type Observable } from 'rxjs';
 import { applyDecorators } from '../../../support/apply-decorators.js';
 import { Checkpoint } from '../../../support/checkpoint.js';
@@ -199,15 +199,15 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     expect(await paid()).toBe(outcome);
   });
 
-  it.each<[string, WithLockOptions, () => Promise<unknown>]>([
-    ['with a further key', {}, () => app.locks.withLock(['order:7', 'account'], () => 'audited')],
-    ['alone after a reader', { shared: true }, () => app.locks.withLock('order:7', () => 'audited')],
-    ['alone after a permit', { permits: 3 }, () => app.locks.withLock('order:7', () => 'audited')],
-    ['to hand it off', {}, async () => (await app.locks.acquire('order:7')).handOff().then(() => 'audited')],
-  ])("map(async …) can lock the key again %s, with until: 'return'", async (_, options, lockAgain) => {
-    afterwards = lockAgain;
-    await start([AsyncMap, WithLock('order:{0}', { ...options, until: 'return' })]);
-    expect(await paid()).toBe('audited');
+  it.each<[string, string[], LockOptions]>([
+    ['a further key', ['order:7', 'account'], {}],
+    ['a reader', ['order:7'], { shared: true }],
+    ['a permit', ['order:7'], { permits: 3 }],
+  ])("map(async …) can share the lock for %s if the handler's lock covers it", async (_, keys, options) => {
+    afterwards = () =>
+      app.locks.withLock(keys, { ...options, reentry: 'share' }, () => undefined).then(() => app.takenKeys());
+    await start([AsyncMap, WithLock(keys, options)]);
+    expect(((await (await pay()).json()) as string[]).sort()).toEqual(keys.toSorted());
   });
 
   describe('before its first await, map(async …)', () => {

@@ -1,8 +1,9 @@
 // The order of calls in an app with gateways and no microservice. One read from a WebSocket may bring several messages.
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, it } from '@jest/globals';
-import { UseGuards, type WebSocketAdapter } from '@nestjs/common';
+import { Inject, Scope, UseGuards, UseInterceptors, type WebSocketAdapter } from '@nestjs/common';
 import { MessageBody, SubscribeMessage, WebSocketGateway } from '@nestjs/websockets';
+import { RedisLockService, WithLock } from 'nestjs-redis-lock';
 import { Checkpoint } from '../../../support/checkpoint.js';
 import { cleanUp } from '../../../support/clean-up.js';
 import { eventually } from '../../../support/eventually.js';
@@ -64,6 +65,59 @@ it.each(SOCKET_PLATFORMS)(
     const { begun } = app.get(Orders);
     await eventually(() => begun.length === gateways.length);
     expect(begun.map(({ id }) => id)).toEqual([...gateways.keys()]);
+  },
+);
+
+it.each(SOCKET_PLATFORMS)(
+  'on platform %#, messages to a gateway with an interceptor keep their order while it is being created',
+  async ({ adapter, connect }) => {
+    const login = new Checkpoint();
+    const begun: number[] = [];
+
+    @WebSocketGateway()
+    @UseInterceptors({ intercept: (_, next) => next.handle() })
+    class Carts {
+      constructor(
+        @Inject('user') readonly user: unknown,
+        private readonly locks: RedisLockService,
+      ) {}
+
+      @SubscribeMessage('add')
+      @WithLock('cart:{0.cart}')
+      async add(@MessageBody() { id }: { cart: number; id: number }): Promise<void> {
+        begun.push(id);
+      }
+
+      @SubscribeMessage('checkout')
+      async checkout(@MessageBody() { cart, id }: { cart: number; id: number }): Promise<void> {
+        // Without any I/O, this handler reaches its lock later than the other one.
+        for (let step = 0; step < 50; step += 1) await Promise.resolve();
+        return this.locks.withLock(`cart:${cart}`, () => void begun.push(id));
+      }
+    }
+    let arrived = 0;
+    const { url } = await startHttpApp({
+      providers: [Carts, { provide: 'user', scope: Scope.REQUEST, useFactory: () => login.pass() }],
+      configure(created) {
+        const sockets = adapter(created);
+        const bind = sockets.bindMessageHandlers.bind(sockets);
+        sockets.bindMessageHandlers = (client, handlers, transform) =>
+          bind(client, handlers, (result) => {
+            arrived += 1;
+            return transform(result);
+          });
+        created.useWebSocketAdapter(sockets);
+      },
+    });
+    const client = await connect(url);
+    cleanUp(() => client.close());
+
+    for (const [id, event] of ['add', 'checkout', 'add', 'checkout'].entries()) client.send(event, { cart: 7, id });
+    await eventually(() => arrived === 4);
+    login.open();
+
+    await eventually(() => begun.length === 4);
+    expect(begun).toEqual([0, 1, 2, 3]);
   },
 );
 
