@@ -203,10 +203,10 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     ['a further key', ['order:7', 'account'], {}],
     ['a reader', ['order:7'], { shared: true }],
     ['a permit', ['order:7'], { permits: 3 }],
-  ])("map(async …) can share the lock for %s if the handler's lock covers it", async (_, keys, options) => {
+  ])('map(async …) can share the lock for %s if the handler has its keys alone', async (_, keys, options) => {
     afterwards = () =>
       app.locks.withLock(keys, { ...options, reentry: 'share' }, () => undefined).then(() => app.takenKeys());
-    await start([AsyncMap, WithLock(keys, options)]);
+    await start([AsyncMap, WithLock(keys)]);
     expect(((await (await pay()).json()) as string[]).sort()).toEqual(keys.toSorted());
   });
 
