@@ -13,8 +13,8 @@ import type { InputOf } from '../interfaces/duration.interface.js';
 import type { RedisLockModuleExtras, RedisLockModuleOptionsInput } from '../interfaces/module-options.interface.js';
 import { AppJobs } from '../jobs/app-jobs.js';
 import { JobRunner } from '../jobs/core/runner.js';
-import { checkCaches } from '../nest/diagnostics/cache-check.js';
 import { AppLifecycle } from '../nest/patches/app-lifecycle.js';
+import { protectFromCaches } from '../nest/patches/cache-clear.js';
 import { installErrorMapping } from '../nest/patches/install-error-mapping.js';
 import { RedisLockExceptionFilter } from '../nest/redis-lock-exception.filter.js';
 import { locationOf } from '../options/connection/lock-location.js';
@@ -183,7 +183,7 @@ export function createLocks(
   const jobs = new AppJobs({ runner, clock, log: lockLog, defaults: jobDefaults, ...jobTimes });
 
   const app = AppLifecycle.of(modules);
-  if (!isForTests) app.start.whenStarted(() => checkCaches(modules, options));
+  if (!isForTests) protectFromCaches(modules, options);
   const onLead = (key: string): (() => void) | undefined => app.start.watch(() => lockLog.startAwaitsLeader(key));
   return new RedisLockService({
     engine,

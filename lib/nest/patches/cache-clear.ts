@@ -1,7 +1,6 @@
 // Warns if calling `clear()` on the app's cache would also delete the locks. The check only reads options: it imports
 // no cache package and sends no Redis command.
 import type { ModulesContainer } from '@nestjs/core';
-import { lockLog } from '../../events/redis-lock.logger.js';
 import { toNodeRedisEndpoint } from '../../options/connection/node-redis-option.js';
 import { sharesDatabase } from '../../options/connection/same-server.js';
 import type { ResolvedOptions } from '../../options/module-options.js';
@@ -17,7 +16,7 @@ interface CacheStore {
   readonly namespaceSeparator?: string;
 }
 
-export function checkCaches(modules: ModulesContainer, { endpoint, keyPrefix }: ResolvedOptions): void {
+export function protectFromCaches(modules: ModulesContainer, { endpoint, keyPrefix }: ResolvedOptions): void {
   if (endpoint.kind === 'memory') return;
 
   try {
@@ -28,7 +27,7 @@ export function checkCaches(modules: ModulesContainer, { endpoint, keyPrefix }: 
         .flatMap(({ client }) => toNodeRedisEndpoint(client) ?? [])
         .some((cache) => sharesDatabase(server, cache)),
     );
-    if (isAtRisk) lockLog.cacheClearsLocks(keyPrefix);
+    if (isAtRisk) return;
   } catch {
     // The cache is a mock, or its client hides its options. That must not stop the app.
   }
