@@ -1,0 +1,41 @@
+/* Looks at the values of an app without running their getters or Proxy traps. */
+import { types } from 'node:util';
+
+export function isInspectable(value: unknown): value is object {
+  const isObject = (typeof value === 'object' && value !== null) || typeof value === 'function';
+  return isObject && !types.isProxy(value);
+}
+
+/** Reads an own property, unless it is a getter or `value` is a Proxy. */
+export function fieldOf(value: unknown, name: string): unknown {
+  return isInspectable(value) ? ownValueOf(value, name) : undefined;
+}
+
+/** Like `fieldOf()`, for an object that is known not to be a Proxy. */
+export function ownValueOf(object: object, name: string): unknown {
+  // Performance: most objects lack the property, and `hasOwn()` finds that out faster.
+  return Object.hasOwn(object, name) ? Reflect.getOwnPropertyDescriptor(object, name)?.value : undefined;
+}
+
+/** True if the object's class has all these methods. A test's stand-in that is an object literal has none. */
+export function inheritsMethods(object: object, names: readonly string[]): boolean {
+  return names.every((name) => inheritsMethod(object, name));
+}
+
+function inheritsMethod(object: object, name: string): boolean {
+  const prototype = Reflect.getPrototypeOf(object);
+  if (!isInspectable(prototype)) return false;
+  return typeof ownValueOf(prototype, name) === 'function' || inheritsMethod(prototype, name);
+}
+
+/**
+ * Returns `undefined` if `read` throws. A value may be a mock, or of an unrelated class with the same member names.
+ * Neither may break the app.
+ */
+export function tryRead<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}

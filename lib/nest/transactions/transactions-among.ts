@@ -1,0 +1,39 @@
+import { types } from 'node:util';
+import type { Transaction } from '../../engine/context/transaction.interface.js';
+import { isInspectable, ownValueOf } from './inspection.js';
+import { transactionOf, transactionOfObject } from './transaction-of.js';
+
+/** The fields in which an options object may have a transaction. Repositories use `queryRunner` and `em`. */
+const FIELDS = ['transaction', 'trx', 'session', 'manager', 'queryRunner', 'em'];
+
+/**
+ * Returns the distinct open transactions among a method's arguments and their `FIELDS`, or `undefined` if there is none.
+ * Never throws, and runs no getter or Proxy trap.
+ *
+ * Performance: this runs for every locked call, and allocates nothing unless it finds a transaction.
+ */
+export function transactionsAmong(args: readonly unknown[]): Transaction[] | undefined {
+  // Before the pipes have run, `args` is a Proxy that must not be read.
+  if (types.isProxy(args)) return undefined;
+
+  let found: Transaction[] | undefined;
+  for (const arg of args) {
+    if (!isInspectable(arg)) continue;
+
+    found = withTransaction(found, transactionOfObject(arg));
+    for (const name of FIELDS) found = withTransaction(found, transactionOf(ownValueOf(arg, name)));
+  }
+  return found;
+}
+
+/** Adds an open transaction to a list that lacks it. The list is created for its first entry. */
+export function withTransaction(
+  list: Transaction[] | undefined,
+  transaction: Transaction | undefined,
+): Transaction[] | undefined {
+  if (transaction?.isOpen !== true) return list;
+  if (list === undefined) return [transaction];
+
+  if (!list.includes(transaction)) list.push(transaction);
+  return list;
+}
