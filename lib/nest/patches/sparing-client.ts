@@ -1,0 +1,109 @@
+/*
+ * A view of a cache's node-redis client in which the keys of a lock module do not exist.
+ *
+ * A lock's other keys, such as its queue, are recognized by their names (see stores/redis/redis-keys.ts). The name of a
+ * lock is not enough: a cache key may begin with the lock prefix, and with `keyPrefix: ''` every key does. So the value
+ * decides about those keys.
+ */
+import { isOwner } from '../../engine/lease/value-generator.js';
+import { permitsPrefixOf } from '../../engine/store/permits.js';
+
+/** Covers the longest owner token, without loading a large cache entry. */
+const VALUE_START_BYTES = 200;
+
+/** The default `clearBatchSize` of @keyv/redis. */
+const FLUSH_BATCH = 1_000;
+
+/** Marks the keys of a lock module that are not locks. */
+const SEPARATOR = '\u001f';
+
+/** Begins the value of a lock that is reserved for a waiter (see stores/scripts/lock-format.ts). */
+const RESERVED = 'reserved ';
+
+/** A node-redis client for one server, or a Sentinel. The cursor is a number in node-redis 4. */
+export interface CacheClient {
+  scan(cursor: string | number, options?: object): Promise<{ cursor: string | number; keys: string[] }>;
+  sendCommand(...args: [command: string[]] | [isReadonly: boolean, command: string[]]): Promise<unknown>;
+}
+
+export interface SparedKeys {
+  /** The prefix that the lock module's client adds, for each of its servers. */
+  readonly clientPrefixes: readonly string[];
+  /** The lock module's `keyPrefix`. */
+  readonly prefix: string;
+  /** Whether all cache entries are known to be JSON objects. */
+  readonly isCacheJson: boolean;
+}
+
+/** The view's `scan()` skips the spared keys, and its `flushDb()` deletes all others. The client is not changed. */
+export function sparingClient(client: CacheClient, spared: SparedKeys): CacheClient {
+  const scan: CacheClient['scan'] = async (...args) => {
+    const page = await client.scan(...args);
+    const isSpared = await Promise.all(page.keys.map((name) => mustSpare(client, name, spared)));
+    return { ...page, keys: page.keys.filter((_, index) => !isSpared[index]) };
+  };
+
+  const flushDb = async (): Promise<string> => {
+    let cursor = '0';
+    do {
+      const page = await scan(cursor, { COUNT: FLUSH_BATCH });
+      // A Cluster node refuses a command with keys from several slots.
+      await Promise.all(page.keys.map((name) => send(client, 'UNLINK', name)));
+      cursor = String(page.cursor);
+    } while (cursor !== '0');
+    return 'OK';
+  };
+
+  return new Proxy(client, {
+    get(_, key) {
+      if (key === 'scan') return scan;
+      if (key === 'flushDb') return flushDb;
+
+      // The client has private fields, which its methods would not find on a Proxy.
+      const member: unknown = Reflect.get(client, key);
+      return typeof member === 'function' ? (member.bind(client) as unknown) : member;
+    },
+  });
+}
+
+async function mustSpare(client: CacheClient, name: string, spared: SparedKeys): Promise<boolean> {
+  const { clientPrefixes, prefix, isCacheJson } = spared;
+  if (clientPrefixes.some((each) => isHelperKey(name, each, prefix))) return true;
+  if (!clientPrefixes.some((each) => name.startsWith(each + prefix))) return false;
+
+  const value = await readValueStart(client, name);
+  if (value === undefined) return false;
+  // A lock that was released since the scan may have a new holder by the time it would be deleted.
+  if (value === '' || isLockValue(value)) return true;
+
+  // Another program may hold the lock, with any value and an expiry. Only a cache's known format rules out an entry.
+  const isForeignValue = isCacheJson && !value.startsWith('{');
+  return isForeignValue && Number(await send(client, 'PTTL', name)) !== -1;
+}
+
+/** True for the quorum marker, and for a lock's other keys, which have a hash tag between the two prefixes. */
+function isHelperKey(name: string, clientPrefix: string, prefix: string): boolean {
+  if (name.startsWith(clientPrefix + prefix + SEPARATOR)) return true;
+  return name.startsWith(clientPrefix) && name.includes(`}${prefix}`) && name.includes(SEPARATOR);
+}
+
+/** True for the value of an exclusive lock, a shared lock or a reservation. */
+function isLockValue(value: string): boolean {
+  return isOwner(value) || permitsPrefixOf(value) !== '' || value.startsWith(RESERVED);
+}
+
+/** Returns `''` for a missing key, and `undefined` for a key that is not a string. */
+async function readValueStart(client: CacheClient, name: string): Promise<string | undefined> {
+  try {
+    return String(await send(client, 'GETRANGE', name, '0', String(VALUE_START_BYTES - 1)));
+  } catch (error) {
+    if (String(error).includes('WRONGTYPE')) return undefined;
+    throw error;
+  }
+}
+
+/** Sends a raw command. A scan returns full names, to which the client's methods would add its `keyPrefix` again. */
+function send(client: CacheClient, ...command: string[]): Promise<unknown> {
+  const isSentinel = 'getMasterNode' in client;
+  return isSentinel ? client.sendCommand(false, command) : client.sendCommand(command);
+}
