@@ -151,7 +151,7 @@ export class JobControl {
   /** Bypasses the service, which would check the name like a key that the app has just built. */
   async #tryAcquire(name: string, minHold: number): Promise<LockHandle | undefined> {
     try {
-      return await this.locks.internals.engine.acquire([name], { ...PAUSE_OPTIONS, minHold });
+      return await this.locks.internals.engine.acquire([name], { ...PAUSE_OPTIONS, minHold, isInternal: true });
     } catch (error) {
       if (error instanceof LockNotAcquiredError || error instanceof LockQueueFullError) return undefined;
       throw error;

@@ -17,6 +17,7 @@ import { AppLifecycle } from '../nest/patches/app-lifecycle.js';
 import { protectFromCaches } from '../nest/patches/cache-clear.js';
 import { installErrorMapping } from '../nest/patches/install-error-mapping.js';
 import { RedisLockExceptionFilter } from '../nest/redis-lock-exception.filter.js';
+import { AppTransactions } from '../nest/transactions/app-transactions.js';
 import { locationOf } from '../options/connection/lock-location.js';
 import { findEmptyTlsOptions } from '../options/connection/tls-option.js';
 import { findIgnoredAsyncOptions, findIgnoredConnectionOptions } from '../options/ignored-options.js';
@@ -28,7 +29,6 @@ import { describeCopies, foreignServices, noteModule } from '../service/package-
 import { RedisLockService } from '../service/redis-lock.service.js';
 import { getRedisLockToken } from '../service/redis-lock.tokens.js';
 import { KeyWarnings } from '../with-lock/diagnostics/key-warnings.js';
-import { TransactionWatch } from '../with-lock/diagnostics/transaction-watch.js';
 import { isLocked } from '../with-lock/method/locked-method.js';
 import { MODULE_OPTIONS_TOKEN } from './redis-lock.module-base.js';
 
@@ -159,6 +159,8 @@ export function createLocks(
   const { store, clock, isPassThrough = false, isForTests = false } = createBackend(options, events);
   if (isPassThrough && process.env.NODE_ENV === 'production') lockLog.passThrough();
 
+  const keyChecker = new KeyWarnings(modules, name);
+  const transactions = new AppTransactions(modules);
   const engine = new LockEngine({
     store,
     clock,
@@ -168,6 +170,8 @@ export function createLocks(
     maxWaiters,
     quantum,
     shutdownGrace,
+    canonicalOf: (key) => keyChecker.templates.canonicalOf(key),
+    currentTransactions: () => transactions.current(),
   });
 
   const leaders = new LeaderElection({ engine, clock, log: lockLog });
@@ -196,8 +200,11 @@ export function createLocks(
     modules,
     onLead,
     readLocation: () => locationOf(isForTests ? { kind: 'memory' } : options.endpoint, options.keyPrefix),
-    keyChecker: new KeyWarnings(modules, name),
-    transactionChecker: TransactionWatch.attach(app, engine, clock),
+    keyChecker,
+    onInit: () => {
+      keyChecker.templates.readMethods();
+      transactions.findLibraries();
+    },
   });
 }
 

@@ -1,7 +1,6 @@
 import type { Observable } from 'rxjs';
 import type { AcquireOptions, LockEngine } from '../engine/lock-engine.js';
 import type { LockHandle } from '../engine/lock/lock-handle.js';
-import { bindToContext } from '../engine/scope/async-scope.js';
 import { cancelWith } from '../engine/util/abort-listeners.js';
 import type { CancellationToken } from '../engine/util/cancellation-token.js';
 import { LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
@@ -41,7 +40,7 @@ type OptionsAndBody<Options, T> = [Options, LockBody<T>] | [LockBody<T>, (Option
  * Each method checks its arguments before it contacts Redis. It throws `LockKeyError` when a key is invalid or there
  * are too many, and `RedisLockOptionsError` when an option is unknown or out of range.
  *
- * Keys are used as they are. Build a key that contains values with `lockKey`, so that it matches a template's key.
+ * Build a key that contains values with `lockKey`, so that it matches a template's key.
  *
  * @publicApi
  */
@@ -110,7 +109,7 @@ export class RedisLockService {
       RedisLockService.#assertBound(this, 'acquire');
       if (isFromDecorator(options)) return this.#acquireForDecorator(key, options, cancellation);
 
-      return this.#acquireManually(this.#toKeys(key), this.#resolveForManualRelease('acquire', options));
+      return this.#engine.acquire(this.#toKeys(key), this.#resolveForManualRelease('acquire', options));
     } catch (error) {
       // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- thrown by our own checks
       return Promise.reject(error);
@@ -118,8 +117,8 @@ export class RedisLockService {
   }
 
   /**
-   * `@WithLock()` comes through the public `acquire()`, so that a spy sees its calls. It has checked the spelling of its
-   * keys itself.
+   * `@WithLock()` comes through the public `acquire()`, so that a spy sees its calls. It has checked its keys for
+   * placeholders itself.
    *
    * @param cancellation - stops the wait of a request or a subscription. Both report their end, so their locks need no
    *   watch for a forgotten release.
@@ -153,7 +152,7 @@ export class RedisLockService {
     try {
       const keys = this.#toKeys(key);
       const resolved = this.#resolveForManualRelease('tryAcquire', options);
-      return await this.#acquireManually(keys, { ...resolved, wait: options?.wait === undefined ? 0 : resolved.wait });
+      return await this.#engine.acquire(keys, { ...resolved, wait: options?.wait === undefined ? 0 : resolved.wait });
     } catch (error) {
       if (error instanceof LockNotAcquiredError) return null;
       throw error;
@@ -192,7 +191,7 @@ export class RedisLockService {
         throw new TypeError('withLock() needs a function to run under the lock as its last argument.');
       }
       const acquiring = this.#engine.acquire(this.#toKeys(key), this.#resolve('withLock', options));
-      return this.#engine.hold(acquiring, this.#checkingTransactions(fn));
+      return this.#engine.hold(acquiring, fn);
     } catch (error) {
       // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- thrown by our own checks
       return Promise.reject(error);
@@ -268,7 +267,7 @@ export class RedisLockService {
     if (typeof fn !== 'function') {
       throw new TypeError('runOnce() takes a name, the options, and then a function to run.');
     }
-    return this.internals.jobs.runOnce(this.#toKey(name), options, this.#checkingTransactions(fn));
+    return this.internals.jobs.runOnce(this.#toKey(name), options, fn);
   }
 
   /**
@@ -319,7 +318,7 @@ export class RedisLockService {
     if (typeof fn !== 'function') {
       throw new TypeError('addJob() takes a name, a CronJob, the options, and then a function to run.');
     }
-    this.internals.jobs.addJob(this.#toKey(name), cronJob, options, this.#checkingTransactions(fn));
+    this.internals.jobs.addJob(this.#toKey(name), cronJob, options, fn);
   }
 
   /**
@@ -435,7 +434,8 @@ export class RedisLockService {
    */
   async inspect(key: string): Promise<LockInfo | null> {
     RedisLockService.#assertBound(this, 'inspect');
-    const info = await this.#engine.inspect(toStoredKey(key));
+    const [written, canonical] = this.#spellingsOf(key);
+    const info = (await this.#engine.inspect(written)) ?? (canonical ? await this.#engine.inspect(canonical) : null);
 
     // A key that is held may come from `list()`, and belong to any program.
     if (info === null) this.internals.keyChecker?.check(key);
@@ -484,40 +484,19 @@ export class RedisLockService {
    */
   async forceRelease(key: string): Promise<boolean> {
     RedisLockService.#assertBound(this, 'forceRelease');
-    const storedKey = toStoredKey(key);
+    const spellings = this.#spellingsOf(key);
 
-    await this.internals.jobs.records.stopRun(storedKey);
-    const wasHeld = await this.#engine.forceRelease(storedKey);
-    if (!wasHeld) this.internals.keyChecker?.check(storedKey);
+    for (const each of spellings) await this.internals.jobs.records.stopRun(each);
+    // Both go at once. Otherwise the second command could hit the caller that the first one has let in.
+    const wasHeld = (await Promise.all(spellings.map((each) => this.#engine.forceRelease(each)))).includes(true);
+    if (!wasHeld) this.internals.keyChecker?.check(key);
     return wasHeld;
   }
 
   /** @internal */
   onModuleInit(): void {
     this.internals.store.open();
-    this.internals.keyChecker?.readTemplates();
-    this.internals.transactionChecker?.findLibraries();
-  }
-
-  #acquireManually(keys: readonly [string, ...string[]], options: AcquireOptions): Promise<Lock> {
-    const checker = this.internals.transactionChecker;
-    if (checker?.isNeeded !== true) return this.#engine.acquire(keys, options);
-
-    // Use a callback, because `then()` would add a microtask. This caller would then resume after later callers that
-    // get their locks at the same time.
-    const onHeld = bindToContext((lock: Lock) => checker.onManualLock(lock as LockHandle));
-    return this.#engine.acquire(keys, { ...options, onHeld });
-  }
-
-  /** Like `body`, but warns if its lock is released while the caller's transaction is open. */
-  #checkingTransactions<Args extends [Lock, ...unknown[]], T>(body: (...args: Args) => T): (...args: Args) => T {
-    const checker = this.internals.transactionChecker;
-    if (checker?.isNeeded !== true) return body;
-
-    return (...args) => {
-      checker.onWork(args[0]);
-      return body(...args);
-    };
+    this.internals.onInit?.();
   }
 
   /** As `toKeys()`, and warns about a key that is valid but probably a mistake. */
@@ -525,6 +504,13 @@ export class RedisLockService {
     const keys = toKeys(key);
     for (const each of keys) this.internals.keyChecker?.check(each);
     return keys;
+  }
+
+  /** The key as it was written, and its canonical spelling if that differs. */
+  #spellingsOf(key: unknown): readonly [string, ...string[]] {
+    const written = toStoredKey(key);
+    const canonical = this.#engine.canonicalOf(written);
+    return canonical === written ? [written] : [written, canonical];
   }
 
   #toKey(key: unknown): string {

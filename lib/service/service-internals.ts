@@ -1,10 +1,8 @@
 import type { ModulesContainer } from '@nestjs/core';
 import type { LeaderElection } from '../engine/leader-election.js';
 import type { AcquireOptions, LockEngine } from '../engine/lock-engine.js';
-import type { LockHandle } from '../engine/lock/lock-handle.js';
 import type { LockStore } from '../engine/store/lock-store.interface.js';
 import type { EventPublisher } from '../events/event-publisher.js';
-import type { Lock } from '../interfaces/lock.interface.js';
 import type { AppJobs } from '../jobs/app-jobs.js';
 import type { LockLocation } from '../options/connection/lock-location.js';
 
@@ -32,28 +30,14 @@ export interface RedisLockServiceInit {
   readonly readLocation?: () => LockLocation;
   /** @internal */
   readonly keyChecker?: KeyChecker;
-  /** @internal */
-  readonly transactionChecker?: TransactionChecker;
+  /** @internal Called when Nest has created the app's providers. */
+  readonly onInit?: () => void;
 }
 
-/** @internal Compares the keys of a service with the templates of its app, and logs what is probably a mistake. */
+/** @internal Logs a key that is probably a mistake. */
 export interface KeyChecker {
-  /** Finds the templates of the app, and warns about mistakes in them. May be called more than once. */
-  readTemplates(): void;
   /** @param key - a valid key. */
   check(key: string): void;
-}
-
-/** @internal Logs a lock that is released before the transaction around it has ended. */
-export interface TransactionChecker {
-  /** Whether the app has a library for transactions. If not, the locks need not be passed. */
-  readonly isNeeded: boolean;
-  /** Looks for those libraries among the providers of the app. May be called more than once. */
-  findLibraries(): void;
-  /** The running code begins its work under the lock. */
-  onWork(lock: Lock): void;
-  /** The running code has got a lock that it has to release itself. */
-  onManualLock(lock: LockHandle): void;
 }
 
 /**

@@ -40,6 +40,7 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
     forceReleased: () => undefined,
     dropped: () => undefined,
     mayBeStuck: () => undefined,
+    inSnapshot: () => undefined,
     wakeUpsRefused: () => undefined,
     wakeUpsFail: () => undefined,
   };

@@ -23,6 +23,8 @@ export interface LockLog {
   dropped(key: string, callSite: string | undefined): void;
   /** Callers keep timing out on a key. Not called again for that key until this process has acquired it. */
   mayBeStuck(lock: StuckLock): void;
+  /** A lock was acquired in a transaction that cannot see the previous holder's writes. Called once per `target`. */
+  inSnapshot(key: string, target: string | undefined): void;
   /** The server forbids subscriptions. Waiting processes poll from now on. */
   wakeUpsRefused(refusal: Error): void;
   /** Subscribing failed several times. Waiting processes poll until it works. */
@@ -37,6 +39,7 @@ export function guarded(log: LockLog, monitor = NO_MONITOR): LockLog {
     forceReleased: (key) => ignoreErrors(() => log.forceReleased(key)),
     dropped: (key, callSite) => ignoreErrors(() => log.dropped(key, callSite)),
     mayBeStuck: (lock) => ignoreErrors(() => log.mayBeStuck(lock)),
+    inSnapshot: (key, target) => ignoreErrors(() => log.inSnapshot(key, target)),
     wakeUpsRefused: (refusal) => {
       ignoreErrors(() => log.wakeUpsRefused(refusal));
       monitor.wakeUpsRefused(refusal);

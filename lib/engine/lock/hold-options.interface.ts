@@ -1,5 +1,3 @@
-import type { Lock } from '../../interfaces/lock.interface.js';
-
 /** The options of a caller that apply while it holds the lock. */
 export interface HoldOptions {
   /** The length of the lease, in milliseconds. */
@@ -19,6 +17,9 @@ export interface HoldOptions {
    * `location` (file and line) is a lazy getter, because it is rarely needed.
    */
   origin?: { readonly location: string | undefined } | undefined;
-  /** Called with the lock before the caller gets it. It must not throw, or rely on the caller's async context. */
-  readonly onHeld?: ((lock: Lock) => void) | undefined;
+}
+
+/** The options that decide how long a lock lasts. */
+export interface LeaseTerms extends Pick<HoldOptions, 'ttl' | 'maxHold'> {
+  readonly renew: boolean;
 }

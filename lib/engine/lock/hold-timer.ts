@@ -80,7 +80,9 @@ export class HoldTimer {
     return this.#maxHoldEndsAt !== Infinity && now - this.#clock.jumpedMs >= this.#maxHoldEndsAt;
   }
 
+  /** Ends `maxHold`. */
   stop(): void {
+    this.#maxHoldEndsAt = Infinity;
     this.#clock.clearTimer(this.#maxHoldTimer);
   }
 }

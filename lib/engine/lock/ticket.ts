@@ -64,12 +64,7 @@ export function checkHandOff(store: Pick<LockStore, 'replace'>, leases: HeldLeas
         'Another caller may hold it in between.',
     );
   }
-  if (leases.length > 1) {
-    throw handOffError(
-      'handOff() works on a single key, but this lock has several. Acquire one lock per key, ' +
-        'always in the same order.',
-    );
-  }
+  if (leases.length > 1) throw severalKeysError();
   if (permitsOf(leases[0].value) !== EXCLUSIVE) {
     throw handOffError(
       'handOff() does not work with permits or shared. Release the lock, and acquire it where it is needed. ' +
@@ -79,10 +74,16 @@ export function checkHandOff(store: Pick<LockStore, 'replace'>, leases: HeldLeas
   if (handleCount > 1) throw sharedWithInnerCallError();
 }
 
+export function severalKeysError(): RedisLockOptionsError {
+  return handOffError(
+    'handOff() works on a single key, but this lock has several. Acquire one lock per key, always in the same order.',
+  );
+}
+
 export function sharedWithInnerCallError(): RedisLockOptionsError {
   return handOffError(
-    "handOff() does not work while an inner call shares the lock (reentry: 'share'). " +
-      'Call it when the inner call has ended.',
+    "handOff() does not work while an inner call shares the lock (reentry: 'share'), or a transaction keeps it. " +
+      'Call it when the inner call has ended. In a transaction, hand off the first lock that you acquire on the key.',
   );
 }
 

@@ -122,28 +122,26 @@ export function findMarker<T extends ScopeMarker>(matches: (marker: ScopeMarker)
   return undefined;
 }
 
-/** The innermost lock of the engine that has all `keys` and is not released. */
-export function lockInScope(engineId: object, keys: readonly string[] = []): LockHandle | undefined {
-  return findLock(engineId, keys, covers);
-}
-
-/** The innermost lock of the engine that has any of `keys` and is still held. */
-export function overlapInScope(engineId: object, keys: readonly string[]): LockHandle | undefined {
-  return findLock(engineId, keys, overlaps);
-}
-
-type LockFilter = (lock: LockHandle, keys: readonly string[]) => boolean;
-
-const covers: LockFilter = (lock, keys) => keys.every((key) => lock.keys.includes(key));
-const overlaps: LockFilter = (lock, keys) => lock.isHeld && keys.some((key) => lock.keys.includes(key));
-
-function findLock(engineId: object, keys: readonly string[], matches: LockFilter): LockHandle | undefined {
+/** The innermost lock of the engine that is not released, on `key` or on any key. */
+export function lockInScope(engineId: object, key?: string): LockHandle | undefined {
   for (let scope = scopes.getStore(); scope !== undefined; scope = scope.outer) {
     const lock = lockOf(scope);
     const isCandidate = lock?.engineId === engineId && !lock.isReleased;
-    if (isCandidate && matches(lock, keys)) return lock;
+    if (isCandidate && (key === undefined || lock.has(key))) return lock;
   }
   return undefined;
+}
+
+const NO_LOCKS: readonly LockHandle[] = [];
+
+/** The locks that the running code holds, the innermost first. Default: those of all engines. */
+export function locksInScope(engineId?: object): readonly LockHandle[] {
+  let locks: LockHandle[] | undefined;
+  for (let scope = scopes.getStore(); scope !== undefined; scope = scope.outer) {
+    const lock = lockOf(scope);
+    if (lock?.isHeld === true && (engineId === undefined || lock.engineId === engineId)) (locks ??= []).push(lock);
+  }
+  return locks ?? NO_LOCKS;
 }
 
 function lockOf({ lock, marker }: Scope): LockHandle | undefined {

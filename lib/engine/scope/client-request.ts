@@ -19,6 +19,10 @@ export class RequestMarker implements ScopeMarker {
     return this.#locks.some(({ isHeld }) => isHeld);
   }
 
+  get heldLocks(): readonly Lock[] {
+    return this.#locks.filter(({ isHeld }) => isHeld);
+  }
+
   add(lock: Lock): void {
     const last = this.#locks.length - 1;
     // Most requests hold one lock at a time. If the previous lock is no longer held, reuse its slot.

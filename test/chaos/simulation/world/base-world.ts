@@ -139,6 +139,7 @@ export abstract class BaseWorld<W extends Weather> {
       forceReleased: () => undefined,
       dropped: () => undefined,
       mayBeStuck: () => undefined,
+      inSnapshot: () => undefined,
       wakeUpsFail: () => undefined,
       wakeUpsRefused: () => {
         if (!isInboxRefused())

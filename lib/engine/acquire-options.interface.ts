@@ -1,0 +1,18 @@
+import type { Transaction } from './context/transaction.interface.js';
+import type { HoldOptions } from './lock/hold-options.interface.js';
+import type { WaitOptions } from './queue/wait-request.js';
+
+/** The keys of one call, sorted and distinct. */
+export type Keys = readonly [string, ...string[]];
+
+/** Validated options with all defaults. */
+export interface AcquireOptions extends WaitOptions, HoldOptions {
+  readonly minHold: number;
+  readonly reentry: 'fail' | 'share' | 'wait';
+  /** The ticket of a lock that another caller has handed off. */
+  readonly ticket: string | undefined;
+  /** The open transactions among the arguments of a locked method. */
+  readonly transactions?: readonly Transaction[] | undefined;
+  /** True if none of the app's work runs under the lock. It then has no other spelling, and ignores transactions. */
+  readonly isInternal?: boolean;
+}

@@ -1,0 +1,136 @@
+import { LockNotAcquiredError } from '../../errors/lock-not-acquired.error.js';
+import { READERS } from '../store/permits.js';
+import { steadyNow, type Clock } from '../time/clock.js';
+import { listenForAbort, stopListening } from '../util/abort-listeners.js';
+import type { AbortSignalLike } from '../util/cancellation-token.js';
+import { IntrusiveList, type ListLinks } from '../util/intrusive-list.js';
+
+/** What remains of one call's `wait`, across all steps of its acquisition. */
+export class WaitLimit {
+  readonly #since: number;
+
+  constructor(
+    readonly clock: Clock,
+    private readonly wait: number,
+    readonly signal: AbortSignalLike | undefined,
+  ) {
+    this.#since = steadyNow(clock);
+  }
+
+  get waitedMs(): number {
+    return Math.round(steadyNow(this.clock) - this.#since);
+  }
+
+  get leftMs(): number {
+    return Math.max(0, this.wait - this.waitedMs);
+  }
+
+  refusal(key: string): LockNotAcquiredError {
+    return new LockNotAcquiredError({ key, waitedMs: this.waitedMs, retryAfterMs: undefined });
+  }
+}
+
+interface TurnRequest extends ListLinks<TurnRequest> {
+  readonly keys: readonly string[];
+  readonly permits: number;
+  /** The gate at which the request waits. */
+  gate: Gate;
+  readonly onTurn: () => void;
+}
+
+/** The calls that have their turn at one key, and those that wait for it. */
+class Gate {
+  readonly waiters = new IntrusiveList<TurnRequest>();
+  count = 0;
+  /** The fewest permits among the calls that have entered since the gate was last empty. */
+  permits = READERS;
+
+  constructor(readonly key: string) {}
+
+  /** The rule of `hasRoom()`, in constant time. */
+  admits(permits: number): boolean {
+    const isSameKind = (permits === READERS) === (this.permits === READERS);
+    return this.count === 0 || (isSameKind && this.count < Math.min(permits, this.permits));
+  }
+}
+
+/**
+ * Keeps calls of this process apart that use the same lock in Redis. It sends no command.
+ *
+ * A call gets its turn at all of its keys at once, as soon as no running call excludes it. A waiting call blocks nobody,
+ * because the call that it waits for may need another of its keys in order to finish.
+ */
+export class Turns {
+  readonly #gates = new Map<string, Gate>();
+
+  /** Returns `undefined` if the turn begins at once. Otherwise the promise rejects if `limit` ends first. */
+  take(keys: readonly string[], permits: number, limit: WaitLimit): Promise<void> | undefined {
+    const gate = this.#tryEnter(keys, permits);
+    return gate === undefined ? undefined : this.#wait(gate, keys, permits, limit);
+  }
+
+  end(keys: readonly string[]): void {
+    const gates = keys.map((key) => this.#gates.get(key) as Gate);
+    for (const gate of gates) gate.count -= 1;
+    for (const gate of gates) this.#admitWaiters(gate);
+  }
+
+  /** Enters all gates, or returns one that is closed. */
+  #tryEnter(keys: readonly string[], permits: number): Gate | undefined {
+    const closed = keys.map((key) => this.#gates.get(key)).find((gate) => gate?.admits(permits) === false);
+    if (closed !== undefined) return closed;
+
+    for (const key of keys) {
+      const gate = this.#gates.get(key) ?? new Gate(key);
+      this.#gates.set(key, gate);
+      gate.permits = gate.count === 0 ? permits : Math.min(gate.permits, permits);
+      gate.count += 1;
+    }
+    return undefined;
+  }
+
+  #wait(gate: Gate, keys: readonly string[], permits: number, limit: WaitLimit): Promise<void> {
+    const { clock, signal, leftMs } = limit;
+
+    return new Promise((resolve, reject) => {
+      if (signal?.aborted === true) throw signal.reason;
+      if (leftMs === 0) throw limit.refusal(gate.key);
+
+      const stopWatching = (): void => {
+        clock.clearTimer(timer);
+        if (signal !== undefined) stopListening(signal, onAbort);
+      };
+      const giveUp = (reason: Error): void => {
+        stopWatching();
+        request.gate.waiters.remove(request);
+        this.#admitWaiters(request.gate);
+        reject(reason);
+      };
+      const onTurn = (): void => {
+        stopWatching();
+        resolve();
+      };
+      const onAbort = { handleEvent: () => giveUp(signal?.reason as Error) };
+      const onTimeout = (): void => giveUp(limit.refusal(request.gate.key));
+
+      const request: TurnRequest = { keys, permits, gate, onTurn, previous: undefined, next: undefined };
+      if (signal !== undefined) listenForAbort(signal, onAbort);
+      const timer = leftMs === Infinity ? undefined : clock.setTimer(leftMs, onTimeout, 'process', 'steady');
+      gate.waiters.add(request);
+    });
+  }
+
+  #admitWaiters(gate: Gate): void {
+    for (let next = gate.waiters.first; next !== undefined && gate.admits(next.permits); next = gate.waiters.first) {
+      gate.waiters.remove(next);
+      const closed = this.#tryEnter(next.keys, next.permits);
+      if (closed === undefined) {
+        next.onTurn();
+      } else {
+        next.gate = closed;
+        closed.waiters.add(next);
+      }
+    }
+    if (gate.count === 0) this.#gates.delete(gate.key);
+  }
+}

@@ -1,0 +1,170 @@
+/*
+ * The canonical spelling of a key is the one in which each value is
+ *
+ * - escaped as a template escapes it: `Acme%20Ltd` for `Acme Ltd`
+ * - the safe integer that `+value` gives, if it gives one: `7` for `07`, `+7` and `7.0`
+ * - written with lower-case UUIDs.
+ *
+ * A call also locks that spelling, so a wrong guess only costs a second key. Keys contain client input, so each
+ * function must take linear time in the key's length.
+ */
+import { HASH_MARK, shortenLongKey } from '../../options/shorten-long-key.js';
+import { escape, NEXT_ITEM } from './key-parts.js';
+
+/** The fixed strings around the placeholders of a template or of `lockKey`: `['order:', '']` for `order:{0}`. */
+export type Literals = readonly string[];
+
+/**
+ * The text that fills one placeholder, and the separator after it. With the template `seat:{0}-{1}`, the key `seat:a-7`
+ * gives `['a', '-']` and `['7', '']`. The last separator is always `''`. In a correctly spelt key, `text` contains its
+ * separator only in escaped form.
+ */
+type Value = readonly [text: string, separator: string];
+
+const HASH = new RegExp(`${HASH_MARK}[0-9a-f]{64}`, 'u');
+const HASH_TAG = /\$?\{([^{}]+)\}/gu;
+const UUID = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/giu;
+
+/** Matches a colon between two key segments, but not one in `Re: hello`, `https://` or `2027-01-04T09:30:00Z`. */
+const NEXT_SEGMENT = /(?<=.)(?<!\dT\d\d(?::\d\d)?):(?!\s|\/\/)/u;
+const SEGMENT_BOUNDARY = new RegExp(`(${NEXT_SEGMENT.source}|[{}])`, 'u');
+
+const MAY_NEED_ESCAPES = /[%#{}\s]|:\/\/|\dT\d\d:/u;
+
+/** Matches a segment that looks like a number, unless it is an integer in its usual form. */
+const ODD_NUMBER = /(?:^|:)(?!(?:0|-?[1-9]\d*)(?::|$))(?:[-+.\d][-+.\de]*|0[xbo][\da-f]+)(?::|$)/iu;
+
+/**
+ * Returns the canonical spelling of `key`. Its values are what fills the placeholders of the templates that it fits, or
+ * else its segments.
+ */
+export function canonicalKey(key: string, templates: readonly Literals[]): string {
+  // The values of a shortened key can no longer be read.
+  if (HASH.test(key)) return key;
+
+  const isMade = templates.some((literals) => canMake(literals, key));
+  const meant = isMade ? undefined : mostSpecific(templates.filter((literals) => isMisspelt(literals, key)));
+  const escaped = isMade ? key : meant === undefined ? respellSegments(key) : respell(key, meant);
+
+  const respellIfMade = (spelt: string, literals: Literals): string =>
+    canMake(literals, spelt) ? respell(spelt, literals) : spelt;
+  const canonical = templates.reduce(respellIfMade, escaped);
+  return canonical === key ? key : shortenLongKey(canonical);
+}
+
+/** Performance: a quick test that most keys pass. They are canonical, unless a template has values inside a segment. */
+export function isPlainKey(key: string): boolean {
+  const mayHaveUpperCaseUuid = key.includes('-') && /[A-F]/u.test(key);
+  return !mayHaveUpperCaseUuid && !MAY_NEED_ESCAPES.test(key) && !ODD_NUMBER.test(key);
+}
+
+/** True if a placeholder of the template is not a whole segment, as in `seat-{0}` or `seat:{0}-{1}`. */
+export function splitsSegments(literals: Literals): boolean {
+  const last = literals.length - 1;
+  const isBoundary = (text: string, index: number): boolean =>
+    text === '' || ((index === 0 || text.startsWith(':')) && (index === last || text.endsWith(':')));
+  return !literals.every(isBoundary);
+}
+
+/** True if the template could have produced this key. `order:{0}` can produce `order:a%20b`, but not `order:a b`. */
+export function canMake(literals: Literals, key: string): boolean {
+  return valuesIn(key, literals)?.every(isEscaped) ?? false;
+}
+
+function mostSpecific(templates: Literals[]): Literals | undefined {
+  return templates.sort((one, other) => other.join('').length - one.join('').length)[0];
+}
+
+function respell(key: string, literals: Literals): string {
+  const values = (valuesIn(key, literals) ?? []).map(canonicalValue);
+  return literals.reduce((spelt, text, index) => spelt + (values[index - 1] ?? '') + text);
+}
+
+/** The first segment says what kind of thing is locked, and is not escaped. Braces may be a Cluster's hash tag. */
+function respellSegments(key: string): string {
+  const respellPiece = (text: string, index: number): string => {
+    if (index % 2 === 1) return text;
+    return index === 0 ? canonicalId(text) : canonicalValue([text, '']);
+  };
+  return key.split(SEGMENT_BOUNDARY).map(respellPiece).join('');
+}
+
+function canonicalValue(value: Value): string {
+  const [text, separator] = value;
+  if (!isEscaped(value)) return escape(canonicalId(text), separator);
+
+  // The segments of a route's wildcard are a path, not IDs.
+  return text.includes(NEXT_ITEM) ? text : escape(canonicalId(decodeURIComponent(text)), separator);
+}
+
+function canonicalId(text: string): string {
+  const isInteger = text.trim() !== '' && Number.isSafeInteger(Number(text));
+  return isInteger ? String(Number(text)) : text.replace(UUID, (uuid) => uuid.toLowerCase());
+}
+
+/**
+ * True if the key has the template's shape, but contains an unescaped value. For example, `order:a b` is misspelt for
+ * the template `order:{0}`, which would produce `order:a%20b`.
+ */
+function isMisspelt(literals: Literals, key: string): boolean {
+  const beginsWithValue = literals[0] === '';
+  // The app may append any text to a valid key, as in `order:7:a b` for `order:{0}`, so appended segments are ignored.
+  // This needs a prefix such as `order:`. Without a prefix, nothing shows that the key extends this template.
+  const mayHaveMoreSegments = !beginsWithValue && literals.at(-1) === '';
+
+  return (valuesIn(key, literals) ?? []).some(([text, separator], index, { length }) => {
+    // Braces may be an intended Redis Cluster hash tag. Allow them if the placeholder's text contains a colon, as in
+    // `{acme}:items`. Also allow them if the template starts with a placeholder, where a key's hash tag often is.
+    const mayHaveHashTag = text.includes(':') || beginsWithValue;
+    const untagged = mayHaveHashTag ? text.replace(HASH_TAG, '$1') : text;
+    const [value = ''] = mayHaveMoreSegments && index === length - 1 ? untagged.split(NEXT_SEGMENT, 1) : [untagged];
+    // Allow colons between segments. `order:7:items` is usually a different kind of key, and not a misspelt `order:{0}`.
+    return !value.split(NEXT_SEGMENT).every((segment) => isEscaped([segment, separator]));
+  });
+}
+
+/**
+ * Extracts the placeholder values from a key: "a" and "7" from `seat:a-7`, for the template `seat:{0}-{1}`. Returns
+ * `undefined` if the key does not match the template's fixed text.
+ */
+function valuesIn(key: string, literals: Literals): Value[] | undefined {
+  const first = literals[0] ?? '';
+  const last = literals.at(-1) ?? '';
+  if (literals.length === 1) return key === first ? [] : undefined;
+  if (!key.startsWith(first) || !key.endsWith(last)) return undefined;
+
+  const values: Value[] = [];
+  let start = first.length;
+  for (const text of literals.slice(1, -1)) {
+    // End the value at the first match of the template's next fixed text. An escaped value cannot contain that text. An
+    // unescaped value can, but the first match leaves the most room for the rest of the template to match.
+    let end = key.indexOf(text, start + 1);
+    while (end >= 0 && isWithinEscape(key, end)) end = key.indexOf(text, end + 1);
+    if (end < 0) return undefined;
+
+    const [separator = ''] = text;
+    values.push([key.slice(start, end), separator]);
+    start = end + text.length;
+  }
+
+  const end = key.length - last.length;
+  return start < end ? [...values, [key.slice(start, end), '']] : undefined;
+}
+
+/**
+ * True if the character at `index` is part of an escape such as `%20`, or of the `%,` between array items. With the
+ * template `{0},{1}`, for example, the comma in `%,` must not be mistaken for the end of the first value.
+ */
+function isWithinEscape(key: string, index: number): boolean {
+  return /%(?:,|[0-9A-F]{1,2})$/u.test(key.slice(Math.max(index - 2, 0), index + 1));
+}
+
+/** True if the value (or each item, for a list) is correctly escaped: decoding and re-escaping leaves it unchanged. */
+function isEscaped([text, separator]: Value): boolean {
+  try {
+    return text.split(NEXT_ITEM).every((item) => escape(decodeURIComponent(item), separator) === item);
+  } catch {
+    // `decodeURIComponent()` threw: the value has a "%" that does not start a valid escape, as in `100%`.
+    return false;
+  }
+}

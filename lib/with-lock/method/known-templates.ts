@@ -1,0 +1,91 @@
+import type { ModulesContainer } from '@nestjs/core';
+import { routeParametersOf } from '../../nest/reflection/nest-metadata.js';
+import { canMake, canonicalKey, isPlainKey, splitsSegments, type Literals } from '../key/canonical-key.js';
+import { LITERALS_OF_LOCK_KEY } from '../key/key-tag.js';
+import { decoratedMethods } from './decorated-methods.js';
+import type { LockedMethod } from './locked-method.js';
+
+/** Called once for each locked method. `routeParameters` is empty if the method has no route, or it is not known. */
+export type MethodListener = (method: LockedMethod, routeParameters: readonly string[]) => void;
+
+/** The templates that one lock service knows: those of its locked methods, and each `lockKey` that has run. */
+export class KnownTemplates {
+  readonly #methods = new WeakSet<LockedMethod>();
+  readonly #seen = new Set<string>();
+  readonly #byFirstWord = new Map<string, Literals[]>();
+  /** The beginnings of the templates for which even a plain key may not be canonical, such as `seat-` for `seat-{0}`. */
+  readonly #splittingPrefixes: string[] = [];
+  #modulesRead = 0;
+  #lockKeysRead = 0;
+  /** Performance: the latest key and its canonical spelling, because a hot key comes again and again. */
+  #lastKey: string | undefined;
+  #lastCanonical = '';
+
+  /** @param name - the name of the lock module. */
+  constructor(
+    private readonly modules: ModulesContainer,
+    private readonly name: string | undefined,
+    private readonly onMethod: MethodListener,
+  ) {}
+
+  /** Finds the locked methods of the app's controllers and providers. May be called more than once. */
+  readMethods(): void {
+    this.#modulesRead = this.modules.size;
+    for (const { method, called, owner } of decoratedMethods(this.modules)) {
+      if (method.policy.name === this.name) this.addMethod(method, routeParametersOf(owner.constructor, called));
+    }
+  }
+
+  addMethod(method: LockedMethod, routeParameters: readonly string[] = []): void {
+    if (this.#methods.has(method)) return;
+
+    this.#methods.add(method);
+    for (const { texts } of method.keys.templates) this.#add(texts);
+    this.onMethod(method, routeParameters);
+  }
+
+  canonicalOf(key: string): string {
+    this.#update();
+    if (key === this.#lastKey) return this.#lastCanonical;
+
+    const isPlain = isPlainKey(key) && !this.#splittingPrefixes.some((prefix) => key.startsWith(prefix));
+    this.#lastCanonical = isPlain ? key : canonicalKey(key, this.#candidatesFor(key));
+    this.#lastKey = key;
+    return this.#lastCanonical;
+  }
+
+  /** True if a known template could have produced the key. */
+  canMake(key: string): boolean {
+    this.#update();
+    return this.#candidatesFor(key).some((literals) => canMake(literals, key));
+  }
+
+  /** Modules may be loaded lazily, and a lock may be acquired before the app has started. */
+  #update(): void {
+    if (this.#modulesRead !== this.modules.size) this.readMethods();
+    while (this.#lockKeysRead < LITERALS_OF_LOCK_KEY.length) {
+      this.#add(LITERALS_OF_LOCK_KEY[this.#lockKeysRead++] as Literals);
+    }
+  }
+
+  #add(literals: Literals): void {
+    const text = literals.join('\n');
+    if (this.#seen.has(text)) return;
+
+    const [prefix = ''] = literals;
+    const word = firstWordOf(prefix);
+    this.#seen.add(text);
+    this.#byFirstWord.set(word, [...(this.#byFirstWord.get(word) ?? []), literals]);
+    if (splitsSegments(literals)) this.#splittingPrefixes.push(prefix);
+    this.#lastKey = undefined;
+  }
+
+  #candidatesFor(key: string): readonly Literals[] {
+    return [...new Set([firstWordOf(key), ''])].flatMap((word) => this.#byFirstWord.get(word) ?? []);
+  }
+}
+
+/** The text up to and including the first colon, or `''` if there is none. */
+function firstWordOf(text: string): string {
+  return text.slice(0, text.indexOf(':') + 1);
+}
