@@ -7,13 +7,26 @@ import { COMPILER_OPTIONS } from './apps.mjs';
 import { mustRun, npmInstall } from './run.mjs';
 
 const { cleanUpSince } = await import('../support/clean-up.ts');
+const { startMongoDb } = await import('../support/mongodb.ts');
 const { startPostgres } = await import('../support/postgres.ts');
 
 export const LIBRARIES = 'Nest 11, with other libraries';
 
-const PROGRAMS = [
+const inTransactionsOf = (...databases) => databases.map((name) => ['callers-in-transactions.js', name]);
+
+/** These programs run again with `OLDER_VERSIONS`. */
+const TYPEORM_AND_MONGOOSE = [
   ['transactions.js', 'typeorm-transactional'],
   ['transactions.js', '@nestjs-cls/transactional'],
+  ...inTransactionsOf('typeorm', 'typeorm-runner', 'typeorm-transactional', 'nestjs-cls-typeorm'),
+  ...inTransactionsOf('mongoose', 'mongoose-session'),
+];
+/** TypeORM 0.3 does not accept the MongoDB driver of Mongoose 9. */
+const OLDER_VERSIONS = ['typeorm@0.3.31', 'mongoose@8.24.15'];
+
+const PROGRAMS = [
+  ...TYPEORM_AND_MONGOOSE,
+  ...inTransactionsOf('nestjs-cls-other', 'mikro-orm', 'mikro-orm-fork', 'knex', 'sequelize'),
   ['mikro-orm.js'],
   ['commander.js'],
   ['cache.js'],
@@ -26,15 +39,22 @@ export async function checkLibraries(report, { dir, tarball, env }) {
   const check = (name, body) => report.check(`${LIBRARIES}: ${name}`, body);
   if (!(await check('installs and compiles', () => build(dir, tarball)))) return;
 
-  const stopPostgres = cleanUpSince();
+  const stopServers = cleanUpSince();
   try {
     const POSTGRES_URL = await check('PostgreSQL starts', startPostgres);
-    if (!POSTGRES_URL) return;
+    const MONGODB_URL = await check('MongoDB starts', startMongoDb);
+    if (!POSTGRES_URL || !MONGODB_URL) return;
 
-    const inApp = { cwd: join(dir, 'dist/package/libraries'), env: { ...env, POSTGRES_URL } };
-    for (const program of PROGRAMS) await check(program.join(' '), () => mustRun(process.execPath, program, inApp));
+    const inApp = { cwd: join(dir, 'dist/package/libraries'), env: { ...env, POSTGRES_URL, MONGODB_URL } };
+    const run = (program, ...notes) =>
+      check([program.join(' '), ...notes].join(', '), () => mustRun(process.execPath, program, inApp));
+    for (const program of PROGRAMS) await run(program);
+
+    const install = () => npmInstall(dir, '--strict-peer-deps', ...OLDER_VERSIONS);
+    if (!(await check(`installs ${OLDER_VERSIONS.join(' and ')}`, install))) return;
+    for (const program of TYPEORM_AND_MONGOOSE) await run(program, 'older version');
   } finally {
-    await stopPostgres();
+    await stopServers();
   }
 }
 

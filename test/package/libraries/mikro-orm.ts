@@ -18,7 +18,6 @@ import { Interval, ScheduleModule } from '@nestjs/schedule';
 import { OnOneReplica, WithLock } from 'nestjs-redis-lock';
 import { Checkpoint } from '../../support/checkpoint.js';
 import { eventually } from '../../support/eventually.js';
-import { testCallers } from './callers-in-transactions.js';
 import { startApp } from './start-app.js';
 
 const Account = new EntitySchema<{ id: number; balance: number }>({
@@ -29,7 +28,6 @@ const DATABASE = { driver: PostgreSqlDriver, clientUrl: process.env.POSTGRES_URL
 
 let reads = 0;
 
-/** Defines a new class for each test, because the module only warns about a method once per process. */
 function defineAccounts(...decorators: MethodDecorator[]) {
   @Controller()
   class Accounts {
@@ -63,8 +61,6 @@ async function startBank(t: TestContext, { imports = [], ...parts }: ModuleMetad
     ...bank,
     em,
     balance: async () => (await em.fork().findOneOrFail(Account, 7)).balance,
-    transactionWarnings: () =>
-      bank.warnings.filter((line) => /Accounts\.deposit.*@Transactional\(\)/u.test(line)).length,
   };
 }
 
@@ -107,30 +103,28 @@ for (const propagation of [
     assert.deepEqual(bank.warnings, []);
   });
 
-  test(`a provider with the lock below the transaction loses one, and the log warns: ${propagation}`, async (t) => {
+  test(`a provider with the lock below the transaction keeps all deposits: ${propagation}`, async (t) => {
     const Accounts = defineAccounts(Transactional({ propagation }), lock());
     const bank = await startBank(t, { providers: [Accounts] });
 
-    assert.equal(await depositTwice(bank, () => bank.app.get(Accounts).deposit()), 1);
-    assert.equal(bank.transactionWarnings(), 1);
+    assert.equal(await depositTwice(bank, () => bank.app.get(Accounts).deposit()), 2);
+    assert.deepEqual(bank.warnings, []);
   });
 }
 
 for (const scope of [Scope.DEFAULT, Scope.REQUEST]) {
-  test(`a route with the lock below the transaction loses a deposit, and the log warns: ${Scope[scope]}`, async (t) => {
+  test(`a route with the lock below the transaction keeps its deposits: ${Scope[scope]}`, async (t) => {
     const bank = await startBank(t, { controllers: [defineAccounts(Post(), guard(), Transactional(), lock())] }, scope);
 
-    assert.equal(await depositTwice(bank, () => bank.request('POST', '?user=ann')), 1);
-    assert.equal(bank.transactionWarnings(), 1);
+    assert.equal(await depositTwice(bank, () => bank.request('POST', '?user=ann')), 2);
     assert.equal((await bank.request('POST', '?user=bob')).status, 403);
   });
 
-  // Follow the warnings' advice: move the lock, and all other decorators below `@Transactional()`, above it.
   for (const order of [
     [guard, lock],
     [lock, guard],
   ]) {
-    test(`a route that follows the warnings keeps its deposits and its guard: ${Scope[scope]}, ${order[0].name} first`, async (t) => {
+    test(`a route with the lock above the transaction keeps its deposits and its guard: ${Scope[scope]}, ${order[0].name} first`, async (t) => {
       const Accounts = defineAccounts(Post(), ...order.map((decorator) => decorator()), Transactional());
       const bank = await startBank(t, { controllers: [Accounts] }, scope);
 
@@ -141,34 +135,38 @@ for (const scope of [Scope.DEFAULT, Scope.REQUEST]) {
   }
 }
 
-test('the right order causes a warning if the call comes from a transaction', async (t) => {
+test('a lock above the transaction keeps all deposits if the call comes from another transaction', async (t) => {
   const Accounts = defineAccounts(lock(), Transactional());
   const bank = await startBank(t, { providers: [Accounts] });
 
-  assert.equal(await depositTwice(bank, () => bank.em.transactional(() => bank.app.get(Accounts).deposit())), 1);
-  assert.equal(bank.transactionWarnings(), 1);
+  assert.equal(await depositTwice(bank, () => bank.em.transactional(() => bank.app.get(Accounts).deposit())), 2);
 });
 
-testCallers(async (t, parts) => {
-  const bank = await startBank(t, parts);
-  return { ...bank, inTransaction: (work) => bank.em.transactional(work) };
-});
-
-test('a transaction of begin() counts until its commit()', async (t) => {
-  const { em, locks, warnings } = await startBank(t, {});
+test('a transaction of begin() in a request context keeps the key until its commit()', async (t) => {
+  const { em, locks } = await startBank(t, {});
 
   await RequestContext.create(em, async () => {
     await em.begin();
-    const lock = await locks.acquire('account:7');
+    await locks.withLock('account:7', () => em.findOneOrFail(Account, 7));
+    await em.transactional(() => locks.withLock('account:7', () => {}), {
+      propagation: TransactionPropagation.REQUIRES_NEW,
+    });
+    assert.notEqual(await locks.inspect('account:7'), null);
     await em.commit();
-    await lock.release();
-    assert.deepEqual(warnings, []);
-
-    await em.begin();
-    await locks.withLock('account:7', () => {});
-    await em.commit();
-    assert.equal(warnings.length, 1);
   });
+  await eventually(async () => (await locks.inspect('account:7')) === null);
+});
+
+test('without a transaction, the key is held until the fork of transactional() has been flushed', async (t) => {
+  const bank = await startBank(t, {});
+  const addOne = async (fork: Pick<EntityManager, 'findOneOrFail'>) =>
+    void ((await fork.findOneOrFail(Account, 7)).balance += 1);
+  const options = { propagation: TransactionPropagation.SUPPORTS };
+  const deposit = () =>
+    bank.em.fork().transactional((fork) => bank.locks.withLock('account:7', () => addOne(fork)), options);
+
+  await Promise.all(Array.from({ length: 10 }, deposit));
+  assert.equal(await bank.balance(), 10);
 });
 
 test('the transaction hides a guard below it, also without a lock', async (t) => {
@@ -177,7 +175,7 @@ test('the transaction hides a guard below it, also without a lock', async (t) =>
   assert.equal((await bank.request('POST', '?user=bob')).status, 201);
 });
 
-test('the log warns about an inherited method with a transaction on a second connection', async (t) => {
+test('an inherited method with a transaction on a second connection keeps all deposits', async (t) => {
   @Injectable()
   class ArchivedAccounts extends defineAccounts(Transactional(), lock()) {
     constructor(@Inject(getMikroORMToken('archive')) orm: MikroORM) {
@@ -187,8 +185,8 @@ test('the log warns about an inherited method with a transaction on a second con
   const archive = MikroOrmModule.forRoot({ ...DATABASE, contextName: 'archive', registerRequestContext: false });
   const bank = await startBank(t, { imports: [archive], providers: [ArchivedAccounts] });
 
-  await bank.app.get(ArchivedAccounts).deposit();
-  assert.equal(bank.transactionWarnings(), 1);
+  await Promise.all(Array.from({ length: 10 }, () => bank.app.get(ArchivedAccounts).deposit()));
+  assert.equal(await bank.balance(), 10);
 });
 
 test('an entity that was loaded before the lock is stale under it, unless it is refreshed', async (t) => {

@@ -3,15 +3,23 @@ import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
 import * as cls from '@nestjs-cls/transactional';
 import { TransactionalAdapterTypeOrm } from '@nestjs-cls/transactional-adapter-typeorm';
-import { Controller, Injectable, Param, ParseIntPipe, Post } from '@nestjs/common';
+import {
+  Controller,
+  Injectable,
+  Param,
+  ParseIntPipe,
+  Post,
+  UseInterceptors,
+  type NestInterceptor,
+} from '@nestjs/common';
 import { TypeOrmModule } from '@nestjs/typeorm';
 import { ClsModule } from 'nestjs-cls';
 import { WithLock } from 'nestjs-redis-lock';
+import { from, lastValueFrom, type Observable } from 'rxjs';
 import { Column, DataSource, Entity, PrimaryColumn } from 'typeorm';
 import * as typeormTransactional from 'typeorm-transactional';
 import { Checkpoint } from '../../support/checkpoint.js';
 import { eventually } from '../../support/eventually.js';
-import { testCallers, type InTransaction } from './callers-in-transactions.js';
 import { startApp, type App } from './start-app.js';
 
 @Entity()
@@ -39,7 +47,6 @@ const LIBRARIES = {
       Transactional: typeormTransactional.Transactional,
       imports: [typeOrmModule],
       manager: () => database.manager,
-      inTransaction: ((work) => typeormTransactional.runInTransaction(work)) as InTransaction,
     };
   },
   '@nestjs-cls/transactional': () => {
@@ -49,11 +56,10 @@ const LIBRARIES = {
       Transactional: (): MethodDecorator => cls.Transactional(),
       imports: [typeOrmModule, ClsModule.forRoot({ plugins })],
       manager: () => cls.TransactionHost.getInstance<TransactionalAdapterTypeOrm>().tx,
-      inTransaction: ((work) => cls.TransactionHost.getInstance().withTransaction(work)) as InTransaction,
     };
   },
 };
-const { Transactional, imports, manager, inTransaction } = LIBRARIES[process.argv[2] as keyof typeof LIBRARIES]();
+const { Transactional, imports, manager } = LIBRARIES[process.argv[2] as keyof typeof LIBRARIES]();
 
 /** Stands for any decorator that wraps a method, such as that of a tracer. */
 const Traced = () => (_target: object, _name: string, descriptor: PropertyDescriptor) => {
@@ -91,11 +97,22 @@ class Accounts {
 }
 
 @Injectable()
-class WrongAccounts {
+class AccountsWithLockBelow {
   @Transactional()
   @WithLock('account:{0}')
   async deposit(id: number, amount: number) {
     await addToBalance(id, amount);
+  }
+}
+
+class TransactionInterceptor implements NestInterceptor {
+  intercept(_context: unknown, next: { handle(): Observable<unknown> }) {
+    return from(this.run(() => lastValueFrom(next.handle())));
+  }
+
+  @Transactional()
+  async run(work: () => Promise<unknown>) {
+    return work();
   }
 }
 
@@ -112,6 +129,13 @@ class AccountController {
   @Transactional()
   @WithLock('account:{0}', { until: 'return' })
   async depositUntilReturn(@Param('id', ParseIntPipe) id: number) {
+    await addToBalance(id, 1);
+  }
+
+  @Post(':id/intercepted')
+  @WithLock('account:{0}')
+  @UseInterceptors(TransactionInterceptor)
+  async depositIntercepted(@Param('id', ParseIntPipe) id: number) {
     await addToBalance(id, 1);
   }
 }
@@ -149,50 +173,24 @@ async function assertNoUpdateIsLost(deposit: () => Promise<unknown>) {
   assert.equal(await balance(), before + 30);
 }
 
-for (const method of ['deposit', 'depositTraced'] as const) {
-  test(`the lock above the transaction is held until the commit: ${method}()`, async (t) => {
-    const bank = await startApp(t, { imports, providers: [Accounts] });
-    const deposit = () => bank.app.get(Accounts)[method](7, 1);
+/** If the lock is inside the transaction, the second deposit waits with its own transaction open. */
+const PLACEMENTS: [name: string, openTransactions: number, deposit: (bank: App) => Promise<unknown>][] = [
+  ['above the transaction', 1, ({ app }) => app.get(Accounts).deposit(7, 1)],
+  ['between a tracer and the transaction', 1, ({ app }) => app.get(Accounts).depositTraced(7, 1)],
+  ['below the transaction', 2, ({ app }) => app.get(AccountsWithLockBelow).deposit(7, 1)],
+  ['below the transaction of a handler', 2, ({ request }) => request('POST', '7')],
+  ["below the transaction, with until: 'return'", 2, ({ request }) => request('POST', '7/until-return')],
+  ['inside the transaction of an interceptor', 2, ({ request }) => request('POST', '7/intercepted')],
+];
 
-    assert.deepEqual(await depositTwice(t, bank, deposit), { isLockedAtCommit: true, openTransactions: 1, balance: 2 });
+for (const [name, openTransactions, depositIn] of PLACEMENTS) {
+  test(`a lock ${name} is held until the commit`, async (t) => {
+    const providers = [Accounts, AccountsWithLockBelow];
+    const bank = await startApp(t, { imports, providers, controllers: [AccountController] });
+    const deposit = () => depositIn(bank);
+
+    assert.deepEqual(await depositTwice(t, bank, deposit), { isLockedAtCommit: true, openTransactions, balance: 2 });
     await assertNoUpdateIsLost(deposit);
     assert.deepEqual(bank.warnings, []);
   });
 }
-
-test('the lock below the transaction is free before the commit, and the log warns once', async (t) => {
-  const bank = await startApp(t, { imports, providers: [WrongAccounts] });
-  const deposit = () => bank.app.get(WrongAccounts).deposit(7, 1);
-
-  assert.deepEqual(await depositTwice(t, bank, deposit), { isLockedAtCommit: false, openTransactions: 2, balance: 1 });
-  assert.equal(bank.warnings.length, 1, `The warnings are: ${bank.warnings.join('\n')}`);
-  assert.match(bank.warnings[0], /WrongAccounts\.deposit.*@Transactional\(\)/u);
-});
-
-test('a handler holds a lock below the transaction until the commit, but waits inside its transaction', async (t) => {
-  const bank = await startApp(t, { imports, controllers: [AccountController] });
-  const deposit = () => bank.request('POST', '7');
-
-  assert.deepEqual(await depositTwice(t, bank, deposit), { isLockedAtCommit: true, openTransactions: 2, balance: 2 });
-  await assertNoUpdateIsLost(deposit);
-  assert.deepEqual(bank.warnings, []);
-});
-
-test("with until: 'return', a handler releases a lock below the transaction too early, and the log warns", async (t) => {
-  const bank = await startApp(t, { imports, controllers: [AccountController] });
-  const deposit = () => bank.request('POST', '7/until-return');
-
-  assert.equal((await depositTwice(t, bank, deposit)).balance, 1);
-  assert.equal(bank.warnings.length, 1, `The warnings are: ${bank.warnings.join('\n')}`);
-  assert.match(bank.warnings[0], /AccountController\.depositUntilReturn.*@Transactional\(\)/u);
-});
-
-test('a lock in the transaction of its caller is free before the commit, and the log warns once', async (t) => {
-  const bank = await startApp(t, { imports });
-  const deposit = () => inTransaction(() => bank.locks.withLock('account:7', () => addToBalance(7, 1)));
-
-  assert.deepEqual(await depositTwice(t, bank, deposit), { isLockedAtCommit: false, openTransactions: 2, balance: 1 });
-  assert.equal(bank.warnings.length, 1, `The warnings are: ${bank.warnings.join('\n')}`);
-});
-
-testCallers(async (t, parts) => ({ ...(await startApp(t, { ...parts, imports })), inTransaction }));
