@@ -38,13 +38,21 @@ export class LockAssembler {
     private readonly acquireInStore: (keys: Keys, options: AcquireOptions) => Promise<LockHandle>,
   ) {}
 
-  async acquire(request: AssemblyRequest): Promise<LockHandle> {
-    const { canonical, options, transactions, own } = request;
-    const limit = new WaitLimit(this.clock, options.wait, options.signal);
+  acquire(request: AssemblyRequest): Promise<LockHandle> {
+    return this.#acquire(request, new WaitLimit(this.clock, request.options.wait, request.options.signal));
+  }
 
+  async #acquire(request: AssemblyRequest, limit: WaitLimit): Promise<LockHandle> {
+    const { canonical, options, transactions, own } = request;
     const unfollowed = unfollowedKeys(canonical, transactions, own);
     const endTurns =
       unfollowed.size === 0 ? undefined : await this.keeper.takeTurns(unfollowed, options.permits, limit);
+
+    const joined = transactions.filter((transaction) => !this.#waitsForEnd(request, transaction));
+    if (joined.length < transactions.length) {
+      endTurns?.();
+      return this.#acquire({ ...request, transactions: joined }, limit);
+    }
 
     try {
       for (;;) {
@@ -52,8 +60,10 @@ export class LockAssembler {
         const lock = await this.#tryAssemble(request, lenders, limit);
         if (lock === undefined && limit.leftMs === 0) throw limit.refusal(request.keys[0]);
         if (lock === undefined) continue;
+        if (endTurns === undefined) return lock;
 
-        if (unfollowed.size > 0) this.#follow(lock, [...unfollowed.keys()], request, lenders.size === 0, endTurns);
+        const call = { outer: claimsAround(lock, own), isNewLock: lenders.size === 0, target: options.target };
+        this.keeper.follow(lock, { ...call, transactions: [...unfollowed.keys()] }, endTurns);
         return lock;
       }
     } catch (error) {
@@ -62,22 +72,21 @@ export class LockAssembler {
     }
   }
 
-  /** Makes a lock that is already held last until these transactions have ended, if its work goes on to use them. */
-  keepFor(lock: LockHandle, request: Pick<AssemblyRequest, 'transactions' | 'own'>): void {
-    const unfollowed = unfollowedKeys(lock.heldKeys, request.transactions, [lock, ...request.own]);
-    if (unfollowed.size > 0) this.#follow(lock, [...unfollowed.keys()], { ...request, options: lock }, false);
+  /**
+   * Work that nobody awaits passes `reentry: 'wait'`. It inherits the transaction in which it was started, but usually
+   * writes outside it. So it has to see the commit, unless it gets that transaction as an argument.
+   */
+  #waitsForEnd({ canonical, options }: AssemblyRequest, transaction: Transaction): boolean {
+    if (options.reentry !== 'wait' || options.transactions?.includes(transaction) === true) return false;
+    return canonical.some((key) => this.keeper.isKeptBy(transaction, key));
   }
 
-  #follow(
-    lock: LockHandle,
-    transactions: readonly Transaction[],
-    { own, options }: { readonly own: readonly LockHandle[]; readonly options: Pick<AcquireOptions, 'target'> },
-    isNewLock: boolean,
-    endTurns?: () => void,
-  ): void {
-    const sharesKey = (other: LockHandle): boolean => other.heldKeys.some((key) => lock.heldKeys.includes(key));
-    const outer = own.filter(sharesKey).map(({ claim }) => claim);
-    this.keeper.follow(lock, { transactions, outer, isNewLock, target: options.target }, endTurns);
+  /** Makes a lock that is already held last until these transactions have ended, if its work goes on to use them. */
+  keepFor(lock: LockHandle, open: readonly Transaction[], own: readonly LockHandle[]): void {
+    const transactions = [...unfollowedKeys(lock.heldKeys, open, [lock, ...own]).keys()];
+    if (transactions.length === 0) return;
+
+    this.keeper.follow(lock, { transactions, outer: claimsAround(lock, own), isNewLock: false });
   }
 
   /** Finds the innermost claim on each key that can be borrowed. Returns the keys for each of these claims. */
@@ -124,8 +133,9 @@ export class LockAssembler {
     try {
       for (const { claim } of parts) await claim.waitForTurn(limit);
       for (const part of resumed) await this.#resume(part, options, limit);
-      for (const group of missing)
+      for (const group of missing) {
         parts.push(await this.acquireInStore(group, { ...options, origin, wait: limit.leftMs }));
+      }
     } catch (error) {
       releaseUnused(parts);
       if (error instanceof LockLostError && error !== options.signal?.reason) return undefined;
@@ -185,6 +195,11 @@ function claimOn(key: string, innermost: Claim): Claim | undefined {
   let claim: Claim | undefined = innermost;
   while (claim !== undefined && !claim.keys.includes(key)) claim = claim.lender;
   return claim;
+}
+
+/** The claims of the caller's outer calls that have a key in common with its lock. */
+function claimsAround({ heldKeys }: LockHandle, own: readonly LockHandle[]): Claim[] {
+  return own.filter((outer) => heldKeys.some((key) => outer.has(key))).map(({ claim }) => claim);
 }
 
 function holds({ claim }: LockHandle, key: string): boolean {

@@ -54,6 +54,10 @@ export class TransactionKeeper {
     return false;
   }
 
+  isKeptBy(transaction: Transaction, key: string): boolean {
+    return this.#locksOf(transaction).kept.get(key)?.lock.isHeld === true;
+  }
+
   *keysKeptBy(transactions: readonly Transaction[]): Iterable<string> {
     for (const transaction of transactions) yield* this.#locksOf(transaction).kept.keys();
   }
@@ -120,9 +124,7 @@ export class TransactionKeeper {
   }
 
   #keep(claim: Claim, used: readonly Transaction[], outer: readonly Claim[]): void {
-    const keepsAll = (transaction: Transaction): boolean =>
-      claim.keys.every((key) => this.#locksOf(transaction).kept.get(key)?.lock.isHeld === true);
-    const keepers = used.filter((transaction) => !keepsAll(transaction));
+    const keepers = used.filter((transaction) => !claim.keys.every((key) => this.isKeptBy(transaction, key)));
     if (keepers.length === 0) return;
 
     const lock = new LockHandle(claim.lock, { release: 'sent' }, claim.retain());

@@ -149,11 +149,7 @@ export function createLocks(
   const { name, callSite } = module;
   const options = resolveOptions(given, name, callSite);
   const { maxWaiters, quantum, defaults, shutdownGrace } = options;
-  if (hasMissingValue(options.keyPrefix)) lockLog.prefixOfMissingValue(options.keyPrefix);
-  for (const option of findEmptyTlsOptions(given.connection)) lockLog.emptyTls(option);
-  for (const { option, remedy } of findIgnoredConnectionOptions(given.connection)) {
-    lockLog.ignoredOption(option, remedy, name);
-  }
+  warnOfOptions(given, options, name);
 
   const events = new EventPublisher(name);
   const { store, clock, isPassThrough = false, isForTests = false } = createBackend(options, events);
@@ -206,6 +202,14 @@ export function createLocks(
       transactions.findLibraries();
     },
   });
+}
+
+function warnOfOptions(given: RedisLockModuleOptionsInput, options: ResolvedOptions, name: string | undefined): void {
+  if (hasMissingValue(options.keyPrefix)) lockLog.prefixOfMissingValue(options.keyPrefix);
+  for (const option of findEmptyTlsOptions(given.connection)) lockLog.emptyTls(option);
+  for (const { option, remedy } of findIgnoredConnectionOptions(given.connection)) {
+    lockLog.ignoredOption(option, remedy, name);
+  }
 }
 
 /** Detects Node 20 by `String.prototype.isWellFormed`, which the check of keys needs. */

@@ -15,6 +15,8 @@ export interface TestEngine {
   /** The errors that the engine has logged for lost locks. */
   readonly losses: LockLostError[];
   readonly unconfirmed: unknown[];
+  /** The keys in the warnings about a transaction's snapshot. */
+  readonly snapshotKeys: string[];
   acquire(key: string | readonly [string, ...string[]], options?: Partial<AcquireOptions>): Promise<LockHandle>;
 }
 
@@ -30,36 +32,42 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
     maxWaiters = Infinity,
     quantum = { handOvers: 128, ms: 20 },
     shutdownGrace = 0,
+    canonicalOf = (key) => key,
+    currentTransactions = () => undefined,
   } = init;
   store.givesUp = true;
   const losses: LockLostError[] = [];
   const unconfirmed: unknown[] = [];
+  const snapshotKeys: string[] = [];
   const log = {
     lost: (error: LockLostError) => void losses.push(error),
     releaseUnconfirmed: (_key: string, cause: unknown) => void unconfirmed.push(cause),
     forceReleased: () => undefined,
     dropped: () => undefined,
     mayBeStuck: () => undefined,
-    inSnapshot: () => undefined,
+    inSnapshot: (key: string) => void snapshotKeys.push(key),
     wakeUpsRefused: () => undefined,
     wakeUpsFail: () => undefined,
   };
-  const engine = new LockEngine({ store, clock, random, maxWaiters, quantum, shutdownGrace, log });
+  const app = { canonicalOf, currentTransactions };
+  const engine = new LockEngine({ store, clock, random, maxWaiters, quantum, shutdownGrace, log, ...app });
   const acquire: TestEngine['acquire'] = async (key, options = {}) =>
     engine.acquire(typeof key === 'string' ? [key] : key, { ...DEFAULT_OPTIONS, ...options });
   const occupy: TestEngine['occupy'] = (key = 'a', ttl = 600_000) =>
     store.inner.acquire({ key, value: 'foreign', ttl, tokens: 1 });
-  return { clock, store, engine, losses, unconfirmed, acquire, occupy };
+  return { clock, store, engine, losses, unconfirmed, snapshotKeys, acquire, occupy };
 }
 
 /** Creates two engines that share their keys and receive each other's messages. */
-export function twoProcesses(): [one: TestEngine, other: TestEngine] {
+export function twoProcesses(
+  init: Pick<EngineInit, 'canonicalOf' | 'currentTransactions'> = {},
+): [one: TestEngine, other: TestEngine] {
   const clock = new FakeClock();
   const space = new MemoryServer(clock);
   const start = (): TestEngine => {
     const store = new TappedStore(clock, space);
     store.subscribe = (listener) => store.inner.subscribe(listener);
-    return testEngine({ clock, store });
+    return testEngine({ ...init, clock, store });
   };
   return [start(), start()];
 }

@@ -45,7 +45,7 @@ export async function callLocked(call: DirectCall, acquire = acquireForDirectCal
 
 export function acquireForDirectCall(call: DirectCall, cancellation?: CancellationToken): Promise<CallDecision> {
   const { method, args } = call;
-  return acquireForCall(method, serviceOf(call), callContext(method.target, args), cancellation);
+  return acquireForCall(method, serviceOf(call), callContext(method.target, args), { cancellation });
 }
 
 /** Returns the lock service that Nest injected into the instance. If there is none, looks it up in the app. */

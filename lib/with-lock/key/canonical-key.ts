@@ -119,7 +119,8 @@ function isMisspelt(literals: Literals, key: string): boolean {
     const untagged = mayHaveHashTag ? text.replace(HASH_TAG, '$1') : text;
     const [value = ''] = mayHaveMoreSegments && index === length - 1 ? untagged.split(NEXT_SEGMENT, 1) : [untagged];
     // Allow colons between segments. `order:7:items` is usually a different kind of key, and not a misspelt `order:{0}`.
-    return !value.split(NEXT_SEGMENT).every((segment) => isEscaped([segment, separator]));
+    const segments = value.replace(/^:/u, '').split(NEXT_SEGMENT);
+    return !segments.every((segment) => isEscaped([segment, separator]));
   });
 }
 

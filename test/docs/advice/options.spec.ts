@@ -69,13 +69,10 @@ describe("five calls with reentry: 'share'", () => {
     }
   }
 
-  it.each([
-    { method: 'oneAtATime', kept: 5 },
-    { method: 'allAtOnce', kept: 1 },
-  ] as const)('keep $kept deposit(s) in $method()', async ({ method, kept }) => {
+  it.each(['oneAtATime', 'allAtOnce'] as const)('keep all deposits in %s()', async (method) => {
     const { app } = await startContext({ providers: [Account] });
     await app.get(Account)[method]();
-    expect(balance).toBe(kept);
+    expect(balance).toBe(5);
   });
 });
 

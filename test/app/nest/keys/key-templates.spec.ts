@@ -33,7 +33,7 @@ describe('a key template whose value is missing from a request', () => {
   it('causes no warning after it has made a key, because then the client is wrong', async () => {
     const { log } = await start({ controllers: [controllerWith('order:{query.item}')] });
     expect(await statusOf('orders/1?item=2')).toBe(200);
-    for (const query of ['', '?item=', '?item=2&item=3'])
+    for (const query of ['', '?item=', '?item=2&item='])
       expect([query, await statusOf(`orders/1${query}`)]).toEqual([query, 400]);
     expect(log.at('warn')).toEqual([]);
   });

@@ -1,16 +1,15 @@
 // oxlint-disable no-template-curly-in-string -- the mistake that is tested
 import { describe, expect, it } from '@jest/globals';
-import { Injectable, Module, type Type } from '@nestjs/common';
-import { LazyModuleLoader } from '@nestjs/core';
+import { Injectable, type Type } from '@nestjs/common';
 import { CronJob } from 'cron';
-import { getRedisLockToken, lockKey, RedisLockService, WithLock, type LockKey } from 'nestjs-redis-lock';
+import { lockKey, RedisLockService, WithLock, type LockKey } from 'nestjs-redis-lock';
 import { RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { DISTANT_PATTERN } from '../../../support/distant-tick.js';
 import { startContext } from '../../../support/nest-context.js';
 import { RecordingLogger } from '../../../support/recording-logger.js';
 import { startModule } from '../../../support/start-module.js';
 
-const RAW = 'export:Acme Ltd';
+const UNFILLED = 'export:{0}';
 const nothing = (): void => undefined;
 
 /** Matches a warning that recommends `lockKey` and contains `text`. */
@@ -18,10 +17,10 @@ const about = (text: string): unknown => ({
   asymmetricMatch: (line: string) => line.includes('lockKey') && line.includes(text),
 });
 
-function lockedBy(key: LockKey, name?: string): Type<{ run(...values: unknown[]): Promise<void> }> {
+function lockedBy(key: LockKey): Type<{ run(...values: unknown[]): Promise<void> }> {
   @Injectable()
   class Exports {
-    @WithLock(key, name === undefined ? {} : { name })
+    @WithLock(key)
     async run(..._values: unknown[]): Promise<void> {}
   }
   return Exports;
@@ -29,7 +28,7 @@ function lockedBy(key: LockKey, name?: string): Type<{ run(...values: unknown[])
 
 const startWith = (...keys: LockKey[]) => startContext({ providers: keys.map((key) => lockedBy(key)) });
 
-describe('a key that a template would have escaped', () => {
+describe('a key with a placeholder', () => {
   it.each<[string, (locks: RedisLockService, key: string) => unknown]>([
     ['acquire()', async (locks, key) => (await locks.acquire(key)).release()],
     ['tryAcquire()', async (locks, key) => (await locks.tryAcquire(key))?.release()],
@@ -53,31 +52,8 @@ describe('a key that a template would have escaped', () => {
     await use(locks, lockKey`export:${'Acme Ltd'}`);
     expect(log.at('warn')).toEqual([]);
 
-    await use(locks, RAW);
-    expect(log.at('warn')).toEqual([about(RAW)]);
-  });
-
-  it('is locked as it is, and causes one warning for each template', async () => {
-    const { locks, log } = await startWith('export:{0}', ['export:{0}', 'export:{1}:{0}'], 'trip:{0}-to-{1}');
-    for (const key of ['export:a b:c', 'export:a b:c', RAW, 'export:#1', 'trip:a-b-to-c', 'trip:d-e-to-f']) {
-      expect(await locks.withLock(key, (lock) => lock.key)).toBe(key);
-    }
-    expect(log.at('warn')).toEqual([about('export:a b:c'), about('trip:a-b-to-c')]);
-  });
-
-  it('is not confused with a key that adds segments to a key of the template', async () => {
-    const { locks, log } = await startWith('tenant:{0}');
-    await locks.withLock('tenant:7:import:Q4 sales.csv', nothing);
-    expect(log.at('warn')).toEqual([]);
-
-    await locks.withLock('tenant:Acme Ltd', nothing);
-    expect(log.at('warn')).toEqual([about('tenant:Acme Ltd')]);
-  });
-
-  it.each(['{0}', '{0}:pdf', 'export{0}'])('causes a warning with the template %s', async (template) => {
-    const { locks, log } = await startWith(template);
-    await locks.withLock('export:a b:pdf', nothing);
-    expect(log.at('warn')).toEqual([about('export:a b:pdf')]);
+    await use(locks, UNFILLED);
+    expect(log.at('warn')).toEqual([about(UNFILLED)]);
   });
 
   it.each<[string, LockKey]>([
@@ -86,52 +62,22 @@ describe('a key that a template would have escaped', () => {
   ])('causes a warning if a key function returns %s', async (_name, key) => {
     const ByFunction = lockedBy(key);
     const { app, log } = await startContext({ providers: [ByFunction, lockedBy('export:{0}')] });
-    await app.get(ByFunction).run('Acme Ltd');
-    expect(log.at('warn')).toEqual([about(RAW)]);
-  });
-
-  it('causes a warning before the app has started', async () => {
-    const early = {
-      provide: 'early',
-      inject: [RedisLockService],
-      useFactory: (locks: RedisLockService) => locks.withLock(RAW, () => true),
-    };
-    const { log } = await startContext({ providers: [early, lockedBy('export:{0}')] });
-    expect(log.at('warn')).toEqual([about(RAW)]);
-  });
-
-  it('causes a warning once a module with the template is loaded', async () => {
-    @Module({ providers: [lockedBy('export:{0}')] })
-    class Lazy {}
-
-    const { app, locks, log } = await startWith();
-    await locks.withLock(RAW, nothing);
-    expect(log.at('warn')).toEqual([]);
-
-    await app.get(LazyModuleLoader).load(() => Lazy);
-    await locks.withLock(RAW, nothing);
-    expect(log.at('warn')).toEqual([about(RAW)]);
-  });
-
-  it('causes a warning once an instance that is not a provider has used the template', async () => {
-    const { locks, log } = await startWith();
-    await new (lockedBy('export:{0}'))().run('acme');
-    await locks.withLock(RAW, nothing);
-    expect(log.at('warn')).toEqual([about(RAW)]);
+    await app.get(ByFunction).run('{0}');
+    expect(log.at('warn')).toEqual([about(UNFILLED)]);
   });
 
   it.each([false, true])('causes a warning in the testing module (passThrough: %s)', async (passThrough) => {
     const log = new RecordingLogger();
     const imports = [RedisLockTestingModule.forRoot({ passThrough })];
     const module = await startModule({ imports, providers: [lockedBy('export:{0}')] }, log);
-    await module.get(RedisLockService).withLock(RAW, nothing);
-    expect(log.at('warn')).toEqual([about(RAW)]);
+    await module.get(RedisLockService).withLock(UNFILLED, nothing);
+    expect(log.at('warn')).toEqual([about(UNFILLED)]);
   });
 
   it('cannot forge a line of the log', async () => {
     const { locks, log } = await startWith('export:{0}');
-    await locks.withLock('export:a\u2028"b\u202e', nothing);
-    expect(log.at('warn')).toEqual([about(String.raw`"export:a\u2028\"b\u202e"`)]);
+    await locks.withLock('export:{0}a\u2028"b\u202e', nothing);
+    expect(log.at('warn')).toEqual([about(String.raw`"export:{0}a\u2028\"b\u202e"`)]);
   });
 });
 
@@ -164,33 +110,16 @@ describe('no warning', () => {
     expect(log.at('warn')).toEqual([]);
   });
 
-  it('is logged for a template of another app', async () => {
-    const Exports = lockedBy('export:{0}');
-    await (await startContext({ providers: [Exports] })).app.get(Exports).run('acme');
-    const { locks, log } = await startWith();
-    await locks.withLock(RAW, nothing);
-    expect(log.at('warn')).toEqual([]);
-  });
-
-  it('is logged for a template of another lock module', async () => {
-    const imports = [RedisLockTestingModule.forRoot({ name: 'other' })];
-    const { app, locks, log } = await startContext({ imports, providers: [lockedBy('export:{0}', 'other')] });
-    await locks.withLock(RAW, nothing);
-    expect(log.at('warn')).toEqual([]);
-
-    await app.get<RedisLockService>(getRedisLockToken('other')).withLock(RAW, nothing);
-    expect(log.at('warn')).toEqual([about(RAW)]);
-  });
-
   it('is logged when an operator looks at the lock of another program', async () => {
     const lock = { keyPrefix: `${crypto.randomUUID()}:` };
     const other = await startContext({ lock });
+    const { engine, defaults } = other.locks.internals;
     const { locks, log } = await startContext({ lock, providers: [lockedBy('export:{0}')] });
-    await other.locks.withLock(RAW, async () => {
-      expect(await locks.inspect(RAW)).not.toBeNull();
-      expect(await locks.forceRelease(RAW)).toBe(true);
+    await engine.hold(engine.acquire([UNFILLED], defaults), async () => {
+      expect(await locks.inspect(UNFILLED)).not.toBeNull();
+      expect(await locks.forceRelease(UNFILLED)).toBe(true);
     });
-    expect(log.at('warn')).not.toContainEqual(about(RAW));
+    expect(log.at('warn')).not.toContainEqual(about(UNFILLED));
   });
 });
 

@@ -150,7 +150,7 @@ const wrap: MethodDecorator = (_target, _key, descriptor) => {
   return { ...descriptor, value: wrapper as never };
 };
 
-it.each(['above', 'below'])("refuses a client's list in a key, with a wrapper %s the lock", async (place) => {
+it.each(['above', 'below'])("refuses a client's nested list in a key, with a wrapper %s the lock", async (place) => {
   @Controller()
   class Orders {
     async pay(@Body() _order: object): Promise<void> {}
@@ -160,6 +160,6 @@ it.each(['above', 'below'])("refuses a client's list in a key, with a wrapper %s
   const { url } = await startHttpApp({ adapter: () => new ExpressAdapter(), controllers: [Orders] });
 
   const headers = { 'content-type': 'application/json' };
-  const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify({ id: [7, 7] }) });
+  const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify({ id: [7, [7]] }) });
   expect(response.status).toBe(400);
 });

@@ -3,7 +3,9 @@ import { describe, expect, it } from '@jest/globals';
 import fc from 'fast-check';
 import { LockKeyError } from '../../../../lib/errors/lock-key.error.js';
 import { toKey } from '../../../../lib/options/lock-keys.js';
+import { shortenLongKey } from '../../../../lib/options/shorten-long-key.js';
 import { callContext } from '../../../../lib/with-lock/key/key-context.js';
+import { keyPattern } from '../../../../lib/with-lock/key/key-parts.js';
 import { compileKey } from '../../../../lib/with-lock/key/key-template.js';
 import { SEED } from '../../../support/seed.js';
 
@@ -49,12 +51,13 @@ describe.each(SEPARATORS)('different parts, separated by %p,', (separator) => {
     );
   });
 
-  it('never make the same key if some are lists, or so long that they are hashed', () => {
+  it('never make the same key if some are wildcards, or so long that they are hashed', () => {
     const literals = [...new Set([separator, '%', ',', '2', '%,', '2,2', '2%2C', ...HASHED])];
     const lists = ['', ...literals].flatMap((a) => [...literals.map((b) => [a, b]), [a, a, a]]);
-    const compiled = compileKey(`{0}${separator}{1}`);
+    const fail = (): Error => new Error('No key.');
+    const fill = keyPattern(['', separator, ''], [], fail);
     const keys = [...literals, ...lists].flatMap((a) =>
-      [...literals, ...lists.slice(0, 8)].map((b) => compiled.keysOf(callContext('Shop.order', [a, b]))),
+      [...literals, ...lists.slice(0, 8)].map((b) => shortenLongKey(fill([a, b], fail))),
     );
     expect(new Set(keys).size).toBe(keys.length);
   });

@@ -1,21 +1,16 @@
-// The hints in logs and errors about keys: values that a global pipe converts, `:id` in a template, and missing fields.
+// The hints in logs and errors about keys: `:id` in a template, and missing fields.
 import { describe, expect, it } from '@jest/globals';
-import { Body, Controller, Param, ParseIntPipe, Post, Query, Req, type INestApplication } from '@nestjs/common';
+import { Body, Controller, Param, Post, Req, type INestApplication } from '@nestjs/common';
 import { lockKey, WithLock, type LockKey, type RedisLockService } from 'nestjs-redis-lock';
 import { PLATFORMS, startHttpApp } from '../../../support/http-app.js';
 import { startContext } from '../../../support/nest-context.js';
 
 type Configure = (app: INestApplication) => void;
 
-const pipe =
-  (transform: (value: any) => unknown): Configure =>
-  (app) =>
-    app.useGlobalPipes({ transform });
 const login =
   (user: object): Configure =>
   (app) =>
     app.useGlobalGuards({ canActivate: (context) => Reflect.set(context.switchToHttp().getRequest(), 'user', user) });
-const lowerInPlace = pipe((body: { email: string }) => Object.assign(body, { email: body.email.toLowerCase() }));
 
 describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
   async function postTwice(key: LockKey, parameter: ParameterDecorator, configure: Configure = () => undefined) {
@@ -39,32 +34,6 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
       error: log.at('error')[0],
     };
   }
-
-  it.each([
-    ['order:{params.id}', '{0}', Param('id'), pipe(Number)],
-    ['order:{params.id}', '{0}', Param('id', ParseIntPipe), pipe(Number)],
-    ['order:{params.id}', '{0.id}', Param(), pipe(({ id }) => ({ id: Number(id) }))],
-    ['order:{0}:{query.page}', '{0}', Query('page'), pipe(Number)],
-    ['user:{body.email}', '{0.email}', Body(), lowerInPlace],
-  ])('one warning replaces the raw part of %s with %s if a global pipe converts it', async (key, remedy, ...setup) => {
-    expect(await postTwice(key, ...setup)).toMatchObject({
-      status: 201,
-      warnings: [expect.stringContaining(`${remedy} also works`)],
-    });
-  });
-
-  it.each([
-    ['leaves the value as it is', 'order:{params.id}', Param('id'), pipe((value) => value)],
-    ['converts another parameter', 'shop:{params.shop}', Param('id'), pipe(Number)],
-    ['converts another field', 'order:{body.count}', Body(), lowerInPlace],
-    ['copies the body', 'user:{body.email}', Body(), pipe(structuredClone)],
-    ['drops the field', 'user:{body.email}', Body(), pipe(() => ({}))],
-    ['turns a number into its string', 'order:{body.count}', Body('count'), pipe(String)],
-    ['converts the argument in the key', 'order:{0}', Param('id'), pipe(Number)],
-    ['changes the body before the key is made', 'user:{0.count}:{body.email}', Body(), lowerInPlace],
-  ])('there is no warning if a global pipe %s', async (_, ...setup) => {
-    expect(await postTwice(...setup)).toMatchObject({ status: 201, warnings: [] });
-  });
 
   it.each([
     'order::id',

@@ -1,0 +1,228 @@
+// The rules for locks in transactions. test/package/libraries has the real libraries.
+import { beforeEach, describe, expect, it } from '@jest/globals';
+import type { Transaction } from '../../../lib/engine/context/transaction.interface.js';
+import type { AcquireOptions } from '../../../lib/engine/lock-engine.js';
+import { runHolding } from '../../../lib/engine/scope/async-scope.js';
+import { READERS } from '../../../lib/engine/store/permits.js';
+import { LockNotAcquiredError } from '../../../lib/index.js';
+import { twoProcesses, type TestEngine } from '../../support/test-engine.js';
+import { watch } from '../../support/watch.js';
+
+class FakeTransaction implements Transaction {
+  queries = 0;
+  hasSnapshot = false;
+  isOpen = true;
+  readonly #listeners: (() => void)[] = [];
+
+  onEnd(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  end(): void {
+    this.isOpen = false;
+    for (const listener of this.#listeners.splice(0)) listener();
+  }
+}
+
+type Keys = Parameters<TestEngine['acquire']>[0];
+type Options = Partial<Omit<AcquireOptions, 'transactions'>> & { readonly transactions?: FakeTransaction[] };
+
+let one: TestEngine;
+let other: TestEngine;
+let tx: FakeTransaction;
+/** The transactions around the running code. */
+let around: FakeTransaction[] | undefined;
+
+beforeEach(() => {
+  [one, other] = twoProcesses({ canonicalOf: (key) => key.toLowerCase(), currentTransactions: () => around });
+  around = undefined;
+  tx = new FakeTransaction();
+});
+
+/** Runs a query in each of the call's transactions under the lock, and releases the lock. */
+async function write(keys: Keys = 'a', { transactions = [tx], ...options }: Options = {}) {
+  const lock = await one.acquire(keys, { transactions, ...options });
+  for (const transaction of transactions) transaction.queries += 1;
+  await lock.release();
+  return lock;
+}
+
+async function heldKeys(): Promise<string[]> {
+  await one.clock.advance(1);
+  const held: string[] = [];
+  for (const key of ['A', 'a', 'b']) if ((await other.engine.inspect(key)) !== null) held.push(key);
+  return held;
+}
+
+describe('a lock in a transaction', () => {
+  it('is kept and renewed until the transaction ends', async () => {
+    expect((await write()).isHeld).toBe(false);
+    await one.clock.advance(100_000);
+    expect(await heldKeys()).toEqual(['a']);
+
+    tx.end();
+    expect([await heldKeys(), one.losses]).toEqual([[], []]);
+  });
+
+  it.each<[string, number, Options, string[]]>([
+    ['runs no query', 0, {}, []],
+    ['runs queries that nobody counts', NaN, {}, ['a']],
+    ['is a reader', NaN, { permits: READERS }, []],
+    ['has a permit', NaN, { permits: 2 }, []],
+    ['is not renewed', NaN, { renew: false }, ['a']],
+  ])('whose work %s leaves these keys held: %4$p', async (_, queries, options, held) => {
+    tx.queries = queries;
+    await (await one.acquire('a', { ...options, transactions: [tx] })).release();
+    expect(await heldKeys()).toEqual(held);
+  });
+
+  it('is kept until all transactions that it has used have ended', async () => {
+    const second = new FakeTransaction();
+    await write('a', { transactions: [tx, second] });
+
+    tx.end();
+    expect(await heldKeys()).toEqual(['a']);
+    second.end();
+    expect(await heldKeys()).toEqual([]);
+  });
+
+  it('is kept for a transaction that was only opened after it was acquired', async () => {
+    const lock = await one.acquire('a');
+    one.engine.keepForTransactions(lock, [tx]);
+    tx.queries += 1;
+    await lock.release();
+
+    expect(await heldKeys()).toEqual(['a']);
+  });
+
+  it('is kept for a query of an inner call that nobody awaits', async () => {
+    const outer = await one.acquire('a', { transactions: [tx] });
+    const inner = await runHolding(outer, () => one.acquire('a', { reentry: 'share', transactions: [tx] }));
+    await outer.release();
+    tx.queries += 1;
+    await inner.release();
+
+    expect(await heldKeys()).toEqual(['a']);
+  });
+
+  it('causes one warning if the transaction reads from an older snapshot', async () => {
+    tx.hasSnapshot = true;
+    await one.engine.hold(one.acquire('b'), () => write('b', { reentry: 'share' }));
+    expect(one.snapshotKeys).toEqual([]);
+
+    await Promise.all([write('a'), write('c')]);
+    expect(one.snapshotKeys).toEqual(['a']);
+  });
+});
+
+describe('later calls in that transaction', () => {
+  it('take turns with any keys and spellings, and each gets a greater fencing token', async () => {
+    const tokens: number[] = [];
+    const writeAndNote = async (keys: Keys): Promise<void> => {
+      const lock = await write(keys);
+      expect(lock.keys).toEqual([keys].flat());
+      if (keys !== 'b') tokens.push(lock.fencingToken);
+    };
+    await Promise.all((['a', ['a', 'b'], 'A', 'b', 'a'] as const).map(writeAndNote));
+    await write('a', { permits: READERS, wait: 0 });
+    const outsider = one.acquire('a');
+    expect(await heldKeys()).toEqual(['A', 'a', 'b']);
+
+    tx.end();
+    tokens.push((await outsider).fencingToken);
+    expect(tokens).toEqual([...new Set(tokens)].sort((a, b) => a - b));
+  });
+
+  it("wait for its end with reentry: 'wait', unless they get it as an argument", async () => {
+    around = [tx];
+    await write();
+    const listener = watch(one.acquire('a', { reentry: 'wait' }));
+
+    await (await one.acquire('a')).release();
+    await write('a', { reentry: 'wait' });
+    await one.clock.advance(1);
+    expect(listener.value).toBeUndefined();
+
+    tx.end();
+    await one.clock.advance(1);
+    expect(listener.value?.isHeld).toBe(true);
+  });
+
+  it('are refused while another call of the transaction runs', async () => {
+    await one.acquire('a', { transactions: [tx] });
+    await expect(write('a', { wait: 0 })).rejects.toThrow(LockNotAcquiredError);
+  });
+
+  it('get the key once a holder that never releases has lost it', async () => {
+    await one.acquire('a', { transactions: [tx], renew: false, ttl: 500 });
+    const next = watch(write());
+    await one.clock.advance(1_000);
+    expect(next.value).toBeDefined();
+  });
+
+  it("wait for the previous call's minHold", async () => {
+    await write('a', { minHold: 500 });
+    await expect(write('a', { wait: 100 })).rejects.toThrow(LockNotAcquiredError);
+
+    const next = watch(write());
+    await one.clock.advance(499);
+    expect(next.value).toBeUndefined();
+    await one.clock.advance(1);
+    expect(next.value).toBeDefined();
+  });
+
+  it.each<[Options, Options, number]>([
+    [{ maxHold: 1_000 }, { maxHold: 1_000 }, 1_000],
+    [{ maxHold: 1_000 }, {}, Infinity],
+    [{ renew: false, ttl: 1_000 }, { renew: false, ttl: 1_000 }, 1_000],
+    [{ renew: false, ttl: 1_000 }, { ttl: 1_000 }, Infinity],
+    [{}, { renew: false, ttl: 1_000 }, 1_000],
+  ])('after %p hold the lock as their own options say: %p', async (first, second, lasts) => {
+    await write('a', first);
+    await one.clock.advance(800);
+    const lock = await one.acquire('a', { ...second, transactions: [tx] });
+
+    await one.clock.advance(900);
+    expect(lock.isHeld).toBe(true);
+    await one.clock.advance(60_000);
+    expect(lock.isHeld).toBe(lasts === Infinity);
+  });
+
+  it('acquire the key anew after it was lost, and keep it again', async () => {
+    await write();
+    await one.engine.forceRelease('a');
+    await write('a', { wait: 0 });
+    expect(await heldKeys()).toEqual(['a']);
+  });
+});
+
+describe('the inner calls of a holder', () => {
+  it('keep their turn until their own transaction has ended', async () => {
+    const outer = await one.acquire('a');
+    const inner = (transaction: FakeTransaction) =>
+      runHolding(outer, () => write('a', { reentry: 'share', transactions: [transaction] }));
+
+    await Promise.all([inner(tx), inner(tx)]);
+    const next = watch(inner(new FakeTransaction()));
+    await one.clock.advance(1);
+    expect(next.value).toBeUndefined();
+
+    tx.end();
+    await one.clock.advance(1);
+    expect(next.value?.fencingToken).toBe(outer.fencingToken);
+  });
+
+  it('do not let their transaction run beside the holder', async () => {
+    const outer = await one.acquire('a');
+    await runHolding(outer, () => write('a', { reentry: 'share' }));
+    await expect(write('a', { wait: 0 })).rejects.toThrow(LockNotAcquiredError);
+
+    await outer.release();
+    await write('a', { wait: 0 });
+  });
+});
+
+it("a refusal names the keys that the caller's transaction keeps", async () => {
+  await Promise.all([write('first-key'), other.acquire('b')]);
+  await expect(write('b', { wait: 0 })).rejects.toThrow('"first-key"');
+});
