@@ -4,7 +4,7 @@ import type { AcquireOptions, Keys } from './acquire-options.interface.js';
 import type { Transaction } from './context/transaction.interface.js';
 import type { Claim } from './lock/claim.js';
 import { JoinedLock } from './lock/joined-lock.js';
-import { LockHandle } from './lock/lock-handle.js';
+import { LockHandle, type HandleOptions } from './lock/lock-handle.js';
 import { WaitLimit } from './lock/turns.js';
 import type { Clock } from './time/clock.js';
 import type { TransactionKeeper } from './transaction-keeper.js';
@@ -18,10 +18,8 @@ export interface AssemblyRequest {
   readonly canonical: Keys;
   readonly options: AcquireOptions;
   readonly transactions: readonly Transaction[];
-  /** The locks in the caller's async context that it may borrow from. */
-  readonly own: readonly LockHandle[];
-  /** The one of those that the caller shares with `reentry: 'share'`. */
-  readonly reentered: LockHandle | undefined;
+  /** The claims of the caller's outer calls, which it may borrow from. */
+  readonly outer: readonly Claim[];
 }
 
 /**
@@ -38,67 +36,72 @@ export class LockAssembler {
     private readonly acquireInStore: (keys: Keys, options: AcquireOptions) => Promise<LockHandle>,
   ) {}
 
-  acquire(request: AssemblyRequest): Promise<LockHandle> {
-    return this.#acquire(request, new WaitLimit(this.clock, request.options.wait, request.options.signal));
+  async acquire(given: AssemblyRequest): Promise<LockHandle> {
+    const { options } = given;
+    const limit = new WaitLimit(this.clock, options.wait, options.signal);
+
+    for (let request = given; ; request = this.#update(request)) {
+      const lock = await this.#tryAcquire(request, limit);
+      if (lock !== undefined) return lock;
+      if (limit.leftMs === 0 && this.#isCurrent(request)) throw limit.refusal(given.keys[0]);
+    }
   }
 
-  async #acquire(request: AssemblyRequest, limit: WaitLimit): Promise<LockHandle> {
-    const { canonical, options, transactions, own } = request;
-    const unfollowed = unfollowedKeys(canonical, transactions, own);
-    const endTurns =
-      unfollowed.size === 0 ? undefined : await this.keeper.takeTurns(unfollowed, options.permits, limit);
+  /** Leaves out the outer calls that have lost their locks, and the transactions whose end the call has to await. */
+  #update(request: AssemblyRequest): AssemblyRequest {
+    const outer = request.outer.filter(({ canLend }) => canLend);
+    const transactions = request.transactions.filter((transaction) => !this.#awaitsEnd(request, transaction));
+    return { ...request, outer, transactions };
+  }
 
-    const joined = transactions.filter((transaction) => !this.#waitsForEnd(request, transaction));
-    if (joined.length < transactions.length) {
-      endTurns?.();
-      return this.#acquire({ ...request, transactions: joined }, limit);
-    }
-
-    try {
-      for (;;) {
-        const lenders = this.#findLenders(request);
-        const lock = await this.#tryAssemble(request, lenders, limit);
-        if (lock === undefined && limit.leftMs === 0) throw limit.refusal(request.keys[0]);
-        if (lock === undefined) continue;
-        if (endTurns === undefined) return lock;
-
-        const call = { outer: claimsAround(lock, own), isNewLock: lenders.size === 0, target: options.target };
-        this.keeper.follow(lock, { ...call, transactions: [...unfollowed.keys()] }, endTurns);
-        return lock;
-      }
-    } catch (error) {
-      endTurns?.();
-      throw error;
-    }
+  #isCurrent(request: AssemblyRequest): boolean {
+    const { outer, transactions } = this.#update(request);
+    return outer.length === request.outer.length && transactions.length === request.transactions.length;
   }
 
   /**
    * Work that nobody awaits passes `reentry: 'wait'`. It inherits the transaction in which it was started, but usually
    * writes outside it. So it has to see the commit, unless it gets that transaction as an argument.
    */
-  #waitsForEnd({ canonical, options }: AssemblyRequest, transaction: Transaction): boolean {
+  #awaitsEnd({ canonical, options }: AssemblyRequest, transaction: Transaction): boolean {
     if (options.reentry !== 'wait' || options.transactions?.includes(transaction) === true) return false;
     return canonical.some((key) => this.keeper.isKeptBy(transaction, key));
   }
 
-  /** Makes a lock that is already held last until these transactions have ended, if its work goes on to use them. */
-  keepFor(lock: LockHandle, open: readonly Transaction[], own: readonly LockHandle[]): void {
-    const transactions = [...unfollowedKeys(lock.heldKeys, open, [lock, ...own]).keys()];
-    if (transactions.length === 0) return;
+  /** Resolves with `undefined` if something that the call relied on has changed while it waited. */
+  async #tryAcquire(request: AssemblyRequest, limit: WaitLimit): Promise<LockHandle | undefined> {
+    const { keys, canonical, options, transactions, outer } = request;
+    const allKeys = [...new Set([...canonical, ...keys])];
 
-    this.keeper.follow(lock, { transactions, outer: claimsAround(lock, own), isNewLock: false });
+    // 1. Take turns with the other calls in the same transactions.
+    const call = this.keeper.callOf(allKeys, transactions, outer);
+    if (call !== undefined) await call.takeTurns(options.permits, limit);
+
+    // 2. Borrow or acquire each key.
+    let parts: readonly LockHandle[] | undefined;
+    try {
+      if (!this.#isCurrent(request)) return undefined;
+      parts = await this.#tryGetParts(request, this.#findLenders(allKeys, request), limit);
+    } finally {
+      if (parts === undefined) call?.endTurns();
+    }
+    if (parts === undefined) return undefined;
+
+    // 3. Hand them to the caller as one lock.
+    const lock = parts.length === 1 ? (parts[0] as LockHandle) : join(parts, options);
+    call?.follow(lock.claims, options);
+    lock.applyMinHold(options.minHold);
+    return lock.describeAs({ keys, waitedMs: limit.waitedMs, acquiredAt: Math.floor(this.clock.epoch()) });
   }
 
   /** Finds the innermost claim on each key that can be borrowed. Returns the keys for each of these claims. */
-  #findLenders({ keys, canonical, options, transactions, own }: AssemblyRequest): Map<Claim, string[]> {
-    const ownClaims = own.map(({ claim }) => claim);
+  #findLenders(keys: readonly string[], { options, transactions, outer }: AssemblyRequest): Map<Claim, string[]> {
     const lenders = new Map<Claim, string[]>();
 
-    for (const key of new Set([...canonical, ...keys])) {
-      const [lender] = ownClaims
-        .flatMap((claim) => claimOn(key, claim) ?? [])
-        .concat(this.keeper.lendersOf(key, transactions, ownClaims))
-        .filter(({ canLend }) => canLend)
+    for (const key of keys) {
+      const [lender] = outer
+        .flatMap((claim) => claim.nearestOn(key) ?? [])
+        .concat(this.keeper.lendersOf(key, transactions, outer))
         .sort((one, other) => other.serial - one.serial);
       if (lender === undefined) continue;
 
@@ -111,58 +114,46 @@ export class LockAssembler {
   }
 
   /** Resolves with `undefined` if one part was lost while the call waited for another, or for its turn. */
-  async #tryAssemble(
-    request: AssemblyRequest,
+  async #tryGetParts(
+    { keys, canonical, options, outer }: AssemblyRequest,
     lenders: ReadonlyMap<Claim, readonly string[]>,
     limit: WaitLimit,
-  ): Promise<LockHandle | undefined> {
-    const { keys, canonical, options, own, reentered } = request;
-    const borrowed = new Set([...lenders.values()].flat());
+  ): Promise<readonly LockHandle[] | undefined> {
+    const lentKeys = new Set([...lenders.values()].flat());
     const missing = [canonical, keys.filter((key) => !canonical.includes(key))]
-      .map((group) => group.filter((key) => !borrowed.has(key)))
+      .map((group) => group.filter((key) => !lentKeys.has(key)))
       .filter((group): group is [string, ...string[]] => group.length > 0);
 
     // Only the handle that the caller gets can be forgotten.
     const origin = lenders.size + missing.length === 1 ? options.origin : undefined;
-    const parts = [...lenders].map(([lender, lent]) => {
-      return new LockHandle(lender.lock, { ...options, origin }, lender.lend(lent, options.permits));
-    });
-    // A lock that only a transaction keeps has no running call, so it begins anew for this one.
-    const resumed = parts.filter(({ heldKeys }) => !own.some((lock) => heldKeys.some((key) => holds(lock, key))));
+    const borrowed = [...lenders].map(([lender, lent]) => lender.lend(lent, options.permits));
+    const parts = borrowed.map((claim) => new LockHandle(claim.lock, { release: options.release, origin }, claim));
+    const isOfOuterCall = (key: string): boolean => outer.some((claim) => claim.nearestOn(key) !== undefined);
 
     try {
-      for (const { claim } of parts) await claim.waitForTurn(limit);
-      for (const part of resumed) await this.#resume(part, options, limit);
+      for (const claim of borrowed) await claim.waitForTurn(limit);
+      for (const claim of borrowed) if (!claim.keys.some(isOfOuterCall)) await this.#resume(claim, options, limit);
       for (const group of missing) {
         parts.push(await this.acquireInStore(group, { ...options, origin, wait: limit.leftMs }));
       }
+      if (parts.every(({ isHeld }) => isHeld)) return parts;
     } catch (error) {
-      releaseUnused(parts);
-      if (error instanceof LockLostError && error !== options.signal?.reason) return undefined;
-      throw error;
+      const isPartLost = error instanceof LockLostError && error !== options.signal?.reason;
+      if (!isPartLost) {
+        releaseUnused(parts, borrowed.length);
+        throw error;
+      }
     }
 
-    if (!parts.every(({ isHeld }) => isHeld)) {
-      releaseUnused(parts);
-      return undefined;
-    }
-
-    const lock = parts.length === 1 ? (parts[0] as LockHandle) : join(parts, options);
-    const { lock: shared } = lock.claim;
-    lock.applyMinHold(options.minHold);
-    if (reentered !== undefined && missing.length === 0) return lock.describeAs(reentered);
-
-    const fencingToken = shared.latestToken + (resumed.length > 0 ? 1 : 0);
-    shared.raiseToken(fencingToken);
-    return lock.describeAs({
-      keys,
-      fencingToken,
-      waitedMs: limit.waitedMs,
-      acquiredAt: Math.floor(this.clock.epoch()),
-    });
+    releaseUnused(parts, borrowed.length);
+    return undefined;
   }
 
-  async #resume({ claim, minHoldLeft }: LockHandle, options: AcquireOptions, limit: WaitLimit): Promise<void> {
+  /** A lock that only a transaction keeps has no running call, so it begins anew for the call that borrows it. */
+  async #resume(claim: Claim, options: AcquireOptions, limit: WaitLimit): Promise<void> {
+    const { lock } = claim;
+    const minHoldLeft = lock.isHeld ? lock.minHoldLeft : 0;
+
     // The `minHold` of the previous call keeps out everybody, also its own transaction.
     if (minHoldLeft > limit.leftMs) throw limit.refusal(claim.keys[0] as string);
     if (minHoldLeft > 0) {
@@ -170,57 +161,21 @@ export class LockAssembler {
       await unlessAborted(limit.signal, isOver);
     }
 
-    await claim.lock.restart(options);
+    await lock.restart(options);
+    claim.raiseToken(lock.latestToken + 1);
   }
 }
 
-/** Joins locks into one, which then owns their handles. */
-export function join(parts: readonly LockHandle[], options: Pick<AcquireOptions, 'release' | 'origin'>): LockHandle {
-  const start = parts.some(({ isContinued }) => isContinued) ? 'continued' : 'acquired';
-  const lock = new LockHandle(new JoinedLock(parts), options, start);
-  lock.claim.transactions.push(...parts.flatMap(({ claim }) => claim.transactions));
-  return lock;
+/** Joins locks into one, which then owns their handles. Its fencing token is the greatest of theirs. */
+export function join(parts: readonly LockHandle[], options: HandleOptions): LockHandle {
+  const lock = new JoinedLock(parts);
+  for (const claim of lock.claims) claim.raiseToken(lock.fencingToken);
+
+  return new LockHandle(lock, options, parts.some(({ isContinued }) => isContinued) ? 'continued' : 'acquired');
 }
 
-/** Releases the parts of a lock under which no work has run. */
-function releaseUnused(parts: readonly LockHandle[]): void {
-  for (const part of parts) {
-    if (part.claim.lender === undefined) part.cancelMinHold();
-    void part.releaseAfterCall();
-  }
-}
-
-/** The claim itself if it has the key, or else the nearest one that it borrows from. */
-function claimOn(key: string, innermost: Claim): Claim | undefined {
-  let claim: Claim | undefined = innermost;
-  while (claim !== undefined && !claim.keys.includes(key)) claim = claim.lender;
-  return claim;
-}
-
-/** The claims of the caller's outer calls that have a key in common with its lock. */
-function claimsAround({ heldKeys }: LockHandle, own: readonly LockHandle[]): Claim[] {
-  return own.filter((outer) => heldKeys.some((key) => outer.has(key))).map(({ claim }) => claim);
-}
-
-function holds({ claim }: LockHandle, key: string): boolean {
-  return claimOn(key, claim) !== undefined;
-}
-
-/**
- * For each transaction, the keys that no outer call follows it with. An outer call has taken the transaction's turn at
- * its keys, and keeps them itself.
- */
-function unfollowedKeys(
-  keys: readonly string[],
-  transactions: readonly Transaction[],
-  own: readonly LockHandle[],
-): Map<Transaction, readonly string[]> {
-  const unfollowed = new Map<Transaction, readonly string[]>();
-
-  for (const transaction of transactions) {
-    const followers = own.filter(({ claim }) => claim.transactions.includes(transaction));
-    const rest = keys.filter((key) => !followers.some(({ heldKeys }) => heldKeys.includes(key)));
-    if (rest.length > 0) unfollowed.set(transaction, rest);
-  }
-  return unfollowed;
+/** Releases the parts of a lock under which no work has run. The borrowed ones come first. */
+function releaseUnused(parts: readonly LockHandle[], borrowedCount: number): void {
+  for (const part of parts.slice(borrowedCount)) part.cancelMinHold();
+  for (const part of parts) void part.releaseAfterCall();
 }

@@ -7,25 +7,21 @@ import { Turns, type WaitLimit } from './lock/turns.js';
 import { EXCLUSIVE } from './store/permits.js';
 import { listenForAbort, stopListening } from './util/abort-listeners.js';
 
-/** A lock that its call has released, and that waits for the end of the call's transactions. */
-interface KeptLock {
-  readonly lock: LockHandle;
-  /** The claims of the outer calls that had lent their keys to that call. */
-  readonly outer: readonly Claim[];
-}
-
 interface LocksOfTransaction {
   /** A call in several transactions takes its turns in this order, so two such calls cannot deadlock. */
   readonly serial: number;
   readonly turns: Turns;
-  readonly kept: Map<string, KeptLock>;
+  /** For each key, the claim that its call has released, and that now waits for the end of the transaction. */
+  readonly kept: Map<string, Claim>;
 }
 
-/** A call that has got its lock while transactions were open. */
-interface CallInTransactions extends Pick<KeptLock, 'outer'>, Pick<AcquireOptions, 'target'> {
-  readonly transactions: readonly Transaction[];
-  /** True if others could write while the transactions were open, because the lock was only acquired now. */
-  readonly isNewLock: boolean;
+/** The keys of a call that one of its transactions may have to keep. */
+interface Stake {
+  readonly transaction: Transaction;
+  readonly locks: LocksOfTransaction;
+  readonly keys: readonly string[];
+  /** The keys at which the call has the transaction's turn. */
+  turnKeys: readonly string[];
 }
 
 /**
@@ -55,7 +51,7 @@ export class TransactionKeeper {
   }
 
   isKeptBy(transaction: Transaction, key: string): boolean {
-    return this.#locksOf(transaction).kept.get(key)?.lock.isHeld === true;
+    return this.#locksOf(transaction).kept.get(key)?.canLend === true;
   }
 
   *keysKeptBy(transactions: readonly Transaction[]): Iterable<string> {
@@ -65,66 +61,36 @@ export class TransactionKeeper {
   /**
    * The claims on `key` that a call in these transactions may borrow from. While an outer call still runs under a kept
    * lock, only its own inner calls may.
-   *
-   * @param own - the claims in the caller's async context.
    */
-  lendersOf(key: string, transactions: readonly Transaction[], own: readonly Claim[]): Claim[] {
+  lendersOf(key: string, transactions: readonly Transaction[], outer: readonly Claim[]): Claim[] {
+    const isFree = (kept: Claim): boolean =>
+      kept.findNearest((claim) => !claim.isCallOver && !outer.includes(claim)) === undefined;
+
     return transactions
       .flatMap((transaction) => this.#locksOf(transaction).kept.get(key) ?? [])
-      .filter(({ outer }) => outer.every((claim) => claim.isCallOver || own.includes(claim)))
-      .map(({ lock }) => lock.claim);
+      .filter((kept) => kept.canLend && isFree(kept));
   }
 
-  /** Waits until no other call in these transactions has or awaits the keys. Resolves with a function to end the turn. */
-  async takeTurns(
-    keysByTransaction: ReadonlyMap<Transaction, readonly string[]>,
-    permits: number,
-    limit: WaitLimit,
-  ): Promise<() => void> {
-    const wanted = [...keysByTransaction].map(([transaction, keys]) => ({ ...this.#locksOf(transaction), keys }));
-    const taken: typeof wanted = [];
-    const endTurns = (): void => {
-      for (const { turns, keys } of taken.splice(0)) turns.end(keys);
-    };
-
-    try {
-      for (const each of wanted.sort((one, other) => one.serial - other.serial)) {
-        await each.turns.take(each.keys, permits, limit);
-        taken.push(each);
-      }
-    } catch (error) {
-      endTurns();
-      throw error;
-    }
-    return endTurns;
-  }
-
-  /** Keeps the lock when its claim ends, for each of the call's transactions that has run a query until then. */
-  follow({ claim, signal }: LockHandle, call: CallInTransactions, endTurns = (): void => undefined): void {
-    const { transactions, isNewLock } = call;
-    const queriesBefore = transactions.map(({ queries }) => queries);
-    const stale = isNewLock ? transactions.filter(({ hasSnapshot }) => hasSnapshot) : [];
-    claim.transactions.push(...transactions);
-
-    // A holder that has lost its lock may never release it.
-    const onLoss = { handleEvent: endTurns };
-    listenForAbort(signal, onLoss);
-
-    claim.beforeEnd(() => {
-      // Readers and the holders of permits run beside others anyway, so their locks protect no writes.
-      const isKeepable = claim.permits === EXCLUSIVE && claim.lock.isHeld;
-      // An uncounted transaction has `NaN` queries, which always differs.
-      const used = transactions.filter(({ isOpen, queries }, index) => isOpen && queries !== queriesBefore[index]);
-      if (isKeepable) this.#keep(claim, used, call.outer);
-      if (isKeepable && used.some((each) => stale.includes(each))) this.#warnOfSnapshot(call.target, claim);
-
-      stopListening(signal, onLoss);
-      endTurns();
+  /**
+   * Returns `undefined` if the transactions have nothing to keep for a call. An outer call in the same transaction has
+   * taken the turn at its keys, and keeps them itself.
+   */
+  callOf(
+    allKeys: readonly string[],
+    transactions: readonly Transaction[],
+    outer: readonly Claim[],
+  ): CallInTransactions | undefined {
+    const stakes = transactions.flatMap((transaction): Stake[] => {
+      const followers = outer.flatMap((claim) => claim.followersOf(transaction));
+      const keys = allKeys.filter((key) => !followers.some((claim) => claim.keys.includes(key)));
+      return keys.length === 0 ? [] : [{ transaction, locks: this.#locksOf(transaction), keys, turnKeys: [] }];
     });
+    return stakes.length === 0 ? undefined : new CallInTransactions(this, stakes);
   }
 
-  #keep(claim: Claim, used: readonly Transaction[], outer: readonly Claim[]): void {
-    const keepers = used.filter((transaction) => !claim.keys.every((key) => this.isKeptBy(transaction, key)));
+  /** Holds the claim until each of these transactions has ended, unless it keeps the claim's keys already. */
+  keep(claim: Claim, transactions: readonly Transaction[]): void {
+    const keepers = transactions.filter((each) => !claim.keys.every((key) => this.isKeptBy(each, key)));
     if (keepers.length === 0) return;
 
     const lock = new LockHandle(claim.lock, { release: 'sent' }, claim.retain());
@@ -133,7 +99,7 @@ export class TransactionKeeper {
     let openCount = keepers.length;
     for (const transaction of keepers) {
       const { kept } = this.#locksOf(transaction);
-      for (const key of claim.keys) kept.set(key, { lock, outer });
+      for (const key of claim.keys) kept.set(key, claim);
 
       transaction.onEnd(() => {
         kept.clear();
@@ -146,11 +112,11 @@ export class TransactionKeeper {
     }
   }
 
-  #warnOfSnapshot(target: string | undefined, { lock }: Claim): void {
+  warnOfSnapshot(key: string, target: string | undefined): void {
     if (this.#warned.has(target)) return;
 
     this.#warned.add(target);
-    this.log.inSnapshot(lock.key, target);
+    this.log.inSnapshot(key, target);
   }
 
   #locksOf(transaction: Transaction): LocksOfTransaction {
@@ -160,5 +126,72 @@ export class TransactionKeeper {
       this.#locks.set(transaction, locks);
     }
     return locks;
+  }
+}
+
+/** One call's turns in its transactions, from its wait until its claims have ended or are kept. */
+class CallInTransactions {
+  constructor(
+    private readonly keeper: TransactionKeeper,
+    private readonly stakes: Stake[],
+  ) {}
+
+  /** Waits until no other call in these transactions has the keys, or is acquiring them. */
+  async takeTurns(permits: number, limit: WaitLimit): Promise<void> {
+    try {
+      for (const stake of this.stakes.sort((one, other) => one.locks.serial - other.locks.serial)) {
+        await stake.locks.turns.take(stake.keys, permits, limit);
+        stake.turnKeys = stake.keys;
+      }
+    } catch (error) {
+      this.endTurns();
+      throw error;
+    }
+  }
+
+  /** Ends the turns at the keys of one claim. Default: at all keys. */
+  endTurns(claim?: Claim): void {
+    for (const stake of this.stakes) {
+      const ended = stake.turnKeys.filter((key) => claim?.keys.includes(key) ?? true);
+      stake.turnKeys = stake.turnKeys.filter((key) => !ended.includes(key));
+      stake.locks.turns.end(ended);
+    }
+  }
+
+  /**
+   * Keeps each claim when it ends, for the transactions that have run a query until then.
+   *
+   * @param acquisition - is passed if the lock was only acquired now, so that others could write until now.
+   */
+  follow(claims: readonly Claim[], acquisition?: Pick<AcquireOptions, 'target'>): void {
+    for (const claim of claims) {
+      const stakes = this.stakes.filter(({ keys }) => claim.keys.some((key) => keys.includes(key)));
+      const transactions = stakes.map(({ transaction }) => transaction);
+      if (transactions.length > 0) this.#follow(claim, transactions, claim.lender ? undefined : acquisition);
+    }
+  }
+
+  #follow(claim: Claim, transactions: readonly Transaction[], acquisition?: Pick<AcquireOptions, 'target'>): void {
+    const { lock } = claim;
+    const queriesBefore = transactions.map(({ queries }) => queries);
+    const stale = acquisition === undefined ? [] : transactions.filter(({ hasSnapshot }) => hasSnapshot);
+
+    // A holder that has lost its lock may never release it.
+    const onLoss = { handleEvent: () => this.endTurns(claim) };
+    listenForAbort(lock.signal, onLoss);
+
+    claim.follow(transactions, () => {
+      // An uncounted transaction has `NaN` queries, which always differs.
+      const used = transactions.filter(({ isOpen, queries }, index) => isOpen && queries !== queriesBefore[index]);
+
+      // Readers and the holders of permits run beside others anyway, so their locks protect no writes.
+      if (claim.permits === EXCLUSIVE && lock.isHeld) {
+        this.keeper.keep(claim, used);
+        if (used.some((each) => stale.includes(each))) this.keeper.warnOfSnapshot(lock.key, acquisition?.target);
+      }
+
+      stopListening(lock.signal, onLoss);
+      this.endTurns(claim);
+    });
   }
 }

@@ -1,6 +1,6 @@
 import type { Transaction } from '../context/transaction.interface.js';
 import { EXCLUSIVE, READERS } from '../store/permits.js';
-import type { SharedLock } from './held-lock.js';
+import type { HeldLock } from './held-lock.js';
 import { Turns, type WaitLimit } from './turns.js';
 
 let lastSerial = 0;
@@ -15,8 +15,8 @@ let lastSerial = 0;
 export class Claim {
   /** An inner claim has a greater number than the claim that it borrows from. */
   readonly serial = ++lastSerial;
-  /** The transactions that keep the claim if they are still open at its end. */
-  readonly transactions: Transaction[] = [];
+  /** Inner calls inherit it, because the storage would reject a holder's writes after one with a greater token. */
+  fencingToken: number;
   /** True once the claim's own call has released the lock. */
   isCallOver = false;
 
@@ -24,14 +24,18 @@ export class Claim {
   #users = 1;
   #hasTurn = false;
   #innerTurns: Turns | undefined;
+  /** The transactions that may keep the claim at its end. */
+  #transactions: readonly Transaction[] = [];
   readonly #endListeners: (() => void)[] = [];
 
   constructor(
-    readonly lock: SharedLock,
+    readonly lock: HeldLock,
     readonly keys: readonly string[],
     readonly permits: number,
     readonly lender?: Claim,
-  ) {}
+  ) {
+    this.fencingToken = (lender ?? lock).fencingToken;
+  }
 
   get canLend(): boolean {
     return this.#users > 0 && this.lock.isHeld;
@@ -40,6 +44,30 @@ export class Claim {
   /** Whether this claim keeps out every caller that one with these permits would keep out. */
   covers(permits: number): boolean {
     return this.permits === EXCLUSIVE || this.permits === permits || (this.permits < permits && permits !== READERS);
+  }
+
+  /** Searches this claim, and then those that it borrows from. */
+  findNearest(matches: (claim: Claim) => boolean): Claim | undefined {
+    for (const claim of Claim.#lineageOf(this)) if (matches(claim)) return claim;
+    return undefined;
+  }
+
+  nearestOn(key: string): Claim | undefined {
+    return this.findNearest(({ keys }) => keys.includes(key));
+  }
+
+  /** Those of this claim and the ones that it borrows from that `transaction` may keep. */
+  followersOf(transaction: Transaction): Claim[] {
+    return [...Claim.#lineageOf(this)].filter((claim) => claim.#transactions.includes(transaction));
+  }
+
+  static *#lineageOf(innermost: Claim): Iterable<Claim> {
+    for (let claim: Claim | undefined = innermost; claim !== undefined; claim = claim.lender) yield claim;
+  }
+
+  raiseToken(token: number): void {
+    this.fencingToken = token;
+    this.lock.raiseToken(token);
   }
 
   /** Creates the claim of an inner call, which still has to wait for its turn. */
@@ -60,9 +88,10 @@ export class Claim {
     return this.permits !== EXCLUSIVE && this.permits !== READERS;
   }
 
-  /** Calls `listener` once, when the last user is about to leave. The listener may still call `retain()`. */
-  beforeEnd(listener: () => void): void {
-    this.#endListeners.push(listener);
+  /** Calls `beforeEnd` once, when the last user is about to leave. It may call `retain()` for these transactions. */
+  follow(transactions: readonly Transaction[], beforeEnd: () => void): void {
+    this.#transactions = [...this.#transactions, ...transactions];
+    this.#endListeners.push(beforeEnd);
   }
 
   /** Counts another handle. */
@@ -75,9 +104,11 @@ export class Claim {
   leave(): void {
     this.isCallOver = true;
 
-    // oxlint-disable-next-line typescript/no-this-alias -- a loop, because recursion would limit the depth of the tree
-    for (let claim: Claim | undefined = this; claim !== undefined; claim = claim.lender) {
-      if (claim.#users === 1) for (const listener of claim.#endListeners.splice(0)) listener();
+    for (const claim of Claim.#lineageOf(this)) {
+      if (claim.#users === 1) {
+        claim.#transactions = [];
+        for (const listener of claim.#endListeners.splice(0)) listener();
+      }
       claim.#users -= 1;
       if (claim.#users > 0) return;
 

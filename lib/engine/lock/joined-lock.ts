@@ -2,9 +2,10 @@ import { LockLostError } from '../../errors/lock-lost.error.js';
 import type { ReleaseOutcome } from '../../interfaces/lock.interface.js';
 import type { EngineContext } from '../context/engine-context.interface.js';
 import { listenForAbort, stopListening } from '../util/abort-listeners.js';
-import { RELEASED_LOCALLY, worstOf, type DroppableHandle, type SharedLock } from './held-lock.js';
-import type { HoldOptions, LeaseTerms } from './hold-options.interface.js';
-import type { LockHandle } from './lock-handle.js';
+import type { Claim } from './claim.js';
+import { worstOf, type DroppableHandle } from './held-lock.js';
+import type { HoldOptions } from './hold-options.interface.js';
+import type { LockHandle, LockState } from './lock-handle.js';
 import { newLockController } from './lock-signal.js';
 import { readTicket, sharedWithInnerCallError, type Ticket } from './ticket.js';
 
@@ -12,38 +13,34 @@ const KEEP_TTL = { minTtl: 1 };
 
 /**
  * Several locks that one call has acquired or borrowed separately, and uses as one: a key and its canonical spelling,
- * for example. It is held while all its parts are, and its last handle releases them all.
+ * for example. It is held while all its parts are. It has one handle, because inner calls borrow from the parts.
  *
  * `HeldLock` documents the members.
  */
-export class JoinedLock implements SharedLock {
+export class JoinedLock implements LockState {
+  readonly claims: readonly Claim[];
   readonly keys: readonly string[];
-  readonly key: string;
   readonly fencingToken: number;
-  readonly permits: number;
   readonly waitedMs: number;
   readonly acquiredAt: number;
   readonly target: string | undefined;
   readonly owner: string;
   readonly context: EngineContext;
 
-  readonly #locks: readonly SharedLock[];
   readonly #controller = newLockController(() => this.handleEvent());
-  #handleCount = 0;
 
+  /** @param parts - the key as the caller wrote it comes last. */
   constructor(private readonly parts: readonly LockHandle[]) {
     const last = parts.at(-1) as LockHandle;
-    this.#locks = parts.map(({ claim }) => claim.lock);
 
-    this.keys = [...new Set(parts.flatMap(({ claim }) => claim.keys))].sort();
-    this.key = last.key;
-    this.fencingToken = this.latestToken;
-    this.permits = last.claim.permits;
+    this.claims = parts.flatMap(({ claims }) => claims);
+    this.keys = this.claims.flatMap(({ lock }) => lock.keys);
+    this.fencingToken = Math.max(...this.claims.map(({ fencingToken }) => fencingToken));
     this.waitedMs = last.waitedMs;
     this.acquiredAt = last.acquiredAt;
     this.target = last.target;
     this.owner = last.owner;
-    this.context = last.claim.lock.context;
+    this.context = (this.claims[0] as Claim).lock.context;
 
     for (const { signal } of parts) listenForAbort(signal, this);
   }
@@ -64,33 +61,19 @@ export class JoinedLock implements SharedLock {
     return Math.min(...this.parts.map(({ expiresAt }) => expiresAt));
   }
 
-  get minHoldLeft(): number {
-    return Math.max(...this.#locks.map(({ minHoldLeft }) => minHoldLeft));
-  }
-
-  get latestToken(): number {
-    return Math.max(...this.#locks.map(({ latestToken }) => latestToken));
-  }
-
-  get isShared(): boolean {
-    return this.#handleCount > 1 || this.#locks.some(({ isShared }) => isShared);
-  }
-
   /** Passes on the abort of a part. After a loss, the other parts are left to expire, since the holder may hang. */
   handleEvent(): void {
     const aborted = this.parts.find(({ signal }) => signal.aborted);
     if (aborted === undefined) return;
 
-    if (this.loss !== undefined) this.stopRenewal();
+    for (const { lock, lender, isCallOver } of this.claims) {
+      if (aborted.loss !== undefined && lender === undefined && !isCallOver) lock.stopRenewal();
+    }
     this.#controller.abort(aborted.signal.reason);
   }
 
   stop(reason: unknown): void {
-    this.#controller.abort(reason);
-  }
-
-  stopRenewal(): void {
-    for (const lock of this.#locks) if (!lock.isShared) lock.stopRenewal();
+    for (const part of this.parts) part.stop(reason);
   }
 
   onMaxHold(maxHold: number): void {
@@ -98,41 +81,26 @@ export class JoinedLock implements SharedLock {
   }
 
   applyMinHold(minHold: number): void {
-    for (const lock of this.#locks) lock.applyMinHold(minHold);
+    for (const part of this.parts) part.applyMinHold(minHold);
   }
 
   cancelMinHold(): void {
-    if (this.#handleCount === 1) for (const lock of this.#locks) lock.cancelMinHold();
-  }
-
-  raiseToken(token: number): void {
-    for (const lock of this.#locks) lock.raiseToken(token);
-  }
-
-  async restart(terms: LeaseTerms): Promise<void> {
-    await Promise.all(this.#locks.map((lock) => lock.restart(terms)));
+    for (const part of this.parts) part.cancelMinHold();
   }
 
   addHandle(droppable: DroppableHandle | undefined): void {
-    this.#handleCount += 1;
     droppable?.watchForDrop();
   }
 
   onDropped(origin: HoldOptions['origin']): void {
-    this.#handleCount -= 1;
-    if (this.#handleCount > 0) {
-      this.context.log.dropped(this.key, origin?.location);
-      return;
-    }
-
-    for (const { claim } of this.parts) {
+    for (const claim of this.claims) {
       claim.leave();
       claim.lock.onDropped(origin);
     }
   }
 
   async extend(handle: Pick<LockHandle, 'isHeld'>, duration?: number | string): Promise<void> {
-    await Promise.all(this.#locks.map((lock) => lock.extend(handle, duration)));
+    await Promise.all(this.claims.map(({ lock }) => lock.extend(handle, duration)));
   }
 
   /**
@@ -140,33 +108,41 @@ export class JoinedLock implements SharedLock {
    * its bearer locks.
    */
   async handOff(handle: Pick<LockHandle, 'isHeld'>, duration?: number | string): Promise<string> {
-    if (!handle.isHeld) throw this.loss ?? new LockLostError({ key: this.key, reason: 'expired', detail: 'released' });
-    if (this.isShared) throw sharedWithInnerCallError();
+    if (!handle.isHeld) throw this.loss ?? this.#releasedError();
+    if (this.claims.some(({ lock }) => lock.isShared)) throw sharedWithInnerCallError();
 
-    const tickets: string[] = [];
+    const tickets = new Map<LockHandle, string>();
     try {
-      for (const part of this.parts) tickets.push(await part.handOff(duration));
+      for (const part of this.parts) tickets.set(part, await part.handOff(duration));
     } catch (error) {
-      // The part that was handed off cannot be taken back.
-      if (tickets.length > 0) this.stop(new LockLostError({ key: this.key, reason: 'expired', detail: 'released' }));
+      // A part that was handed off cannot be taken back.
+      if (tickets.size > 0) this.stop(this.#releasedError());
       throw error;
     }
 
-    const [value = '', ...others] = tickets.map((ticket) => (readTicket(ticket) as Ticket).value);
-    const keys = this.#locks.slice(1).flatMap((lock, index) => lock.keys.map((key) => [key, others[index]] as const));
+    const [ticket = ''] = tickets.values();
+    const replacements = [...tickets]
+      .filter(([, own]) => own !== ticket)
+      .flatMap(([{ claims }, own]) => claims.map(({ lock }) => [lock.key, valueOf(own)] as const))
+      .map(async ([key, value]) => this.context.store.replace?.(key, value, valueOf(ticket), KEEP_TTL));
+
     // If that fails, the key stays taken until the ticket's time is up, and the bearer waits for it.
-    await Promise.allSettled(
-      keys.map(async ([key, own = '']) => this.context.store.replace?.(key, own, value, KEEP_TTL)),
-    );
-    return tickets[0] as string;
+    await Promise.allSettled(replacements);
+    return ticket;
   }
 
   release(): Promise<ReleaseOutcome> {
-    this.#handleCount -= 1;
-    if (this.#handleCount > 0) return this.loss === undefined ? RELEASED_LOCALLY : Promise.resolve('expired');
-
     for (const { signal } of this.parts) stopListening(signal, this);
+
     // The canonical key goes last, so that its next holder finds the other spellings free.
     return Promise.all([...this.parts].reverse().map((part) => part.release())).then(worstOf);
   }
+
+  #releasedError(): LockLostError {
+    return new LockLostError({ key: (this.parts.at(-1) as LockHandle).key, reason: 'expired', detail: 'released' });
+  }
+}
+
+function valueOf(ticket: string): string {
+  return (readTicket(ticket) as Ticket).value;
 }
