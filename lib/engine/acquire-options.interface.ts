@@ -13,6 +13,8 @@ export interface AcquireOptions extends WaitOptions, HoldOptions {
   readonly ticket: string | undefined;
   /** The open transactions among the arguments of a locked method. */
   readonly transactions?: readonly Transaction[] | undefined;
+  /** The keys for the values that a handler's pipes have produced. They are another spelling of the call's keys. */
+  readonly convertedKeys?: readonly string[] | undefined;
   /** True if none of the app's work runs under the lock. It then has no other spelling, and ignores transactions. */
   readonly isInternal?: boolean;
 }

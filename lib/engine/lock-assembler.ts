@@ -1,4 +1,6 @@
+import { LockBackendError } from '../errors/lock-backend.error.js';
 import { LockLostError } from '../errors/lock-lost.error.js';
+import { LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
 import { LockReentryError } from '../errors/lock-reentry.error.js';
 import type { AcquireOptions, Keys } from './acquire-options.interface.js';
 import type { Transaction } from './context/transaction.interface.js';
@@ -6,16 +8,21 @@ import type { Claim } from './lock/claim.js';
 import { JoinedLock } from './lock/joined-lock.js';
 import { LockHandle, type HandleOptions } from './lock/lock-handle.js';
 import { WaitLimit } from './lock/turns.js';
+import { EXCLUSIVE } from './store/permits.js';
 import type { Clock } from './time/clock.js';
 import type { TransactionKeeper } from './transaction-keeper.js';
-import { unlessAborted } from './util/abort-listeners.js';
+import { cancelWith, unlessAborted } from './util/abort-listeners.js';
+import { CancellationToken } from './util/cancellation-token.js';
+
+/** Stops the wait of a call whose transaction has begun to keep one of its keys. No caller sees it. */
+const KEPT = new Error('A transaction of this call keeps the key.');
 
 /** A call whose lock is more than its keys from the store. */
 export interface AssemblyRequest {
   /** The keys as the caller wrote them. */
   readonly keys: Keys;
-  /** The same keys in their canonical spelling. */
-  readonly canonical: Keys;
+  /** Each spelling of those keys, from the canonical to the written one. */
+  readonly spellings: readonly Keys[];
   readonly options: AcquireOptions;
   readonly transactions: readonly Transaction[];
   /** The claims of the caller's outer calls, which it may borrow from. */
@@ -25,8 +32,8 @@ export interface AssemblyRequest {
 /**
  * Puts a call's lock together, if the store alone cannot grant it. Two rules decide what it consists of:
  *
- * - A call needs its keys as it wrote them, and in their canonical spelling. The canonical keys come first. So callers
- *   queue there however they spell a key, and never wait for each other in opposite orders.
+ * - A call needs its keys in each of their spellings. It waits for the canonical one first, so callers share one queue
+ *   however they spell a key.
  * - A key that the caller's outer calls or transactions hold is borrowed, because waiting for it would never end.
  */
 export class LockAssembler {
@@ -36,62 +43,40 @@ export class LockAssembler {
     private readonly acquireInStore: (keys: Keys, options: AcquireOptions) => Promise<LockHandle>,
   ) {}
 
-  async acquire(given: AssemblyRequest): Promise<LockHandle> {
-    const { options } = given;
+  async acquire(request: AssemblyRequest): Promise<LockHandle> {
+    const { keys, options, transactions } = request;
     const limit = new WaitLimit(this.clock, options.wait, options.signal);
 
-    for (let request = given; ; request = this.#update(request)) {
-      const lock = await this.#tryAcquire(request, limit);
-      if (lock !== undefined) return lock;
-      if (limit.leftMs === 0 && this.#isCurrent(request)) throw limit.refusal(given.keys[0]);
-    }
-  }
+    let parts = await this.#tryWithTransactions(request, limit);
+    while (parts === undefined) parts = await this.#tryWithTransactions(request, limit);
 
-  /** Leaves out the outer calls that have lost their locks, and the transactions whose end the call has to await. */
-  #update(request: AssemblyRequest): AssemblyRequest {
-    const outer = request.outer.filter(({ canLend }) => canLend);
-    const transactions = request.transactions.filter((transaction) => !this.#awaitsEnd(request, transaction));
-    return { ...request, outer, transactions };
-  }
-
-  #isCurrent(request: AssemblyRequest): boolean {
-    const { outer, transactions } = this.#update(request);
-    return outer.length === request.outer.length && transactions.length === request.transactions.length;
-  }
-
-  /**
-   * Work that nobody awaits passes `reentry: 'wait'`. It inherits the transaction in which it was started, but usually
-   * writes outside it. So it has to see the commit, unless it gets that transaction as an argument.
-   */
-  #awaitsEnd({ canonical, options }: AssemblyRequest, transaction: Transaction): boolean {
-    if (options.reentry !== 'wait' || options.transactions?.includes(transaction) === true) return false;
-    return canonical.some((key) => this.keeper.isKeptBy(transaction, key));
-  }
-
-  /** Resolves with `undefined` if something that the call relied on has changed while it waited. */
-  async #tryAcquire(request: AssemblyRequest, limit: WaitLimit): Promise<LockHandle | undefined> {
-    const { keys, canonical, options, transactions, outer } = request;
-    const allKeys = [...new Set([...canonical, ...keys])];
-
-    // 1. Take turns with the other calls in the same transactions.
-    const call = this.keeper.callOf(allKeys, transactions, outer);
-    if (call !== undefined) await call.takeTurns(options.permits, limit);
-
-    // 2. Borrow or acquire each key.
-    let parts: readonly LockHandle[] | undefined;
-    try {
-      if (!this.#isCurrent(request)) return undefined;
-      parts = await this.#tryGetParts(request, this.#findLenders(allKeys, request), limit);
-    } finally {
-      if (parts === undefined) call?.endTurns();
-    }
-    if (parts === undefined) return undefined;
-
-    // 3. Hand them to the caller as one lock.
     const lock = parts.length === 1 ? (parts[0] as LockHandle) : join(parts, options);
-    call?.follow(lock.claims, options);
+    this.keeper.follow(lock.claims, transactions, options);
     lock.applyMinHold(options.minHold);
     return lock.describeAs({ keys, waitedMs: limit.waitedMs, acquiredAt: Math.floor(this.clock.epoch()) });
+  }
+
+  /** Like `#tryGetParts()`, but also stops waiting once the call can borrow a key from one of its transactions. */
+  async #tryWithTransactions(request: AssemblyRequest, limit: WaitLimit): Promise<readonly LockHandle[] | undefined> {
+    const { spellings, options } = request;
+    // Work that nobody awaits passes `reentry: 'wait'`. It inherits the transaction in which it was started, but usually
+    // writes outside it. So it has to see the commit, unless it gets that transaction as an argument.
+    const transactions = options.reentry === 'wait' ? (options.transactions ?? []) : request.transactions;
+    const keys = [...new Set(spellings.flat())];
+    const lenders = this.#findLenders(keys, { ...request, transactions });
+    if (transactions.length === 0) return this.#tryGetParts(request, lenders, limit);
+
+    const token = new CancellationToken();
+    const stopWatching = this.keeper.watch(keys, transactions, () => token.cancel(KEPT));
+    const getParts = () => this.#tryGetParts(request, lenders, limit.withSignal(token));
+    try {
+      return await (limit.signal === undefined ? getParts() : cancelWith(limit.signal, token, getParts));
+    } catch (error) {
+      if (error === KEPT) return undefined;
+      throw error;
+    } finally {
+      stopWatching();
+    }
   }
 
   /** Finds the innermost claim on each key that can be borrowed. Returns the keys for each of these claims. */
@@ -101,6 +86,7 @@ export class LockAssembler {
     for (const key of keys) {
       const [lender] = outer
         .flatMap((claim) => claim.nearestOn(key) ?? [])
+        .filter(({ canLend }) => canLend)
         .concat(this.keeper.lendersOf(key, transactions, outer))
         .sort((one, other) => other.serial - one.serial);
       if (lender === undefined) continue;
@@ -115,27 +101,27 @@ export class LockAssembler {
 
   /** Resolves with `undefined` if one part was lost while the call waited for another, or for its turn. */
   async #tryGetParts(
-    { keys, canonical, options, outer }: AssemblyRequest,
+    { spellings, options, outer }: AssemblyRequest,
     lenders: ReadonlyMap<Claim, readonly string[]>,
     limit: WaitLimit,
   ): Promise<readonly LockHandle[] | undefined> {
-    const lentKeys = new Set([...lenders.values()].flat());
-    const missing = [canonical, keys.filter((key) => !canonical.includes(key))]
-      .map((group) => group.filter((key) => !lentKeys.has(key)))
-      .filter((group): group is [string, ...string[]] => group.length > 0);
+    const missing = groupsWithout(spellings, [...lenders.values()].flat());
 
     // Only the handle that the caller gets can be forgotten.
     const origin = lenders.size + missing.length === 1 ? options.origin : undefined;
     const borrowed = [...lenders].map(([lender, lent]) => lender.lend(lent, options.permits));
     const parts = borrowed.map((claim) => new LockHandle(claim.lock, { release: options.release, origin }, claim));
-    const isOfOuterCall = (key: string): boolean => outer.some((claim) => claim.nearestOn(key) !== undefined);
+    const isOfOuterCall = (key: string): boolean =>
+      outer.some(({ keys, isCallOver }) => !isCallOver && keys.includes(key));
+    const resumed = borrowed.filter(({ lender, keys }) => lender?.wasKept === true && !keys.some(isOfOuterCall));
 
     try {
       for (const claim of borrowed) await claim.waitForTurn(limit);
-      for (const claim of borrowed) if (!claim.keys.some(isOfOuterCall)) await this.#resume(claim, options, limit);
-      for (const group of missing) {
-        parts.push(await this.acquireInStore(group, { ...options, origin, wait: limit.leftMs }));
+      for (const claim of resumed) await this.#waitForMinHold(claim, limit);
+      if (missing.length > 0) {
+        parts.push(...(await this.#acquireGroups(missing, { ...options, origin, signal: limit.signal }, limit)));
       }
+      for (const claim of resumed) await resume(claim, options);
       if (parts.every(({ isHeld }) => isHeld)) return parts;
     } catch (error) {
       const isPartLost = error instanceof LockLostError && error !== options.signal?.reason;
@@ -146,24 +132,52 @@ export class LockAssembler {
     }
 
     releaseUnused(parts, borrowed.length);
+    if (borrowed.length === 0 && limit.leftMs === 0) throw limit.refusal(spellings.flat()[0] as string);
     return undefined;
   }
 
-  /** A lock that only a transaction keeps has no running call, so it begins anew for the call that borrows it. */
-  async #resume(claim: Claim, options: AcquireOptions, limit: WaitLimit): Promise<void> {
-    const { lock } = claim;
-    const minHoldLeft = lock.isHeld ? lock.minHoldLeft : 0;
-
-    // The `minHold` of the previous call keeps out everybody, also its own transaction.
-    if (minHoldLeft > limit.leftMs) throw limit.refusal(claim.keys[0] as string);
-    if (minHoldLeft > 0) {
-      const isOver = new Promise<void>((resolve) => this.clock.setTimer(minHoldLeft, resolve, 'process', 'steady'));
-      await unlessAborted(limit.signal, isOver);
+  /**
+   * Waits for one group of keys, and tries the others once. If one of them is taken, waits for that one instead, holding
+   * nothing. It may be held by a caller that only knows that spelling, and needs one of the others to finish.
+   */
+  async #acquireGroups(groups: readonly Keys[], options: AcquireOptions, limit: WaitLimit): Promise<LockHandle[]> {
+    for (let awaited = groups[0] as Keys; ;) {
+      const parts = new Map([[awaited, await this.acquireInStore(awaited, { ...options, wait: limit.leftMs })]]);
+      try {
+        for (const group of groups.filter((each) => !parts.has(each))) {
+          // A release would end a lock that was continued from a ticket.
+          const wait = [...parts.values()].some(({ isContinued }) => isContinued) ? limit.leftMs : 0;
+          awaited = group;
+          parts.set(group, await this.acquireInStore(group, { ...options, wait }));
+        }
+        return groups.map((group) => parts.get(group) as LockHandle);
+      } catch (error) {
+        releaseUnused([...parts.values()], 0);
+        const isWorthWaiting = error instanceof LockNotAcquiredError || error instanceof LockBackendError;
+        if (!isWorthWaiting || limit.leftMs === 0) throw error;
+      }
     }
-
-    await lock.restart(options);
-    claim.raiseToken(lock.latestToken + 1);
   }
+
+  /** The `minHold` of a transaction's previous call keeps out everybody, also that transaction. */
+  async #waitForMinHold({ lock, keys }: Claim, limit: WaitLimit): Promise<void> {
+    const minHoldLeft = lock.isHeld ? lock.minHoldLeft : 0;
+    if (minHoldLeft === 0) return;
+    if (minHoldLeft > limit.leftMs) throw limit.refusal(keys[0] as string);
+
+    const isOver = new Promise<void>((resolve) => this.clock.setTimer(minHoldLeft, resolve, 'process', 'steady'));
+    await unlessAborted(limit.signal, isOver);
+  }
+}
+
+/** A lock that only a transaction keeps begins anew for the call that borrows it. */
+async function resume(claim: Claim, options: AcquireOptions): Promise<void> {
+  const { lock } = claim;
+
+  // The limits apply to the whole lock, so they must not end it for a call that runs beside this one.
+  const isAlone = claim.permits === EXCLUSIVE && claim.keys.length === lock.keys.length;
+  if (isAlone) await lock.setLimits(options);
+  claim.raiseToken(lock.latestToken + 1);
 }
 
 /** Joins locks into one, which then owns their handles. Its fencing token is the greatest of theirs. */
@@ -172,6 +186,16 @@ export function join(parts: readonly LockHandle[], options: HandleOptions): Lock
   for (const claim of lock.claims) claim.raiseToken(lock.fencingToken);
 
   return new LockHandle(lock, options, parts.some(({ isContinued }) => isContinued) ? 'continued' : 'acquired');
+}
+
+/** The keys of each spelling that are neither among `known`, nor in an earlier spelling. */
+function groupsWithout(spellings: readonly Keys[], known: readonly string[]): Keys[] {
+  const seen = new Set(known);
+  return spellings.flatMap((keys): Keys[] => {
+    const [first, ...others] = keys.filter((key) => !seen.has(key));
+    for (const key of keys) seen.add(key);
+    return first === undefined ? [] : [[first, ...others]];
+  });
 }
 
 /** Releases the parts of a lock under which no work has run. The borrowed ones come first. */

@@ -19,6 +19,7 @@ export class Claim {
   fencingToken: number;
   /** True once the claim's own call has released the lock. */
   isCallOver = false;
+  wasKept = false;
 
   /** Counts the claim's handles, and its inner claims. */
   #users = 1;
@@ -56,9 +57,9 @@ export class Claim {
     return this.findNearest(({ keys }) => keys.includes(key));
   }
 
-  /** Those of this claim and the ones that it borrows from that `transaction` may keep. */
-  followersOf(transaction: Transaction): Claim[] {
-    return [...Claim.#lineageOf(this)].filter((claim) => claim.#transactions.includes(transaction));
+  /** Whether `transaction` may keep this claim at its end, or one that it borrows from. */
+  isFollowedFor(transaction: Transaction): boolean {
+    return this.findNearest((claim) => claim.#transactions.includes(transaction)) !== undefined;
   }
 
   static *#lineageOf(innermost: Claim): Iterable<Claim> {
@@ -88,14 +89,15 @@ export class Claim {
     return this.permits !== EXCLUSIVE && this.permits !== READERS;
   }
 
-  /** Calls `beforeEnd` once, when the last user is about to leave. It may call `retain()` for these transactions. */
+  /** Calls `beforeEnd` once, when the last user is about to leave. It may call `keep()` for these transactions. */
   follow(transactions: readonly Transaction[], beforeEnd: () => void): void {
     this.#transactions = [...this.#transactions, ...transactions];
     this.#endListeners.push(beforeEnd);
   }
 
-  /** Counts another handle. */
-  retain(): this {
+  /** Counts the handle with which a transaction keeps the claim. */
+  keep(): this {
+    this.wasKept = true;
     this.#users += 1;
     return this;
   }

@@ -28,6 +28,7 @@ export class JoinedLock implements LockState {
   readonly context: EngineContext;
 
   readonly #controller = newLockController(() => this.handleEvent());
+  #isAborted = false;
 
   /** @param parts - the key as the caller wrote it comes last. */
   constructor(private readonly parts: readonly LockHandle[]) {
@@ -61,15 +62,25 @@ export class JoinedLock implements LockState {
     return Math.min(...this.parts.map(({ expiresAt }) => expiresAt));
   }
 
-  /** Passes on the abort of a part. After a loss, the other parts are left to expire, since the holder may hang. */
+  /**
+   * Passes on the abort of a part. The holder may hang, so the other parts are left to expire after a loss. An operator
+   * who has released one spelling wants the thing to be free, so they are released then.
+   */
   handleEvent(): void {
     const aborted = this.parts.find(({ signal }) => signal.aborted);
-    if (aborted === undefined) return;
+    if (aborted === undefined || this.#isAborted) return;
 
-    for (const { lock, lender, isCallOver } of this.claims) {
-      if (aborted.loss !== undefined && lender === undefined && !isCallOver) lock.stopRenewal();
-    }
+    this.#isAborted = true;
     this.#controller.abort(aborted.signal.reason);
+    if (aborted.loss === undefined) return;
+
+    for (const part of this.parts.filter(({ isHeld }) => isHeld)) {
+      for (const { lock, lender } of part.claims) if (lender === undefined) lock.stopRenewal();
+      if (aborted.loss.reason !== 'forced') continue;
+
+      part.cancelMinHold();
+      void part.releaseAfterCall();
+    }
   }
 
   stop(reason: unknown): void {

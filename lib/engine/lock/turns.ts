@@ -7,18 +7,19 @@ import { IntrusiveList, type ListLinks } from '../util/intrusive-list.js';
 
 /** What remains of one call's `wait`, across all steps of its acquisition. */
 export class WaitLimit {
-  readonly #since: number;
-
   constructor(
     readonly clock: Clock,
     private readonly wait: number,
     readonly signal: AbortSignalLike | undefined,
-  ) {
-    this.#since = steadyNow(clock);
+    private readonly since = steadyNow(clock),
+  ) {}
+
+  withSignal(signal: AbortSignalLike): WaitLimit {
+    return new WaitLimit(this.clock, this.wait, signal, this.since);
   }
 
   get waitedMs(): number {
-    return Math.round(steadyNow(this.clock) - this.#since);
+    return Math.round(steadyNow(this.clock) - this.since);
   }
 
   get leftMs(): number {
@@ -121,16 +122,25 @@ export class Turns {
   }
 
   #admitWaiters(gate: Gate): void {
-    for (let next = gate.waiters.first; next !== undefined && gate.admits(next.permits); next = gate.waiters.first) {
-      gate.waiters.remove(next);
-      const closed = this.#tryEnter(next.keys, next.permits);
-      if (closed === undefined) {
-        next.onTurn();
-      } else {
-        next.gate = closed;
-        closed.waiters.add(next);
-      }
+    const wasEmpty = gate.count === 0;
+    while (gate.waiters.first !== undefined && gate.admits(gate.waiters.first.permits)) this.#admit(gate.waiters.first);
+
+    // A new reader could join the running ones, so those that wait behind a writer do too.
+    if (wasEmpty && gate.count > 0 && gate.permits === READERS) {
+      for (const request of gate.waiters.toArray()) if (request.permits === READERS) this.#admit(request);
     }
     if (gate.count === 0) this.#gates.delete(gate.key);
+  }
+
+  /** Begins the request's turn, or moves it to another of its gates. */
+  #admit(request: TurnRequest): void {
+    request.gate.waiters.remove(request);
+    const closed = this.#tryEnter(request.keys, request.permits);
+    if (closed === undefined) {
+      request.onTurn();
+    } else {
+      request.gate = closed;
+      closed.waiters.add(request);
+    }
   }
 }

@@ -134,12 +134,20 @@ export function lockInScope(engineId: object, key?: string): LockHandle | undefi
 
 const NO_LOCKS: readonly LockHandle[] = [];
 
-/** The locks that the running code holds, the innermost first. Default: those of all engines. */
-export function locksInScope(engineId?: object): readonly LockHandle[] {
+/**
+ * The locks that the running code holds, the innermost first. Default: those of all engines.
+ *
+ * @param keys - Performance: ends the search at a call with all these keys, or a recursion would take quadratic time.
+ */
+export function locksInScope(engineId?: object, keys?: readonly string[]): readonly LockHandle[] {
   let locks: LockHandle[] | undefined;
   for (let scope = scopes.getStore(); scope !== undefined; scope = scope.outer) {
     const lock = lockOf(scope);
-    if (lock?.isHeld === true && (engineId === undefined || lock.engineId === engineId)) (locks ??= []).push(lock);
+    if (lock?.isHeld !== true || (engineId !== undefined && lock.engineId !== engineId)) continue;
+
+    (locks ??= []).push(lock);
+    // The locks of stacked decorators are in markers, and need not be acquired from the outside in.
+    if (scope.lock !== undefined && keys?.every((key) => lock.keys.includes(key)) === true) break;
   }
   return locks ?? NO_LOCKS;
 }

@@ -8,14 +8,14 @@ import { TRANSPORTS } from '../../nest/transports/transports.js';
 import { handlerContext } from '../key/key-context.js';
 import { isKeyValue } from '../key/key-parts.js';
 import type { TemplatePart } from '../key/key-template.js';
-import { fieldAt, valueAt } from '../key/part-origin.js';
+import { fieldAt, isWildcard, valueAt } from '../key/part-origin.js';
 import type { LockedMethod } from '../method/locked-method.js';
 
 /** A placeholder whose value the method receives too, as with `{params.id}` and `@Param('id')`. */
 interface RawPart {
   readonly part: TemplatePart;
-  /** The path to the value within the method's arguments: `['0', 'id']` means `args[0].id`. */
-  readonly path: readonly string[];
+  /** The paths to the value within the method's arguments: `['0', 'id']` means `args[0].id`. */
+  readonly paths: readonly (readonly string[])[];
 }
 
 /** Where Nest passes the message to a handler without parameter decorators. */
@@ -38,18 +38,27 @@ export function convertedKeysOf(
 
   const context = handlerContext(method.target, execution, args);
   const values = new Map<TemplatePart, unknown>();
-  for (const { part, path } of parts) {
-    // A pipe may also load an entity, or drop the value. That is not another spelling.
-    const value = fieldAt(args, path);
-    if (isKeyValue(value) && (!values.has(part) || value !== valueAt(part, context))) values.set(part, value);
+  for (const { part, paths } of parts) {
+    // If any parameter gets the value as it is, the others are looked up by it.
+    const raw = valueAt(part, context);
+    const piped = paths.map((path) => fieldAt(args, path));
+    const value = piped.includes(raw) ? raw : piped.find((each) => isSpellingOf(raw, each));
+    if (value !== undefined && !(Array.isArray(raw) && isWildcard(part, context))) values.set(part, value);
   }
 
   // A pipe that changes the request itself may have removed one of the other values.
-  const isComplete = method.keys.parts.every((part) => values.has(part) || isKeyValue(valueAt(part, context)));
+  const isComplete = method.keys.parts.every((part) => isKeyValue(values.get(part) ?? valueAt(part, context)));
   if (values.size === 0 || !isComplete) return [];
 
   const keys = method.keys.keysOf(context, values);
   return typeof keys === 'string' ? [keys] : keys;
+}
+
+/** A pipe may also drop the value, or load an entity or a list by it. `ParseArrayPipe` splits a string at its commas. */
+function isSpellingOf(raw: unknown, piped: unknown): boolean {
+  if (!isKeyValue(piped)) return false;
+  if (!Array.isArray(piped) || Array.isArray(raw)) return true;
+  return typeof raw === 'string' && raw.split(',').length >= piped.length;
 }
 
 function findRawParts(method: LockedMethod, execution: ExecutionContext): readonly RawPart[] {
@@ -57,13 +66,13 @@ function findRawParts(method: LockedMethod, execution: ExecutionContext): readon
   const index = DEFAULT_PAYLOAD_INDEX[execution.getType()];
   const parameters: typeof declared = declared.length === 0 && index !== undefined ? [[PAYLOAD, { index }]] : declared;
 
-  const parts = method.keys.parts.flatMap((part) =>
-    parameters.flatMap(([kind, parameter]) => {
-      const isSource = TRANSPORTS.some(({ keyRoots }) => keyRoots[part.root]?.parameter === kind);
-      const path = isSource ? pathWithin(parameter, part.fields) : undefined;
-      return path === undefined ? [] : { part, path };
-    }),
-  );
+  const parts = method.keys.parts.flatMap((part) => {
+    const paths = parameters
+      .filter(([kind]) => TRANSPORTS.some(({ keyRoots }) => keyRoots[part.root]?.parameter === kind))
+      .map(([, parameter]) => pathWithin(parameter, part.fields))
+      .filter((path) => path !== undefined);
+    return paths.length === 0 ? [] : { part, paths };
+  });
   rawPartsByMethod.set(method, parts);
   return parts;
 }

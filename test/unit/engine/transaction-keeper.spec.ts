@@ -55,8 +55,9 @@ async function heldKeys(): Promise<string[]> {
 }
 
 describe('a lock in a transaction', () => {
-  it('is kept and renewed until the transaction ends', async () => {
-    expect((await write()).isHeld).toBe(false);
+  it.each<Options>([{}, { maxHold: 1_000 }, { renew: false }])('with %p lasts until it ends', async (options) => {
+    expect((await write('a', options)).isHeld).toBe(false);
+    await write('a', options);
     await one.clock.advance(100_000);
     expect(await heldKeys()).toEqual(['a']);
 
@@ -69,7 +70,6 @@ describe('a lock in a transaction', () => {
     ['runs queries that nobody counts', NaN, {}, ['a']],
     ['is a reader', NaN, { permits: READERS }, []],
     ['has a permit', NaN, { permits: 2 }, []],
-    ['is not renewed', NaN, { renew: false }, ['a']],
   ])('whose work %s leaves these keys held: %4$p', async (_, queries, options, held) => {
     tx.queries = queries;
     await (await one.acquire('a', { ...options, transactions: [tx] })).release();
@@ -188,6 +188,43 @@ describe('later calls in that transaction', () => {
     expect(lock.isHeld).toBe(lasts === Infinity);
   });
 
+  it('do not end the lock for a call on another of its keys', async () => {
+    await write(['a', 'b']);
+    const onB = await one.acquire('b', { transactions: [tx] });
+    await one.acquire('a', { transactions: [tx], renew: false, ttl: 200, maxHold: 100 });
+
+    await one.clock.advance(60_000);
+    expect(onB.isHeld).toBe(true);
+  });
+
+  it('get greater tokens also under a call on another key of the kept lock', async () => {
+    await write(['a', 'b']);
+    const earlier = await write('b');
+    const later = await one.engine.hold(one.acquire('a', { transactions: [tx] }), () => write('b'));
+    expect(later.fencingToken).toBeGreaterThan(earlier.fencingToken);
+  });
+
+  it('do not wait behind another inner transaction of their outer one', async () => {
+    const twice = async (inner: FakeTransaction): Promise<void> => {
+      for (const _ of [1, 2])
+        await one.engine.hold(one.acquire('a', { transactions: [tx, inner] }), () => inner.queries++);
+      inner.end();
+    };
+    await Promise.all([twice(new FakeTransaction()), twice(new FakeTransaction())]);
+    expect(await heldKeys()).toEqual([]);
+  });
+
+  it('send a number of commands that does not grow with the keys that are kept', async () => {
+    const commandsOfTransfer = async (index: number): Promise<number> => {
+      const before = one.store.calls.length;
+      await write(['company', `employee:${index}`]);
+      return one.store.calls.length - before;
+    };
+    const counts: number[] = [];
+    for (let index = 0; index < 50; index += 1) counts.push(await commandsOfTransfer(index));
+    expect(Math.max(...counts.slice(2))).toBeLessThanOrEqual(counts[1] as number);
+  });
+
   it('acquire the key anew after it was lost, and keep it again', async () => {
     await write();
     await one.engine.forceRelease('a');
@@ -210,6 +247,14 @@ describe('the inner calls of a holder', () => {
     tx.end();
     await one.clock.advance(1);
     expect(next.value?.fencingToken).toBe(outer.fencingToken);
+  });
+
+  it("do not wait behind work with reentry: 'wait' in their transaction", async () => {
+    const outer = await one.acquire('a');
+    around = [tx];
+    watch(runHolding(outer, () => one.acquire('a', { reentry: 'wait' })));
+
+    expect((await runHolding(outer, () => one.acquire('a', { reentry: 'share', wait: 0 }))).isHeld).toBe(true);
   });
 
   it('do not let their transaction run beside the holder', async () => {

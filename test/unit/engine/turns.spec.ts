@@ -46,6 +46,15 @@ describe('the inner calls of one holder', () => {
     expect([order, one.store.calls.length]).toEqual([[1, 2, 3], commands]);
   });
 
+  it('let all waiting readers in together', async () => {
+    const outer = await one.acquire('a');
+    const first = await share(outer);
+    const calls = [READERS, 1, READERS].map((permits) => watch(share(outer, 'a', { permits })));
+
+    await Promise.all([first.release(), one.clock.advance(1)]);
+    expect(calls.map(({ value }) => value !== undefined)).toEqual([true, false, true]);
+  });
+
   it('take turns at each depth', async () => {
     const inner = await share(await one.acquire('a'));
     expect(await running(inner, [{}, {}])).toEqual([true, false]);

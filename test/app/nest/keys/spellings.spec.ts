@@ -99,6 +99,24 @@ describe('a key with another spelling', () => {
     expect((await old('order:07', ticket)).isContinued).toBe(true);
   });
 
+  it('lets the bearer of a ticket for the written key pass a caller that waits for it', async () => {
+    const { one, other, old } = await startReplicas();
+    const ticket = await (await old('order:07')).handOff();
+    const waiter = one.withLock('order:07', () => 'ran');
+    await eventually(async () => (await one.inspect('order:07'))?.waiting === 1);
+
+    expect(await other.withLock('order:07', { ticket }, (lock) => lock.isContinued)).toBe(true);
+    expect(await waiter).toBe('ran');
+  });
+
+  it('is refused under its own spelling', async () => {
+    const { one, other } = await startReplicas();
+    await other.acquire('sms:15551234567');
+    await expect(one.acquire(['a', 'sms:+15551234567'], { wait: 0 })).rejects.toMatchObject({
+      key: 'sms:+15551234567',
+    });
+  });
+
   it('does not deadlock with several keys in other spellings', async () => {
     const { one, other, held } = await startReplicas();
     const transfers = Array.from({ length: 10 }, () => [
@@ -134,13 +152,14 @@ describe('a key with another spelling', () => {
     expect([await other.forceRelease('a:07'), await held()]).toEqual([true, []]);
   });
 
-  it.each(['a:07', 'a:7'])('is lost if %p is', async (key) => {
-    const { one, other } = await startReplicas();
+  it.each(['a:07', 'a:7'])('is lost and free if an operator releases %p', async (key) => {
+    const { one, held } = await startReplicas();
     const lock = await one.acquire('a:07');
-    await other.internals.engine.forceRelease(key);
+    await one.internals.engine.forceRelease(key);
 
     await eventually(() => lock.signal.aborted);
     expect(lock.signal.reason).toMatchObject({ code: 'LOCK_LOST' });
+    await eventually(async () => (await held()).length === 0);
     expect([lock.isHeld, await lock.release()]).toEqual([false, 'expired']);
   });
 
@@ -219,6 +238,14 @@ describe.each(PLATFORMS)('a request on $platform', ({ adapter }) => {
     ],
     ['u:{body.name}', Body(pipe(() => ({}))), ['u:Ann']],
     ['u:{params.name}', Body(lowerInPlace), ['u:Ann']],
+    [
+      'u:{params.name}',
+      Param(
+        'name',
+        pipe(() => ['order-1', 'order-2']),
+      ),
+      ['u:Ann'],
+    ],
   ])('with %s also holds what its pipe makes of the value (%#)', async (key, parameter, keys) => {
     const { post, held, log } = await start(key, parameter);
 
@@ -228,6 +255,7 @@ describe.each(PLATFORMS)('a request on $platform', ({ adapter }) => {
 
   it.each<[WithLockOptions, number]>([
     [{}, 409],
+    [{ minHold: 60_000 }, 409],
     [{ onBusy: 'skip' }, 201],
     [{ shared: true }, 409],
   ])('with %p does not run while the converted key is held', async (options, status) => {
@@ -235,7 +263,28 @@ describe.each(PLATFORMS)('a request on $platform', ({ adapter }) => {
     await takeAsStranger('u:ann');
 
     expect(await post()).toEqual({ status, text: expect.not.stringMatching(/own|u:/u) });
-    expect(await held()).toEqual(['u:ann']);
+    await eventually(async () => (await held()).join() === 'u:ann');
+  });
+
+  it('holds none of its locks while it waits for the converted key, and then all of them', async () => {
+    @Controller()
+    class Rooms {
+      @Post(':name')
+      @WithLock(['u:{params.name}', 'bank'])
+      @WithLock('room')
+      async enter(@Param('name', lower) _name: string): Promise<string[]> {
+        return held();
+      }
+    }
+    const { url, locks, takenKeys } = await startHttpApp({ adapter, controllers: [Rooms] });
+    const held = async () => (await takenKeys()).filter((each) => !each.includes('\u001f'));
+    const holder = await locks.acquire('u:ann');
+
+    const response = fetch(`${url}/Ann`, { method: 'POST' });
+    await eventually(async () => (await locks.inspect('u:ann'))?.waiting === 1);
+    await locks.withLock(['bank', 'room', 'u:Ann'], () => holder.release());
+
+    expect(await (await response).json()).toEqual(['bank', 'room', 'u:Ann', 'u:ann']);
   });
 
   it.each(['seat:{body.seats}', 'seat:{0.seats}'])('locks each item of the list in %s, or none', async (key) => {
@@ -251,6 +300,7 @@ describe.each(PLATFORMS)('a request on $platform', ({ adapter }) => {
     ['an empty list', 'seat:{0.seats}', {}, []],
     ['101 items', 'seat:{0.seats}', {}, [...Array(101).keys()]],
     ['a list for a lock with permits', 'seat:{0.seats}', { permits: 2 }, [1, 2]],
+    ['a number with 600 zeros', 'seat:{0.seats}', {}, ['7'.padStart(600, '0')]],
     ['a list in lockKey', ({ body }) => lockKey`seat:${body.seats}`, {}, [1, 2]],
   ])('gets a 400 for %s', async (_, key, options, seats) => {
     const { post } = await start(key, Body(), options);
