@@ -111,9 +111,13 @@ export class LockAssembler {
     const origin = lenders.size + missing.length === 1 ? options.origin : undefined;
     const borrowed = [...lenders].map(([lender, lent]) => lender.lend(lent, options.permits));
     const parts = borrowed.map((claim) => new LockHandle(claim.lock, { release: options.release, origin }, claim));
-    const isOfOuterCall = (key: string): boolean =>
-      outer.some(({ keys, isCallOver }) => !isCallOver && keys.includes(key));
-    const resumed = borrowed.filter(({ lender, keys }) => lender?.wasKept === true && !keys.some(isOfOuterCall));
+    const resumed: Claim[] = [];
+    for (const claim of borrowed) {
+      const holder = outer.find(({ keys, isCallOver }) => !isCallOver && claim.keys.some((key) => keys.includes(key)));
+      // The storage would reject the later writes of an outer call, if its inner call wrote with a greater token.
+      if (holder !== undefined) claim.fencingToken = holder.fencingToken;
+      else if (claim.lender?.wasKept === true) resumed.push(claim);
+    }
 
     try {
       for (const claim of borrowed) await claim.waitForTurn(limit);

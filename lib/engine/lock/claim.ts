@@ -15,7 +15,6 @@ let lastSerial = 0;
 export class Claim {
   /** An inner claim has a greater number than the claim that it borrows from. */
   readonly serial = ++lastSerial;
-  /** Inner calls inherit it, because the storage would reject a holder's writes after one with a greater token. */
   fencingToken: number;
   /** True once the claim's own call has released the lock. */
   isCallOver = false;
