@@ -1,5 +1,7 @@
 import { mutations } from './mutation.js';
 
+const NESTING = ['--nesting', '2'];
+
 /** Mutations of the lock engine and the Lua scripts. */
 export const LOCK_MUTATIONS = mutations({
   'a lease counts from the reply, not from the sending': {
@@ -146,5 +148,48 @@ export const LOCK_MUTATIONS = mutations({
     find: 'const onStop = (): void => lock.stop(stop.reason);',
     replace: 'const onStop = (): void => void [lock.stop(stop.reason), lock.release()];',
     options: ['--leaders', '1'],
+  },
+  'an inner call does not wait for its turn': {
+    invariant: 'exclusion',
+    file: 'engine/lock-assembler.ts',
+    find: 'await claim.waitForTurn(limit);',
+    replace: 'void claim;',
+    options: NESTING,
+  },
+  'a call with another spelling does not hold the canonical key': {
+    invariant: 'exclusion',
+    file: 'engine/lock-engine.ts',
+    find: 'this.#canonicalKeysOf(keys)',
+    replace: 'keys',
+    options: NESTING,
+  },
+  'the token of a second spelling is not passed on to the canonical key': {
+    invariant: 'fencing',
+    file: 'engine/lock/held-lock.ts',
+    find: 'lease.raiseToken(token);',
+    replace: 'void lease;',
+    options: NESTING,
+  },
+  'a lock is not kept until its transaction ends': {
+    invariant: 'kept',
+    file: 'engine/transaction-keeper.ts',
+    find: 'if (keepers.length === 0) return;',
+    replace: 'if (keepers.length >= 0) return;',
+    options: NESTING,
+  },
+  'a turn ends with its call, although inner calls still run': {
+    invariant: 'exclusion',
+    file: 'engine/lock/claim.ts',
+    find: 'this.isCallOver = true;',
+    replace:
+      'this.isCallOver = true; if (this.#hasTurn) (this.lender as Claim).#innerTurns?.end(this.keys); this.#hasTurn = false;',
+    options: NESTING,
+  },
+  'an inner call that shares a lock sends a command': {
+    invariant: 'no command',
+    file: 'engine/lock/lock-handle.ts',
+    find: 'this.#lock.applyMinHold(minHold);',
+    replace: 'void this.#lock.extend(this).catch(() => minHold);',
+    options: NESTING,
   },
 });

@@ -20,7 +20,7 @@ interface FoundBySimulation extends Mistake {
   readonly firstSeed?: number;
   /** Limits the search to this fault profile of the simulation. Set it if no other profile reveals the mistake. */
   readonly weather?: string;
-  /** More options for the simulation, if the mistake only shows when callers share locks, hand them off or lead. */
+  /** More options for the simulation, if the mistake only shows when callers share locks, hand them off, nest or lead. */
   readonly options?: readonly string[];
 }
 

@@ -39,6 +39,8 @@ const { values } = parseArgs({
     leaders: { type: 'string' },
     /** How often callers want several keys, from 0 to 1. */
     several: { type: 'string' },
+    /** How many callers with inner calls, second spellings and transactions each process has. */
+    nesting: { type: 'string' },
     json: { type: 'boolean', default: false },
   },
 });
@@ -63,6 +65,7 @@ const given: WorldOptions = {
   ...(values['hand-offs'] !== undefined && { handOffs: readNumber('hand-offs', values['hand-offs']) }),
   ...(values.leaders !== undefined && { leaders: readNumber('leaders', values.leaders) }),
   ...(values.several !== undefined && { several: readNumber('several', values.several) }),
+  ...(values.nesting !== undefined && { nesting: readNumber('nesting', values.nesting) }),
 };
 /** Digests are compared between runs, so they always begin at the same seed. */
 const from = readNumber('from', values.from ?? String(values.digest ? 1 : Date.now() % 1_000_000));
@@ -77,7 +80,16 @@ const TARGETED_EVERY = 6;
 /** With general weathers, each entry of `USES` applies to one world in this many. The rest get no extra workload. */
 const USES_EVERY = 11;
 const SHARING: WorldOptions = { sharing: { chance: 0.7, permits } };
-const USES = [SHARING, SHARING, { leaders: 1 }, { handOffs: 0.3 }, { several: 0.5 }];
+const USES = [
+  SHARING,
+  SHARING,
+  { leaders: 1 },
+  { handOffs: 0.3 },
+  { several: 0.5 },
+  { nesting: 1 },
+  { nesting: 2 },
+  { nesting: 2 },
+];
 
 function isQuorum(seed: number): boolean {
   if (values.kind !== 'all') return values.kind === 'quorum';
@@ -92,7 +104,7 @@ function optionsFor(seed: number): WorldOptions {
 }
 
 function replayOf(seed: number): string {
-  const choices = (['weather', 'sharing', 'hand-offs', 'leaders', 'several'] as const).flatMap((option) => {
+  const choices = (['weather', 'sharing', 'hand-offs', 'leaders', 'several', 'nesting'] as const).flatMap((option) => {
     const value = values[option];
     return value === undefined ? [] : [`--${option}`, value];
   });

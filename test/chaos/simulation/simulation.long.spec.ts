@@ -14,19 +14,22 @@ const WORLDS = 40;
  *   another server, both servers may have a holder until all processes have moved. With a quorum, failures of a
  *   minority of the servers excuse nothing. Callers share a key only if all of them allow it, and readers only share
  *   with readers. At most one caller continues a lock with its ticket, and no other caller holds the key in between.
+ *   All spellings of a key count as one key. Inner calls and the calls in one transaction take turns by the same rules,
+ *   unless one runs inside the other.
  * - fencing: tokens increase from holder to holder, even if data is lost. No token is used twice. Callers that share a
- *   key get their tokens in any order.
+ *   key get their tokens in any order. An inner call is not a new holder, but the next holder's token exceeds its token.
  * - timeout: no caller waits longer than it asked to, not counting the time for which its process was blocked. `lead()`
  *   ends when it is asked to.
  * - fairness: if other processes want the key all the time, each waiting process still gets its turn. This includes
  *   processes that poll, programs without this package, and writers that compete with a stream of readers. After its
  *   leader function fails, a process waits a second before it leads again.
  * - notified in time: no holder believes in a lease that the server no longer has. Leaders are notified when they have
- *   to finish.
+ *   to finish. No inner call begins under a lost lock.
  * - nothing left: at the end, no lock values, queues or timers remain. A process that was shut down leaves nothing.
  * - kept: no key becomes free before its `minHold` is over or its ticket has expired, unless it is taken away by force.
  *   No lease lasts much longer than its holder wants, even if the server's clock was changed. With a quorum, a
- *   `minHold` survives a rolling restart if its release has succeeded.
+ *   `minHold` survives a rolling restart if its release has succeeded. If an exclusive call has run a query, no caller
+ *   outside its transaction gets the key until that transaction has ended, unless the lock is lost.
  * - liveness: even if messages are lost, a waiting caller acquires a free key or permit within two seconds, or within
  *   25 s if every `wait` is above 60 s. If a process is ready to lead, there is a new leader within one lease plus that
  *   time, plus 0.3 s for each hanging process in the queue. A caller with a valid ticket continues the lock.
@@ -34,8 +37,11 @@ const WORLDS = 40;
  * - no false refusal: a caller is refused only if no permit was free for it at some moment of its call, or Redis
  *   failed. On a Cluster, a dead process in the queue counts as waiting for two seconds after the first such refusal.
  *   With a quorum, a tie does not count as a holder. While servers fail, a value that stays on one for 100 ms does.
+ *   A call that borrows its keys from an outer call or its transaction is refused only when its `wait` is over, and
+ *   only while another call has the turn.
  * - no false loss: a lock is lost only if it could not be renewed in time, was deleted, or was taken by force. A holder
  *   starts with its whole `ttl`, or with half of it if the lease may come from another caller of its process.
+ * - no command: an inner call that shares one held lock sends nothing to Redis.
  * - no crash: nothing throws or rejects except the documented errors.
  */
 it(

@@ -48,6 +48,8 @@ export interface LinkInit extends ConnectionInit {
   readonly isOneServer: boolean;
   /** The key of the server's identity marker. Only set in a quorum. */
   readonly marker?: string;
+  /** Called for each command, in the async context of the code that sends it. */
+  readonly onCommand?: () => void;
 }
 
 /** Reads a reply. If the script was resent, the server may have run it twice. */
@@ -231,6 +233,7 @@ export class SimulatedLink implements LockStore {
 
   /** Resolves with the reply, and whether the client has sent the script more than once. */
   async #call(call: ScriptCall): Promise<readonly [reply: unknown, isResent: boolean]> {
+    this.#init.onCommand?.();
     const { reconnects } = this.#connection;
     const reply = await this.#connection.ask(call);
     return [reply, this.#connection.reconnects > reconnects];

@@ -17,6 +17,7 @@ export type Invariant =
   | 'no false alarm'
   | 'no false refusal'
   | 'no false loss'
+  | 'no command'
   | 'no crash'
   | 'once'
   | 'no overlap'

@@ -92,6 +92,11 @@ export abstract class BaseWorld<W extends Weather> {
 
   protected abstract plan(): void;
 
+  /** Checks the invariants after a step. */
+  protected judge(): void {
+    this.watcher.judge();
+  }
+
   /** Ends the faults that would last beyond the storm. */
   protected endFaults(): void {
     // Most faults end by themselves.
@@ -108,7 +113,7 @@ export abstract class BaseWorld<W extends Weather> {
     const { time, watcher } = this;
     while (!isDone() && time.ring(end)) {
       await time.settle();
-      watcher.judge();
+      this.judge();
       if (watcher.violations.length > 0) return false;
     }
     if (!isDone()) time.block(end - time.now());
@@ -130,7 +135,7 @@ export abstract class BaseWorld<W extends Weather> {
   /** `isInboxRefused`: whether the server does not allow the process to subscribe. */
   protected newEngine(
     { name, clock }: SimulatedProcess,
-    init: Pick<EngineInit, 'store' | 'quantum' | 'maxWaiters' | 'monitor'>,
+    init: Pick<EngineInit, 'store' | 'quantum' | 'maxWaiters' | 'monitor' | 'canonicalOf'>,
     isInboxRefused = (): boolean => false,
   ): LockEngine {
     const log = {

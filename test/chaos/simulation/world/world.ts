@@ -8,7 +8,10 @@ import { Caller, KEYS } from '../callers/caller.js';
 import { Candidate, watchCandidates } from '../callers/candidate.js';
 import { ForeignProgram } from '../callers/foreign-program.js';
 import { HandOffs } from '../callers/hand-offs.js';
+import { NESTING_KEYS, NestingCaller, type NestingCallerInit } from '../callers/nesting-caller.js';
 import { ALONE, drawPermits, type Sharing } from '../callers/sharing.js';
+import { canonicalOf } from '../watchers/nested-call.js';
+import { NestingWatch } from '../watchers/nesting-watch.js';
 import { ReplacementWatcher } from '../watchers/replacement-watcher.js';
 import { SimulatedLink } from '../process/simulated-link.js';
 import { SimulatedRedis } from '../redis/simulated-redis.js';
@@ -53,6 +56,8 @@ export interface WorldOptions {
   readonly leaders?: number;
   /** How often callers want several keys, from 0 to 1. */
   readonly several?: number;
+  /** How many callers with inner calls, second spellings and transactions each process has. */
+  readonly nesting?: number;
   /** Default: the seed chooses it. */
   readonly weather?: Weather | undefined;
 }
@@ -67,6 +72,8 @@ export class World extends BaseWorld<Weather> {
   readonly #handOffs: HandOffs | undefined;
   readonly #leaders: number;
   readonly #several: number | undefined;
+  readonly #nesting: number;
+  readonly #nestingInit: Pick<NestingCallerInit, 'watch' | 'mayShare' | 'tickets'>;
 
   constructor(
     seed: number,
@@ -77,13 +84,15 @@ export class World extends BaseWorld<Weather> {
       handOffs = weather.handOffs ?? 0,
       leaders = weather.leaders ?? 0,
       several,
+      nesting = 0,
     }: WorldOptions = {},
   ) {
     super(seed, weather, logTo);
     this.#isOneServer = this.random() < ONE_SERVER;
     // Sharing is off in two cases. Redis stores a shared lease's expiry as a time of day, so a clock step would move
     // it. And a process that moves to another server stays queued on the old one, where it blocks shared keys.
-    this.#sharing = weather.everyStep === undefined && weather.movesWithin === undefined ? sharing : ALONE;
+    const mayShare = weather.everyStep === undefined && weather.movesWithin === undefined;
+    this.#sharing = mayShare ? sharing : ALONE;
     this.#leaders = leaders;
     this.#several = several;
     this.watcher = new (weather.movesWithin === undefined ? Watcher : ReplacementWatcher)({
@@ -96,8 +105,13 @@ export class World extends BaseWorld<Weather> {
     });
     // Hand-offs are off in two cases. A late duplicate of an old command could make a used ticket valid again. And
     // after a move to another server, no ticket is valid.
-    const areTicketsSure = handOffs > 0 && weather.lateDelivery === 0 && weather.movesWithin === undefined;
-    this.#handOffs = areTicketsSure ? new HandOffs(handOffs, this.watcher.handOffs, this.random) : undefined;
+    const areTicketsSure = weather.lateDelivery === 0 && weather.movesWithin === undefined;
+    this.#handOffs =
+      areTicketsSure && handOffs > 0 ? new HandOffs(handOffs, this.watcher.handOffs, this.random) : undefined;
+    // `NestingWatch` only knows one server.
+    this.#nesting = weather.movesWithin === undefined ? nesting : 0;
+    const watch = new NestingWatch(this.watcher, this.#server, this.log);
+    this.#nestingInit = { watch, mayShare, tickets: areTicketsSure ? [] : undefined };
     const start = {
       mixed: () => Array.from({ length: weather.processes ?? PROCESSES }, () => this.#startMixed()).flat(),
       crowd: () => this.#crowd(),
@@ -109,11 +123,17 @@ export class World extends BaseWorld<Weather> {
   protected plan(): void {
     const { time, random, log, watcher, apps, stormEnd: until, weather } = this;
     const onDeath = (): void => this.#startAgain(faults);
-    const faults = new Faults({ time, random, log, watcher, apps, until, onDeath, keys: KEYS, server: this.#server });
+    const keys = this.#nesting === 0 ? KEYS : [...KEYS, ...NESTING_KEYS];
+    const faults = new Faults({ time, random, log, watcher, apps, until, onDeath, keys, server: this.#server });
     faults.plan(weather);
     if (watcher instanceof ReplacementWatcher)
       for (const app of apps)
         time.setTimer(random() * (weather.movesWithin ?? 0), () => app.process.post('timer', () => watcher.move(app)));
+  }
+
+  protected override judge(): void {
+    super.judge();
+    if (this.#nesting > 0) this.#nestingInit.watch.judge();
   }
 
   protected async finish(): Promise<void> {
@@ -140,7 +160,8 @@ export class World extends BaseWorld<Weather> {
       app.candidates.push(new Candidate({ ...init, key: KEYS[1] }));
     const options = { sharing: this.#sharing, handOffs: this.#handOffs, several: this.#several };
     const callers = Array.from({ length: weather.callers }, () => new Caller({ ...init, ...options }));
-    return [...app.candidates, ...callers];
+    const nesting = Array.from({ length: this.#nesting }, () => new NestingCaller({ ...init, ...this.#nestingInit }));
+    return [...app.candidates, ...callers, ...nesting];
   }
 
   /** Starts another app after one has died. */
@@ -221,10 +242,11 @@ export class World extends BaseWorld<Weather> {
       channel: `${this.#isOneServer ? 'inbox:' : CLUSTER_INBOX}${name}`,
       isOneServer: this.#isOneServer,
       log: this.log,
+      onCommand: () => this.#nestingInit.watch.onCommand(),
     });
     const maxWaiters = random() < 0.1 && this.weather.participants === 'mixed' ? 1 : Infinity;
     const monitor = this.#leaders === 0 ? {} : { monitor: watchCandidates(process, watcher) };
-    const init = { store: link, maxWaiters, quantum, ...monitor };
+    const init = { store: link, maxWaiters, quantum, canonicalOf, ...monitor };
     const engine = this.newEngine(process, init, () => link.isInboxRefused);
     const app = { process, links: [link], store: link, engine, candidates: [] };
     this.apps.push(app);
