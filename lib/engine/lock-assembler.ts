@@ -17,6 +17,9 @@ import { CancellationToken } from './util/cancellation-token.js';
 /** Stops the wait of a call whose transaction has begun to keep one of its keys. No caller sees it. */
 const KEPT = new Error('A transaction of this call keeps the key.');
 
+/** How long a caller may hold the canonical spelling of a key while it waits for another spelling. */
+const HOLD_AND_WAIT_MS = 1_000;
+
 /** A call whose lock is more than its keys from the store. */
 export interface AssemblyRequest {
   /** The keys as the caller wrote them. */
@@ -51,7 +54,7 @@ export class LockAssembler {
     while (parts === undefined) parts = await this.#tryWithTransactions(request, limit);
 
     const lock = parts.length === 1 ? (parts[0] as LockHandle) : join(parts, options);
-    this.keeper.follow(lock.claims, transactions, options);
+    this.keeper.follow(lock.claims, transactions, options.target);
     lock.applyMinHold(options.minHold);
     return lock.describeAs({ keys, waitedMs: limit.waitedMs, acquiredAt: Math.floor(this.clock.epoch()) });
   }
@@ -109,7 +112,10 @@ export class LockAssembler {
 
     // Only the handle that the caller gets can be forgotten.
     const origin = lenders.size + missing.length === 1 ? options.origin : undefined;
-    const borrowed = [...lenders].map(([lender, lent]) => lender.lend(lent, options.permits));
+    // All calls take their turns in one order, so they cannot deadlock.
+    const borrowed = [...lenders]
+      .sort(([one], [other]) => one.serial - other.serial)
+      .map(([lender, lent]) => lender.lend(lent, options.permits));
     const parts = borrowed.map((claim) => new LockHandle(claim.lock, { release: options.release, origin }, claim));
     const resumed: Claim[] = [];
     for (const claim of borrowed) {
@@ -141,18 +147,24 @@ export class LockAssembler {
   }
 
   /**
-   * Waits for one group of keys, and tries the others once. If one of them is taken, waits for that one instead, holding
-   * nothing. It may be held by a caller that only knows that spelling, and needs one of the others to finish.
+   * Acquires one group of keys after the other, which keeps callers in their order. But a later group may be taken by a
+   * caller that needs the first one to finish, such as the bearer of a ticket. So the wait for it is short. If it fails,
+   * the call waits for that group alone, and then tries the others once.
    */
   async #acquireGroups(groups: readonly Keys[], options: AcquireOptions, limit: WaitLimit): Promise<LockHandle[]> {
-    for (let awaited = groups[0] as Keys; ;) {
-      const parts = new Map([[awaited, await this.acquireInStore(awaited, { ...options, wait: limit.leftMs })]]);
+    let awaited = groups[0] as Keys;
+
+    for (;;) {
+      const first = await this.acquireInStore(awaited, { ...options, wait: limit.leftMs });
+      const parts = new Map([[awaited, first]]);
+      const patience = awaited === groups[0] ? HOLD_AND_WAIT_MS : 0;
+
       try {
         for (const group of groups.filter((each) => !parts.has(each))) {
           // A release would end a lock that was continued from a ticket.
-          const wait = [...parts.values()].some(({ isContinued }) => isContinued) ? limit.leftMs : 0;
+          const wait = Math.min(limit.leftMs, first.isContinued ? Infinity : patience);
           awaited = group;
-          parts.set(group, await this.acquireInStore(group, { ...options, wait }));
+          parts.set(group, await this.acquireInStore(group, { ...options, wait, expectsRefusal: true }));
         }
         return groups.map((group) => parts.get(group) as LockHandle);
       } catch (error) {

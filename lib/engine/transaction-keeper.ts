@@ -1,4 +1,3 @@
-import type { AcquireOptions } from './acquire-options.interface.js';
 import type { LockLog } from './context/lock-log.interface.js';
 import type { Transaction } from './context/transaction.interface.js';
 import type { Claim } from './lock/claim.js';
@@ -47,10 +46,8 @@ export class TransactionKeeper {
    * lock, only its own inner calls may.
    */
   lendersOf(key: string, transactions: readonly Transaction[], outer: readonly Claim[]): Claim[] {
-    const isFree = (kept: Claim): boolean => {
-      const running = kept.findNearest(({ isCallOver }) => !isCallOver);
-      return running === undefined || outer.some((claim) => claim.findNearest((each) => each === running));
-    };
+    const isFree = ({ runningLenders: [running] }: Claim): boolean =>
+      running === undefined || outer.some((claim) => claim.findNearest((each) => each === running));
 
     return transactions
       .flatMap((transaction) => this.#locksOf(transaction).kept.get(key) ?? [])
@@ -77,17 +74,15 @@ export class TransactionKeeper {
   /**
    * Keeps each claim when it ends, for the transactions that have run a query until then. A claim that is borrowed from
    * an outer call in the same transaction is left to that call.
-   *
-   * @param acquisition - is passed if the call has only now got these claims.
    */
-  follow(claims: readonly Claim[], open: readonly Transaction[], acquisition?: Pick<AcquireOptions, 'target'>): void {
+  follow(claims: readonly Claim[], open: readonly Transaction[], target: string | undefined): void {
     for (const claim of claims) {
       const transactions = open.filter((transaction) => !claim.isFollowedFor(transaction));
       if (transactions.length === 0) continue;
 
       const queriesBefore = transactions.map(({ queries }) => queries);
-      const couldOthersWrite = acquisition !== undefined && claim.lender === undefined;
-      const stale = couldOthersWrite ? transactions.filter(({ hasSnapshot }) => hasSnapshot) : [];
+      // Under a borrowed claim, nobody else could write since the snapshot.
+      const stale = claim.lender === undefined ? transactions.filter(({ hasSnapshot }) => hasSnapshot) : [];
 
       claim.follow(transactions, () => {
         // Readers and the holders of permits run beside others anyway, so their locks protect no writes.
@@ -96,10 +91,10 @@ export class TransactionKeeper {
         // An uncounted transaction has `NaN` queries, which always differs.
         const used = transactions.filter(({ isOpen, queries }, index) => isOpen && queries !== queriesBefore[index]);
         this.#keep(claim, used);
-        if (used.some((each) => stale.includes(each))) this.#warnOfSnapshot(claim.lock.key, acquisition?.target);
+        if (used.some((each) => stale.includes(each))) this.#warnOfSnapshot(claim.lock.key, target);
 
         // `maxHold` and `renew: false` limit a call's work. The commit needs the lock however long it takes.
-        const isOnlyKept = claim.findNearest(({ isCallOver }) => !isCallOver) === undefined;
+        const isOnlyKept = claim.runningLenders.length === 0;
         if (isOnlyKept && claim.findNearest((each) => this.#kept.has(each))) claim.lock.removeLimits();
       });
     }
@@ -114,7 +109,15 @@ export class TransactionKeeper {
     if (keepers.length === 0) return;
 
     const lock = new LockHandle(claim.lock, { release: 'sent' }, claim.keep());
+    const { runningLenders } = claim;
+    const notify = (): void => {
+      const waiters = keepers.flatMap((each) => claim.keys.map((key) => this.#locksOf(each).waiters.get(key)));
+      for (const listener of waiters.flatMap((listeners) => [...(listeners ?? [])])) listener();
+    };
+    for (const { callEndListeners } of runningLenders) callEndListeners.add(notify);
+
     const release = (): void => {
+      for (const { callEndListeners } of runningLenders) callEndListeners.delete(notify);
       stopListening(lock.signal, onAbort);
       this.#kept.delete(claim);
       void lock.releaseAfterCall();
@@ -126,9 +129,8 @@ export class TransactionKeeper {
 
     let openCount = keepers.length;
     for (const transaction of keepers) {
-      const { kept, waiters } = this.#locksOf(transaction);
+      const { kept } = this.#locksOf(transaction);
       for (const key of claim.keys) kept.set(key, claim);
-      for (const notify of claim.keys.flatMap((key) => [...(waiters.get(key) ?? [])])) notify();
 
       transaction.onEnd(() => {
         kept.clear();
@@ -136,6 +138,7 @@ export class TransactionKeeper {
         if (openCount === 0) release();
       });
     }
+    notify();
   }
 
   #warnOfSnapshot(key: string, target: string | undefined): void {

@@ -19,6 +19,8 @@ export class Claim {
   /** True once the claim's own call has released the lock. */
   isCallOver = false;
   wasKept = false;
+  /** Are called when the claim's own call releases the lock. */
+  readonly callEndListeners = new Set<() => void>();
 
   /** Counts the claim's handles, and its inner claims. */
   #users = 1;
@@ -50,6 +52,11 @@ export class Claim {
   findNearest(matches: (claim: Claim) => boolean): Claim | undefined {
     for (const claim of Claim.#lineageOf(this)) if (matches(claim)) return claim;
     return undefined;
+  }
+
+  /** The claims that this one borrows from, and whose calls still run. */
+  get runningLenders(): Claim[] {
+    return [...Claim.#lineageOf(this)].filter((claim) => claim !== this && !claim.isCallOver);
   }
 
   nearestOn(key: string): Claim | undefined {
@@ -104,6 +111,7 @@ export class Claim {
   /** Called for each handle, just before it releases the lock. */
   leave(): void {
     this.isCallOver = true;
+    for (const listener of this.callEndListeners) listener();
 
     for (const claim of Claim.#lineageOf(this)) {
       if (claim.#users === 1) {

@@ -188,6 +188,12 @@ describe('later calls in that transaction', () => {
     expect(lock.isHeld).toBe(lasts === Infinity);
   });
 
+  it('do not deadlock on keys from several kept locks', async () => {
+    await Promise.all([write(['a', 'c']), write('b')]);
+    await Promise.all([write(['a', 'b', 'c']), write(['b', 'c'])]);
+    expect(await heldKeys()).toEqual(['a', 'b']);
+  });
+
   it('do not end the lock for a call on another of its keys', async () => {
     await write(['a', 'b']);
     const onB = await one.acquire('b', { transactions: [tx] });
@@ -260,10 +266,12 @@ describe('the inner calls of a holder', () => {
   it('do not let their transaction run beside the holder', async () => {
     const outer = await one.acquire('a');
     await runHolding(outer, () => write('a', { reentry: 'share' }));
-    await expect(write('a', { wait: 0 })).rejects.toThrow(LockNotAcquiredError);
+    const beside = watch(write());
+    await one.clock.advance(1);
+    expect(beside.value).toBeUndefined();
 
-    await outer.release();
-    await write('a', { wait: 0 });
+    await Promise.all([outer.release(), one.clock.advance(1)]);
+    expect(beside.value).toBeDefined();
   });
 });
 

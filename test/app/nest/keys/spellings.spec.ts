@@ -109,6 +109,18 @@ describe('a key with another spelling', () => {
     expect(await waiter).toBe('ran');
   });
 
+  it('keeps its callers in order behind a process that only locks the written key', async () => {
+    const { one, old } = await startReplicas();
+    const lock = await old('order:07');
+    const order: number[] = [];
+
+    const calls = [1, 2, 3, 4, 5].map((id) => one.withLock('order:07', () => order.push(id)));
+    await eventually(async () => ((await one.inspect('order:07'))?.waiting ?? 0) > 0);
+    await Promise.all([lock.release(), ...calls]);
+
+    expect(order).toEqual([1, 2, 3, 4, 5]);
+  });
+
   it('is refused under its own spelling', async () => {
     const { one, other } = await startReplicas();
     await other.acquire('sms:15551234567');

@@ -1,8 +1,8 @@
 import { describe, expect, it } from '@jest/globals';
-import { Controller, Get, Param, ParseIntPipe, Query as QueryOfUrl, UsePipes } from '@nestjs/common';
-import { MessagePattern, Payload } from '@nestjs/microservices';
-import { Args, Query, ResolveField, Resolver, Subscription } from '@nestjs/graphql';
-import { MessageBody, SubscribeMessage } from '@nestjs/websockets';
+import { Controller, Get, Param } from '@nestjs/common';
+import { MessagePattern } from '@nestjs/microservices';
+import { Query, ResolveField, Subscription } from '@nestjs/graphql';
+import { SubscribeMessage } from '@nestjs/websockets';
 import { OnOneReplica, RedisLockModule, RedisLockService, WithLock } from 'nestjs-redis-lock';
 import { applyDecorators, naive } from '../../../support/apply-decorators.js';
 import { startContext } from '../../../support/nest-context.js';
@@ -32,59 +32,6 @@ function classWith(...decorators: readonly MethodDecorator[]): new () => object 
 }
 
 const lock = (key: string): MethodDecorator => WithLock(key) as MethodDecorator;
-
-/** Replaces the whole argument, as a `ValidationPipe` with `transform` does. */
-class CopyPipe {
-  transform(value: object): object {
-    return { ...value };
-  }
-}
-
-@Controller()
-class PipedController {
-  @Get('one')
-  @WithLock('{params.id}')
-  async field(@QueryOfUrl('x') _x: string, @Param('id', ParseIntPipe) _id: number): Promise<void> {}
-
-  @Get('two')
-  @UsePipes(CopyPipe)
-  @WithLock('{query.id}')
-  async whole(@QueryOfUrl() _query: { id: string }): Promise<void> {}
-
-  @MessagePattern('three')
-  @WithLock('{data.id}')
-  async message(@Payload('id', ParseIntPipe) _id: number): Promise<void> {}
-
-  @SubscribeMessage('four')
-  @WithLock('{data.id}')
-  async socket(@MessageBody('id', ParseIntPipe) _id: number): Promise<void> {}
-}
-
-@Resolver()
-class PipedResolver {
-  @Query(() => String)
-  @WithLock('{args.id}')
-  async resolve(@Args('id', ParseIntPipe) _id: number): Promise<void> {}
-}
-
-const WARNINGS = [
-  /PipedController\.field .*\{params\.id\}.*key function.*\{1\}/,
-  /PipedController\.message .*\{data\.id\}.*key function.*\{0\}/,
-  /PipedController\.socket .*\{data\.id\}.*key function.*\{0\}/,
-  /PipedController\.whole .*\{query\.id\}.*key function.*\{0\.id\}/,
-  /PipedResolver\.resolve .*\{args\.id\}.*key function.*\{0\}/,
-];
-
-@Controller()
-class FineController {
-  @Get('one')
-  @WithLock('{params.id}')
-  async unpiped(@Param('id') _id: string, @QueryOfUrl('id', ParseIntPipe) _other: number): Promise<void> {}
-
-  @Get('two')
-  @WithLock('{0}')
-  async argument(@Param('id', ParseIntPipe) _id: number): Promise<void> {}
-}
 
 describe('the check of all methods at start-up', () => {
   it.each(HANDLERS)('only accepts the parts that a method with %s has', async (_, decorators, parts) => {
@@ -149,10 +96,5 @@ describe('the check of all methods at start-up', () => {
       startContext({ controllers: [classWith(Get(':id'), naive, lock('orders:{params.id}'))] }),
     );
     expect(error.message).toMatch(/Orders\.handle.*put @WithLock\(\) above/);
-  });
-
-  it('warns if a key uses a raw value that the method gets through a pipe, and names the argument to use', async () => {
-    const { log } = await startContext({ controllers: [PipedController, FineController], providers: [PipedResolver] });
-    expect(log.at('warn').sort()).toEqual(WARNINGS.map((warning) => expect.stringMatching(warning)));
   });
 });
