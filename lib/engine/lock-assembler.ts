@@ -119,7 +119,10 @@ export class LockAssembler {
     const parts = borrowed.map((claim) => new LockHandle(claim.lock, { release: options.release, origin }, claim));
     const resumed: Claim[] = [];
     for (const claim of borrowed) {
-      const holder = outer.find(({ keys, isCallOver }) => !isCallOver && claim.keys.some((key) => keys.includes(key)));
+      const holder = outer.find(
+        ({ lock, keys, isCallOver }) =>
+          lock === claim.lock && !isCallOver && claim.keys.some((key) => keys.includes(key)),
+      );
       // The storage would reject the later writes of an outer call, if its inner call wrote with a greater token.
       if (holder !== undefined) claim.fencingToken = holder.fencingToken;
       else if (claim.lender?.wasKept === true) resumed.push(claim);
@@ -132,7 +135,8 @@ export class LockAssembler {
         parts.push(...(await this.#acquireGroups(missing, { ...options, origin, signal: limit.signal }, limit)));
       }
       for (const claim of resumed) await resume(claim, options);
-      if (parts.every(({ isHeld }) => isHeld)) return parts;
+      const canBegin = parts.every(({ isHeld }) => isHeld) && borrowed.every(({ lender }) => lender?.canLend);
+      if (canBegin) return parts;
     } catch (error) {
       const isPartLost = error instanceof LockLostError && error !== options.signal?.reason;
       if (!isPartLost) {

@@ -19,6 +19,8 @@ export class Claim {
   /** True once the claim's own call has released the lock. */
   isCallOver = false;
   wasKept = false;
+  /** True if the claim is a part of a joined lock that has lost another part. No inner call may begin under it. */
+  isAbandoned = false;
   /** Are called when the claim's own call releases the lock. */
   readonly callEndListeners = new Set<() => void>();
 
@@ -40,7 +42,7 @@ export class Claim {
   }
 
   get canLend(): boolean {
-    return this.#users > 0 && this.lock.isHeld;
+    return this.#users > 0 && this.lock.isHeld && !this.isAbandoned;
   }
 
   /** Whether this claim keeps out every caller that one with these permits would keep out. */

@@ -74,12 +74,14 @@ export class JoinedLock implements LockState {
     this.#controller.abort(aborted.signal.reason);
     if (aborted.loss === undefined) return;
 
+    for (const claim of this.claims) claim.isAbandoned = true;
     for (const part of this.parts.filter(({ isHeld }) => isHeld)) {
-      for (const { lock, lender } of part.claims) if (lender === undefined) lock.stopRenewal();
-      if (aborted.loss.reason !== 'forced') continue;
+      for (const { lock, lender } of part.claims) if (lender === undefined) lock.loseWith(aborted.loss);
 
-      part.cancelMinHold();
-      void part.releaseAfterCall();
+      // A borrowed part cannot be left to expire, because its lender's lease is still renewed.
+      const isForced = aborted.loss.reason === 'forced';
+      if (isForced) part.cancelMinHold();
+      if (isForced || part.claims.every(({ lender }) => lender !== undefined)) void part.releaseAfterCall();
     }
   }
 
