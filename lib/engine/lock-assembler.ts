@@ -155,13 +155,15 @@ export class LockAssembler {
    * caller that needs the first one to finish, such as the bearer of a ticket. So the wait for it is short. If it fails,
    * the call waits for that group alone, and then tries the others once.
    */
-  async #acquireGroups(groups: readonly Keys[], options: AcquireOptions, limit: WaitLimit): Promise<LockHandle[]> {
+  async #acquireGroups(groups: readonly Keys[], given: AcquireOptions, limit: WaitLimit): Promise<LockHandle[]> {
+    // `maxHold` only begins with the work. A lease that is not renewed must not be used up by a wait either.
+    const options = { ...given, maxHold: undefined };
     let awaited = groups[0] as Keys;
 
     for (;;) {
       const first = await this.acquireInStore(awaited, { ...options, wait: limit.leftMs });
       const parts = new Map([[awaited, first]]);
-      const patience = awaited === groups[0] ? HOLD_AND_WAIT_MS : 0;
+      const patience = awaited === groups[0] && options.renew ? HOLD_AND_WAIT_MS : 0;
 
       try {
         for (const group of groups.filter((each) => !parts.has(each))) {
@@ -170,6 +172,7 @@ export class LockAssembler {
           awaited = group;
           parts.set(group, await this.acquireInStore(group, { ...options, wait, expectsRefusal: true }));
         }
+        for (const { lock } of [...parts.values()].flatMap(({ claims }) => claims)) lock.startMaxHold(given.maxHold);
         return groups.map((group) => parts.get(group) as LockHandle);
       } catch (error) {
         releaseUnused([...parts.values()], 0);

@@ -21,20 +21,20 @@ interface LocksOfTransaction {
  */
 export class TransactionKeeper {
   readonly #locks = new WeakMap<Transaction, LocksOfTransaction>();
-  readonly #kept = new Set<Claim>();
+  /** For each key, how many claims on it are kept. */
+  readonly #keptCounts = new Map<string, number>();
   /** The methods for which the snapshot warning was logged. `undefined` stands for all calls of the service. */
   readonly #warned = new Set<string | undefined>();
 
   constructor(private readonly log: LockLog) {}
 
   get keepsAny(): boolean {
-    return this.#kept.size > 0;
+    return this.#keptCounts.size > 0;
   }
 
-  /** Whether any transaction of this process keeps the key. Only for error messages, because it is a linear search. */
+  /** Whether any transaction of this process keeps the key. */
   keeps(key: string): boolean {
-    for (const { keys } of this.#kept) if (keys.includes(key)) return true;
-    return false;
+    return this.#keptCounts.has(key);
   }
 
   *keysKeptBy(transactions: readonly Transaction[]): Iterable<string> {
@@ -95,7 +95,7 @@ export class TransactionKeeper {
 
         // `maxHold` and `renew: false` limit a call's work. The commit needs the lock however long it takes.
         const isOnlyKept = claim.runningLenders.length === 0;
-        if (isOnlyKept && claim.findNearest((each) => this.#kept.has(each))) claim.lock.removeLimits();
+        if (isOnlyKept && claim.findNearest(({ wasKept }) => wasKept)) claim.lock.removeLimits();
       });
     }
   }
@@ -117,15 +117,17 @@ export class TransactionKeeper {
     for (const { callEndListeners } of runningLenders) callEndListeners.add(notify);
 
     const release = (): void => {
+      if (lock.isReleased) return;
+
       for (const { callEndListeners } of runningLenders) callEndListeners.delete(notify);
       stopListening(lock.signal, onAbort);
-      this.#kept.delete(claim);
+      this.#count(claim, -1);
       void lock.releaseAfterCall();
     };
     // If one of several keys is lost, the transaction's next call would otherwise wait for the others to expire.
     const onAbort = { handleEvent: () => lock.loss !== undefined && release() };
     listenForAbort(lock.signal, onAbort);
-    this.#kept.add(claim);
+    this.#count(claim, 1);
 
     let openCount = keepers.length;
     for (const transaction of keepers) {
@@ -139,6 +141,14 @@ export class TransactionKeeper {
       });
     }
     notify();
+  }
+
+  #count({ keys }: Claim, change: 1 | -1): void {
+    for (const key of keys) {
+      const count = (this.#keptCounts.get(key) ?? 0) + change;
+      if (count === 0) this.#keptCounts.delete(key);
+      else this.#keptCounts.set(key, count);
+    }
   }
 
   #warnOfSnapshot(key: string, target: string | undefined): void {

@@ -106,7 +106,7 @@ export class JoinedLock implements LockState {
   }
 
   onDropped(origin: HoldOptions['origin']): void {
-    for (const claim of this.claims) {
+    for (const claim of this.claims.filter(({ isCallOver }) => !isCallOver)) {
       claim.leave();
       claim.lock.onDropped(origin);
     }

@@ -1,0 +1,42 @@
+// Adds what is known about a refused caller to its error. The queue that creates the error only knows one key.
+import { explainRefusal, type LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
+import { hide, type RedisLockError } from '../errors/redis-lock.error.js';
+import type { Keys } from './acquire-options.interface.js';
+import type { Transaction } from './context/transaction.interface.js';
+import { locksInScope } from './scope/async-scope.js';
+import { currentRequest } from './scope/client-request.js';
+import type { TransactionKeeper } from './transaction-keeper.js';
+
+/** How many of a refused caller's other keys its error names. */
+const MAX_NAMED_KEYS = 10;
+
+/**
+ * Names the locks that the caller held while it waited. Two such errors show that two callers lock in opposite orders.
+ * Call it in the caller's async context.
+ */
+export function nameHeldLocks(
+  error: LockNotAcquiredError,
+  keeper: TransactionKeeper,
+  transactions: readonly Transaction[],
+): void {
+  const locks = [...locksInScope(), ...(currentRequest()?.heldLocks ?? [])];
+  const keys = new Set(locks.flatMap((lock) => lock.keys));
+  for (const key of keeper.keysKeptBy(transactions)) {
+    if (keys.size > MAX_NAMED_KEYS) break;
+    keys.add(key);
+  }
+
+  const names = [...keys].slice(0, MAX_NAMED_KEYS).map((key) => `"${key}"`);
+  const more = keys.size > MAX_NAMED_KEYS ? ' and more' : '';
+  if (names.length > 0) explainRefusal(error, `While it waited, the caller held ${names.join(', ')}${more}.`);
+  if (keeper.keeps(error.key ?? '')) {
+    explainRefusal(error, 'An open transaction in this process keeps the lock: see docs/transactions.md.');
+  }
+}
+
+/** Apps compare the error's key with their own, to tell their refusal from that of an inner call. */
+export function useWrittenKey(error: RedisLockError, keys: Keys, canonicalOf: (key: string) => string): void {
+  if (error.key === undefined || keys.includes(error.key)) return;
+
+  hide(error, { key: keys.find((key) => canonicalOf(key) === error.key) ?? keys[0] });
+}
