@@ -17,7 +17,7 @@ export interface Lock extends AsyncDisposable {
   /** The key, without the module's prefix. With several keys, the first in sorted order. */
   readonly key: string;
 
-  /** All keys, sorted, without duplicates. */
+  /** All keys as the call wrote them, sorted, without duplicates. */
   readonly keys: readonly string[];
 
   /**
