@@ -29,10 +29,18 @@ const UUID = /[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}/giu;
 const NEXT_SEGMENT = /(?<=.)(?<!\dT\d\d(?::\d\d)?):(?!\s|\/\/)/u;
 const SEGMENT_BOUNDARY = new RegExp(`(${NEXT_SEGMENT.source}|[{}])`, 'u');
 
-const MAY_NEED_ESCAPES = /[%#{}\s]|:\/\/|\dT\d\d:/u;
-
-/** Matches a segment that looks like a number, unless it is an integer in its usual form. */
-const ODD_NUMBER = /(?:^|:)(?!(?:0|-?[1-9]\d*)(?::|$))(?:[-+.\d][-+.\de]*|0[xbo][\da-f]+)(?::|$)/iu;
+/** What a key needs in order to have another spelling. Performance: one expression is faster than several. */
+const MAY_DIFFER = new RegExp(
+  [
+    // A character or a colon that a template escapes.
+    String.raw`[%#{}\s]|:\/\/|\dT\d\d:`,
+    // An upper-case letter in a group of a UUID.
+    String.raw`[A-F][\dA-Fa-f]{0,7}-|-[\da-f]{0,11}[A-F]`,
+    // A segment that looks like a number, unless it is an integer in its usual form.
+    String.raw`(?:^|:)(?!(?:0|-?[1-9]\d*)(?::|$))(?:[-+.\d][-+.\deE]*|0[xboXBO][\dA-Fa-f]+)(?::|$)`,
+  ].join('|'),
+  'u',
+);
 
 /**
  * Returns the canonical spelling of `key`. Its values are what fills the placeholders of the templates that it fits, or
@@ -54,8 +62,7 @@ export function canonicalKey(key: string, templates: readonly Literals[]): strin
 
 /** Performance: a quick test that most keys pass. They are canonical, unless a template has values inside a segment. */
 export function isPlainKey(key: string): boolean {
-  const mayHaveUpperCaseUuid = key.includes('-') && /[A-F]/u.test(key);
-  return !mayHaveUpperCaseUuid && !MAY_NEED_ESCAPES.test(key) && !ODD_NUMBER.test(key);
+  return !MAY_DIFFER.test(key);
 }
 
 /** True if a placeholder of the template is not a whole segment, as in `seat-{0}` or `seat:{0}-{1}`. */

@@ -6,6 +6,11 @@ import { SEED } from '../../../support/seed.js';
 
 const UUID = '3f2b8c1e-9d4a-4b7e-a1c5-6e0f2d7b9a34';
 
+/** One upper-case letter at each place where the UUID has a letter. */
+const MIXED_CASE = [...UUID.matchAll(/[a-f]/gu)].map(
+  ({ 0: letter, index }) => UUID.slice(0, index) + letter.toUpperCase() + UUID.slice(index + 1),
+);
+
 const textsOf = (template: string): string[] => template.split(/\{\d\}/u);
 const fail = (): Error => new Error('No key.');
 const fill = (template: string, ...values: unknown[]): string => keyPattern(textsOf(template), [], fail)(values, fail);
@@ -94,7 +99,7 @@ describe('the canonical spelling', () => {
   });
 
   it('is never missed by the quick test, and has no further spelling', () => {
-    const piece = fc.constantFrom(...'0 1 7 - + . e x A : : % %20 # { } T09 // a'.split(' '), ' ', UUID.toUpperCase());
+    const piece = fc.constantFrom(...'0 1 7 - + . e x A : : % %20 # { } T09 // a'.split(' '), ' ', ...MIXED_CASE);
     const keys = fc.array(piece, { minLength: 1, maxLength: 7 }).map((pieces) => `k:${pieces.join('')}`);
     const templates = ['k:{0}', 'k:{0}:{1}'];
     expect(templates.map(textsOf).filter(splitsSegments)).toEqual([]);
@@ -104,6 +109,7 @@ describe('the canonical spelling', () => {
       if (isPlainKey(key)) expect(spelt).toBe(key);
       expect(canonical(spelt, ...templates)).toBe(spelt);
     };
-    fc.assert(fc.property(keys, check), { seed: SEED, numRuns: 3_000 });
+    fc.assert(fc.property(keys, check), { seed: SEED, numRuns: 5_000 });
+    expect(MIXED_CASE.filter((uuid) => isPlainKey(`k:${uuid}`))).toEqual([]);
   });
 });
