@@ -71,10 +71,12 @@ export async function checkNeighbours(check, first, second) {
     ),
   );
 
-  await check('the only warning is about a raw ID that the global ValidationPipe converts', async () => {
-    await ask(second, 'POST', 'hooks/numbered/5');
-    await second.printed(/WARN.*HookController\.numbered uses \{params\.id\}/u);
-    assert.equal(second.count(/(?:WARN|ERROR).*RedisLock/u), 1);
+  await check('a padded ID waits for the lock of the number that the global ValidationPipe makes of it', async () => {
+    await whileHeld(first, 'hook:5', async () =>
+      assert.match(await ask(second, 'POST', 'hooks/numbered/05'), /^409 /u),
+    );
+    assert.equal(await ask(second, 'POST', 'hooks/numbered/05'), '201 5');
+    assert.equal(second.count(/(?:WARN|ERROR).*RedisLock/u), 0);
   });
 }
 

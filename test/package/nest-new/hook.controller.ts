@@ -11,9 +11,9 @@ export class HookController {
     response.end(`received ${id}`);
   }
 
-  /** A deliberate mistake: the key uses the raw `params.id`, but the global pipe converts the ID to a number. */
+  /** The key uses the raw `params.id`, but the global pipe converts the ID to a number. */
   @Post('numbered/:id')
-  @WithLock('hook:{params.id}')
+  @WithLock('hook:{params.id}', { wait: 0 })
   async numbered(@Param('id') id: number) {
     return id;
   }

@@ -36,6 +36,7 @@ describe('the canonical spelling', () => {
     ['export:{0}', 'Re: hello'],
     ['export:{0}', 'Acme Ltd:pdf'],
     ['export:{0}', ':a b'],
+    ['export:{0}', '://{0}'],
     ['export:{0}', 'https://example.com:8080/a'],
     ['export:{0}', '2027-01-04T09:30:00+01:00'],
     ['export:{0}', '100%'],
