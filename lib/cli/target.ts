@@ -5,9 +5,10 @@ import type { RedisOptions } from 'ioredis';
 import { invalidValues, RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import type { RedisLockModuleOptionsInput } from '../interfaces/module-options.interface.js';
 import { isIoredisOption } from '../options/connection/ioredis-text.js';
+import { findIgnoredPart } from '../options/ignored-location.js';
 import { resolveOptions } from '../options/module-options.js';
 import { readServer } from '../options/connection/redis-address.js';
-import type { ClusterEndpoint, QuorumEndpoint, RedisEndpoint } from '../stores/connection/endpoint.js';
+import type { ClusterEndpoint, Endpoint, QuorumEndpoint, RedisEndpoint } from '../stores/connection/endpoint.js';
 import type { Flags } from './arguments.js';
 import { readHostVariables } from './host-variables.js';
 import { UsageError } from './report.js';
@@ -43,6 +44,7 @@ export function readTarget(flags: Flags, env: NodeJS.ProcessEnv): Target {
     const connection = toConnection(servers, flags, env);
     const options = { connection, ...(flags.prefix !== undefined && { keyPrefix: flags.prefix }) };
     const { endpoint, keyPrefix } = resolveOptions(options as RedisLockModuleOptionsInput);
+    if (endpoint.kind === 'cluster') checkLocation(connection, endpoint, urlName(flags));
 
     const secrets = servers.flatMap(({ password, sentinelPassword }) => [password, sentinelPassword]);
     const passwords = [...secrets, env.REDIS_SENTINEL_PASSWORD].flatMap((password) => unlessEmpty(password) ?? []);
@@ -105,6 +107,7 @@ function readCheckedServer(connection: string | object, source: string): RedisOp
   try {
     const server = readServer(connection, 'connection');
     checkQuery(server, source);
+    checkLocation(connection, { kind: 'server', isAppClient: false, read: () => server }, source);
     return server;
   } catch (error) {
     throw toUsageError(error, source);
@@ -145,6 +148,17 @@ function checkQuery(server: RedisOptions, source: string): void {
     `The query of ${source} has ${name}, which the CLI does not support. Remove it. ` +
       'A database belongs in the path, as in /3. For a server name, pass --sni. ' +
       'For a self-signed certificate, pass --tls-ca. The last resort is --insecure, which trusts any server.',
+  );
+}
+
+/** The module refuses such a URL too. The command would report on other locks than those that the URL names. */
+function checkLocation(connection: unknown, endpoint: Endpoint, source: string): void {
+  const part = findIgnoredPart(connection, endpoint);
+  if (part === undefined) return;
+
+  throw new UsageError(
+    `${capitalize(source)} names ${part}, which has no effect. Remove it. ` +
+      'Name each part only once, and a database by its number, as in /3. A Cluster has only database 0.',
   );
 }
 

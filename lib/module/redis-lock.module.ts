@@ -129,7 +129,8 @@ export class RedisLockModule extends BaseLockModule {
    * > ```
    *
    * @param options - exactly one of `useFactory`, `useClass` and `useExisting`, and its dependencies. Of the module's
-   *   options, only `name` and `isGlobal` belong here. Others are ignored, with a warning at startup.
+   *   options, only `name` and `isGlobal` belong here. Any other stops the app if it names another place for the
+   *   locks, and otherwise causes a warning.
    * @throws {RedisLockOptionsError} when an option is invalid, or two modules have the same name.
    */
   static override forRootAsync<Text extends string = never>(

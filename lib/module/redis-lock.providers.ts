@@ -20,8 +20,8 @@ import { RedisLockExceptionFilter } from '../nest/redis-lock-exception.filter.js
 import { AppTransactions } from '../nest/transactions/app-transactions.js';
 import { locationOf } from '../options/connection/lock-location.js';
 import { findEmptyTlsOptions } from '../options/connection/tls-option.js';
-import { findIgnoredAsyncOptions, findIgnoredConnectionOptions } from '../options/ignored-options.js';
-import { hasMissingValue } from '../options/lock-keys.js';
+import { assertLocation } from '../options/ignored-location.js';
+import { findSettings, findSettingsBesideFactory, ignoredAmong, type Setting } from '../options/ignored-options.js';
 import { nameRule, resolveOptions, type ResolvedOptions } from '../options/module-options.js';
 import { flag, readOption, readOptions } from '../options/option-rules.js';
 import { CallSite } from '../service/call-site.js';
@@ -65,7 +65,7 @@ export function withLockService(
   });
 
   const isAsync = method === 'forRootAsync()';
-  const ignored = isAsync ? findIgnoredAsyncOptions(options) : [];
+  const besideFactory = isAsync ? findSettingsBesideFactory(options) : [];
   const callSite = isAsync ? `${method} by its factory` : method;
   const writtenAt = CallSite.of(Reflect.get(definition.module, isAsync ? 'forRootAsync' : 'forRoot') as object);
 
@@ -75,10 +75,8 @@ export function withLockService(
     provide: token,
     inject: [MODULE_OPTIONS_TOKEN, ModulesContainer],
     useFactory: (given: RedisLockModuleOptionsInput, modules: ModulesContainer) => {
-      // `forRootAsync()` itself runs before the app has set its logger.
-      for (const { option, remedy } of ignored) lockLog.ignoredOption(option, remedy, name);
       try {
-        return createLocks(given, { name, callSite }, createBackend, modules);
+        return createLocks(given, { name, callSite, besideFactory }, createBackend, modules);
       } catch (error) {
         // Nest calls this factory, so no line of the app is on the stack.
         addAppFrame(error, 'RedisLockModule', writtenAt);
@@ -134,22 +132,30 @@ function rejectForeign(service: object): Provider {
   return { provide: service as InjectionToken, scope: Scope.TRANSIENT, useFactory };
 }
 
+/** How the app has imported a lock module. */
+interface Registration {
+  readonly name: string | undefined;
+  /** What the options were passed to, for errors. */
+  readonly callSite?: string;
+  /** The options of `forRootAsync()` that Nest drops. */
+  readonly besideFactory?: readonly Setting[];
+}
+
 /**
  * Makes a lock service: raw options → checked options → store → engine → service.
  *
- * @param module - the name of the lock module and, for errors, what its options were passed to.
  * @throws {RedisLockOptionsError} when an option is wrong.
  */
 export function createLocks(
   given: RedisLockModuleOptionsInput,
-  module: { readonly name: string | undefined; readonly callSite?: string },
+  { name, callSite, besideFactory = [] }: Registration,
   createBackend: BackendFactory,
   modules: ModulesContainer,
 ): RedisLockService {
-  const { name, callSite } = module;
   const options = resolveOptions(given, name, callSite);
   const { maxWaiters, quantum, defaults, shutdownGrace } = options;
-  warnOfOptions(given, options, name);
+  assertLocation(given, options, besideFactory);
+  warnOfOptions(given, besideFactory, name);
 
   const events = new EventPublisher(name);
   const { store, clock, isPassThrough = false, isForTests = false } = createBackend(options, events);
@@ -204,10 +210,9 @@ export function createLocks(
   });
 }
 
-function warnOfOptions(given: RedisLockModuleOptionsInput, options: ResolvedOptions, name: string | undefined): void {
-  if (hasMissingValue(options.keyPrefix)) lockLog.prefixOfMissingValue(options.keyPrefix);
+function warnOfOptions(given: RedisLockModuleOptionsInput, besideFactory: readonly Setting[], name?: string): void {
   for (const option of findEmptyTlsOptions(given.connection)) lockLog.emptyTls(option);
-  for (const { option, remedy } of findIgnoredConnectionOptions(given.connection)) {
+  for (const { option, remedy } of ignoredAmong([...besideFactory, ...findSettings(given.connection)])) {
     lockLog.ignoredOption(option, remedy, name);
   }
 }

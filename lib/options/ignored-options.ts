@@ -1,28 +1,44 @@
+import { trimAndUnquote } from '../engine/util/trim-and-unquote.js';
 import { printValue } from '../errors/print-value.js';
 import { KEEP_SETTINGS } from '../errors/remedies.js';
 import { hasMethods } from './connection/app-client-options.js';
-import { isClientSetting, isPlainObject } from './connection/connection-option.js';
+import { isClientSetting, isMemory, isPlainObject } from './connection/connection-option.js';
+import { isSamePart } from './named-location.js';
 import { CLUSTER_OPTIONS, SENTINEL_OPTIONS, SERVER_OPTIONS } from './connection/option-names.js';
-import { parseAddress } from './connection/redis-address.js';
+import { listSettings, parseAddress } from './connection/redis-address.js';
 import { faultOfAddress, isSet } from './connection/server-address.js';
 import { canBeDefault, copyModuleOptions, MODULE_OPTIONS } from './module-options.js';
 import { findSimilarName, LOCK_SYNONYMS } from './similar-name.js';
 import { isEmptyText } from './text-values.js';
 
 /*
- * Finds the options that Nest or ioredis would drop without a word. They only cause warnings: an error would stop apps
- * that run with them, and applying them would move the locks of those apps in the middle of a deploy.
+ * Finds the options that Nest or ioredis would drop without a word. One that names another place for the locks stops
+ * the app (see `ignored-location.ts`). The others cause a warning.
  *
  * Many apps pass one configuration to their cache, their queues and this module. An option may be right for those, so a
  * remedy that would change the locks first advises leaving it out.
  */
 
+/** An option that has no effect, or one for the location of the locks, which another option may override. */
+export interface Setting {
+  /** Its name and its place, as the subject of a sentence. */
+  readonly option: string;
+  /** Its full name, such as `connection.database`. */
+  readonly path: string;
+  readonly name: string;
+  /** May contain a password. */
+  readonly value: unknown;
+  /** The advice for the warning. Undefined if the option has the right name for its place. */
+  readonly remedy?: string | undefined;
+}
+
 /** Describes an option that has no effect, without its value. */
 export interface IgnoredOption {
-  /** Its name and its place, as the subject of a sentence. */
   readonly option: string;
   readonly remedy: string;
 }
+
+type Entry = readonly [name: string, value: unknown];
 
 /** What Nest's module builder and the lock module read in the argument of `forRootAsync()`. */
 export const ASYNC_OPTIONS = [
@@ -43,6 +59,7 @@ const IOREDIS_OPTIONS = [...SERVER_OPTIONS, ...CLUSTER_OPTIONS.filter((name) => 
 const ADDRESS_IN_SOCKET = ['host', 'port', 'path', 'tls'];
 
 const REMOVE_IT = 'Check its spelling, or remove it';
+const IF_PASSWORD = 'Remove it. If it is part of a password, encode that with encodeURIComponent()';
 const LEAVE_IT_OUT = 'Leave it out of the options for this module';
 
 /** What an option does to the locks, if a cache or a queue has a similar one for its own purpose. */
@@ -64,12 +81,24 @@ const FORMS: Readonly<Record<string, string>> = {
 
 const ANY_EFFECT = 'apply to all locks';
 
+/** ioredis knows these, but one may override another, as `path` does `host`. */
+const LOCATION_OPTIONS = ['host', 'port', 'path', 'db', 'keyPrefix'];
+
 /** @param options - the argument of `forRootAsync()`. */
-export function findIgnoredAsyncOptions(options: object): IgnoredOption[] {
-  return unknownNames(copyModuleOptions(options), ASYNC_OPTIONS).map((name) => ({
+export function findSettingsBesideFactory(options: object): Setting[] {
+  return unknownEntries(copyModuleOptions(options), ASYNC_OPTIONS).map(([name, value]) => ({
     option: `Option ${printValue(name)} next to the forRootAsync() factory`,
+    path: name,
+    name,
+    value,
     remedy: remedyBesideFactory(name),
   }));
+}
+
+/** The settings to warn about. Servers that have the same mistake count once. */
+export function ignoredAmong(settings: readonly Setting[]): IgnoredOption[] {
+  const ignored = settings.flatMap(({ option, remedy }) => (remedy === undefined ? [] : { option, remedy }));
+  return [...new Map(ignored.map((each) => [each.option, each])).values()];
 }
 
 function remedyBesideFactory(name: string): string {
@@ -87,16 +116,13 @@ function remedyBesideFactory(name: string): string {
 }
 
 /**
- * Servers that have the same mistake count once. A client of the app is not searched.
+ * A client of the app is not searched.
  *
  * @param connection - the option `connection`, which has passed its checks.
  */
-export function findIgnoredConnectionOptions(connection: unknown): IgnoredOption[] {
-  const ignored = [connection].flat().flatMap(inConnection);
-  return [...new Map(ignored.map((each) => [each.option, each])).values()];
-}
-
-function inConnection(connection: unknown): IgnoredOption[] {
+export function findSettings(connection: unknown): Setting[] {
+  if (Array.isArray(connection)) return connection.flatMap(findSettings);
+  if (isMemory(connection)) return [];
   if (!isObject(connection)) return inServer(connection, 'connection');
   if (!isPlainObject(connection) || hasMethods(connection, 'duplicate')) return [];
   if (!('cluster' in connection)) return inServer(connection, 'connection');
@@ -108,12 +134,11 @@ function inConnection(connection: unknown): IgnoredOption[] {
   ];
 }
 
-function inClusterOptions(options: Readonly<Record<string, unknown>>): IgnoredOption[] {
+function inClusterOptions(options: Readonly<Record<string, unknown>>): Setting[] {
   const { redisOptions } = options;
-  const own = unknownNames(options, CLUSTER_OPTIONS).map((name) => ({
-    option: optionIn('connection.options', name),
-    remedy: remedyInClusterOptions(name, options),
-  }));
+  const own = unknownEntries(options, CLUSTER_OPTIONS).map(([name, value]) =>
+    settingIn('connection.options', name, value, remedyInClusterOptions(name, options)),
+  );
   return isObject(redisOptions) ? [...own, ...inServer(redisOptions, 'connection.options.redisOptions')] : own;
 }
 
@@ -129,56 +154,77 @@ function remedyInClusterOptions(name: string, options: Readonly<Record<string, u
   );
 }
 
-function inServer(server: unknown, path: string): IgnoredOption[] {
-  if (typeof server === 'string') return inQuery(server, path);
+function inServer(server: unknown, path: string): Setting[] {
+  if (typeof server === 'string') return inAddress(server, path);
   // A custom `Connector` may read any option.
   if (!isObject(server) || isSet(server, 'Connector')) return [];
 
-  const own = unknownNames(server, IOREDIS_OPTIONS).map((name) => ({
-    option: optionIn(path, name),
-    remedy: remedyInConnection(name, SERVER_OPTIONS, server),
-  }));
   const sentinels = Array.isArray(server.sentinels) ? (server.sentinels as readonly object[]) : [];
-  return [...own, ...inSocket(server, path), ...sentinels.flatMap((sentinel) => inSentinel(sentinel, server, path))];
+  return [
+    ...inEntries(Object.entries(server), server, path),
+    ...inSocket(server, path),
+    ...sentinels.flatMap((sentinel) => inSentinel(sentinel, server, path)),
+  ];
 }
 
-/** @param path - the option that contains `socket`. */
-function inSocket(server: Readonly<Record<string, unknown>>, path: string): IgnoredOption[] {
-  const { socket } = server;
-  const names = isObject(socket) ? ADDRESS_IN_SOCKET.filter((name) => isSet(socket, name)) : [];
-  return names.map((name) => ({
-    option: optionIn(`${path}.socket`, name),
-    remedy: adviseUnlessSet(`Pass it directly in "${path}"`, name, server),
-  }));
-}
-
-/** @param path - the option that contains `sentinels`. */
-function inSentinel(sentinel: object, server: object, path: string): IgnoredOption[] {
-  return unknownNames(sentinel, SENTINEL_OPTIONS).map((name) => {
-    // The login and the TLS of the Sentinels have names such as `sentinelPassword`.
-    const meant = findSimilarName(`sentinel${name}`, SERVER_OPTIONS) ?? SERVER_OPTIONS.find((each) => each === name);
-    return {
-      option: optionIn(`${path}.sentinels`, name),
-      remedy:
-        meant === undefined
-          ? remedyInConnection(name, SENTINEL_OPTIONS, sentinel)
-          : adviseUnlessSet(`Pass it as "${meant}" in "${path}"`, meant, server),
-    };
+function inEntries(entries: readonly Entry[], server: object, path: string): Setting[] {
+  return entries.flatMap(([name, value]) => {
+    if (value === undefined || value === null) return [];
+    if (LOCATION_OPTIONS.includes(name)) return isFiller(name, value) ? [] : settingIn(path, name, value);
+    if (IOREDIS_OPTIONS.some((each) => each === name)) return [];
+    return settingIn(path, name, value, remedyInConnection(name, SERVER_OPTIONS, server));
   });
 }
 
-function inQuery(address: string, path: string): IgnoredOption[] {
-  if (!address.includes('?')) return [];
+/** A configuration that also serves Sentinels or a socket has the default host and port, or unusable ones, beside those. */
+function isFiller(name: string, value: unknown): boolean {
+  if (name !== 'host' && name !== 'port') return false;
 
+  const text = typeof value === 'string' ? trimAndUnquote(value) : value;
+  if (faultOfAddress({ [name]: text }) !== undefined) return true;
+  return isSamePart(name, String(text), name === 'host' ? 'localhost' : '6379');
+}
+
+/** @param path - the option that contains `socket`. */
+function inSocket(server: Readonly<Record<string, unknown>>, path: string): Setting[] {
+  const { socket } = server;
+  if (!isObject(socket)) return [];
+
+  return ADDRESS_IN_SOCKET.filter((name) => isSet(socket, name)).map((name) =>
+    settingIn(`${path}.socket`, name, socket[name], adviseUnlessSet(`Pass it directly in "${path}"`, name, server)),
+  );
+}
+
+/** @param path - the option that contains `sentinels`. */
+function inSentinel(sentinel: object, server: object, path: string): Setting[] {
+  return unknownEntries(sentinel, SENTINEL_OPTIONS).map(([name, value]) => {
+    // The login and the TLS of the Sentinels have names such as `sentinelPassword`.
+    const meant = findSimilarName(`sentinel${name}`, SERVER_OPTIONS) ?? SERVER_OPTIONS.find((each) => each === name);
+    const remedy =
+      meant === undefined
+        ? remedyInConnection(name, SENTINEL_OPTIONS, sentinel)
+        : adviseUnlessSet(`Pass it as "${meant}" in "${path}"`, meant, server);
+    return settingIn(`${path}.sentinels`, name, value, remedy);
+  });
+}
+
+function inAddress(address: string, path: string): Setting[] {
   // A `?` in a password that is not encoded makes the rest of that password look like a query.
-  const mayBePassword = address.lastIndexOf('@') > address.indexOf('?');
+  const mayBePassword = address.includes('?') && address.lastIndexOf('@') > address.indexOf('?');
+  const { inPath, inQuery } = listSettings(address);
   const server = parseAddress(address, path);
-  return unknownNames(server, IOREDIS_OPTIONS).map((name) => ({
-    option: `${mayBePassword ? 'An unknown option' : `Option ${printValue(name)}`} in the URL of "${path}"`,
-    remedy: mayBePassword
-      ? 'Remove it. If it is part of a password, encode that with encodeURIComponent()'
-      : remedyInConnection(name, SERVER_OPTIONS, server),
-  }));
+
+  return [
+    ...inPath.map(([name, value]) => ({
+      ...settingIn(path, name, value),
+      option: `${name === 'db' ? 'The path' : 'The text after the database'} in the URL of "${path}"`,
+    })),
+    ...inEntries([...Object.entries(server), ...inQuery], server, path).map((setting) => ({
+      ...setting,
+      option: `${mayBePassword ? 'An unknown option' : `Option ${printValue(setting.name)}`} in the URL of "${path}"`,
+      remedy: mayBePassword && setting.remedy !== undefined ? IF_PASSWORD : setting.remedy,
+    })),
+  ];
 }
 
 /** @param known - the options that belong in `place`, where `name` was found. */
@@ -211,12 +257,12 @@ function advise(change: string, effect: string | undefined): string {
   return `${LEAVE_IT_OUT}, unless it is meant to ${effect}. In that case, ${clause}`;
 }
 
-function unknownNames(options: object, known: readonly string[]): string[] {
-  return Object.keys(options).filter((name) => !known.includes(name) && isSet(options, name));
+function unknownEntries(options: object, known: readonly string[]): Entry[] {
+  return Object.entries(options).filter(([name]) => !known.includes(name) && isSet(options, name));
 }
 
-function optionIn(path: string, name: string): string {
-  return `Option ${printValue(name)} in "${path}"`;
+function settingIn(path: string, name: string, value: unknown, remedy?: string): Setting {
+  return { option: `Option ${printValue(name)} in "${path}"`, path: `${path}.${name}`, name, value, remedy };
 }
 
 /** The clause to add to a remedy if `value` would not work under the name `meant`. */

@@ -12,7 +12,10 @@ const MAX_SAFE_LENGTH = Math.floor(MAX_KEY_BYTES / 3);
  */
 const MISSING_VALUE = /\[object |(?<![\p{L}\p{N}_\s])(?:undefined|null|NaN)(?![\p{L}\p{N}_\s@]|(?<!-\w+)-\p{L})/u;
 
-/** Recent keys that match `MISSING_VALUE` although each of their parts was valid, such as `article:what-is-null`. */
+/** A prefix has no text from clients, so `undefined` also counts as part of a name, as in `undefined-locks:`. */
+const MISSING_IN_PREFIX = new RegExp(`${MISSING_VALUE.source}|(?<!\\p{L})undefined(?!\\p{L})`, 'u');
+
+/** Recent keys that match one of these patterns although each of their parts was valid, such as `article:what-is-null`. */
 const trustedKeys = new Set<string>();
 const MAX_TRUSTED_KEYS = 1_000;
 
@@ -68,9 +71,9 @@ export function assertFewKeys(keys: readonly unknown[]): readonly unknown[] {
   );
 }
 
-/** Whether a missing value or an object seems to have become part of the text. */
-export function hasMissingValue(text: string): boolean {
-  return MISSING_VALUE.test(text);
+/** Whether a missing value or an object seems to be part of a key prefix. A prefix from the `lockKey` tag has none. */
+export function prefixHasMissingValue(prefix: string): boolean {
+  return MISSING_IN_PREFIX.test(prefix) && !trustedKeys.has(prefix);
 }
 
 /**
@@ -91,7 +94,8 @@ export function assertNoMissingValue(key: string, subject = 'The key'): string {
 
 /** Exempts a key from `assertNoMissingValue()`, because its parts were checked one by one. */
 export function trustKey(key: string): string {
-  if (!MISSING_VALUE.test(key)) return key;
+  // Performance: each key passes here, and this is cheaper than `MISSING_IN_PREFIX`.
+  if (!MISSING_VALUE.test(key) && !key.includes('undefined')) return key;
 
   const [oldest = key] = trustedKeys;
   if (trustedKeys.size >= MAX_TRUSTED_KEYS) trustedKeys.delete(oldest);

@@ -226,6 +226,6 @@ export function isPlainObject(value: object): boolean {
 }
 
 /** The scheme of a URL may be in upper case. */
-function isMemory(connection: unknown): connection is string {
+export function isMemory(connection: unknown): connection is string {
   return typeof connection === 'string' && /^memory:/iu.test(trimAndUnquote(connection));
 }

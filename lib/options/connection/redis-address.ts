@@ -24,6 +24,8 @@ const IS_TLS_BY_SCHEME: Readonly<Record<string, boolean>> = {
 
 const URL_START = /^(?:([a-z][a-z\d+.-]*):)?\/\//iu;
 
+const SOCKET_PATH = /^\/(?!\/)/u;
+
 /** Forms of addresses that only other clients accept, each with its description and its equivalent here. */
 const OTHER_FORMS: readonly (readonly [form: RegExp, value: string, remedy: Wording])[] = [
   [
@@ -113,6 +115,21 @@ export function readServer(server: number | string | object, option: string): Re
   return options;
 }
 
+/**
+ * Lists the settings that `parseAddress()` may drop from a valid address. In the query, a later option or the rest of
+ * the URL may override an option. The path may have a word in place of the database, or a namespace after it.
+ */
+export function listSettings(text: string): Record<'inPath' | 'inQuery', [name: string, value: string][]> {
+  const address = trimAndUnquote(text);
+  const [, , , , path = '', query] = URL_PARTS.exec(address.replace(URL_START, '')) ?? [];
+  const inQuery = [...new URLSearchParams(query)].filter(([, value]) => value !== '');
+  if (SOCKET_PATH.test(address)) return { inPath: [], inQuery };
+
+  const hasDatabase = !Number.isNaN(Number.parseInt(path, 10));
+  const rest = path.replace(hasDatabase ? /^[^/]*\/*/u : /^\/*/u, '');
+  return { inPath: [[hasDatabase ? 'namespace' : 'db', rest]], inQuery };
+}
+
 /** Makes the error that says why a text is not an address. */
 type AddressError = (value: string, remedy?: Wording) => RedisLockOptionsError;
 
@@ -120,8 +137,7 @@ function readAddress(text: string, addressError: AddressError): RedisOptions {
   if (text === '') throw addressError('an empty string', joinRemedies(IS_IT_SET, HOW_TO_WRITE));
   if (isPlaceholder(text)) throw addressError('a string with an unexpanded variable', EXPAND_IT);
 
-  const isSocketPath = /^\/(?!\/)/u.test(text);
-  if (isSocketPath) {
+  if (SOCKET_PATH.test(text)) {
     const [path = '', query] = text.split(/\?(.*)/su);
     return { ...readQuery(query), path };
   }

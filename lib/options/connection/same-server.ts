@@ -25,8 +25,13 @@ export function addressesOf(node: RedisEndpoint): readonly string[] {
 }
 
 function formatAddress(host: string | null | undefined, port: number | null | undefined): string {
-  const name = canonicalHost(host ?? '');
-  return `${LOOPBACK.has(name) ? 'localhost' : name}:${port ?? 6379}`;
+  return `${comparableHost(host ?? '')}:${port ?? 6379}`;
+}
+
+/** The same text for all spellings of a host, and for all names of this machine. */
+export function comparableHost(host: string): string {
+  const name = canonicalHost(host);
+  return LOOPBACK.has(name) ? 'localhost' : name;
 }
 
 /** One host can be written in several ways. The URL parser normalises them, for example `127.1` to `127.0.0.1`. */

@@ -2,7 +2,10 @@ import { describe, expect, it } from '@jest/globals';
 import { Cluster, Redis } from 'ioredis';
 import { Cluster as Cluster5, Redis as Redis5 } from 'ioredis5';
 import { createClient } from 'redis';
-import { findIgnoredAsyncOptions, findIgnoredConnectionOptions } from '../../../lib/options/ignored-options.js';
+import { findSettings, findSettingsBesideFactory, ignoredAmong } from '../../../lib/options/ignored-options.js';
+
+const findIgnoredConnectionOptions = (connection: unknown) => ignoredAmong(findSettings(connection));
+const findIgnoredAsyncOptions = (options: object) => ignoredAmong(findSettingsBesideFactory(options));
 
 const SECRET = 'pa55word';
 const host = '127.0.0.1';

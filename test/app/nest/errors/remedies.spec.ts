@@ -94,12 +94,6 @@ describe('the message says what to do after', () => {
     const warning = await eventually(() => log.at('warn')[0]);
     expect(warning).toMatch(/^Redis authentication failed: .*Check the user name and password/u);
   });
-
-  it.each(['undefined:', 'app:null:lock:'])('the keyPrefix %j', async (keyPrefix) => {
-    const { log } = await startContext({ lock: { keyPrefix } });
-
-    expect(log.at('warn')).toEqual([expect.stringMatching(/keyPrefix is ".*looks like an unset variable/u)]);
-  });
 });
 
 /** The message of the expected error, which names the remedy. */

@@ -44,13 +44,13 @@ function sourcesOf(options: object): [string, object][] {
 }
 
 describe('an option beside the factory of forRootAsync()', () => {
-  it.each(sourcesOf(OPTIONS))('causes a warning with %s, and does not move the locks', async (_, source) => {
-    const options: object = { ...source, keyPrefix: SECRET, connection: `redis://:${SECRET}@${host}:${port}/3` };
+  it.each(sourcesOf(OPTIONS))('causes a warning with %s', async (_, source) => {
+    const options: object = { ...source, password: SECRET, connection: `redis://:${SECRET}@${host}:${port}` };
     const { isOnServer, warnings } = await lockIn(RedisLockModule.forRootAsync(options));
 
     expect(isOnServer).toBe(true);
     expect(warnings).toEqual([
-      expect.stringMatching(/"keyPrefix".*forRootAsync/u),
+      expect.stringMatching(/"password".*forRootAsync/u),
       expect.stringMatching(/"connection".*forRootAsync/u),
     ]);
     expect(warnings.join()).not.toContain(SECRET);
@@ -79,13 +79,13 @@ describe('an option beside the factory of forRootAsync()', () => {
 });
 
 describe('an unknown option in the connection', () => {
-  const options = { ...OPTIONS, connection: { host, port, database: 3 } };
+  const options = { ...OPTIONS, connection: { host, port, database: 0 } };
 
   it.each([
     ['forRoot()', () => RedisLockModule.forRoot(options)],
     ['a factory', () => RedisLockModule.forRootAsync({ useFactory: () => options })],
-    ['a URL', () => RedisLockModule.forRoot({ ...OPTIONS, connection: `${url}?database=3` })],
-  ])('causes a warning in %s, and does not move the locks', async (_, module) => {
+    ['a URL', () => RedisLockModule.forRoot({ ...OPTIONS, connection: `${url}?database=0` })],
+  ])('causes a warning in %s, if it agrees with where the locks are', async (_, module) => {
     expect(await lockIn(module())).toEqual({
       isOnServer: true,
       warnings: [expect.stringMatching(/"database".*"db"/u)],

@@ -1,0 +1,128 @@
+import { printable, printValue } from '../errors/print-value.js';
+import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
+import { KEEP_SETTINGS } from '../errors/remedies.js';
+import type { RedisLockModuleOptionsInput } from '../interfaces/module-options.interface.js';
+import type { Endpoint } from '../stores/connection/endpoint.js';
+import { locationOf } from './connection/lock-location.js';
+import { describePart, isSamePart, placesNamedBy, placesOf, type Part } from './named-location.js';
+import { findSettings, type Setting } from './ignored-options.js';
+import { prefixHasMissingValue } from './lock-keys.js';
+import type { ResolvedOptions } from './module-options.js';
+
+/*
+ * One rule: each setting that names a server, a database or a prefix has to agree with where the locks are. Otherwise
+ * environments that look separate share their locks, and take each other's ticks. Applying such a setting would move the
+ * locks in the middle of a deploy, so the app has to choose.
+ */
+
+/** The default prefixes of BullMQ and Keyv. They are the same in each environment, so they separate none. */
+const OF_OTHER_LIBRARY = /^\{?(?:bull|keyv)\}?:?$/u;
+
+const MOVE_THEM = 'To move them, first stop all processes, because old and new ones would not exclude each other. Then';
+
+/** Where the locks are. */
+interface Location {
+  readonly endpoint: Endpoint;
+  /** The module's `keyPrefix`, which follows that of the client. */
+  readonly keyPrefix: string;
+  /** Whether the app has chosen a prefix for its locks. A `prefix` or `namespace` then belongs to its cache or queue. */
+  readonly hasOwnPrefix: boolean;
+}
+
+type Conflict = readonly [part: Part, value: string];
+
+/**
+ * @param besideFactory - the options of `forRootAsync()` that Nest drops.
+ * @throws {RedisLockOptionsError} when a setting names another place than that of the locks, or their prefix seems to
+ *   come from a variable that is not set.
+ */
+export function assertLocation(
+  given: RedisLockModuleOptionsInput,
+  { endpoint, keyPrefix }: ResolvedOptions,
+  besideFactory: readonly Setting[],
+): void {
+  const clientPrefixes = placesOf(endpoint).flatMap((place) => place.keyPrefix ?? []);
+  const location = { endpoint, keyPrefix, hasOwnPrefix: given.keyPrefix !== undefined || clientPrefixes.length > 0 };
+  for (const setting of besideFactory) assertAgrees(setting, location);
+
+  // The servers of a quorum may differ in their databases, so each is compared with its own settings.
+  const servers = endpoint.kind === 'quorum' ? endpoint.nodes : [endpoint];
+  for (const [index, connection] of [given.connection].flat().entries()) {
+    const ofServer = { ...location, endpoint: servers[index] as Endpoint };
+    for (const setting of findSettings(connection)) assertAgrees(setting, ofServer);
+  }
+
+  // No other environment can see the locks in memory.
+  if (endpoint.kind === 'memory') return;
+  assertPrefixIsSet('keyPrefix', keyPrefix);
+  for (const prefix of clientPrefixes) assertPrefixIsSet('connection.keyPrefix', prefix);
+}
+
+/** For the CLI: describes the part of a URL that has no effect, such as `the database 3`. */
+export function findIgnoredPart(connection: unknown, endpoint: Endpoint): string | undefined {
+  const location = { endpoint, keyPrefix: '', hasOwnPrefix: true };
+  const [conflict] = findSettings(connection).flatMap((setting) => conflictsOf(setting, location));
+  return conflict && describePart(...conflict);
+}
+
+function assertAgrees(setting: Setting, location: Location): void {
+  const conflicts = conflictsOf(setting, location);
+  if (conflicts.length === 0) return;
+
+  const { server, keyPrefix } = locationOf(location.endpoint, location.keyPrefix);
+  const named = conflicts.map((conflict) => describePart(...conflict)).join(' and ');
+  const moves = new Set(conflicts.map(([part]) => howToMove(setting, part, location)));
+  const message =
+    `${setting.option} names ${named}, but has no effect: the locks are on ${server}, under ${printValue(keyPrefix)}. ` +
+    'To keep them there, which is safe in a rolling deploy, leave it out of the options for this module. ' +
+    `${MOVE_THEM} leave it out, and ${[...moves].join('. Also ')}.`;
+  throw new RedisLockOptionsError({ option: setting.path, message });
+}
+
+/** The parts in which the first wrong place of the setting differs from the closest server. */
+function conflictsOf({ name, value }: Setting, { endpoint, keyPrefix, hasOwnPrefix }: Location): Conflict[] {
+  const servers = placesOf(endpoint);
+
+  for (const place of placesNamedBy(name, value)) {
+    const byServer = servers.map((server) =>
+      (Object.entries(place) as [Part, string][]).filter(([part, text]) => {
+        if (part !== 'keyPrefix' && part !== 'namespace') return !isSamePart(part, text, server[part]);
+        if (part === 'namespace' && (hasOwnPrefix || OF_OTHER_LIBRARY.test(text))) return false;
+        return ![keyPrefix, (server.keyPrefix ?? '') + keyPrefix].includes(text) && text !== String(server.keyPrefix);
+      }),
+    );
+    const [closest = []] = byServer.sort((one, other) => one.length - other.length);
+    if (closest.length > 0) return closest;
+  }
+  return [];
+}
+
+function howToMove({ path }: Setting, part: Part, { endpoint, keyPrefix }: Location): string {
+  const isModuleOption = path === 'connection' || path === 'keyPrefix';
+  if (isModuleOption) return `return it from the factory as "${path}"`;
+
+  const inFront = `in front of ${printValue(keyPrefix)} in the "keyPrefix" next to "connection"`;
+  if (part === 'keyPrefix' || part === 'namespace') return `put that prefix ${inFront}`;
+  if (part === 'db' && endpoint.kind === 'cluster') {
+    return `put the name of this environment ${inFront}, because a Redis Cluster has only database 0`;
+  }
+  if (part === 'db') return `pass the database's number as "db" in "connection", or as the path of its URL, as in /3`;
+  return (
+    'pass a "connection" that names only that server: a URL, { host, port }, { path }, { sentinels, name } or ' +
+    `{ cluster: [{ host, port }] }. ${KEEP_SETTINGS}`
+  );
+}
+
+function assertPrefixIsSet(option: string, prefix: string): void {
+  if (!prefixHasMissingValue(prefix)) return;
+
+  const literal = printable(prefix.replace(/[`\\]|\$(?=\{)/gu, '\\$&'));
+  const where = option === 'keyPrefix' ? '' : ' in the ioredis options, not in a URL,';
+  const message =
+    `Option "${option}" is ${printValue(prefix)}, which looks like an unset variable. ` +
+    'All environments without that variable would share their locks. ' +
+    'To keep the locks there, which is safe in a rolling deploy, import lockKey from this package, and pass ' +
+    `keyPrefix: lockKey\`${literal}\`${where} only in the environments that have this prefix now. ` +
+    `${MOVE_THEM} set the variable.`;
+  throw new RedisLockOptionsError({ option, message });
+}

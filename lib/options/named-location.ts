@@ -1,0 +1,138 @@
+// Reads the place that a setting names for the locks, whichever client or library the setting was written for.
+import { trimAndUnquote } from '../engine/util/trim-and-unquote.js';
+import { printValue } from '../errors/print-value.js';
+import type { Endpoint, ServerOptions } from '../stores/connection/endpoint.js';
+import { findSimilarName } from './similar-name.js';
+import { hasMethods } from './connection/app-client-options.js';
+import { endpointOf, isMemory, isPlainObject } from './connection/connection-option.js';
+import { parseAddress } from './connection/redis-address.js';
+import { comparableHost } from './connection/same-server.js';
+import { faultOfAddress, tidyHost } from './connection/server-address.js';
+
+/**
+ * The parts of a place, with the names that settings have for them. A `namespace` is a prefix under a name that caches
+ * and queues use for their own keys.
+ */
+const NAMES_BY_PART = {
+  host: ['host', 'hostname'],
+  port: ['port'],
+  path: ['path', 'socketPath', 'unixSocket'],
+  master: ['name', 'master', 'masterName', 'sentinelName'],
+  db: ['db', 'database', 'dbIndex', 'dbNumber', 'databaseIndex'],
+  keyPrefix: ['keyPrefix'],
+  namespace: ['prefix', 'namespace'],
+};
+
+/** Settings whose value is an address, a list of addresses, or only a host. */
+const HOST_NAMES = ['address', 'endpoint', 'hosts', 'server', 'servers'];
+
+/** Settings whose value is an address, a client, an object with more settings, or a list of those. */
+const CONNECTION_NAMES = `client clients cluster config connection connectionString defaults dsn nodes options redis
+  redisOptions rootNodes sentinelRootNodes sentinels socket uri url urls`.split(/\s+/u);
+
+const ALL_NAMES = [...HOST_NAMES, ...CONNECTION_NAMES, ...Object.values(NAMES_BY_PART).flat()];
+
+/** What a variable that is empty or not set becomes in a string. */
+const NO_VALUE = /^(?:undefined|null|NaN|)$/u;
+
+const MEMORY = 'memory:';
+
+/** Stands for the host of an invalid address. It equals no host, and is not printed. */
+const UNREADABLE = '?';
+
+export type Part = keyof typeof NAMES_BY_PART;
+
+/** One server, database and prefix, or some parts of that. */
+export type Place = Readonly<Partial<Record<Part, string>>>;
+
+/** Returns an empty list if the setting is about something else, or has no value. */
+export function placesNamedBy(name: string, value: unknown, parents: readonly unknown[] = []): Place[] {
+  const find = (word: string): string | undefined => findSimilarName(word, ALL_NAMES, {});
+  const known = find(name) ?? find(name.replace(/^(?:redis|lock)/iu, ''));
+  if (known === undefined || parents.includes(value)) return [];
+
+  if (Array.isArray(value)) return value.flatMap((item) => placesNamedBy(known, item, [...parents, value]));
+
+  const part = (Object.keys(NAMES_BY_PART) as Part[]).find((each) => NAMES_BY_PART[each].includes(known));
+  if (typeof value === 'string' || typeof value === 'number') {
+    const text = String(value);
+    if (NO_VALUE.test(trimAndUnquote(text))) return [];
+    return part === undefined ? placesOfAddress(known, text) : [{ [part]: text }];
+  }
+
+  if (part !== undefined || typeof value !== 'object' || value === null) return [];
+  if (hasMethods(value, 'duplicate') || !isPlainObject(value)) return placesOfConnection(value) ?? [];
+  return Object.entries(value).flatMap(([key, inner]) => placesNamedBy(key, inner, [...parents, value]));
+}
+
+/** A URL also names its default port and database. A shorter address only names the parts that it has. */
+function placesOfAddress(name: string, text: string): Place[] {
+  const places = placesOfConnection(text);
+  // Under other names, a single word may be a password.
+  if (places === undefined) return [{ host: HOST_NAMES.includes(name) ? text : UNREADABLE }];
+
+  const isWhole = text.includes('//') || isMemory(text);
+  return isWhole ? places : placesNamedBy('options', parseAddress(text, name));
+}
+
+/** Returns `undefined` if the module would not accept the value as its `connection`. */
+function placesOfConnection(connection: unknown): Place[] | undefined {
+  try {
+    return placesOf(endpointOf({ connection: connection as string }));
+  } catch {
+    return undefined;
+  }
+}
+
+/** A place for each server, Sentinel or start node. Its `keyPrefix` is that of the client. */
+export function placesOf(endpoint: Endpoint): Place[] {
+  if (endpoint.kind === 'memory') return [{ host: MEMORY }];
+  if (endpoint.kind === 'quorum') return endpoint.nodes.flatMap(placesOf);
+
+  const options = endpoint.read();
+  const shared = {
+    db: String(options.db ?? 0),
+    ...(options.keyPrefix && { keyPrefix: options.keyPrefix }),
+    ...(options.name && { master: options.name }),
+  };
+  const servers =
+    endpoint.kind === 'cluster'
+      ? endpoint.startNodes.map((node) => ({ ...options, ...node }))
+      : (options.sentinels?.map(({ host, port }) => ({ host, port: port ?? 26379 })) ?? [options]);
+  return servers.map(({ host, port, path }: ServerOptions) => ({
+    ...(path ? { path } : { host: host ?? 'localhost', port: String(port ?? 6379) }),
+    ...shared,
+  }));
+}
+
+/** Whether two texts are spellings of one value. */
+export function isSamePart(part: Part, one: string, other: string | undefined): boolean {
+  if (other === undefined) return false;
+  if (part === 'keyPrefix' || part === 'namespace') return one === other;
+
+  const [first, second] = [one, other].map(trimAndUnquote) as [string, string];
+  if (part === 'host') return comparableHost(tidyHost(first)) === comparableHost(tidyHost(second));
+  return first === second || (/^\d+$/u.test(first) && Number(first) === Number(second));
+}
+
+const LABELS: Readonly<Record<Part, string>> = {
+  host: 'host',
+  port: 'port',
+  path: 'socket',
+  master: 'master',
+  db: 'database',
+  keyPrefix: 'prefix',
+  namespace: 'prefix',
+};
+
+/** Leaves out a value that may contain a password, as a malformed address does. */
+export function describePart(part: Part, text: string): string {
+  const isPrefix = LABELS[part] === 'prefix';
+  const isAddress = part === 'host' || part === 'port';
+  const isSafe = isAddress
+    ? text === MEMORY || faultOfAddress({ [part]: text }) === undefined
+    : !(isPrefix ? /[@=]/u : /[@=:]/u).test(text);
+  if (!isSafe) return `another ${LABELS[part]}`;
+
+  return `the ${LABELS[part]} ${/^\d{1,9}$/u.test(text) ? text : printValue(text)}`;
+}

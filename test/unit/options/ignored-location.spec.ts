@@ -1,0 +1,173 @@
+import { describe, expect, it } from '@jest/globals';
+import { Redis } from 'ioredis';
+import { createClient } from 'redis';
+import { UsageError } from '../../../lib/cli/report.js';
+import { readTarget } from '../../../lib/cli/target.js';
+import { assertLocation } from '../../../lib/options/ignored-location.js';
+import { findSettingsBesideFactory } from '../../../lib/options/ignored-options.js';
+import { resolveOptions } from '../../../lib/options/module-options.js';
+import { refusalOf } from '../../support/refusal.js';
+
+const SECRET = 'pa55word';
+const node = { host: 'a.test', port: 1 };
+const url = `redis://:${SECRET}@a.test:1`;
+const sentinels = { sentinels: [node], name: 'main' };
+const cluster = [node];
+const lazily = { ...node, lazyConnect: true };
+
+/** Only reads the options, and connects to nothing. */
+function check(options: object, beside: object = {}): void {
+  const given = { connection: url, ...options };
+  assertLocation(given, resolveOptions(given), findSettingsBesideFactory(beside));
+}
+
+describe('the connection', () => {
+  it.each<[unknown, string, string]>([
+    [{ ...node, database: 3 }, 'connection.database', 'database 3'],
+    [{ ...node, db: 3, database: 0 }, 'connection.database', 'database 0'],
+    [{ ...node, DB: '3' }, 'connection.DB', 'database 3'],
+    [{ ...node, databse: 3 }, 'connection.databse', 'database 3'],
+    [{ ...node, REDIS_DB: 3 }, 'connection.REDIS_DB', 'database 3'],
+    [{ ...node, options: { db: 3 } }, 'connection.options', 'database 3'],
+    [{ port: 1, hostname: 'b' }, 'connection.hostname', 'host "b"'],
+    [{ port: 1, server: 'b' }, 'connection.server', 'host "b"'],
+    [{ ...node, address: 'a.test:2' }, 'connection.address', 'port 2'],
+    [{ host: 'a', prot: 2 }, 'connection.prot', 'port 2'],
+    [{ ...node, socketPath: '/b.sock' }, 'connection.socketPath', '"/b.sock"'],
+    [{ ...node, masterName: 'main' }, 'connection.masterName', '"main"'],
+    [{ ...node, sentinel: [{ host: 'b' }] }, 'connection.sentinel', 'host "b"'],
+    [{ ...node, keyprefix: 'b:' }, 'connection.keyprefix', '"b:"'],
+    [{ ...node, prefix: 'staging' }, 'connection.prefix', '"staging"'],
+    [{ ...node, namespace: 'staging' }, 'connection.namespace', '"staging"'],
+    [{ ...node, redisUrl: `${url}/3` }, 'connection.redisUrl', 'database 3'],
+    [{ ...node, path: '/b.sock' }, 'connection.host', 'host "a.test"'],
+    [{ ...sentinels, host: 'b' }, 'connection.host', 'host "b"'],
+    [{ ...sentinels, sentinels: [{ ...node, db: 3 }] }, 'connection.sentinels.db', 'database 3'],
+    [{ ...sentinels, sentinels: [{ ...node, name: 'other' }] }, 'connection.sentinels.name', '"other"'],
+    [`${url}?database=3`, 'connection.database', 'database 3'],
+    [`${url}/1?db=3`, 'connection.db', 'database 3'],
+    [`${url}?db=3&db=1`, 'connection.db', 'database 3'],
+    [`${url}?port=2`, 'connection.port', 'port 2'],
+    [`${url}/staging`, 'connection.db', '"staging"'],
+    [`${url}/0/staging`, 'connection.namespace', '"staging"'],
+    ['/a.sock?database=3', 'connection.database', 'database 3'],
+    [{ cluster: [`${url}/3`] }, 'connection.cluster.db', 'database 3'],
+    [{ cluster: [{ ...node, keyPrefix: 'b:' }] }, 'connection.cluster.keyPrefix', '"b:"'],
+    [{ cluster: [{ url }] }, 'connection.cluster.url', 'host "a.test"'],
+    [{ cluster: [{ socket: node }] }, 'connection.cluster.socket.host', 'host "a.test"'],
+    [{ cluster, options: { db: 3 } }, 'connection.options.db', 'database 3'],
+    [{ cluster, options: { redisOptions: { host: 'b' } } }, 'connection.options.redisOptions.host', 'host "b"'],
+    [
+      { cluster, options: { keyPrefix: 'a:', redisOptions: { keyPrefix: 'b:' } } },
+      'connection.options.redisOptions.keyPrefix',
+      '"b:"',
+    ],
+    [[{ host: 'b', db: 3 }, 'c:1', { ...node, database: 3 }], 'connection.database', 'database 3'],
+    [{ ...node, keyPrefix: 'null:' }, 'connection.keyPrefix', '"null:"'],
+  ])('%j is refused for %s', (connection, option, value) => {
+    const error = refusalOf(() => check({ connection }));
+
+    expect(error).toMatchObject({ option, message: expect.stringContaining(value) });
+    expect(error.message).not.toContain(SECRET);
+  });
+
+  it.each<unknown>([
+    { ...node, database: 0 },
+    { ...node, db: 3, database: ' 3 ' },
+    { ...node, database: '', DB: undefined, dbIndex: Number.NaN, hostname: null, sentinel: false },
+    { ...node, hostname: 'A.test', address: 'a.test', db: 3 },
+    { host: ' "A.test" ', port: '1', db: '03' },
+    { host: '[::1]', hostname: 'localhost' },
+    { ...node, keyprefix: 'lock:' },
+    { ...node, ttl: 300, prefix: 'bull' },
+    { ...node, prefix: 'queue', keyPrefix: 'shop:' },
+    { ...node, name: 'cache', options: { ttl: 300 } },
+    { ...sentinels, host: 'a.test', port: 6379 },
+    { ...sentinels, host: '', port: 'tcp://a.test:2' },
+    { ...sentinels, db: 3, sentinels: [{ ...node, db: 3 }] },
+    new Redis({ path: '/a.sock', lazyConnect: true }).options,
+    new Redis({ ...sentinels, lazyConnect: true }).options,
+    `${url}/`,
+    `${url}/3/?db=3&database=3`,
+    `"${url}/3 # staging"`,
+    '/run/redis/a.sock?db=3',
+    '::1',
+    '6380',
+    6380,
+    { cluster: [`${url}/0`, 2], options: { keyPrefix: 'a:', redisOptions: { keyPrefix: 'a:', host: 'b' } } },
+    [{ host: 'b', db: 3, database: 3 }, 'c:1', node],
+  ])('%j starts', (connection) => {
+    expect(() => check({ connection })).not.toThrow();
+  });
+});
+
+describe('beside the factory,', () => {
+  it.each<object>([
+    { connection: `${url}/3` },
+    { connection: { ...node, db: 3 } },
+    { connection: { cluster: ['b:1'] } },
+    { connection: 'memory:' },
+    { connection: SECRET },
+    { connection: `redis://:${SECRET}/@b` },
+    { connection: new Redis({ ...lazily, db: 3 }) },
+    { client: createClient({ socket: node, database: 3 }) },
+    { conection: 'b:1' },
+    { url: `redis://b?password=${SECRET}` },
+    { host: `user:${SECRET}` },
+    { port: SECRET },
+    { socket: { port: 2 } },
+    { db: 3 },
+    { keyPrefix: 'staging:' },
+    { prefix: 'staging:' },
+  ])('another place is refused, without a password (%#)', (beside) => {
+    const { option, message } = refusalOf(() => check({}, beside));
+
+    expect([option]).toEqual(Object.keys(beside));
+    expect(message).not.toContain(SECRET);
+  });
+
+  const circular: Record<string, unknown> = {};
+  circular.options = circular;
+
+  it.each<object>([
+    { connection: url },
+    { connection: { ...node, password: SECRET } },
+    { connection: new Redis(lazily) },
+    { connection: '', keyPrefix: '' },
+    { keyPrefix: 'lock:', db: 0 },
+    { password: SECRET, socket: { keepAlive: true }, defaults: { ttl: 300 }, global: true, cluster: false },
+    circular,
+  ])('the same place, or none, starts (%#)', (beside) => {
+    expect(() => check({}, beside)).not.toThrow();
+  });
+});
+
+describe('the keyPrefix', () => {
+  it.each(['undefined:', 'app:null:lock:', 'undefined-locks:', 'app_undefined:', '{undefined}:', '[object Object]:'])(
+    '%j is refused, unless the locks are in memory',
+    (keyPrefix) => {
+      expect(refusalOf(() => check({ keyPrefix })).option).toBe('keyPrefix');
+      expect(() => check({ keyPrefix, connection: 'memory:' })).not.toThrow();
+    },
+  );
+
+  it.each(['', 'nullable:', 'annulled:', 'null-safety:', 'undefinedness:', 'NaNo:'])('%j starts', (keyPrefix) => {
+    expect(() => check({ keyPrefix })).not.toThrow();
+  });
+});
+
+describe('the CLI', () => {
+  it.each([{ url: [`${url}/staging`] }, { url: [`${url}/1?db=3`] }, { url: [`${url}/3`], cluster: true }])(
+    'refuses %j',
+    (flags) => {
+      expect(() => readTarget(flags, {})).toThrow(UsageError);
+    },
+  );
+
+  it.each([{ url: [`${url}/3`] }, { url: [`${url}/0`], cluster: true }, { url: [url], prefix: 'undefined:' }])(
+    'accepts %j',
+    (flags) => {
+      expect(() => readTarget(flags, {})).not.toThrow();
+    },
+  );
+});
