@@ -9,10 +9,14 @@ import type { WithLockOptions } from './with-lock-options.interface.js';
  */
 export interface JobOptions {
   /**
-   * How late a missed tick may still run. Only the latest missed tick runs.
+   * How late a tick may still run if no replica was up, Redis was down, or the job's lock was held. Only the latest
+   * missed tick runs. With `0`, such a tick is dropped.
+   *
+   * The default lets a cron job survive a restart or an outage of up to a minute. It applies to `@Cron()`, `addJob()`,
+   * and `runOnce()` with a `CronJob`, unless the job has `onBackendError: 'run'`.
    *
    * Milliseconds, at most a week
-   * @default 0
+   * @default 90_000 for a cron job, otherwise `0`
    */
   catchUp?: number;
 
@@ -20,8 +24,8 @@ export interface JobOptions {
    * What happens to a run whose process died or was shut down:
    *
    * - `'skip'`: the job waits for its next tick.
-   * - `'repeat'`: the tick begins again within `catchUp`, which is required. That happens after each shutdown and after
-   *   one crash. A run that throws is only repeated if it threw during a shutdown.
+   * - `'repeat'`: the tick begins again within `catchUp`, which you have to set. That happens after each shutdown and
+   *   after one crash. A run that throws is only repeated if it threw during a shutdown.
    *
    * A frozen run and its repeat can both finish. So the job has to be idempotent, or use its fencing token.
    *

@@ -247,8 +247,8 @@ export class RedisLockService {
    * Runs one tick of a job on just one of the replicas that call this method. Use it instead of `@OnOneReplica()` with
    * other schedulers. Exceptions from `fn` pass through.
    *
-   * With `catchUp`, the call may last that long: it waits for Redis or for the previous run. With `'repeat'`, it also
-   * waits for another replica's run to end.
+   * The call may last for `catchUp`: it waits for Redis or for the previous run. By default, that is 90 s if `due` is a
+   * `CronJob`, and 0 if it is a `Date`. With `'repeat'`, the call also waits for another replica's run to end.
    *
    * @example
    * ```ts
@@ -307,8 +307,8 @@ export class RedisLockService {
    * ```
    *
    * @param name - the name of the job, and the key of its lock, as for `acquire()`.
-   * @param cronJob - the job's schedule. Its own callback is called on every replica, so leave that empty. A past date
-   *   needs the `catchUp` option.
+   * @param cronJob - the job's schedule. Its own callback is called on every replica, so leave that empty. A date that
+   *   passed more than 90 s ago needs the `catchUp` option.
    * @param fn - as for `runOnce()`. If it throws during a tick, the error is logged.
    * @throws {RedisLockOptionsError} when this app already has a job with this name.
    * @throws {LockClosedError} when the app is shutting down.

@@ -54,12 +54,12 @@ describe('the nightly export', () => {
     expect(log.at('warn', 'error')).toEqual([]);
   });
 
-  it('does not run while Redis is down, and the log says so', async () => {
+  it('misses its tick in a long Redis outage, and the log says so', async () => {
     const exportOrders = jest.fn(async () => {});
     const replica = await start(NightlyExport, { exportOrders });
 
     replica.get(LockTestControl).fail();
-    await advanceTo('01T03:01');
+    await advanceTo('01T03:02');
     replica.get(LockTestControl).recover();
     await advanceTo('01T03:10');
 
@@ -67,7 +67,7 @@ describe('the nightly export', () => {
     expect(log.at('warn')).toContainEqual(expect.stringMatching(/has missed its tick .* Redis does not work/u));
   });
 
-  it('is not caught up on after all replicas were down, and the log has the line that the page quotes', async () => {
+  it('is not caught up on after a long downtime, and the log has the line that the page quotes', async () => {
     const exportOrders = jest.fn(async () => {});
     await stop(await start(NightlyExport, { exportOrders }));
 

@@ -71,10 +71,10 @@ describe('a migration from redlock', () => {
 
 describe('the migration of a cron job from redlock', () => {
   const plainLock = (key: string) => [WithLock(key)];
-  const oneReplica = (key: string) => [OnOneReplica(key)];
-  const withCatchUp = (key: string) => [OnOneReplica(key, { catchUp: '1h' })];
+  const oneReplica = (key: string) => [OnOneReplica(key, { catchUp: 0 })];
+  const withCatchUp = (key: string) => [OnOneReplica(key)];
   const bothDecorators = (key: string) => [
-    OnOneReplica(`${key}-job`),
+    OnOneReplica(`${key}-job`, { catchUp: 0 }),
     WithLock(key, { wait: 0, minHold: '10s', onBusy: 'skip' }),
   ];
 
@@ -116,9 +116,9 @@ describe('the migration of a cron job from redlock', () => {
   }
 
   it.each([
-    { name: '@OnOneReplica()', decorators: oneReplica, runs: 1 },
+    { name: 'catchUp: 0', decorators: oneReplica, runs: 1 },
     { name: 'both decorators', decorators: bothDecorators, runs: 1 },
-    { name: 'catchUp', decorators: withCatchUp, runs: 2 },
+    { name: 'the default catchUp', decorators: withCatchUp, runs: 2 },
     { name: 'a plain @WithLock()', decorators: plainLock, runs: 3 },
   ])('has $runs run(s) with $name, if an old replica is first', async ({ decorators, runs }) => {
     const { work, tickOnOldReplica, tickOnNewReplicas, untilNewCallsEnded } = await startRollOut(decorators);

@@ -118,8 +118,8 @@ it('the log says that a late run catches up on its tick', async () => {
 
 describe('with waitForCompletion, a tick that cron skips during a run', () => {
   it.each([
-    ['is reported', {}, ['missed: overlap', 'succeeded']],
-    ['runs with catchUp', { catchUp: HOUR }, ['succeeded', 'succeeded']],
+    ['is reported with catchUp: 0', { catchUp: 0 }, ['missed: overlap', 'succeeded']],
+    ['runs afterwards', {}, ['succeeded', 'succeeded']],
   ])('%s', async (_, options, outcomes) => {
     const fleet = await startReplicas(1, {
       schedule: Cron('* * * * * *', { disabled: true, waitForCompletion: true }),
@@ -129,7 +129,7 @@ describe('with waitForCompletion, a tick that cron skips during a run', () => {
     void fleet.fire(due);
     await eventually(() => fleet.runs.length === 1);
     void fleet.fire(due + 1_000);
-    if (!('catchUp' in options)) await eventually(() => fleet.events.length === 1);
+    if ('catchUp' in options) await eventually(() => fleet.events.length === 1);
     finish();
 
     await eventually(() => fleet.events.length === 2);

@@ -215,7 +215,7 @@ it.each(['', 'text', '7 {', '7 null', '7 {"tick":1e99,"run":{"state":1}}', '9000
 );
 
 it('a job does not run if its record cannot be read, with one warning', async () => {
-  const { server, fleet } = await start(2, { options: { backendWait: 0 } });
+  const { server, fleet } = await start(2, { options: { backendWait: 0, catchUp: 0 } });
   await server.command('HSET', RECORD, 'a', 'b');
   const due = lastTick();
   for (const tick of [0, 1]) await fleet.replicas[0]!.fire(due + tick * 1_000);

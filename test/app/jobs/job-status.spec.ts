@@ -201,7 +201,7 @@ describe('after a Redis outage at its tick,', () => {
     const control = first.app.get(LockTestControl);
     await pass(HOUR - SECOND);
     control.fail();
-    await pass(MINUTE);
+    await pass(2 * MINUTE);
     control.recover();
     await monitor(30 * SECOND);
     return alarms;
@@ -255,7 +255,7 @@ it('a job for one date whose record was deleted during an outage stays gone', as
   await pass(HOUR - SECOND);
   await records.remove(NAME);
   control.fail();
-  await pass(MINUTE);
+  await pass(2 * MINUTE);
   control.recover();
   await pass(MINUTE);
 
@@ -272,7 +272,7 @@ describe('an operator sees the latest tick as missed until the job runs again,',
   it.each(SCHEDULES)('if a run under %s hangs', async (_, schedule) => {
     const { fleet, first } = await startAtNight(1, { schedule: schedule() });
     const finish = fleet.blockNextRun();
-    await pass(3 * HOUR + MINUTE);
+    await pass(3 * HOUR + 2 * MINUTE);
     finish();
     await pass(MINUTE);
     expect(await missedTickOf(first)).toBe(THREE.getTime() + 2 * HOUR);

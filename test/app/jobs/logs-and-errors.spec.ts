@@ -64,8 +64,12 @@ async function warningsOf(trouble: string, options: DecoratorOptions): Promise<s
 }
 
 describe.each(Object.keys(TROUBLES))('if %s,', (trouble) => {
-  it('the log advises catchUp', async () => {
-    expect(await warningsOf(trouble, {})).toMatch(/Set catchUp/u);
+  it('the log advises catchUp if the job has switched it off', async () => {
+    expect(await warningsOf(trouble, { catchUp: 0 })).toMatch(/Set catchUp/u);
+  });
+
+  it('the log names catchUp if the job has the default', async () => {
+    expect(await warningsOf(trouble, {})).toMatch(/catchUp/u);
   });
 
   it("the log does not advise catchUp with onBackendError: 'run', which rules it out", async () => {

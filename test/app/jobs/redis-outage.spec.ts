@@ -15,8 +15,8 @@ describe('while Redis is down', () => {
     return { fleet, control, due: lastTick() };
   }
 
-  it('ticks are missed, with one warning for each outage', async () => {
-    const { fleet, control, due } = await startWithoutRedis({});
+  it('with catchUp: 0, ticks are missed, with one warning for each outage', async () => {
+    const { fleet, control, due } = await startWithoutRedis({ catchUp: 0 });
     for (const tick of [0, 1]) await fleet.fire(due + tick * 1_000);
     control.recover();
     await fleet.fire(due + 2_000);
@@ -57,7 +57,10 @@ describe('while Redis is down', () => {
 
   it("a tick throws with onBackendError: 'throw'", async () => {
     const { fleet, due } = await startWithoutRedis({ onBackendError: 'throw' });
-    await fleet.fire(due);
+    // The first tick waits for Redis until the second one replaces it.
+    const first = fleet.fire(due);
+    void fleet.fire(due + 1_000);
+    await first;
     await eventually(() => fleet.log.at('error').some((line) => line.includes('Redis is down')));
   });
 
@@ -71,7 +74,7 @@ describe('while Redis is down', () => {
 });
 
 it.each([
-  ['backendWait', { backendWait: 3_000 }, 3_000],
+  ['backendWait', { backendWait: 3_000, catchUp: 0 }, 3_000],
   ['catchUp', { catchUp: 10_000 }, 10_000],
 ])('a tick runs if Redis is back shortly before the end of %s', async (_, options, limit) => {
   const fleet = await startOneAtNight({ schedule: nightly(), options });

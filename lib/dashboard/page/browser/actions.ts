@@ -69,7 +69,7 @@ const runAction = ({ name }: JobRow): RunAction => ({
   name,
   details: [
     'The job runs once, in the process that gets this request. Its schedule stays as it is.',
-    'A tick that is due during the run is missed, unless the job has catchUp.',
+    'A tick that is due during the run is missed, unless the run ends within the catchUp of the job.',
   ],
   confirm: 'Run now',
   path: 'run',
@@ -118,7 +118,7 @@ const pauseAction = ({ name }: JobRow): Action<PauseOutcome> => ({
   details: [
     makePauseChoice(),
     'Ticks during the pause are reported as missed. After the first one, the job is in trouble until it runs ' +
-      'again. If the job has catchUp, the latest tick may run after the pause.',
+      'again. The latest tick runs after the pause if it is still within catchUp.',
   ],
   confirm: 'Pause',
   path: 'pause',
@@ -137,7 +137,7 @@ const resumeAction = ({ name, pausedUntil }: JobRow): Action<ResumeOutcome> => (
   name,
   details: [
     make('span', 'The job is paused until ', makeTime(required(pausedUntil), WITHOUT_SECONDS), '.'),
-    'It runs again at its next tick. If it has catchUp, the latest missed tick may run at once.',
+    'It runs again at its next tick, or at once if its latest tick is still within catchUp.',
   ],
   confirm: 'Resume',
   path: 'resume',

@@ -142,7 +142,7 @@ function makeJobNotes(jobs: readonly JobRow[], { process, allowJobControl }: See
     notes.push([start, ...listNames(absent.slice(0, 3), absent.length), end]);
   }
   if (jobs.some(obstacleOf)) {
-    notes.push(['A tick that stays blocked is missed. If the job has catchUp, the latest one may run afterwards.']);
+    notes.push(['A tick that stays blocked is missed. The latest one runs afterwards if it is within catchUp.']);
   }
   if (jobs.some(({ lastRun }) => lastRun?.lacksErrorMessage)) {
     notes.push([

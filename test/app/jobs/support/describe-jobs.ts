@@ -17,6 +17,7 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
 
   describe.each([
     ['no options', {}],
+    ['catchUp: 0', { catchUp: 0 }],
     ['catchUp', CATCH_UP],
     ["onInterrupted: 'repeat'", REPEAT],
     ['minHold: 0', { minHold: 0 }],
@@ -81,8 +82,8 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       return { fleet, due, finish, running, other };
     }
 
-    it('causes later ticks to be missed, with one warning', async () => {
-      const { fleet, due, finish, running, other } = await startLongRun();
+    it('causes later ticks to be missed with catchUp: 0, with one warning', async () => {
+      const { fleet, due, finish, running, other } = await startLongRun({ catchUp: 0 });
       await Promise.all([other.fire(due + 1_000), other.fire(due + 2_000)]);
 
       expect(await other.locks.lastRun(NAME)).toMatchObject({ due, state: 'running', endedAt: undefined });
@@ -94,8 +95,8 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       ]);
     });
 
-    it('is followed by the latest tick only, with catchUp', async () => {
-      const { fleet, due, finish, running, other } = await startLongRun(CATCH_UP, nextTick);
+    it('is followed by the latest tick only', async () => {
+      const { fleet, due, finish, running, other } = await startLongRun({}, nextTick);
       // On a quorum, the manual allows a doubled or lost report if two replicas write it at the same moment.
       const second = fleet.fire(due + 1_000, isQuorum ? [other] : fleet.replicas);
       const third = fleet.fire(due + 2_000);
@@ -333,8 +334,8 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       return { fleet, due: due.getTime() };
     }
 
-    it('the tick runs once with catchUp', async () => {
-      const { fleet, due } = await missTick(CATCH_UP);
+    it('the tick runs once', async () => {
+      const { fleet, due } = await missTick({});
       await Promise.all([fleet.add(), fleet.add()]);
       await eventually(() => fleet.outcomes.includes('succeeded'));
 
@@ -344,8 +345,8 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       expect(fleet.warnings).toEqual([]);
     });
 
-    it('the tick is reported once without catchUp', async () => {
-      const { fleet, due } = await missTick({ minHold: 1_000 });
+    it('the tick is reported once with catchUp: 0', async () => {
+      const { fleet, due } = await missTick({ catchUp: 0, minHold: 1_000 });
       const [{ locks }] = await Promise.all([fleet.add(), fleet.add()]);
       await eventually(async () => (await locks.internals.jobs.records.list(1))[0]?.nextTick === due + 24 * HOUR);
 

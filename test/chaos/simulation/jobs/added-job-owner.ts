@@ -1,6 +1,6 @@
 import { LockBackendError } from '../../../../lib/errors/lock-backend.error.js';
 import type { JobMethod } from './job-method.js';
-import { FIRST_TICK, JOB } from './plan.js';
+import { catchUpOf, FIRST_TICK, JOB } from './plan.js';
 import type { Replica } from './replica.js';
 import { SimulatedCronJob } from './simulated-cron-job.js';
 import type { Stage } from './stage.js';
@@ -21,7 +21,7 @@ export class AddedJobOwner {
     const { plan } = stage;
     const date = plan.date === undefined ? undefined : FIRST_TICK + plan.date;
     // An app only adds a reminder that can still be sent.
-    const isOver = date !== undefined && clock.epoch() >= date + (plan.options.catchUp ?? 0);
+    const isOver = date !== undefined && clock.epoch() >= date + catchUpOf(plan);
     if (life.to !== Infinity || isOver) return;
 
     const onTick = (time: number): void => {

@@ -175,10 +175,10 @@ function healthy(
   scheduler = dice.pick<Plan['scheduler']>('cron', 'interval'),
 ): Plan {
   const isCron = scheduler === 'cron';
-  const catchUp = period * dice.pick(0, 0, 0.2, 0.9, 0.9, 3);
+  const catchUp = dice.pick(0, undefined, period * 0.2, period * 0.9, period * 0.9, period * 3);
   const options: Plan['options'] = {
-    ...(catchUp > 0 && { catchUp }),
-    ...(catchUp > 0 && dice.chance(0.4) && { onInterrupted: 'repeat' as const }),
+    ...(catchUp !== undefined && { catchUp }),
+    ...((catchUp ?? 0) > 0 && dice.chance(0.4) && { onInterrupted: 'repeat' as const }),
     ...(dice.chance(0.5) && { ttl: dice.pick(5_000, 10_000) }),
     ...(isCron && dice.chance(0.4) && { minHold: 5_000 }),
   };

@@ -88,10 +88,10 @@ function ordinaryPlan(seed: number, dice: Dice): Plan {
 }
 
 function randomOptions(scheduler: Scheduler, period: number, dice: Dice): Plan['options'] {
-  const catchUp = dice.pick(0, 0, 0, period / 2, period * 0.9, period * 3);
+  const catchUp = dice.pick(0, undefined, undefined, period / 2, period * 0.9, period * 3);
   return {
-    ...(catchUp > 0 && { catchUp }),
-    ...(catchUp > 0 && dice.chance(0.5) && { onInterrupted: 'repeat' as const }),
+    ...(catchUp !== undefined && { catchUp }),
+    ...((catchUp ?? 0) > 0 && dice.chance(0.5) && { onInterrupted: 'repeat' as const }),
     ...(dice.chance(0.2) && { maxHold: dice.pick(period / 4, period * 1.5) }),
     ...(dice.chance(0.5) && { ttl: dice.pick(1_500, 5_000, 10_000) }),
     ...(dice.chance(0.25) && scheduler !== 'interval' && { minHold: dice.pick(1_000, 5_000, 120_000) }),

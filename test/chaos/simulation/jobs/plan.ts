@@ -113,6 +113,9 @@ export interface Plan {
 
 export const toleranceOf = ({ minHold = 60_000 }: Plan['options']): number => Math.max(minHold, 1_000);
 
+export const catchUpOf = ({ scheduler, options }: Pick<Plan, 'scheduler' | 'options'>): number =>
+  options.catchUp ?? (scheduler === 'cron' || scheduler === 'recipe' ? 90_000 : 0);
+
 export const ttlOf = ({ ttl, onInterrupted }: Plan['options']): number => ttl ?? (onInterrupted ? 30_000 : 5_000);
 
 export const hasTimer = ({ scheduler }: Pick<Plan, 'scheduler'>): boolean =>

@@ -1,7 +1,7 @@
 import type { Violation } from '../../watchers/watched.js';
 import { overlaps, type History, type Life, type Run, type Span, type Start, type Write } from '../history.js';
 import { isSameRun } from '../job-servers.js';
-import { maxSkewOf, toleranceOf, ttlOf, type Plan } from '../plan.js';
+import { catchUpOf, maxSkewOf, toleranceOf, ttlOf, type Plan } from '../plan.js';
 import type { Limit } from './limits.js';
 
 export interface JobViolation extends Violation {
@@ -36,7 +36,7 @@ export class Inquiry {
   ) {
     this.maxSkew = maxSkewOf(plan);
     this.tolerance = toleranceOf(plan.options);
-    this.catchUp = plan.options.catchUp ?? 0;
+    this.catchUp = catchUpOf(plan);
     this.repeats = plan.options.onInterrupted === 'repeat';
     this.commandsMs = 10 * plan.latency;
   }
