@@ -17,4 +17,9 @@ export interface AcquireOptions extends WaitOptions, HoldOptions {
   readonly convertedKeys?: readonly string[] | undefined;
   /** True if none of the app's work runs under the lock. It then has no other spelling, and ignores transactions. */
   readonly isInternal?: boolean;
+  /**
+   * Set for a listener whose decorator leaves its `wait` to the library: see listener-waits.ts. `waitsForCaller` is false
+   * if the decorator has a `reentry` option.
+   */
+  readonly asListener?: { readonly waitsForCaller: boolean } | undefined;
 }

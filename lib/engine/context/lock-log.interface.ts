@@ -1,12 +1,14 @@
 import { NO_MONITOR } from './lock-monitor.interface.js';
 import type { LockLostError } from '../../errors/lock-lost.error.js';
 
-/** A key that may be stuck: callers keep timing out on it, and none of them acquires it. */
+/** A key that may be stuck: callers keep timing out on it or listeners wait for it, and none of them acquires it. */
 export interface StuckLock {
   readonly key: string;
   readonly callers: number;
   /** Milliseconds since the first of these callers began to wait. */
   readonly ms: number;
+  /** Set if the callers are listeners, which still wait. It names the first one. */
+  readonly listener?: string | undefined;
   /** True if this warning reaches the rate limit, so that other stuck keys are not logged for a while. */
   readonly isLastForNow: boolean;
 }

@@ -1,4 +1,5 @@
 import type { EngineContext } from '../context/engine-context.interface.js';
+import type { StuckLock } from '../context/lock-log.interface.js';
 import { steadyNow } from '../time/clock.js';
 import type { WaitRequest } from './wait-request.js';
 
@@ -9,7 +10,7 @@ const MIN_WAIT_MS = 1_000;
 export const STUCK_CALLERS = 5;
 
 /** Only warn after callers have failed for this long. With the default `ttl`, a dead process's lock expires by then. */
-const WARN_AFTER_MS = 30_000;
+export const WARN_AFTER_MS = 30_000;
 
 /** A key is forgotten this long after its last caller gave up. The log gets at most `MAX_WARNINGS` in this time. */
 const RECENT_MS = 600_000;
@@ -44,8 +45,8 @@ export interface RefusedKey extends Readonly<Pick<KeyRecord, 'mayBeLimit'>> {
 }
 
 /**
- * Counts the callers of this process that waited for a held lock and gave up. That is the only sign of a stuck lock,
- * whose holder keeps renewing it. The class warns in the log, and the dashboard reads `recent()`.
+ * Counts the callers of this process that waited for a held lock and gave up. That is a sign of a stuck lock, whose
+ * holder keeps renewing it. The other sign is in backlogs.ts. The class warns in the log, and the dashboard reads `recent()`.
  *
  * It sends no command and has no timer, so it cannot tell a holder that hangs from a slow one.
  */
@@ -75,7 +76,9 @@ export class GiveUps {
     this.#records.set(key, { times: [now, ...(earlier?.times.slice(0, STUCK_CALLERS - 1) ?? [])], mayBeLimit, streak });
 
     const mayBeStuck = !mayBeLimit && streak.callers >= STUCK_CALLERS && now - streak.since > WARN_AFTER_MS;
-    if (mayBeStuck && !streak.isLogged) streak.isLogged = this.#tryWarn(key, streak, now);
+    if (mayBeStuck && !streak.isLogged) {
+      streak.isLogged = this.tryWarn({ key, callers: streak.callers, ms: now - streak.since });
+    }
   }
 
   onAcquired(key: string): void {
@@ -114,15 +117,15 @@ export class GiveUps {
     this.#records = new Map(ranked.slice(0, MAX_KEYS / 2));
   }
 
-  #tryWarn(key: string, { callers, since }: Streak, now: number): boolean {
+  /** Logs that a lock may be stuck, unless the log has had too many such lines lately. */
+  tryWarn(lock: Omit<StuckLock, 'isLastForNow'>): boolean {
+    const now = steadyNow(this.context.clock);
     this.#warnedAt = this.#warnedAt.filter((time) => now - time < RECENT_MS);
     if (this.#warnedAt.length >= MAX_WARNINGS) return false;
 
     this.#warnedAt.push(now);
     this.context.log.mayBeStuck({
-      key,
-      callers,
-      ms: now - since,
+      ...lock,
       isLastForNow: this.#warnedAt.length === MAX_WARNINGS,
     });
     return true;

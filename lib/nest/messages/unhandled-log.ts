@@ -1,4 +1,5 @@
 import { nativeClock as clock, type Timer } from '../../engine/time/clock.js';
+import { afterPromises } from '../../engine/time/real-time.js';
 import { lockErrorOf } from '../../errors/lock-error-of.js';
 import { lockLog } from '../../events/redis-lock.logger.js';
 
@@ -10,7 +11,7 @@ const FIRST_PERIOD_MS = 1_000;
 const PERIOD_GROWTH = 4;
 const LONGEST_PERIOD_MS = 60_000;
 
-type Line = 'eventNotHandled' | 'messageNotHandled';
+type Line = 'eventNotHandled' | 'messageNotHandled' | 'listenerRefused';
 
 /** The ongoing floods, by handler and error code. All apps in the process share them, as they share Nest's logger. */
 const floods = new Map<string, Flood>();
@@ -23,8 +24,12 @@ export function logUnhandled(line: Line, target: string, error: unknown): void {
   flood.add(error);
 }
 
-/** Logs all pending summary lines now. */
-export function flushUnhandledLog(): void {
+/**
+ * Logs all pending summary lines before Nest kills the process. The services have just rejected their last waiters, so
+ * this first lets those rejections reach the log.
+ */
+export async function logLastUnhandled(): Promise<void> {
+  await new Promise<void>(afterPromises);
   for (const flood of floods.values()) flood.end();
 }
 

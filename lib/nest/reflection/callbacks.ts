@@ -4,7 +4,7 @@
  *
  * The keys of the metadata are not part of any API.
  */
-import { GATEWAY } from './nest-metadata.js';
+import { EVENT_HANDLER, GATEWAY, MESSAGE_KIND } from './nest-metadata.js';
 import { scheduleOf } from './schedule-metadata.js';
 
 /**
@@ -45,12 +45,30 @@ export function resultUseOf(
 ): ResultUse | undefined {
   const has = (key: string): boolean => Reflect.hasMetadata(key, method);
   if (QUEUE_LISTENERS.some(has)) return 'ignores';
-  // If a processor has a second parameter, Bull 4 passes a `done` callback and ignores the return value.
-  if (has(BULL_PROCESSOR)) return method.length > 1 ? 'ignores' : 'needs the outcome';
+  if (has(BULL_PROCESSOR)) return takesDone(method) ? 'ignores' : 'needs the outcome';
 
   const { use, classKey } = BY_NAME.get(name) ?? {};
   const isInRightClass = classKey === undefined || Reflect.hasMetadata(classKey, type);
   if (use !== undefined && isInRightClass) return use;
 
   return has(EVENT_LISTENER) || scheduleOf(method) !== undefined ? 'awaits' : undefined;
+}
+
+/** If a processor has a second parameter, Bull 4 passes a `done` callback and ignores the return value. */
+export function takesDone(method: { readonly length: number }): boolean {
+  return Reflect.hasMetadata(BULL_PROCESSOR, method) && method.length > 1;
+}
+
+/**
+ * True for a *listener*: a method that Nest calls once for an event, and that nobody calls again if it fails. A queue
+ * processor is not one, because its queue keeps and retries a failed job. Kafka also redelivers events, but only a call
+ * shows which transport an `@EventPattern()` handler serves.
+ */
+export function isListener(type: object, name: string | symbol, method: object): boolean {
+  const { classKey } = BY_NAME.get(name) ?? {};
+  const hasListenerName = classKey === GATEWAY || classKey === EVENTS_HANDLER;
+  if (hasListenerName && Reflect.hasMetadata(classKey, type)) return true;
+  if (Reflect.getMetadata(MESSAGE_KIND, method) === EVENT_HANDLER) return true;
+
+  return [EVENT_LISTENER, ...QUEUE_LISTENERS].some((key) => Reflect.hasMetadata(key, method));
 }

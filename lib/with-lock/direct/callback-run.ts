@@ -1,7 +1,6 @@
 import { Subject, type Observable, type ObservableNotification, type Subscriber } from 'rxjs';
 import { dematerialize, materialize } from 'rxjs/operators';
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
-import { lockLog } from '../../events/redis-lock.logger.js';
 import type { ObservableListener } from './watched-observable.js';
 
 /** Limits the values buffered for a late subscriber. A run may emit forever, and usually nobody subscribes to it. */
@@ -26,6 +25,8 @@ export class CallbackRun implements ObservableListener {
   constructor(
     private readonly target: string,
     private readonly result: Observable<unknown>,
+    /** Receives an error that no subscriber has got. */
+    private readonly onError: (error: unknown) => void,
   ) {}
 
   onAwait(): void {
@@ -57,7 +58,7 @@ export class CallbackRun implements ObservableListener {
       return;
     }
 
-    if (message.kind === 'E') lockLog.callbackFailed(this.target, message.error);
+    if (message.kind === 'E') this.onError(message.error);
     if (message.kind === 'N' && this.#backlog.length === MAX_KEPT_VALUES) {
       this.#status = 'overflowed';
       this.#backlog = [];

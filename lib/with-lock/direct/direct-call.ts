@@ -9,6 +9,7 @@ import { isThenable, startIfLazy } from '../../nest/reflection/thenable.js';
 import type { RedisLockService } from '../../service/redis-lock.service.js';
 import { acquireForCall } from '../call/acquire-for-call.js';
 import { lossToThrow, type CallDecision } from '../call/call-policy.js';
+import { isListenerCall, listenerOptionsOf } from '../call/listener-options.js';
 import { requireRealService } from '../call/real-service.js';
 import { callContext } from '../key/key-context.js';
 import { decoratorOf, type LockedMethod, type DirectCall } from '../method/locked-method.js';
@@ -45,7 +46,9 @@ export async function callLocked(call: DirectCall, acquire = acquireForDirectCal
 
 export function acquireForDirectCall(call: DirectCall, cancellation?: CancellationToken): Promise<CallDecision> {
   const { method, args } = call;
-  return acquireForCall(method, serviceOf(call), callContext(method.target, args), { cancellation });
+  const service = serviceOf(call);
+  const listener = isListenerCall(call) ? listenerOptionsOf(method) : undefined;
+  return acquireForCall(method, service, callContext(method.target, args), { cancellation, listener });
 }
 
 /** Returns the lock service that Nest injected into the instance. If there is none, looks it up in the app. */

@@ -16,24 +16,24 @@ const READINGS = [1, 2, 3, 4, 5];
 
 @Controller()
 class Meters {
-  readonly stored = { both: [] as number[], onlyWait: [] as number[], onlyBackendWait: [] as number[] };
+  readonly stored = { plain: [] as number[], wait: [] as number[], backendWait: [] as number[] };
 
-  @EventPattern('both')
-  @WithLock('both', { wait: Infinity, backendWait: Infinity })
-  async both(@Payload() reading: number) {
-    this.stored.both.push(reading);
+  @EventPattern('plain')
+  @WithLock('plain')
+  async plain(@Payload() reading: number) {
+    this.stored.plain.push(reading);
   }
 
-  @EventPattern('onlyWait')
-  @WithLock('onlyWait', { wait: Infinity })
-  async onlyWait(@Payload() reading: number) {
-    this.stored.onlyWait.push(reading);
+  @EventPattern('wait')
+  @WithLock('wait', { wait: '3s' })
+  async wait(@Payload() reading: number) {
+    this.stored.wait.push(reading);
   }
 
-  @EventPattern('onlyBackendWait')
-  @WithLock('onlyBackendWait', { backendWait: Infinity })
-  async onlyBackendWait(@Payload() reading: number) {
-    this.stored.onlyBackendWait.push(reading);
+  @EventPattern('backendWait')
+  @WithLock('backendWait', { backendWait: '3s' })
+  async backendWait(@Payload() reading: number) {
+    this.stored.backendWait.push(reading);
   }
 }
 
@@ -50,7 +50,7 @@ async function startOverTcp(connection: string) {
 }
 
 describe('docs/microservices.md: events that are not redelivered', () => {
-  it('outlast an outage with both wait and backendWait, and are lost with only one of them', async () => {
+  it('outlast an outage, unless the handler sets wait or backendWait', async () => {
     const redis = await startRedis();
     const { app, client } = await startOverTcp(redis.url);
     const { stored } = app.get(Meters);
@@ -63,12 +63,12 @@ describe('docs/microservices.md: events that are not redelivered', () => {
     for (const pattern of Object.keys(stored)) {
       for (const reading of READINGS) await lastValueFrom(client.emit(pattern, reading), { defaultValue: undefined });
     }
-    // Keep Redis down until the two handlers with a default `wait` or `backendWait` have given up on all events.
+    // Keep Redis down until the two handlers with a limit have given up on all events.
     await eventually(() => refusals >= 2 * READINGS.length, HANG_TIMEOUT_MS);
     await redis.restart();
-    await eventually(() => stored.both.length >= READINGS.length, HANG_TIMEOUT_MS);
+    await eventually(() => stored.plain.length >= READINGS.length, HANG_TIMEOUT_MS);
     await app.close();
 
-    expect(stored).toEqual({ both: READINGS, onlyWait: [], onlyBackendWait: [] });
+    expect(stored).toEqual({ plain: READINGS, wait: [], backendWait: [] });
   });
 });

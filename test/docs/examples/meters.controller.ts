@@ -12,7 +12,7 @@ export class Meters {
   constructor(private readonly readings: Readings) {}
 
   @EventPattern('reading')
-  @WithLock('meter:{0.meter}', { wait: '30s', backendWait: '30s' })
+  @WithLock('meter:{0.meter}')
   async store(@Payload() reading: { meter: string }) {
     await this.readings.add(reading);
   }

@@ -6,13 +6,17 @@ import type { CanActivate, NestInterceptor } from '@nestjs/common';
 import { Ctx, EventPattern, GrpcMethod, MessagePattern, Payload, RmqContext } from '@nestjs/microservices';
 import { WithLock } from 'nestjs-redis-lock';
 import { EMPTY } from 'rxjs';
+import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 import * as filters from './filters.js';
 import { report, settings } from './protocol.js';
 import { acknowledge, LockedProvider, work, type Order } from './work.js';
 
 export * from './bursts.js';
 
-const { pattern, filter, sibling, delay } = settings;
+const { pattern, filter, sibling, delay, wait } = settings;
+
+/** The module's `defaults` do not limit a listener, so a case that needs a refusal sets the limits here. */
+const LIMITS = wait < HANG_TIMEOUT_MS ? { wait } : {};
 
 const reportDelivery: CanActivate = {
   canActivate(execution) {
@@ -36,7 +40,7 @@ const UnderTest = () => applyDecorators(UseGuards(reportDelivery), ...(filter ? 
 export class Events {
   @EventPattern(pattern)
   @UnderTest()
-  @WithLock('order:{data.id}')
+  @WithLock('order:{data.id}', LIMITS)
   async handle(@Payload() _order: Order, @Ctx() context: unknown) {
     work(context);
   }
@@ -104,7 +108,7 @@ export class MessagesToProvider {
 export class AcknowledgedEvents {
   @EventPattern(pattern)
   @UnderTest()
-  @WithLock('order:{data.id}')
+  @WithLock('order:{data.id}', LIMITS)
   async handle(@Payload() _order: Order) {
     work();
   }
@@ -120,7 +124,7 @@ export class Siblings {
 
   @EventPattern(pattern)
   @UnderTest()
-  @WithLock('order:{data.id}')
+  @WithLock('order:{data.id}', LIMITS)
   async handle(@Payload() _order: Order) {
     work();
   }

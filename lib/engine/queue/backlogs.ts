@@ -1,0 +1,124 @@
+import { DEFAULT_WAIT_MS } from '../../redis-lock.constants.js';
+import type { EngineContext } from '../context/engine-context.interface.js';
+import { steadyNow, type Timer } from '../time/clock.js';
+import { WARN_AFTER_MS, type GiveUps } from './give-ups.js';
+import type { WaitRequest } from './wait-request.js';
+import type { WaiterQueue } from './waiter-queue.js';
+
+const CHECK_INTERVAL_MS = 1_000;
+
+/** The callers of one key. */
+export interface KeyQueue {
+  readonly waiters: Pick<WaiterQueue, 'first' | 'reason' | 'toArray'>;
+  /** Rejects each waiter for which `errorOf` returns an error. */
+  refuse(errorOf: (request: WaitRequest) => Error | undefined): void;
+}
+
+interface Backlog {
+  readonly queue: KeyQueue;
+  /** The caller that was first in the queue at the last check. */
+  first: WaitRequest | undefined;
+  /** Since when that caller has been first while Redis works, by `steadyNow()`. */
+  since: number;
+  isLogged: boolean;
+}
+
+/** A key whose queue has not moved for as long as an ordinary caller would wait. */
+export interface StalledKey {
+  readonly key: string;
+  /** How many listeners wait for it. */
+  readonly listeners: number;
+  readonly stalledMs: number;
+}
+
+/**
+ * Watches the keys for which listeners wait. Listeners never give up, so the sign of a stuck lock is a queue that does
+ * not move. The class warns in the log and ends waits that look like a deadlock. The dashboard reads `stalled()`.
+ *
+ * It sends no command. Its one timer only runs while listeners wait.
+ */
+export class Backlogs {
+  readonly #backlogs = new Map<string, Backlog>();
+  #timer: Timer;
+
+  constructor(
+    private readonly clock: EngineContext['clock'],
+    private readonly giveUps: GiveUps,
+  ) {}
+
+  /** Call it after a listener has joined the queue. */
+  watch(key: string, queue: KeyQueue): void {
+    if (this.#backlogs.get(key)?.queue === queue) return;
+
+    const first = queue.waiters.first?.request;
+    this.#backlogs.set(key, { queue, first, since: steadyNow(this.clock), isLogged: false });
+    this.#scheduleCheck();
+  }
+
+  /** Call it when no key has a caller, so that an idle engine has no timer. */
+  clear(): void {
+    if (this.#timer === undefined) return;
+
+    this.clock.clearTimer(this.#timer);
+    this.#timer = undefined;
+    this.#backlogs.clear();
+  }
+
+  stalled(): StalledKey[] {
+    const now = steadyNow(this.clock);
+
+    return [...this.#backlogs]
+      .filter(([, backlog]) => !isMoving(backlog) && now - backlog.since >= DEFAULT_WAIT_MS)
+      .map(([key, { queue, since }]) => ({ key, listeners: listenersIn(queue).length, stalledMs: now - since }));
+  }
+
+  #scheduleCheck(): void {
+    this.#timer ??= this.clock.setTimer(CHECK_INTERVAL_MS, () => this.#checkAll(), 'background', 'steady');
+  }
+
+  #checkAll(): void {
+    const now = steadyNow(this.clock);
+    this.#timer = undefined;
+
+    for (const [key, backlog] of this.#backlogs) {
+      const first = backlog.queue.waiters.first?.request;
+      if (first === undefined) this.#backlogs.delete(key);
+      else if (isMoving(backlog)) Object.assign(backlog, { first, since: now, isLogged: false });
+      else if (now - backlog.since >= DEFAULT_WAIT_MS) this.#onStalled(key, backlog, now);
+    }
+    if (this.#backlogs.size > 0) this.#scheduleCheck();
+  }
+
+  #onStalled(key: string, backlog: Backlog, now: number): void {
+    const { queue, since } = backlog;
+    // `minHold` keeps the key taken on purpose.
+    const stalledMsOf = ({ requestedAt, options }: WaitRequest): number =>
+      now - Math.max(since, requestedAt) - (options.minHold ?? 0);
+
+    const listeners = listenersIn(queue);
+    const [oldest] = listeners;
+    if (oldest === undefined) {
+      this.#backlogs.delete(key);
+      return;
+    }
+
+    const ms = stalledMsOf(oldest);
+    if (ms > WARN_AFTER_MS && !backlog.isLogged) {
+      const listener = oldest.options.listener?.target;
+      backlog.isLogged = this.giveUps.tryWarn({ key, callers: listeners.length, ms, listener });
+    }
+    queue.refuse((request) => request.options.listener?.refusalAfter(stalledMsOf(request), key));
+  }
+}
+
+/** An outage counts as movement, because it says nothing about the holder. */
+function isMoving({ queue: { waiters }, first }: Backlog): boolean {
+  return waiters.first?.request !== first || waiters.reason.kind === 'failure';
+}
+
+function listenersIn({ waiters }: KeyQueue): WaitRequest[] {
+  return waiters
+    .toArray()
+    .map(({ request }) => request)
+    .filter(({ options }) => options.listener !== undefined);
+}

@@ -1,0 +1,54 @@
+// A listener's event is lost if its lock is refused, so a listener has other defaults than a request.
+// ../../nest/reflection/callbacks.ts defines which methods are listeners.
+import type { ExecutionContext } from '@nestjs/common';
+import type { AcquireOptions } from '../../engine/lock-engine.js';
+import { findMarker } from '../../engine/scope/async-scope.js';
+import { Delivery } from '../../nest/messages/delivery.js';
+import { heartbeatsOf } from '../../nest/messages/kafka-heartbeats.js';
+import { findMethod, isObject } from '../../nest/reflection/discovery.js';
+import { handlesEvents } from '../../nest/transports/rpc.transport.js';
+import type { DirectCall, LockedMethod } from '../method/locked-method.js';
+
+export type ListenerOptions = Partial<Pick<AcquireOptions, 'wait' | 'backendWait' | 'asListener'>>;
+
+/** For each lock, the prototypes and instances on which its method is a listener. In a sibling class, it may not be. */
+const listeningHosts = new WeakMap<LockedMethod, Set<object>>();
+
+export function markAsListener(method: LockedMethod, host: object): void {
+  listeningHosts.set(method, (listeningHosts.get(method) ?? new Set()).add(host));
+}
+
+/** True if Nest calls the handler for an event. Kafka redelivers a refused event, and a long wait blocks a rebalance. */
+export function isListenerRequest(execution: ExecutionContext): boolean {
+  return handlesEvents(execution.getHandler()) && heartbeatsOf(execution.getArgByIndex(1)) === undefined;
+}
+
+/** True if the method is a listener. A call from the app's own code counts too, because it looks the same as Nest's. */
+export function isListenerCall({ method, self }: Pick<DirectCall, 'method' | 'self'>): boolean {
+  const hosts = listeningHosts.get(method);
+  if (hosts === undefined) return false;
+
+  for (let host = self; isObject(host); host = Reflect.getPrototypeOf(host)) {
+    if (hosts.has(host)) return !isKafkaHandler(findMethod(host, method.propertyKey));
+  }
+  return false;
+}
+
+/** A handler is called directly if another decorator hides its lock from Nest. Only Kafka puts a `Delivery` in scope. */
+function isKafkaHandler(called: object | undefined): boolean {
+  return called !== undefined && handlesEvents(called) && findMarker((each) => each instanceof Delivery) !== undefined;
+}
+
+/**
+ * Lifts each of the two time limits, unless the decorator sets it, or says what to do when it is reached. The module's
+ * `defaults` do not count: they are made for requests, whose senders can try again.
+ */
+export function listenerOptionsOf({ lockOptions, policy }: LockedMethod): ListenerOptions {
+  const limitsWait = lockOptions.wait !== undefined || policy.onBusy !== 'throw';
+  const limitsOutage = lockOptions.backendWait !== undefined || policy.onBackendError !== 'throw';
+
+  return {
+    ...(limitsWait ? {} : { wait: Infinity, asListener: { waitsForCaller: lockOptions.reentry === undefined } }),
+    ...(limitsOutage ? {} : { backendWait: Infinity }),
+  };
+}
