@@ -44,12 +44,6 @@ export function controllersAndProvidersOf(modules: ModulesContainer): InstanceWr
   ]);
 }
 
-/** The providers that Nest has injected into a constructor and into properties. A missing optional one leaves a gap. */
-export function dependenciesOf(wrapper: Partial<InstanceWrapper>): (InstanceWrapper | undefined)[] {
-  const properties = wrapper.getPropertiesMetadata?.() ?? [];
-  return [...(wrapper.getCtorMetadata?.() ?? []), ...properties.map((property) => property.wrapper)];
-}
-
 /**
  * Returns the token's instance from the module that both provides and exports it. A module that provides the token
  * without exporting it only has a copy, and is skipped.

@@ -90,20 +90,8 @@ export const SWITCHES = { '@Cron()': 'cronJobs', '@Interval()': 'intervals', '@T
  * treats `undefined` as off, but that may be an accident, such as an unset variable.
  */
 export function isSwitchedOff(modules: ModulesContainer, decorator: MethodSchedule['decorator']): boolean {
-  const switches = switchesOf(modules, decorator);
-  return switches.length > 0 && switches.every((each) => each === false);
-}
-
-/**
- * How many schedulers run this kind of job. Since Nest 11, each `ScheduleModule.forRoot()` makes one. The result is at
- * least 1, because `@nestjs/schedule` 4.0 has no options by which to count them.
- */
-export function countSchedulers(modules: ModulesContainer, decorator: MethodSchedule['decorator']): number {
-  return Math.max(1, switchesOf(modules, decorator).filter(Boolean).length);
-}
-
-function switchesOf(modules: ModulesContainer, decorator: MethodSchedule['decorator']): unknown[] {
-  return [...modules.values()]
+  const switches = [...modules.values()]
     .flatMap(({ providers }) => providers.get(OPTIONS_TOKEN) ?? [])
     .map(({ instance }) => (instance as Readonly<Record<string, unknown>> | undefined)?.[SWITCHES[decorator]]);
+  return switches.length > 0 && switches.every((each) => each === false);
 }

@@ -2,14 +2,12 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import {
   applyDecorators as compose,
-  Inject,
   Injectable,
   type DynamicModule,
   type ModuleMetadata,
   type Provider,
   type Type,
 } from '@nestjs/common';
-import { ModuleRef } from '@nestjs/core';
 import { Cron, Interval, ScheduleModule, SchedulerRegistry, Timeout } from '@nestjs/schedule';
 import { CronJob } from 'cron';
 import { OnOneReplica, RedisLockService } from 'nestjs-redis-lock';
@@ -19,7 +17,7 @@ import { cleanUp } from '../../support/clean-up.js';
 import { RecordingLogger } from '../../support/recording-logger.js';
 import { startModule } from '../../support/start-module.js';
 import { MINUTE, pass, SECOND } from './support/fake-time.js';
-import { around } from './support/fleet.js';
+import { around, Retry } from './support/fleet.js';
 
 type JobClass = Type<{ run(): Promise<unknown> }>;
 type Wiring = (Jobs: JobClass) => ModuleMetadata;
@@ -27,12 +25,11 @@ type Wiring = (Jobs: JobClass) => ModuleMetadata;
 let server: LockTestServer;
 let log: RecordingLogger;
 let runs: number;
-let ranOn: object[];
 let work: () => unknown;
 
 beforeEach(() => {
   jest.useFakeTimers({ now: new Date('2030-01-01T12:00:00.500Z') });
-  [server, log, runs, ranOn, work] = [new LockTestServer(), new RecordingLogger(), 0, [], () => 'done'];
+  [server, log, runs, work] = [new LockTestServer(), new RecordingLogger(), 0, () => 'done'];
 });
 
 afterEach(() => void jest.useRealTimers());
@@ -46,7 +43,6 @@ async function startReplica(schedule: MethodDecorator, wiring: Wiring = (Jobs) =
   @Injectable()
   class Jobs {
     async run(): Promise<unknown> {
-      ranOn.push(this);
       return run();
     }
   }
@@ -61,7 +57,6 @@ async function startReplica(schedule: MethodDecorator, wiring: Wiring = (Jobs) =
 const moduleWith = (metadata: ModuleMetadata): DynamicModule => ({ module: class Feature {}, ...metadata });
 
 const twoSchedulers: Wiring = (Jobs) => ({ imports: [ScheduleModule.forRoot()], providers: [Jobs] });
-const twoModules: Wiring = (Jobs) => ({ imports: [moduleWith({ providers: [Jobs] })], providers: [Jobs] });
 
 describe.each<[string, Wiring]>([
   ['two schedulers', twoSchedulers],
@@ -76,12 +71,6 @@ describe.each<[string, Wiring]>([
       providers: [Jobs],
     }),
   ],
-  ['its class in two modules', twoModules],
-  [
-    'two schedulers and its class in two modules',
-    (Jobs) => ({ imports: [ScheduleModule.forRoot(), moduleWith({ providers: [Jobs] })], providers: [Jobs] }),
-  ],
-  ['its class under a second token', (Jobs) => ({ providers: [Jobs, { provide: 'copy', useClass: Jobs }] })],
   ['an alias', (Jobs) => ({ providers: [Jobs, { provide: 'alias', useExisting: Jobs }] })],
   [
     'a factory that returns it again',
@@ -97,87 +86,68 @@ describe.each<[string, Wiring]>([
     await pass(3 * MINUTE + SECOND);
 
     expect(runs).toBe(ticks);
-    expect(log.at('warn', 'error').filter((line) => !line.includes('Jobs.run'))).toEqual([]);
+    expect(log.at('warn', 'error')).toEqual([]);
   });
 
   it.each([
-    ['@Cron()', () => Cron('* * * * *')],
-    ['@Timeout()', () => Timeout(MINUTE)],
-  ])('runs manual calls right after the tick of %s', async (_name, schedule) => {
+    ['right after the tick of @Cron()', () => Cron('* * * * *'), 0],
+    ['two seconds after the tick of @Timeout()', () => Timeout(MINUTE), 2 * SECOND],
+  ])('runs manual calls %s', async (_name, schedule, delay) => {
     const { call } = await startReplica(schedule(), wiring);
-    await pass(MINUTE);
+    await pass(MINUTE + delay);
 
     expect([await call(), await call(), runs]).toEqual(['done', 'done', 3]);
   });
-});
-
-it('the app is warned of a class in two modules, and names its method once', async () => {
-  await startReplica(Timeout(MINUTE), twoModules);
-  expect(log.at('warn').map((line) => line.match(/Jobs\.run/gu))).toEqual([['Jobs.run']]);
 });
 
 it.each<[string, (Jobs: JobClass) => Provider[]]>([
   ['subclasses', (Jobs) => [class Orders extends Jobs {}, class Prices extends Jobs {}]],
   ['values', (Jobs) => ['eu', 'us'].map((provide) => ({ provide, useValue: new Jobs() }))],
   ['factories', (Jobs) => ['eu', 'us'].map((provide) => ({ provide, useFactory: () => new Jobs() }))],
-  [
-    'classes, of which one is listed twice,',
-    (Jobs) => [Jobs, class Prices extends Jobs {}, { provide: 'copy', useClass: Jobs }],
-  ],
-])('two %s that have the same @Timeout() both run, because their work may differ', async (_, providersOf) => {
-  await startReplica(Timeout(MINUTE), (Jobs) => ({ providers: providersOf(Jobs) }));
-  await pass(2 * MINUTE);
-  expect(new Set(ranOn).size).toBe(providersOf(class {} as JobClass).length);
+  ['tokens', (Jobs) => [Jobs, { provide: 'copy', useClass: Jobs }]],
+])('two %s with the same job stop the start, because their work may differ', async (_, providersOf) => {
+  const started = startReplica(Timeout(MINUTE), (Jobs) => ({ providers: providersOf(Jobs) }));
+  await expect(started).rejects.toThrow(/job name "job"/u);
 });
 
-it('each registration of a dynamic module runs its @Timeout(), because their options may differ', async () => {
-  class Tenant {}
-  const register = (Jobs: JobClass, useValue: string) => ({
-    module: Tenant,
-    providers: [Jobs, { provide: 'region', useValue }],
-  });
-  await startReplica(Timeout(MINUTE), (Jobs) => ({ imports: [register(Jobs, 'eu'), register(Jobs, 'us')] }));
-  await pass(2 * MINUTE);
-  expect(new Set(ranOn).size).toBe(2);
-});
-
-describe('a @Timeout() whose class is in two modules', () => {
-  type Injection = (Jobs: JobClass) => void;
-  const intoConstructor: Injection = (Jobs) => Inject('table')(Jobs, undefined, 0);
-  const intoProperty: Injection = (Jobs) => Inject('table')(Jobs.prototype, 'table');
-  const tableOf = (useValue: string): Provider => ({ provide: 'table', useValue });
-
-  it.each<[string, Injection]>([
-    ['its constructor', intoConstructor],
-    ['a property', intoProperty],
-    ['ModuleRef', (Jobs) => Inject(ModuleRef)(Jobs, undefined, 0)],
-  ])('runs on both instances if each gets a provider of its own module through %s', async (_, inject) => {
-    await startReplica(Timeout(MINUTE), (Jobs) => {
-      inject(Jobs);
-      return { imports: ['users', 'orders'].map((table) => moduleWith({ providers: [Jobs, tableOf(table)] })) };
-    });
-    await pass(2 * MINUTE);
-    expect(new Set(ranOn).size).toBe(2);
-  });
-
-  it.each([
-    ['their constructor', intoConstructor],
-    ['a property', intoProperty],
-  ])('runs once if both instances get the same provider through %s', async (_, inject) => {
-    const tables = moduleWith({ providers: [tableOf('users')], exports: ['table'] });
-    await startReplica(Timeout(MINUTE), (Jobs) => {
-      inject(Jobs);
-      return { imports: [1, 2].map(() => moduleWith({ imports: [tables], providers: [Jobs] })) };
-    });
+describe('a @Timeout()', () => {
+  it('runs once with a timer that no scheduler accounts for', async () => {
+    for (let replica = 0; replica < 3; replica += 1) {
+      const { call } = await startReplica(Timeout(MINUTE));
+      setTimeout(() => void call(), MINUTE);
+    }
     await pass(2 * MINUTE);
     expect(runs).toBe(1);
+  });
+
+  it('runs once with two schedulers, below a decorator that takes 5 s', async () => {
+    const Slow = around((call) => new Promise((resolve) => setTimeout(resolve, 5 * SECOND)).then(call));
+    for (let replica = 0; replica < 3; replica += 1) await startReplica(compose(Slow, Timeout(MINUTE)), twoSchedulers);
+    await pass(2 * MINUTE);
+    expect(runs).toBe(1);
+  });
+
+  it('runs manual calls shortly before its timer, and then its tick', async () => {
+    const { call } = await startReplica(Timeout(MINUTE));
+    await pass(MINUTE - 2 * SECOND);
+    expect([await call(), await call()]).toEqual(['done', 'done']);
+
+    await pass(MINUTE);
+    expect(runs).toBe(3);
+  });
+
+  it('runs again if a decorator retries it', async () => {
+    work = () => (runs < 3 ? Promise.reject(new Error('no database')) : 'done');
+    for (let replica = 0; replica < 3; replica += 1) await startReplica(compose(Retry, Timeout(MINUTE)), twoSchedulers);
+    await pass(2 * MINUTE);
+    expect(runs).toBe(3);
   });
 });
 
 it('a named @Timeout() with two schedulers runs once, and a manual call runs too', async () => {
   await startReplica(Timeout('warm-up', MINUTE), twoSchedulers);
   const { call } = await startReplica(Timeout('warm-up', MINUTE), twoSchedulers);
-  await pass(MINUTE);
+  await pass(MINUTE + 2 * SECOND);
   expect([await call(), runs]).toEqual(['done', 2]);
 });
 
@@ -195,7 +165,7 @@ it('an instance whose method has lost its schedule does not use up a manual call
   const { call } = await startReplica(Timeout(MINUTE), (Jobs) => ({
     providers: [Jobs, { provide: 'stub', useValue: Object.assign(new Jobs(), { run: () => undefined }) }],
   }));
-  await pass(MINUTE);
+  await pass(MINUTE + 2 * SECOND);
   expect([await call(), runs]).toEqual(['done', 2]);
 });
 
@@ -212,11 +182,11 @@ describe('if the second scheduler starts 5 s later', () => {
     expect(runs).toBe(1);
   });
 
-  it('its timer does not repeat a failed @Interval(), but the app can', async () => {
+  it('its timer retries a failed @Interval() once, and the app can retry it too', async () => {
     const { call } = await startReplica(Interval(MINUTE), wiring);
     work = () => Promise.reject(new Error('no database'));
     await pass(2 * MINUTE + 10 * SECOND);
-    expect(runs).toBe(2);
+    expect(runs).toBe(4);
 
     work = () => 'done';
     expect(await call()).toBe('done');
@@ -225,6 +195,8 @@ describe('if the second scheduler starts 5 s later', () => {
 
 describe('if cron fires twice, because the process stalled while it calculated the next tick,', () => {
   const EVERY_TEN_SECONDS = '*/10 * * * * *';
+  const later = (call: () => Promise<unknown>) => new Promise((resolve) => setTimeout(resolve, 1)).then(call);
+  const Later = around(later);
 
   /** Resolves after the stall. Two ticks have passed by then, and both calls have the later one as their date. */
   async function stall(cronJob: CronJob): Promise<void> {
@@ -248,6 +220,29 @@ describe('if cron fires twice, because the process stalled while it calculated t
     await stall(app.get(SchedulerRegistry).getCronJob('job'));
 
     expect([runs, await call()]).toEqual([1, 'done']);
+  });
+
+  it('a method below a decorator that awaits runs once, and a manual call still runs', async () => {
+    const { app, call } = await startReplica(compose(Later, Cron(EVERY_TEN_SECONDS, { name: 'job' })));
+    await pass(10 * SECOND);
+    await stall(app.get(SchedulerRegistry).getCronJob('job'));
+    expect(runs).toBe(2);
+
+    await Promise.all([call(), pass(SECOND)]);
+    expect(runs).toBe(3);
+  });
+
+  it.each([
+    ['at once', (call: () => Promise<unknown>) => call()],
+    ['after an await', later],
+  ])('runOnce() that is called %s runs once', async (_, wrap) => {
+    const locks = (await startModule({ imports: [RedisLockTestingModule.forRoot()] }, log)).get(RedisLockService);
+    const onTick = (): void => void wrap(() => locks.runOnce('job', { due: cronJob }, run));
+    const cronJob: CronJob = new CronJob(EVERY_TEN_SECONDS, onTick, null, true);
+    await pass(10 * SECOND);
+    await stall(cronJob);
+
+    expect(runs).toBe(2);
   });
 
   it('an added job runs once, and fireOnTick() still runs it', async () => {

@@ -1,12 +1,22 @@
 import { describe, expect, it } from '@jest/globals';
-import { Injectable, type Type } from '@nestjs/common';
+import type { Type } from '@nestjs/common';
 import { Cron, Interval, ScheduleModule, Timeout } from '@nestjs/schedule';
 import { OnOneReplica, WithLock } from 'nestjs-redis-lock';
+import { RedisLockTestingModule } from 'nestjs-redis-lock/testing';
+import { SWITCHES } from '../../../lib/nest/reflection/schedule-metadata.js';
+import { applyDecorators, naive } from '../../support/apply-decorators.js';
 import { DISTANT_PATTERN } from '../../support/distant-tick.js';
-import { startContext } from '../../support/nest-context.js';
+import { startContext, type NestContextOptions } from '../../support/nest-context.js';
+import { startModule } from '../../support/start-module.js';
 import { jobsWith } from './support/fleet.js';
 
 const start = (...providers: Type[]) => startContext({ imports: [ScheduleModule.forRoot()], providers });
+
+const SCHEDULES = [
+  ['@Cron()', Cron(DISTANT_PATTERN)],
+  ['@Interval()', Interval(3_600_000)],
+  ['@Timeout()', Timeout(3_600_000)],
+] as const;
 
 describe('an app does not start', () => {
   it.each([
@@ -20,51 +30,92 @@ describe('an app does not start', () => {
   });
 });
 
+describe.each(SCHEDULES)('under %s', (name, schedule) => {
+  const job = OnOneReplica('job');
+
+  it.each([
+    ['a lock that waits', [WithLock('job')]],
+    ['a lock that waits, and then skips', [WithLock('job', { onBusy: 'skip' })]],
+    ['a lock that waits for as long as its minHold', [WithLock('job', { wait: '1m', minHold: '1m' })]],
+    ['a lock that waits for a permit', [WithLock('job', { permits: 2 })]],
+    ['a lock that waits, above one that does not', [WithLock('job'), WithLock('catalog', { wait: 0 })]],
+    ['a lock that waits, below a decorator that drops its metadata', [naive, WithLock('job')]],
+    ['onEveryReplica: false', [WithLock('job', { onEveryReplica: 'false' })]],
+    ['a lock above the job', [WithLock('catalog'), job]],
+    ['a lock above the job that never waits', [WithLock('catalog', { wait: 0 }), job]],
+    ['a lock above the job that has its name', [WithLock('job', { wait: 0 }), job]],
+    ['a lock below the job that has its name', [job, WithLock('job')]],
+    ['a lock below the job that has its name among several keys', [job, WithLock(['catalog', 'job'])]],
+  ])('an app does not start with %s', async (_, decorators) => {
+    await expect(start(jobsWith(schedule, ...decorators))).rejects.toThrow(/@WithLock\(\) on Jobs\.run/u);
+  });
+
+  it.each([
+    ['a lock that never waits', [WithLock('job', { wait: '0s' })]],
+    ['a lock that never waits, above one that does', [WithLock('job', { wait: 0 }), WithLock('catalog')]],
+    ['onEveryReplica on one of its locks', [WithLock('job'), WithLock('catalog', { onEveryReplica: true })]],
+    ['a lock below the job', [job, WithLock('catalog')]],
+    ['a lock below the job, and a decorator that drops their metadata', [naive, job, WithLock('catalog')]],
+    ["a key that only contains the job's name", [job, WithLock('job, catalog')]],
+    ["a lock that shares the job's lock", [job, WithLock('job', { reentry: 'share' })]],
+  ])('an app starts with %s', async (_, decorators) => {
+    const { log } = await start(jobsWith(schedule, ...decorators));
+    expect(log.at('warn')).toEqual([]);
+  });
+
+  it.each<[string, () => NestContextOptions]>([
+    ['no lock waits by default', () => ({ lock: { defaults: { wait: 0 } }, imports: [ScheduleModule.forRoot()] })],
+    ['the app has no scheduler', () => ({})],
+    ['such jobs are switched off', () => ({ imports: [ScheduleModule.forRoot({ [SWITCHES[name]]: false })] })],
+  ])('a method with only a lock can be called if %s', async (_, options) => {
+    const Jobs = jobsWith(schedule, WithLock('job'));
+    const { app } = await startContext({ ...options(), providers: [Jobs] });
+    expect(await app.get(Jobs).run()).toBe('done');
+  });
+
+  it('a test with passThrough starts with only a lock', async () => {
+    const Jobs = jobsWith(schedule, WithLock('job'));
+    const imports = [RedisLockTestingModule.forRoot({ passThrough: true }), ScheduleModule.forRoot()];
+    expect(await (await startModule({ imports, providers: [Jobs] })).get(Jobs).run()).toBe('done');
+  });
+});
+
+describe('onEveryReplica is refused', () => {
+  it('on a method without a schedule', async () => {
+    const Jobs = jobsWith(WithLock('job', { onEveryReplica: true }));
+    await expect(start(Jobs)).rejects.toThrow(/Jobs\.run has onEveryReplica, but the method has no schedule/u);
+  });
+
+  it('as an option of @OnOneReplica()', () => {
+    expect(() => jobsWith(OnOneReplica('job', { onEveryReplica: true } as never))).toThrow(/onEveryReplica/u);
+  });
+});
+
+describe('two subclasses that override a job', () => {
+  function heirsWith(decoratorsOf: (name: string) => unknown[]): Type[] {
+    const Importer = jobsWith(Cron(DISTANT_PATTERN), OnOneReplica('import'));
+    return ['orders', 'prices'].map((name) => {
+      class Heir extends Importer {
+        override run(): Promise<string> {
+          return super.run();
+        }
+      }
+      applyDecorators(Heir.prototype, 'run', decoratorsOf(name) as MethodDecorator[]);
+      return Heir;
+    });
+  }
+
+  it('stop the start if only their schedules are their own', async () => {
+    await expect(start(...heirsWith(() => [Cron(DISTANT_PATTERN)]))).rejects.toThrow(/job name "import"/u);
+  });
+
+  it('start with their own names', async () => {
+    const { log } = await start(...heirsWith((name) => [Cron(DISTANT_PATTERN), OnOneReplica(name)]));
+    expect(log.at('warn')).toEqual([]);
+  });
+});
+
 describe('at startup, an app is warned', () => {
-  const SCHEDULES = [
-    ['@Cron()', Cron(DISTANT_PATTERN)],
-    ['@Interval()', Interval(3_600_000)],
-    ['@Timeout()', Timeout(3_600_000)],
-  ] as const;
-
-  it.each(SCHEDULES)('of @WithLock() under %s, with which each replica runs the job', async (name, schedule) => {
-    const { log } = await start(jobsWith(schedule, WithLock('job')));
-    expect(log.at('warn')).toEqual([expect.stringContaining(`Jobs.run is under ${name}, so each replica runs`)]);
-  });
-
-  describe.each(SCHEDULES)('with both decorators under %s', (name, schedule) => {
-    const job = OnOneReplica('job');
-
-    it.each([
-      ['of a lock above the job', [WithLock('catalog'), job], 1],
-      ['of a lock above the job that waits, and then skips', [WithLock('catalog', { onBusy: 'skip' }), job], 1],
-      [
-        "of a lock above a timer's job that has its name",
-        [WithLock('job', { wait: 0 }), job],
-        name === '@Cron()' ? 0 : 1,
-      ],
-      ['of nothing if the lock above never waits', [WithLock('catalog', { wait: '0s' }), job], 0],
-      ['of nothing if the lock is below', [job, WithLock('catalog')], 0],
-      ['of a lock below the job that has its name', [job, WithLock('job')], 1],
-      ['of a lock below the job that has its name among several keys', [job, WithLock(['catalog', 'job'])], 1],
-      ['of nothing if its key only contains the name', [job, WithLock('job, catalog')], 0],
-      ["of nothing if that lock shares the job's lock", [job, WithLock('job', { reentry: 'share' })], 0],
-    ])('%s', async (_, decorators, count) => {
-      const { log } = await start(jobsWith(schedule, ...decorators));
-      expect(log.at('warn')).toEqual(Array(count).fill(expect.stringContaining('Jobs.run')));
-    });
-
-    it('of nothing if no lock waits by default', async () => {
-      const providers = [jobsWith(schedule, WithLock('catalog'), job)];
-      const { log } = await startContext({
-        lock: { defaults: { wait: 0 } },
-        imports: [ScheduleModule.forRoot()],
-        providers,
-      });
-      expect(log.at('warn')).toEqual([]);
-    });
-  });
-
   it.each(SCHEDULES)('of a job under %s that no scheduler calls, and manual calls run', async (name, schedule) => {
     const Jobs = jobsWith(schedule, OnOneReplica('job'));
     const { app, log } = await startContext({ providers: [Jobs] });
@@ -99,17 +150,6 @@ describe('at startup, an app is warned', () => {
       expect(log.at('warn')).toEqual([expect.stringContaining(option)]);
       expect([await app.get(Jobs).run(), await app.get(Jobs).run()]).toEqual(['done', 'done']);
     });
-  });
-
-  it('of subclasses that inherit one name', async () => {
-    const Importer = jobsWith(Cron(DISTANT_PATTERN), OnOneReplica('import'));
-    @Injectable()
-    class Orders extends Importer {}
-    @Injectable()
-    class Prices extends Importer {}
-
-    const { log } = await start(Orders, Prices);
-    expect(log.at('warn')).toEqual([expect.stringMatching(/name "import" on Orders\.run and Prices\.run.*runOnce/u)]);
   });
 
   it.each(SCHEDULES)('of nothing for a job under %s, whatever its onBusy', async (_, schedule) => {

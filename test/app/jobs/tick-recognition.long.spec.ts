@@ -37,11 +37,6 @@ describe('a call by the scheduler is recognised as a tick', () => {
     await untilSkipped(await new Fleet(testingModules(), { schedule: Cron(EVERY_SECOND) }).start(2));
   });
 
-  it('under a @WithLock() with the name of the job', async () => {
-    const between = [WithLock(NAME) as MethodDecorator];
-    await untilSkipped(await new Fleet(testingModules(), { schedule: Cron(EVERY_SECOND), between }).start(2));
-  });
-
   it('while a @WithLock() below the job waits for several ticks', async () => {
     const dues: number[] = [];
     @Injectable()

@@ -28,6 +28,7 @@ beforeEach(() => {
 });
 
 const lock = WithLock('outbox') as MethodDecorator;
+const inTurns = WithLock('outbox', { onEveryReplica: true }) as MethodDecorator;
 
 function outboxWith(decorators: readonly MethodDecorator[], name = 'flush', Base: Type = class {}): Type {
   class Outbox extends Base {
@@ -98,12 +99,12 @@ describe('the method runs once, under its lock', () => {
   });
 
   it('for @Cron()', async () => {
-    const nest = await start(outboxWith([lock, Cron(DISTANT_PATTERN, { name: 'flush' })]));
+    const nest = await start(outboxWith([inTurns, Cron(DISTANT_PATTERN, { name: 'flush' })]));
     await nest.app.get(SchedulerRegistry).getCronJob('flush').fireOnTick();
     await expectRuns(nest, 1);
   });
 
-  it('for @Timeout()', async () => expectRuns(await start(outboxWith([Timeout(0), lock])), 1));
+  it('for @Timeout()', async () => expectRuns(await start(outboxWith([Timeout(0), inTurns])), 1));
 
   it('for the schedule of an override', async () => {
     class Heir extends outboxWith([lock]) {
@@ -116,14 +117,14 @@ describe('the method runs once, under its lock', () => {
   });
 
   it('for the schedule of a provider from a factory', async () => {
-    const Outbox = outboxWith([Timeout(0), lock]);
+    const Outbox = outboxWith([Timeout(0), inTurns]);
     const useFactory = (locks: RedisLockService): unknown => Object.assign(new Outbox(), { locks });
     const providers = [{ provide: Outbox, inject: [RedisLockService], useFactory }];
     await expectRuns(await startContext({ imports: [ScheduleModule.forRoot()], providers }), 1);
   });
 
   it('for @Interval()', async () => {
-    const nest = await start(outboxWith([Interval('flush', 20), lock]));
+    const nest = await start(outboxWith([Interval('flush', 20), inTurns]));
     await eventually(() => runs.length > 0);
     nest.app.get(SchedulerRegistry).deleteInterval('flush');
     expect(runs[0]).toBe('outbox');

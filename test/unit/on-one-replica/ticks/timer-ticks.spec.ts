@@ -12,16 +12,21 @@ describe('the ticks of timers', () => {
     expect(new IntervalTicks([], 300).lastBetween(1_000, now)).toBe(last);
   });
 
-  it('only the first call after the delay is the tick of @Timeout()', () => {
+  it('the calls within a second of the timer are the tick of @Timeout()', () => {
     jest.useFakeTimers();
     cleanUp(() => void jest.useRealTimers());
     const ticks = new TimeoutTicks([], 10_000);
+    ticks.tryAttach();
 
     jest.advanceTimersByTime(5_000);
     expect(ticks.takeTick('holds nothing')).toBeUndefined();
 
     jest.advanceTimersByTime(5_000);
     expect(ticks.takeTick('holds nothing')).toMatchObject({ due: Date.now() });
+    expect(ticks.takeTick('holds nothing')).toMatchObject({ due: Date.now() });
+    expect(ticks.takeTick('holds the lock')).toBeUndefined();
+
+    jest.advanceTimersByTime(1_001);
     expect(ticks.takeTick('holds nothing')).toBeUndefined();
   });
 });

@@ -1,0 +1,117 @@
+import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import type { AppLifecycle } from '../../nest/patches/app-lifecycle.js';
+import {
+  isSwitchedOff,
+  registriesOf,
+  scheduleOf,
+  type MethodSchedule,
+} from '../../nest/reflection/schedule-metadata.js';
+import type { ServiceInternals } from '../../service/service-internals.js';
+import type { DecoratedMethod } from '../method/decorated-methods.js';
+import { lockedMethodsOfClass, type LockedMethod } from '../method/locked-method.js';
+
+const BELOW_JOB = "below @OnOneReplica(), with a key that is not the job's name";
+
+/** Refuses a `@WithLock()` with which a scheduled method would run on every replica, or never. */
+export class ScheduleCheck {
+  readonly #isRunning = new Map<MethodSchedule['decorator'], boolean>();
+
+  constructor(private readonly app: AppLifecycle) {}
+
+  /** @throws {RedisLockOptionsError} with the decorators to write instead. */
+  check({ method, called, owner }: DecoratedMethod): void {
+    if (method.isJob === true) return;
+
+    const schedule = scheduleOf(called);
+    if (schedule === undefined) {
+      if (method.policy.onEveryReplica !== true) return;
+      throw lockError(
+        method,
+        'has onEveryReplica, but the method has no schedule. ' +
+          'Remove the option, or put @Cron(), @Interval() or @Timeout() at the top of the method.',
+      );
+    }
+
+    // Ask the class, because a decorator in between may have dropped the metadata of the function.
+    const stack = lockedMethodsOfClass(owner).filter(({ site }) => site === method.site);
+    const job = stack.find(({ isJob }) => isJob === true);
+    if (job !== undefined) this.#checkBesideJob(method, job, stack.indexOf(method) < stack.indexOf(job));
+    else if (method === stack[0]) this.#checkWithoutJob(method, stack, schedule);
+  }
+
+  /** A waiting lock only makes the replicas take turns. The topmost lock decides, because all replicas reach it. */
+  #checkWithoutJob(lock: LockedMethod, stack: readonly LockedMethod[], { decorator }: MethodSchedule): void {
+    const isIntended = stack.some(({ policy }) => policy.onEveryReplica === true);
+    if (isIntended || !this.#waitsForItsTurn(lock) || !this.#hasScheduler(decorator)) return;
+
+    throw lockError(
+      lock,
+      `waits for its key under ${decorator}, so each replica would run the job, one after the other. ` +
+        `To run it once, replace @WithLock() with @OnOneReplica('${lock.target}'), or another unique name. ` +
+        `If other code locks the same key, also keep @WithLock() ${BELOW_JOB}. ` +
+        "If each replica should take its turn, pass { onEveryReplica: true }, and a wait that covers the others' runs.",
+    );
+  }
+
+  #checkBesideJob(lock: LockedMethod, job: LockedMethod, isAboveJob: boolean): void {
+    if (lock.policy.onEveryReplica === true) {
+      throw lockError(
+        lock,
+        'has onEveryReplica, which contradicts @OnOneReplica(). ' +
+          'Remove the option to run the job once, or remove @OnOneReplica() to run it on each replica.',
+      );
+    }
+
+    // A tick that waits for this lock, or is dropped by it, can no longer be told from a manual call.
+    if (isAboveJob) {
+      throw lockError(
+        lock,
+        'is above @OnOneReplica(), so several replicas could run the same tick. ' +
+          `Move it ${BELOW_JOB}. Remove it if it is only there to keep the job's runs apart.`,
+      );
+    }
+
+    if (this.#reentersJobLock(lock, job)) {
+      throw lockError(
+        lock,
+        `locks "${job.keys.text}", which @OnOneReplica() already holds as the job's name, so the job could never run. ` +
+          'Remove that key, or the whole @WithLock() if it has no other. ' +
+          'If other code locks the key too, keep it, and give the job a different name.',
+      );
+    }
+  }
+
+  /** False if the other replicas give up before the first holder's key can be free. */
+  #waitsForItsTurn(lock: LockedMethod): boolean {
+    const { defaults, isPassThrough } = this.#internalsOf(lock);
+    if (defaults === undefined || isPassThrough !== false) return false;
+
+    const { wait = defaults.wait, minHold = defaults.minHold } = lock.lockOptions;
+    return wait > 0 && wait >= minHold;
+  }
+
+  #reentersJobLock(lock: LockedMethod, job: LockedMethod): boolean {
+    const keys = new Set<string | undefined>(lock.keys.templates.map(({ text }) => text));
+    const reentry = lock.lockOptions.reentry ?? this.#internalsOf(lock).defaults?.reentry;
+    const sharesJobLock = reentry === 'share' && keys.size === 1;
+    return lock.policy.name === job.policy.name && keys.has(job.keys.text) && !sharesJobLock;
+  }
+
+  /** Without a scheduler, as in a unit test or a web process, the method is an ordinary locked method. */
+  #hasScheduler(decorator: MethodSchedule['decorator']): boolean {
+    const { modules } = this.app;
+    const isRunning =
+      this.#isRunning.get(decorator) ?? (registriesOf(modules).length > 0 && !isSwitchedOff(modules, decorator));
+    this.#isRunning.set(decorator, isRunning);
+    return isRunning;
+  }
+
+  /** A mock of the service has no internals. */
+  #internalsOf({ policy }: LockedMethod): Partial<ServiceInternals> {
+    return this.app.serviceNamed(policy.name)?.internals ?? {};
+  }
+}
+
+function lockError({ target }: LockedMethod, problem: string): RedisLockOptionsError {
+  return new RedisLockOptionsError({ option: '@WithLock()', message: `@WithLock() on ${target} ${problem}` });
+}
