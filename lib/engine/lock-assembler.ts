@@ -69,7 +69,7 @@ export class LockAssembler {
     const lenders = this.#findLenders(keys, { ...request, transactions });
     if (transactions.length === 0) return this.#tryGetParts(request, lenders, limit);
 
-    const token = new CancellationToken();
+    const token = new CancellationToken(limit.signal?.hangUp);
     const stopWatching = this.keeper.watch(keys, transactions, () => token.cancel(KEPT));
     const getParts = () => this.#tryGetParts(request, lenders, limit.withSignal(token));
     try {
@@ -135,7 +135,7 @@ export class LockAssembler {
         parts.push(...(await this.#acquireGroups(missing, { ...options, origin, signal: limit.signal }, limit)));
       }
       for (const claim of resumed) await resume(claim, options);
-      const canBegin = parts.every(({ isHeld }) => isHeld) && borrowed.every(({ lender }) => lender?.canLend);
+      const canBegin = parts.every(({ hasKeys }) => hasKeys) && borrowed.every(({ lender }) => lender?.canLend);
       if (canBegin) return parts;
     } catch (error) {
       const isPartLost = error instanceof LockLostError && error !== options.signal?.reason;

@@ -125,7 +125,7 @@ export class TransactionKeeper {
       void lock.releaseAfterCall();
     };
     // If one of several keys is lost, the transaction's next call would otherwise wait for the others to expire.
-    const onAbort = { handleEvent: () => lock.loss !== undefined && release() };
+    const onAbort = { handleEvent: () => !lock.hasKeys && release() };
     listenForAbort(lock.signal, onAbort);
     this.#count(claim, 1);
 

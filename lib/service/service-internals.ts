@@ -76,7 +76,6 @@ function onExit(): void {
 class ServiceShutdown {
   readonly #parts: RedisLockServiceInit;
   readonly #engineRef: WeakRef<LockEngine>;
-  #currentHoldersDrained: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
 
   constructor(parts: RedisLockServiceInit) {
@@ -87,26 +86,13 @@ class ServiceShutdown {
     openEngines.add(this.#engineRef);
   }
 
-  /** Signals leaders to finish, leaves further ticks of jobs to other replicas, and stops requests from waiting. */
+  /** Signals leaders to finish, leaves further ticks of jobs to other replicas, and limits the waits of requests. */
   startDraining(): void {
     const { leaders, jobs, engine } = this.#parts;
 
     leaders.close();
     jobs.startDraining();
     engine.shutdown.startDraining();
-  }
-
-  /** An app may close several servers. Only the first call starts this step, and the others wait for it. */
-  drainCurrentHolders(): Promise<void> {
-    return (this.#currentHoldersDrained ??= this.#parts.engine.shutdown.drainCurrentHolders());
-  }
-
-  drainWork(work: Promise<unknown>): Promise<void> {
-    return this.#parts.engine.shutdown.drainWork(work);
-  }
-
-  drainAllHolders(): Promise<void> {
-    return this.#parts.engine.shutdown.drainAllHolders();
   }
 
   /** Releases all locks, then closes the store. May be called more than once, and without the earlier steps. */

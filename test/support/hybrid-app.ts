@@ -44,6 +44,8 @@ export interface HybridOptions {
   /** Applied to each handler, above all other decorators unless `place` says otherwise. */
   readonly decorator?: MethodDecorator;
   readonly place?: 'above' | 'below';
+  /** Default: the Redis that all tests share. */
+  readonly connection?: string;
 }
 
 /** Each platform is tested with one kind of WebSocket. */
@@ -61,7 +63,7 @@ const DRIVERS = {
 export async function startHybridApp(options: HybridOptions): Promise<HybridApp> {
   const { adapter, sockets } = PLATFORMS[options.platform];
   const locks = RedisLockModule.forRoot({
-    connection: process.env.TEST_REDIS_URL ?? '',
+    connection: options.connection ?? process.env.TEST_REDIS_URL ?? '',
     keyPrefix: `${uniqueKey('app')}:`,
   });
   const imports = [locks, ...DRIVERS[options.driver](), handlersOf(options)];

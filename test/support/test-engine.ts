@@ -60,7 +60,7 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
 
 /** Creates two engines that share their keys and receive each other's messages. */
 export function twoProcesses(
-  init: Pick<EngineInit, 'canonicalOf' | 'currentTransactions'> = {},
+  init: Pick<EngineInit, 'canonicalOf' | 'currentTransactions' | 'shutdownGrace'> = {},
 ): [one: TestEngine, other: TestEngine] {
   const clock = new FakeClock();
   const space = new MemoryServer(clock);

@@ -114,6 +114,10 @@ export class LeaseReleaser {
     return true;
   }
 
+  get isIdle(): boolean {
+    return this.#inFlight.count === 0;
+  }
+
   /** Resolves when no release is in flight. The cleaner may still be retrying those that failed. */
   whenIdle(): Promise<void> {
     return this.#inFlight.wait();

@@ -47,7 +47,7 @@ export class JoinedLock implements LockState {
   }
 
   get isHeld(): boolean {
-    return this.parts.every(({ isHeld }) => isHeld);
+    return this.parts.every(({ hasKeys }) => hasKeys);
   }
 
   get loss(): LockLostError | undefined {
@@ -72,10 +72,10 @@ export class JoinedLock implements LockState {
 
     this.#isAborted = true;
     this.#controller.abort(aborted.signal.reason);
-    if (aborted.loss === undefined) return;
+    if (aborted.loss === undefined || aborted.hasKeys) return;
 
     for (const claim of this.claims) claim.isAbandoned = true;
-    for (const part of this.parts.filter(({ isHeld }) => isHeld)) {
+    for (const part of this.parts.filter(({ hasKeys }) => hasKeys)) {
       for (const { lock, lender } of part.claims) if (lender === undefined) lock.loseWith(aborted.loss);
 
       // A borrowed part cannot be left to expire, because its lender's lease is still renewed.

@@ -143,7 +143,7 @@ export function locksInScope(engineId?: object, keys?: readonly string[]): reado
   let locks: LockHandle[] | undefined;
   for (let scope = scopes.getStore(); scope !== undefined; scope = scope.outer) {
     const lock = lockOf(scope);
-    if (lock?.isHeld !== true || (engineId !== undefined && lock.engineId !== engineId)) continue;
+    if (lock?.hasKeys !== true || (engineId !== undefined && lock.engineId !== engineId)) continue;
 
     (locks ??= []).push(lock);
     // The locks of stacked decorators are in markers, and need not be acquired from the outside in.

@@ -1,12 +1,15 @@
 import type { Lock } from '../../interfaces/lock.interface.js';
+import type { Client } from '../queue/wait-request.js';
 import { findMarker, runWithMarker, type ScopeMarker, type Scope } from './async-scope.js';
 
 /** Each time a request's lock list grows to a multiple of this, the locks that are no longer held are removed. */
 const PRUNE_EVERY = 64;
 
+type Connection = Exclude<Client, 'holds a lock'>;
+
 /**
- * Marks the async context of a request whose client is waiting for the response. During a shutdown, such a request may
- * only wait briefly for a lock, unless it already holds another one.
+ * Marks the async context of a request whose client is waiting for the response. A shutdown limits how long such a
+ * request waits for a lock.
  */
 export class RequestMarker implements ScopeMarker {
   isOver = false;
@@ -14,9 +17,11 @@ export class RequestMarker implements ScopeMarker {
   scope: Scope | undefined;
   #locks: Lock[] = [];
 
-  /** True if the request holds any lock, including locks from other modules and locks taken with `acquire()`. */
-  get isHolder(): boolean {
-    return this.#locks.some(({ isHeld }) => isHeld);
+  constructor(private readonly connection: Connection) {}
+
+  /** Any lock makes the request a holder, including locks from other modules and locks taken with `acquire()`. */
+  get client(): Client {
+    return this.#locks.some(({ isHeld }) => isHeld) ? 'holds a lock' : this.connection;
   }
 
   get heldLocks(): readonly Lock[] {
@@ -43,8 +48,8 @@ export class RequestMarker implements ScopeMarker {
 }
 
 /** Runs `body` as part of a request. `onEnd` receives a function to call when the client has its response. */
-export function runForRequest<T>(body: () => T, onEnd?: (end: () => void) => unknown): T {
-  const marker = new RequestMarker();
+export function runForRequest<T>(connection: Connection, body: () => T, onEnd?: (end: () => void) => unknown): T {
+  const marker = new RequestMarker(connection);
   onEnd?.(() => marker.end());
   return runWithMarker(marker, body);
 }

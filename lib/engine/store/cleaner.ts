@@ -13,7 +13,7 @@ const GIVE_UP_FACTOR = 2;
 /** The delays before a value is removed a second and third time, in case an unanswered command writes it late. */
 const IN_DOUBT_DELAYS_MS = [1_000, 4_000];
 
-/** Bounds the memory during an outage. Values beyond this number stay in Redis until they expire. */
+/** Bounds the memory during an outage. Further removals are not retried, so their values stay until they expire. */
 const MAX_REMOVALS = 10_000;
 
 /** A value or queue entry that this process may have left in Redis, and that has to be removed. */
@@ -51,6 +51,7 @@ export class Cleaner {
   readonly #inDoubt = new Set<string>();
   /** One function for each retry delay in progress. `stop()` calls them to end those delays early. */
   readonly #sleepers = new Set<() => void>();
+  #awaitingRetry = 0;
   #isStopped = false;
 
   constructor(
@@ -69,11 +70,6 @@ export class Cleaner {
 
   /** Carries out the task in the background: now, or as soon as the store works again. */
   remove(task: CleanupTask): void {
-    if (this.removals.count >= MAX_REMOVALS) {
-      this.#inDoubt.delete(task.value);
-      return;
-    }
-
     void this.removals.track(this.#removeWithRetries(task)).then(() => this.removeAgainIfInDoubt(task));
   }
 
@@ -107,7 +103,11 @@ export class Cleaner {
         if (quarantine !== undefined) return;
         if (steadyNow(this.clock) >= giveUpAt) return;
       }
+
+      if (this.#awaitingRetry >= MAX_REMOVALS) return;
+      this.#awaitingRetry += 1;
       await this.#sleep(delay);
+      this.#awaitingRetry -= 1;
     }
   }
 

@@ -10,6 +10,8 @@ export type AbortListener = (() => void) | { handleEvent(): void };
 export interface AbortSignalLike {
   readonly aborted: boolean;
   readonly reason: any;
+  /** Aborts when the caller's client has hung up. That only ends a wait for a holder, so a free key is still acquired. */
+  readonly hangUp?: CancellationToken | undefined;
   addEventListener(type: 'abort', listener: AbortListener, options: { once: true }): void;
   removeEventListener(type: 'abort', listener: AbortListener): void;
 }
@@ -23,6 +25,8 @@ export interface AbortSignalLike {
 export class CancellationToken implements AbortSignalLike {
   #state: { readonly reason: unknown } | undefined;
   #listeners: readonly AbortListener[] | undefined;
+
+  constructor(readonly hangUp?: CancellationToken) {}
 
   get aborted(): boolean {
     return this.#state !== undefined;

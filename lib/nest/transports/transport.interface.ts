@@ -49,6 +49,8 @@ export interface Transport {
   dataOf(execution: ExecutionContext): unknown;
   /** Returns what closes when the client disconnects, or `undefined` if the transport hides that. */
   connectionOf(execution: ExecutionContext): Closable | undefined;
+  /** Whether the client has disconnected. Default: whether the result of `connectionOf()` is destroyed. */
+  hasClientLeft?(execution: ExecutionContext): boolean;
   /** Converts a lock error into the exception to throw. Returns the error itself if only the filter can respond. */
   toException(error: RedisLockError, host: ArgumentsHost): unknown;
   /** Responds to a lock error on behalf of the exception filter. */

@@ -32,6 +32,11 @@ export function hasWaitingClient(execution: ExecutionContext): boolean {
   return transportOf(execution) !== undefined && !handlesEvents(execution.getHandler());
 }
 
+export function hasClientLeft(execution: ExecutionContext): boolean {
+  const transport = transportOf(execution);
+  return transport?.hasClientLeft?.(execution) ?? transport?.connectionOf(execution)?.destroyed === true;
+}
+
 /** Converts a lock error into an exception of the call's transport. Other errors are returned unchanged. */
 export async function toTransportError(host: ArgumentsHost, error: unknown): Promise<unknown> {
   const lockError = unhandledLockErrorIn(error);

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { Controller, Injectable, type OnApplicationShutdown } from '@nestjs/common';
+import { applyDecorators, Controller, Injectable, type OnApplicationShutdown } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { ClientProxyFactory, EventPattern, Transport } from '@nestjs/microservices';
 import { RedisLockModule, RedisLockService, WithLock } from 'nestjs-redis-lock';
@@ -8,6 +8,7 @@ import { lastValueFrom } from 'rxjs';
 import { freePort } from '../../../tools/redis-server/free-port.js';
 import { Checkpoint } from '../../support/checkpoint.js';
 import { eventually } from '../../support/eventually.js';
+import { startFaultProxy } from '../../support/fault-proxy.js';
 import { startHybridApp, type HybridApp, type HybridOptions } from '../../support/hybrid-app.js';
 import { untilWaiting } from '../../support/until-waiting.js';
 import { watch } from '../../support/watch.js';
@@ -70,9 +71,65 @@ describe.each([
   });
 });
 
+describe.each(['Express', 'Fastify'] as const)('a client that hangs up before Redis has replied, on %s', (platform) => {
+  const TRANSPORTS = ['http', 'graphql', 'grpc', 'microservice', 'socket'] as const;
+  const KEYS = [
+    ['before the pipes', WithLock('order')],
+    ['after the pipes', WithLock(({ args }) => `order:${args.length}`)],
+    [
+      'by two decorators',
+      applyDecorators(
+        WithLock('order'),
+        WithLock(({ args }) => `item:${args.length}`),
+      ),
+    ],
+  ] as const;
+
+  it.each(KEYS)('still has its handler run on a free key that is locked %s', async (_, decorator) => {
+    const proxy = await startFaultProxy(Number(new URL(process.env.TEST_REDIS_URL ?? '').port));
+    const setup = { ...options, decorator: decorator as MethodDecorator, connection: proxy.url };
+    hybrid = await startHybridApp({ platform, driver: 'Apollo', ...setup });
+    stage.work.open();
+    await hybrid.call.http('connected').response;
+    // The disconnect takes a few milliseconds, so it is seen well before the reply.
+    proxy.delay(100);
+
+    for (const transport of TRANSPORTS) {
+      await eventually(async () => (await heldKeys()).length === 0);
+      const asked = new Promise<void>((resolve) => proxy.onCommand('order', resolve));
+      const gone = hybrid.call[transport](transport);
+      watch(gone.response);
+      await asked;
+      gone.leave();
+      await eventually(() => stage.seen.includes(transport));
+    }
+    await eventually(async () => (await heldKeys()).length === 0);
+  });
+
+  async function heldKeys(): Promise<string[]> {
+    const keys = [];
+    for await (const { key } of hybrid.locks.list()) keys.push(key);
+    return keys;
+  }
+});
+
+it('a shutdown refuses the waiting request of a microservice, before its transport closes', async () => {
+  hybrid = await startHybridApp({ platform: 'Express', driver: 'none', ...options });
+  // The response may be lost, because Nest closes the connections of a microservice while handlers still run.
+  watch(hybrid.call.microservice('running').response);
+  await stage.work.arrived();
+  const waiting = hybrid.call.microservice('waiting').response;
+  await untilWaiting(hybrid.locks, 'order');
+  const closed = watch(hybrid.app.close());
+  expect(await waiting.catch((error: unknown) => error)).toMatchObject({ code: 'LOCK_CLOSED' });
+  expect([closed.state, stage.work.inside]).toEqual(['pending', 1]);
+  stage.work.open();
+  await eventually(() => closed.state === 'fulfilled');
+  expect(stage.seen).toEqual(['running']);
+});
+
 /** Apollo has its own cases, because it closes the HTTP server before Nest closes anything else. */
 it.each([
-  { platform: 'Express', driver: 'none', transport: 'microservice' },
   { platform: 'Express', driver: 'none', transport: 'socket' },
   { platform: 'Fastify', driver: 'none', transport: 'socket' },
   { platform: 'Express', driver: 'Apollo', transport: 'http' },
@@ -80,21 +137,20 @@ it.each([
   { platform: 'Fastify', driver: 'Apollo', transport: 'http' },
   { platform: 'Fastify', driver: 'Mercurius', transport: 'graphql' },
 ] as const)(
-  'a shutdown lets a running call finish, and refuses a waiting one ($transport on $platform, GraphQL: $driver)',
+  'a shutdown responds to a running call and to a waiting one ($transport on $platform, GraphQL: $driver)',
   async ({ platform, driver, transport }) => {
     hybrid = await startHybridApp({ platform, driver, ...options });
-    // The response may be lost, because Nest closes the connections of a microservice while handlers still run.
-    watch(hybrid.call[transport]('running').response);
+    const running = hybrid.call[transport]('running').response;
     await stage.work.arrived();
     const waiting = hybrid.call[transport]('waiting').response;
     await untilWaiting(hybrid.locks, 'order');
-    const closed = watch(hybrid.app.close());
-    const refusal: unknown = await waiting.catch((error: unknown) => error);
-    expect(JSON.stringify(refusal)).toContain('LOCK_CLOSED');
-    expect([closed.state, stage.work.inside]).toEqual(['pending', 1]);
+    const closed = hybrid.app.close();
+    // A faulty shutdown would refuse the waiting call by now, as it does for a microservice.
+    await sleep(500);
     stage.work.open();
-    await eventually(() => closed.state === 'fulfilled');
-    expect(stage.seen).toEqual(['running']);
+    for (const response of [running, waiting]) expect(JSON.stringify(await response)).toContain('done');
+    await closed;
+    expect(stage.seen).toEqual(['running', 'waiting']);
   },
 );
 

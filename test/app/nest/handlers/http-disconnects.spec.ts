@@ -111,7 +111,7 @@ describe.each(PLATFORMS)('a request that is given up, on $platform', ({ adapter 
   const get = (path: string, signal?: AbortSignal): Promise<Response> =>
     fetch(`${http.url}/${path}`, { signal: signal ?? null });
 
-  it('takes no lock if the client disconnects while a guard runs', async () => {
+  it('runs on a free key, although the client has disconnected while a guard ran', async () => {
     const client = new AbortController();
     const response = get('slow-guard', client.signal).catch(() => 'aborted');
     await eventually(() => stage.guarded === 1);
@@ -119,8 +119,7 @@ describe.each(PLATFORMS)('a request that is given up, on $platform', ({ adapter 
     expect(await response).toBe('aborted');
     await eventually(() => stage.guarded === 2);
     stage.work.open();
-    expect(await (await get('plain')).text()).toBe('done');
-    expect(stage.work.arrivals).toBe(1);
+    await eventually(() => stage.finished === 1);
   });
 
   it('leaves the queue when the client disconnects, also if the decorator has a signal', async () => {

@@ -187,46 +187,55 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
   it.each([
     { order: 'before', imports: () => [DrainModule, locks()] },
     { order: 'after', imports: () => [locks(), DrainModule] },
-  ])(
-    'requests get free locks while the app still serves, but their waits are cut short (imported $order the locks)',
-    async ({ imports }) => {
-      const root = { module: class RootModule {}, imports: imports(), controllers: [Orders] };
-      const app = await NestFactory.create(root, adapter(), { logger: false });
-      await app.listen(0, '127.0.0.1');
-      const url = await app.getUrl();
-      const get = (path: string): Promise<Response> => fetch(`${url}/${path}`, { headers: { connection: 'close' } });
-      const holder = get('work');
-      await stage.work.arrived();
-      const closed = watch(app.close());
-      await stage.draining.arrived();
-      // Lets Nest call the other `beforeApplicationShutdown()` hooks while `Drain` is still waiting.
-      await afterPromises();
-      expect((await get('pay')).status).toBe(200);
-      const waiter = get('work');
-      await untilWaiting(app.get(RedisLockService), 'work');
-      const refused = await waiter;
-      expect([refused.status, await refused.json()]).toMatchObject([503, { code: 'LOCK_CLOSED' }]);
-      stage.draining.open();
-      expect(closed.state).toBe('pending');
-      stage.work.open();
-      expect(await (await holder).text()).toBe('worked');
-      await eventually(() => closed.state === 'fulfilled');
-    },
-  );
+  ])('requests get their turn while the app still serves (imported $order the locks)', async ({ imports }) => {
+    const root = { module: class RootModule {}, imports: imports(), controllers: [Orders] };
+    const app = await NestFactory.create(root, adapter(), { logger: false });
+    await app.listen(0, '127.0.0.1');
+    const url = await app.getUrl();
+    const get = (path: string): Promise<Response> => fetch(`${url}/${path}`, { headers: { connection: 'close' } });
+    const holder = get('work');
+    await stage.work.arrived();
+    const closed = watch(app.close());
+    await stage.draining.arrived();
+    // Lets Nest call the other `beforeApplicationShutdown()` hooks while `Drain` is still waiting.
+    await afterPromises();
+    expect((await get('pay')).status).toBe(200);
+    const waiter = get('work');
+    await untilWaiting(app.get(RedisLockService), 'work');
+    stage.draining.open();
+    expect(closed.state).toBe('pending');
+    stage.work.open();
+    expect([await (await holder).text(), await (await waiter).text()]).toEqual(['worked', 'worked']);
+    await eventually(() => closed.state === 'fulfilled');
+  });
 
   const request = async ({ url }: HttpApp, path: string): Promise<number> =>
     (await fetch(`${url}/${path}`, { headers: { connection: 'close' } })).status;
 
-  it('a request that holds a lock gets the next one too, while others are refused at once', async () => {
-    const http = await startHttpApp({ adapter, controllers: [Orders] });
+  it('a request that still waits after the grace period is refused', async () => {
+    const http = await startHttpApp({ adapter, controllers: [Orders], lock: { shutdownGrace: 50 } });
     const release = await http.takeAsStranger('work', Infinity);
-    const [holder, other] = [request(http, 'both'), request(http, 'service')];
-    await untilWaiting(http.locks, 'work', 2);
-    const closed = http.app.close();
-    expect(await other).toBe(503);
+    const answer = request(http, 'service');
+    await untilWaiting(http.locks, 'work');
+    await http.app.close();
+    expect(await answer).toBe(503);
     await release();
-    expect(await holder).toBe(200);
+  });
+
+  it('a request that outlasts the grace period keeps its key until it has finished', async () => {
+    const http = await startHttpApp({ adapter, controllers: [Orders], lock: { shutdownGrace: 50 } });
+    const losses: unknown[] = [];
+    http.locks.events$.subscribe((event) => event.type === 'lost' && losses.push(event));
+    const answer = request(http, 'work');
+    await stage.work.arrived();
+    const closed = http.app.close();
+    await eventually(() => losses.length > 0);
+
+    expect(await http.locks.tryAcquire('work')).toBeNull();
+    stage.work.open();
+    expect(await answer).toBe(200);
     await closed;
+    expect([await http.takenKeys(), losses.length]).toEqual([[], 1]);
   });
 
   it('a request that holds a lock and is refused a second one gets a status that its client does not retry', async () => {

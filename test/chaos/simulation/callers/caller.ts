@@ -1,5 +1,7 @@
 import type { AcquireOptions } from '../../../../lib/engine/lock-engine.js';
 import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
+import { CancellationToken } from '../../../../lib/engine/util/cancellation-token.js';
+import { LockNotAcquiredError } from '../../../../lib/errors/lock-not-acquired.error.js';
 import { RedisLockError } from '../../../../lib/errors/redis-lock.error.js';
 import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';
 import type { HandOffs } from './hand-offs.js';
@@ -17,6 +19,9 @@ const LONG_WAIT_MS = 500;
 
 /** One release in this many does not wait for its reply (`release: 'sent'`). */
 const SENT_EVERY = 3;
+
+/** One call in this many has a client that hangs up. */
+const HANGS_UP_EVERY = 7;
 
 const EXPECTED = new Set(['LOCK_NOT_ACQUIRED', 'LOCK_BACKEND', 'LOCK_QUEUE_FULL']);
 
@@ -48,7 +53,9 @@ export class Caller extends BaseCaller<CallerInit> {
     const job = handOffs?.receive();
     const keys = job === undefined ? this.#keys() : ([job.key] as const);
     const controller = new AbortController();
-    const terms = { ...this.#shared(this.#terms(controller.signal), keys), ...job?.terms };
+    const hangUp = this.#turns % HANGS_UP_EVERY === 1 ? new CancellationToken() : undefined;
+    const signal = hangUp === undefined ? controller.signal : new CancellationToken(hangUp);
+    const terms = { ...this.#shared(this.#terms(signal), keys), ...job?.terms };
     const waiting = watcher.startWait({
       process,
       what: `acquire ${keys.join()}`,
@@ -59,7 +66,8 @@ export class Caller extends BaseCaller<CallerInit> {
       permits: terms.permits,
     });
     const endWait = (): void => watcher.endWait(waiting);
-    if (this.chance(0.2)) this.#abortLater(controller, waiting, keys.length > 1 || job !== undefined);
+    if (hangUp !== undefined) this.#hangUpLater(hangUp, keys[0]);
+    else if (this.chance(0.2)) this.#abortLater(controller, waiting, keys.length > 1 || job !== undefined);
     log?.(
       process.name,
       `wants ${keys.join()} ttl ${terms.ttl} wait ${terms.wait}${terms.renew ? '' : ' without renewal'}${terms.minHold ? ` minHold ${terms.minHold}` : ''}${terms.permits === 1 ? '' : ` permits ${terms.permits}`}${job === undefined ? '' : ' with a ticket'}`,
@@ -180,7 +188,7 @@ export class Caller extends BaseCaller<CallerInit> {
     return Math.max(wait, this.init.commandTimeout * commands);
   }
 
-  #terms(signal: AbortSignal): AcquireOptions {
+  #terms(signal: AcquireOptions['signal']): AcquireOptions {
     const waits = [0, 1 + Math.floor(this.upTo(200)), LONG_WAIT_MS + Math.floor(this.upTo(3_500)), Infinity];
     const { triesOnce } = this.init.weather;
     this.#turns += 1;
@@ -215,6 +223,15 @@ export class Caller extends BaseCaller<CallerInit> {
       controller.abort(new Error('enough'));
       // With several keys or a ticket, an aborted call still waits for the reply to its last command.
       watcher.shortenWait(waiting, isAwaited ? this.init.commandTimeout : 0);
+    });
+  }
+
+  /** A hang-up must only end a wait for a holder. So the watcher judges it like a refusal. */
+  #hangUpLater(hangUp: CancellationToken, key: string): void {
+    const { process, log } = this.init;
+    void process.sleep(this.upTo(this.chance(0.5) ? 5 : 150)).then(() => {
+      log?.(process.name, 'a client hangs up');
+      hangUp.cancel(new LockNotAcquiredError({ key, waitedMs: 0, retryAfterMs: undefined }));
     });
   }
 

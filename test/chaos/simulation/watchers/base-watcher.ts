@@ -103,7 +103,8 @@ export abstract class BaseWatcher {
       isNotified: signal.aborted,
     };
     signal.addEventListener('abort', () => {
-      if (!(signal.reason instanceof LockLostError)) return void (holding.isStopped = true);
+      const isOnlyInterrupted = signal.reason?.reason === 'shutdown' && lock.hasKeys;
+      if (!(signal.reason instanceof LockLostError) || isOnlyInterrupted) return void (holding.isStopped = true);
       this.onLost(holding, signal.reason);
       holding.isNotified = true;
     });
@@ -132,8 +133,8 @@ export abstract class BaseWatcher {
     const believers = new Map<string, Holding[]>();
     for (const holding of this.holdings) {
       const { process, lock } = holding;
-      // Asking a leader to finish aborts its signal, which cannot abort again. So only `lock.loss` shows a later loss.
-      if (holding.isStopped === true && process.isCaughtUp) holding.isNotified = lock.loss !== undefined;
+      // Asking a holder to finish aborts its signal, which cannot abort again. So only `hasKeys` shows a later loss.
+      if (holding.isStopped === true && process.isCaughtUp) holding.isNotified = !lock.hasKeys;
       if (process.isDead || holding.isNotified) this.holdings.delete(holding);
       else if (process.isCaughtUp && !(holding.isHandedOff === true && lock.isReleased))
         for (const key of lock.keys) if (this.checkTruth(holding, key)) this.#checkRoom(believers, holding, key);

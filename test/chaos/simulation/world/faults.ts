@@ -8,6 +8,8 @@ import type { Weather } from './weather.js';
 
 /** The shutdown grace period. Most locks are released within it. Half of the shutdowns have no grace period. */
 const GRACE_MS = 300;
+/** How long an engine may stay open after the grace period. */
+const LONGEST_OPEN_MS = 1_500;
 /** How far the server's `TIME` may jump back. Fencing tokens still increase, because Redis stores the last token. */
 const LONGEST_STEP_BACK_MS = 10_000;
 const LONGEST_STEP_MS = 3_600_000;
@@ -92,6 +94,11 @@ export class Faults extends BaseFaults<FaultsInit> {
     const grace = random() < 0.5 ? GRACE_MS : 0;
     log?.(process.name, `shuts down with a grace period of ${grace} ms`);
     for (const candidate of candidates) candidate.shutDown();
+    // A server that waits for slow requests keeps the engine open after their holders were interrupted.
+    if (grace === 0 && random() < 0.5) {
+      await engine.shutdown.drainCurrentCallers();
+      await process.sleep(this.upTo(LONGEST_OPEN_MS));
+    }
     await engine.shutdown.close(grace);
     for (const link of links) link.quit(() => watcher.onQuit(process));
   }

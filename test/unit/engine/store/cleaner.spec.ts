@@ -29,7 +29,7 @@ describe('Cleaner and LeaseReleaser', () => {
     const context = { store, clock, quantum: { handOvers: 0, ms: 0 } };
     const init = { ...mine, renew: false, isTransferable: false, permits: 1, sentAt: clock.now() };
     const lease = new Lease(listener, context, init);
-    for (const holder of holders) lease.addHolder({ ...holder, ended: silence, onLost: ignore });
+    for (const holder of holders) lease.addHolder({ ...holder, ended: silence, interrupt: ignore, onLost: ignore });
     return lease;
   };
   const leaseWhoseReleaseFails = (): Lease => Object.assign(leaseWith(), { release: () => Promise.reject(broken()) });
@@ -41,10 +41,12 @@ describe('Cleaner and LeaseReleaser', () => {
     releaser = new LeaseReleaser(cleaner, clock);
   });
 
-  it('sends at most 10,000 removals at a time', () => {
-    store.intercept('release', silence);
+  it('sends every removal, but retries at most 10,000', async () => {
+    store.intercept('release', () => Promise.reject(broken()));
     for (let count = 0; count < MAX_REMOVALS + 50; count += 1) cleaner.remove({ ...mine, key: `key-${count}` });
-    expect(store.of('release')).toHaveLength(MAX_REMOVALS);
+    expect(store.of('release')).toHaveLength(MAX_REMOVALS + 50);
+    await clock.settle();
+    expect(cleaner.removals.count).toBe(MAX_REMOVALS);
   });
 
   it('repeats the removal of at most 10,000 values that are in doubt', async () => {
