@@ -70,7 +70,8 @@ export interface JobOptions {
  * @see `docs/jobs-reference.md#options`
  * @publicApi
  */
-export type OnOneReplicaOptions = Omit<WithLockOptions, 'wait' | 'permits' | 'shared' | 'ticket'> & JobOptions;
+export type OnOneReplicaOptions = Omit<WithLockOptions, 'wait' | 'permits' | 'shared' | 'ticket' | 'onEveryReplica'> &
+  JobOptions;
 
 /**
  * The members of a `CronJob` that `runOnce()` reads. Versions 3 and 4 of the `cron` package have them.

@@ -31,8 +31,9 @@ export interface Lock extends AsyncDisposable {
   readonly fencingToken: number;
 
   /**
-   * Aborts when the lock is or may be lost: another caller could hold it now. The reason is a `LockLostError`. In
-   * `lead()`, it also aborts when the app begins to shut down, or the `signal` option aborts.
+   * Aborts when the lock is or may be lost: another caller could hold it now. It also aborts when a shutdown's
+   * grace period is over. The reason is a `LockLostError`. In `lead()`, it also aborts when the app begins to shut down,
+   * or the `signal` option aborts.
    */
   readonly signal: AbortSignal;
 

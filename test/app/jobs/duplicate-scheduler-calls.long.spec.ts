@@ -224,12 +224,11 @@ describe('if cron fires twice, because the process stalled while it calculated t
 
   it('a method below a decorator that awaits runs once, and a manual call still runs', async () => {
     const { app, call } = await startReplica(compose(Later, Cron(EVERY_TEN_SECONDS, { name: 'job' })));
-    await pass(10 * SECOND);
     await stall(app.get(SchedulerRegistry).getCronJob('job'));
-    expect(runs).toBe(2);
+    expect(runs).toBe(1);
 
     await Promise.all([call(), pass(SECOND)]);
-    expect(runs).toBe(3);
+    expect(runs).toBe(2);
   });
 
   it.each([

@@ -169,7 +169,8 @@ describe.each<[name: string, decorator: (key: string, options: object) => unknow
         return result;
       }
     }
-    applyDecorators(Jobs.prototype, 'run', [Cron(DISTANT_PATTERN), decorator('job', options) as MethodDecorator]);
+    const lock = decorator('job', name === '@WithLock()' ? { ...options, onEveryReplica: true } : options);
+    applyDecorators(Jobs.prototype, 'run', [Cron(DISTANT_PATTERN), lock as MethodDecorator]);
     return Jobs;
   }
 

@@ -275,7 +275,8 @@ export function describeJobs(store: string, newModules: () => LockModules, { isQ
       await eventually(() => fleet.events.length === 3);
       expect(fleet.outcomes).toEqual(ONE_OF_THREE);
 
-      expect(await fleet.replicas[2]!.call()).toBe('done');
+      // Within a second of the timer, a call still counts as the tick.
+      await eventually(async () => (await fleet.replicas[2]!.call()) === 'done');
     });
 
     it.each([
