@@ -87,7 +87,7 @@ describe.each(['Express', 'Fastify'] as const)('a client that hangs up before Re
 
   it.each(KEYS)('still has its handler run on a free key that is locked %s', async (_, decorator) => {
     const proxy = await startFaultProxy(Number(new URL(process.env.TEST_REDIS_URL ?? '').port));
-    const setup = { ...options, decorator: decorator as MethodDecorator, connection: proxy.url };
+    const setup = { ...options, decorator, connection: proxy.url };
     hybrid = await startHybridApp({ platform, driver: 'Apollo', ...setup });
     stage.work.open();
     await hybrid.call.http('connected').response;
@@ -96,7 +96,7 @@ describe.each(['Express', 'Fastify'] as const)('a client that hangs up before Re
 
     for (const transport of TRANSPORTS) {
       await eventually(async () => (await heldKeys()).length === 0);
-      const asked = new Promise<void>((resolve) => proxy.onCommand('order', resolve));
+      const asked = new Promise((resolve) => proxy.onCommand('order', resolve));
       const gone = hybrid.call[transport](transport);
       watch(gone.response);
       await asked;

@@ -166,7 +166,7 @@ describe('in a shutdown, a listener that a request has emitted', () => {
     const { locks, other, emit } = await start({}, 10 * SECOND);
     watch(other.withLock('order', () => sleep(heldMs)));
     await pass(0);
-    const emitted = watch(runForRequest(() => emit()));
+    const emitted = watch(runForRequest('stays connected', () => emit()));
     locks.internals.engine.shutdown.startDraining();
     await pass(20 * SECOND);
     expect(emitted.state).toBe(state);
