@@ -101,7 +101,8 @@ describe('a tick that inherits the async context of a run, as after setTime(),',
     ['a tick', (first: Replica) => first.fire(Date.now() - 1_000)],
     ['runNow()', (first: Replica) => first.locks.runNow(NAME)],
   ])('is not a part of that run, which %s has started', async (_, startRun) => {
-    const { fleet, first } = await startAtNight(1, { schedule: Cron('* * * * * *', { disabled: true }) });
+    const schedule = Cron('* * * * * *', { disabled: true });
+    const { fleet, first } = await startAtNight(1, { schedule, options: { catchUp: 0 } });
     fleet.work = () => (fleet.runs.length === 1 ? first.fire(Date.now()) : undefined);
     void startRun(first);
     await pass(MINUTE);

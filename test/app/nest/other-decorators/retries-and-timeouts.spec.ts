@@ -207,7 +207,7 @@ describe.each(PLATFORMS)('a request under @WithLock(), on $platform', ({ adapter
   }
 
   it.each(['before-pipes', 'after-pipes'])(
-    'releases the lock and does not run if its client leaves at the moment of the grant (%s)',
+    'runs and releases the lock if its client leaves at the moment of the grant (%s)',
     async (path) => {
       const grant = pauseGrants();
       const client = new AbortController();
@@ -223,7 +223,7 @@ describe.each(PLATFORMS)('a request under @WithLock(), on $platform', ({ adapter
       grant.open();
 
       await untilReleased();
-      expect(runs).toEqual([]);
+      expect(runs).toEqual([['room:1']]);
     },
   );
 
@@ -240,7 +240,7 @@ describe.each(PLATFORMS)('a request under @WithLock(), on $platform', ({ adapter
       grant.open();
 
       await untilReleased();
-      expect(runs).toEqual([]);
+      expect(runs).toEqual([['room:1']]);
     },
   );
 
