@@ -1,5 +1,6 @@
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import type { AppLifecycle } from '../../nest/patches/app-lifecycle.js';
+import { isListener } from '../../nest/reflection/callbacks.js';
 import {
   isSwitchedOff,
   registriesOf,
@@ -7,6 +8,7 @@ import {
   type MethodSchedule,
 } from '../../nest/reflection/schedule-metadata.js';
 import type { ServiceInternals } from '../../service/service-internals.js';
+import { listenerOptionsOf } from '../call/listener-options.js';
 import type { DecoratedMethod } from '../method/decorated-methods.js';
 import { lockedMethodsOfClass, type LockedMethod } from '../method/locked-method.js';
 
@@ -19,7 +21,8 @@ export class ScheduleCheck {
   constructor(private readonly app: AppLifecycle) {}
 
   /** @throws {RedisLockOptionsError} with the decorators to write instead. */
-  check({ method, called, owner }: DecoratedMethod): void {
+  check(decorated: DecoratedMethod): void {
+    const { method, called, owner } = decorated;
     if (method.isJob === true) return;
 
     const schedule = scheduleOf(called);
@@ -36,13 +39,14 @@ export class ScheduleCheck {
     const stack = lockedMethodsOfClass(owner).filter(({ site }) => site === method.site);
     const job = stack.find(({ isJob }) => isJob === true);
     if (job !== undefined) this.#checkBesideJob(method, job, stack.indexOf(method) < stack.indexOf(job));
-    else if (method === stack[0]) this.#checkWithoutJob(method, stack, schedule);
+    else if (method === stack[0]) this.#checkWithoutJob(decorated, stack, schedule);
   }
 
   /** A waiting lock only makes the replicas take turns. The topmost lock decides, because all replicas reach it. */
-  #checkWithoutJob(lock: LockedMethod, stack: readonly LockedMethod[], { decorator }: MethodSchedule): void {
+  #checkWithoutJob(decorated: DecoratedMethod, stack: readonly LockedMethod[], { decorator }: MethodSchedule): void {
+    const lock = decorated.method;
     const isIntended = stack.some(({ policy }) => policy.onEveryReplica === true);
-    if (isIntended || !this.#waitsForItsTurn(lock) || !this.#hasScheduler(decorator)) return;
+    if (isIntended || !this.#waitsForItsTurn(decorated) || !this.#hasScheduler(decorator)) return;
 
     throw lockError(
       lock,
@@ -82,11 +86,12 @@ export class ScheduleCheck {
   }
 
   /** False if the other replicas give up before the first holder's key can be free. */
-  #waitsForItsTurn(lock: LockedMethod): boolean {
+  #waitsForItsTurn({ method: lock, called, object }: DecoratedMethod): boolean {
     const { defaults, isPassThrough } = this.#internalsOf(lock);
     if (defaults === undefined || isPassThrough !== false) return false;
 
-    const { wait = defaults.wait, minHold = defaults.minHold } = lock.lockOptions;
+    const asListener = isListener(object.constructor, lock.propertyKey, called) ? listenerOptionsOf(lock) : {};
+    const { wait = asListener.wait ?? defaults.wait, minHold = defaults.minHold } = lock.lockOptions;
     return wait > 0 && wait >= minHold;
   }
 

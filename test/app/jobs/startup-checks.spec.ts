@@ -1,5 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { Type } from '@nestjs/common';
+import { OnEvent } from '@nestjs/event-emitter';
 import { Cron, Interval, ScheduleModule, Timeout } from '@nestjs/schedule';
 import { OnOneReplica, WithLock } from 'nestjs-redis-lock';
 import { RedisLockTestingModule } from 'nestjs-redis-lock/testing';
@@ -37,6 +38,7 @@ describe.each(SCHEDULES)('under %s', (name, schedule) => {
     ['a lock that waits', [WithLock('job')]],
     ['a lock that waits, and then skips', [WithLock('job', { onBusy: 'skip' })]],
     ['a lock that waits for as long as its minHold', [WithLock('job', { wait: '1m', minHold: '1m' })]],
+    ["a listener's lock, whose wait outlasts any minHold", [OnEvent('paid'), WithLock('job', { minHold: '1m' })]],
     ['a lock that waits for a permit', [WithLock('job', { permits: 2 })]],
     ['a lock that waits, above one that does not', [WithLock('job'), WithLock('catalog', { wait: 0 })]],
     ['a lock that waits, below a decorator that drops its metadata', [naive, WithLock('job')]],
