@@ -125,9 +125,10 @@ export class Turns {
     const wasEmpty = gate.count === 0;
     while (gate.waiters.first !== undefined && gate.admits(gate.waiters.first.permits)) this.#admit(gate.waiters.first);
 
-    // A new reader could join the running ones, so those that wait behind a writer do too.
-    if (wasEmpty && gate.count > 0 && gate.permits === READERS) {
-      for (const request of gate.waiters.toArray()) if (request.permits === READERS) this.#admit(request);
+    // A new call could join the running ones, so those that wait behind an exclusive call do too.
+    const hasNewRoom = gate.permits === READERS ? wasEmpty : gate.count < gate.permits;
+    if (hasNewRoom && gate.count > 0) {
+      for (const request of gate.waiters.toArray()) if (gate.admits(request.permits)) this.#admit(request);
     }
     if (gate.count === 0) this.#gates.delete(gate.key);
   }

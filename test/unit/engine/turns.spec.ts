@@ -46,10 +46,10 @@ describe('the inner calls of one holder', () => {
     expect([order, one.store.calls.length]).toEqual([[1, 2, 3], commands]);
   });
 
-  it('let all waiting readers in together', async () => {
+  it.each([READERS, 2])('pass a waiting writer to join a call with %d permits', async (permits) => {
     const outer = await one.acquire('a');
     const first = await share(outer);
-    const calls = [READERS, 1, READERS].map((permits) => watch(share(outer, 'a', { permits })));
+    const calls = [permits, 1, permits].map((each) => watch(share(outer, 'a', { permits: each })));
 
     await Promise.all([first.release(), one.clock.advance(1)]);
     expect(calls.map(({ value }) => value !== undefined)).toEqual([true, false, true]);
