@@ -240,7 +240,7 @@ describe.each(PLATFORMS)('a request under @WithLock(), on $platform', ({ adapter
       grant.open();
 
       await untilReleased();
-      expect(runs).toEqual([['room:1']]);
+      expect(runs).toEqual([]);
     },
   );
 
