@@ -154,7 +154,7 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
   /**
    * Confirms that each replica should run this `@Cron()`, `@Interval()` or `@Timeout()` method, one after the other.
    *
-   * Without it, the app does not start if a scheduled method waits for its lock and has no `@OnOneReplica()`. Keep
+   * Without it, the app does not start if a scheduled method has a lock but no `@OnOneReplica()`. Keep
    * `wait` above the time that the other replicas need. The option is rejected on any other method.
    *
    * @default false

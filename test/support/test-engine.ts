@@ -45,6 +45,7 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
     forceReleased: () => undefined,
     dropped: () => undefined,
     mayBeStuck: () => undefined,
+    listenerIsBehind: () => undefined,
     inSnapshot: (key: string) => void snapshotKeys.push(key),
     wakeUpsRefused: () => undefined,
     wakeUpsFail: () => undefined,

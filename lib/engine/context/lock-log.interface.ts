@@ -13,6 +13,15 @@ export interface StuckLock {
   readonly isLastForNow: boolean;
 }
 
+/** A listener whose event has waited longer than an ordinary caller would. */
+export interface LateListener {
+  readonly listener: string;
+  readonly key: string;
+  /** How many callers of this process wait for the key. */
+  readonly callers: number;
+  readonly ms: number;
+}
+
 /** Logs events that happen in the background, where there is no caller to throw an error to. */
 export interface LockLog {
   /** A lock was lost while a caller held it. Called once per lock. */
@@ -25,6 +34,8 @@ export interface LockLog {
   dropped(key: string, callSite: string | undefined): void;
   /** Callers keep timing out on a key. Not called again for that key until this process has acquired it. */
   mayBeStuck(lock: StuckLock): void;
+  /** Events pile up in memory. Called at most once in ten minutes for each listener. */
+  listenerIsBehind(late: LateListener): void;
   /** A lock was acquired in a transaction that cannot see the previous holder's writes. Called once per `target`. */
   inSnapshot(key: string, target: string | undefined): void;
   /** The server forbids subscriptions. Waiting processes poll from now on. */
@@ -41,6 +52,7 @@ export function guarded(log: LockLog, monitor = NO_MONITOR): LockLog {
     forceReleased: (key) => ignoreErrors(() => log.forceReleased(key)),
     dropped: (key, callSite) => ignoreErrors(() => log.dropped(key, callSite)),
     mayBeStuck: (lock) => ignoreErrors(() => log.mayBeStuck(lock)),
+    listenerIsBehind: (late) => ignoreErrors(() => log.listenerIsBehind(late)),
     inSnapshot: (key, target) => ignoreErrors(() => log.inSnapshot(key, target)),
     wakeUpsRefused: (refusal) => {
       ignoreErrors(() => log.wakeUpsRefused(refusal));

@@ -7,9 +7,12 @@ import type { WaiterQueue } from './waiter-queue.js';
 
 const CHECK_INTERVAL_MS = 1_000;
 
+/** How often the log may say that one listener is behind. */
+const BEHIND_LOG_INTERVAL_MS = 600_000;
+
 /** The callers of one key. */
 export interface KeyQueue {
-  readonly waiters: Pick<WaiterQueue, 'first' | 'reason' | 'toArray'>;
+  readonly waiters: Pick<WaiterQueue, 'first' | 'size' | 'reason' | 'toArray'>;
   /** Rejects each waiter for which `errorOf` returns an error. */
   refuse(errorOf: (request: WaitRequest) => Error | undefined): void;
 }
@@ -32,17 +35,20 @@ export interface StalledKey {
 }
 
 /**
- * Watches the keys for which listeners wait. Listeners never give up, so the sign of a stuck lock is a queue that does
- * not move. The class warns in the log and ends waits that look like a deadlock. The dashboard reads `stalled()`.
+ * Watches the keys for which listeners wait. Listeners never give up, so no error shows that their events pile up, and
+ * the only sign of a stuck lock is a queue that does not move. The class logs both, and ends waits that look like a
+ * deadlock. The dashboard reads `stalled()`.
  *
  * It sends no command. Its one timer only runs while listeners wait.
  */
 export class Backlogs {
   readonly #backlogs = new Map<string, Backlog>();
+  /** When the log last said that a listener is behind, by the listener's name. */
+  readonly #loggedAt = new Map<string, number>();
   #timer: Timer;
 
   constructor(
-    private readonly clock: EngineContext['clock'],
+    private readonly context: Pick<EngineContext, 'clock' | 'log'>,
     private readonly giveUps: GiveUps,
   ) {}
 
@@ -51,7 +57,7 @@ export class Backlogs {
     if (this.#backlogs.get(key)?.queue === queue) return;
 
     const first = queue.waiters.first?.request;
-    this.#backlogs.set(key, { queue, first, since: steadyNow(this.clock), isLogged: false });
+    this.#backlogs.set(key, { queue, first, since: steadyNow(this.context.clock), isLogged: false });
     this.#scheduleCheck();
   }
 
@@ -59,13 +65,13 @@ export class Backlogs {
   clear(): void {
     if (this.#timer === undefined) return;
 
-    this.clock.clearTimer(this.#timer);
+    this.context.clock.clearTimer(this.#timer);
     this.#timer = undefined;
     this.#backlogs.clear();
   }
 
   stalled(): StalledKey[] {
-    const now = steadyNow(this.clock);
+    const now = steadyNow(this.context.clock);
 
     return [...this.#backlogs]
       .filter(([, backlog]) => !isMoving(backlog) && now - backlog.since >= DEFAULT_WAIT_MS)
@@ -73,11 +79,11 @@ export class Backlogs {
   }
 
   #scheduleCheck(): void {
-    this.#timer ??= this.clock.setTimer(CHECK_INTERVAL_MS, () => this.#checkAll(), 'background', 'steady');
+    this.#timer ??= this.context.clock.setTimer(CHECK_INTERVAL_MS, () => this.#checkAll(), 'background', 'steady');
   }
 
   #checkAll(): void {
-    const now = steadyNow(this.clock);
+    const now = steadyNow(this.context.clock);
     this.#timer = undefined;
 
     for (const [key, backlog] of this.#backlogs) {
@@ -85,8 +91,24 @@ export class Backlogs {
       if (first === undefined) this.#backlogs.delete(key);
       else if (isMoving(backlog)) Object.assign(backlog, { first, since: now, isLogged: false });
       else if (now - backlog.since >= DEFAULT_WAIT_MS) this.#onStalled(key, backlog, now);
+
+      this.#warnIfBehind(key, backlog.queue, now);
     }
     if (this.#backlogs.size > 0) this.#scheduleCheck();
+  }
+
+  /** An outage has its own line in the log. */
+  #warnIfBehind(key: string, { waiters }: KeyQueue, now: number): void {
+    const request = waiters.first?.request;
+    const listener = request?.options.listener?.target;
+    if (request === undefined || listener === undefined || waiters.reason.kind === 'failure') return;
+
+    const ms = now - request.requestedAt;
+    const isBehind = ms - (request.options.minHold ?? 0) >= DEFAULT_WAIT_MS;
+    if (!isBehind || now - (this.#loggedAt.get(listener) ?? -Infinity) < BEHIND_LOG_INTERVAL_MS) return;
+
+    this.#loggedAt.set(listener, now);
+    this.context.log.listenerIsBehind({ listener, key, callers: waiters.size, ms });
   }
 
   #onStalled(key: string, backlog: Backlog, now: number): void {

@@ -42,15 +42,15 @@ export class ScheduleCheck {
     else if (method === stack[0]) this.#checkWithoutJob(decorated, stack, schedule);
   }
 
-  /** A waiting lock only makes the replicas take turns. The topmost lock decides, because all replicas reach it. */
+  /** A lock only keeps runs from overlapping. The topmost lock decides, because all replicas reach it. */
   #checkWithoutJob(decorated: DecoratedMethod, stack: readonly LockedMethod[], { decorator }: MethodSchedule): void {
     const lock = decorated.method;
     const isIntended = stack.some(({ policy }) => policy.onEveryReplica === true);
-    if (isIntended || !this.#waitsForItsTurn(decorated) || !this.#hasScheduler(decorator)) return;
+    if (isIntended || !this.#letsEachReplicaRun(decorated) || !this.#hasScheduler(decorator)) return;
 
     throw lockError(
       lock,
-      `waits for its key under ${decorator}, so each replica would run the job, one after the other. ` +
+      `is under ${decorator}, but only keeps runs from overlapping, so each replica could run the job. ` +
         `To run it once, replace @WithLock() with @OnOneReplica('${lock.target}'), or another unique name. ` +
         `If other code locks the same key, also keep @WithLock() ${BELOW_JOB}. ` +
         "If each replica should take its turn, pass { onEveryReplica: true }, and a wait that covers the others' runs.",
@@ -85,14 +85,15 @@ export class ScheduleCheck {
     }
   }
 
-  /** False if the other replicas give up before the first holder's key can be free. */
-  #waitsForItsTurn({ method: lock, called, object }: DecoratedMethod): boolean {
+  /** False if `minHold` outlasts the other replicas' wait, or if the app has chosen to skip a call that overlaps. */
+  #letsEachReplicaRun({ method: lock, called, object }: DecoratedMethod): boolean {
     const { defaults, isPassThrough } = this.#internalsOf(lock);
     if (defaults === undefined || isPassThrough !== false) return false;
 
     const asListener = isListener(object.constructor, lock.propertyKey, called) ? listenerOptionsOf(lock) : {};
     const { wait = asListener.wait ?? defaults.wait, minHold = defaults.minHold } = lock.lockOptions;
-    return wait > 0 && wait >= minHold;
+    const skipsOverlap = wait === 0 && lock.policy.onBusy !== 'throw';
+    return wait >= minHold && !skipsOverlap;
   }
 
   #reentersJobLock(lock: LockedMethod, job: LockedMethod): boolean {

@@ -36,6 +36,7 @@ describe.each(SCHEDULES)('under %s', (name, schedule) => {
 
   it.each([
     ['a lock that waits', [WithLock('job')]],
+    ['a lock that fails at once', [WithLock('job', { wait: 0 })]],
     ['a lock that waits, and then skips', [WithLock('job', { onBusy: 'skip' })]],
     ['a lock that waits for as long as its minHold', [WithLock('job', { wait: '1m', minHold: '1m' })]],
     ["a listener's lock, whose wait outlasts any minHold", [OnEvent('paid'), WithLock('job', { minHold: '1m' })]],
@@ -53,8 +54,8 @@ describe.each(SCHEDULES)('under %s', (name, schedule) => {
   });
 
   it.each([
-    ['a lock that never waits', [WithLock('job', { wait: '0s' })]],
-    ['a lock that never waits, above one that does', [WithLock('job', { wait: 0 }), WithLock('catalog')]],
+    ['a lock that skips at once', [WithLock('job', { wait: '0s', onBusy: 'skip' })]],
+    ['such a lock above one that waits', [WithLock('job', { wait: 0, onBusy: 'skip' }), WithLock('catalog')]],
     ['onEveryReplica on one of its locks', [WithLock('job'), WithLock('catalog', { onEveryReplica: true })]],
     ['a lock below the job', [job, WithLock('catalog')]],
     ['a lock below the job, and a decorator that drops their metadata', [naive, job, WithLock('catalog')]],
@@ -66,7 +67,10 @@ describe.each(SCHEDULES)('under %s', (name, schedule) => {
   });
 
   it.each<[string, () => NestContextOptions]>([
-    ['no lock waits by default', () => ({ lock: { defaults: { wait: 0 } }, imports: [ScheduleModule.forRoot()] })],
+    [
+      'a default minHold outlasts the wait',
+      () => ({ lock: { defaults: { minHold: '1m' } }, imports: [ScheduleModule.forRoot()] }),
+    ],
     ['the app has no scheduler', () => ({})],
     ['such jobs are switched off', () => ({ imports: [ScheduleModule.forRoot({ [SWITCHES[name]]: false })] })],
   ])('a method with only a lock can be called if %s', async (_, options) => {

@@ -47,7 +47,7 @@ async function start(options: WithLockOptions = {}, shutdownGrace = 0) {
     logged: log.at('warn').filter((line) => line.includes('#a-lock-is-stuck') && line.includes('Orders.onPaid')).length,
     stuck: (await app.get(Dashboard).snapshot({ filter: '', hidesTicks: true })).contention.stuck,
   });
-  return { app, other, locks: app.get(RedisLockService), ran, emit, burst, alarms };
+  return { app, log, other, locks: app.get(RedisLockService), ran, emit, burst, alarms };
 }
 
 describe('the alarm for a stuck lock', () => {
@@ -98,6 +98,32 @@ describe('the alarm for a stuck lock', () => {
     control.recover();
     await pass(5 * SECOND);
     expect([await alarms(), ran.length]).toEqual([QUIET, 10]);
+  });
+});
+
+describe('the log names a listener', () => {
+  const linesIn = (log: RecordingLogger) => log.at('warn').filter((line) => line.includes('Orders.onPaid')).length;
+
+  it('every ten minutes while its events arrive faster than it handles them', async () => {
+    const { burst, log, ran } = await start();
+    burst(700, () => sleep(SECOND));
+    const counts: number[] = [];
+    for (const ms of [9 * SECOND, 3 * SECOND, 9 * MINUTE, 3 * MINUTE]) {
+      await pass(ms);
+      counts.push(linesIn(log));
+    }
+    expect([counts, ran.length]).toEqual([[0, 1, 1, 2], 700]);
+  });
+
+  it('not while it keeps up with a queue that is never empty', async () => {
+    const { burst, log } = await start();
+    burst(5, () => sleep(SECOND));
+    for (let round = 0; round < 60; round += 1) {
+      await pass(SECOND);
+      burst(1, () => sleep(SECOND));
+    }
+    await pass(10 * SECOND);
+    expect(linesIn(log)).toBe(0);
   });
 });
 

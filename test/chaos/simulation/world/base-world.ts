@@ -144,6 +144,7 @@ export abstract class BaseWorld<W extends Weather> {
       forceReleased: () => undefined,
       dropped: () => undefined,
       mayBeStuck: () => undefined,
+      listenerIsBehind: () => undefined,
       inSnapshot: () => undefined,
       wakeUpsFail: () => undefined,
       wakeUpsRefused: () => {
