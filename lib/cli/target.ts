@@ -158,7 +158,7 @@ function checkLocation(connection: unknown, endpoint: Endpoint, source: string):
 
   throw new UsageError(
     `${capitalize(source)} names ${part}, which has no effect. Remove it. ` +
-      'Name each part only once, and a database by its number, as in /3. A Cluster has only database 0.',
+      'Name each part only once, and a database by its number, as in /3. On a Cluster, locks are in database 0.',
   );
 }
 

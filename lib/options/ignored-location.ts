@@ -43,7 +43,9 @@ export function assertLocation(
 ): void {
   const clientPrefixes = placesOf(endpoint).flatMap((place) => place.keyPrefix ?? []);
   const location = { endpoint, keyPrefix, hasOwnPrefix: given.keyPrefix !== undefined || clientPrefixes.length > 0 };
-  for (const setting of besideFactory) assertAgrees(setting, location);
+  assertNoClusterDatabase(location);
+  // No cache or queue reads what is beside this module's factory.
+  for (const setting of besideFactory) assertAgrees(setting, { ...location, hasOwnPrefix: false });
 
   // The servers of a quorum may differ in their databases, so each is compared with its own settings.
   const servers = endpoint.kind === 'quorum' ? endpoint.nodes : [endpoint];
@@ -86,6 +88,7 @@ function conflictsOf({ name, value }: Setting, { endpoint, keyPrefix, hasOwnPref
   for (const place of placesNamedBy(name, value)) {
     const byServer = servers.map((server) =>
       (Object.entries(place) as [Part, string][]).filter(([part, text]) => {
+        if (part === 'master' && server.master === undefined) return false;
         if (part !== 'keyPrefix' && part !== 'namespace') return !isSamePart(part, text, server[part]);
         if (part === 'namespace' && (hasOwnPrefix || OF_OTHER_LIBRARY.test(text))) return false;
         return ![keyPrefix, (server.keyPrefix ?? '') + keyPrefix].includes(text) && text !== String(server.keyPrefix);
@@ -97,20 +100,35 @@ function conflictsOf({ name, value }: Setting, { endpoint, keyPrefix, hasOwnPref
   return [];
 }
 
-function howToMove({ path }: Setting, part: Part, { endpoint, keyPrefix }: Location): string {
-  const isModuleOption = path === 'connection' || path === 'keyPrefix';
+function howToMove({ path, name }: Setting, part: Part, { endpoint, keyPrefix }: Location): string {
+  const isModuleOption = name === path && (name === 'connection' || name === 'keyPrefix');
   if (isModuleOption) return `return it from the factory as "${path}"`;
 
   const inFront = `in front of ${printValue(keyPrefix)} in the "keyPrefix" next to "connection"`;
   if (part === 'keyPrefix' || part === 'namespace') return `put that prefix ${inFront}`;
   if (part === 'db' && endpoint.kind === 'cluster') {
-    return `put the name of this environment ${inFront}, because a Redis Cluster has only database 0`;
+    return `put the name of this environment ${inFront}, because the module only uses database 0 of a Cluster`;
   }
-  if (part === 'db') return `pass the database's number as "db" in "connection", or as the path of its URL, as in /3`;
+  if (part === 'db') {
+    return `pass the database's number as the connection's "db" option, or in its URL, as in redis://host/3 or /a.sock?db=3`;
+  }
   return (
     'pass a "connection" that names only that server: a URL, { host, port }, { path }, { sentinels, name } or ' +
     `{ cluster: [{ host, port }] }. ${KEEP_SETTINGS}`
   );
+}
+
+/** ioredis sends `SELECT` to each node, and stays in database 0 when Redis refuses it. */
+function assertNoClusterDatabase({ endpoint, keyPrefix }: Location): void {
+  const db = endpoint.kind === 'cluster' ? endpoint.read().db : undefined;
+  if (db === undefined || Number(db) === 0) return;
+
+  const message =
+    `The Cluster's "redisOptions" name ${describePart('db', String(db))}, but the module only uses database 0 of a Cluster. ` +
+    'Leave "db" out. A Redis Cluster has no other database, so that is safe in a rolling deploy. ' +
+    'If yours has several, as a Valkey Cluster can, first stop all processes. ' +
+    `Stop them also to separate this environment, and put its name in front of ${printValue(keyPrefix)} in "keyPrefix".`;
+  throw new RedisLockOptionsError({ option: 'connection.options.redisOptions.db', message });
 }
 
 function assertPrefixIsSet(option: string, prefix: string): void {

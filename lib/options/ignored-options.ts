@@ -211,14 +211,16 @@ function inSentinel(sentinel: object, server: object, path: string): Setting[] {
 function inAddress(address: string, path: string): Setting[] {
   // A `?` in a password that is not encoded makes the rest of that password look like a query.
   const mayBePassword = address.includes('?') && address.lastIndexOf('@') > address.indexOf('?');
-  const { inPath, inQuery } = listSettings(address);
+  const { restOfPath, inQuery } = listSettings(address);
   const server = parseAddress(address, path);
 
   return [
-    ...inPath.map(([name, value]) => ({
-      ...settingIn(path, name, value),
-      option: `${name === 'db' ? 'The path' : 'The text after the database'} in the URL of "${path}"`,
-    })),
+    {
+      option: `The non-numeric part of the path in the URL of "${path}"`,
+      path,
+      name: 'keyPrefix',
+      value: mayBePassword ? undefined : restOfPath,
+    },
     ...inEntries([...Object.entries(server), ...inQuery], server, path).map((setting) => ({
       ...setting,
       option: `${mayBePassword ? 'An unknown option' : `Option ${printValue(setting.name)}`} in the URL of "${path}"`,

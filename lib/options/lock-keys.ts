@@ -12,9 +12,6 @@ const MAX_SAFE_LENGTH = Math.floor(MAX_KEY_BYTES / 3);
  */
 const MISSING_VALUE = /\[object |(?<![\p{L}\p{N}_\s])(?:undefined|null|NaN)(?![\p{L}\p{N}_\s@]|(?<!-\w+)-\p{L})/u;
 
-/** A prefix has no text from clients, so `undefined` also counts as part of a name, as in `undefined-locks:`. */
-const MISSING_IN_PREFIX = new RegExp(`${MISSING_VALUE.source}|(?<!\\p{L})undefined(?!\\p{L})`, 'u');
-
 /** Recent keys that match one of these patterns although each of their parts was valid, such as `article:what-is-null`. */
 const trustedKeys = new Set<string>();
 const MAX_TRUSTED_KEYS = 1_000;
@@ -73,7 +70,12 @@ export function assertFewKeys(keys: readonly unknown[]): readonly unknown[] {
 
 /** Whether a missing value or an object seems to be part of a key prefix. A prefix from the `lockKey` tag has none. */
 export function prefixHasMissingValue(prefix: string): boolean {
-  return MISSING_IN_PREFIX.test(prefix) && !trustedKeys.has(prefix);
+  return looksUnset(prefix) && !trustedKeys.has(prefix);
+}
+
+/** A prefix has no text from clients, so `undefinedlock:` counts too, and so does a variable that nothing has expanded. */
+function looksUnset(prefix: string): boolean {
+  return MISSING_VALUE.test(prefix) || prefix.includes('undefined') || prefix.includes('${');
 }
 
 /**
@@ -94,8 +96,7 @@ export function assertNoMissingValue(key: string, subject = 'The key'): string {
 
 /** Exempts a key from `assertNoMissingValue()`, because its parts were checked one by one. */
 export function trustKey(key: string): string {
-  // Performance: each key passes here, and this is cheaper than `MISSING_IN_PREFIX`.
-  if (!MISSING_VALUE.test(key) && !key.includes('undefined')) return key;
+  if (!looksUnset(key)) return key;
 
   const [oldest = key] = trustedKeys;
   if (trustedKeys.size >= MAX_TRUSTED_KEYS) trustedKeys.delete(oldest);

@@ -17,9 +17,9 @@ const NAMES_BY_PART = {
   host: ['host', 'hostname'],
   port: ['port'],
   path: ['path', 'socketPath', 'unixSocket'],
-  master: ['name', 'master', 'masterName', 'sentinelName'],
-  db: ['db', 'database', 'dbIndex', 'dbNumber', 'databaseIndex'],
-  keyPrefix: ['keyPrefix'],
+  master: ['master', 'masterName', 'sentinelName'],
+  db: ['db', 'database', 'dbIndex', 'dbNum', 'dbNumber', 'databaseIndex', 'databaseNumber'],
+  keyPrefix: ['keyPrefix', 'lockPrefix'],
   namespace: ['prefix', 'namespace'],
 };
 
@@ -27,13 +27,17 @@ const NAMES_BY_PART = {
 const HOST_NAMES = ['address', 'endpoint', 'hosts', 'server', 'servers'];
 
 /** Settings whose value is an address, a client, an object with more settings, or a list of those. */
-const CONNECTION_NAMES = `client clients cluster config connection connectionString defaults dsn nodes options redis
-  redisOptions rootNodes sentinelRootNodes sentinels socket uri url urls`.split(/\s+/u);
+const CONNECTION_NAMES = `client clients cluster config connection connectionString connectionUri connectionUrl
+  defaults dsn nodes options redis redisOptions rootNodes sentinelRootNodes sentinels socket uri url urls`.split(
+  /\s+/u,
+);
 
 const ALL_NAMES = [...HOST_NAMES, ...CONNECTION_NAMES, ...Object.values(NAMES_BY_PART).flat()];
 
 /** What a variable that is empty or not set becomes in a string. */
 const NO_VALUE = /^(?:undefined|null|NaN|)$/u;
+
+const SINGLE_WORD = /^(?:[01]|[a-z][\w-]*)$/iu;
 
 const MEMORY = 'memory:';
 
@@ -62,14 +66,20 @@ export function placesNamedBy(name: string, value: unknown, parents: readonly un
 
   if (part !== undefined || typeof value !== 'object' || value === null) return [];
   if (hasMethods(value, 'duplicate') || !isPlainObject(value)) return placesOfConnection(value) ?? [];
-  return Object.entries(value).flatMap(([key, inner]) => placesNamedBy(key, inner, [...parents, value]));
+
+  // A `name` only names a master beside Sentinels. Elsewhere, it is a label.
+  const nameOf = (key: string): string => (key === 'name' && 'sentinels' in value ? 'master' : key);
+  return Object.entries(value).flatMap(([key, inner]) => placesNamedBy(nameOf(key), inner, [...parents, value]));
 }
 
 /** A URL also names its default port and database. A shorter address only names the parts that it has. */
 function placesOfAddress(name: string, text: string): Place[] {
+  // Under other names, a single word is a switch or a choice, as in `cluster: '0'` or `client: 'ioredis'`.
+  const takesHost = HOST_NAMES.includes(name);
+  if (!takesHost && SINGLE_WORD.test(trimAndUnquote(text))) return [];
+
   const places = placesOfConnection(text);
-  // Under other names, a single word may be a password.
-  if (places === undefined) return [{ host: HOST_NAMES.includes(name) ? text : UNREADABLE }];
+  if (places === undefined) return [{ host: takesHost ? text : UNREADABLE }];
 
   const isWhole = text.includes('//') || isMemory(text);
   return isWhole ? places : placesNamedBy('options', parseAddress(text, name));

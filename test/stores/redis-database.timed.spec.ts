@@ -5,7 +5,6 @@ import { createClient } from 'redis';
 import { createClient as createClient5 } from 'redis5';
 import { startBareCluster } from '../support/bare-cluster.js';
 import { eventually } from '../support/eventually.js';
-import { startFaultProxy } from '../support/fault-proxy.js';
 import { startContext, type NestContext } from '../support/nest-context.js';
 import { startRedis, type RedisServer } from '../support/redis-server.js';
 import { rejection } from '../support/watch.js';
@@ -128,7 +127,6 @@ describe('a database that the server does not have', () => {
   };
   it.each([
     ['the server lacks it', startRedis],
-    // Falling back is unsafe here: processes that log in as another user may have their locks in database 30.
     ['the user may not select it, on a node of a Cluster', startBareCluster],
   ])('is named in the error if %s, and no other database is used', async (_, startServer) => {
     server = await startServer();
@@ -139,16 +137,12 @@ describe('a database that the server does not have', () => {
     expect(await server.command('EXISTS', 'lock:a')).toBe(0);
   });
 
-  it.each(['SELECT is not allowed in cluster mode', 'DB index is out of range'])(
-    'falls back to database 0 on a Cluster node, as for other clients, if SELECT fails with %j',
-    async (words) => {
-      server = await startBareCluster();
-      const proxy = await startFaultProxy(server.port);
-      proxy.refuse(`ERR ${words}`, 'select');
-      await start(proxy.url);
-      await context.locks.withLock('a', async () => expect(await server.command('EXISTS', 'lock:a')).toBe(1));
-    },
-  );
+  it('is named in the error on a Cluster node, where other clients fall back to database 0', async () => {
+    server = await startBareCluster();
+    await start(server.url);
+    const error = await rejection(context.locks.acquire('a', { backendWait: 0 }));
+    expect(error).toMatchObject({ code: 'LOCK_BACKEND', message: expect.stringContaining('refuses database 30') });
+  });
 });
 
 it.each([createClient, createClient5 as unknown as typeof createClient])(

@@ -119,15 +119,14 @@ export function readServer(server: number | string | object, option: string): Re
  * Lists the settings that `parseAddress()` may drop from a valid address. In the query, a later option or the rest of
  * the URL may override an option. The path may have a word in place of the database, or a namespace after it.
  */
-export function listSettings(text: string): Record<'inPath' | 'inQuery', [name: string, value: string][]> {
+export function listSettings(text: string): { restOfPath: string; inQuery: [name: string, value: string][] } {
   const address = trimAndUnquote(text);
   const [, , , , path = '', query] = URL_PARTS.exec(address.replace(URL_START, '')) ?? [];
   const inQuery = [...new URLSearchParams(query)].filter(([, value]) => value !== '');
-  if (SOCKET_PATH.test(address)) return { inPath: [], inQuery };
+  if (SOCKET_PATH.test(address)) return { restOfPath: '', inQuery };
 
   const hasDatabase = !Number.isNaN(Number.parseInt(path, 10));
-  const rest = path.replace(hasDatabase ? /^[^/]*\/*/u : /^\/*/u, '');
-  return { inPath: [[hasDatabase ? 'namespace' : 'db', rest]], inQuery };
+  return { restOfPath: path.replace(hasDatabase ? /^[^/]*\/*/u : /^\/*/u, ''), inQuery };
 }
 
 /** Makes the error that says why a text is not an address. */

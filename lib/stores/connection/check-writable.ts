@@ -28,22 +28,13 @@ export async function checkWritable(client: Redis, missingKey: string): Promise<
   return 'working';
 }
 
-/**
- * Selects the database again, because ioredis silently stays in database 0 if the server rejects `SELECT`. That is only
- * acceptable on a Cluster that lacks the database, where all other clients stay in database 0 too.
- */
+/** Selects the database again, because ioredis silently stays in database 0 if the server rejects `SELECT`. */
 async function checkDatabase(client: Redis): Promise<void> {
   const { db } = client.options;
   if (!db) return;
 
-  await client.select(db).catch(async (reason: unknown) => {
+  await client.select(db).catch((reason: unknown) => {
     const error = reason as Error;
-
-    // Every user may run HELLO.
-    const serverInfo = (await client.call('HELLO').catch(() => [])) as unknown[];
-    const isCluster = serverInfo[serverInfo.indexOf('mode') + 1] === 'cluster';
-    if (isCluster && error.message.startsWith('ERR ')) return;
-
     error.message = `the server refuses database ${db}: ${error.message}`;
     throw withKind('database', error);
   });

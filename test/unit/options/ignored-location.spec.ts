@@ -9,6 +9,8 @@ import { resolveOptions } from '../../../lib/options/module-options.js';
 import { refusalOf } from '../../support/refusal.js';
 
 const SECRET = 'pa55word';
+// oxlint-disable-next-line no-template-curly-in-string -- an env file has left it so
+const UNEXPANDED = '${APP_ENV}:';
 const node = { host: 'a.test', port: 1 };
 const url = `redis://:${SECRET}@a.test:1`;
 const sentinels = { sentinels: [node], name: 'main' };
@@ -34,7 +36,9 @@ describe('the connection', () => {
     [{ ...node, address: 'a.test:2' }, 'connection.address', 'port 2'],
     [{ host: 'a', prot: 2 }, 'connection.prot', 'port 2'],
     [{ ...node, socketPath: '/b.sock' }, 'connection.socketPath', '"/b.sock"'],
-    [{ ...node, masterName: 'main' }, 'connection.masterName', '"main"'],
+    [{ ...sentinels, masterName: 'other' }, 'connection.masterName', '"other"'],
+    [{ ...node, connectionUrl: 'redis://b.test:1' }, 'connection.connectionUrl', 'host "b.test"'],
+    [{ ...node, keyPrefix: 'shop:', lockPrefix: 'b:' }, 'connection.lockPrefix', '"b:"'],
     [{ ...node, sentinel: [{ host: 'b' }] }, 'connection.sentinel', 'host "b"'],
     [{ ...node, keyprefix: 'b:' }, 'connection.keyprefix', '"b:"'],
     [{ ...node, prefix: 'staging' }, 'connection.prefix', '"staging"'],
@@ -43,13 +47,15 @@ describe('the connection', () => {
     [{ ...node, path: '/b.sock' }, 'connection.host', 'host "a.test"'],
     [{ ...sentinels, host: 'b' }, 'connection.host', 'host "b"'],
     [{ ...sentinels, sentinels: [{ ...node, db: 3 }] }, 'connection.sentinels.db', 'database 3'],
-    [{ ...sentinels, sentinels: [{ ...node, name: 'other' }] }, 'connection.sentinels.name', '"other"'],
+    [{ ...sentinels, config: { ...sentinels, name: 'other' } }, 'connection.config', '"other"'],
     [`${url}?database=3`, 'connection.database', 'database 3'],
     [`${url}/1?db=3`, 'connection.db', 'database 3'],
     [`${url}?db=3&db=1`, 'connection.db', 'database 3'],
     [`${url}?port=2`, 'connection.port', 'port 2'],
-    [`${url}/staging`, 'connection.db', '"staging"'],
-    [`${url}/0/staging`, 'connection.namespace', '"staging"'],
+    [`${url}/staging`, 'connection', '"staging"'],
+    [`${url}/0/staging`, 'connection', '"staging"'],
+    [`${url}/0/staging?keyPrefix=shop:`, 'connection', '"staging"'],
+    [{ cluster, options: { redisOptions: { db: 3 } } }, 'connection.options.redisOptions.db', 'database 3'],
     ['/a.sock?database=3', 'connection.database', 'database 3'],
     [{ cluster: [`${url}/3`] }, 'connection.cluster.db', 'database 3'],
     [{ cluster: [{ ...node, keyPrefix: 'b:' }] }, 'connection.cluster.keyPrefix', '"b:"'],
@@ -81,7 +87,11 @@ describe('the connection', () => {
     { ...node, keyprefix: 'lock:' },
     { ...node, ttl: 300, prefix: 'bull' },
     { ...node, prefix: 'queue', keyPrefix: 'shop:' },
-    { ...node, name: 'cache', options: { ttl: 300 } },
+    { ...node, name: 'cache', options: { ttl: 300, name: 'cache' } },
+    { ...node, sentinel: 'false', masterName: 'main', REDIS_CLUSTER: '0', REDIS_CLIENT: 'ioredis' },
+    { ...sentinels, sentinels: [{ ...node, name: 'sentinel-1' }] },
+    { cluster, options: { redisOptions: { db: 0 } } },
+    `redis://a.test:1/${SECRET}?x=y@b`,
     { ...sentinels, host: 'a.test', port: 6379 },
     { ...sentinels, host: '', port: 'tcp://a.test:2' },
     { ...sentinels, db: 3, sentinels: [{ ...node, db: 3 }] },
@@ -107,7 +117,7 @@ describe('beside the factory,', () => {
     { connection: { ...node, db: 3 } },
     { connection: { cluster: ['b:1'] } },
     { connection: 'memory:' },
-    { connection: SECRET },
+    { connection: `${SECRET}!` },
     { connection: `redis://:${SECRET}/@b` },
     { connection: new Redis({ ...lazily, db: 3 }) },
     { client: createClient({ socket: node, database: 3 }) },
@@ -124,6 +134,10 @@ describe('beside the factory,', () => {
 
     expect([option]).toEqual(Object.keys(beside));
     expect(message).not.toContain(SECRET);
+  });
+
+  it("a prefix is not taken for a cache's", () => {
+    expect(refusalOf(() => check({ keyPrefix: 'shop:' }, { prefix: 'staging:' })).option).toBe('prefix');
   });
 
   const circular: Record<string, unknown> = {};
@@ -143,26 +157,33 @@ describe('beside the factory,', () => {
 });
 
 describe('the keyPrefix', () => {
-  it.each(['undefined:', 'app:null:lock:', 'undefined-locks:', 'app_undefined:', '{undefined}:', '[object Object]:'])(
-    '%j is refused, unless the locks are in memory',
-    (keyPrefix) => {
-      expect(refusalOf(() => check({ keyPrefix })).option).toBe('keyPrefix');
-      expect(() => check({ keyPrefix, connection: 'memory:' })).not.toThrow();
-    },
-  );
+  it.each([
+    'undefined:',
+    'app:null:lock:',
+    'undefined-locks:',
+    'undefinedlock:',
+    '{undefined}:',
+    '[object Object]:',
+    UNEXPANDED,
+  ])('%j is refused, unless the locks are in memory', (keyPrefix) => {
+    expect(refusalOf(() => check({ keyPrefix })).option).toBe('keyPrefix');
+    expect(() => check({ keyPrefix, connection: 'memory:' })).not.toThrow();
+  });
 
-  it.each(['', 'nullable:', 'annulled:', 'null-safety:', 'undefinedness:', 'NaNo:'])('%j starts', (keyPrefix) => {
+  it.each(['', 'nullable:', 'annulled:', 'null-safety:', 'NaNo:'])('%j starts', (keyPrefix) => {
     expect(() => check({ keyPrefix })).not.toThrow();
   });
 });
 
 describe('the CLI', () => {
-  it.each([{ url: [`${url}/staging`] }, { url: [`${url}/1?db=3`] }, { url: [`${url}/3`], cluster: true }])(
-    'refuses %j',
-    (flags) => {
-      expect(() => readTarget(flags, {})).toThrow(UsageError);
-    },
-  );
+  it.each([
+    { url: [`${url}/staging`] },
+    { url: [`${url}/0/staging`] },
+    { url: [`${url}/1?db=3`] },
+    { url: [`${url}/3`], cluster: true },
+  ])('refuses %j', (flags) => {
+    expect(() => readTarget(flags, {})).toThrow(UsageError);
+  });
 
   it.each([{ url: [`${url}/3`] }, { url: [`${url}/0`], cluster: true }, { url: [url], prefix: 'undefined:' }])(
     'accepts %j',

@@ -1,6 +1,6 @@
 import { describe, expect, it } from '@jest/globals';
 import type { DynamicModule } from '@nestjs/common';
-import { Redis } from 'ioredis';
+import { Cluster, Redis } from 'ioredis';
 import { lockKey, RedisLockModule, RedisLockOptionsError, RedisLockService } from 'nestjs-redis-lock';
 import { RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { startBareCluster } from '../../../support/bare-cluster.js';
@@ -37,7 +37,7 @@ async function expectLocks(module: DynamicModule, server: string, prefix = 'lock
 describe('an ignored location stops the start, and both remedies work for', () => {
   it('a database', async () => {
     const message = await refusalOf(forRoot({ connection: { host, port, database: 3 } }));
-    expect(message).toMatch(/"database".*database 3.*leave it out.*stop all processes.*"db".*path/u);
+    expect(message).toMatch(/"database".*database 3.*leave it out.*stop all processes.*"db".*URL/u);
 
     await expectLocks(forRoot({ connection: { host, port } }), url);
     await expectLocks(forRoot({ connection: { host, port, db: 3 } }), `${url}/3`);
@@ -52,6 +52,15 @@ describe('an ignored location stops the start, and both remedies work for', () =
     const connection = { cluster: [server.url] };
     await expectLocks(forRoot({ connection }), server.url);
     await expectLocks(forRoot({ connection, keyPrefix: 'staging:lock:' }), server.url, 'staging:lock:');
+  });
+
+  it("a database in the app's Cluster client", async () => {
+    const server = await startBareCluster();
+    const clientWith = (redisOptions: object) => new Cluster([server.url], { redisOptions, lazyConnect: true });
+    expect(await refusalOf(forRoot({ connection: clientWith({ db: 3 }) }))).toMatch(/database 3.*"keyPrefix"/u);
+
+    await expectLocks(forRoot({ connection: clientWith({}) }), server.url);
+    await expectLocks(forRoot({ connection: clientWith({}), keyPrefix: 'staging:lock:' }), server.url, 'staging:lock:');
   });
 
   it('a prefix of a shared configuration', async () => {
@@ -95,6 +104,14 @@ describe('a prefix from an unset variable', () => {
     await expectLocks(forRoot({ connection: url, keyPrefix: lockKey`undefined:lock:` }), url, 'undefined:lock:');
     await expectLocks(forRoot({ connection: url, keyPrefix: 'staging:lock:' }), url, 'staging:lock:');
   });
+
+  /* oxlint-disable no-template-curly-in-string -- an env file has left the variable so */
+  it('stops the start if nothing has expanded the variable, and the remedy keeps the locks there', async () => {
+    expect(await refusalOf(forRoot({ connection: url, keyPrefix: '${STAGE}:' }))).toContain('lockKey`\\${STAGE}:`');
+
+    await expectLocks(forRoot({ connection: url, keyPrefix: lockKey`\${STAGE}:` }), url, '${STAGE}:');
+  });
+  /* oxlint-enable no-template-curly-in-string */
 
   it("stops the start in the app's client, and the remedy keeps the locks there", async () => {
     const withClient = (keyPrefix: string): DynamicModule =>
