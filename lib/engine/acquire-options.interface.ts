@@ -17,9 +17,13 @@ export interface AcquireOptions extends WaitOptions, HoldOptions {
   readonly convertedKeys?: readonly string[] | undefined;
   /** True if none of the app's work runs under the lock. It then has no other spelling, and ignores transactions. */
   readonly isInternal?: boolean;
-  /**
-   * Set for a listener whose decorator leaves its `wait` to the library: see listener-waits.ts. `waitsForCaller` is false
-   * if the decorator has a `reentry` option.
-   */
-  readonly asListener?: { readonly waitsForCaller: boolean } | undefined;
+  /** Set for a listener that waits without a time limit: see listener-waits.ts. */
+  readonly asListener?: ListenerLimits | undefined;
+}
+
+export interface ListenerLimits {
+  /** Whether the listener waits for a key that its caller holds, instead of failing at once. */
+  readonly waitsForCaller: boolean;
+  /** The `wait` that the app has configured. No limit of the library ends the wait earlier. */
+  readonly minWait?: number;
 }

@@ -1,3 +1,4 @@
+import { getHeapStatistics } from 'node:v8';
 import { explainRefusal, LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
 import { LockReentryError } from '../errors/lock-reentry.error.js';
 import { DEFAULT_WAIT_MS } from '../redis-lock.constants.js';
@@ -9,8 +10,14 @@ import { locksInScope } from './scope/async-scope.js';
 import { currentRequest } from './scope/client-request.js';
 import type { TransactionKeeper } from './transaction-keeper.js';
 
-/** How many listeners may wait without a time limit. Each keeps its event in memory. */
-export const MAX_WAITING_LISTENERS = 100_000;
+/** A listener that waits for a key of its own takes about this much heap, besides its event. */
+const BYTES_PER_LISTENER = 8_192;
+
+/** How many listeners may wait without a time limit. They get up to a quarter of the heap. */
+export const MAX_WAITING_LISTENERS = Math.min(
+  100_000,
+  Math.floor(getHeapStatistics().heap_size_limit / 4 / BYTES_PER_LISTENER),
+);
 
 /** How long a queue has to stand still before a listener that may be blocking the holder is refused. */
 const DEADLOCK_MS = 60_000;
@@ -27,6 +34,8 @@ type Acquire = (keys: Keys, options: AcquireOptions) => Promise<LockHandle>;
  *   harmless, so they only end after `DEADLOCK_MS`.
  * - Beyond `MAX_WAITING_LISTENERS`, a listener gets the ordinary `wait`. So a stuck key cannot fill the memory, and
  *   listeners on other keys still run.
+ *
+ * A longer `wait` in the module's `defaults` extends the last two limits.
  */
 export class ListenerWaits {
   #waiting = 0;
@@ -44,12 +53,13 @@ export class ListenerWaits {
     const holder = waitsForCaller
       ? locksInScope(this.engineId).find((lock) => keys.some((key) => lock.keys.includes(key)))
       : undefined;
+    const minWait = given.asListener?.minWait ?? 0;
 
     const refusalAfter: WaitingListener['refusalAfter'] = (stalledMs, key) => {
       if (holder?.isHeld === true && stalledMs >= DEFAULT_WAIT_MS) {
         return new LockReentryError(key, { holder: holder.target, caller: given.target });
       }
-      if (stalledMs < DEADLOCK_MS) return undefined;
+      if (stalledMs < Math.max(DEADLOCK_MS, minWait)) return undefined;
 
       const hasTransaction = this.keeper.keeps(key) || transactions.some(({ isOpen }) => isOpen);
       return hasTransaction || locks.some(({ isHeld }) => isHeld) ? deadlockError(key, stalledMs) : undefined;
@@ -61,7 +71,8 @@ export class ListenerWaits {
       reentry: holder === undefined ? given.reentry : 'wait',
       listener: { target: given.target, refusalAfter },
     };
-    return this.#waiting < MAX_WAITING_LISTENERS ? this.#wait(keys, options) : this.#waitBriefly(keys, options);
+    if (this.#waiting < MAX_WAITING_LISTENERS) return this.#wait(keys, options);
+    return this.#waitBriefly(keys, { ...options, wait: Math.max(DEFAULT_WAIT_MS, minWait) });
   }
 
   #wait(keys: Keys, options: AcquireOptions): Promise<LockHandle> {
@@ -76,7 +87,7 @@ export class ListenerWaits {
   }
 
   #waitBriefly(keys: Keys, options: AcquireOptions): Promise<LockHandle> {
-    return this.acquireInScope(keys, { ...options, wait: DEFAULT_WAIT_MS }).catch((error: unknown) => {
+    return this.acquireInScope(keys, options).catch((error: unknown) => {
       if (error instanceof LockNotAcquiredError) {
         explainRefusal(error, `${MAX_WAITING_LISTENERS} other events were already waiting in this process.`);
       }

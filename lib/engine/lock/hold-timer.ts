@@ -41,6 +41,10 @@ export class HoldTimer {
     return Math.round(this.#heldAt - this.#jumpedMsAtStart - this.#requestedAt);
   }
 
+  get ageMs(): number {
+    return this.#clock.now() - this.#heldAt;
+  }
+
   /** When the lock was acquired, in ms since 1970. */
   get acquiredAt(): number {
     return (this.#acquiredAt ??= Math.floor(this.#clock.epoch() - (this.#clock.now() - this.#heldAt)));

@@ -127,10 +127,17 @@ export class Turns {
 
     // A new call could join the running ones, so those that wait behind an exclusive call do too.
     const hasNewRoom = gate.permits === READERS ? wasEmpty : gate.count < gate.permits;
-    if (hasNewRoom && gate.count > 0) {
-      for (const request of gate.waiters.toArray()) if (gate.admits(request.permits)) this.#admit(request);
-    }
+    if (hasNewRoom && gate.count > 0) this.#fill(gate);
     if (gate.count === 0) this.#gates.delete(gate.key);
+  }
+
+  #fill(gate: Gate): void {
+    let request = gate.waiters.first;
+    while (request !== undefined && gate.count < gate.permits) {
+      const { next } = request;
+      if (gate.admits(request.permits)) this.#admit(request);
+      request = next;
+    }
   }
 
   /** Begins the request's turn, or moves it to another of its gates. */

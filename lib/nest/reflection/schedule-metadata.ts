@@ -82,6 +82,11 @@ export function registriesOf(modules: ModulesContainer): readonly SchedulerRegis
     .map(({ instance }) => instance as SchedulerRegistry);
 }
 
+/** False in a unit test or a web process, where a method with this decorator is only called by the app's own code. */
+export function runsSchedules(modules: ModulesContainer, decorator: MethodSchedule['decorator']): boolean {
+  return registriesOf(modules).length > 0 && !isSwitchedOff(modules, decorator);
+}
+
 /** The option of `ScheduleModule` that switches each kind of job on or off. */
 export const SWITCHES = { '@Cron()': 'cronJobs', '@Interval()': 'intervals', '@Timeout()': 'timeouts' } as const;
 

@@ -1,4 +1,5 @@
 import type { ArgumentsHost, ExecutionContext } from '@nestjs/common';
+import { isEventStream } from '../reflection/nest-metadata.js';
 import { logErrorResponse, unhandledLockErrorIn } from './error-responses.js';
 import { graphql, isFieldResolver } from './graphql.transport.js';
 import { http, responseOf } from './http.transport.js';
@@ -32,8 +33,11 @@ export function hasWaitingClient(execution: ExecutionContext): boolean {
   return transportOf(execution) !== undefined && !handlesEvents(execution.getHandler());
 }
 
-export function hasClientLeft(execution: ExecutionContext): boolean {
+/** Whether a disconnect explains an unsubscribe. In an ordinary HTTP or GraphQL request, only a timeout or the like does. */
+export function isUnsubscribedByDisconnect(execution: ExecutionContext): boolean {
   const transport = transportOf(execution);
+  if (transport !== ws && transport !== rpc && !isEventStream(execution.getHandler())) return false;
+
   return transport?.hasClientLeft?.(execution) ?? transport?.connectionOf(execution)?.destroyed === true;
 }
 

@@ -44,11 +44,12 @@ function isKafkaHandler(called: object | undefined): boolean {
  * `defaults` do not count: they are made for requests, whose senders can try again.
  */
 export function listenerOptionsOf({ lockOptions, policy }: LockedMethod): ListenerOptions {
-  const limitsWait = lockOptions.wait !== undefined || policy.onBusy !== 'throw';
-  const limitsOutage = lockOptions.backendWait !== undefined || policy.onBackendError !== 'throw';
+  const { wait, backendWait, reentry } = lockOptions;
+  const limitsOutage = backendWait !== undefined || policy.onBackendError !== 'throw';
+  const inOutage = limitsOutage ? {} : { backendWait: Infinity };
 
-  return {
-    ...(limitsWait ? {} : { wait: Infinity, asListener: { waitsForCaller: lockOptions.reentry === undefined } }),
-    ...(limitsOutage ? {} : { backendWait: Infinity }),
-  };
+  // This listener needs no other limit, but its backlog still has to raise the alarms.
+  if (wait === Infinity) return { ...inOutage, asListener: { waitsForCaller: false, minWait: Infinity } };
+  if (wait !== undefined || policy.onBusy !== 'throw') return inOutage;
+  return { ...inOutage, wait: Infinity, asListener: { waitsForCaller: reentry === undefined } };
 }

@@ -1,12 +1,8 @@
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import type { AppLifecycle } from '../../nest/patches/app-lifecycle.js';
 import { isListener } from '../../nest/reflection/callbacks.js';
-import {
-  isSwitchedOff,
-  registriesOf,
-  scheduleOf,
-  type MethodSchedule,
-} from '../../nest/reflection/schedule-metadata.js';
+import { runsSchedules, scheduleOf, type MethodSchedule } from '../../nest/reflection/schedule-metadata.js';
+import { permitsIn } from '../../options/lock-options.js';
 import type { ServiceInternals } from '../../service/service-internals.js';
 import { listenerOptionsOf } from '../call/listener-options.js';
 import type { DecoratedMethod } from '../method/decorated-methods.js';
@@ -43,16 +39,19 @@ export class ScheduleCheck {
   }
 
   /** A lock only keeps runs from overlapping. The topmost lock decides, because all replicas reach it. */
-  #checkWithoutJob(decorated: DecoratedMethod, stack: readonly LockedMethod[], { decorator }: MethodSchedule): void {
+  #checkWithoutJob(decorated: DecoratedMethod, stack: readonly LockedMethod[], schedule: MethodSchedule): void {
     const lock = decorated.method;
+    const { decorator } = schedule;
     const isIntended = stack.some(({ policy }) => policy.onEveryReplica === true);
-    if (isIntended || !this.#letsEachReplicaRun(decorated) || !this.#hasScheduler(decorator)) return;
+    if (isIntended || !this.#letsEachReplicaRun(decorated, schedule) || !this.#hasScheduler(decorator)) return;
 
     throw lockError(
       lock,
       `is under ${decorator}, but only keeps runs from overlapping, so each replica could run the job. ` +
         `To run it once, replace @WithLock() with @OnOneReplica('${lock.target}'), or another unique name. ` +
         `If other code locks the same key, also keep @WithLock() ${BELOW_JOB}. ` +
+        'If events, routes or other code call this method too, keep its @WithLock(), because a job skips calls: ' +
+        'move the schedule to a new method with @OnOneReplica() that calls this one. ' +
         "If each replica should take its turn, pass { onEveryReplica: true }, and a wait that covers the others' runs.",
     );
   }
@@ -85,15 +84,19 @@ export class ScheduleCheck {
     }
   }
 
-  /** False if `minHold` outlasts the other replicas' wait, or if the app has chosen to skip a call that overlaps. */
-  #letsEachReplicaRun({ method: lock, called, object }: DecoratedMethod): boolean {
+  /** False if `minHold` keeps the other replicas out, or if the app has chosen to skip a call that overlaps. */
+  #letsEachReplicaRun({ method: lock, called, object }: DecoratedMethod, schedule: MethodSchedule): boolean {
     const { defaults, isPassThrough } = this.#internalsOf(lock);
     if (defaults === undefined || isPassThrough !== false) return false;
 
     const asListener = isListener(object.constructor, lock.propertyKey, called) ? listenerOptionsOf(lock) : {};
     const { wait = asListener.wait ?? defaults.wait, minHold = defaults.minHold } = lock.lockOptions;
     const skipsOverlap = wait === 0 && lock.policy.onBusy !== 'throw';
-    return wait >= minHold && !skipsOverlap;
+    // The replicas' intervals fire at any time of the period, not together.
+    const spread = schedule.decorator === '@Interval()' ? Number(schedule.options.timeout) / 2 : 0;
+    const isExclusive = permitsIn(lock.lockOptions) === 1;
+    const blocksOthers = isExclusive && minHold > wait && minHold >= spread;
+    return !blocksOthers && !skipsOverlap;
   }
 
   #reentersJobLock(lock: LockedMethod, job: LockedMethod): boolean {
@@ -103,11 +106,9 @@ export class ScheduleCheck {
     return lock.policy.name === job.policy.name && keys.has(job.keys.text) && !sharesJobLock;
   }
 
-  /** Without a scheduler, as in a unit test or a web process, the method is an ordinary locked method. */
+  /** Performance: the answer takes a search of all providers. */
   #hasScheduler(decorator: MethodSchedule['decorator']): boolean {
-    const { modules } = this.app;
-    const isRunning =
-      this.#isRunning.get(decorator) ?? (registriesOf(modules).length > 0 && !isSwitchedOff(modules, decorator));
+    const isRunning = this.#isRunning.get(decorator) ?? runsSchedules(this.app.modules, decorator);
     this.#isRunning.set(decorator, isRunning);
     return isRunning;
   }

@@ -8,7 +8,7 @@ import { NAME, stopAll, type Fleet, type Replica } from './support/fleet.js';
 
 const BOOT = 25 * SECOND;
 
-type Options = { readonly catchUp?: number };
+type Options = { readonly catchUp?: number; readonly minHold?: number };
 type AddReplica = (fleet: Fleet, options: Options) => Promise<Replica>;
 
 function withCode(schedule: (replica: Replica, options: Options) => void): AddReplica {
@@ -157,6 +157,20 @@ it.each([
   expect(fleet.outcomes).toEqual([outcome]);
 });
 
+it('a tick that waits for its lock does not run after the app has stopped its job', async () => {
+  const cronJob = nightlyCronJob();
+  const { fleet } = await startBeforeTick(
+    added(() => cronJob),
+    1,
+  );
+  await fleet.replicas[0]!.locks.withLock('report', { minHold: MINUTE }, () => undefined);
+  await pass(10 * SECOND);
+  await cronJob.stop();
+  await pass(5 * MINUTE);
+
+  expect(fleet.outcomes).toEqual(['skipped: elsewhere']);
+});
+
 it('a replica that loses the claim runs the tick if the claimant has died', async () => {
   const { fleet, first } = await startAtNight(1);
   await pass(HOUR - 1);
@@ -196,5 +210,7 @@ it('addJob() refuses a past date only if it is too late to run', async () => {
 
   expect(addFor(2 * MINUTE, {})).toThrow(/catchUp/u);
   expect(addFor(SECOND, { catchUp: 0 })).toThrow(/catchUp/u);
+  // Redis may have forgotten by now that another replica has run and removed this job.
+  expect(addFor(10 * SECOND, { minHold: 5 * SECOND })).toThrow(/catchUp/u);
   expect(addFor(MINUTE, {})).not.toThrow();
 });

@@ -120,6 +120,13 @@ describe('a @Timeout()', () => {
     expect(runs).toBe(1);
   });
 
+  it('runs each further call that a run has scheduled', async () => {
+    const { call } = await startReplica(Timeout(MINUTE));
+    work = () => runs < 5 && setTimeout(() => void call(), 100);
+    await pass(2 * MINUTE);
+    expect(runs).toBe(5);
+  });
+
   it('runs once with two schedulers, below a decorator that takes 5 s', async () => {
     const Slow = around((call) => new Promise((resolve) => setTimeout(resolve, 5 * SECOND)).then(call));
     for (let replica = 0; replica < 3; replica += 1) await startReplica(compose(Slow, Timeout(MINUTE)), twoSchedulers);

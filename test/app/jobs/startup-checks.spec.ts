@@ -40,6 +40,7 @@ describe.each(SCHEDULES)('under %s', (name, schedule) => {
     ['a lock that waits, and then skips', [WithLock('job', { onBusy: 'skip' })]],
     ['a lock that waits for as long as its minHold', [WithLock('job', { wait: '1m', minHold: '1m' })]],
     ["a listener's lock, whose wait outlasts any minHold", [OnEvent('paid'), WithLock('job', { minHold: '1m' })]],
+    ['a lock whose minHold leaves other permits', [WithLock('job', { permits: 3, minHold: '1d' })]],
     ['a lock that waits for a permit', [WithLock('job', { permits: 2 })]],
     ['a lock that waits, above one that does not', [WithLock('job'), WithLock('catalog', { wait: 0 })]],
     ['a lock that waits, below a decorator that drops its metadata', [naive, WithLock('job')]],
@@ -69,7 +70,7 @@ describe.each(SCHEDULES)('under %s', (name, schedule) => {
   it.each<[string, () => NestContextOptions]>([
     [
       'a default minHold outlasts the wait',
-      () => ({ lock: { defaults: { minHold: '1m' } }, imports: [ScheduleModule.forRoot()] }),
+      () => ({ lock: { defaults: { minHold: '1h' } }, imports: [ScheduleModule.forRoot()] }),
     ],
     ['the app has no scheduler', () => ({})],
     ['such jobs are switched off', () => ({ imports: [ScheduleModule.forRoot({ [SWITCHES[name]]: false })] })],
@@ -84,6 +85,16 @@ describe.each(SCHEDULES)('under %s', (name, schedule) => {
     const imports = [RedisLockTestingModule.forRoot({ passThrough: true }), ScheduleModule.forRoot()];
     expect(await (await startModule({ imports, providers: [Jobs] })).get(Jobs).run()).toBe('done');
   });
+});
+
+it("an app does not start with a minHold that covers little of its job's interval", async () => {
+  await expect(start(jobsWith(Interval(3_600_000), WithLock('job', { minHold: '1m' })))).rejects.toThrow(/Jobs\.run/u);
+});
+
+it('an app without a scheduler starts with two jobs of one name', async () => {
+  const providers = [1, 2].map(() => jobsWith(Cron(DISTANT_PATTERN), OnOneReplica('job')));
+  const { app } = await startContext({ providers });
+  expect(await app.get(providers[1]!).run()).toBe('done');
 });
 
 describe('onEveryReplica is refused', () => {

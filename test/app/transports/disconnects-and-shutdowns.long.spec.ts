@@ -154,6 +154,25 @@ it.each([
   },
 );
 
+it('a shutdown replies to a gateway message that arrives while it waits, and refuses later ones', async () => {
+  hybrid = await startHybridApp({ platform: 'Express', driver: 'none', ...options });
+  const first = hybrid.call.socket('first').response;
+  await stage.work.arrived();
+  const closed = hybrid.app.close();
+  // The shutdown notes its callers within a few ticks, and nothing shows when.
+  await sleep(200);
+  const late = hybrid.call.socket('late').response;
+  await untilWaiting(hybrid.locks, 'order');
+  stage.work.letOne();
+  await Promise.all([first, stage.work.arrived(2)]);
+
+  expect(JSON.stringify(await hybrid.call.socket('too late').response)).toContain('LOCK_CLOSED');
+  stage.work.open();
+  expect(JSON.stringify(await late)).toContain('done');
+  await closed;
+  expect(stage.seen).toEqual(['first', 'late']);
+});
+
 @Injectable()
 class Database implements OnApplicationShutdown {
   isOpen = true;

@@ -74,6 +74,22 @@ describe.each([
   describe('a job with only a waiting lock', () => {
     beforeEach(() => expectRefusal(appWith(WithLock('invoices')), /OnOneReplica\('Jobs\.run'\).*onEveryReplica/u));
 
+    it('runs once, and for each other call, if a new method with the schedule calls it', async () => {
+      class Jobs {
+        @schedule()
+        @OnOneReplica('job')
+        async tick() {
+          await this.run();
+        }
+
+        @WithLock('invoices')
+        async run() {
+          await work('job');
+        }
+      }
+      expect(await runsOfOneTick({ providers: [Jobs] })).toEqual(['job']);
+    });
+
     it('runs once with @OnOneReplica() in its place', async () => {
       expect(await runsOfOneTick(appWith(OnOneReplica('Jobs.run')))).toEqual(['job']);
     });

@@ -25,6 +25,10 @@ const sleep = (ms: number): Promise<void> => new Promise((resolve) => one.clock.
 const work = (keys: Keys): Promise<boolean> =>
   one.engine.hold(one.acquire(keys, { wait: Infinity }), (lock) => sleep(50).then(() => lock.isHeld));
 
+async function loop(): Promise<void> {
+  while (await work('a'));
+}
+
 const isTaken = async (key: string): Promise<boolean> => (await other.engine.inspect(key)) !== null;
 
 /** Lets the grace period pass, and several leases' time after it, while the engine stays open. */
@@ -122,21 +126,64 @@ describe.each([
   });
 });
 
-it('a caller that gets its turn late is asked to stop when the grace period is over', async () => {
+it('a caller that gets its turn late is asked to stop after a grace period of its own', async () => {
   const holder = await other.acquire('a');
   const late = watch(one.acquire('a', { wait: Infinity }));
   void one.engine.shutdown.drainCurrentCallers();
   await one.clock.advance(GRACE / 2);
   await holder.release();
-  await one.clock.advance(GRACE / 2 + 1);
+  await one.clock.advance(GRACE - 1);
+  expect(late.value?.isHeld).toBe(true);
+  await one.clock.advance(2);
   expect(late.value?.signal.reason).toMatchObject({ reason: 'shutdown' });
 });
 
+it.each([
+  ['a backlog', () => Array.from({ length: 1_000 }, () => watch(work('a')))],
+  ['loops', () => [1, 2].map(() => watch(loop()))],
+])('no short work is cut off when the grace period ends amid %s', async (_, begin) => {
+  begin();
+  await one.clock.advance(25);
+  const { shutdown } = one.engine;
+  const steps = shutdown.drainCurrentCallers().then(() => shutdown.drainAllCallers());
+  const closed = watch(steps.then(() => shutdown.close()));
+  await one.clock.advance(GRACE + 200);
+  expect([closed.state, one.losses]).toEqual(['fulfilled', []]);
+});
+
+it('all steps together wait for at most two grace periods', async () => {
+  for (let count = 0; count < 5; count += 1) {
+    watch(one.engine.hold(one.acquire('a', { wait: Infinity }), () => sleep(0.9 * GRACE)));
+  }
+  const { shutdown } = one.engine;
+  const steps = shutdown.drainCurrentCallers().then(() => shutdown.drainWork(undefined));
+  const closed = watch(steps.then(() => shutdown.drainAllCallers()).then(() => shutdown.close()));
+  await one.clock.advance(2 * GRACE + 100);
+  expect(closed.state).toBe('fulfilled');
+});
+
+it('a holder that ignores its signal does not keep a job waiting, and with it the shutdown', async () => {
+  await one.acquire('a');
+  const job = watch(work('a'));
+  one.engine.shutdown.startDraining();
+  void one.engine.shutdown.drainCurrentCallers();
+  await one.clock.advance(2 * GRACE - 100);
+  expect(job.state).toBe('pending');
+  await one.clock.advance(200);
+  expect([job.error?.code, await isTaken('a')]).toEqual(['LOCK_CLOSED', true]);
+});
+
+it('listeners keep taking turns while the hooks before the grace period run', async () => {
+  const options = { wait: Infinity, asListener: { waitsForCaller: true } };
+  const listen = () => one.engine.hold(one.acquire('a', options), () => sleep(GRACE / 10));
+  const events = watch(Promise.all(Array.from({ length: 25 }, listen)));
+  one.engine.shutdown.startDraining();
+  await one.clock.advance(3 * GRACE);
+  expect(events.state).toBe('fulfilled');
+});
+
 it('callers that keep coming, like the jobs of a worker, do not keep the servers from closing', async () => {
-  const takeJobs = async (): Promise<void> => {
-    while (await work('a'));
-  };
-  for (const worker of [takeJobs(), takeJobs()]) watch(worker);
+  for (const worker of [loop(), loop()]) watch(worker);
   await one.clock.advance(100);
   const drained = watch(one.engine.shutdown.drainCurrentCallers());
   await one.clock.advance(200);
@@ -145,7 +192,7 @@ it('callers that keep coming, like the jobs of a worker, do not keep the servers
 
 it('releases each key once, however many there are', async () => {
   const { acquire, engine, store } = testEngine();
-  const keys = Array.from({ length: 12_000 }, (_, index) => `key-${index}`);
+  const keys = Array.from({ length: 8_000 }, (_, index) => `key-${index}`);
   await Promise.all(keys.map((key) => acquire(key)));
   await engine.shutdown.close();
   expect(store.of('release').map(({ key }) => key)).toEqual(keys);

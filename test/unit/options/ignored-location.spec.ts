@@ -47,7 +47,6 @@ describe('the connection', () => {
     [{ ...node, path: '/b.sock' }, 'connection.host', 'host "a.test"'],
     [{ ...sentinels, host: 'b' }, 'connection.host', 'host "b"'],
     [{ ...sentinels, sentinels: [{ ...node, db: 3 }] }, 'connection.sentinels.db', 'database 3'],
-    [{ ...sentinels, config: { ...sentinels, name: 'other' } }, 'connection.config', '"other"'],
     [`${url}?database=3`, 'connection.database', 'database 3'],
     [`${url}/1?db=3`, 'connection.db', 'database 3'],
     [`${url}?db=3&db=1`, 'connection.db', 'database 3'],
@@ -138,6 +137,11 @@ describe('beside the factory,', () => {
 
   it("a prefix is not taken for a cache's", () => {
     expect(refusalOf(() => check({ keyPrefix: 'shop:' }, { prefix: 'staging:' })).option).toBe('prefix');
+  });
+
+  it('the same Sentinels with another master are refused', () => {
+    const beside = { connection: { ...sentinels, name: 'other' } };
+    expect(refusalOf(() => check({ connection: sentinels }, beside)).message).toContain('"other"');
   });
 
   const circular: Record<string, unknown> = {};

@@ -47,8 +47,8 @@ function replica({ above, below, hasErrors }) {
   return yes(!hasErrors && [above, below].filter(ran).every((runs) => runs.every((count) => count === 1)));
 }
 
-function shutdown({ holder, finished, answeredEarly, hasEnded, keysLeft }) {
-  return hasEnded ? each(isOk(holder), finished, answeredEarly, keysLeft) : 'hangs';
+function shutdown({ holder, waiter, finished, hasEnded, keysLeft }) {
+  return hasEnded ? each(isOk(holder), finished, isOk(waiter), keysLeft) : 'hangs';
 }
 
 /**
@@ -122,7 +122,7 @@ export const CHECKS = Object.entries({
     wanted: 'yes',
   },
   shutdown: {
-    title: 'SIGTERM: a handler / a job may finish / waiting callers get a response immediately / keys left behind',
+    title: 'SIGTERM: a handler / a job may finish / a waiting request gets its turn / keys left behind',
     scenes: ['shutdown'],
     cell: (seen) => shutdown(seen.shutdown),
     wanted: 'yes / yes / yes / 0',

@@ -83,7 +83,7 @@ async function playShutdown({ start, redis, redisKey }) {
   // Nothing shows when the request begins to wait for the lock.
   await sleep(300);
   app.terminate();
-  const early = await Promise.race([waiter, sleep(AT_ONCE_MS)]);
+  await Promise.race([waiter, sleep(AT_ONCE_MS)]);
   app.open('shutdown');
   const answers = { holder: await holder, waiter: await waiter };
   // Now the handlers have ended, but the job has not.
@@ -92,7 +92,6 @@ async function playShutdown({ start, redis, redisKey }) {
   const hasEnded = await Promise.race([app.ended.then(() => true), sleep(END_MS, false)]);
   return {
     ...answers,
-    answeredEarly: early?.status !== undefined,
     finished: app.count('finished', 'job') > 0,
     hasEnded,
     keysLeft: await redis.command('EXISTS', redisKey('shutdown'), redisKey('job')),

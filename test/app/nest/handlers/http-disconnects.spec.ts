@@ -1,9 +1,11 @@
 import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
-import { once } from 'node:events';
+import { once, type EventEmitter } from 'node:events';
 import {
   Controller,
   Get,
   Param,
+  Req,
+  Res,
   RequestTimeoutException,
   UseGuards,
   UseInterceptors,
@@ -18,15 +20,25 @@ import { eventually } from '../../../support/eventually.js';
 import { PLATFORMS, startHttpApp, type HttpApp } from '../../../support/http-app.js';
 import { untilWaiting } from '../../../support/until-waiting.js';
 
-const stage = { pipe: new Checkpoint(), work: new Checkpoint(), finished: 0, guarded: 0, timeUp: new Subject<void>() };
+const stage = {
+  pipe: new Checkpoint(),
+  work: new Checkpoint(),
+  finished: 0,
+  guarded: 0,
+  timeUp: new Subject<void>(),
+  closed: Promise.resolve<unknown>(undefined),
+};
 
 /** Provides the decorator's `signal` option. No test aborts it. */
 const shutter = new AbortController();
 
 /** Like an interceptor with `timeout()`, but the test chooses the time. */
 const impatient: NestInterceptor = {
-  intercept: (_, next: CallHandler): Observable<unknown> =>
-    race(next.handle(), stage.timeUp.pipe(switchMap(() => throwError(() => new RequestTimeoutException())))),
+  intercept(context, next: CallHandler): Observable<unknown> {
+    const response = context.switchToHttp().getResponse();
+    stage.closed = once(response.raw ?? response, 'close');
+    return race(next.handle(), stage.timeUp.pipe(switchMap(() => throwError(() => new RequestTimeoutException()))));
+  },
 };
 
 const slowPipe = {
@@ -47,6 +59,9 @@ const slowGuard = {
   },
 };
 
+/** Fastify keeps Node's request and response as `raw`. */
+type Raw = EventEmitter & { readonly raw?: EventEmitter };
+
 @Controller()
 class SlowController {
   @Get('plain')
@@ -66,6 +81,16 @@ class SlowController {
   @WithLock('it')
   async slowGuard(): Promise<string> {
     return this.work();
+  }
+
+  @Get('long-poll/:source')
+  @UseGuards(slowGuard)
+  @WithLock('it')
+  async longPoll(@Param('source') source: string, @Req() req: Raw, @Res() res: Raw): Promise<void> {
+    const request = req.raw ?? req;
+    const sources = { response: res.raw ?? res, request, socket: Reflect.get(request, 'socket') };
+    await this.work();
+    await new Promise((resolve) => Reflect.get(sources, source).on('close', resolve));
   }
 
   @Get('impatient')
@@ -111,15 +136,17 @@ describe.each(PLATFORMS)('a request that is given up, on $platform', ({ adapter 
   const get = (path: string, signal?: AbortSignal): Promise<Response> =>
     fetch(`${http.url}/${path}`, { signal: signal ?? null });
 
-  it('runs on a free key, although the client has disconnected while a guard ran', async () => {
+  const PATHS = ['slow-guard', 'long-poll/response', 'long-poll/request', 'long-poll/socket'];
+
+  it.each(PATHS)('runs and frees its key, although the client has disconnected in a guard (%s)', async (path) => {
     const client = new AbortController();
-    const response = get('slow-guard', client.signal).catch(() => 'aborted');
+    const response = get(path, client.signal).catch(() => 'aborted');
     await eventually(() => stage.guarded === 1);
     client.abort();
     expect(await response).toBe('aborted');
     await eventually(() => stage.guarded === 2);
     stage.work.open();
-    await eventually(() => stage.finished === 1);
+    await eventually(async () => stage.finished === 1 && (await http.takenKeys()).length === 0);
   });
 
   it('leaves the queue when the client disconnects, also if the decorator has a signal', async () => {
@@ -175,6 +202,17 @@ describe.each(PLATFORMS)('a request that is given up, on $platform', ({ adapter 
     stage.work.open();
     expect((await second).status).toBe(200);
     expect(stage.work.mostInside).toBe(1);
+  });
+
+  it('frees its key at a timeout, also if the client has left before', async () => {
+    const client = new AbortController();
+    const response = get('slow-pipe/1', client.signal).catch(() => 'aborted');
+    await stage.pipe.arrived();
+    client.abort();
+    await Promise.all([response, stage.closed]);
+    stage.timeUp.next();
+    await eventually(async () => (await http.takenKeys()).length === 0);
+    stage.pipe.open();
   });
 
   it('does not start the handler after an outer interceptor has unsubscribed', async () => {

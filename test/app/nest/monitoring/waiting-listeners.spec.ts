@@ -23,7 +23,7 @@ const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout
 beforeEach(() => void jest.useFakeTimers({ now: new Date('2030-01-01T12:00:00Z') }));
 afterEach(() => void jest.useRealTimers());
 
-async function start(options: WithLockOptions = {}, shutdownGrace = 0) {
+async function start(options: WithLockOptions = {}, shutdownGrace = 0, defaults = {}) {
   const ran: string[] = [];
   class Orders {
     @OnEvent('paid', { suppressErrors: false })
@@ -34,7 +34,7 @@ async function start(options: WithLockOptions = {}, shutdownGrace = 0) {
     }
   }
   const log = new RecordingLogger();
-  const lock = { server: new LockTestServer(), shutdownGrace };
+  const lock = { server: new LockTestServer(), shutdownGrace, defaults };
   const page = RedisLockDashboardModule.forRoot({ guards: [{ canActivate: () => true }] });
   const other = (await startModule({ imports: [RedisLockTestingModule.forRoot(lock)] }, log)).get(RedisLockService);
   const imports = [RedisLockTestingModule.forRoot(lock), EventEmitterModule.forRoot(), page];
@@ -63,8 +63,8 @@ describe('the alarm for a stuck lock', () => {
     expect([await nest.alarms(), nest.ran.length]).toEqual([{ logged: 1, stuck: [] }, 5]);
   });
 
-  it('is logged for a single listener', async () => {
-    const { other, burst, alarms } = await start();
+  it.each([{}, { wait: Infinity }])('is logged for a single listener with %p', async (options) => {
+    const { other, burst, alarms } = await start(options);
     const lock = await other.acquire('order');
     burst(1);
     await pass(MINUTE);
@@ -171,6 +171,17 @@ describe('a listener whose emitter holds another key', () => {
     const calls = [nested('a', 'b'), nested('b', 'a')];
     await pass(62 * SECOND);
     expect(calls.map(({ state }) => state)).not.toContain('pending');
+  });
+
+  it.each([
+    ['its decorator', { wait: Infinity }, {}],
+    ["the module's defaults", {}, { wait: 10 * MINUTE }],
+  ])('waits for as long as %s allow', async (_, options, defaults) => {
+    const { locks, emit, ran } = await start(options, 0, defaults);
+    watch(emit('order', () => sleep(5 * MINUTE)));
+    watch(locks.withLock('leader', () => emit()));
+    await pass(6 * MINUTE);
+    expect(ran).toEqual(['order', 'order']);
   });
 
   it('keeps waiting once that key is released', async () => {

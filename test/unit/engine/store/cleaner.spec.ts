@@ -29,7 +29,8 @@ describe('Cleaner and LeaseReleaser', () => {
     const context = { store, clock, quantum: { handOvers: 0, ms: 0 } };
     const init = { ...mine, renew: false, isTransferable: false, permits: 1, sentAt: clock.now() };
     const lease = new Lease(listener, context, init);
-    for (const holder of holders) lease.addHolder({ ...holder, ended: silence, interrupt: ignore, onLost: ignore });
+    for (const holder of holders)
+      lease.addHolder({ ...holder, ageMs: 0, ended: silence, interrupt: ignore, onLost: ignore });
     return lease;
   };
   const leaseWhoseReleaseFails = (): Lease => Object.assign(leaseWith(), { release: () => Promise.reject(broken()) });
