@@ -121,7 +121,7 @@ function howToMove({ path, name }: Setting, part: Part, { endpoint, keyPrefix }:
 /** ioredis sends `SELECT` to each node, and stays in database 0 when Redis refuses it. */
 function assertNoClusterDatabase({ endpoint, keyPrefix }: Location): void {
   const db = endpoint.kind === 'cluster' ? endpoint.read().db : undefined;
-  if (db === undefined || Number(db) === 0) return;
+  if (!Number(db)) return;
 
   const message =
     `The Cluster's "redisOptions" name ${describePart('db', String(db))}, but the module only uses database 0 of a Cluster. ` +

@@ -32,6 +32,9 @@ const CONNECTION_NAMES = `client clients cluster config connection connectionStr
   /\s+/u,
 );
 
+/** Under these names, a single word is a switch or a choice, as in `cluster: '0'` or `client: 'ioredis'`. */
+const SWITCH_NAMES = ['client', 'cluster', 'config', 'nodes', 'redis', 'sentinels'];
+
 const ALL_NAMES = [...HOST_NAMES, ...CONNECTION_NAMES, ...Object.values(NAMES_BY_PART).flat()];
 
 /** What a variable that is empty or not set becomes in a string. */
@@ -74,12 +77,11 @@ export function placesNamedBy(name: string, value: unknown, parents: readonly un
 
 /** A URL also names its default port and database. A shorter address only names the parts that it has. */
 function placesOfAddress(name: string, text: string): Place[] {
-  // Under other names, a single word is a switch or a choice, as in `cluster: '0'` or `client: 'ioredis'`.
-  const takesHost = HOST_NAMES.includes(name);
-  if (!takesHost && SINGLE_WORD.test(trimAndUnquote(text))) return [];
+  if (SWITCH_NAMES.includes(name) && SINGLE_WORD.test(trimAndUnquote(text))) return [];
 
   const places = placesOfConnection(text);
-  if (places === undefined) return [{ host: takesHost ? text : UNREADABLE }];
+  // Under other names, a single word may be a password.
+  if (places === undefined) return [{ host: HOST_NAMES.includes(name) ? text : UNREADABLE }];
 
   const isWhole = text.includes('//') || isMemory(text);
   return isWhole ? places : placesNamedBy('options', parseAddress(text, name));

@@ -157,18 +157,22 @@ it.each([
   expect(fleet.outcomes).toEqual([outcome]);
 });
 
-it('a tick that waits for its lock does not run after the app has stopped its job', async () => {
+it.each([
+  ['is dropped', {}, 'skipped: elsewhere'],
+  ['runs with an explicit catchUp', { catchUp: HOUR }, 'succeeded'],
+])('if the app stops a job, the tick that waits for its lock %s', async (_, options, outcome) => {
   const cronJob = nightlyCronJob();
   const { fleet } = await startBeforeTick(
     added(() => cronJob),
     1,
+    options,
   );
   await fleet.replicas[0]!.locks.withLock('report', { minHold: MINUTE }, () => undefined);
   await pass(10 * SECOND);
   await cronJob.stop();
   await pass(5 * MINUTE);
 
-  expect(fleet.outcomes).toEqual(['skipped: elsewhere']);
+  expect(fleet.outcomes).toEqual([outcome]);
 });
 
 it('a replica that loses the claim runs the tick if the claimant has died', async () => {

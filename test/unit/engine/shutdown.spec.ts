@@ -162,15 +162,15 @@ it('all steps together wait for at most two grace periods', async () => {
   expect(closed.state).toBe('fulfilled');
 });
 
-it('a holder that ignores its signal does not keep a job waiting, and with it the shutdown', async () => {
-  await one.acquire('a');
+it("a queue's job keeps waiting behind a holder that ignores its signal, because an error would fail it", async () => {
+  const holder = await one.acquire('a');
   const job = watch(work('a'));
   one.engine.shutdown.startDraining();
   void one.engine.shutdown.drainCurrentCallers();
-  await one.clock.advance(2 * GRACE - 100);
-  expect(job.state).toBe('pending');
-  await one.clock.advance(200);
-  expect([job.error?.code, await isTaken('a')]).toEqual(['LOCK_CLOSED', true]);
+  await one.clock.advance(5 * GRACE);
+  await holder.release();
+  await one.clock.advance(100);
+  expect(job.value).toBe(true);
 });
 
 it('listeners keep taking turns while the hooks before the grace period run', async () => {

@@ -116,7 +116,7 @@ describe('beside the factory,', () => {
     { connection: { ...node, db: 3 } },
     { connection: { cluster: ['b:1'] } },
     { connection: 'memory:' },
-    { connection: `${SECRET}!` },
+    { connection: SECRET },
     { connection: `redis://:${SECRET}/@b` },
     { connection: new Redis({ ...lazily, db: 3 }) },
     { client: createClient({ socket: node, database: 3 }) },

@@ -22,7 +22,7 @@ export class NestedCall {
   readonly spellings: readonly string[];
   /** The calls in whose async context this one was made, the innermost first. */
   readonly ancestors: readonly NestedCall[];
-  /** The ancestors that held their locks when this call was made. */
+  /** The ancestors that had their keys when this call was made. A shutdown may have interrupted them. */
   readonly outers: readonly NestedCall[];
   /** For each spelling, the innermost of the `outers` that has it. */
   readonly lenders: readonly (NestedCall | undefined)[];
@@ -38,7 +38,7 @@ export class NestedCall {
     this.canonical = keys.map(canonicalOf);
     this.spellings = [...new Set([...this.canonical, ...keys])];
     this.ancestors = parent === undefined ? [] : [parent, ...parent.ancestors];
-    this.outers = this.ancestors.filter(({ lock }) => lock?.isHeld === true);
+    this.outers = this.ancestors.filter(({ lock }) => lock?.hasKeys === true);
     this.lenders = this.spellings.map((key) => this.outers.find(({ spellings }) => spellings.includes(key)));
     parent?.children.push(this);
   }
@@ -60,6 +60,17 @@ export class NestedCall {
 
   get isLost(): boolean {
     return this.lock?.loss !== undefined;
+  }
+
+  /** Whether a shutdown has asked the call to stop. It had its keys until now, and could lend them to inner calls. */
+  get isInterrupted(): boolean {
+    const { lock, process } = this;
+    return lock?.loss?.reason === 'shutdown' && (lock.hasKeys || lock.expiresAt >= Math.floor(process.clock.epoch()));
+  }
+
+  /** Whether the call knows that its keys are gone. */
+  get hasLostKeys(): boolean {
+    return this.isNotified && !this.isInterrupted;
   }
 
   /** Whether the call, or an inner call at any depth, waits or runs. */

@@ -100,9 +100,15 @@ export class NestingWatch {
     this.#trace(call, `begins with token ${lock.fencingToken}${lock.isContinued ? ', continued' : ''}`);
     this.watcher.granted += 1;
     lock.signal.addEventListener('abort', () => (call.isNotified ||= call.state === 'running'));
+    if (call.isInterrupted) {
+      call.isNotified = lock.signal.aborted;
+      if (!call.isNotified) this.watcher.report('notified in time', `${call} is not notified of the shutdown`);
+      return;
+    }
+
     const holders = call.outers.filter(({ canonical }) => call.canonical.some((key) => canonical.includes(key)));
     const sharesLost =
-      holders.every(({ isNotified }) => isNotified) && holders[0]?.lock?.fencingToken === lock.fencingToken;
+      holders.every(({ hasLostKeys }) => hasLostKeys) && holders[0]?.lock?.fencingToken === lock.fencingToken;
     if (!lock.isHeld || sharesLost) return this.watcher.report('notified in time', `${call} begins under a lost lock`);
 
     if (!call.spellings.some((key) => this.#mayBeTakenAway(call, key)))
@@ -114,7 +120,7 @@ export class NestingWatch {
     const { any, exclusive } = this.#tokens.get(key) ?? { any: 0, exclusive: 0 };
     const isExclusive = call.terms.permits === EXCLUSIVE;
     const { lineage, transaction } = call;
-    const isInner = lineage.some(({ canonical, isNotified }) => canonical.includes(key) && !isNotified);
+    const isInner = lineage.some(({ canonical, hasLostKeys }) => canonical.includes(key) && !hasLostKeys);
     const last = isExclusive ? any : exclusive;
     // A lock that a transaction keeps may have more keys than the outer call asked for. An inner call shares those too.
     const mayRepeat = lineage.some((outer) => (transaction ?? outer.transaction) !== undefined);
