@@ -176,10 +176,14 @@ describe('the CLI on a Cluster of one shard that announces an address where noth
     await holdAll(locks);
   });
 
-  it('lists the locks, also with a database in the URL, or without the permission for CLUSTER', async () => {
-    for (const url of [server.url, `${server.url}/3`, urlFor(server)]) {
+  it('lists the locks, also without the permission for CLUSTER', async () => {
+    for (const url of [server.url, urlFor(server)]) {
       expect(await runJson(['list', '--url', url])).toMatchObject(ALL_LOCKS);
     }
+  });
+
+  it('does not list the locks of database 0 for another database', async () => {
+    expect(await runJson(['list', '--url', `${server.url}/3`])).toMatchObject({ code: 3 });
   });
 
   it('does not warn about the Cluster', async () => {

@@ -175,6 +175,18 @@ it.each([
   expect(fleet.outcomes).toEqual([outcome]);
 });
 
+it('if the app stops a job, the tick that waits for Redis is dropped', async () => {
+  const cronJob = nightlyCronJob();
+  const { fleet, control } = await startBeforeTick(
+    added(() => cronJob),
+    1,
+  );
+  setTimeout(() => void cronJob.stop(), 10 * SECOND);
+  await outage(control);
+
+  expect(fleet.outcomes).toEqual(['skipped: elsewhere']);
+});
+
 it('a replica that loses the claim runs the tick if the claimant has died', async () => {
   const { fleet, first } = await startAtNight(1);
   await pass(HOUR - 1);

@@ -1,4 +1,5 @@
 // A scheduler may call a job more than once for one tick. Only a call from the app's own code is a manual call.
+import { AsyncResource } from 'node:async_hooks';
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import {
   applyDecorators as compose,
@@ -122,7 +123,13 @@ describe('a @Timeout()', () => {
 
   it('runs each further call that a run has scheduled', async () => {
     const { call } = await startReplica(Timeout(MINUTE));
-    work = () => runs < 5 && setTimeout(() => void call(), 100);
+    // Unlike a real timer, a fake one does not keep the async context.
+    work = () =>
+      runs < 5 &&
+      setTimeout(
+        AsyncResource.bind(() => void call()),
+        100,
+      );
     await pass(2 * MINUTE);
     expect(runs).toBe(5);
   });

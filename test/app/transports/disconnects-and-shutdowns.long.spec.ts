@@ -124,7 +124,9 @@ describe.each(['Express', 'Fastify'] as const)('a client that hangs up before Re
     const proxy = await startFaultProxy(Number(new URL(process.env.TEST_REDIS_URL ?? '').port));
     const untilClientLeaves = UseInterceptors({
       async intercept(context: ExecutionContext, next: CallHandler) {
-        await once(context.getArgByIndex(position), event);
+        const [, reason] = await once(context.getArgByIndex(position), event);
+        // `ws` itself reads the reason, for `addEventListener()`.
+        if (event === 'close') reason.toString();
         stage.seen.push(event);
         return next.handle();
       },

@@ -65,12 +65,14 @@ export class NestedCall {
   /** Whether a shutdown has asked the call to stop. It had its keys until now, and could lend them to inner calls. */
   get isInterrupted(): boolean {
     const { lock, process } = this;
-    return lock?.loss?.reason === 'shutdown' && (lock.hasKeys || lock.expiresAt >= Math.floor(process.clock.epoch()));
+    if (lock?.loss?.reason !== 'shutdown') return false;
+
+    return lock.hasKeys || lock.expiresAt >= Math.floor(process.clock.epoch());
   }
 
-  /** Whether the call knows that its keys are gone. */
+  /** Whether the call knows that its keys are gone. A shutdown notifies a holder long before it takes the keys. */
   get hasLostKeys(): boolean {
-    return this.isNotified && !this.isInterrupted;
+    return this.isNotified && this.lock?.loss?.reason !== 'shutdown';
   }
 
   /** Whether the call, or an inner call at any depth, waits or runs. */

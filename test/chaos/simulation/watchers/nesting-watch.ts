@@ -100,16 +100,16 @@ export class NestingWatch {
     this.#trace(call, `begins with token ${lock.fencingToken}${lock.isContinued ? ', continued' : ''}`);
     this.watcher.granted += 1;
     lock.signal.addEventListener('abort', () => (call.isNotified ||= call.state === 'running'));
-    if (call.isInterrupted) {
-      call.isNotified = lock.signal.aborted;
-      if (!call.isNotified) this.watcher.report('notified in time', `${call} is not notified of the shutdown`);
-      return;
-    }
+    // A part of the lock may be interrupted: a borrowed key, or a spelling that was held first. The signal must show that.
+    const hasOlderPart = call.outers.length > 0 || call.transaction !== undefined || lock.claims.length > 1;
+    const joinsInterrupted = hasOlderPart && call.isInterrupted && lock.signal.aborted;
+    if (joinsInterrupted) call.isNotified = true;
 
     const holders = call.outers.filter(({ canonical }) => call.canonical.some((key) => canonical.includes(key)));
     const sharesLost =
       holders.every(({ hasLostKeys }) => hasLostKeys) && holders[0]?.lock?.fencingToken === lock.fencingToken;
-    if (!lock.isHeld || sharesLost) return this.watcher.report('notified in time', `${call} begins under a lost lock`);
+    const hasKeys = lock.isHeld || joinsInterrupted;
+    if (!hasKeys || sharesLost) return this.watcher.report('notified in time', `${call} begins under a lost lock`);
 
     if (!call.spellings.some((key) => this.#mayBeTakenAway(call, key)))
       for (const key of call.canonical) this.#checkToken(call, key, lock.fencingToken);
