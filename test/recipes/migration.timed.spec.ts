@@ -70,7 +70,7 @@ describe('a migration from redlock', () => {
 });
 
 describe('the migration of a cron job from redlock', () => {
-  const plainLock = (key: string) => [WithLock(key)];
+  const plainLock = (key: string) => [WithLock(key, { onEveryReplica: true })];
   const oneReplica = (key: string) => [OnOneReplica(key, { catchUp: 0 })];
   const withCatchUp = (key: string) => [OnOneReplica(key)];
   const bothDecorators = (key: string) => [

@@ -255,8 +255,7 @@ it.each<[string, FleetInit['options']]>([
 
 it('a standby runs a tick whose claimant has died before starting the run', async () => {
   const { server, fleet } = await start(2, { options: { catchUp: HOUR } });
-  // The record only begins after this tick. If the tick were punctual, that would look like a record that Redis has lost.
-  const due = lastTick() - 1_000;
+  const due = lastTick();
   await server.command('SET', `lock:${NAME}@${new Date(due).toISOString()}`, `host:1:a#1 tick ${due}`, 'PX', 60_000);
   await fleet.fire(due);
 

@@ -26,9 +26,12 @@ beforeAll(() => compileOnce('app/jobs/job-replica.ts'));
 afterEach(expectNoTickTwice);
 
 describe('a tick that no replica can run', () => {
-  const JOBS = [{ name: 'made-up', options: { catchUp: HOUR } }, { name: 'dropped' }];
+  const JOBS = [
+    { name: 'made-up', options: { catchUp: HOUR } },
+    { name: 'dropped', options: { catchUp: 0 } },
+  ];
 
-  it('runs once with catchUp after all replicas were down, and is reported once without it', async () => {
+  it('runs once with catchUp after all replicas were down, and is reported once with catchUp: 0', async () => {
     // A tick only counts as missed after `minHold`, because until then a replica with a slow clock may still run it.
     const jobs = JOBS.map((job) => ({ ...job, options: { ...job.options, minHold: 1_000 } }));
     const { fleet, due } = await startBeforeTick(jobs, async (starting) => {
@@ -54,7 +57,7 @@ describe('a tick that no replica can run', () => {
     expect(denied.map((entry) => entry[entry.indexOf('object') + 1]).filter((name) => name !== 'info')).toEqual([]);
   });
 
-  it('runs once with catchUp after Redis was down, and is reported by each replica without it', async () => {
+  it('runs once with catchUp after Redis was down, and is reported by each replica with catchUp: 0', async () => {
     let restartServer = (): Promise<void> => Promise.resolve();
     const { fleet, due } = await startBeforeTick(JOBS, async (starting) => {
       await addThree(starting);

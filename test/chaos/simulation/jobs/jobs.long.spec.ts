@@ -54,6 +54,7 @@ it(
 
 // Random seeds rarely reach these cases. If the plans or the command order change, a seed may no longer reach its case.
 it.each([
+  ['a replica that has no record yet runs the first tick if its claimant dies', 925],
   ['a tick still runs if its process freezes after recording the start, and then adds the job again', 35_703],
   ['an interval that misses its tick in its second period shows as trouble in time', 502_413],
   ['a tick runs although its record is deleted while a quorum records its start', 81_233_078],
