@@ -207,14 +207,31 @@ it('a replica that loses the claim does not run the tick again if the record is 
   expect(fleet.outcomes).toEqual(['skipped: elsewhere']);
 });
 
+it('a loop over runOnce() does not slow down on a replica that loses each claim', async () => {
+  const names = Array.from({ length: 20 }, (_, tenant) => `sync:${tenant}`);
+  const add = withCode(({ locks }) => {
+    const due = nightlyCronJob();
+    due.addCallback(async () => {
+      for (const name of names) await locks.runOnce(name, { due }, () => undefined);
+    });
+    due.start();
+  });
+  const { fleet } = await startBeforeTick(add, 2);
+  await pass(SECOND);
+
+  expect(fleet.outcomes).toEqual([...names.map(() => 'skipped: elsewhere'), ...names.map(() => 'succeeded')]);
+});
+
 it('the replicas that lose the claim do not queue for the lock of the job', async () => {
-  const { fleet } = await startAtNight(0);
-  await fleet.start(3, { schedule: Cron('* * * * * *', { disabled: true }) });
+  const { fleet } = await startAtNight(3);
+  await pass(HOUR - 1);
   const lockEvents: string[] = [];
   for (const { locks } of fleet.replicas) {
     locks.events$.subscribe((event) => 'keys' in event && event.keys[0] === NAME && lockEvents.push(event.type));
   }
-  await Promise.all([fleet.fire(Date.now()), pass(SECOND)]);
+  // Unlike `pass()`, this fires all replicas before any of them gets a reply.
+  jest.advanceTimersByTime(1);
+  await pass(SECOND);
 
   expect(lockEvents).toEqual(['held', 'released', 'skipped', 'skipped']);
 });
