@@ -1,5 +1,6 @@
 // The table checks that `@WithLock()` loses no message silently: the handler runs, the sender gets the error, or the
 // log names the handler that did not run. It also checks that messages with the same key start in order of arrival.
+import { NEST_MAJOR } from './app-process.js';
 import type { Expected, Outcome, Setup } from './scene.js';
 import type { TransportName } from './wirings.js';
 
@@ -68,7 +69,8 @@ export const TABLE: Record<TransportName, Rows> = {
       'in a burst': inOrder(6),
       'stays taken': { errors: 1, kept: 1 },
       'Redis down': { errors: 1, kept: 1 },
-      'shutdown, released': { runs: 1, kept: 1 },
+      // Nest 10 closes the connection without waiting for the channel, and the acknowledgement is lost.
+      'shutdown, released': { runs: 1, kept: NEST_MAJOR === 10 ? 1 : 0 },
       'shutdown, stays taken': { errors: 1, kept: 1 },
     },
     'emit to @MessagePattern': {
