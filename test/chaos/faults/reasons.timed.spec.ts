@@ -180,8 +180,9 @@ describe.each(Object.entries(WAYS))('a connection to %s that fails', (kind, ways
   it.each(failures)("reports the client's own error message if %s", async (_, { options, reason }) => {
     for (const connectionTo of Object.values(ways)) {
       const given = options();
+      // The module refuses an address beside Sentinels, because it would be ignored.
       const address = 'sentinels' in given ? {} : { host: '127.0.0.1', port: ports.closed };
-      const connection = connectionTo({ ...address, ...given });
+      const connection = connectionTo({ ...address, ...given } as Options);
       const { locks, log } = await startContext({ lock: { connection, shutdownGrace: 0, commandTimeout: 300 } });
       const error = await eventually(async () => {
         const refusal = await rejection(locks.acquire('a', { backendWait: 100 }));
