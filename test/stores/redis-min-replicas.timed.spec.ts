@@ -153,18 +153,13 @@ describe('a store with minReplicas', () => {
     expect(await second).toMatchObject(tooFew());
   });
 
-  it('does not need the replica for a taken lock, a renewal, a hand-over or a release', async () => {
+  it('does not need the replica for a taken lock, a renewal or a release', async () => {
     await acquire('a');
     replica.freeze();
     expect(await store.acquire({ key: 'a', value: 'theirs', ttl: 60_000, tokens: 1 })).toMatchObject({
       status: 'taken',
     });
     expect(await store.renew('a', 'mine a', 60_000)).toBe('renewed');
-    expect(
-      await store.renewQuantum({ key: 'a', value: 'mine a', ttl: 60_000, tokens: 1, lookaheadMs: 0 }),
-    ).toMatchObject({
-      status: 'kept',
-    });
     expect(await store.release('a', 'mine a', 0)).toBe('released');
   });
 

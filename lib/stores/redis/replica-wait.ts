@@ -1,13 +1,27 @@
 import { withKind } from '../../errors/failure-kind.js';
+import { clearNativeTimer, setNativeTimer } from '../../engine/time/native-timer.js';
 import { realNextTick } from '../../engine/time/real-time.js';
 import { StoreFailure } from '../../engine/store/lock-store.interface.js';
+import type { AcquireOutcome, RenewQuantumOutcome, ReplaceOutcome } from '../../engine/store/lock-store.interface.js';
 import type { OpenSession } from '../connection/command.interface.js';
 import { runCommand } from '../connection/script-command.js';
 import { toStoreFailure } from '../connection/redis-failure.js';
 import { Refusal } from '../connection/refusals.js';
 
-/** `WAIT` blocks the connection for at most this fraction of the command timeout, so that renewals are not late. */
+/** `WAIT` blocks the connection for at most this fraction of the command timeout, so that no command times out. */
 const WAIT_SHARE = 1 / 4;
+
+/**
+ * `WAIT` also blocks the connection for at most this fraction of the shortest `ttl` in use. A lease counts from the
+ * moment that a renewal is sent, and the next renewal follows a third of the `ttl` after the reply. Both may be stuck
+ * behind a `WAIT`, so the fraction must stay well below a third.
+ */
+const TTL_SHARE = 1 / 5;
+
+/** An idle Redis only notices the timeout of a `WAIT` in its periodic timer. This is the period with the default `hz`. */
+const SERVER_TIMER_MS = 100;
+/** Redis and Node both count whole milliseconds. So a `WAIT` is only sure to be overdue this long after its timeout. */
+const ROUNDING_MS = 3;
 
 /**
  * While replicas are missing, each `WAIT` runs until its timeout, which would block the connection all the time. So the
@@ -22,21 +36,28 @@ const FULL_WAIT_INTERVAL_MS = 2_000;
  */
 const DEGRADED_WAIT_FACTOR = 2;
 
-/** Links one lock attempt to the `WAIT` that confirms its replication. */
-export interface Confirmation {
+/** The outcome of an attempt: a command that may give a caller a lock or fencing tokens. */
+type AttemptOutcome = Pick<AcquireOutcome, 'status'> | RenewQuantumOutcome | ReplaceOutcome;
+
+/** Links one attempt to the `WAIT` that confirms its replication. */
+export interface Confirmation<Outcome> {
   /** Call this each time the attempt is sent, because a `WAIT` only covers the writes of its own session. */
   readonly onSent: (session: OpenSession) => void;
-  /** Settles like the attempt, but rejects if too few replicas have the acquired lock. */
-  confirm<Outcome extends { readonly status: string }>(attempt: Promise<Outcome>): Promise<Outcome>;
+  /** Settles like the attempt, but rejects if it has succeeded and too few replicas have its writes. */
+  confirm(attempt: Promise<Outcome>): Promise<Outcome>;
 }
 
 /**
  * Implements `minReplicas`. `WAIT` reports how many replicas have the earlier writes of the same session. It is
- * pipelined behind the commands that acquire locks, so it adds the round trip from the master to its replicas.
+ * pipelined behind each command that may give a caller a lock or fencing tokens, so it adds the round trip from the
+ * master to its replicas.
  *
  * Redis executes no other command of the session during a `WAIT`. With a `WAIT` for each attempt, commands would pile
  * up. So only one `WAIT` is in flight, and all attempts that are sent meanwhile share the next one. That costs them up
  * to one more round trip to the master.
+ *
+ * Renewals need no replicas, but they share the session. So a `WAIT` ends in time for the shortest lease, even if that
+ * is too early for distant replicas: a failed attempt can be retried, and a lost lock cannot.
  */
 export class ReplicaWait {
   /** The outcome of the `WAIT` that was scheduled last. */
@@ -47,13 +68,17 @@ export class ReplicaWait {
   #degradedUntil = 0;
   /** How long the last confirmed lock took to reach the replicas, counted from the master's reply. */
   #lastReplicationMs = 0;
+  /** Settles when the renewal that was sent last has its reply. Never rejects. */
+  #latestRenewal: Promise<unknown> = Promise.resolve();
+  readonly #ttls = new TtlsInUse();
 
   constructor(
     private readonly minReplicas: number,
     private readonly commandTimeout: () => number,
   ) {}
 
-  newConfirmation(): Confirmation {
+  /** @param ttl The lease that the attempt asks for, in ms. Undefined for a trial, which leaves no lease. */
+  newConfirmation<Outcome extends AttemptOutcome>(ttl: number | undefined): Confirmation<Outcome> {
     let wait: Promise<void> | undefined;
 
     return {
@@ -62,7 +87,10 @@ export class ReplicaWait {
       },
       confirm: async (attempt) => {
         const outcome = await attempt;
-        if (outcome.status !== 'acquired') return outcome;
+        if (!isSuccess(outcome)) return outcome;
+
+        // A redeemed ticket keeps its expiry if that is later.
+        if (ttl !== undefined) this.#ttls.add('left' in outcome ? Math.max(ttl, outcome.left) : ttl);
 
         const repliedAt = performance.now();
         await wait;
@@ -72,6 +100,12 @@ export class ReplicaWait {
     };
   }
 
+  /** Call this when a renewal is sent. If it shortens the lease, the holder's deadline moves before the reply. */
+  noteRenewal(ttl: number, reply: Promise<unknown>): void {
+    this.#ttls.add(ttl);
+    this.#latestRenewal = reply.catch(() => undefined);
+  }
+
   /**
    * Schedules one `WAIT` behind the commands that the session is sending now, and returns its outcome. The session
    * holds back all but the first command at least until the next tick, so `WAIT` is sent one tick after that.
@@ -79,8 +113,11 @@ export class ReplicaWait {
   #scheduleWait(session: OpenSession): Promise<void> {
     if (this.#scheduledFor === session) return this.#latestWait;
 
-    const send = (): Promise<void> =>
-      new Promise((resolve) => realNextTick(() => realNextTick(() => resolve(this.#wait(session)))));
+    const send = async (): Promise<void> => {
+      // `extend()` renews a lease, and may shorten it right after the reply. The timeout has to fit that new `ttl`.
+      await this.#latestRenewal;
+      return new Promise((resolve) => realNextTick(() => realNextTick(() => resolve(this.#wait(session)))));
+    };
     this.#scheduledFor = session;
     this.#latestWait = this.#latestWait.then(send, send);
     // If the lock turns out to be taken, no caller awaits this promise.
@@ -92,11 +129,14 @@ export class ReplicaWait {
     if (this.#scheduledFor === session) this.#scheduledFor = undefined;
 
     const isDegraded = performance.now() < this.#degradedUntil;
-    const fullMs = this.commandTimeout() * WAIT_SHARE;
+    const leaseLimitMs = Math.ceil(this.#ttls.shortest() * TTL_SHARE);
+    const fullMs = Math.min(this.commandTimeout() * WAIT_SHARE, leaseLimitMs);
     const degradedMs = Math.max(fullMs * DEGRADED_SHARE, this.#lastReplicationMs * DEGRADED_WAIT_FACTOR);
     // Rounded up, because `WAIT` takes 0 to mean forever.
     const timeoutMs = Math.ceil(isDegraded ? Math.min(degradedMs, fullMs) : fullMs);
     const reply = runCommand(session, (client) => client.wait(this.minReplicas, timeoutMs), { isIdempotent: false });
+    if (timeoutMs + SERVER_TIMER_MS > leaseLimitMs) wakeServerAfter(leaseLimitMs + ROUNDING_MS, session, reply);
+
     const replicas = await reply.catch((error: unknown) => {
       const cause = toStoreFailure(error);
       throw replicationFailure(`minReplicas needs WAIT, which failed: ${cause.message}`, cause);
@@ -111,6 +151,44 @@ export class ReplicaWait {
     const message = `the lock reached ${String(replicas)} of the ${this.minReplicas} replicas that minReplicas requires`;
     throw withKind('replicas', replicationFailure(message));
   }
+}
+
+/** The `ttl` values of the leases that may still last. Releases are not tracked, so each lease counts until it expires. */
+class TtlsInUse {
+  /** When the last lease with each `ttl` ends, by `performance.now()`. */
+  readonly #endsAt = new Map<number, number>();
+
+  add(ttl: number): void {
+    // An app may calculate a new `ttl` for each lock. Rounding down by up to an eighth keeps the map small.
+    const step = 2 ** Math.floor(Math.log2(ttl)) / 8;
+    const rounded = ttl - (ttl % step);
+    this.#endsAt.set(rounded, Math.max(performance.now() + ttl, this.#endsAt.get(rounded) ?? 0));
+  }
+
+  /** Returns `Infinity` if all leases have ended. */
+  shortest(): number {
+    const now = performance.now();
+    let shortest = Infinity;
+    for (const [ttl, endsAt] of this.#endsAt) if (endsAt > now) shortest = Math.min(shortest, ttl);
+    return shortest;
+  }
+}
+
+function isSuccess({ status }: AttemptOutcome): boolean {
+  return status === 'acquired' || status === 'replaced' || status === 'kept';
+}
+
+/**
+ * Sends a command unless `reply` settles within `ms`, because any input makes Redis end an overdue `WAIT`. The command
+ * is a `WAIT` for no replicas, which never blocks and needs no further ACL permission.
+ */
+function wakeServerAfter(ms: number, session: OpenSession, reply: Promise<unknown>): void {
+  const wake = (): void => {
+    runCommand(session, (client) => client.wait(0, 1), { isIdempotent: false }).catch(() => undefined);
+  };
+  const timer = setNativeTimer(wake, ms);
+  const cancel = (): void => clearNativeTimer(timer);
+  reply.then(cancel, cancel);
 }
 
 /** The failure of a lock that Redis has stored, but that too few replicas may have. */
