@@ -18,8 +18,6 @@ const WAIT_SHARE = 1 / 4;
  */
 const TTL_SHARE = 1 / 5;
 
-/** An idle Redis only notices the timeout of a `WAIT` in its periodic timer. This is the period with the default `hz`. */
-const SERVER_TIMER_MS = 100;
 /** Redis and Node both count whole milliseconds. So a `WAIT` is only sure to be overdue this long after its timeout. */
 const ROUNDING_MS = 3;
 
@@ -135,7 +133,7 @@ export class ReplicaWait {
     // Rounded up, because `WAIT` takes 0 to mean forever.
     const timeoutMs = Math.ceil(isDegraded ? Math.min(degradedMs, fullMs) : fullMs);
     const reply = runCommand(session, (client) => client.wait(this.minReplicas, timeoutMs), { isIdempotent: false });
-    if (timeoutMs + SERVER_TIMER_MS > leaseLimitMs) wakeServerAfter(leaseLimitMs + ROUNDING_MS, session, reply);
+    if (leaseLimitMs < this.commandTimeout()) wakeServerAfter(leaseLimitMs, session, reply);
 
     const replicas = await reply.catch((error: unknown) => {
       const cause = toStoreFailure(error);
@@ -179,14 +177,18 @@ function isSuccess({ status }: AttemptOutcome): boolean {
 }
 
 /**
- * Sends a command unless `reply` settles within `ms`, because any input makes Redis end an overdue `WAIT`. The command
- * is a `WAIT` for no replicas, which never blocks and needs no further ACL permission.
+ * An idle Redis only notices an overdue `WAIT` in its periodic timer, by default up to 100 ms late. Any input makes it
+ * check at once. So this sends a command after `ms`, and repeats that until `reply` settles, in case the `WAIT` began
+ * late.
  */
 function wakeServerAfter(ms: number, session: OpenSession, reply: Promise<unknown>): void {
-  const wake = (): void => {
+  const wake = (nextInMs: number): void => {
+    // A `WAIT` for no replicas never blocks, and needs no further ACL permission.
     runCommand(session, (client) => client.wait(0, 1), { isIdempotent: false }).catch(() => undefined);
+    timer = setNativeTimer(() => wake(nextInMs * 2), nextInMs);
   };
-  const timer = setNativeTimer(wake, ms);
+  let timer = setNativeTimer(() => wake(ROUNDING_MS), ms + ROUNDING_MS);
+
   const cancel = (): void => clearNativeTimer(timer);
   reply.then(cancel, cancel);
 }
