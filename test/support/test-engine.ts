@@ -48,6 +48,7 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
     listenerIsBehind: () => undefined,
     inSnapshot: (key: string) => void snapshotKeys.push(key),
     wakeUpsRefused: () => undefined,
+    serverChanged: () => undefined,
     wakeUpsFail: () => undefined,
   };
   const app = { canonicalOf, currentTransactions };

@@ -1,7 +1,7 @@
 import { clientFactoryFor } from '../../stores/connection/client-factory.js';
 import { broadcastChannelOf, channelPrefixOf } from '../../stores/redis/channels.js';
 import { keyOf } from '../../stores/redis/redis-keys.js';
-import { FORCE_RELEASED } from '../../stores/scripts/force-release.script.js';
+import { FORCE_RELEASED } from '../../stores/scripts/lock-format.js';
 import { Probe } from '../probe.js';
 import type { Target } from '../target.js';
 

@@ -1,5 +1,8 @@
 import { NO_MONITOR } from './lock-monitor.interface.js';
 import type { LockLostError } from '../../errors/lock-lost.error.js';
+import type { ReclaimReport } from '../lease/reclaimer.js';
+
+export type { ReclaimReport };
 
 /** A key that may be stuck: callers keep timing out on it or listeners wait for it, and none of them acquires it. */
 export interface StuckLock {
@@ -38,6 +41,8 @@ export interface LockLog {
   listenerIsBehind(late: LateListener): void;
   /** A lock was acquired in a transaction that cannot see the previous holder's writes. Called once per `target`. */
   inSnapshot(key: string, target: string | undefined): void;
+  /** Redis has restarted or failed over. Called once for each such change, after its grace period. */
+  serverChanged(report: ReclaimReport): void;
   /** The server forbids subscriptions. Waiting processes poll from now on. */
   wakeUpsRefused(refusal: Error): void;
   /** Subscribing failed several times. Waiting processes poll until it works. */
@@ -54,6 +59,7 @@ export function guarded(log: LockLog, monitor = NO_MONITOR): LockLog {
     mayBeStuck: (lock) => ignoreErrors(() => log.mayBeStuck(lock)),
     listenerIsBehind: (late) => ignoreErrors(() => log.listenerIsBehind(late)),
     inSnapshot: (key, target) => ignoreErrors(() => log.inSnapshot(key, target)),
+    serverChanged: (report) => ignoreErrors(() => log.serverChanged(report)),
     wakeUpsRefused: (refusal) => {
       ignoreErrors(() => log.wakeUpsRefused(refusal));
       monitor.wakeUpsRefused(refusal);

@@ -93,11 +93,15 @@ export class LeaseReleaser {
   /**
    * After a failover, the new master may have an older copy of the data, in which released keys are still taken.
    * Sending the recent releases again is safe, because no value is ever used twice.
+   *
+   * @param isInGrace - whether the key's server is known to have changed. It may then have any lease that has not
+   *   expired, which would keep the key's present holder from reclaiming it.
    */
-  replayRecentReleases(): void {
-    const windowStart = this.clock.now() - FAILOVER_WINDOW_MS;
+  replayRecentReleases(isInGrace: (key: string) => boolean): void {
+    const now = this.clock.now();
     for (const { task, settledAt } of this.#recent) {
-      if (settledAt > windowStart) this.cleaner.remove({ ...task, ttl: FAILOVER_WINDOW_MS });
+      const windowMs = Math.max(FAILOVER_WINDOW_MS, isInGrace(task.key) ? task.ttl : 0);
+      if (now - settledAt < windowMs) this.cleaner.remove({ ...task, ttl: FAILOVER_WINDOW_MS });
     }
   }
 

@@ -72,6 +72,13 @@ export function isOwner(value: string): boolean {
   return EXCLUSIVE_VALUE.test(value);
 }
 
+/** The values that processes with this package have among what a key holds. No other holder can reclaim a lock. */
+export function holderValuesOf(stored: string): readonly string[] {
+  if (permitsPrefixOf(stored) === '') return isOwner(stored) ? [stored] : [];
+
+  return stored.split(' ').filter((word) => permitsPrefixOf(word) !== '');
+}
+
 /** Parses the value of an exclusive lock. If another program wrote it, the whole value counts as the owner. */
 export function parseOwner(value: string): { owner: string; metadata: string | undefined } {
   const match = EXCLUSIVE_VALUE.exec(value);

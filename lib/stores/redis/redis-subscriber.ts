@@ -15,7 +15,7 @@ import {
 import { keyOf, userKey } from './redis-keys.js';
 import { Subscription } from './subscription.js';
 import type { Topology, TopologyInit } from './topology.js';
-import { FORCE_RELEASED } from '../scripts/force-release.script.js';
+import { FORCE_RELEASED } from '../scripts/lock-format.js';
 import { GRANTED } from '../scripts/queue.lua.js';
 import { PING_CHANNEL } from '../scripts/ping-channel.script.js';
 

@@ -4,6 +4,8 @@ export interface LuaScript {
   readonly name: string;
   /** The whole text, as Redis gets it. */
   readonly lua: string;
+  /** Some scripts have a variant for a grace period. */
+  readonly inGrace?: unknown;
 }
 
 const FOLDER = new URL('../../../lib/stores/scripts/', import.meta.url);
@@ -18,7 +20,8 @@ export async function readLuaScripts(): Promise<readonly LuaScript[]> {
     Promise.resolve([]),
   );
 
-  const scripts = modules.flatMap((module) => Object.values(module)).filter(isScript);
+  const exported = modules.flatMap((module) => Object.values(module)).filter(isScript);
+  const scripts = [...exported, ...exported.map(({ inGrace }) => inGrace).filter(isScript)];
   return scripts.sort((one, other) => (one.name < other.name ? -1 : 1));
 }
 

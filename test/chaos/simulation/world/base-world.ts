@@ -146,6 +146,7 @@ export abstract class BaseWorld<W extends Weather> {
       mayBeStuck: () => undefined,
       listenerIsBehind: () => undefined,
       inSnapshot: () => undefined,
+      serverChanged: () => undefined,
       wakeUpsFail: () => undefined,
       wakeUpsRefused: () => {
         if (!isInboxRefused())

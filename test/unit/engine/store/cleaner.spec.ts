@@ -100,7 +100,7 @@ describe('Cleaner and LeaseReleaser', () => {
     await rejection(releaser.release(leaseWhoseReleaseFails()));
     await clock.settle();
     store.calls.length = 0;
-    releaser.replayRecentReleases();
+    releaser.replayRecentReleases(() => false);
     expect(store.of('release')).toHaveLength(1);
   });
 

@@ -1,0 +1,41 @@
+/**
+ * The store has reached a restarted server, or another one. That server may lack the latest writes.
+ *
+ * The first process that finds such a server begins its *grace period*. Until that ends, stores issue no fencing
+ * tokens, so holders have time to *reclaim* their leases. The methods reject with a `StoreFailure`.
+ */
+export interface ServerChange {
+  /** How many ms are left of the grace period. 0 if this process has come too late. */
+  readonly graceMs: number;
+  /** False if this process was away for too long, or has missed a server that may have granted its locks to others. */
+  readonly mayReclaim: boolean;
+  /** Whether this server has the key. A Cluster has several servers. */
+  concerns(key: string): boolean;
+  /** Makes the key hold the value for at least `ttl` ms, unless another caller may have had the lock since. */
+  reclaim(request: ReclaimRequest): Promise<ReclaimOutcome>;
+  /** Removes the value from the key, and keeps its former holder from reclaiming it. */
+  revoke(key: string, value: string): Promise<void>;
+  /** Asks the server of this key whether reclaims still stand. Another process may know a server that this one missed. */
+  confirmReclaims(key: string): Promise<boolean>;
+}
+
+export interface ReclaimRequest {
+  readonly key: string;
+  readonly value: string;
+  /** Milliseconds. */
+  readonly ttl: number;
+  /** The greatest fencing token that cannot belong to a later holder. For an exclusive lock, the holder's last one. */
+  readonly lastToken: number;
+}
+
+export interface ReclaimOutcome {
+  /**
+   * - `present`: the server still had the lease.
+   * - `restored`: the server had lost the lease, and has it again.
+   * - `blocked`: the key has a value that may be outdated. Its process may still remove it.
+   * - `expired`, `stolen`, `forced`: the lease is lost.
+   */
+  readonly status: 'present' | 'restored' | 'blocked' | 'expired' | 'stolen' | 'forced';
+  /** Whether the client has sent the command more than once, so that a copy of it may still arrive. */
+  readonly isResent: boolean;
+}
