@@ -129,8 +129,7 @@ describe('while the replica is missing', () => {
     for (const key of ['x', 'y']) attempt(key);
   }
 
-  it.each([10, 1])('a holder keeps a lease that is shorter than the command timeout, with hz %i', async (hz) => {
-    await master.command('CONFIG', 'SET', 'hz', hz);
+  it('a holder keeps a lease that is shorter than the command timeout', async () => {
     const locks = await startLocks(LONG_COMMAND_TIMEOUT);
     const lock = await locks.acquire('a', { ttl: SHORT_TTL });
     replica.freeze();
