@@ -24,6 +24,8 @@ export class Pipe {
   /** Until this time, a delivery may be so slow that the client times out. */
   lateUntil = -Infinity;
   readonly #init: PipeInit;
+  /** A connection belongs to one run of the server, so nothing that it carries reaches a later one. */
+  readonly #runId: string;
   #lastArrival: number;
   #lastReply: number;
   /** Whether commands in flight still reach the server after the connection was cut. */
@@ -35,6 +37,7 @@ export class Pipe {
 
   constructor(init: PipeInit) {
     this.#init = init;
+    this.#runId = init.server.runId;
     this.#lastArrival = this.#lastReply = init.notBefore;
   }
 
@@ -44,7 +47,7 @@ export class Pipe {
     const { time, server } = this.#init;
     this.#lastArrival = this.#after(this.#lastArrival);
     time.setTimer(this.#lastArrival - time.now(), () => {
-      if (!this.isCut && server.isUp) server.receive(work);
+      if (!this.isCut && this.#reachesServer) server.receive(work);
       else if (this.#drains) this.#deliverLate(work);
     });
   }
@@ -74,9 +77,14 @@ export class Pipe {
     return this.#drains && this.#lateBy === 0 ? this.#lastArrival : this.#init.notBefore;
   }
 
+  get #reachesServer(): boolean {
+    const { server } = this.#init;
+    return server.isUp && server.runId === this.#runId;
+  }
+
   #deliverLate(work: () => void): void {
     const { time, server } = this.#init;
-    const arrive = (): void => (server.isUp ? server.receive(work) : undefined);
+    const arrive = (): void => (this.#reachesServer ? server.receive(work) : undefined);
     if (this.#lateBy === 0) arrive();
     else time.setTimer(this.#lateBy, arrive);
   }

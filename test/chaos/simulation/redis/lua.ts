@@ -205,7 +205,9 @@ const LIBRARY = {
   operand: (value: unknown): number => number(typeof value === 'string' && /^\d+$/u.test(value) ? +value : value),
   onlyText,
   modulo: (value: unknown, by: unknown): number => number(value) - Math.floor(number(value) / number(by)) * number(by),
-  tonumber: (text: unknown) => [text === undefined || Number.isNaN(Number(text)) ? undefined : Number(text)],
+  tonumber: (text: unknown) => [
+    text === undefined || text === '' || Number.isNaN(Number(text)) ? undefined : Number(text),
+  ],
   type: (value: unknown) => [typeof value === 'object' ? 'table' : typeof value],
   ipairs: (list: readonly unknown[]) => [list.map((item, index) => [index + 1, item])],
   pcall: (run: (...args: readonly unknown[]) => readonly unknown[], ...args: readonly unknown[]) => {

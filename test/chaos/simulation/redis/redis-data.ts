@@ -15,12 +15,14 @@ export interface RedisDataInit {
   /** The time of day in microseconds. */
   readonly time: () => number;
   readonly isFull: () => boolean;
+  /** The reply to `INFO`, whichever section is asked for. */
+  readonly info: () => string;
   /** Returns how many clients have received the message. */
   readonly publish: (channel: string, message: string) => number;
 }
 
 const NONE: Fields = new Map();
-const READS = new Set(['GET', 'HGET', 'PTTL', 'PUBLISH', 'TIME', 'ZCARD', 'ZRANGE', 'ZSCORE']);
+const READS = new Set(['GET', 'HGET', 'INFO', 'PTTL', 'PUBLISH', 'TIME', 'ZCARD', 'ZRANGE', 'ZSCORE']);
 /** When Redis is out of memory, it refuses these commands if they are a script's first write. */
 const GROWS = new Set(['HSET', 'SET', 'ZADD']);
 
@@ -106,6 +108,7 @@ export class RedisData {
       const time = this.init.time();
       return [String(Math.floor(time / 1_000_000)), String(time % 1_000_000)];
     },
+    INFO: () => this.init.info(),
     PUBLISH: (channel: string, message: string) => this.init.publish(channel, message),
     HGET: (key: string, field: string) => this.#fields(key).get(field) ?? false,
     HSET: (key: string, field: string, value: string) => this.#add(key, field, value),

@@ -116,6 +116,7 @@ it.each([
     now: () => Math.floor(nowUs / 1_000),
     time: () => nowUs,
     isFull: () => false,
+    info: () => `run_id:second server_time_usec:${nowUs} uptime_in_seconds:1 second_repl_offset:-1`,
     publish: (channel) => (channel === 'inbox:ended' ? 0 : 1),
   });
   const scripts = await readLuaScripts();
