@@ -72,10 +72,10 @@ export class SimulatedInbox {
   }
 
   #connect(): void {
-    const { process, server } = this.#init;
+    const { process, server, isCutOff } = this.#init;
     if (this.#state === 'closed') return;
     const pipe = (this.#pipe = this.#newPipe());
-    if (!server.isUp) return this.#retry(RETRY_MS);
+    if (!server.isUp || isCutOff?.() === true) return this.#retry(RETRY_MS);
     pipe.toServer(() => {
       if (pipe.isCut) return;
       const answer = this.#answer();
@@ -132,6 +132,7 @@ export class SimulatedInbox {
     const { process, log, server, time } = this.#init;
     if (takenAway !== undefined) {
       if (process.made(takenAway)) server.ledger.notify(key, takenAway, time.now());
+      server.ledger.revoke(key, [takenAway, ...takenAway.split(' ')], process, time.now());
       return this.#listener.onForceReleased?.(key, takenAway);
     }
     log?.(process.name, granted === undefined ? `woken for ${key}` : `granted ${key} ${granted.value}`);

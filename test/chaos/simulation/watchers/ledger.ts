@@ -1,4 +1,16 @@
 import type { SimulatedProcess } from '../process/simulated-process.js';
+import type { ServerRun } from './server-run.js';
+
+/**
+ * The documented reasons why a restart or a failover may cost a holder its lock.
+ *
+ * - `late`: its process was frozen, cut off or dead for the grace period.
+ * - `stranger`: a process that never knew the former server has connected first.
+ * - `outdated value`: an old value has blocked the key, and a script cannot tell it from a new holder's.
+ * - `interrupted reclaim`: the server has changed again before it had confirmed the reclaim.
+ * - `ended`: the lease had been taken away, and has come back without its holder knowing of either.
+ */
+export type Window = 'late' | 'stranger' | 'outdated value' | 'interrupted reclaim' | 'ended';
 
 /** The period in which a key holds one value. All times are on the simulation's clock. */
 export interface Lease {
@@ -14,6 +26,21 @@ export interface Lease {
   disturbedAt: number | undefined;
   /** When the holder's process was notified that the key was taken away. */
   notifiedAt?: number | undefined;
+  /** The process whose `forceRelease()` has taken the key away. */
+  forcedBy?: SimulatedProcess | undefined;
+  /** Whether a restart or a failover has lost or shortened the lease, and no script has written it since. */
+  isForgotten?: boolean;
+  /** Whether the lease had ended, and a snapshot or a replica has brought it back. */
+  isRevived?: boolean;
+  /** Once set, the lease may be missing without a violation. */
+  window?: Window | undefined;
+}
+
+/** A process has learned that this lease was force-released, or that its ticket was used. */
+export interface Revocation {
+  readonly lease: Lease;
+  readonly process: SimulatedProcess;
+  readonly at: number;
 }
 
 /** Fencing tokens that were reserved together, and the value that got them. */
@@ -26,9 +53,14 @@ export interface Block {
 
 /** What really happened on the server. The watches compare it with what callers believe. */
 export class Ledger {
+  /** The server's present run. Undefined until its first restart or failover. */
+  run: ServerRun | undefined;
+  readonly revocations: Revocation[] = [];
   readonly #leases = new Map<string, Lease>();
   readonly #blocks = new Map<string, Block[]>();
   readonly #disturbedAt = new Map<string, number>();
+  readonly #rolledBackAt = new Map<string, number>();
+  readonly #forgotten = new Set<Lease>();
   readonly #prolongations: { readonly ms: number; readonly at: number }[] = [];
   readonly #messageLostAt = new Map<string, number>();
   /** Maps the key and value of a handed-off lock to the value of the caller that continues it. */
@@ -48,18 +80,68 @@ export class Ledger {
         least: Math.min(lease.least, ttl),
         disturbedAt: undefined,
         notifiedAt: undefined,
+        isForgotten: false,
       });
   }
 
-  /** Records a *disturbance*: the holders of these values lost the key by force, or because data was lost. */
-  disturb(key: string, values: readonly string[], at: number): void {
+  /** Records a *disturbance*: the holders of these values lost the key by force, or because it was deleted. */
+  disturb(key: string, values: readonly string[], at: number, by?: SimulatedProcess): void {
     this.#disturbedAt.set(key, at);
     for (const value of values) {
       const lease = this.#leases.get(`${key} ${value}`);
       if (lease === undefined) continue;
       lease.disturbedAt = at;
+      lease.forcedBy = by;
       this.#disturbed.push(lease);
     }
+  }
+
+  /**
+   * Records that the server has come back with older data. That is not a disturbance, because holders can reclaim.
+   *
+   * @param lost - the values whose leases are missing or shorter.
+   * @param revived - the values that the key had no longer held.
+   */
+  rollBack(key: string, lost: readonly string[], revived: readonly string[], at: number): void {
+    this.#rolledBackAt.set(key, at);
+    for (const lease of lost.flatMap((value) => this.lease(key, value) ?? [])) {
+      lease.isForgotten = true;
+      this.#forgotten.add(lease);
+      this.#disturbed.push(lease);
+    }
+    for (const lease of revived.flatMap((value) => this.lease(key, value) ?? [])) {
+      if (lease.disturbedAt !== undefined) lease.window ??= 'ended';
+      if (lease.isForgotten !== true || lease.window !== undefined) lease.isRevived = true;
+    }
+  }
+
+  /** Records that the older data has this lease, which may then last longer than it did, or is no longer forgotten. */
+  load(key: string, value: string, until: number): void {
+    const lease = this.lease(key, value);
+    if (lease !== undefined && until > lease.until - 1) Object.assign(lease, { until, isForgotten: false });
+  }
+
+  /** Records that a process has put its missing lease back. Call it before `start()`. */
+  restore(key: string, value: string): void {
+    const lease = this.lease(key, value);
+    if (lease === undefined) return;
+
+    if (lease.disturbedAt !== undefined) lease.window ??= 'ended';
+    this.run?.restored.add(lease);
+  }
+
+  /** Records that the process knows that these values must not come back. */
+  revoke(key: string, values: readonly string[], process: SimulatedProcess, at: number): void {
+    // Reservations and the values of other programs have no `#`. No holder reclaims those.
+    for (const lease of values.filter((value) => value.includes('#')).flatMap((value) => this.lease(key, value) ?? []))
+      this.revocations.push({ lease, process, at });
+  }
+
+  /** The leases that the server has lost in a restart or a failover, and that would still last. */
+  forgotten(at: number): readonly Lease[] {
+    for (const lease of this.#forgotten)
+      if (lease.isForgotten !== true || lease.until < at) this.#forgotten.delete(lease);
+    return [...this.#forgotten];
   }
 
   /** Records that the process with this value has received the message about the key's forced release. */
@@ -112,6 +194,11 @@ export class Ledger {
     return this.#blocks.get(key)?.findLast(({ first, last }) => first <= token && token <= last);
   }
 
+  /** The last block that the process has got for this key. */
+  lastBlockOf(key: string, process: SimulatedProcess): Block | undefined {
+    return this.#blocks.get(key)?.findLast(({ value }) => process.made(value));
+  }
+
   /**
    * Records that a caller with a ticket has replaced the value. A caller that gives up restores the old value, and then
    * counts as never having held the key.
@@ -146,13 +233,20 @@ export class Ledger {
 
   /** Whether the process may wrongly believe that it holds the key: its lease was taken away, but would still last. */
   isUnawareOfLoss(key: string, process: SimulatedProcess, at: number): boolean {
+    const mayBeGone = ({ disturbedAt, isForgotten, window }: Lease): boolean =>
+      disturbedAt !== undefined || isForgotten === true || window !== undefined;
     return this.#disturbed.some(
-      (lease) => lease.key === key && lease.disturbedAt !== undefined && lease.until >= at && process.made(lease.value),
+      (lease) => lease.key === key && mayBeGone(lease) && lease.until >= at && process.made(lease.value),
     );
   }
 
-  /** When the key was last taken away by force, or lost with the data. */
-  disturbedAt(key: string): number {
+  /** When the key was last taken away by force, or deleted on a running server. */
+  takenAwayAt(key: string): number {
     return this.#disturbedAt.get(key) ?? -Infinity;
+  }
+
+  /** Like `takenAwayAt()`, but older data counts too. That is for `minHold` and tickets, which no process restores. */
+  disturbedAt(key: string): number {
+    return Math.max(this.takenAwayAt(key), this.#rolledBackAt.get(key) ?? -Infinity);
   }
 }

@@ -75,6 +75,8 @@ export interface Call {
 /** A call in progress. */
 export interface Waiting extends Call {
   limit: number;
+  /** Whether the call has to end without waiting for a reply. */
+  isAborted?: boolean;
   /** When the call began, on the simulation's clock. */
   readonly begin: number;
   /** When the call began, on its process's clock. */

@@ -14,6 +14,7 @@ import { canonicalOf } from '../watchers/nested-call.js';
 import { NestingWatch } from '../watchers/nesting-watch.js';
 import { ReplacementWatcher } from '../watchers/replacement-watcher.js';
 import { SimulatedLink } from '../process/simulated-link.js';
+import type { SimulatedProcess } from '../process/simulated-process.js';
 import { SimulatedRedis } from '../redis/simulated-redis.js';
 import type { Log } from '../trace.js';
 import { Watcher } from '../watchers/watcher.js';
@@ -101,7 +102,8 @@ export class World extends BaseWorld<Weather> {
       weather,
       keys: KEYS,
       maxTtl: this.maxTtl,
-      healthySince: (process) => this.apps.find((app) => app.process === process)?.links[0]?.healthySince ?? Infinity,
+      healthySince: (process) => this.#linkOf(process)?.healthySince ?? Infinity,
+      graceEndsAt: (process) => this.time.now() + (this.#linkOf(process)?.graceEndsIn() ?? -Infinity) / process.rate,
     });
     // Hand-offs are off in two cases. A late duplicate of an old command could make a used ticket valid again. And
     // after a move to another server, no ticket is valid.
@@ -147,6 +149,10 @@ export class World extends BaseWorld<Weather> {
     const server = this.watcher instanceof ReplacementWatcher ? this.watcher.newServer : this.#server;
     const left = server.names().filter((name) => !handOffs.isHandedOff(name, server.holder(name) ?? ''));
     if (left.length > 0) this.watcher.report('nothing left', `the server still has ${left.join()}`);
+  }
+
+  #linkOf(process: SimulatedProcess): SimulatedLink | undefined {
+    return this.apps.find((app) => app.process === process)?.links[0];
   }
 
   /** Starts an app whose callers pick their lock options at random. */
