@@ -4,7 +4,7 @@ import { SEED } from '../../../support/seed.js';
 import { watch } from '../../../support/watch.js';
 import { EVENTS, sleep } from './events.js';
 import { findWitness, FORMER_MASTER, MEMORY_MS } from './former-master.js';
-import type { Server } from './hosts.js';
+import type { Sentinel, Server } from './hosts.js';
 import { Process } from './process.js';
 import { World } from './world.js';
 
@@ -283,6 +283,59 @@ describe('in cases that random worlds seldom have, a process', () => {
       expect(await running.lock()).not.toBe(old.address);
       await sleep(MAX_DELAY_MS);
       expect(await running.lock()).toBe(master.address);
+    });
+  });
+
+  describe('behind a load balancer that picks another Sentinel after a failover', () => {
+    /** The Sentinel behind the balancer announces a failover. The next dial reaches another one, which lags behind. */
+    async function failOver(
+      world: World,
+      running: Process,
+    ): Promise<{ readonly master: Server; readonly leader: Sentinel }> {
+      const [leader, other] = world.upSentinels as [Sentinel, Sentinel];
+      await running.lock();
+
+      const master = world.startServer();
+      master.isWritable = true;
+      jest.mocked(world.dice.tryPick).mockReturnValue(other);
+      leader.switchTo({ master, epoch: world.truth.epoch + 1 });
+      await sleep(MAX_DELAY_MS);
+      return { master, leader };
+    }
+
+    function createWorld(): World {
+      const world = new World(1, { hasPoorNetwork: false, listing: 'a balancer', showsEpochs: true });
+      jest.spyOn(world, 'sayHello').mockImplementation(() => undefined);
+      jest.spyOn(world.dice, 'tryPick').mockReturnValue(world.upSentinels[0]);
+      for (const { peers } of world.upSentinels) peers.clear();
+      return world;
+    }
+
+    it('stays on the new master, and only follows a lower epoch that lasts', async () => {
+      const world = createWorld();
+      await run(world, async (running) => {
+        const { master } = await failOver(world, running);
+        expect(await running.lock()).toBe(master.address);
+
+        await sleep(GOSSIP_MS);
+        await running.lock();
+        expect(await running.lock()).toBe(world.truth.master.address);
+      });
+    });
+
+    it('finds the previous Sentinel among the peers, and follows its next failover', async () => {
+      const world = createWorld();
+      await run(world, async (running) => {
+        const { leader } = await failOver(world, running);
+        world.upSentinels[1]?.peers.set(leader.address, leader);
+        const master = world.startServer();
+        master.isWritable = true;
+        leader.switchTo({ master, epoch: leader.opinion.epoch + 1 });
+
+        await sleep(1_100);
+        await running.lock();
+        expect(await running.lock()).toBe(master.address);
+      });
     });
   });
 
