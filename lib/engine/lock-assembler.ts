@@ -115,7 +115,7 @@ export class LockAssembler {
     // All calls take their turns in one order, so they cannot deadlock.
     const borrowed = [...lenders]
       .sort(([one], [other]) => one.serial - other.serial)
-      .map(([lender, lent]) => lender.lend(lent, options.permits));
+      .map(([lender, lent]) => lender.lend(lent, options.permits, outer));
     const parts = borrowed.map((claim) => new LockHandle(claim.lock, { release: options.release, origin }, claim));
     const resumed: Claim[] = [];
     for (const claim of borrowed) {
@@ -135,7 +135,7 @@ export class LockAssembler {
         parts.push(...(await this.#acquireGroups(missing, { ...options, origin, signal: limit.signal }, limit)));
       }
       for (const claim of resumed) await resume(claim, options);
-      const canBegin = parts.every(({ hasKeys }) => hasKeys) && borrowed.every(({ lender }) => lender?.canLend);
+      const canBegin = parts.every(({ hasKeys }) => hasKeys) && !borrowed.some(({ lender }) => lender?.isAbandoned);
       if (canBegin) return parts;
     } catch (error) {
       const isPartLost = error instanceof LockLostError && error !== options.signal?.reason;

@@ -11,6 +11,9 @@ let lastSerial = 0;
  *
  * A claim ends when its own call and all inner calls have released the lock. Only then does the next call get its turn,
  * so an inner call that nobody awaits is still alone.
+ *
+ * A call that borrows what its transaction keeps is not an inner call of its lender, which may therefore end first. The
+ * borrower then has its turn in the lender's place.
  */
 export class Claim {
   /** An inner claim has a greater number than the claim that it borrows from. */
@@ -24,7 +27,9 @@ export class Claim {
   /** Are called when the claim's own call releases the lock. */
   readonly callEndListeners = new Set<() => void>();
 
-  /** Counts the claim's handles, and its inner claims. */
+  /** The claim that cannot end before this one: the lender, or a claim that the lender borrows from. */
+  #parent: Claim | undefined;
+  /** Counts the claim's handles, and the claims whose parent it is. */
   #users = 1;
   #hasTurn = false;
   #innerTurns: Turns | undefined;
@@ -61,13 +66,19 @@ export class Claim {
     return [...Claim.#lineageOf(this)].filter((claim) => claim !== this && !claim.isCallOver);
   }
 
+  /** The claim from which an inner call of this one would borrow `key`. Skips lenders that have ended. */
   nearestOn(key: string): Claim | undefined {
-    return this.findNearest(({ keys }) => keys.includes(key));
+    if (this.#users === 0) return undefined;
+    return this.findNearest((claim) => claim.#users > 0 && claim.keys.includes(key));
   }
 
-  /** Whether `transaction` may keep this claim at its end, or one that it borrows from. */
+  /** Whether `transaction` may keep this claim at its end, or one that cannot end before it. */
   isFollowedFor(transaction: Transaction): boolean {
-    return this.findNearest((claim) => claim.#transactions.includes(transaction)) !== undefined;
+    return this.#transactions.includes(transaction) || this.#parent?.isFollowedFor(transaction) === true;
+  }
+
+  #isWithin(other: Claim): boolean {
+    return this === other || (this.#parent !== undefined && this.#parent.#isWithin(other));
   }
 
   static *#lineageOf(innermost: Claim): Iterable<Claim> {
@@ -79,16 +90,27 @@ export class Claim {
     this.lock.raiseToken(token);
   }
 
-  /** Creates the claim of an inner call, which still has to wait for its turn. */
-  lend(keys: readonly string[], permits: number): Claim {
-    this.#users += 1;
-    return new Claim(this.lock, keys, this.#isOnePermit ? this.permits : permits, this);
+  /**
+   * Creates the claim of a borrowing call, which still has to wait for its turn.
+   *
+   * @param outer - the claims of that call's outer calls.
+   */
+  lend(keys: readonly string[], permits: number, outer: readonly Claim[]): Claim {
+    const isParent = (claim: Claim): boolean =>
+      claim.lender === undefined || (claim.#users > 0 && outer.some((each) => each.#isWithin(claim)));
+    const parent = this.findNearest(isParent) as Claim;
+    parent.#users += 1;
+    // This claim may end before the borrower asks for its turn, and then has to pass these turns on.
+    this.#innerTurns ??= new Turns();
+
+    const borrower = new Claim(this.lock, keys, this.#isOnePermit ? this.permits : permits, this);
+    borrower.#parent = parent;
+    return borrower;
   }
 
   async waitForTurn(limit: WaitLimit): Promise<void> {
     const lender = this.lender as Claim;
-    lender.#innerTurns ??= new Turns();
-    await lender.#innerTurns.take(this.keys, lender.#isOnePermit ? EXCLUSIVE : this.permits, limit);
+    await (lender.#innerTurns as Turns).take(this.keys, lender.#isOnePermit ? EXCLUSIVE : this.permits, limit);
     this.#hasTurn = true;
   }
 
@@ -115,15 +137,18 @@ export class Claim {
     this.isCallOver = true;
     for (const listener of this.callEndListeners) listener();
 
-    for (const claim of Claim.#lineageOf(this)) {
-      if (claim.#users === 1) {
-        claim.#transactions = [];
-        for (const listener of claim.#endListeners.splice(0)) listener();
-      }
-      claim.#users -= 1;
-      if (claim.#users > 0) return;
+    this.#removeUser();
+  }
 
-      if (claim.#hasTurn) (claim.lender as Claim).#innerTurns?.end(claim.keys);
+  #removeUser(): void {
+    if (this.#users === 1) {
+      this.#transactions = [];
+      for (const listener of this.#endListeners.splice(0)) listener();
     }
+    this.#users -= 1;
+    if (this.#users > 0 || this.#parent === undefined) return;
+
+    if (this.#hasTurn) (this.lender as Claim).#innerTurns?.end(this.keys, this.#innerTurns);
+    this.#parent.#removeUser();
   }
 }

@@ -62,7 +62,13 @@ class Gate {
  * because the call that it waits for may need another of its keys in order to finish.
  */
 export class Turns {
-  readonly #gates = new Map<string, Gate>();
+  readonly #ownGates = new Map<string, Gate>();
+  /** The turns that have taken over these ones. Their gates apply from then on. */
+  #successor: Turns | undefined;
+
+  get #gates(): Map<string, Gate> {
+    return this.#successor === undefined ? this.#ownGates : this.#successor.#gates;
+  }
 
   /** Returns `undefined` if the turn begins at once. Otherwise the promise rejects if `limit` ends first. */
   take(keys: readonly string[], permits: number, limit: WaitLimit): Promise<void> | undefined {
@@ -70,10 +76,32 @@ export class Turns {
     return gate === undefined ? undefined : this.#wait(gate, keys, permits, limit);
   }
 
-  end(keys: readonly string[]): void {
+  /** @param inner - the turns within the one that ends. If calls remain there, the ending turn must be exclusive. */
+  end(keys: readonly string[], inner?: Turns): void {
     const gates = keys.map((key) => this.#gates.get(key) as Gate);
     for (const gate of gates) gate.count -= 1;
+
+    const takenOver = inner === undefined ? [] : this.#takeOver(inner);
     for (const gate of gates) this.#admitWaiters(gate);
+    for (const gate of takenOver) this.#fill(gate);
+  }
+
+  /** Moves the running and waiting calls of `inner` to these gates, and returns the gates that they now occupy. */
+  #takeOver(inner: Turns): Gate[] {
+    inner.#successor = this;
+
+    return [...inner.#ownGates.values()].map(({ key, count, permits, waiters }) => {
+      const gate = this.#gates.get(key) as Gate;
+      gate.count = count;
+      gate.permits = permits;
+
+      for (let request = waiters.first; request !== undefined; request = waiters.first) {
+        waiters.remove(request);
+        request.gate = gate;
+        gate.waiters.add(request);
+      }
+      return gate;
+    });
   }
 
   /** Enters all gates, or returns one that is closed. */

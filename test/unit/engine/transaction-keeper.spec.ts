@@ -2,6 +2,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import type { Transaction } from '../../../lib/engine/context/transaction.interface.js';
 import type { AcquireOptions } from '../../../lib/engine/lock-engine.js';
+import type { LockHandle } from '../../../lib/engine/lock/lock-handle.js';
 import { runHolding } from '../../../lib/engine/scope/async-scope.js';
 import { READERS } from '../../../lib/engine/store/permits.js';
 import { LockNotAcquiredError } from '../../../lib/index.js';
@@ -272,6 +273,85 @@ describe('the inner calls of a holder', () => {
 
     await Promise.all([outer.release(), one.clock.advance(1)]);
     expect(beside.value).toBeDefined();
+  });
+});
+
+describe('an inner call that outlasts the transaction from which it has borrowed its turn', () => {
+  let holder: LockHandle;
+
+  const inner = (outer: LockHandle, keys: Keys, options: Options = {}) =>
+    runHolding(outer, () => one.acquire(keys, { reentry: 'share', ...options }));
+  const keep = (outer: LockHandle) => runHolding(outer, () => write(['a', 'b'], { reentry: 'share' }));
+
+  beforeEach(async () => {
+    holder = await one.acquire(['a', 'b']);
+  });
+
+  it.each([READERS, 2])('with %p permits admits calls of its kind, and keeps out writers', async (permits) => {
+    await keep(holder);
+    const borrower = await inner(holder, 'a', { permits, transactions: [tx] });
+    const [writer, peer] = [watch(inner(holder, 'a')), watch(inner(holder, 'a', { permits }))];
+    await one.clock.advance(1);
+    expect([writer.state, peer.state]).toEqual(['pending', 'pending']);
+
+    tx.end();
+    await one.clock.advance(1);
+    expect(peer.value?.isHeld).toBe(true);
+
+    await Promise.all([peer.value?.release(), one.clock.advance(1)]);
+    expect(writer.state).toBe('pending');
+    await Promise.all([borrower.release(), one.clock.advance(1)]);
+    expect(writer.value?.isHeld).toBe(true);
+  });
+
+  it('only blocks its own keys, and lets its inner calls take turns at the others', async () => {
+    await keep(holder);
+    const borrower = await inner(holder, 'a', { transactions: [tx] });
+    tx.end();
+
+    await expect(inner(holder, 'a', { wait: 0 })).rejects.toThrow(LockNotAcquiredError);
+    const neighbour = await inner(holder, 'b', { wait: 0 });
+    const nested = () => runHolding(holder, () => inner(borrower, 'b', { wait: 0 }));
+    await expect(nested()).rejects.toThrow(LockNotAcquiredError);
+    await neighbour.release();
+    expect((await nested()).isHeld).toBe(true);
+  });
+
+  it('is still awaited by a writer of that transaction, also after other readers have joined it', async () => {
+    await keep(holder);
+    const borrower = await inner(holder, 'a', { permits: READERS, transactions: [tx] });
+    const writer = watch(inner(holder, 'a', { transactions: [tx] }));
+    await one.clock.advance(1);
+    tx.end();
+
+    const reader = await inner(holder, 'a', { permits: READERS, wait: 0 });
+    await Promise.all([borrower.release(), one.clock.advance(1)]);
+    expect(writer.state).toBe('pending');
+    await Promise.all([reader.release(), one.clock.advance(1)]);
+    expect(writer.value?.isHeld).toBe(true);
+  });
+
+  it('does not prolong the turn of a call that it is not inside of', async () => {
+    const middle = await inner(holder, ['a', 'b']);
+    await keep(middle);
+    await middle.release();
+    const borrower = await inner(holder, 'a', { permits: READERS, transactions: [tx] });
+    tx.end();
+
+    await (await inner(holder, 'a', { permits: READERS, wait: 0 })).release();
+    await expect(inner(holder, 'a', { wait: 0 })).rejects.toThrow(LockNotAcquiredError);
+    await borrower.release();
+    expect((await inner(holder, 'a', { wait: 0 })).isHeld).toBe(true);
+  });
+
+  it('prolongs the turn of its own outer call', async () => {
+    const middle = await inner(holder, ['a', 'b']);
+    await keep(middle);
+    await inner(middle, 'a', { permits: READERS, transactions: [tx] });
+    await middle.release();
+    tx.end();
+
+    await expect(inner(holder, 'a', { permits: READERS, wait: 0 })).rejects.toThrow(LockNotAcquiredError);
   });
 });
 
