@@ -58,8 +58,8 @@ interface ReclaimerInit {
  * key, and is checked again at the end of the grace period.
  */
 export class Reclaimer {
-  /** The keys of the latest values that were taken from their holders, by value. The oldest comes first. */
-  readonly #revoked = new Map<string, string>();
+  /** The latest values that were taken from their holders, oldest first. One value may have been in several keys. */
+  readonly #revoked = new Map<string, { readonly key: string; readonly value: string }>();
   /** The change that has last concerned each lease. */
   readonly #lastChange = new WeakMap<Lease, ServerChange>();
 
@@ -71,7 +71,7 @@ export class Reclaimer {
    * @param stored - what the key held.
    */
   noteRevoked(key: string, stored: string): void {
-    for (const value of holderValuesOf(stored)) this.#revoked.set(value, key);
+    for (const value of holderValuesOf(stored)) this.#revoked.set(`${key}\n${value}`, { key, value });
 
     for (const oldest of this.#revoked.keys()) {
       if (this.#revoked.size <= MAX_REVOKED) break;
@@ -86,7 +86,7 @@ export class Reclaimer {
     const held = leases.filter((lease) => change.concerns(lease.key) && lease.isHeld);
 
     // 1. Tell the server which values must not come back, and which ones this process still holds.
-    for (const [value, key] of this.#revoked) {
+    for (const { key, value } of this.#revoked.values()) {
       if (graceMs > 0 && change.concerns(key)) change.revoke(key, value).catch(() => undefined);
     }
     const round = { change, graceEndsAt, restored: new Set<Lease>() };
