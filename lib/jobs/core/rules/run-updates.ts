@@ -133,9 +133,12 @@ function rollBackStart(record: JobRecord, run: JobRun, previousRun: JobRun | und
 export function restoreStart(view: RecordView, started: JobRecord | undefined, repeats = false): JobRecord {
   if (!hasRun(started)) return view.record;
 
-  // A data loss lowers the record's version, but a removal does not.
-  const hasLostData = view.record.version < started.version;
-  return hasLostData ? restoreAfterDataLoss(view, started) : restoreAfterRemoval(view, started, repeats);
+  return hasLostData(view, started) ? restoreAfterDataLoss(view, started) : restoreAfterRemoval(view, started, repeats);
+}
+
+/** A data loss lowers the record's version, but a removal does not. */
+export function hasLostData({ record }: RecordView, started: JobRecord): boolean {
+  return record.version < started.version;
 }
 
 type RecordWithRun = JobRecord & { readonly run: JobRun };
@@ -150,9 +153,12 @@ function restoreAfterDataLoss({ record, redisNow }: RecordView, started: RecordW
   if ((record.run?.startedAt ?? -Infinity) >= run.startedAt) return record;
 
   // If a later tick has fallen due, it may already have been recorded or reported. The old record would make that tick
-  // look unhandled again, so restore only the run.
+  // look unhandled again, so restore only the run, and the list that keeps its tick from starting again.
   const hasLaterTick = (record.watermark ?? -Infinity) > watermark || next <= redisNow;
-  return hasLaterTick ? { ...record, run, runFormat } : { ...started, version: record.version };
+  if (!hasLaterTick) return { ...started, version: record.version };
+
+  const begun = started.begun ?? record.begun;
+  return { ...record, run, runFormat, ...(begun && { begun }) };
 }
 
 /**

@@ -31,6 +31,7 @@ const CALL: CallState = {
   ownRunId: undefined,
   isRunningHere: false,
   supersededBy: undefined,
+  graceEndsAt: -Infinity,
   isClosing: false,
 };
 
@@ -109,6 +110,24 @@ describe('a tick after the watermark', () => {
         'leave: closed',
       ],
       ['is left by a claimant that has to wait', CATCH_UP, UNMET, { ...TIMED_OUT, isClosing: true }, 'leave: closed'],
+    ]),
+  )('%s', (_, row) => check(...row));
+});
+
+describe('a tick that finds the lock taken after a grace period', () => {
+  const graceEndsAt = T + 1_000;
+  const after = (ms: number) => ({ ...TIMED_OUT, graceEndsAt, now: graceEndsAt + ms, supersededBy: graceEndsAt });
+  const runningSince = (startedAt: number): JobRecord => ({ ...UNMET, run: { ...RUN, due: T - 1_000, startedAt } });
+  const [delayed, onTime] = [runningSince(graceEndsAt), runningSince(T - 1_000)];
+
+  it.each(
+    table([
+      ['still has its usual wait', {}, onTime, after(499), 'lock'],
+      ['is missed behind a run that was going when it was due', {}, onTime, after(500), 'miss: overlap'],
+      ['gives way to a later tick behind such a run', CATCH_UP, onTime, after(500), 'miss: overlap'],
+      ['waits for a run that the grace period has delayed', {}, delayed, after(2_999), 'lock'],
+      ['stops waiting for that run after three seconds', {}, delayed, after(3_000), 'miss: overlap'],
+      ['is still late after minHold', { minHold: 1_000 }, delayed, after(1), 'miss: late'],
     ]),
   )('%s', (_, row) => check(...row));
 });

@@ -118,7 +118,7 @@ describe('a start that Redis has lost', () => {
     [
       'keeps a later watermark',
       { version: 1, watermark: hours(1) },
-      { version: 1, watermark: hours(1), run: RUN, runFormat: 4 },
+      { version: 1, watermark: hours(1), run: RUN, runFormat: 4, begun: [T] },
     ],
     ['keeps a later run', later, later],
   ])('%s', (_, stored, restored) => {
@@ -126,6 +126,7 @@ describe('a start that Redis has lost', () => {
   });
 
   it('comes back without its watermark once the next tick is due', () => {
-    expect(restoreStart(viewOf({ version: 0 }, hours(1)), RUNNING)).toEqual({ version: 0, run: RUN, runFormat: 4 });
+    const restored = restoreStart(viewOf({ version: 0 }, hours(1)), RUNNING);
+    expect(restored).toEqual({ version: 0, run: RUN, runFormat: 4, begun: [T] });
   });
 });
