@@ -165,6 +165,26 @@ function withOlderSnapshot(ordinary: Plan, dice: Dice): Plan {
   return adding({ ...(isReminder ? asAdded(plan, tick) : plan), works }, faults);
 }
 
+/** Redis restarts during a long run, or between the ticks of a frequent job. Most restarts lose data. */
+export function withRestarts(ordinary: Plan, dice: Dice): Plan {
+  const isFrequent = dice.chance(0.6);
+  const period = isFrequent ? dice.pick(1_000, 1_000, 2_000) : dice.pick(5_000, 20_000);
+  const base = healthy(ordinary, dice, period, dice.pick<Plan['scheduler']>('cron', 'cron', 'interval', 'date'));
+  const skews = base.skews.map((skew) => (isFrequent ? skew % 50 : skew * dice.pick(1, 2)));
+
+  const ms = isFrequent ? dice.pick(QUICK.ms, 0.3 * period) : 4_000 + dice.below(2 * period);
+  const works = dice.times(3 * STORM_TICKS, (): Work => ({ ...QUICK, ms }));
+
+  const at = dice.below(isFrequent ? period : dice.pick(1_000, ms));
+  const kind = dice.pick<FaultKind>('Redis is down', 'Redis restarts empty', 'Redis restarts from its snapshot');
+  const faults = [
+    fault('Redis takes a snapshot', Math.max(-1_200, at - dice.below(period)), 0),
+    fault(kind, at, dice.below(dice.pick(300, 300, 2_000))),
+    ...(dice.chance(0.15) ? [fault('Redis restarts empty', at + dice.below(5_000), dice.below(300))] : []),
+  ];
+  return adding({ ...base, servers: 1, idleJobs: 0, skews, works }, faults);
+}
+
 // Building blocks for the plans above
 
 /** The base plan of an incident: a cron or interval job, clocks that nearly agree, and few other faults. */

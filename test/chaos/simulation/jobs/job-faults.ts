@@ -88,7 +88,10 @@ export function strike(targets: Targets, { kind, slot, ms }: Omit<Fault, 'at'>):
   }
 }
 
-/** Takes the servers down, or freezes them, for `ms`. Does nothing if another outage is in progress. */
+/**
+ * Takes the servers down, or freezes them, for `ms`. A single server that was down has restarted, with or without its
+ * data. Does nothing if another outage is in progress.
+ */
 function stopServers(
   { stage, servers, fleet, operator }: Targets,
   stopped: readonly SimulatedRedis[],
@@ -98,7 +101,9 @@ function stopServers(
   const { history, now } = stage;
   if ([...history.outages, ...history.serverOutages].some(({ to }) => to >= now)) return;
 
+  const isRestart = isDown && servers.all.length === 1;
   outages.push({ from: now, to: now + ms });
+  if (isRestart) history.restarts.push({ from: now, to: now + ms });
   stage.staysBusyFor(ms);
 
   for (const server of stopped) {
@@ -110,6 +115,7 @@ function stopServers(
     }
 
     stage.time.setTimer(ms, () => {
+      if (isRestart) server.beginRun('restart');
       server.isUp = true;
       server.thaw();
     });

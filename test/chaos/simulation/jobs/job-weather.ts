@@ -1,6 +1,6 @@
 // Builds a simulation's plan from its seed. A *weather* modifies the ordinary plan to make one kind of fault frequent.
 import { Dice } from '../../../support/random.mjs';
-import { INCIDENTS } from './incidents.js';
+import { INCIDENTS, withRestarts } from './incidents.js';
 import {
   hasTimer,
   QUORUM_FAULTS,
@@ -35,7 +35,12 @@ const STORMS = {
   'jobs whose new schedule may be rolled back': withRollout,
 } satisfies Record<string, (plan: Plan, dice: Dice) => Plan>;
 
-const WEATHERS = { ...STORMS, ...INCIDENTS };
+const RESTARTS = 'jobs whose Redis restarts';
+
+const WEATHERS = { ...STORMS, ...INCIDENTS, [RESTARTS]: withRestarts };
+
+/** One seed in this many has restarts. Keep this coprime to the numbers of `STORMS` and `INCIDENTS`. */
+const RESTARTS_EVERY = 7;
 
 /** Every third seed gets an incident. Keep this coprime to the number of `STORMS`, or some storms never occur. */
 const INCIDENT_EVERY = 3;
@@ -45,6 +50,8 @@ export type JobWeather = keyof typeof WEATHERS;
 export const JOB_WEATHERS = Object.keys(WEATHERS) as JobWeather[];
 
 export function jobWeatherOf(seed: number): JobWeather {
+  if (seed % RESTARTS_EVERY === 4) return RESTARTS;
+
   const hasIncident = (seed + 1) % INCIDENT_EVERY === 0;
   const names = Object.keys(hasIncident ? INCIDENTS : STORMS);
   const turn = hasIncident ? Math.floor(seed / INCIDENT_EVERY) : seed;

@@ -38,6 +38,8 @@ async function simulateJobs(firstSeed: number, worlds: number) {
  * - knows itself: the `RunningJob` of a run has the tick and the attempt that are in the record.
  * - removed: after `removeJob()`, no tick starts on that replica, and it leaves no record without `keepRecord`. A job
  *   that was removed everywhere stays gone, and so does a reminder that was removed anywhere after it was sent.
+ * - `restarts.ts` adds to several of these: a run keeps its lock through a restart, and the ticks in the grace period
+ *   run once and in order.
  * - no crash: nothing throws or rejects except the job itself.
  */
 it(
@@ -62,6 +64,8 @@ it.each([
   ['one run may keep the old minHold when a deploy lengthens an interval', 779_424_177],
   ['minHold counts from the stalled call when Redis freezes during the claim of an interval', 81_232_899],
   ['"Run again" refuses a tick that succeeded on schedule after its manual run had crashed', 149_351_573],
+  ['a job is known, but has no next tick, while a tick waits for a run that has outlasted its record', 627],
+  ['the ticks of an interval stay whole milliseconds after a grace period', 342],
   ['a write that is resent after a freeze may bring a deleted record back', 149_355_313],
 ])(
   '%s (seed %i)',

@@ -11,6 +11,7 @@ import { checkMissedTick, checkTickWithoutRun } from './operator-view.js';
 import { checkFollowingTick, checkWaitingTick, ticksOfInterval } from './unmet-intervals.js';
 import { checkGone, checkReminderGone, checkRemoval, checkSelfRemoval } from './removal.js';
 import { checkReportOfRun, checkReportsOfTick } from './reports.js';
+import { checkRestart } from './restarts.js';
 import { checkRefusal, checkRunAgain } from './run-again.js';
 import { checkKnowsItself, checkNoOverlap, checkUnmet } from './runs.js';
 import { checkIntervalRhythm, checkIntervalRuns, checkTickRuns, checkTimerGaps } from './rhythm.js';
@@ -42,6 +43,7 @@ export function checkInvariants(plan: Plan, history: History): JobViolation[] {
   }
   for (const life of history.lives) life.removals.forEach((removal) => checkRemoval(inquiry, life, removal));
   for (const lost of history.lostSinceSnapshot) checkRestored(inquiry, lost);
+  for (const restart of history.restarts) checkRestart(inquiry, restart);
 
   if (hasTimer(plan)) checkTimer(inquiry);
   else if (plan.date === undefined) checkCalendar(inquiry);

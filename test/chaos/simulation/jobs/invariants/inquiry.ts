@@ -1,5 +1,14 @@
 import type { Violation } from '../../watchers/watched.js';
-import { overlaps, type History, type Life, type Run, type Span, type Start, type Write } from '../history.js';
+import {
+  overlaps,
+  type History,
+  type Life,
+  type Restart,
+  type Run,
+  type Span,
+  type Start,
+  type Write,
+} from '../history.js';
 import { isSameRun } from '../job-servers.js';
 import { catchUpOf, maxSkewOf, toleranceOf, ttlOf, type Plan } from '../plan.js';
 import type { Limit } from './limits.js';
@@ -78,6 +87,31 @@ export class Inquiry {
 
   losesLocks(from: number, to: number): boolean {
     return this.history.dataLosses.some((at) => from <= at && at <= to);
+  }
+
+  /**
+   * True if the process could reclaim its locks after this restart. It was neither frozen nor cut off until the grace
+   * period had ended, no other outage came in between, and no process began to use the new server before that period.
+   */
+  couldReclaim(life: Life, { from, to, grace }: Restart): boolean {
+    if (grace === undefined) return false;
+
+    const { outages, lives, setBackAt } = this.history;
+    const span = { from: from - AFTERMATH_MS, to: grace.to };
+    const isTroubled = [...life.troubles, ...outages.filter((outage) => outage.from !== from)].some((trouble) =>
+      overlaps(trouble, span),
+    );
+    // A process that has never reached the former server cannot tell that this is a new one.
+    const hasNewcomer = lives.some((other) => from - this.commandsMs <= other.from && other.from <= grace.from);
+    return !isTroubled && !hasNewcomer && life.from < to && grace.to < Math.min(life.endedAt, setBackAt);
+  }
+
+  /** Like `losesLocks()`, but ignores the restarts after which this process could reclaim its locks. */
+  losesLocksOf(life: Life, from: number, to: number): boolean {
+    const { dataLosses, restarts } = this.history;
+    const isReclaimed = (at: number): boolean =>
+      restarts.some((restart) => restart.from <= at && at < restart.to && this.couldReclaim(life, restart));
+    return dataLosses.some((at) => from <= at && at <= to && !isReclaimed(at));
   }
 
   /** Like `losesData()`, but also true if a write in this span is based on a read from before a loss or deletion. */
@@ -209,7 +243,7 @@ export class Inquiry {
 
   /** True if a data loss or a forced release removed the run's lock by this time. An expired lease does not count. */
   isLockRemoved(run: Run, before: number): boolean {
-    return this.losesLocks(this.lockedAt(run), before) || (this.forcedAt(run) ?? Infinity) <= before;
+    return this.losesLocksOf(run.life, this.lockedAt(run), before) || (this.forcedAt(run) ?? Infinity) <= before;
   }
 
   /** True if another replica recorded this run's end, and may have lost the job lock without noticing it yet. */
@@ -220,7 +254,7 @@ export class Inquiry {
     const from = end.at - ttlOf(this.plan.options) - this.commandsMs;
     const to = this.lockedAt(run);
     const isForced = this.history.holds.some(({ forcedAt = Infinity }) => from <= forcedAt && forcedAt <= to);
-    return isForced || this.losesLocks(from, to);
+    return isForced || this.losesLocksOf(end.life, from, to);
   }
 
   /**

@@ -2,7 +2,7 @@
 import type { Life, Status } from '../history.js';
 import { hasTimer } from '../plan.js';
 import { REACTION_MS, type Inquiry } from './inquiry.js';
-import { isDeletedWhileWaiting, lastLossBefore, noticedAt, followsScheduleAt } from './noticing.js';
+import { isDeletedWhileWaiting, isLostWhileWaiting, lastLossBefore, noticedAt, followsScheduleAt } from './noticing.js';
 
 export function checkKnown(inquiry: Inquiry, status: Status): void {
   if (status.nextTick !== undefined) return;
@@ -13,6 +13,7 @@ export function checkKnown(inquiry: Inquiry, status: Status): void {
   const kind = status.isKnown ? 'a job that a replica has shows no next tick' : 'a job that a replica has is unknown';
   inquiry.report('operator', kind, `at ${status.from.toFixed(0)}, expected from ${knownAt.toFixed(0)}`, {
     deletedWhileWaiting: isDeletedWhileWaiting(inquiry, status),
+    lostWhileWaiting: status.isKnown && isLostWhileWaiting(inquiry, status),
   });
 }
 

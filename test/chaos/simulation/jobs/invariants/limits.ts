@@ -8,7 +8,10 @@ export type Limit =
   // A tick runs twice, or overlaps another run
   /** Limits: With 'repeat', a run that did its work but could not record its end is repeated. */
   | 'twiceWithoutEnd'
-  /** Limits: If Redis loses its data, a tick can run twice. */
+  /**
+   * Limits: If Redis loses its data, a tick can run twice. restarts.ts allows no such excuse for a run that has kept its
+   * lock, or for a tick that is due in the grace period.
+   */
   | 'twiceAfterDataLoss'
   /** Edge cases: A replica with a wrong clock runs ticks early, and the other replicas may run them again. */
   | 'twiceAfterEarlyRun'
@@ -16,7 +19,8 @@ export type Limit =
   | 'twiceAfterUnrecordedRelease'
   /**
    * Edge cases: After a forced release or data loss, the former holder may still start or continue its run until it
-   * notices the lost lock.
+   * notices the lost lock. Section "Redis restarts and failovers": A restart only counts if the holder is frozen or cut
+   * off, another outage interrupts the grace period, or a new replica connects first. See `Inquiry.couldReclaim()`.
    */
   | 'unnoticedLoss'
   /** Edge cases: A holder that has not yet noticed its lost lock may record the next holder's run as interrupted. */
@@ -82,6 +86,8 @@ export type Limit =
   | 'startWithoutRun'
   /** Edge cases: A replica does not restore a deleted record while its own tick of that job waits for the lock. */
   | 'deletedWhileWaiting'
+  /** Redis restarts and failovers: While a tick waits for a run that has kept its lock, the job may show no next tick. */
+  | 'lostWhileWaiting'
 
   // Catching up on a tick
   /**

@@ -66,9 +66,21 @@ export function mustBeExpected(inquiry: Inquiry, due: number, time: number): boo
 
 /** True if the record was deleted, and a call may have been waiting for the job lock shortly before `status`. */
 export function isDeletedWhileWaiting(inquiry: Inquiry, status: Span): boolean {
+  return inquiry.history.deletions.includes(lastLossBefore(inquiry, status.to)) && hasWaitingCall(inquiry, status);
+}
+
+/** True if a run has kept its lock through the last loss of data, and a call may have been waiting for that run. */
+export function isLostWhileWaiting(inquiry: Inquiry, status: Span): boolean {
+  const { runs, restarts } = inquiry.history;
+  const lostAt = lastLossBefore(inquiry, status.to);
+  const isInRestart = restarts.some(({ from, to }) => from <= lostAt && lostAt <= to);
+  const hasLongRun = runs.some(({ from, to }) => from < lostAt && status.from - reactionOf(inquiry) < to);
+  return isInRestart && hasLongRun && hasWaitingCall(inquiry, status);
+}
+
+function hasWaitingCall(inquiry: Inquiry, status: Span): boolean {
   const { history, catchUp } = inquiry;
-  const deletedAt = lastLossBefore(inquiry, status.to);
-  if (catchUp === 0 || !history.deletions.includes(deletedAt)) return false;
+  if (catchUp === 0) return false;
 
   const from = status.from - reactionOf(inquiry);
   return history.calls.some(({ at }) => {
