@@ -152,13 +152,12 @@ function testFaults(sales: () => SampleSales): void {
     expect(outcomeOf(events, broken.buyer)).toBe('too late');
   });
 
-  it('when Redis loses the lock of a paying buyer: the late write is refused', async () => {
+  it('when Redis loses the lock of a paying buyer: the shop reclaims it', async () => {
     const { events, broken, after } = await sellWithFault('restart-redis');
     expect(statesOf('Redis', after)).toEqual(['down', 'up']);
     expect(printed('Redis')).toEqual(DIED_ONCE);
-    const refused = only(after, 'refused').find(({ order }) => order.buyer === broken.buyer);
-    expect(refused?.order.fencingToken).toBeLessThan(refused?.fence ?? 0);
-    expect(outcomeOf(events, broken.buyer)).toBe('too late');
+    expect([...only(after, 'lost'), ...only(after, 'refused')]).toEqual([]);
+    expect(outcomeOf(events, broken.buyer)).toBe('sold');
   });
 
   it('when Redis is frozen: nobody gets the lock', async () => {

@@ -1,6 +1,7 @@
 // What `minReplicas` means for tickets, for keys in constant use, and for holders while the replica is missing.
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterEach, beforeAll, describe, expect, it } from '@jest/globals';
+import type { Lock } from '../../lib/interfaces/lock.interface.js';
 import { QUANTUM_MS } from '../../lib/redis-lock.constants.js';
 import { cleanUp } from '../support/clean-up.js';
 import { clientsLike } from '../support/clients-like.js';
@@ -149,6 +150,23 @@ describe('while the replica is missing', () => {
     await extended;
 
     await sleep(SHORT_TTL * 2);
+    expect(lock.signal.reason).toBeUndefined();
+    await lock.release();
+  });
+
+  it.each([
+    ['handOff()', {}, (lock: Lock) => lock.handOff(SHORT_TTL)],
+    ['extend() during minHold', { minHold: '1m' }, (lock: Lock) => lock.extend(SHORT_TTL)],
+  ] as const)('%s may shorten a lease while a longer WAIT is in flight', async (_, options, shorten) => {
+    const locks = await startLocks(SHORT_TTL * 8);
+    const lock = await locks.acquire('a', { ttl: '10m', ...options });
+    replica.freeze();
+    const waiting = proxy.passed(WAIT);
+    attemptConstantly(locks);
+    await waiting;
+
+    await shorten(lock);
+    await sleep(SHORT_TTL * 4);
     expect(lock.signal.reason).toBeUndefined();
     await lock.release();
   });

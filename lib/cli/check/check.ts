@@ -76,6 +76,8 @@ class ServerCheck {
       findings.push(await checkLocking(probe).catch((failure: unknown) => explainFailure('locking', failure)));
       this.#step = 'wake-ups';
       findings.push(await checkWakeUps(probe));
+      this.#step = 'restarts';
+      if (!isOfQuorum) findings.push(await server.checkRestarts(probe));
     }
 
     // 3. Send the commands at which some proxies close the connection.

@@ -10,6 +10,7 @@ export interface Finding {
     | 'permissions'
     | 'locking'
     | 'wake-ups'
+    | 'restarts'
     | 'eviction'
     | 'listing'
     | 'quarantine';

@@ -1,5 +1,6 @@
 // Checks of what a server is and how it is set up. They only read.
 import { evictionPolicyOf } from '../../stores/redis/eviction-check.js';
+import { decodeGreet, encodeGreet, GREET } from '../../stores/scripts/greet.script.js';
 import { AVOID_EVICTION } from '../../errors/remedies.js';
 import { isRejection, type Probe } from '../probe.js';
 import { fieldOf, type ServerFacts } from '../server-facts.js';
@@ -71,6 +72,18 @@ export async function checkRoundTrip(probe: Probe): Promise<Finding> {
   if (fastest <= SLOW_ROUND_TRIP_MS) return ok('round trip', message);
   const remedy = 'If your app is as far away as this machine, move it closer to the server.';
   return warning('round trip', `${message} Each lock takes two commands.`, remedy);
+}
+
+/** Asks as the module does: in a script, and as a process that has used no other server, which changes nothing. */
+export async function checkRestarts(probe: Probe): Promise<Finding> {
+  const reply = await probe.run(GREET, probe.keys('trial'), encodeGreet(undefined));
+  if (decodeGreet(reply) !== undefined) return ok('restarts', 'Holders can reclaim their locks after a restart.');
+
+  const message =
+    'The server does not report its run ID to scripts, so holders cannot reclaim their locks. ' +
+    'If a restart or a failover loses a lock, a second caller can get it.';
+  const remedy = 'Grant +info to the user. If the server still refuses INFO, have your database check fencing tokens.';
+  return warning('restarts', message, remedy);
 }
 
 export async function checkEviction(probe: Probe): Promise<Finding> {

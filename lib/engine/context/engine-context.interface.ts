@@ -18,7 +18,7 @@ export interface EngineContext {
   readonly values: Pick<ValueGenerator, 'next' | 'isOwn'>;
   readonly cleaner: Cleaner;
   readonly releaser: LeaseReleaser;
-  readonly reclaimer: Pick<Reclaimer, 'noteRevoked'>;
+  readonly reclaimer: Pick<Reclaimer, 'noteRevoked' | 'stop'>;
   readonly log: LockLog;
   readonly monitor: LockMonitor;
   readonly quantum: QuantumOptions;

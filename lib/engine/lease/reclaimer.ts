@@ -1,6 +1,7 @@
 import type { Cleaner } from '../store/cleaner.js';
 import type { ServerChange } from '../store/server-change.interface.js';
 import { steadyNow, type Clock } from '../time/clock.js';
+import { Sleeper } from '../time/sleeper.js';
 import { trace } from '../util/trace.js';
 import type { Loss } from './lease.interface.js';
 import type { Lease } from './lease.js';
@@ -62,8 +63,16 @@ export class Reclaimer {
   readonly #revoked = new Map<string, { readonly key: string; readonly value: string }>();
   /** The change that has last concerned each lease. */
   readonly #lastChange = new WeakMap<Lease, ServerChange>();
+  readonly #sleeper: Sleeper;
 
-  constructor(private readonly init: ReclaimerInit) {}
+  constructor(private readonly init: ReclaimerInit) {
+    this.#sleeper = new Sleeper(init.clock);
+  }
+
+  /** Call this once all leases have ended. A grace period that still lasts is then not reported. */
+  stop(): void {
+    this.#sleeper.stop();
+  }
 
   /**
    * Records that the key was force-released, or that its ticket was used. A holder that was cut off may not know that.
@@ -97,11 +106,11 @@ export class Reclaimer {
     }
 
     // 2. By the end of the grace period, another process may have contradicted a reclaim.
-    await this.#sleep(graceMs);
+    await this.#sleeper.sleep(graceMs);
     await Promise.all([this.#confirm(change, [...round.restored]), ...held.map((lease) => lease.verify())]);
 
     const lost = held.filter(({ wasLost }) => wasLost).length;
-    this.init.onReport({ kept: held.length - lost, lost, graceMs });
+    if (!this.#sleeper.isStopped) this.init.onReport({ kept: held.length - lost, lost, graceMs });
   }
 
   /** Resolves with whether the server has the lease. Never rejects. */
@@ -109,7 +118,7 @@ export class Reclaimer {
     const { clock, cleaner } = this.init;
     const { key, value } = lease;
 
-    while (lease.isHeld) {
+    while (lease.isHeld && !this.#sleeper.isStopped) {
       trace?.(key, `reclaimed as ${value}`);
       const ttl = ttlUntil(clock.now(), lease.validUntil);
       const outcome = await change.reclaim({ key, value, ttl, lastToken }).catch(() => undefined);
@@ -128,7 +137,7 @@ export class Reclaimer {
         if (status !== undefined) lease.markLost(LOSSES[status]);
         break;
       }
-      await this.#sleep(RETRY_MS);
+      await this.#sleeper.sleep(RETRY_MS);
     }
     return false;
   }
@@ -140,13 +149,9 @@ export class Reclaimer {
     for (let open = restored.find(isOpen); open !== undefined; open = restored.find(isOpen)) {
       const isConfirmed = await change.confirmReclaims(open.key).catch(() => undefined);
       if (isConfirmed === false) for (const lease of restored.filter(isOpen)) lease.markLost(MISSED_SERVER);
-      if (isConfirmed !== undefined) return;
+      if (isConfirmed !== undefined || this.#sleeper.isStopped) return;
 
-      await this.#sleep(RETRY_MS);
+      await this.#sleeper.sleep(RETRY_MS);
     }
-  }
-
-  #sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => this.init.clock.setTimer(ms, resolve, 'background', 'steady'));
   }
 }

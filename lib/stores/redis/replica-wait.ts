@@ -66,8 +66,6 @@ export class ReplicaWait {
   #degradedUntil = 0;
   /** How long the last confirmed lock took to reach the replicas, counted from the master's reply. */
   #lastReplicationMs = 0;
-  /** Settles when the renewal that was sent last has its reply. Never rejects. */
-  #latestRenewal: Promise<unknown> = Promise.resolve();
   readonly #ttls = new TtlsInUse();
 
   constructor(
@@ -98,10 +96,11 @@ export class ReplicaWait {
     };
   }
 
-  /** Call this when a renewal is sent. If it shortens the lease, the holder's deadline moves before the reply. */
-  noteRenewal(ttl: number, reply: Promise<unknown>): void {
-    this.#ttls.add(ttl);
-    this.#latestRenewal = reply.catch(() => undefined);
+  /** See `LockStore`. The present `WAIT` may outlast `ttl`, so the lease is noted again for the one after it. */
+  makeRoomFor(ttl: number): Promise<void> {
+    const note = (): void => this.#ttls.add(ttl);
+    note();
+    return this.#latestWait.then(note, note);
   }
 
   /**
@@ -111,11 +110,8 @@ export class ReplicaWait {
   #scheduleWait(session: OpenSession): Promise<void> {
     if (this.#scheduledFor === session) return this.#latestWait;
 
-    const send = async (): Promise<void> => {
-      // `extend()` renews a lease, and may shorten it right after the reply. The timeout has to fit that new `ttl`.
-      await this.#latestRenewal;
-      return new Promise((resolve) => realNextTick(() => realNextTick(() => resolve(this.#wait(session)))));
-    };
+    const send = (): Promise<void> =>
+      new Promise((resolve) => realNextTick(() => realNextTick(() => resolve(this.#wait(session)))));
     this.#scheduledFor = session;
     this.#latestWait = this.#latestWait.then(send, send);
     // If the lock turns out to be taken, no caller awaits this promise.

@@ -8,6 +8,8 @@ import { Processes } from './processes.js';
 
 /** How long Redis stays frozen. This is longer than a lease. */
 const FROZEN_MS = 5_000;
+/** How long the buyer keeps paying after a restart of Redis. This is longer than the grace period. */
+const AFTER_RESTART_MS = 3_000;
 const EVENT_TIMEOUT_MS = 20_000;
 /** How long the slow buyer pays. This gives a visitor time to open the dashboard and force the release. */
 const SLOW_MS = 60_000;
@@ -21,7 +23,7 @@ export class FaultService {
     'slow-buyer': (shop, buyer) => this.slowDown(shop, buyer),
     'kill-shop': (shop) => shop.kill(),
     'freeze-shop': (shop) => this.freezeShop(shop),
-    'restart-redis': (_, buyer) => this.restartRedis(buyer),
+    'restart-redis': () => this.restartRedis(),
     'freeze-redis': () => this.freezeRedis(),
   };
 
@@ -96,10 +98,11 @@ export class FaultService {
     resume();
   }
 
-  /** Delays this buyer's payment until another buyer pays. That is possible because the restart loses the lock. */
-  private async restartRedis(buyer: number): Promise<void> {
-    this.feed.delayReporter(this.until((event) => event.type === 'charging' && event.buyer !== buyer));
-    await this.redis.restart();
+  /** Delays this buyer's payment until Redis grants locks again, which shows that the buyer has kept the lock. */
+  private async restartRedis(): Promise<void> {
+    const settled = this.redis.restart().then(() => sleep(AFTER_RESTART_MS));
+    this.feed.delayReporter(settled);
+    await settled;
   }
 
   private async freezeRedis(): Promise<void> {

@@ -9,7 +9,7 @@ const BROKEN = {
   'freeze-shop': ({ shop, buyer }) =>
     `${shop} is frozen while buyer ${buyer} pays. It keeps the lock, so everyone waits until the lease expires.`,
   'restart-redis': ({ shop, buyer }) =>
-    `Redis is killed while buyer ${buyer} pays at ${shop}. It restarts without its data, so the lock is gone.`,
+    `Redis is killed while buyer ${buyer} pays at ${shop}. It restarts without its data, so ${shop} has to reclaim the lock.`,
   'freeze-redis': ({ shop, buyer }) =>
     `Redis is frozen while buyer ${buyer} pays at ${shop}. This buyer has the lock and can finish. Nobody else can get it.`,
 };
@@ -23,6 +23,7 @@ const RECOVERED = {
 /** The messages for when the buyer whom the fault hit finishes paying before the next buyer starts. */
 const PAID = {
   'slow-buyer': (buyer) => `Nobody forced the release. Buyer ${buyer} has paid, and the sale continues.`,
+  'restart-redis': (buyer) => `Buyer ${buyer} has kept the lock and has paid. The sale continues.`,
   'freeze-redis': (buyer) => `Buyer ${buyer} has paid. The next buyer has to wait for Redis.`,
 };
 

@@ -23,7 +23,9 @@ it('the least ACL passes, with warnings about INFO and SCAN', async () => {
   const server = await startRedis();
   await grant(server, LEAST_ACL.server);
 
-  expect(await check(urlFor(server))).toMatch(/^code 0\nwarning eviction: .*\+info.*\nwarning listing: .*\+scan.*$/u);
+  expect(await check(urlFor(server))).toMatch(
+    /^code 0\nwarning restarts: .*\+info.*\nwarning eviction: .*\+info.*\nwarning listing: .*\+scan.*$/u,
+  );
 });
 
 it('recommends the permission to read epochs only to a user of the Sentinels who lacks it', async () => {

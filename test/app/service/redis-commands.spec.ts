@@ -5,6 +5,7 @@ import { RedisLockHealthIndicator } from 'nestjs-redis-lock/terminus';
 import { shaOf } from '../../support/sha-of.js';
 import { startBareCluster } from '../../support/bare-cluster.js';
 import { cleanUp } from '../../support/clean-up.js';
+import { startFaultProxy } from '../../support/fault-proxy.js';
 import { liveThrough } from '../../support/life-of-locks.js';
 import { startContext } from '../../support/nest-context.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
@@ -27,20 +28,21 @@ describe('using locks in every way', () => {
   let positions: Map<string, readonly [first: number, last: number, step: number]>;
 
   beforeAll(async () => {
-    const [single, node, ...members] = await Promise.all([
+    const [single, spare, node, ...members] = await Promise.all([
+      startRedis(),
       startRedis(),
       startBareCluster(WITHOUT_CONFIG),
       startRedis(),
       startRedis(),
       startRedis(),
     ]);
-    await Promise.all([single, node, ...members].map(({ url }) => watchCommands(url, seen)));
+    await Promise.all([single, spare, node, ...members].map(({ url }) => watchCommands(url, seen)));
     const onCluster = live({ cluster: [{ host: '127.0.0.1', port: node.port }] }, node);
     const onQuorum = live(
       members.map(({ url }) => url),
       members[0],
     );
-    await Promise.all([live(single.url, single), onCluster, onQuorum]);
+    await Promise.all([live(single.url, single), onCluster, onQuorum, liveThroughMove(spare)]);
     positions = await keyPositions(single, [...new Set(seen.map(({ name }) => name))]);
   });
 
@@ -106,6 +108,23 @@ async function live(connection: RedisLockModuleOptions['connection'] & {}, serve
   await server.command('ACL', 'SETUSER', 'default', '+set');
   await new RedisLockHealthIndicator(one).check();
   await Promise.all(processes.map(({ app }) => app.close()));
+}
+
+/** Moves a holder from a server of its own to this one, which has none of its locks. */
+async function liveThroughMove({ port }: RedisServer): Promise<void> {
+  const proxy = await startFaultProxy((await startRedis()).port);
+  const { app, locks } = await startContext({ lock: { connection: proxy.url, keyPrefix: 'lock:' } });
+  const [kept] = [await locks.acquire('kept'), await locks.acquire('forced')];
+  await locks.forceRelease('forced');
+
+  // The process repeats the release of this lock in the grace period, and renews the other one after its reclaim.
+  await locks.withLock('released', () => undefined);
+  proxy.onCommand('Restores a lease', () => void kept.extend());
+  proxy.leadTo(port);
+  proxy.cut();
+  await locks.withLock('late', () => undefined);
+  await kept.release();
+  await app.close();
 }
 
 const hashTag = (key: string): string => /\{.*?\}/u.exec(key)?.[0] ?? '';

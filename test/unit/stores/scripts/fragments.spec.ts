@@ -14,6 +14,8 @@ const ARGUMENTS: Readonly<Record<string, readonly unknown[]>> = {
   issueTokens: [{ count: ANY, leaseMs: ANY, hasMinToken: true }],
   leaveQueue: [ANY],
   noteLease: [ANY],
+  noteReclaim: [ANY],
+  publishForceReleased: [ANY],
   publishGrant: [{ inbox: ANY, value: ANY, attempt: ANY }],
   readClock: [''],
   refuseIfQuarantined: [ANY],

@@ -1,0 +1,239 @@
+// What holders and callers see when Redis comes back without its latest writes.
+import { describe, expect, it } from '@jest/globals';
+import type { Lock, LockOptions, RedisLockModuleOptions } from 'nestjs-redis-lock';
+import { GRACE_MS } from '../../../lib/stores/scripts/lock-format.js';
+import { STARTS } from '../../chaos/harness/servers/start-topology.js';
+import { untilServers } from '../../chaos/harness/servers/until-servers.js';
+import { eventually } from '../../support/eventually.js';
+import { startFaultProxy } from '../../support/fault-proxy.js';
+import { grant, LEAST_ACL, urlFor } from '../../support/least-acl.js';
+import { startContext, type NestContext } from '../../support/nest-context.js';
+import { startRedis, type RedisServer } from '../../support/redis-server.js';
+import { follow } from '../../support/until-followed.js';
+import { watch } from '../../support/watch.js';
+
+const NEVER = 3_600_000;
+const PATIENT = { wait: NEVER, backendWait: NEVER };
+/** New connections to this port are refused. */
+const NOWHERE = 1;
+
+/** Starts a process that has used its server. */
+async function start(connection: RedisLockModuleOptions['connection'] & {}, keys = ['warm-up']): Promise<NestContext> {
+  const context = await startContext({ lock: { connection, keyPrefix: 'lock:', shutdownGrace: 0 } });
+  for (const key of keys) await context.locks.withLock(key, PATIENT, () => undefined);
+  return context;
+}
+
+/** Starts a process that the test can cut off, or lead to another server. */
+async function startBehindProxy({ port }: RedisServer) {
+  const proxy = await startFaultProxy(port);
+  const moveTo = (next: number): void => {
+    proxy.leadTo(next);
+    proxy.cut();
+  };
+  return { ...(await start(proxy.url)), proxy, moveTo };
+}
+
+/** The lines that end a grace period, one for each process. Nest sends all lines to the app that has started last. */
+const reportsOf = ({ log }: NestContext): string[] => log.at('warn').filter((line) => /kept \d+ of/u.test(line));
+const untilReported = (last: NestContext, count: number) => untilServers(() => reportsOf(last).length === count);
+const untilLost = async (lock: Lock): Promise<unknown> => untilServers(() => lock.signal.reason as unknown);
+const untilBack = ({ locks }: NestContext) => untilServers(async () => (await locks.inspect('unused')) === null);
+
+describe('a holder keeps its lock, and nobody gets in beside it', () => {
+  it.each<[string, LockOptions, holders: number, next: LockOptions]>([
+    ['an exclusive lock', {}, 1, {}],
+    ['a lock without renewal', { renew: false }, 1, {}],
+    ['permits', { permits: 2 }, 2, { permits: 2 }],
+    ['readers', { shared: true }, 2, {}],
+  ])('after a restart without data: %s', async (_, options, holders, ofNext) => {
+    const server = await startRedis();
+    const [one, two, other] = [await start(server.url), await start(server.url), await start(server.url)];
+    const locks = await Promise.all([one, two].slice(0, holders).map(({ locks }) => locks.acquire('a', options)));
+    const next = other.locks.acquire('a', { ...ofNext, ...PATIENT });
+    const waiter = watch(next);
+
+    await server.restart();
+    await untilReported(other, 3);
+    expect(await other.locks.tryAcquire('a', ofNext)).toBeNull();
+    expect(waiter.state).toBe('pending');
+    expect(reportsOf(other).filter((line) => line.includes('1 of its 1'))).toHaveLength(holders);
+
+    for (const lock of locks) expect(await lock.release()).toBe('released');
+    expect((await next).fencingToken).toBeGreaterThan(Math.max(...locks.map(({ fencingToken }) => fencingToken)));
+  });
+
+  it('on a promoted replica that still has the previous holder, and the offer of a waiter', async () => {
+    const [master, replica] = [await startRedis({ args: ['--repl-diskless-sync-delay', '0'] }), await startRedis()];
+    await follow(replica, master);
+    const next = () => startBehindProxy(master);
+    const [first, second, third] = [await next(), await next(), await next()];
+    const earlier = await first.locks.acquire('a');
+    const queued = (count: number) =>
+      eventually(async () => (await first.locks.inspect('a'))?.waitingProcesses === count);
+    const holding = second.locks.acquire('a', PATIENT);
+    await queued(1);
+    const waiter = watch(third.locks.acquire('a', PATIENT));
+    await queued(2);
+    await untilServers(async () => String(await replica.command('KEYS', '*offers')) !== '');
+    await replica.command('REPLICAOF', 'NO', 'ONE');
+    await earlier.release();
+    const lock = await holding;
+
+    // The holder comes first, and has to wait until the previous one has repeated its release.
+    const reclaiming = second.proxy.passed('Restores a lease');
+    for (const each of [second, third]) each.moveTo(replica.port);
+    await reclaiming;
+    first.moveTo(replica.port);
+    await untilReported(third, 3);
+
+    expect([lock.isHeld, waiter.state]).toEqual([true, 'pending']);
+    expect(await lock.release()).toBe('released');
+  });
+
+  it('on a Cluster whose new master lacks the lock, also for a caller that never used the old master', async () => {
+    const cluster = await STARTS.cluster(60_000);
+    const holder = await start(cluster.connection, ['a']);
+    const other = await start(cluster.connection, []);
+    await untilBack(other);
+    const master = await cluster.ownerOf('lock:a');
+    const [replica] = await cluster.replicasOf(master);
+    const lock = await holder.locks.acquire('a', { renew: false, ttl: NEVER });
+    await untilServers(async () => String(await replica!.command('KEYS', 'lock:a')) !== '');
+    // The replica gets this deletion, and the master undoes it without telling the replica.
+    await master.command('EVAL', DELETE_ON_REPLICAS, 1, 'lock:a');
+    await untilServers(async () => String(await replica!.command('KEYS', 'lock:a')) === '');
+
+    await master.kill();
+    await replica!.command('CLUSTER', 'FAILOVER', 'TAKEOVER');
+    const waiter = watch(other.locks.acquire('a', PATIENT));
+    await untilReported(other, 2);
+
+    expect([lock.isHeld, waiter.state]).toEqual([true, 'pending']);
+    expect(await lock.release()).toBe('released');
+  });
+});
+
+const DELETE_ON_REPLICAS = `
+  local value = redis.call('GET', KEYS[1])
+  redis.call('DEL', KEYS[1])
+  redis.set_repl(redis.REPL_NONE)
+  redis.call('SET', KEYS[1], value, 'PX', ${NEVER})`;
+
+describe('a holder that cannot be sure loses its lock', () => {
+  it('after a forced release that it has missed, and that Redis has lost', async () => {
+    const server = await startRedis();
+    const [holder, operator] = [await startBehindProxy(server), await startBehindProxy(server)];
+    const lock = await holder.locks.acquire('a');
+    holder.moveTo(NOWHERE);
+    await operator.locks.forceRelease('a');
+    operator.moveTo(NOWHERE);
+
+    await server.restart();
+    holder.moveTo(server.port);
+    await untilServers(() => server.command('EXISTS', 'lock:a'));
+    operator.moveTo(server.port);
+
+    await untilLost(lock);
+    expect(await server.command('EXISTS', 'lock:a')).toBe(0);
+  });
+
+  it.each(['before', 'after'])(
+    'after two restarts that it has missed, if it is back %s the other caller',
+    async (turn) => {
+      const server = await startRedis();
+      const [holder, other] = [await startBehindProxy(server), await startBehindProxy(server)];
+      const lock = await holder.locks.acquire('a');
+      holder.moveTo(NOWHERE);
+      await server.restart();
+      await other.locks.withLock('a', PATIENT, () => undefined);
+
+      other.moveTo(NOWHERE);
+      await server.restart();
+      for (const each of turn === 'before' ? [holder, other] : [other, holder]) {
+        each.moveTo(server.port);
+        await untilBack(each);
+      }
+
+      expect(await untilLost(lock)).toMatchObject({ code: 'LOCK_LOST' });
+    },
+  );
+
+  it.each(['holds', 'has held'])('on another running server, where a caller %s the key', async (state) => {
+    const [former, next] = [await startRedis(), await startRedis()];
+    const [holder, other] = [await startBehindProxy(former), await start(next.url)];
+    await untilServers(async () => /uptime_in_seconds:[^0]/u.test(String(await next.command('INFO', 'server'))));
+    const granted = await other.locks.acquire('a');
+    const arriving = await holder.locks.acquire('a');
+    if (state === 'has held') await granted.release();
+
+    holder.moveTo(next.port);
+    await untilLost(arriving);
+    await untilReported(other, 1);
+    expect(granted.signal.aborted).toBe(false);
+    if (state === 'holds') expect(await granted.release()).toBe('released');
+  });
+
+  it('if the server refuses INFO', async () => {
+    const servers = [await startRedis(), await startRedis()] as const;
+    for (const server of servers) await grant(server, LEAST_ACL.server);
+    const proxy = await startFaultProxy(servers[0].port);
+    const holder = await start(urlFor(proxy));
+    const lock = await holder.locks.acquire('a');
+
+    proxy.leadTo(servers[1].port);
+    proxy.cut();
+    await untilLost(lock);
+    expect(await servers[1].command('EXISTS', 'lock:a')).toBe(0);
+  });
+});
+
+describe('callers', () => {
+  it('get a late answer in the grace period, and a whole lease', async () => {
+    const server = await startRedis();
+    const context = await start(server.url);
+    const { locks } = context;
+    const ticket = await (await locks.acquire('handed off')).handOff();
+    await server.restart();
+    await untilBack(context);
+
+    const begin = performance.now();
+    const held = await Promise.all([
+      locks.acquire('once', { wait: 0 }),
+      locks.acquire('short wait', { wait: 100, backendWait: 0 }),
+      locks.acquire('short lease', { ttl: 500 }),
+      locks.acquire(['one', 'two'], { wait: 0 }),
+      locks.acquire('handed off', { ticket, ttl: 500 }),
+      ...[1, 2].map(() => locks.acquire('permits', { permits: 2, wait: 0 })),
+    ]);
+
+    expect(performance.now() - begin).toBeGreaterThan(GRACE_MS / 2);
+    expect(held.filter(({ isHeld }) => !isHeld)).toEqual([]);
+  });
+
+  it('keep the grace period in a process that starts during it', async () => {
+    const server = await startRedis();
+    const [holder, idle] = [await startBehindProxy(server), await start(server.url)];
+    const lock = await holder.locks.acquire('a');
+    holder.moveTo(NOWHERE);
+    await server.restart();
+    await untilBack(idle);
+
+    const newcomer = await start(server.url, []);
+    const trying = newcomer.locks.tryAcquire('a');
+    await untilBack(newcomer);
+    holder.moveTo(server.port);
+
+    expect([await trying, lock.isHeld]).toEqual([null, true]);
+  });
+
+  it('do not wait on a new server, or after a dropped connection', async () => {
+    const server = await startRedis();
+    const context = await startBehindProxy(server);
+    context.proxy.cut();
+    await context.locks.withLock('a', PATIENT, () => undefined);
+
+    expect(await server.command('KEYS', '*grace')).toEqual([]);
+    expect(reportsOf(context)).toEqual([]);
+  });
+});
