@@ -11,7 +11,7 @@ interface QuorumRefusalWatchInit extends Pick<WatchInit, 'now' | 'holdings' | 'w
   readonly nodes: readonly SimulatedNode[];
 }
 
-/** The servers on which a lock value was seen during an `acquire()` call, and when it was first seen. */
+/** The servers on which a lock value was seen during an `acquire()` call, and when that call's process could first see it. */
 interface Sighting {
   readonly nodes: Set<SimulatedNode>;
   readonly since: number;
@@ -23,6 +23,8 @@ export class QuorumRefusalWatch {
   readonly #blocked = new WeakSet<Waiting>();
   /** For each call, the values seen on the servers during that call, by key and value. */
   readonly #sightings = new WeakMap<Waiting, Map<string, Sighting>>();
+  /** By process, key and value, when a value was first seen. A process remembers that from one caller to the next. */
+  readonly #firstSeenAt = new Map<string, number>();
 
   constructor(private readonly init: QuorumRefusalWatchInit) {}
 
@@ -81,7 +83,11 @@ export class QuorumRefusalWatch {
       const value = node.holder(key);
       if (value === undefined) continue;
 
-      const sighting = sightings.get(`${key} ${value}`) ?? { nodes: new Set(), since: now() };
+      const id = `${waiting.process.name} ${key} ${value}`;
+      const since = this.#firstSeenAt.get(id) ?? now();
+      this.#firstSeenAt.set(id, since);
+
+      const sighting = sightings.get(`${key} ${value}`) ?? { nodes: new Set(), since };
       sightings.set(`${key} ${value}`, sighting);
       sighting.nodes.add(node);
 
