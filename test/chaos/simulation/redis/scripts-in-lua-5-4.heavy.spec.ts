@@ -5,14 +5,17 @@ import type { Script } from '../../../../lib/stores/connection/script.interface.
 import { ACQUIRE } from '../../../../lib/stores/scripts/acquire.script.js';
 import type { LockScript } from '../../../../lib/stores/scripts/define-script.js';
 import { FORCE_RELEASE } from '../../../../lib/stores/scripts/force-release.script.js';
+import { GREET } from '../../../../lib/stores/scripts/greet.script.js';
 import { INSPECT } from '../../../../lib/stores/scripts/inspect.script.js';
 import { IDENTIFY } from '../../../../lib/stores/scripts/identify.script.js';
 import { ACQUIRE_OR_QUEUE } from '../../../../lib/stores/scripts/acquire-or-queue.script.js';
 import { READ_RECORD } from '../../../../lib/stores/scripts/read-record.script.js';
+import { RECLAIM } from '../../../../lib/stores/scripts/reclaim.script.js';
 import { RELEASE } from '../../../../lib/stores/scripts/release.script.js';
 import { RENEW } from '../../../../lib/stores/scripts/renew.script.js';
 import { REPLACE } from '../../../../lib/stores/scripts/replace.script.js';
 import { RESERVE } from '../../../../lib/stores/scripts/reserve.script.js';
+import { REVOKE } from '../../../../lib/stores/scripts/revoke.script.js';
 import { CHECK_ACL } from '../../../../lib/stores/scripts/check-acl.script.js';
 import { PING_CHANNEL } from '../../../../lib/stores/scripts/ping-channel.script.js';
 import { REMOVE_RECORD } from '../../../../lib/stores/scripts/remove-record.script.js';
@@ -34,6 +37,7 @@ import { RedisData } from './redis-data.js';
 const CALLS = 4_000;
 const PLAIN = ['host:1:a#1', 'host:2:b#1', 'host:3:c#1'];
 const SHARED = ['.2.host:1:a#2', '.2.host:2:b#2', '.3.host:3:c#2', '.0.host:1:a#3', '.0.host:2:b#3', 'host:1:a#1'];
+const RUN_IDS = ['first', 'second', 'third'];
 const INBOXES = ['inbox:1', 'inbox:2', 'inbox:3', 'inbox:ended'];
 
 /** Prints each command and result. A float prints with its fraction, such as `3.0`. */
@@ -73,8 +77,11 @@ function draw(values: readonly string[], marker: readonly string[], nowUs: numbe
   const offer = marker.length > 0 ? '' : oneOf([permitsPrefixOf(value) || '-', `2 ${value} 7.0.0`]);
   const record = JSON.stringify({ [oneOf(['tick', 'keepUntil', 'next'])]: Math.floor(nowUs / 1_000) + 200 });
   const call = (script: LockScript<unknown>, ...args: Call['args']): Call => {
-    return { script, keys: [...script.keys, ...marker], args };
+    const variant = typeof script.inGrace === 'object' ? oneOf([script, script.inGrace]) : script;
+    return { script: variant, keys: [...script.keys, ...marker], args };
   };
+  const [lastToken, startedAt] = [nowUs + oneOf([-500_000, 0, 5_000]), nowUs + oneOf([-500_000, 5_000])];
+  const graceEndsAt = Math.floor(nowUs / 1_000) + oneOf([-1, 2_000, 2_000]);
 
   return oneOf([
     permitsPrefixOf(value)
@@ -88,16 +95,25 @@ function draw(values: readonly string[], marker: readonly string[], nowUs: numbe
     call(RELEASE, value, oneOf([0, 0, 1, 2_000]), oneOf([0, 3_000]), ''),
     call(REPLACE, value, oneOf(PLAIN), oneOf([ttl, -200]), 1),
     call(FORCE_RELEASE, 'news', oneOf(['', value])),
+    call(RECLAIM, value, ttl, lastToken, graceEndsAt, startedAt, oneOf(['', startedAt + 1_000_000]), 'news'),
+    call(REVOKE, oneOf([value, 'host:4:d#1', 'host:4:d#2']), 'news'),
     call(INSPECT),
     call(TRIAL),
     call(READ_RECORD),
     call(REMOVE_RECORD, ttl),
     call(WRITE_RECORD, oneOf([1, 2, nowUs]), record, ttl, oneOf([0, 1, nowUs])),
     { script: IDENTIFY, keys: ['marker'], args: [oneOf(['', 'a']), 5_000, ttl] },
+    { script: GREET, keys: ['grace'], args: [oneOf(['', ...RUN_IDS]), oneOf([0, 3_000, 400_000]), oneOf([0, 1])] },
     { script: RESERVE, keys: ['key', 'other'], args: [oneOf(PLAIN)] },
     { script: CHECK_ACL, keys: ['rights'], args: [] },
     { script: PING_CHANNEL, keys: ['offers'], args: [inbox] },
   ]);
+}
+
+/** The reply to `INFO`, of a server that changes every few seconds. */
+function infoAt(nowUs: number): string {
+  const runId = RUN_IDS[Math.floor(nowUs / 5_000_000) % RUN_IDS.length];
+  return `run_id:${runId} server_time_usec:${nowUs} uptime_in_seconds:1 second_repl_offset:${oneOf([-1, 7])}`;
 }
 
 function toLua(value: unknown): string {
@@ -116,7 +132,7 @@ it.each([
     now: () => Math.floor(nowUs / 1_000),
     time: () => nowUs,
     isFull: () => false,
-    info: () => `run_id:second server_time_usec:${nowUs} uptime_in_seconds:1 second_repl_offset:-1`,
+    info: () => infoAt(nowUs),
     publish: (channel) => (channel === 'inbox:ended' ? 0 : 1),
   });
   const scripts = await readLuaScripts();

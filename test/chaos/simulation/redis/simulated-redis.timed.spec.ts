@@ -5,24 +5,38 @@ import { keysOf, markerOf } from '../../../../lib/stores/redis/redis-keys.js';
 import { ACQUIRE } from '../../../../lib/stores/scripts/acquire.script.js';
 import type { LockScript } from '../../../../lib/stores/scripts/define-script.js';
 import { FORCE_RELEASE } from '../../../../lib/stores/scripts/force-release.script.js';
+import { decodeGreet, GREET } from '../../../../lib/stores/scripts/greet.script.js';
 import { INSPECT } from '../../../../lib/stores/scripts/inspect.script.js';
 import { IDENTIFY } from '../../../../lib/stores/scripts/identify.script.js';
 import { ACQUIRE_OR_QUEUE } from '../../../../lib/stores/scripts/acquire-or-queue.script.js';
 import { CLUSTER_INBOX, GRANTED } from '../../../../lib/stores/scripts/queue.lua.js';
+import { RECLAIM } from '../../../../lib/stores/scripts/reclaim.script.js';
 import { RELEASE } from '../../../../lib/stores/scripts/release.script.js';
 import { RENEW } from '../../../../lib/stores/scripts/renew.script.js';
 import { REPLACE } from '../../../../lib/stores/scripts/replace.script.js';
+import { REVOKE } from '../../../../lib/stores/scripts/revoke.script.js';
 import { FakeClock } from '../../../support/fake-clock.js';
 import { randomFrom } from '../../../support/random.mjs';
 import { startRedis, type RedisServer } from '../../../support/redis-server.js';
 import { SEED } from '../../../support/seed.js';
-import { NEWS, readMessage, SimulatedRedis, SPACE, type Message, type ScriptCall } from './simulated-redis.js';
+import {
+  GRACE_KEY,
+  NEWS,
+  readMessage,
+  SimulatedRedis,
+  SPACE,
+  type Message,
+  type ScriptCall,
+} from './simulated-redis.js';
 
 const ROUNDS = 40;
 const CALLS = 40;
 /** How long a round of calls may take. No key expires this soon. In a slower round, Redis and the fake may differ. */
 const ROUND_MS = 200;
 const TTL = 1_000_000;
+/** Times and fencing tokens before and after all that a round has. */
+const FUTURE = 9e15;
+const TIMES = [1, FUTURE];
 const PLAIN = ['host:1:a#1', 'host:2:b#1', 'host:3:c#1 about it'];
 const SHARED = ['.2.host:1:a#2', '.2.host:2:b#2', '.3.host:3:c#2/about%20it', '.0.host:1:a#3', '.0.host:2:b#3'];
 const LISTENING = ['inbox:1', 'inbox:2', `${CLUSTER_INBOX}1`, NEWS];
@@ -56,7 +70,8 @@ function draw(keys: readonly [string, string], values: readonly string[], isInQu
   const mark = permitsPrefixOf(value);
   const call = (script: LockScript<unknown>, ...args: readonly (string | number)[]): ScriptCall => {
     const marker = isInQuorum ? markerOf(SPACE) : undefined;
-    return { script, keys: keysOf(SPACE, key, script.keys, marker), args: args.map(String) };
+    const variant = typeof script.inGrace === 'object' ? oneOf([script, { ...script, ...script.inGrace }]) : script;
+    return { script: variant, keys: keysOf(SPACE, key, script.keys, marker), args: args.map(String) };
   };
   const comes = oneOf(['', '', '1500']);
   const offer = isInQuorum ? '' : value.includes(' ') ? '-' : oneOf([mark || '-', `2 ${value} 7.0.0`]);
@@ -69,6 +84,9 @@ function draw(keys: readonly [string, string], values: readonly string[], isInQu
     () => call(REPLACE, value, oneOf(PLAIN), TTL, 1),
     () => call(RELEASE, value, oneOf([0, 0, TTL / 2]), oneOf([0, 3_000]), ''),
     () => call(FORCE_RELEASE, NEWS, oneOf(['', value])),
+    () =>
+      call(RECLAIM, value, TTL, oneOf(TIMES), oneOf([0, FUTURE, FUTURE]), oneOf(TIMES), oneOf(['', ...TIMES]), NEWS),
+    () => call(REVOKE, value, NEWS),
     () => ({ script: INSPECT, keys: keysOf(SPACE, key, INSPECT.keys), args: [] }),
     () => ({
       script: IDENTIFY,
@@ -146,5 +164,26 @@ it.each([
     times.forEach((time, index) =>
       expect(Math.abs(time - (ownTimes[index] ?? NaN))).toBeLessThan(2 * ROUND_MS + time / 4e9),
     );
+  }
+});
+
+it('the simulated server greets as Redis does', async () => {
+  const simulated = new SimulatedRedis(new FakeClock());
+  // A first connection, two processes that come from other servers, and one that has missed the later of those.
+  const greetings = [
+    ['', '0', '0'],
+    ['first', '9000', '1'],
+    ['second', '1000', '1'],
+    ['first', '9000', '1'],
+  ];
+  const factsOf = (reply: unknown): unknown => {
+    const { runId, grace } = decodeGreet(reply) ?? {};
+    return [typeof runId, grace && [grace.leftMs > 0, grace.hasMissedServer, grace.wasReplica]];
+  };
+
+  await client.flushall();
+  for (const args of greetings) {
+    const real = await client.eval(GREET.lua, 1, GRACE_KEY, ...args);
+    expect(factsOf(simulated.run({ script: GREET, keys: [GRACE_KEY], args }))).toEqual(factsOf(real));
   }
 });
