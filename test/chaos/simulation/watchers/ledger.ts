@@ -1,3 +1,4 @@
+import { permitsOf } from '../../../../lib/engine/store/permits.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
 import type { ServerRun } from './server-run.js';
 
@@ -28,6 +29,8 @@ export interface Lease {
   notifiedAt?: number | undefined;
   /** The process whose `forceRelease()` has taken the key away. */
   forcedBy?: SimulatedProcess | undefined;
+  /** Whether the value has got a token after its forced release. A waiter that missed its grant uses the value again. */
+  isReused?: boolean;
   /** Whether a restart or a failover has lost or shortened the lease, and no script has written it since. */
   isForgotten?: boolean;
   /** Whether the lease had ended, and a snapshot or a replica has brought it back. */
@@ -121,13 +124,18 @@ export class Ledger {
     if (lease !== undefined && until > lease.until - 1) Object.assign(lease, { until, isForgotten: false });
   }
 
-  /** Records that a process has put its missing lease back. Call it before `start()`. */
-  restore(key: string, value: string): void {
+  /** Records that a process has put its missing lease back. Call it before `start()`. `fence`: the key's token before that. */
+  restore(key: string, value: string, fence: number): void {
     const lease = this.lease(key, value);
     if (lease === undefined) return;
 
     if (lease.disturbedAt !== undefined) lease.window ??= 'ended';
     this.run?.restored.add(lease);
+
+    // The later tokens of a shared key may belong to holders beside this one.
+    const own = this.#blocks.get(key)?.findLast((block) => block.value === value);
+    const isOthers = lease.disturbedAt !== undefined || this.blockOf(key, fence) !== undefined;
+    if (permitsOf(value) === 1 && isOthers && fence > (own?.last ?? Infinity)) this.run?.overtaken.push(lease);
   }
 
   /** Records that the process knows that these values must not come back. */
@@ -180,6 +188,9 @@ export class Ledger {
   }
 
   mint(key: string, block: Block): void {
+    const lease = this.lease(key, block.value);
+    if (lease?.forcedBy !== undefined) lease.isReused = true;
+
     const blocks = this.#blocks.get(key);
     if (blocks === undefined) this.#blocks.set(key, [block]);
     else blocks.push(block);

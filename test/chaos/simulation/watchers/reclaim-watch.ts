@@ -92,7 +92,11 @@ export class ReclaimWatch {
         this.#checkMissedServer(holding, lease, present);
       }
     }
-    if (present !== undefined) this.#checkRevoked(present);
+    if (present === undefined) return;
+
+    this.#checkRevoked(present);
+    for (const { key, value } of present.run.overtaken.splice(0))
+      this.init.report('fencing', `${value} has reclaimed ${key}, which had a later token`);
   }
 
   /** Checks a loss before the lock's deadline. Returns `true` if a restart or a failover is to blame for that loss. */
@@ -191,7 +195,8 @@ export class ReclaimWatch {
   #checkRevoked({ run, backAtOnce }: Observed): void {
     const { server, report } = this.init;
     for (const { lease, process, at } of server.ledger.revocations) {
-      if (at < run.since && backAtOnce.has(process) && server.holders(lease.key).includes(lease.value))
+      const isRepeated = at < run.since && backAtOnce.has(process) && lease.isReused !== true;
+      if (isRepeated && server.holders(lease.key).includes(lease.value))
         report(
           'exclusion',
           `${lease.key} holds ${lease.value} again, although ${process.name} knows that it has ended`,

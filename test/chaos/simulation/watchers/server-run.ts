@@ -14,6 +14,8 @@ export class ServerRun {
   readonly greetings = new Map<SimulatedProcess, number>();
   /** The leases that were missing, and that their processes have put back. */
   readonly restored = new Set<Lease>();
+  /** Those of them that were put back although the key had a token from after their end. */
+  readonly overtaken: Lease[] = [];
 
   constructor(
     readonly origin: 'restart' | 'promotion',

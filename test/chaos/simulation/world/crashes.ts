@@ -7,11 +7,14 @@ const EVERY_COPY_MS = 100;
 /** A replica usually lags by fewer than this many copies. */
 const USUAL_LAG = 5;
 const LONGEST_DOWN_MS = 1_500;
+/** The longest time between two dials of the real client. */
+const REDIAL_MS = 1_250;
 /** A second crash follows within this time after the server is up again, which is mostly during its grace period. */
 const SECOND_CRASH_MS = 2_500;
 
 export interface CrashesInit extends BaseFaultsInit {
   readonly server: SimulatedRedis;
+  readonly startApp?: () => void;
 }
 
 /** What a server comes back with. */
@@ -26,32 +29,46 @@ interface Comeback {
 export class Crashes extends BaseFaults<CrashesInit> {
   /** What a snapshot or a replica may have, oldest first. */
   readonly #copies: { readonly at: number; readonly load: () => void }[] = [];
+  /** One function for each process that is cut off until the next crash is over. It ends that absence. */
+  readonly #absences: (() => void)[] = [];
 
-  plan({ everyRestart, everyCrash, secondCrashes = 0 }: Weather): void {
+  plan(weather: Weather): void {
     const { server, time } = this.init;
-    this.every(everyRestart, () => this.#crash(() => this.#restart(), 0));
-    if (everyCrash === undefined) return;
+    this.every(weather.everyRestart, () => this.#crash(() => this.#restart(), weather));
+    if (weather.everyCrash === undefined) return;
 
     this.every(EVERY_COPY_MS, () => server.isUp && this.#copies.push({ at: time.now(), load: server.save() }));
-    this.every(everyCrash, () => this.#crash(() => this.#anyComeback(), secondCrashes));
+    this.every(weather.everyCrash, () => this.#crash(() => this.#anyComeback(), weather));
   }
 
-  #crash(draw: () => Comeback, secondCrashes: number): void {
-    const { server, apps, keys, time, random, until, log } = this.init;
+  #crash(draw: () => Comeback, weather: Weather): void {
+    const { server, apps, time, random, until, log } = this.init;
+    const { slowRedials = 0, absences = 0, newcomers = 0, secondCrashes = 0 } = weather;
     if (!server.isUp || time.now() >= until) return;
 
     log?.('server', 'goes down');
     server.stop();
-    for (const link of apps.flatMap(({ links }) => links)) link.cutAll();
+    const downMs = this.upTo(LONGEST_DOWN_MS);
+    for (const endAbsence of this.#absences.splice(0)) time.setTimer(downMs + this.upTo(REDIAL_MS), endAbsence);
+    for (const link of apps.flatMap(({ links }) => links)) {
+      link.cutAll();
+      if (random() < slowRedials) link.cutOff(downMs + this.upTo(REDIAL_MS));
+      if (random() < absences) this.#absences.push(link.cutOff(until - time.now()));
+    }
 
-    time.setTimer(this.upTo(LONGEST_DOWN_MS), () => {
-      const { origin, what, load } = draw();
-      log?.('server', `is up after a ${origin}, with ${what}`);
-      if (load !== undefined) server.rollBack(keys, load);
-      server.beginRun(origin);
-      server.isUp = true;
-      if (random() < secondCrashes) time.setTimer(this.upTo(SECOND_CRASH_MS), () => this.#crash(draw, secondCrashes));
+    time.setTimer(downMs, () => {
+      this.#comeBack(draw());
+      if (random() < newcomers) this.init.startApp?.();
+      if (random() < secondCrashes) time.setTimer(this.upTo(SECOND_CRASH_MS), () => this.#crash(draw, weather));
     });
+  }
+
+  #comeBack({ origin, what, load }: Comeback): void {
+    const { server, keys, log } = this.init;
+    log?.('server', `is up after a ${origin}, with ${what}`);
+    if (load !== undefined) server.rollBack(keys, load);
+    server.beginRun(origin);
+    server.isUp = true;
   }
 
   #restart(): Comeback {

@@ -124,9 +124,23 @@ export class World extends BaseWorld<Weather> {
 
   protected plan(): void {
     const { time, random, log, watcher, apps, stormEnd: until, weather } = this;
-    const onDeath = (): void => this.#startAgain(faults);
+    const startApp = (): void => this.#startLater(faults);
+    const onDeath = (): void => {
+      if (weather.startsAgainIn !== undefined) time.setTimer(random() * weather.startsAgainIn, startApp);
+    };
     const keys = this.#nesting === 0 ? KEYS : [...KEYS, ...NESTING_KEYS];
-    const faults = new Faults({ time, random, log, watcher, apps, until, onDeath, keys, server: this.#server });
+    const faults = new Faults({
+      time,
+      random,
+      log,
+      watcher,
+      apps,
+      until,
+      onDeath,
+      startApp,
+      keys,
+      server: this.#server,
+    });
     faults.plan(weather);
     if (watcher instanceof ReplacementWatcher)
       for (const app of apps)
@@ -170,17 +184,12 @@ export class World extends BaseWorld<Weather> {
     return [...app.candidates, ...callers, ...nesting];
   }
 
-  /** Starts another app after one has died. */
-  #startAgain(faults: Faults): void {
-    const { time, weather } = this;
-    const { startsAgainIn } = weather;
-    if (startsAgainIn === undefined) return;
-    time.setTimer(this.random() * startsAgainIn, () => {
-      const participants = this.#startMixed();
-      this.participants.push(...participants);
-      faults.planFor(this.apps.at(-1) as App, weather);
-      for (const participant of participants) void participant.live();
-    });
+  /** Starts another app while the world runs. */
+  #startLater(faults: Faults): void {
+    const participants = this.#startMixed();
+    this.participants.push(...participants);
+    faults.planFor(this.apps.at(-1) as App, this.weather);
+    for (const participant of participants) void participant.live();
   }
 
   /**
