@@ -66,6 +66,7 @@ it.each([
   ['"Run again" refuses a tick that succeeded on schedule after its manual run had crashed', 149_351_573],
   ['a job is known, but has no next tick, while a tick waits for a run that has outlasted its record', 627],
   ['the ticks of an interval stay whole milliseconds after a grace period', 342],
+  ['an interval does not repeat its last run if its call changes ticks after a refused start', 8_047],
   ['a write that is resent after a freeze may bring a deleted record back', 149_355_313],
 ])(
   '%s (seed %i)',
