@@ -43,6 +43,10 @@ const WORLDS = 40;
  *   starts with its whole `ttl`, or with half of it if the lease may come from another caller of its process.
  * - no command: an inner call that shares one held lock sends nothing to Redis.
  * - no crash: nothing throws or rejects except the documented errors.
+ *
+ * After a restart or a failover that loses writes, all of this still applies to each holder that is back within the
+ * grace period. `Window` in watchers/ledger.ts lists the exceptions. A call may take until that period ends, plus the
+ * time for its commands, and gets no error because of it.
  */
 it(
   `every invariant holds in ${WORLDS} simulated worlds (SEED=${SEED})`,

@@ -3,15 +3,16 @@ import type { SimulatedProcess } from '../process/simulated-process.js';
 import type { ServerRun } from './server-run.js';
 
 /**
- * The documented reasons why a restart or a failover may cost a holder its lock.
+ * The reasons why a restart or a failover may cost a holder its lock.
  *
  * - `late`: its process was frozen, cut off or dead for the grace period.
  * - `stranger`: a process that never knew the former server has connected first.
  * - `outdated value`: an old value has blocked the key, and a script cannot tell it from a new holder's.
- * - `interrupted reclaim`: the server has changed again before it had confirmed the reclaim.
+ * - `unconfirmed`: its process had reached the former server, but that server had not confirmed a reclaim.
+ * - `missed server`: its process never reached an earlier server, which may have granted the lock to another caller.
  * - `ended`: the lease had been taken away, and has come back without its holder knowing of either.
  */
-export type Window = 'late' | 'stranger' | 'outdated value' | 'interrupted reclaim' | 'ended';
+export type Window = 'late' | 'stranger' | 'outdated value' | 'unconfirmed' | 'missed server' | 'ended';
 
 /** The period in which a key holds one value. All times are on the simulation's clock. */
 export interface Lease {

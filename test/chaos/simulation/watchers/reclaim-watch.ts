@@ -12,7 +12,7 @@ const DRIFT_MS = 20;
 /** The delay before a reclaim is sent again. */
 const RETRY_MS = 100;
 
-/** What the watch knows about the present run of the server. */
+/** What the watch knows about one run of the server. */
 interface Observed {
   readonly run: ServerRun;
   /** The processes that have worked for long enough during the grace period to reclaim their leases. */
@@ -23,6 +23,7 @@ interface Observed {
   readonly users: Set<SimulatedProcess>;
   /** When each lease was last blocked by an outdated value that a reclaim must not evict. */
   readonly blockedAt: Map<Lease, number>;
+  hasOutlastedGrace?: boolean;
 }
 
 /**
@@ -31,7 +32,8 @@ interface Observed {
  */
 export class ReclaimWatch {
   #present: Observed | undefined;
-  #former: Observed | undefined;
+  /** The earlier runs, latest first. */
+  readonly #past: Observed[] = [];
   readonly #leases = new WeakMap<Holding, readonly Lease[]>();
   /** When each lock expires by its holder's count, on the simulation's clock. */
   readonly #deadlines = new WeakMap<Holding, number>();
@@ -65,6 +67,7 @@ export class ReclaimWatch {
 
     if (run !== this.#present?.run) this.#onNewRun(run);
     const present = this.#present as Observed;
+    if (server.isUp && now() >= run.graceEndsAt - DRIFT_MS) present.hasOutlastedGrace = true;
     for (const [process, connections] of run.greetings) {
       const workedMs = Math.min(now(), run.graceEndsAt - DRIFT_MS) - this.#workingSince(process);
       if (workedMs < this.#marginMs) continue;
@@ -132,17 +135,22 @@ export class ReclaimWatch {
 
   #onNewRun(run: ServerRun): void {
     const { server, now } = this.init;
-    const former = (this.#former = this.#present);
+    if (this.#present !== undefined) this.#past.unshift(this.#present);
     this.#present = { run, back: new Set(), backAtOnce: new Set(), users: new Set(), blockedAt: new Map() };
-    if (former === undefined) return;
 
-    for (const lease of server.ledger.forgotten(now())) {
-      const process = ownerOf(lease, former.run.greetings.keys());
-      if (process === undefined || lease.since > former.run.since) continue;
+    for (const lease of server.ledger.forgotten(now())) lease.window ??= this.#windowFromPast(lease);
+  }
 
-      const wasBlocked = former.blockedAt.has(lease);
-      if (wasBlocked || !former.back.has(process)) lease.window ??= 'interrupted reclaim';
+  /** Looks at the runs since the last one that has surely confirmed the lease. */
+  #windowFromPast(lease: Lease): Window | undefined {
+    for (const { run, back, hasOutlastedGrace } of this.#past) {
+      const isConfirmed = lease.since > run.since || (run.reclaimed.has(lease) && ownerOf(lease, back) !== undefined);
+      if (isConfirmed) break;
+
+      if (ownerOf(lease, run.greetings.keys()) !== undefined) return 'unconfirmed';
+      if (hasOutlastedGrace === true) return 'missed server';
     }
+    return undefined;
   }
 
   #windowFor(lease: Lease, { run, back, blockedAt }: Observed): Window | undefined {
@@ -179,7 +187,7 @@ export class ReclaimWatch {
   #checkMissedServer(holding: Holding, lease: Lease, { run, backAtOnce }: Observed): void {
     const { now, report } = this.init;
     const { process } = holding;
-    const former = this.#former;
+    const [former] = this.#past;
     if (former === undefined || former.run.greetings.has(process) || !run.restored.has(lease)) return;
 
     const witness = [...former.users].find((user) => backAtOnce.has(user));

@@ -12,9 +12,11 @@ export class ServerRun {
   hasStranger = false;
   /** How many connections each process has opened. */
   readonly greetings = new Map<SimulatedProcess, number>();
-  /** The leases that were missing, and that their processes have put back. */
+  /** The leases whose reclaims have succeeded. */
+  readonly reclaimed = new Set<Lease>();
+  /** Those of them that were missing. */
   readonly restored = new Set<Lease>();
-  /** Those of them that were put back although the key had a token from after their end. */
+  /** The leases that were put back although the key had a token from after their end. */
   readonly overtaken: Lease[] = [];
 
   constructor(
