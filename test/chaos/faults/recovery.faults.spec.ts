@@ -7,7 +7,7 @@ import { eventually } from '../../support/eventually.js';
 import type { RedisServer } from '../../support/redis-server.js';
 import { LONG, type Fault } from '../harness/faults/fault.js';
 import { effectsOn, faultsOn } from '../harness/faults/faults.js';
-import { strike, type Site } from '../harness/faults/strike.js';
+import { prepareStrike, strike, type Site } from '../harness/faults/strike.js';
 import { STARTS, TOPOLOGIES, type TopologyName } from '../harness/servers/start-topology.js';
 import { Witness } from './support/witness-process.js';
 import { DOWN_AFTER_MS, startProxies, throughProxies } from './support/world.js';
@@ -83,6 +83,7 @@ describe.each(TOPOLOGIES)('recovery on the topology "%s"', (name: TopologyName) 
 
   async function play(fault: Fault): Promise<void> {
     const { lasts, isTakenOver = false } = effectsOn(name, fault);
+    await prepareStrike(fault, site);
     await pausing.request('startTraffic');
     const { end } = await strike(fault, site);
 

@@ -2,7 +2,7 @@ import { describe, expect, it } from '@jest/globals';
 import { check } from '../harness/checker/check.js';
 import { measureFailOvers } from '../harness/checker/fail-overs.js';
 import { findLongestFree, findLongestWait } from '../harness/checker/free-time.js';
-import { History, type Refusal, type Section, type Want } from '../harness/checker/history.js';
+import { History, type Refusal, type Section, type ServerChange, type Want } from '../harness/checker/history.js';
 import { Register } from '../harness/checker/tokens.js';
 import { judge, type Figures } from './report/verdict.js';
 
@@ -26,6 +26,11 @@ const together = (...permits: readonly number[]): Section[] =>
 
 const historyOf = (all: readonly Section[], more: Partial<History> = {}): History =>
   Object.assign(new History(), { sections: new Map(all.map((one) => [one.id, one])), epoch: EPOCH, ...more });
+
+const kindsFoundIn = (history: History): string[] =>
+  Object.entries(check(history))
+    .filter(([, value]) => Array.isArray(value) && value.length > 0)
+    .map(([kind]) => kind);
 
 /** These tests mainly show that the checker misses no violation. False alarms would show anyway, as failing runs. */
 describe('the checker of the torture', () => {
@@ -151,10 +156,7 @@ describe('the checker of the torture', () => {
       { handOffs },
     ],
   ])('%s: finds %j', (_what, kinds, all, more = {}) => {
-    const found = Object.entries(check(historyOf(all, more))).filter(
-      ([, value]) => Array.isArray(value) && value.length > 0,
-    );
-    expect(found.map(([kind]) => kind)).toEqual(kinds);
+    expect(kindsFoundIn(historyOf(all, more))).toEqual(kinds);
   });
 
   it.each<[string, number, Partial<History>]>([
@@ -208,6 +210,20 @@ describe('the checker of the torture', () => {
     expect(check(history).overlaps).toHaveLength(overlaps);
   });
 
+  it.each([
+    ['Sentinels', 1, true, undefined],
+    ['Sentinels', 0, true, 1_600],
+    ['a Cluster', 1, false, undefined],
+    ['a Cluster', 0, false, 1_600],
+  ])('a frozen master with %s: finds %d overlaps, depending on its return', (_what, overlaps, hasSentinels, backAt) => {
+    const history = historyOf([section('a', 1_700, 1_750), section('b', 1_701, 1_750)]);
+    const record = history.failOver({ kind: 'frozen', from: 0, losesWrites: true, isDown: true, hasSentinels });
+    record.isNamed(1_000);
+    record.isWritable(1_500);
+    if (backAt !== undefined) record.comesBack(backAt);
+    expect(check(history).overlaps).toHaveLength(overlaps);
+  });
+
   it('lets the register refuse older tokens, except among readers', () => {
     const register = new Register();
     const write = (token: number, permits: number): string =>
@@ -237,10 +253,133 @@ describe('the checker of the torture', () => {
   });
 });
 
+describe('the checker of the torture: a restart or a failover that loses writes', () => {
+  const LONG = { ttl: 30_000 };
+  /** The server fails at 1,000 ms. The next one can be reached at 1,500 ms, so its grace period lasts until 3,500 ms. */
+  const CHANGES = {
+    'an empty restart': (history: History) =>
+      history.restart({ from: 1_000, reachableAt: 1_500, lacksWritesSince: -Infinity }),
+    'a restart from a snapshot': (history: History) =>
+      history.restart({ from: 1_000, reachableAt: 1_500, lacksWritesSince: 400 }),
+    'a failover': (history: History) =>
+      history
+        .failOver({ kind: 'killed', from: 1_000, losesWrites: true, isDown: true, lacksWritesSince: 400 })
+        .isWritable(1_500),
+  };
+  type Change = keyof typeof CHANGES;
+  const after = (change: Change, all: readonly Section[], more: Partial<History> = {}): History => {
+    const history = historyOf(all, { ...more, losses: [...(more.losses ?? [])], outages: [...(more.outages ?? [])] });
+    CHANGES[change](history);
+    return history;
+  };
+
+  const holder = section('a', 500, 4_000, LONG);
+  const lostAs = (reason: string): Section =>
+    section('a', 500, 1_600, {
+      ...LONG,
+      end: { isHeldAtEnd: false, validUntil: 30_000, settledAt: 4_000, lost: { at: 1_600, reason } },
+    });
+  /** Shows that the worker `b` has known the former server. */
+  const earlier = section('b', 0, 10, { keys: ['j'] });
+  const rival = section('b', 3_600, 3_700);
+  const pausedIn = (...pause: [number, number]) => ({ pauses: new Map([['a', [pause]]]) });
+  const wantedBy = (worker: string, key: string, from: number) => ({
+    wants: new Map([['1', { worker, keys: [key], from, until: Infinity, to: from + 100, permits: 1 }]]),
+  });
+
+  describe.each(Object.keys(CHANGES) as Change[])('%s', (change) => {
+    it.each<[string, boolean, Partial<History>]>([
+      ['nothing else happens', false, {}],
+      ['the holder is paused in the grace period', true, pausedIn(2_000, 2_600)],
+      ['the holder is paused briefly', false, pausedIn(2_000, 2_400)],
+      ['the holder is paused before the grace period', false, pausedIn(600, 1_500)],
+      ['the holder is paused after the grace period', false, pausedIn(3_500, 4_500)],
+      [
+        'the machine is busy',
+        false,
+        { stalls: Array.from({ length: 20 }, (_, at) => [1_500 + at * 100, 1_560 + at * 100]) },
+      ],
+      ['the machine stalls in the grace period', true, { stalls: [[2_000, 2_600]] }],
+      ['the holder is cut off', true, { cutOffs: [{ worker: 'a', pause: [900, 1_100] }] }],
+      ['the holder was cut off earlier', false, { cutOffs: [{ worker: 'a', pause: [600, 900] }] }],
+      ['another worker is cut off', false, { cutOffs: [{ worker: 'b', pause: [900, 1_100] }] }],
+      ['the new server fails in its grace period', true, { outages: [{ from: 1_550, to: 1_900 }] }],
+      ['the holder uses an older release', true, { olderWorkers: ['a'] }],
+      ['an older release wants the key', true, { olderWorkers: ['b'], ...wantedBy('b', 'k', 1_500) }],
+      ['an older release wants another key', false, { olderWorkers: ['c'], ...wantedBy('c', 'j', 1_500) }],
+      ['a new process wants the key', true, wantedBy('c', 'k', 1_500)],
+      ['a new process wants the key after the grace period', false, wantedBy('c', 'k', 3_500)],
+      ['a process that has known the former server wants the key', false, wantedBy('b', 'k', 1_500)],
+    ])('if %s, the holder is excused: %s', (_what, isExcused, more) => {
+      const refusal = { section: holder.id, phase: 'end', at: 3_800, key: 'k', causedBy: rival.id } as const;
+      const beside = after(change, [earlier, holder, rival], { ...more, refusedWhileHeld: [refusal] });
+      expect(kindsFoundIn(beside)).toEqual(isExcused ? [] : ['overlaps', 'refusedWhileHeld']);
+
+      for (const reason of ['expired', 'stolen', 'forced'])
+        expect(kindsFoundIn(after(change, [earlier, lostAs(reason)], more))).toEqual(isExcused ? [] : ['goneEarly']);
+
+      expect(check(after(change, [earlier, holder], more)).keptThroughLoss).toBe(isExcused ? 0 : 1);
+    });
+
+    it.each([
+      [1_550, []],
+      [3_550, ['overlaps']],
+    ])('a foreign program beside the holder at %d ms: finds %j', (at, kinds) => {
+      expect(kindsFoundIn(after(change, [holder, foreign(at, at + 50)]))).toEqual(kinds);
+    });
+
+    it.each([
+      ['DEL', [], {}],
+      ['forceRelease()', ['goneEarly'], { isForced: true }],
+    ])('a lost lock whose former holder has not noticed a %s: finds %j', (_what, kinds, cause) => {
+      const losses = [{ keys: ['k'], from: 100, to: 110, isTrusted: true, ...cause }];
+      const unaware = section('b', 0, 1_600, LONG);
+      expect(kindsFoundIn(after(change, [unaware, lostAs('stolen')], { losses }))).toEqual(kinds);
+    });
+  });
+
+  it.each<[Change, string, string[], number]>([
+    ['a failover', 'has ended', [], 900],
+    ['a failover', 'still runs', ['goneEarly'], Infinity],
+    ['a restart from a snapshot', 'has ended', ['goneEarly'], 900],
+  ])('a lock that is lost in %s, whose former holder %s: finds %j', (change, _what, kinds, to) => {
+    const [former, lives] = [section('b', 0, 450, LONG), new Map([['b', { from: 0, to }]])];
+    expect(kindsFoundIn(after(change, [former, lostAs('stolen')], { lives }))).toEqual(kinds);
+    expect(kindsFoundIn(after(change, [former, holder, rival], { lives }))).toEqual(['overlaps']);
+  });
+
+  it('excuses nobody after a restart that has kept the data', () => {
+    const history = historyOf([earlier, lostAs('expired')], pausedIn(1_000, 4_000));
+    history.restart({ from: 1_000, reachableAt: 1_500 });
+    expect(kindsFoundIn(history)).toEqual(['goneEarly']);
+  });
+
+  it.each([
+    ['reclaims it', [], []],
+    ['uses an older release', ['notifiedLate'], ['a']],
+  ])(
+    'a holder that believes in its lock long after an empty restart, and %s: finds %j',
+    (_what, kinds, olderWorkers) => {
+      expect(kindsFoundIn(after('an empty restart', [section('a', 500, 4_000)], { olderWorkers }))).toEqual(kinds);
+    },
+  );
+
+  it.each([
+    ['is in the snapshot', section('a', 300, 4_000, LONG)],
+    ['ends in the grace period', section('a', 500, 3_400, LONG)],
+    ['begins after the restart', section('a', 3_600, 4_000, LONG)],
+  ])('does not count a lock that %s as kept', (_what, one) => {
+    expect(check(after('a restart from a snapshot', [one])).keptThroughLoss).toBe(0);
+  });
+});
+
 describe('the checker of the torture: how long a lock was free while somebody waited', () => {
   const want = (permits: number, more: Partial<Want> = {}): Want => ({
     ...{ worker: 'a', keys: ['k'], from: 100, until: 10_000, to: 4_000, permits },
     ...more,
+  });
+  const changeAt = (from: number, keys?: string[]): Pick<History, 'changes'> => ({
+    changes: [{ keys, from, reachableAt: from + 200, isFailOver: true } satisfies ServerChange],
   });
   /** Measures the longest free time of a key that has the same `holders` for five seconds. */
   const longest = (
@@ -280,6 +419,8 @@ describe('the checker of the torture: how long a lock was free while somebody wa
       [READER],
       [want(READER), want(1, { worker: 'b', to: 1_000 })],
     ],
+    ['its server was replaced at first', 1_300, [], [want(1)], changeAt(0)],
+    ['the master of other keys was replaced', 3_900, [], [want(1)], changeAt(0, ['j'])],
     ['all permits were taken', NaN, [3, 3, 3], [want(3)]],
     ['nobody waited', NaN, [], []],
   ])('%s: %d ms', (_what, ms, ...record) => {
@@ -304,6 +445,16 @@ describe('the checker of the torture: how long a lock was free while somebody wa
     const record = { wants, pauses: new Map([['a', [[500, 2_000] as const, [3_200, 3_400] as const]]]) };
     expect(findLongestWait(historyOf([], record), false)).toMatchObject({ ms: 800, want: { until: 3_000 } });
     expect(findLongestWait(historyOf([], record), true)).toMatchObject({ ms: 400, want: { until: 100 } });
+  });
+
+  it.each([
+    ['its server', 1_900, changeAt(500)],
+    ['the master of other keys', 3_900, changeAt(500, ['j'])],
+    ['its server long before', 3_900, changeAt(-4_000)],
+    ['its server later', 3_900, changeAt(4_000)],
+  ])('a single try of 3,900 ms and a change of %s: counts %d ms', (_what, ms, more) => {
+    const wants = new Map([['1', want(1, { until: 100 })]]);
+    expect(findLongestWait(historyOf([], { wants, ...more }), true).ms).toBe(ms);
   });
 
   it.each([
@@ -332,9 +483,9 @@ describe('the verdict of the torture', () => {
     longestTry: 4_500,
     longestFree: 2_000,
     longestFreeForLongWaits: 3_500,
-    longestWithout: 2_000,
+    longestWithout: 4_000,
   };
-  const needed = { locks: 1, staleRefused: 1, leaders: 1, continued: 1, lastPlaces: 1 };
+  const needed = { locks: 1, staleRefused: 1, leaders: 1, continued: 1, lastPlaces: 1, keptThroughLoss: 1 };
   const fine: Figures = { ...none, ...nothingLeft, ...times, ...needed };
   const run = { seconds: 60, permits: 5, shortTtl: 1_500 };
 

@@ -3,7 +3,7 @@ import { locksAfter } from '../harness/checker/fail-overs.ts';
 import { COMMAND_TIMEOUT_MS } from '../harness/checker/free-time.ts';
 import { now } from '../harness/clock.mjs';
 import { WorkerProcess } from '../harness/workers/worker-process.ts';
-import { longKeysOf } from './keys.mjs';
+import { keptKeysOf, longKeysOf } from './keys.mjs';
 import { Dice } from '../../support/random.mjs';
 import { Tickets } from './tickets.mjs';
 import { BEHIND_PROXY } from './topologies/single.mjs';
@@ -48,12 +48,17 @@ export class Crew {
     while ([...this.#workers.values()].some(({ isReady }) => !isReady)) await sleep(READY_POLL_MS);
   }
 
-  /** A random worker that is neither halted, nor ending, nor reserved for a fault, if there is one. */
-  pick(random) {
-    const running = [...this.#workers.values()].filter(
+  /** The workers that are neither halted, nor ending, nor reserved for a fault. */
+  get available() {
+    return [...this.#workers.values()].filter(
       (worker) => worker.isReady && !worker.isHalted && !worker.isKilled && !worker.isReserved,
     );
-    return running.length === 0 ? undefined : random.pick(...running);
+  }
+
+  /** A random available worker, if there is one. */
+  pick(random) {
+    const { available } = this;
+    return available.length === 0 ? undefined : random.pick(...available);
   }
 
   /** Returns a function that says whether every current worker has got a lock from the new master, or has ended. */
@@ -63,6 +68,13 @@ export class Crew {
       const served = new Set(locksAfter(failOver, this.#context.history.sections).map(({ worker }) => worker));
       return names.every((name) => served.has(name) || !this.#workers.has(name));
     };
+  }
+
+  /** Makes the running workers hold their kept keys. Returns a function that lets them release these locks. */
+  keepLocks() {
+    const keepers = [...this.#workers.values()].filter(({ isReady }) => isReady);
+    for (const worker of keepers) worker.send({ type: 'keep' });
+    return () => keepers.forEach((worker) => worker.send({ type: 'letGo' }));
   }
 
   /** The name of the worker behind the proxy. Empty while that worker is being replaced. */
@@ -101,6 +113,7 @@ export class Crew {
     const library = libraries[index % libraries.length];
     this.started += 1;
     const name = `${index}.${this.started}`;
+    if (library !== libraries[0]) history.olderWorkers.push(name);
     const worker = new WorkerProcess({
       ...workerOptions[index],
       ...{ name, library, history, register, shutdownGrace: SHUTDOWN_GRACE_MS, role: ROLE },
@@ -110,6 +123,9 @@ export class Crew {
         ...{ seed: this.#random.below(2 ** 31), callers: CALLERS, longWaitCallers: LONG_WAIT_CALLERS },
         keyCount: options.keys,
         longKeys: longKeysOf(index, options.processes),
+        keptKeys: keptKeysOf(index),
+        // With `--other`, the next worker but one has the same version.
+        rivalKeys: keptKeysOf((index + 2) % options.processes),
         longTtl: options.longTtl,
         shortTtl: options.shortTtl,
         // Locks on a quorum cannot be handed off.

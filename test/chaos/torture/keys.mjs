@@ -15,6 +15,8 @@ const LONG = 'long';
  */
 export const longKeysOf = (index, processes) =>
   [index, (index + 1) % processes].flatMap((number) => [`${LONG}${number}`, `${LONG}${number + processes}`]);
+/** The keys that a worker holds through a restart or a failover: alone, with a permit, and as a reader. */
+export const keptKeysOf = (index) => named(`${LONG}-kept${index}-`, 3);
 export const isLong = (key) => key.startsWith(LONG);
 
 /** Every process wants to lead under each of these keys. */
@@ -25,7 +27,12 @@ const LEAD_CHANCE = 0.05;
 export const pickVictim = (random, count) =>
   random.chance(LEAD_CHANCE) ? random.pick(...LEADS) : pickKey(random, count);
 
-export const allKeys = (count, processes) => [...named('k', count), ...LEADS, ...named(LONG, 2 * processes)];
+export const allKeys = (count, processes) => [
+  ...named('k', count),
+  ...LEADS,
+  ...named(LONG, 2 * processes),
+  ...Array.from({ length: processes }, (_, index) => keptKeysOf(index)).flat(),
+];
 const named = (name, count) => Array.from({ length: count }, (_, index) => `${name}${index}`);
 
 export const STORED_PREFIX = 'lock:';

@@ -1,4 +1,5 @@
 import { setTimeout as sleep } from 'node:timers/promises';
+import { REDIAL_MS } from '../harness/checker/grace.ts';
 import { now } from '../harness/clock.mjs';
 import { holdersIn, ownerPid } from './holders.mjs';
 import { isLong, MARKER, STORED_PREFIX } from './keys.mjs';
@@ -90,7 +91,12 @@ export async function findLeftovers(server, { endedPids, killedPids, names }, { 
     ({ key, pid }) => !(killedPids.has(pid) && isLong(key.slice(STORED_PREFIX.length))),
   );
   // Locks left behind during an outage are tolerated. This is decided last, as unplanned failovers are recorded late.
-  const wasAvailable = ({ since, at }) => !history.outages.some(({ from, to }) => from < at && to > since);
+  // An older copy of the data also brings back released locks, which a process releases again once it has reconnected.
+  const rollbacks = history.changes
+    .filter(({ lacksWritesSince }) => Number.isFinite(lacksWritesSince))
+    .map(({ from, reachableAt }) => ({ from, to: reachableAt + REDIAL_MS }));
+  const wasAvailable = ({ since, at }) =>
+    ![...history.outages, ...rollbacks].some(({ from, to }) => from < at && to > since);
   const describe = ({ what, since, at }) => {
     const faults = history.strikes.filter(({ from, to }) => from < at && to > since).map(({ name }) => name);
     return `${what}, which ended from ${since.toFixed()} to ${at.toFixed()}; faults: ${faults.join(', ') || 'none'}`;

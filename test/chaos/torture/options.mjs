@@ -34,7 +34,7 @@ export function readTortureOptions() {
     package: { takes: 'VERSION', help: 'the workers use this commit, or the package that was built in this folder' },
     other: {
       takes: 'VERSION',
-      help: 'every second worker uses this commit, or the package that was built in this folder',
+      help: 'every second worker uses this commit, or the package built in this folder, and need not reclaim its locks',
     },
     'no-build': { help: 'uses the package as it was built last' },
   });

@@ -93,6 +93,7 @@ function summarize(found, { longestFree, longestFreeForLongWaits, waits, failOve
     overlaps: found.overlaps.length,
     overlapsOfLosses: found.overlapsOfLosses,
     overlapsOfFailOvers: found.overlapsOfFailOvers,
+    keptThroughLoss: found.keptThroughLoss,
     tokenDisorder: found.tokenDisorder.length,
     goneEarly: found.goneEarly.length,
     refusedWhileHeld: found.refusedWhileHeld.length,

@@ -98,8 +98,10 @@ function checkLoss({ world, fault, report }: Scene, { key, lock, hasRival, loss 
   if (lock.isHeld) report(`${key}: isHeld after it was lost`);
   if (fault.keepsLocks === true) report(`${key}: lost (${reason}), but should have been kept`);
   // The lease only ends in Redis if the data is lost, or if this process is blocked for longer than the lease.
-  if (reason === 'expired' && fault.losesData === undefined && fault.blocksProcess !== true)
-    report(`${key}: lost as expired`);
+  // In a failover, the handshakes of all apps may block it while a short lease runs out.
+  const { message } = lock.signal.reason as Error;
+  const wasBlocked = fault.blocksProcess === true || (fault.isTakenOver === true && message.includes('was blocked'));
+  if (reason === 'expired' && fault.losesData === undefined && !wasBlocked) report(`${key}: ${message}`);
   if (!['expired', 'unreachable', ...(hasRival ? ['stolen'] : [])].includes(reason))
     report(`${key}: lost as ${reason}`);
   if (late > SLACK / 2 + world.blockedMs()) report(`${key}: notified ${late} ms after the end of the lease`);

@@ -1,3 +1,4 @@
+import { GRACE_MS } from '../../harness/checker/grace.js';
 import { deferred } from '../../../support/deferred.js';
 import { eventually } from '../../../support/eventually.js';
 import {
@@ -41,7 +42,13 @@ const RECOVERY = 6_000;
 /** The `ttl` in an app that shuts down: longer than the grace period, but short enough that a leftover key expires. */
 const LEAVING_TTL = 2_000;
 
-/** An idle app has to get a lock once a server is available. After a failover: within 2 s, and from the new master. */
+/** How much later a call that wants a lock may settle, because a new server begins with a grace period. */
+const graceOf = ({ fault }: Scene): number => (fault.serverChanges ?? 0) * GRACE_MS;
+
+/**
+ * An idle app has to get a lock once a server is available. After a failover: within 2 s of the grace period, and from
+ * the new master.
+ */
 const idle: Stage = async (scene) => {
   const { world, app, fault, key, report } = scene;
   const { lasts, worksAfter = lasts + RECOVERY } = fault;
@@ -55,7 +62,7 @@ const idle: Stage = async (scene) => {
   return {
     during: () => void (call = watchCall(key, eventually(work, limit + RECOVERY))),
     check: async () => {
-      const { code } = await untilSettled(scene, call as Call<boolean>, limit);
+      const { code } = await untilSettled(scene, call as Call<boolean>, limit + graceOf(scene));
       if (code !== undefined) report(`${key}: does not work again: ${code}`);
     },
   };
@@ -78,7 +85,7 @@ const acquiring: Stage = async (scene) => {
     during: () => acquire(`${key} during`),
     check: async () => {
       for (const [name, pending] of calls) {
-        const { value, code } = await untilSettled(scene, pending, WAIT);
+        const { value, code } = await untilSettled(scene, pending, WAIT + graceOf(scene));
         const hold = holds.get(name);
         if (value !== undefined && hold !== undefined) {
           if (fault.refuses === 'all' && name.endsWith('during')) report(`${name}: a lock that cannot be kept`);
@@ -97,7 +104,7 @@ const acquiring: Stage = async (scene) => {
 
 /** Extends a long lease so that its holder notices a loss now. Its next renewal would come too late for the test. */
 async function noticeLoss({ fault }: Scene, lock: Lock): Promise<void> {
-  if (fault.losesData !== undefined) await lock.extend().catch(() => undefined);
+  if (fault.losesData !== undefined || fault.serverChanges !== undefined) await lock.extend().catch(() => undefined);
 }
 
 /**
@@ -143,7 +150,7 @@ const waiting: Stage = async (scene) => {
       const { value: hold, code } = await untilSettled(scene, patient, fault.lasts + RECOVERY);
       if (hold === undefined && !isRefusedByRedis(scene, code)) report(`${key}: ${code}`);
 
-      const refused = impatient === undefined ? undefined : await untilSettled(scene, impatient, WAIT);
+      const refused = impatient === undefined ? undefined : await untilSettled(scene, impatient, WAIT + graceOf(scene));
       if (refused?.value !== undefined) await refused.value.release().catch(() => undefined);
       else if (refused?.code !== 'LOCK_NOT_ACQUIRED' && refused?.code !== 'LOCK_BACKEND')
         report(`${key}, impatient: ${refused?.code}`);
@@ -158,7 +165,7 @@ const waiting: Stage = async (scene) => {
   };
 };
 
-/** Holds a lock with a long lease. Replicas already have it when the fault begins. */
+/** Holds a lock with a long lease. It has to outlast a restart or a failover, even if the new server lacks it. */
 const holding: Stage = async (scene) => {
   const { app, fault, key, report } = scene;
   const hold = watchHold(key, await app.locks.acquire(key, { ttl: LONG_TTL }));

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Effects, Fault } from '../../harness/faults/fault.js';
 import { effectsOn } from '../../harness/faults/faults.js';
-import { strike } from '../../harness/faults/strike.js';
+import { prepareStrike, strike } from '../../harness/faults/strike.js';
 import { STAGES, type Steps } from './stages.js';
 import { cleanUpSince } from '../../../support/clean-up.js';
 import type { Opener, World } from './world.js';
@@ -26,6 +26,7 @@ export async function strikeApps(fault: Fault, open: Opener): Promise<Violations
     const ofFault = effectsOn(world.name, fault);
     const effects = ofFault.isTakenOver === true ? { ...ofFault, lasts: TAKEN_OVER_MS } : ofFault;
     const violations: Violations = new Map(Object.keys(STAGES).map((stage) => [stage, []]));
+    await prepareStrike(fault, world);
     const runs = await Promise.all(beginStages(world, effects, violations));
 
     for (const { steps } of runs) steps?.strike?.();

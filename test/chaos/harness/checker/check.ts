@@ -1,12 +1,21 @@
 import { findWronglyContinued } from './continued.js';
-import { excusesOf, isLossExcused, notifiedBy } from './excuses.js';
-import type { Finding, History, Section } from './history.js';
+import {
+  canReclaim,
+  excusesOf,
+  grantedAt,
+  isDeletion,
+  isLossExcused,
+  mayFailToReclaim,
+  notifiedBy,
+} from './excuses.js';
+import { concerns, GRACE_MS } from './grace.js';
+import type { Finding, History, Loss, Section, ServerChange } from './history.js';
 import { causesOfOverlaps, countLastPlaces, findOverlaps, piecesOf } from './overlaps.js';
 import { findTokenDisorder } from './tokens.js';
 
 const REASONS_FROM_REDIS = ['expired', 'stolen'];
 
-/** Finds all violations in a history. The result's `belief` and `lastPlaces` are statistics on how much was checked. */
+/** Finds all violations in a history. `belief`, `lastPlaces` and `keptThroughLoss` say how much was checked. */
 export function check(history: History) {
   const sections = [...history.sections.values()];
   const keys = [...new Set(sections.flatMap((section) => section.keys))];
@@ -31,6 +40,7 @@ export function check(history: History) {
       checked: sum(ofEachKey(piecesOf).flatMap((pieces) => pieces.map(({ from, to }) => to - from))),
     },
     lastPlaces: sum(ofEachKey(countLastPlaces)),
+    keptThroughLoss: sum(history.changes.map((change) => countKept(sections, change, history))),
   };
 }
 
@@ -39,18 +49,24 @@ const sum = (numbers: readonly number[]): number => numbers.reduce((one, other) 
 /** Leases that were gone from Redis before their deadline, although nobody had taken them away. */
 function findGoneEarly(sections: readonly Section[], history: History): Finding[] {
   return sections.flatMap((section) => {
-    const at = goneAt(section);
+    const at = goneAt(section, history);
     if (at === undefined || isLossExcused(section, at, history)) return [];
     const early = (section.end?.validUntil ?? 0) - at;
     return [{ first: section, what: `gone ${early.toFixed(1)} ms before its deadline` }];
   });
 }
 
-/** The time at which Redis reported the lock as expired or stolen, if that was before the holder's deadline. */
-function goneAt({ end }: Section): number | undefined {
+/** The time at which Redis reported the lock as lost, if that was before the holder's deadline. */
+function goneAt({ keys, calledAt, end }: Section, { changes }: History): number | undefined {
   if (end === undefined) return undefined;
   const { lost, validUntil, isHeldAtEnd, outcome = '', settledAt } = end;
-  if (lost !== undefined && REASONS_FROM_REDIS.includes(lost.reason) && lost.at < validUntil) return lost.at;
+  if (lost !== undefined && lost.at < validUntil) {
+    // A holder that another one's reclaim evicts gets the reason `forced`.
+    const isAfterChange = changes.some(
+      (change) => concerns(change, keys) && change.from < lost.at && calledAt < change.reachableAt + GRACE_MS,
+    );
+    if (REASONS_FROM_REDIS.includes(lost.reason) || (lost.reason === 'forced' && isAfterChange)) return lost.at;
+  }
   return isHeldAtEnd && REASONS_FROM_REDIS.includes(outcome) && settledAt < validUntil ? settledAt : undefined;
 }
 
@@ -73,8 +89,34 @@ function findNotifiedLate(sections: readonly Section[], history: History): Findi
     const { keys, begin, heldUntil, worker, isHeldAtBegin } = section;
     // Skips foreign programs: they use plain `SET NX PX`, trust their own clock, and are never notified.
     if (!isHeldAtBegin || worker === 'outside') return [];
-    const hits = sure.filter((loss) => begin < loss.from && (loss.keys?.some((key) => keys.includes(key)) ?? true));
+    const hits = sure.filter(
+      (loss) => begin < loss.from && concerns(loss, keys) && !mayGetBack(section, loss, history),
+    );
     const ms = Math.max(0, ...hits.map((loss) => heldUntil - notifiedBy(section, loss, history)));
     return ms === 0 ? [] : [{ first: section, what: `held for ${ms.toFixed(1)} ms after it had to be notified` }];
   });
+}
+
+/** Whether a reclaim or an older copy of the data may have restored the lease before its holder missed it. */
+function mayGetBack(section: Section, loss: Loss, history: History): boolean {
+  const reclaims = canReclaim(section.worker, history);
+  if (loss.change !== undefined) return reclaims;
+
+  const isBeforeNotice = ({ from }: ServerChange): boolean =>
+    loss.from < from && from < notifiedBy(section, loss, history);
+  const restores = ({ lacksWritesSince = Infinity }: ServerChange): boolean =>
+    reclaims || (-Infinity < lacksWritesSince && lacksWritesSince < loss.to);
+  const changes = history.losses.flatMap(({ change }) => change ?? []);
+  return isDeletion(loss) && changes.some((one) => concerns(one, section.keys) && isBeforeNotice(one) && restores(one));
+}
+
+/** Counts the holders without an excuse whose lease the new server certainly lacked, and that outlasted its grace period. */
+function countKept(sections: readonly Section[], change: ServerChange, history: History): number {
+  const { from, reachableAt, lacksWritesSince = Infinity } = change;
+  return sections
+    .filter(
+      ({ keys, begin, heldUntil }) => begin < from && heldUntil > reachableAt + GRACE_MS && concerns(change, keys),
+    )
+    .filter((section) => grantedAt(section, history.epoch) > lacksWritesSince && goneAt(section, history) === undefined)
+    .filter((section) => !section.keys.some((key) => mayFailToReclaim(section, key, change, history))).length;
 }

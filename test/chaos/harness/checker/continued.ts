@@ -1,5 +1,6 @@
-import { excusesOf, subtract } from './excuses.js';
+import { excusesOf } from './excuses.js';
 import type { Finding, History, Section } from './history.js';
+import { subtract } from './spans.js';
 
 /** Callers that continued a lock although another caller had used the ticket, or had held the key in between. */
 export function findWronglyContinued(key: string, sections: readonly Section[], history: History): Finding[] {
@@ -8,7 +9,7 @@ export function findWronglyContinued(key: string, sections: readonly Section[], 
   for (const section of sections.filter(({ isContinued }) => isContinued)) {
     const ticket = section.plan?.ticket ?? '';
     const before = history.sections.get(history.handOffs.get(ticket)?.section ?? '');
-    if (before === undefined || isFailedOver(before, section, history)) continue;
+    if (before === undefined || isRolledBack(before, section, history)) continue;
     const first = users.get(ticket);
     if (first !== undefined) found.push({ key, first, second: section, what: 'two callers continued one lock' });
     users.set(ticket, section);
@@ -27,8 +28,11 @@ function isBetween(other: Section, before: Section, after: Section, key: string,
 }
 
 /**
- * Whether a failover happened between the hand-off and the ticket's use. Then a wrongly continued lock is tolerated:
- * the new master may not know that the ticket was used, and the old master may not know of later holders.
+ * Whether a failover or a restart from a snapshot happened between the hand-off and the ticket's use. Then a wrongly
+ * continued lock is tolerated: the new server may not know that the ticket was used, and an old master may not know of
+ * later holders.
  */
-const isFailedOver = (before: Section, after: Section, { losses }: History): boolean =>
-  losses.some(({ isFailOver, from, to }) => isFailOver && from < after.begin && to > before.heldUntil);
+const isRolledBack = (before: Section, after: Section, { losses }: History): boolean =>
+  losses
+    .filter(({ isFailOver, change }) => isFailOver === true || Number.isFinite(change?.lacksWritesSince))
+    .some(({ from, to }) => from < after.begin && to > before.heldUntil);

@@ -1,5 +1,5 @@
-import { lengthWithin } from './free-time.js';
 import type { FailOver, History, Section } from './history.js';
+import { lengthWithin } from './spans.js';
 
 /** The locks that workers got from the new master of a failover, oldest first. */
 export function locksAfter({ keys, writable = Infinity }: FailOver, sections: History['sections']): Section[] {

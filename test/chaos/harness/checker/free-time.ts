@@ -1,6 +1,7 @@
-import { subtract } from './excuses.js';
+import { concerns, GRACE_MS, REDIAL_MS } from './grace.js';
 import type { History, Time, Want } from './history.js';
 import { mayHoldTogether } from './sharing.js';
+import { lengthWithin, subtract } from './spans.js';
 
 /** How long clients may need to connect again after an outage. */
 const RECOVERY_MS = 500;
@@ -24,14 +25,14 @@ interface LongestFree {
 /**
  * Finds the longest time that a lock stayed free while a call waited. "Long waits" exceed a minute, as in `lead()`.
  *
- * The measurement restarts after each Redis outage. It leaves out times in which an attempt was due, but the process or
- * the whole machine was paused.
+ * The measurement restarts after each Redis outage, and after the grace period if the key's server has changed. It
+ * leaves out times in which an attempt was due, but the process or the whole machine was paused.
  */
 export function findLongestFree(
-  history: Pick<History, 'wants' | 'looks' | 'outages' | 'pauses' | 'stalls'>,
+  history: Pick<History, 'wants' | 'looks' | 'outages' | 'changes' | 'pauses' | 'stalls'>,
   waits: 'short waits' | 'long waits',
 ): LongestFree {
-  const { outages, pauses, stalls } = history;
+  const { outages, changes, pauses, stalls } = history;
   const silencesByWorker = new Map<string, readonly Time[]>();
   let longest: LongestFree = { ms: NaN };
   for (const [want, times] of findFreePlaces(history)) {
@@ -42,9 +43,12 @@ export function findLongestFree(
     const silences =
       silencesByWorker.get(want.worker) ?? outages.map(({ from, to }): Time => [from, recoveredAt(to, standstills)]);
     silencesByWorker.set(want.worker, silences);
+    const graces = changes
+      .filter((change) => concerns(change, want.keys))
+      .map(({ from, reachableAt }): Time => [from, reachableAt + RECOVERY_MS + GRACE_MS]);
 
     for (const [from, to] of times) {
-      for (const [begin, end] of to === from ? [[from, to] as const] : subtract(from, to, silences)) {
+      for (const [begin, end] of to === from ? [[from, to] as const] : subtract(from, to, [...silences, ...graces])) {
         const ms = end - begin - lengthWithin(begin + LONGEST_SLEEP_MS, end, standstills);
         if (!(ms <= longest.ms)) longest = { ms, from: begin, to: end, want };
       }
@@ -103,10 +107,11 @@ function firstOfEach(waiting: readonly Want[]): Want[] {
 export const COMMAND_TIMEOUT_MS = 1_000;
 
 /**
- * Finds the call that exceeded its own time limit the most, not counting pauses of its process. With `areTries`, it
- * measures only calls that made a single attempt. Otherwise it measures only calls that waited.
+ * Finds the call that exceeded its own time limit the most, not counting grace periods and pauses of its process. With
+ * `areTries`, it measures only calls that made a single attempt. Otherwise it measures only calls that waited.
  */
-export function findLongestWait({ wants, pauses }: Pick<History, 'wants' | 'pauses'>, areTries: boolean) {
+export function findLongestWait(history: Pick<History, 'wants' | 'pauses' | 'changes'>, areTries: boolean) {
+  const { wants, pauses, changes } = history;
   let longest: { readonly ms: number; readonly want?: Want } = { ms: 0 };
   for (const want of wants.values()) {
     const { worker, keys, from, until, to } = want;
@@ -115,21 +120,16 @@ export function findLongestWait({ wants, pauses }: Pick<History, 'wants' | 'paus
     const runningSince = (time: number): number => to - time - lengthWithin(time, to, pauses.get(worker) ?? []);
     // However short its `wait`, a caller gets one complete attempt, with a command for each key.
     const firstAttemptMs = areTries ? 0 : keys.length * COMMAND_TIMEOUT_MS;
-    const ms = Math.min(runningSince(until), runningSince(from) - firstAttemptMs);
+    const ms = Math.min(runningSince(until), runningSince(from) - firstAttemptMs) - heldBackMs(want, changes);
     if (ms > longest.ms) longest = { ms, want };
   }
   return longest;
 }
 
-/** How many ms of `[from, to]` lie within at least one of the spans in `times`. */
-export function lengthWithin(from: number, to: number, times: readonly Time[]): number {
-  const inside = times.filter(([begin, end]) => begin < to && end > from).sort(([one], [other]) => one - other);
-  let length = 0;
-  let done = from;
-  for (const [begin, end] of inside) {
-    const last = Math.min(end, to);
-    length += Math.max(0, last - Math.max(begin, done));
-    done = Math.max(done, last);
-  }
-  return length;
+/** For how long grace periods may have delayed the call's reply. Each one begins when the first process reconnects. */
+function heldBackMs({ keys, until, to }: Want, changes: History['changes']): number {
+  return changes
+    .filter((change) => concerns(change, keys))
+    .map(({ from, reachableAt }) => lengthWithin(until, to, [[from, reachableAt + REDIAL_MS + GRACE_MS]]))
+    .reduce((sum, ms) => sum + Math.min(ms, GRACE_MS), 0);
 }

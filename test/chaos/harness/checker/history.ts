@@ -51,8 +51,25 @@ export interface Loss extends Span {
   readonly keys: readonly string[] | undefined;
   /** True if the cause was a failover, in which the new master may have lacked the latest writes. */
   readonly isFailOver?: boolean;
+  /** True if the cause was `forceRelease()`. */
+  readonly isForced?: boolean;
   /** True if every lease on these keys was certainly lost. Otherwise the leases may have survived. */
   isTrusted?: boolean;
+  /** Set if holders have to reclaim what was lost, because the former server is gone and a new one has a grace period. */
+  readonly change?: ServerChange;
+}
+
+/** A restart or a failover, whether or not it lost writes. A grace period follows it. */
+export interface ServerChange {
+  /** The keys that the former server had. `undefined` means all keys. */
+  readonly keys: readonly string[] | undefined;
+  /** When the former server failed. */
+  readonly from: number;
+  /** When an ordinary Redis client could first use the new server. */
+  reachableAt: number;
+  readonly isFailOver: boolean;
+  /** Set if the new server certainly lacks all writes since this time. `-Infinity` if it began empty. */
+  readonly lacksWritesSince?: number | undefined;
 }
 
 /** A call that waited for a lock. */
@@ -73,6 +90,15 @@ export interface FailOver {
   readonly from: number;
   /** When an ordinary Redis client could first write to the new master. */
   writable: number | undefined;
+}
+
+interface FailOverInit extends Pick<FailOver, 'kind' | 'from'>, Pick<ServerChange, 'lacksWritesSince'> {
+  readonly keys?: readonly string[];
+  /** Whether the latest locks may not have been replicated. */
+  readonly losesWrites: boolean;
+  /** Whether the old master was killed or frozen. Otherwise it stays writable, and may grant locks a second time. */
+  readonly isDown?: boolean;
+  readonly hasSentinels?: boolean;
 }
 
 /** A write that the protected resource (`Register`) refused, because it had already seen a greater fencing token. */
@@ -122,6 +148,11 @@ export class History {
   /** Locks that processes left behind although they shut down completely. */
   orphans: { readonly since: number; readonly at: number; readonly what: string }[] = [];
   failOvers: FailOver[] = [];
+  changes: ServerChange[] = [];
+  /** The workers that use an older release, which has no grace period. */
+  olderWorkers: string[] = [];
+  /** The time spans in which a worker was running, but could not reach the server. */
+  cutOffs: { readonly worker: string; readonly pause: Time }[] = [];
   /** The time spans in which the whole machine stalled. */
   stalls: Time[] = [];
   counts: Record<string, number> = {};
@@ -131,8 +162,6 @@ export class History {
   epoch = Date.now() - now();
   /** The time of each worker's last message. */
   readonly #heard = new Map<string, number>();
-  /** The time spans in which a worker was running, but could not reach the server. */
-  readonly #cutOffs: { readonly worker: string; readonly pause: [number, number] }[] = [];
   /** The `forceRelease()` calls that are still in flight, by worker and call id. */
   readonly #open = new Map<string, Loss>();
 
@@ -147,13 +176,13 @@ export class History {
   cutOffFrom(worker: string, from: number): (to: number) => void {
     const pause: [number, number] = [from, Infinity];
     this.#paused(worker, pause);
-    this.#cutOffs.push({ worker, pause });
+    this.cutOffs.push({ worker, pause });
     return (to) => void (pause[1] = to);
   }
 
   /** Whether a worker was cut off at some time since `from`. */
   wasCutOff(worker: string, from: number): boolean {
-    return this.#cutOffs.some((one) => one.worker === worker && one.pause[1] > from);
+    return this.cutOffs.some((one) => one.worker === worker && one.pause[1] > from);
   }
 
   stall(from: number, to: number): void {
@@ -169,41 +198,53 @@ export class History {
     this.losses.push(loss);
   }
 
-  /**
-   * Records the start of a failover, and returns functions that record its later steps. With `losesWrites`, the latest
-   * locks may not have been replicated, so two holders are tolerated while processes may still use the old master.
-   */
-  failOver({
-    losesWrites,
-    hasSentinels = false,
-    ...replaced
-  }: Omit<FailOver, 'writable' | 'keys'> & { keys?: readonly string[]; losesWrites: boolean; hasSentinels?: boolean }) {
-    const { keys, from } = replaced;
-    const entry: FailOver = { ...replaced, keys, writable: undefined };
+  /** Records that the only server has restarted. Without `lacksWritesSince`, it has kept all its data. */
+  restart(times: Pick<ServerChange, 'from' | 'reachableAt' | 'lacksWritesSince'>): void {
+    const { from, reachableAt, lacksWritesSince } = times;
+    const change = { ...times, keys: undefined, isFailOver: false };
+    this.changes.push(change);
+    if (lacksWritesSince === undefined) return;
+
+    this.losses.push({ keys: undefined, from, to: reachableAt, isTrusted: lacksWritesSince === -Infinity, change });
+  }
+
+  /** Records the start of a failover, and returns functions that record its later steps. */
+  failOver({ kind, keys, from, losesWrites, lacksWritesSince, isDown = false, hasSentinels = false }: FailOverInit) {
+    const entry: FailOver = { kind, keys, from, writable: undefined };
+    const change = { keys, from, reachableAt: Infinity, isFailOver: true, lacksWritesSince };
     const endOutage = this.outageFrom(from);
-    let loss: Loss = { keys, from, to: Infinity, isFailOver: true };
     this.failOvers.push(entry);
-    if (losesWrites) this.losses.push(loss);
+    this.changes.push(change);
+
+    /** The time in which the old master may grant locks beside the new one. */
+    let twoMasters: Loss = { keys, from, to: Infinity, isFailOver: true };
+    const unreplicated: Loss = { ...twoMasters, change };
+    if (losesWrites) this.losses.push(isDown ? unreplicated : twoMasters);
+
     return {
       entry,
       /** Records that all running Sentinels now name the new master. */
       isNamed: (at: number): void => {
-        if (hasSentinels) loss.to = at + LEAVES_SENTINEL_MASTER_WITHIN_MS;
+        if (hasSentinels) twoMasters.to = at + LEAVES_SENTINEL_MASTER_WITHIN_MS;
       },
       /** Records that an ordinary Redis client can now write to the new master. */
       isWritable: (at: number): void => {
         entry.writable = at;
+        change.reachableAt = at;
+        unreplicated.to = at;
         endOutage(at);
-        if (!hasSentinels) loss.to = at + LEAVES_CLUSTER_MASTER_WITHIN_MS;
+        if (!hasSentinels) twoMasters.to = at + LEAVES_CLUSTER_MASTER_WITHIN_MS;
       },
-      /** Records that the frozen old master resumes. Only on a Cluster may its stale data cause two holders. */
+      /** Records that the frozen old master resumes. Behind Sentinels, that gives processes no more time to leave it. */
       comesBack: (at: number): void => {
-        if (hasSentinels) return;
-        loss = { ...loss, from: at, to: at + LEAVES_CLUSTER_MASTER_WITHIN_MS };
-        if (losesWrites) this.losses.push(loss);
+        const to = hasSentinels ? twoMasters.to : at + LEAVES_CLUSTER_MASTER_WITHIN_MS;
+        if (to <= at) return;
+
+        twoMasters = { ...twoMasters, from: at, to };
+        if (losesWrites) this.losses.push(twoMasters);
       },
       /** Records that the old master has died or has become a replica. */
-      isOver: (at: number): void => void (loss.to = Math.min(loss.to, at)),
+      isOver: (at: number): void => void (twoMasters.to = Math.min(twoMasters.to, at)),
     };
   }
 
@@ -257,7 +298,7 @@ export class History {
   }
 
   lossBegun(worker: string, { id, key, at }: Message): void {
-    const loss = { keys: [key], from: at, to: Infinity };
+    const loss = { keys: [key], from: at, to: Infinity, isForced: true };
     this.losses.push(loss);
     this.#open.set(`${worker} ${id}`, loss);
   }

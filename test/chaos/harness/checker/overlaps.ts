@@ -1,6 +1,7 @@
-import { excusesOf, subtract, type Circumstances } from './excuses.js';
+import { excusesOf, type Circumstances } from './excuses.js';
 import type { Finding, Section } from './history.js';
 import { mayHoldTogether } from './sharing.js';
+import { subtract } from './spans.js';
 
 interface Piece {
   readonly section: Section;
@@ -47,7 +48,7 @@ export function findOverlaps(key: string, sections: readonly Section[], history:
 
 /**
  * Finds each acquire that gave the key too many holders because of a fault, and returns its cause. `loss`: the test
- * deleted the key. `failover`: a failover lost the lock or left two masters.
+ * deleted the key, or a restart lost it. `failover`: a failover lost the lock or left two masters.
  */
 export function causesOfOverlaps(
   key: string,

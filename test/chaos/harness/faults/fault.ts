@@ -31,8 +31,12 @@ export interface Effects {
   readonly worksAfter?: number;
   /** True if every call must succeed in spite of the fault. */
   readonly isHarmless?: boolean;
-  /** Set if the fault deletes all or some keys. A lock may then have two holders, or be lost while Redis responds. */
+  /** Set if all or some keys are lost, and holders cannot reclaim them. A lock may then be lost, or have two holders. */
   readonly losesData?: 'all' | 'some';
+  /** How often apps find a restarted or another server. Each time, new locks wait for its grace period. */
+  readonly serverChanges?: number;
+  /** Set if the new server lacks all writes, or those since `prepare()`. Holders have to reclaim their locks. */
+  readonly losesWrites?: 'all' | 'latest';
   /** True if a lock that was just acquired or renewed must still be held after the fault. */
   readonly keepsLocks?: boolean;
   /** Whether the fault blocks the app's event loop. */
@@ -56,6 +60,8 @@ export interface Fault extends Effects {
   readonly needs?: 'proxy' | 'names' | 'login' | 'block';
   /** Set if the fault makes a replica take over, where there is one: after a failure (`abrupt`), or on request. */
   readonly takeover?: 'abrupt' | 'planned';
+  /** Stops saving or replicating writes, some time before the fault begins. */
+  prepare?(server: RedisServer): Promise<unknown>;
   /** Begins the fault. May return a function that ends it. */
   begin(place: Place): unknown;
 }

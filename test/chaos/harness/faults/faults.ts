@@ -22,6 +22,9 @@ export function effectsOn(topology: TopologyName, fault: Fault): Effects {
   if (fault.needs !== undefined || topology === 'single') return fault;
   // On a quorum, the fault strikes one server, and the others still have every lock.
   if (topology === 'quorum') return { lasts: fault.lasts, isHarmless: true, keepsLocks: true };
-  // If a replica takes over, it may not have the last locks yet.
-  return fault.takeover === undefined ? fault : { lasts: fault.lasts, losesData: 'some', isTakenOver: true };
+  if (fault.takeover === undefined) return fault;
+
+  // Sentinels leave a master writable after a planned failover, so it may grant locks that the new one never sees.
+  const hasTwoMasters = topology === 'sentinel' && fault.takeover === 'planned';
+  return { lasts: fault.lasts, isTakenOver: true, serverChanges: 1, ...(hasTwoMasters && { losesData: 'some' }) };
 }

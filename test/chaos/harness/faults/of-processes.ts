@@ -1,5 +1,10 @@
 import { named } from '../../../support/named.js';
-import { LONG, SHORT, type Fault } from './fault.js';
+import { LONG, SHORT, type Fault, type Place } from './fault.js';
+
+async function killAndRestart({ server }: Place) {
+  await server.kill();
+  return () => server.restart();
+}
 
 /** Faults that strike a server's process or an app's process. */
 export const OF_PROCESSES: readonly Fault[] = named({
@@ -24,14 +29,34 @@ export const OF_PROCESSES: readonly Fault[] = named({
   'killed, and back with its data': {
     on: ['single'],
     lasts: SHORT,
-    begin: async ({ server }) => {
-      await server.kill();
-      return () => server.restart();
+    serverChanges: 1,
+    begin: killAndRestart,
+  },
+  'killed, and back with an old snapshot': {
+    on: ['single'],
+    lasts: SHORT,
+    serverChanges: 1,
+    losesWrites: 'latest',
+    // The file stays as it is now. The restart reads the config file, and so loads this file and appends to it again.
+    prepare: (server) => server.command('CONFIG', 'SET', 'appendonly', 'no'),
+    begin: killAndRestart,
+  },
+  'killed while its replicas lag': {
+    on: ['sentinel', 'cluster'],
+    lasts: SHORT,
+    losesWrites: 'latest',
+    takeover: 'abrupt',
+    prepare: async (server) => {
+      // The replicas cannot sync again until the restart, which restores the permissions.
+      await server.command('ACL', 'SETUSER', 'default', '-psync', '-sync');
+      await server.command('CLIENT', 'KILL', 'TYPE', 'REPLICA');
     },
+    begin: killAndRestart,
   },
   killed: {
     lasts: SHORT,
-    losesData: 'all',
+    serverChanges: 1,
+    losesWrites: 'all',
     takeover: 'abrupt',
     begin: async ({ server }) => {
       await server.kill();

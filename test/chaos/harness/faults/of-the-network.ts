@@ -108,6 +108,7 @@ const FAULTS: readonly NetworkFault[] = named({
     on: ['single', 'sentinel'],
     lasts: SHORT,
     losesData: 'all',
+    serverChanges: 2,
     isSilent: true,
     begin: async (proxy, { server }) => {
       proxy.leadTo((await startRedis({ password: server.password })).port);

@@ -17,15 +17,18 @@ export interface Strike {
   end(): Promise<void>;
 }
 
+const pickUsual = (masters: readonly RedisServer[]): RedisServer | undefined => masters[1] ?? masters[0];
+
+/** Runs the fault's `prepare()` on the server that `strike()` picks by default. */
+export async function prepareStrike(fault: Fault, { topology }: Site): Promise<void> {
+  await fault.prepare?.(pickUsual(await topology.masters()) as RedisServer);
+}
+
 /**
  * Begins a fault. It strikes one server if the others can replace that server, and otherwise all masters. If the fault
  * causes a failover, this resolves after the new master has taken over.
  */
-export async function strike(
-  fault: Fault,
-  site: Site,
-  pick = (masters: readonly RedisServer[]): RedisServer | undefined => masters[1] ?? masters[0],
-): Promise<Strike> {
+export async function strike(fault: Fault, site: Site, pick = pickUsual): Promise<Strike> {
   const { name, topology, proxies } = site;
   const { isTakenOver = false } = effectsOn(name, fault);
   const masters = await topology.masters();

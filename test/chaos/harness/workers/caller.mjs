@@ -56,15 +56,18 @@ export class Caller {
   }
 
   async once(plan) {
-    const { way, options, abortAfter = Infinity } = plan;
+    const { way, options, abortAfter = Infinity, finish } = plan;
     const controller = new AbortController();
-    const timer = abortAfter === Infinity ? undefined : setTimeout(() => controller.abort(ABORTED), abortAfter);
+    const giveUp = () => controller.abort(ABORTED);
+    const timer = abortAfter === Infinity ? undefined : setTimeout(giveUp, abortAfter);
+    finish?.addEventListener('abort', giveUp);
     const maxWaitMs = Math.min(options.wait, abortAfter);
     const calledAt = now();
     const reportWaitEnd = reportWant(this.worker, { ...plan, maxWaitMs, at: calledAt });
     let section;
     const settled = () => {
       clearTimeout(timer);
+      finish?.removeEventListener('abort', giveUp);
       reportWaitEnd();
     };
     const enter = (lock) => {

@@ -5,7 +5,7 @@ import { report, write } from './link.mjs';
 /**
  * One critical section. It writes its fencing token to the register at its start and at its end, even if the lock is
  * lost meanwhile. It reports until when `isHeld` was true. With `isQuick`, it only writes at its start, and does not
- * wait for the register's reply.
+ * wait for the register's reply. The plan's `finish` signal ends the work early.
  */
 export class Section {
   #id;
@@ -28,7 +28,7 @@ export class Section {
 
   async run(calledAt) {
     const { keys, fencingToken: token, isContinued } = this.#lock;
-    const { way, options, extendTo = 0, work, handOffFor = 0, isQuick = false } = this.#plan;
+    const { way, options, extendTo = 0, work, handOffFor = 0, isQuick = false, finish } = this.#plan;
     const plan = { way, ...options, extendTo, work };
     const written = this.#write('begin', {
       keys,
@@ -44,7 +44,7 @@ export class Section {
     if (extendTo > 0) await this.#changeTtl(extendTo, (ttl) => this.#lock.extend(ttl));
     this.#checkHeld();
     // A leader stops working when its signal aborts. Other holders ignore it, so some write after losing their lock.
-    await sleep(work, undefined, way === 'lead' ? { signal: this.#lock.signal } : {}).catch(() => undefined);
+    await sleep(work, undefined, { signal: way === 'lead' ? this.#lock.signal : finish }).catch(() => undefined);
     if (!isQuick) await this.#write('end');
     if (handOffFor > 0) await this.#changeTtl(handOffFor, (ttl) => this.#handOff(ttl));
     this.#close();

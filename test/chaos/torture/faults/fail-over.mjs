@@ -16,6 +16,7 @@ export async function failOver({
   away = 0,
   onTakeover,
   isHurried = false,
+  lacksWritesSince,
   from = now(),
 }) {
   const { topology, clients } = server;
@@ -28,6 +29,8 @@ export async function failOver({
     kind: fault.name,
     keys,
     losesWrites,
+    lacksWritesSince,
+    isDown: fault.takeover === 'abrupt',
     hasSentinels: server.name === 'sentinel',
     from,
   });

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 /** JSON has neither maps nor infinite numbers. */
 function toPlain(_name, value) {
   if (value instanceof Map) return Object.fromEntries(value);
-  return value === Infinity ? 'Infinity' : value;
+  return value === Infinity || value === -Infinity ? String(value) : value;
 }
 
 /** Writes everything that happened to a new file, and returns its path. */

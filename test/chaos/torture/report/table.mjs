@@ -10,6 +10,7 @@ const ROWS = [
   ['seconds under a lock', 'secondsBelieved'],
   ['of these excused, because the test took the key away or a master was replaced', 'secondsExcused'],
   ['worker processes started', 'started'],
+  ['holders that kept their lock through lost writes', 'keptThroughLoss'],
   ['two holders at once, after the test took the key away', 'overlapsOfLosses'],
   ['two holders at once, in a failover', 'overlapsOfFailOvers'],
   ['stale writes refused', 'staleRefused'],

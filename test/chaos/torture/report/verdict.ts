@@ -1,3 +1,5 @@
+import { GRACE_MS } from '../../harness/checker/grace.js';
+
 /** The measurements of a run, as `summarize()` in run.mjs returns them. */
 export type Figures = Readonly<Record<string, number>>;
 
@@ -32,7 +34,7 @@ const LIMITS: Readonly<Record<string, readonly [most: number, title: string]>> =
   longestTry: [4_500, 'ms that a single try took'],
   // The manual promises that running processes take a free lock within two seconds, whatever was lost.
   longestFree: [FREE_MS, 'ms that a lock was free while a caller with a wait of up to 60 s waited'],
-  longestWithout: [2_000, 'ms that a process got no lock after a plain client could write again'],
+  longestWithout: [GRACE_MS + FREE_MS, 'ms that a process got no lock after a plain client could write again'],
 };
 
 /** Returns the limit for each figure. Late loss notifications only fail a run in which callers share their locks. */
@@ -65,6 +67,7 @@ export function judge(
     [isLong && topology === 'single', 'staleRefused', 'no stale write had to be refused'],
     [isLong, 'leaders', 'nobody took a lead'],
     [isLong && topology !== 'quorum', 'continued', 'nobody continued a lock with a ticket'],
+    [isLong && topology !== 'quorum', 'keptThroughLoss', 'no holder had to keep its lock through lost writes'],
     [isLong && permits !== undefined, 'lastPlaces', 'nobody took the last place of a key'],
   ];
   return [

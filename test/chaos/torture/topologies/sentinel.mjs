@@ -5,7 +5,8 @@ import { STORED_PREFIX } from '../keys.mjs';
 import { NodeClients } from './node-clients.mjs';
 import { useClient } from './use-client.mjs';
 
-const BY_ITSELF = { name: 'by itself', takeover: 'abrupt', begin: () => undefined };
+/** The old master is healthy, so it stays writable as after a planned failover. */
+const BY_ITSELF = { name: 'by itself', takeover: 'planned', begin: () => undefined };
 
 /** A master, two replicas and three Sentinels. Each worker reaches each Sentinel through a proxy of its own. */
 export async function openSentinel({ servers, topology, clients, history, keys, processes }) {

@@ -3,6 +3,7 @@ import { Caller } from '../../harness/workers/caller.mjs';
 import { LEADS } from '../keys.mjs';
 import { Dice } from '../../../support/random.mjs';
 import { runForLead } from './candidate.mjs';
+import { keepOnRequest } from './keeper.mjs';
 import { makeLongWaitPlan, makePlan } from './plan.mjs';
 import { planSharing } from './sharing-plan.mjs';
 import { makeTicketPlan, planHandOff } from './ticket-plan.mjs';
@@ -32,5 +33,6 @@ export async function begin({ locks, pulse, worker, startCaller }, settings) {
   const ofTickets = fork();
   on('ticket', (ticket) => void new Caller({ locks, pulse, worker }).once(makeTicketPlan(ofTickets, ticket)));
   for (const key of LEADS) void runForLead({ locks, key, ttl: shortTtl, random: fork(), pulse, worker });
+  keepOnRequest({ locks, pulse, worker }, settings);
   return { takesTickets: handsOff };
 }
