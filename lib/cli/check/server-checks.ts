@@ -1,6 +1,6 @@
 // Checks of what a server is and how it is set up. They only read.
 import { evictionPolicyOf } from '../../stores/redis/eviction-check.js';
-import { decodeGreet, encodeGreet, GREET } from '../../stores/scripts/greet.script.js';
+import { SERVER_FIELDS } from '../../stores/scripts/greet.script.js';
 import { AVOID_EVICTION } from '../../errors/remedies.js';
 import { isRejection, type Probe } from '../probe.js';
 import { fieldOf, type ServerFacts } from '../server-facts.js';
@@ -8,6 +8,8 @@ import { CLUSTER_NODE, reasonOf, remedyForState, REPLICA, SENTINEL } from './exp
 import { ok, problem, warning, type Finding } from './finding.js';
 
 const ROUND_TRIP_SAMPLES = 3;
+
+const INFO_SERVER = "return redis.pcall('INFO', 'server')";
 
 /** A lock takes two round trips, so beyond this it adds more than a tenth of a second to a call. */
 const SLOW_ROUND_TRIP_MS = 50;
@@ -74,10 +76,11 @@ export async function checkRoundTrip(probe: Probe): Promise<Finding> {
   return warning('round trip', `${message} Each lock takes two commands.`, remedy);
 }
 
-/** Asks as the module does: in a script, and as a process that has used no other server, which changes nothing. */
+/** Asks in a script, as the module does. */
 export async function checkRestarts(probe: Probe): Promise<Finding> {
-  const reply = await probe.run(GREET, probe.keys('trial'), encodeGreet(undefined));
-  if (decodeGreet(reply) !== undefined) return ok('restarts', 'Holders can reclaim their locks after a restart.');
+  const info = await probe.sendOptional((client) => client.eval(INFO_SERVER, 1, ...probe.keys('trial')));
+  const isIdentified = Object.values(SERVER_FIELDS).every((name) => fieldOf(info, name) !== undefined);
+  if (isIdentified) return ok('restarts', 'Holders can reclaim their locks after a restart.');
 
   const message =
     'The server does not report its run ID to scripts, so holders cannot reclaim their locks. ' +

@@ -2,6 +2,8 @@ import type { ReleaseOutcome } from '../../interfaces/lock.interface.js';
 import { MAX_UNATTENDED } from '../../redis-lock.constants.js';
 import type { Cleaner, CleanupTask } from '../store/cleaner.js';
 import { asStoreFailure } from '../store/deadline.js';
+import { EXCLUSIVE, permitsOf } from '../store/permits.js';
+import type { ReclaimRequest } from '../store/server-change.interface.js';
 import { steadyNow, type Clock } from '../time/clock.js';
 import { trace } from '../util/trace.js';
 import { WaitGroup } from '../util/wait-group.js';
@@ -15,6 +17,7 @@ const MAX_RECENT_RELEASES = 1_024;
 
 interface RecentRelease {
   readonly task: CleanupTask;
+  readonly lastToken: number | undefined;
   /** When the release succeeded or failed, by `Clock.now()`. */
   readonly settledAt: number;
 }
@@ -49,12 +52,12 @@ export class LeaseReleaser {
 
     const released = lease.release(keepFor, now, holder).then(
       (outcome) => {
-        this.#onSettled(task);
+        this.#onSettled(task, lease);
         this.cleaner.removeAgainIfInDoubt(task);
         return outcome;
       },
       (error: unknown) => {
-        this.#onSettled(task);
+        this.#onSettled(task, lease);
         // If the value is a hand-off ticket, a caller with the ticket may write it back. So repeat the release later.
         if (keepFor > 0) this.cleaner.markInDoubt(task.value);
         this.cleaner.remove(task);
@@ -105,6 +108,17 @@ export class LeaseReleaser {
     }
   }
 
+  /** For each key of the recent releases, the last exclusive lease. All holders with earlier tokens had ended by then. */
+  lastExclusiveLeases(): Iterable<Omit<ReclaimRequest, 'ttl'>> {
+    const byKey = new Map<string, Omit<ReclaimRequest, 'ttl'>>();
+    for (const { task, lastToken = 0 } of this.#recent) {
+      const { key, value } = task;
+      const isLast = lastToken > (byKey.get(key)?.lastToken ?? 0);
+      if (isLast && permitsOf(value) === EXCLUSIVE) byKey.set(key, { key, value, lastToken });
+    }
+    return byKey.values();
+  }
+
   /**
    * Lets a caller continue before its release is confirmed. Returns `false` if too many callers have done so, and this
    * one has to wait.
@@ -148,9 +162,9 @@ export class LeaseReleaser {
    * Records a settled release, to replay it after a failover. If it were recorded while in flight, its replay could
    * remove the key first, and the original release would report a lost lock.
    */
-  #onSettled(task: CleanupTask): void {
+  #onSettled(task: CleanupTask, { lastToken }: HeldLease): void {
     this.#inFlight.done();
-    this.#recent[this.#nextRecentIndex] = { task, settledAt: this.clock.now() };
+    this.#recent[this.#nextRecentIndex] = { task, lastToken, settledAt: this.clock.now() };
     this.#nextRecentIndex = (this.#nextRecentIndex + 1) % MAX_RECENT_RELEASES;
   }
 }

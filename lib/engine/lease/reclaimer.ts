@@ -1,8 +1,9 @@
 import type { Cleaner } from '../store/cleaner.js';
-import type { ServerChange } from '../store/server-change.interface.js';
+import type { Revocation, ServerChange } from '../store/server-change.interface.js';
 import { steadyNow, type Clock } from '../time/clock.js';
 import { Sleeper } from '../time/sleeper.js';
 import { trace } from '../util/trace.js';
+import type { LeaseReleaser } from './lease-releaser.js';
 import type { Loss } from './lease.interface.js';
 import type { Lease } from './lease.js';
 import { lossOf, ttlUntil } from './renewal-tracker.js';
@@ -46,6 +47,7 @@ interface Round {
 interface ReclaimerInit {
   readonly clock: Clock;
   readonly cleaner: Pick<Cleaner, 'markInDoubt'>;
+  readonly releaser: Pick<LeaseReleaser, 'lastExclusiveLeases'>;
   readonly onReport: (report: ReclaimReport) => void;
 }
 
@@ -60,7 +62,7 @@ interface ReclaimerInit {
  */
 export class Reclaimer {
   /** The latest values that were taken from their holders, oldest first. One value may have been in several keys. */
-  readonly #revoked = new Map<string, { readonly key: string; readonly value: string }>();
+  readonly #revoked = new Map<string, Revocation>();
   /** The change that has last concerned each lease. */
   readonly #lastChange = new WeakMap<Lease, ServerChange>();
   readonly #sleeper: Sleeper;
@@ -78,9 +80,10 @@ export class Reclaimer {
    * Records that the key was force-released, or that its ticket was used. A holder that was cut off may not know that.
    *
    * @param stored - what the key held.
+   * @param lastToken - see `Revocation`. Default: no limit.
    */
-  noteRevoked(key: string, stored: string): void {
-    for (const value of holderValuesOf(stored)) this.#revoked.set(`${key}\n${value}`, { key, value });
+  noteRevoked(key: string, stored: string, lastToken = Number.MAX_SAFE_INTEGER): void {
+    for (const value of holderValuesOf(stored)) this.#revoked.set(`${key}\n${value}`, { key, value, lastToken });
 
     for (const oldest of this.#revoked.keys()) {
       if (this.#revoked.size <= MAX_REVOKED) break;
@@ -94,16 +97,14 @@ export class Reclaimer {
     const graceEndsAt = steadyNow(this.init.clock) + graceMs;
     const held = leases.filter((lease) => change.concerns(lease.key) && lease.isHeld);
 
-    // 1. Tell the server which values must not come back, and which ones this process still holds.
-    for (const { key, value } of this.#revoked.values()) {
-      if (graceMs > 0 && change.concerns(key)) change.revoke(key, value).catch(() => undefined);
-    }
+    // 1. Tell the server which leases this process still holds, and which ones it knows to have ended.
     const round = { change, graceEndsAt, restored: new Set<Lease>() };
     for (const lease of held) {
       const lastToken = change.mayReclaim ? lease.lastToken : undefined;
       lease.onServerChange(lastToken === undefined ? undefined : this.#reclaim(lease, lastToken, round));
       this.#lastChange.set(lease, change);
     }
+    if (graceMs > 0) this.#reportEndedLeases(change);
 
     // 2. By the end of the grace period, another process may have contradicted a reclaim.
     await this.#sleeper.sleep(graceMs);
@@ -111,6 +112,16 @@ export class Reclaimer {
 
     const lost = held.filter(({ wasLost }) => wasLost).length;
     if (!this.#sleeper.isStopped) this.init.onReport({ kept: held.length - lost, lost, graceMs });
+  }
+
+  /** Keeps holders from reclaiming a lock that was taken from them, or that a caller of this process has had since. */
+  #reportEndedLeases(change: ServerChange): void {
+    for (const revocation of this.#revoked.values()) {
+      if (change.concerns(revocation.key)) change.revoke(revocation).catch(() => undefined);
+    }
+    for (const released of this.init.releaser.lastExclusiveLeases()) {
+      if (change.concerns(released.key)) change.reclaim({ ...released, ttl: 0 }).catch(() => undefined);
+    }
   }
 
   /** Resolves with whether the server has the lease. Never rejects. */

@@ -39,6 +39,7 @@ function endlessLease(clock: Clock, key: string): HeldLease {
     ttl,
     longestTtl: ttl,
     validUntil: Number.MAX_SAFE_INTEGER / 2,
+    lastToken: undefined,
     renewalsInFlight: undefined,
     isHeldAt: () => true,
     addHolder: () => undefined,

@@ -14,7 +14,7 @@ export interface ServerChange {
   /** Makes the key hold the value for at least `ttl` ms, unless another caller may have had the lock since. */
   reclaim(request: ReclaimRequest): Promise<ReclaimOutcome>;
   /** Removes the value from the key, and keeps its former holder from reclaiming it. */
-  revoke(key: string, value: string): Promise<void>;
+  revoke(revocation: Revocation): Promise<void>;
   /** Asks the server of this key whether reclaims still stand. Another process may know a server that this one missed. */
   confirmReclaims(key: string): Promise<boolean>;
 }
@@ -22,9 +22,16 @@ export interface ServerChange {
 export interface ReclaimRequest {
   readonly key: string;
   readonly value: string;
-  /** Milliseconds. */
+  /** Milliseconds. With 0, the lease has been released: only its token is restored, which keeps earlier holders out. */
   readonly ttl: number;
   /** The greatest fencing token that cannot belong to a later holder. For an exclusive lock, the holder's last one. */
+  readonly lastToken: number;
+}
+
+export interface Revocation {
+  readonly key: string;
+  readonly value: string;
+  /** A lease with a greater fencing token is not revoked. A waiter that has missed its grant uses the value again. */
   readonly lastToken: number;
 }
 

@@ -1,5 +1,6 @@
 import type { Redis } from 'ioredis';
 import type { ServerChange } from '../../engine/store/server-change.interface.js';
+import { nativeClock } from '../../engine/time/clock.js';
 import { isReply, toStoreFailure } from '../connection/redis-failure.js';
 import type { ScriptCall } from '../connection/script-command.js';
 import type { Session } from '../connection/session.js';
@@ -11,8 +12,8 @@ import type { ChangeContext, ServerHistory } from './server-history.js';
 export interface GreetedServer {
   /** The address of a Cluster's master, or `WHOLE_STORE`. */
   readonly address: string;
-  /** A key that never exists, in a slot of this server. */
-  readonly missingKey: () => string;
+  /** Keys that never exist, each in another slot of this server. All processes get the same ones. */
+  readonly missingKeys: () => readonly [string, ...string[]];
   readonly history: ServerHistory;
 }
 
@@ -22,10 +23,16 @@ export interface ChangeListener extends Omit<ChangeContext, 'greet'> {
   readonly runOn: <T>(key: string, call: ScriptCall<T>) => Promise<T>;
 }
 
+/** The reply to `GREET`, and the key of its note. `'failed'` if the server could not reply for the time being. */
+type Result = { readonly greeting: Greeting | undefined; readonly key: string } | 'failed';
+
+/** The delay before a failed greeting is repeated. */
+const RETRY_MS = 1_000;
+
 /** Runs `GREET` in the handshake of each session of a connection, and reports a restart or a failover. */
 export class Greeter {
   /** Several sessions may be opening at once, and only the greeting of the one that gets used counts. */
-  readonly #greetings = new WeakMap<Redis, Greeting | undefined>();
+  readonly #results = new WeakMap<Redis, Result>();
   #unannounced: ServerChange | undefined;
 
   /** @param listener - returns `undefined` if the store keeps no grace periods. */
@@ -36,28 +43,33 @@ export class Greeter {
 
   /**
    * Rejects while a server that may have changed cannot reply, as with `CLUSTERDOWN`. Otherwise, that server would grant
-   * locks without a grace period as soon as it works.
+   * locks without a grace period as soon as it works. If it cannot have changed, callers' commands report the error.
    */
   async greet(client: Redis): Promise<void> {
     if (this.listener() === undefined) return;
 
-    const { history } = this.server;
-    const reply = await client.eval(GREET.lua, 1, this.#graceKey, ...history.greetingArgs).catch((error: unknown) => {
-      if (!isReply(error) || (history.hasServer && toStoreFailure(error).transient)) throw error;
+    const result = await this.#ask(client, this.server.missingKeys()).catch((error: unknown): Result => {
+      if (!isReply(error) || this.server.history.hasServer) throw error;
+      return 'failed';
     });
-    this.#greetings.set(client, decodeGreet(reply));
+    this.#results.set(client, result);
   }
 
   /** Records the server of the session that the connection uses from now on. Returns the ms of grace that are left. */
   adopt(session: Session): number {
     const listener = this.listener();
-    if (listener === undefined) return 0;
+    const result = this.#results.get(session.client);
+    if (listener === undefined || result === undefined) return 0;
+    if (result === 'failed') {
+      this.#greetLater(session);
+      return 0;
+    }
 
     const greet = (key: string, args: ScriptArgs): Promise<Greeting | undefined> =>
-      listener.runOn(key, { script: GREET, keys: [this.#graceKey], args, decode: decodeGreet });
-    const greeting = this.#greetings.get(session.client);
-    this.#unannounced = this.server.history.record(greeting, () => session.lastAnsweredAt, { ...listener, greet });
-    return greeting?.grace?.leftMs ?? 0;
+      listener.runOn(key, { script: GREET, keys: [result.key], args, decode: decodeGreet });
+    const heardAt = (): number => session.lastAnsweredAt;
+    this.#unannounced = this.server.history.record(result.greeting, heardAt, { ...listener, greet });
+    return result.greeting?.grace?.leftMs ?? 0;
   }
 
   /** Reports the change that `adopt()` has found, if any. Call it once the connection accepts commands. */
@@ -67,7 +79,27 @@ export class Greeter {
     if (change !== undefined) this.listener()?.onChange(change);
   }
 
-  get #graceKey(): string {
-    return `${this.server.missingKey()}-grace`;
+  /** Tries the keys in turn, because the slot of one may be moving. A permanent error counts as a refusal of `INFO`. */
+  async #ask(client: Redis, [missingKey, ...others]: readonly string[]): Promise<Result> {
+    const key = `${missingKey}-grace`;
+    try {
+      return { key, greeting: decodeGreet(await client.eval(GREET.lua, 1, key, ...this.server.history.greetingArgs)) };
+    } catch (error) {
+      if (!isReply(error)) throw error;
+      if (!toStoreFailure(error).transient) return { key, greeting: undefined };
+      if (others.length === 0) throw error;
+      return this.#ask(client, others);
+    }
+  }
+
+  /** A process that has never identified its server would not notice the next restart. */
+  #greetLater(session: Session): void {
+    const greet = (): void => {
+      if (session.closedSignal.aborted) return;
+
+      const adopt = (): unknown => session.closedSignal.aborted || this.adopt(session);
+      this.greet(session.client).then(adopt, () => undefined);
+    };
+    nativeClock.setTimer(RETRY_MS, greet, 'background');
   }
 }

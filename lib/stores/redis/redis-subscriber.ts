@@ -176,8 +176,8 @@ export class RedisSubscriber {
 
     const { keySpace } = this.init;
     if (message.startsWith(FORCE_RELEASED)) {
-      const [, value = '', key = ''] = message.split(FORCE_RELEASED);
-      listener.onForceReleased?.(userKey(keySpace, key), value);
+      const [, value = '', key = '', lastToken] = message.split(FORCE_RELEASED);
+      listener.onForceReleased?.(userKey(keySpace, key), value, lastToken ? Number(lastToken) : undefined);
     } else if (message.startsWith(GRANTED)) {
       this.#onGrant(message);
     } else {

@@ -7,10 +7,10 @@ import { encodeReclaim, RECLAIM } from '../scripts/reclaim.script.js';
 import { encodeRevoke, REVOKE } from '../scripts/revoke.script.js';
 
 /**
- * A process that has not heard from its server for this long reclaims nothing, because the new server may have
- * forgotten the fencing token of a later holder. The margin is for the grace period, and for a slow command.
+ * If the new server may have granted locks for this long without a process seeing it, that process reclaims nothing. The
+ * server may have forgotten the fencing token of a later holder. The margin is for the grace period, and a slow command.
  */
-const MAX_SILENCE_MS = FENCE_RETENTION_MS - 10_000;
+const MAX_UNSEEN_MS = FENCE_RETENTION_MS - 10_000;
 
 /** The run ID of a master that a process has never reached. It equals no real one. */
 const UNKNOWN = '?';
@@ -38,16 +38,23 @@ export interface ChangeContext extends Pick<ServerChange, 'concerns'> {
 export class ServerHistory {
   #last: KnownServer | undefined;
 
-  constructor(private readonly clock: Clock) {}
+  /** @param listedAt - only on a Cluster: when the process has learned of this master, by `steadyNow()`. */
+  constructor(
+    private readonly clock: Clock,
+    private readonly listedAt?: number,
+  ) {}
 
-  /** Whether the next session can lead to a change. */
+  /** Whether the next session can begin a grace period. */
   get hasServer(): boolean {
-    return this.#last !== undefined;
+    return this.#last !== undefined || this.listedAt !== undefined;
   }
 
   /** The arguments for `GREET`, which each new session runs before any other command. */
   get greetingArgs(): ScriptArgs {
-    return this.#argsFor(this.#last);
+    if (this.#last !== undefined) return this.#argsFor(this.#last);
+    if (this.listedAt === undefined) return encodeGreet(undefined);
+
+    return encodeGreet({ runId: '', silentMs: steadyNow(this.clock) - this.listedAt, hasGranted: false });
   }
 
   /**
@@ -93,23 +100,22 @@ export class ServerHistory {
       mayReclaim: mayReclaim(grace, steadyNow(this.clock) - former.heardAt()),
       concerns: (key) => context.concerns(key),
       reclaim: (request) => context.send(RECLAIM, request.key, encodeReclaim(request, grace, broadcastChannel)),
-      revoke: (key, value) => context.send(REVOKE, key, encodeRevoke(value, broadcastChannel)),
+      revoke: (revocation) => context.send(REVOKE, revocation.key, encodeRevoke(revocation, broadcastChannel)),
       confirmReclaims,
     };
   }
 
-  #argsFor(server: KnownServer | undefined): ScriptArgs {
-    if (server === undefined) return encodeGreet(undefined);
-
+  #argsFor(server: KnownServer): ScriptArgs {
     const heardAt = server.heardAt();
     const silentMs = steadyNow(this.clock) - heardAt;
     return encodeGreet({ runId: server.runId, silentMs, hasGranted: heardAt >= server.graceEndsAt });
   }
 }
 
-const NO_GRACE: GraceNote = { leftMs: 0, endsAt: 0, hasMissedServer: false, startedAt: 0, wasReplica: true };
+const NO_GRACE: GraceNote = { leftMs: 0, endsAt: 0, hasMissedServer: false, startedAt: 0, masterSince: 0 };
 
 /** Whether a process can be sure that the new server would know of each caller that has had its locks since. */
-export function mayReclaim(grace: Pick<GraceNote, 'leftMs' | 'hasMissedServer'>, silentMs: number): boolean {
-  return grace.leftMs > 0 && !grace.hasMissedServer && silentMs < MAX_SILENCE_MS;
+export function mayReclaim(grace: Omit<GraceNote, 'masterSince'>, silentMs: number): boolean {
+  const uptimeMs = grace.endsAt - grace.leftMs - grace.startedAt;
+  return grace.leftMs > 0 && !grace.hasMissedServer && Math.min(silentMs, uptimeMs) < MAX_UNSEEN_MS;
 }

@@ -1,12 +1,14 @@
-import { FORCE_RELEASED, GRACE_MS } from './lock-format.js';
+import { GRACE_MS } from '../../redis-lock.constants.js';
+import { FORCE_RELEASED } from './lock-format.js';
 import { lua, luaString } from './lua-template.js';
 
 /*
  * During a grace period, a lock may have a hash of *reclaims*. Each field is a holder's value. It holds the last token
- * with which that holder has reclaimed its lease, or `REVOKED` if it must not reclaim it.
+ * with which that holder has reclaimed its lease, or `REVOKED` and the token up to which it must not reclaim it. The field
+ * `fence` has the last token that a reclaim has restored, which this server has not issued.
  */
 
-export const REVOKED = 'revoked';
+export const REVOKED = 'revoked ';
 
 /**
  * Deletes the offers of the waiting processes. They come from the former server, and a grant would issue a fencing
@@ -36,12 +38,14 @@ export function noteReclaim(content: string): string {
  * Notifies holders that the lock was taken from them.
  *
  * @param values The Lua variable with a holder's value, or with all that the key held.
+ * @param token A Lua expression for a text: a fencing token below those of all later holders, or ''.
  * @reads key, broadcastChannel
- * @defines FORCE_RELEASED
+ * @defines notice, FORCE_RELEASED
  */
-export function publishForceReleased(values: string): string {
+export function publishForceReleased(values: string, token: string): string {
   return lua`
     local FORCE_RELEASED = ${luaString(FORCE_RELEASED)}
-    redis.pcall('PUBLISH', broadcastChannel, FORCE_RELEASED .. ${values} .. FORCE_RELEASED .. key)
+    local notice = table.concat({ '', ${values}, key, ${token} }, FORCE_RELEASED)
+    redis.pcall('PUBLISH', broadcastChannel, notice)
   `;
 }

@@ -1,8 +1,10 @@
+import type { Revocation } from '../../engine/store/server-change.interface.js';
 import { defineLockScript, type ScriptArgs } from './define-script.js';
 import { READ_CLOCK } from './fencing.lua.js';
 import { HOLDERS, READ_HOLDERS } from './holders.lua.js';
 import { lua } from './lua-template.js';
 import { noteReclaim, publishForceReleased, REVOKED } from './reclaims.lua.js';
+import { refuseOnReplica } from './replica.lua.js';
 import { READ_STORED } from './stored-value.lua.js';
 
 /**
@@ -14,15 +16,21 @@ export const REVOKE = defineLockScript('revoke', {
   keys: ['key', 'fence', 'offers', 'reclaims'],
   args: {
     value: "the holder's value",
+    lastToken: 'a lease with a greater fencing token is not revoked',
     broadcastChannel: 'the channel on which all processes listen',
   },
   replies: { DONE: 1 },
   skipsMasterCheck: true,
   body: lua`
-    ${noteReclaim(`'${REVOKED}'`)}
-
     ${READ_CLOCK}
     ${READ_STORED}
+
+    ${refuseOnReplica('key', 'stored')}
+
+    local token = tonumber(redis.call('HGET', reclaims, value) or '') or tonumber(redis.call('GET', fence) or '')
+    if token and token > tonumber(lastToken) then return DONE end
+
+    ${noteReclaim(`'${REVOKED}' .. lastToken`)}
 
     ${HOLDERS}
 
@@ -31,13 +39,13 @@ export const REVOKE = defineLockScript('revoke', {
     local holders = readHolders()
     if removeHolder(holders, value) then
       writeHolders(holders)
-      ${publishForceReleased('value')}
+      ${publishForceReleased('value', 'lastToken')}
     end
     return DONE
   `,
   decode: () => undefined,
 });
 
-export function encodeRevoke(value: string, broadcastChannel: string): ScriptArgs {
-  return [value, broadcastChannel];
+export function encodeRevoke({ value, lastToken }: Revocation, broadcastChannel: string): ScriptArgs {
+  return [value, String(lastToken), broadcastChannel];
 }

@@ -1,7 +1,8 @@
 // What holders and callers see when Redis comes back without its latest writes.
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import type { Lock, LockOptions, RedisLockModuleOptions } from 'nestjs-redis-lock';
-import { GRACE_MS } from '../../../lib/stores/scripts/lock-format.js';
+import { GRACE_MS } from '../../../lib/redis-lock.constants.js';
 import { STARTS } from '../../chaos/harness/servers/start-topology.js';
 import { untilServers } from '../../chaos/harness/servers/until-servers.js';
 import { eventually } from '../../support/eventually.js';
@@ -38,7 +39,8 @@ async function startBehindProxy({ port }: RedisServer) {
 const reportsOf = ({ log }: NestContext): string[] => log.at('warn').filter((line) => /kept \d+ of/u.test(line));
 const untilReported = (last: NestContext, count: number) => untilServers(() => reportsOf(last).length === count);
 const untilLost = async (lock: Lock): Promise<unknown> => untilServers(() => lock.signal.reason as unknown);
-const untilBack = ({ locks }: NestContext) => untilServers(async () => (await locks.inspect('unused')) === null);
+const untilBack = ({ locks }: Pick<NestContext, 'locks'>) =>
+  untilServers(async () => (await locks.inspect('unused')) === null);
 
 describe('a holder keeps its lock, and nobody gets in beside it', () => {
   it.each<[string, LockOptions, holders: number, next: LockOptions]>([
@@ -114,6 +116,50 @@ describe('a holder keeps its lock, and nobody gets in beside it', () => {
   });
 });
 
+it('a holder reclaims its lock although the server was busy when its process first connected', async () => {
+  const server = await startRedis();
+  const proxy = await startFaultProxy(server.port);
+  proxy.refuse('BUSY Redis is busy running a script', 'run_id');
+  const holder = await start(proxy.url);
+  const lock = await holder.locks.acquire('a');
+  proxy.refuse(undefined);
+  await proxy.passed('run_id');
+  await lock.extend();
+
+  await server.restart();
+  await untilReported(holder, 1);
+  expect(await lock.release()).toBe('released');
+});
+
+describe('on a Cluster', () => {
+  it('a process that has never used a master keeps the grace period after its restart', async () => {
+    const cluster = await STARTS.cluster(60_000);
+    const master = await cluster.ownerOf('lock:a');
+    const other = await start(cluster.connection, []);
+    // The process connects to the master of slot 0 at its start, and `lock:a` is on another one.
+    await eventually(() => other.locks.inspect('{b}').then(() => true));
+    // Redis only reports the second of its start.
+    await sleep(1_000);
+    await master.restart();
+
+    await other.locks.withLock('a', PATIENT, () => undefined);
+    expect(await master.command('KEYS', '*grace')).toHaveLength(1);
+  });
+
+  it('a slot that is moving does not keep a process from reconnecting', async () => {
+    const cluster = await STARTS.cluster(60_000);
+    const master = await cluster.ownerOf('lock:a');
+    const { locks } = await start(cluster.connection, ['a']);
+    const ranges = (await master.command('CLUSTER', 'SLOTS')) as [number, number, [string, number, string]][];
+    const [, lastSlot] = ranges.find(([, , [, port]]) => port === master.port)!;
+    const [, , [, , targetId]] = ranges.find(([, , [, port]]) => port !== master.port)!;
+    await master.command('CLUSTER', 'SETSLOT', lastSlot, 'MIGRATING', targetId);
+
+    await master.command('CLIENT', 'KILL', 'TYPE', 'NORMAL');
+    expect(await locks.withLock('a', { wait: '10s' }, () => 'ran')).toBe('ran');
+  });
+});
+
 const DELETE_ON_REPLICAS = `
   local value = redis.call('GET', KEYS[1])
   redis.call('DEL', KEYS[1])
@@ -174,6 +220,33 @@ describe('a holder that cannot be sure loses its lock', () => {
     if (state === 'holds') expect(await granted.release()).toBe('released');
   });
 
+  it('if its key was deleted, and another caller has had the lock since', async () => {
+    const server = await startRedis();
+    const [holder, other] = [await start(server.url), await start(server.url)];
+    const lock = await holder.locks.acquire('a', { ttl: NEVER, renew: false });
+    await server.command('DEL', 'lock:a');
+    await other.locks.withLock('a', () => undefined);
+
+    await server.restart();
+    await untilReported(other, 2);
+    expect(lock.isHeld).toBe(false);
+  });
+
+  it('at once, if a promoted replica has granted the key to a new process', async () => {
+    const [master, replica] = [await startRedis({ args: ['--repl-diskless-sync-delay', '0'] }), await startRedis()];
+    await follow(replica, master);
+    const holder = await startBehindProxy(master);
+    await replica.command('REPLICAOF', 'NO', 'ONE');
+    const granted = await (await start(replica.url)).locks.acquire('a');
+    const arriving = await holder.locks.acquire('a');
+
+    const begin = performance.now();
+    holder.moveTo(replica.port);
+    await untilLost(arriving);
+    expect(performance.now() - begin).toBeLessThan(GRACE_MS / 2);
+    expect(await granted.release()).toBe('released');
+  });
+
   it('if the server refuses INFO', async () => {
     const servers = [await startRedis(), await startRedis()] as const;
     for (const server of servers) await grant(server, LEAST_ACL.server);
@@ -209,6 +282,16 @@ describe('callers', () => {
 
     expect(performance.now() - begin).toBeGreaterThan(GRACE_MS / 2);
     expect(held.filter(({ isHeld }) => !isHeld)).toEqual([]);
+  });
+
+  it('take turns after the grace period, although their wait has ended in it', async () => {
+    const server = await startRedis();
+    const { locks } = await start(server.url);
+    await server.restart();
+    await untilBack({ locks });
+
+    const calls = [1, 2, 3].map((number) => locks.withLock('a', { wait: 500 }, () => sleep(10, number)));
+    expect(await Promise.all(calls)).toEqual([1, 2, 3]);
   });
 
   it('keep the grace period in a process that starts during it', async () => {

@@ -216,8 +216,8 @@ export const LOCK_MUTATIONS = mutations({
   'after a crash, a force-released value comes back': {
     invariant: 'exclusion',
     file: 'engine/queue/wake-ups.ts',
-    find: 'reclaimer.noteRevoked(key, formerValue);',
-    replace: 'void reclaimer;',
+    find: 'reclaimer.noteRevoked(key, value, lastToken);',
+    replace: 'void [reclaimer, lastToken];',
     weather: 'crashes and forced releases',
   },
   'after a crash, a used ticket is valid again': {

@@ -43,6 +43,11 @@ export class SlotMap {
     return masters;
   }
 
+  /** The last and the first slot of a master. Empty if it has none. */
+  outerSlotsOf(address: string): readonly number[] {
+    return [this.#masterBySlot.lastIndexOf(address), this.#masterBySlot.indexOf(address)].filter((slot) => slot >= 0);
+  }
+
   /** Refreshes the map over the connection to a master. If a slot is given, rejects unless the master serves it. */
   async refreshFrom(connection: Connection, slot?: number): Promise<void> {
     // A master that is cut off from the others still reports its old slots, but rejects commands for their keys.

@@ -63,6 +63,7 @@ export class Caller extends BaseCaller<CallerInit> {
       key: keys.length === 1 ? keys[0] : undefined,
       keys,
       wait: terms.wait,
+      ttl: terms.ttl,
       permits: terms.permits,
     });
     const endWait = (): void => watcher.endWait(waiting);

@@ -128,12 +128,12 @@ export class SimulatedInbox {
       time.setTimer(random() * LATE_COPY_MS, () => process.post('io', () => this.#onMessage(message)));
   }
 
-  #onMessage({ key, granted, takenAway }: Message): void {
+  #onMessage({ key, granted, takenAway, lastToken }: Message): void {
     const { process, log, server, time } = this.#init;
     if (takenAway !== undefined) {
       if (process.made(takenAway)) server.ledger.notify(key, takenAway, time.now());
       server.ledger.revoke(key, [takenAway, ...takenAway.split(' ')], process, time.now());
-      return this.#listener.onForceReleased?.(key, takenAway);
+      return this.#listener.onForceReleased?.(key, takenAway, lastToken);
     }
     log?.(process.name, granted === undefined ? `woken for ${key}` : `granted ${key} ${granted.value}`);
     if (granted === undefined) return this.#listener.onWake(key);

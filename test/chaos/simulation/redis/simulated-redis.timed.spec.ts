@@ -85,8 +85,8 @@ function draw(keys: readonly [string, string], values: readonly string[], isInQu
     () => call(RELEASE, value, oneOf([0, 0, TTL / 2]), oneOf([0, 3_000]), ''),
     () => call(FORCE_RELEASE, NEWS, oneOf(['', value])),
     () =>
-      call(RECLAIM, value, TTL, oneOf(TIMES), oneOf([0, FUTURE, FUTURE]), oneOf(TIMES), oneOf(['', ...TIMES]), NEWS),
-    () => call(REVOKE, value, NEWS),
+      call(RECLAIM, value, oneOf([0, TTL]), oneOf(TIMES), oneOf([0, FUTURE, FUTURE]), oneOf(TIMES), oneOf(TIMES), NEWS),
+    () => call(REVOKE, value, oneOf(TIMES), NEWS),
     () => ({ script: INSPECT, keys: keysOf(SPACE, key, INSPECT.keys), args: [] }),
     () => ({
       script: IDENTIFY,
@@ -178,7 +178,7 @@ it('the simulated server greets as Redis does', async () => {
   ];
   const factsOf = (reply: unknown): unknown => {
     const { runId, grace } = decodeGreet(reply) ?? {};
-    return [typeof runId, grace && [grace.leftMs > 0, grace.hasMissedServer, grace.wasReplica]];
+    return [typeof runId, grace && [grace.leftMs > 0, grace.hasMissedServer, grace.masterSince - grace.startedAt]];
   };
 
   await client.flushall();

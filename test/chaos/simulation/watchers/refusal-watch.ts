@@ -19,6 +19,8 @@ export class RefusalWatch {
   readonly #blocked = new WeakSet<Waiting>();
   /** Callers that no longer wait. Until the given time, their processes may still be in the queue on the server. */
   #left: { readonly waiting: Waiting; readonly until: number }[] = [];
+  /** For each call, the queue entries whose processes the server counted as subscribed when the call began. */
+  readonly #subscribers = new WeakMap<Waiting, ReadonlySet<string>>();
   readonly #processes = new Set<SimulatedProcess>();
   /** When a caller was first refused because of a dead process, by process and key. */
   readonly #firstRefusals = new Map<string, number>();
@@ -46,7 +48,7 @@ export class RefusalWatch {
     const { ledger } = this.init.server;
     // A process that has lost the key without knowing it yet may still refuse its other callers.
     if (waiting.keys?.some((key) => ledger.isUnawareOfLoss(key, process, begin)) === true) return;
-    if (waiting.keys?.some((key) => this.#isBehindDead(key, permits)) === true) return;
+    if (waiting.keys?.some((key) => this.#isBehindDead(waiting, key, permits)) === true) return;
     this.init.report(
       'no false refusal',
       `${process.name} ${what} with ${permits} permits gets ${error.code}, although there was always room for it`,
@@ -55,12 +57,15 @@ export class RefusalWatch {
 
   /**
    * Whether the caller may be refused because a dead process is in the queue. A Cluster node cannot tell a dead process
-   * from one that subscribes on another node, until that process fails to react to a wake-up.
+   * from one that subscribes on another node, until that process fails to react to a wake-up. No server can tell it from
+   * a live one until it notices the closed connection.
    */
-  #isBehindDead(key: string, permits: number): boolean {
+  #isBehindDead(waiting: Waiting, key: string, permits: number): boolean {
     const { server, now } = this.init;
     return server.queue(key).some((place) => {
-      const dead = [...this.#processes].find(({ isDead, name }) => isDead && place.entry === CLUSTER_INBOX + name);
+      const seemsAlive = place.entry.startsWith(CLUSTER_INBOX) || this.#subscribers.get(waiting)?.has(place.entry);
+      const dead = [...this.#processes].find(({ isDead, name }) => isDead && place.entry.endsWith(`:${name}`));
+      if (seemsAlive !== true) return false;
       if (dead === undefined || hasRoom([...server.holders(key).map(permitsOf), place.permits], permits)) return false;
       const first = this.#firstRefusals.get(`${dead.name} ${key}`) ?? now();
       this.#firstRefusals.set(`${dead.name} ${key}`, first);
@@ -93,6 +98,11 @@ export class RefusalWatch {
     const { process, keys, permits = 1 } = waiting;
     this.#processes.add(process);
     if (keys === undefined || this.#blocked.has(waiting)) return;
+    if (!this.#subscribers.has(waiting)) {
+      const { server } = this.init;
+      const entries = keys.flatMap((key) => server.queue(key)).map(({ entry }) => entry);
+      this.#subscribers.set(waiting, new Set(entries.filter((entry) => server.hasSubscriber(entry))));
+    }
     if (!keys.every((key) => hasRoom(this.#before(waiting, key), permits))) this.#blocked.add(waiting);
   }
 

@@ -66,6 +66,8 @@ export interface Call {
   readonly keys?: readonly string[];
   /** The caller's `wait` option, in ms. */
   readonly wait?: number;
+  /** The caller's `ttl` option, in ms. */
+  readonly ttl?: number;
   /** How many callers may hold the key at once. Default: 1. */
   readonly permits?: number;
   /** The invariant that a longer wait violates. Default: `timeout`. */

@@ -15,7 +15,7 @@ const ARGUMENTS: Readonly<Record<string, readonly unknown[]>> = {
   leaveQueue: [ANY],
   noteLease: [ANY],
   noteReclaim: [ANY],
-  publishForceReleased: [ANY],
+  publishForceReleased: [ANY, ANY],
   publishGrant: [{ inbox: ANY, value: ANY, attempt: ANY }],
   readClock: [''],
   refuseIfQuarantined: [ANY],
