@@ -15,6 +15,12 @@ const FAILOVER_WINDOW_MS = 10_000;
 
 const MAX_RECENT_RELEASES = 1_024;
 
+/** Every process reports this many leases to a new server. Many more would delay the reclaims of a large fleet. */
+const MAX_LAST_LEASES = 64;
+
+/** Redis remembers a key's last token for a minute. Later, a holder can get a smaller one if the clock was set back. */
+const TOKEN_ORDER_MS = 50_000;
+
 interface RecentRelease {
   readonly task: CleanupTask;
   readonly lastToken: number | undefined;
@@ -108,13 +114,18 @@ export class LeaseReleaser {
     }
   }
 
-  /** For each key of the recent releases, the last exclusive lease. All holders with earlier tokens had ended by then. */
+  /** The last exclusive lease of each key that was released lately. All holders with earlier tokens had ended by then. */
   lastExclusiveLeases(): Iterable<Omit<ReclaimRequest, 'ttl'>> {
+    const since = this.clock.now() - TOKEN_ORDER_MS;
+    const newestFirst = this.#recent.toSorted((one, other) => other.settledAt - one.settledAt);
+
     const byKey = new Map<string, Omit<ReclaimRequest, 'ttl'>>();
-    for (const { task, lastToken = 0 } of this.#recent) {
+    for (const { task, lastToken, settledAt } of newestFirst) {
+      if (settledAt < since || byKey.size === MAX_LAST_LEASES) break;
+
       const { key, value } = task;
-      const isLast = lastToken > (byKey.get(key)?.lastToken ?? 0);
-      if (isLast && permitsOf(value) === EXCLUSIVE) byKey.set(key, { key, value, lastToken });
+      const isExclusive = lastToken !== undefined && permitsOf(value) === EXCLUSIVE;
+      if (isExclusive && !byKey.has(key)) byKey.set(key, { key, value, lastToken });
     }
     return byKey.values();
   }

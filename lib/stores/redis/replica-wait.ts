@@ -143,7 +143,8 @@ export class ReplicaWait {
 
     if (!isDegraded) this.#degradedUntil = performance.now() + FULL_WAIT_INTERVAL_MS;
     const message = `the lock reached ${String(replicas)} of the ${this.minReplicas} replicas that minReplicas requires`;
-    throw withKind('replicas', replicationFailure(message));
+    const limit = fullMs === leaseLimitMs ? ` within ${fullMs} ms, which is a fifth of the shortest ttl in use` : '';
+    throw withKind('replicas', replicationFailure(message + limit));
   }
 }
 

@@ -126,10 +126,14 @@ export function findLongestWait(history: Pick<History, 'wants' | 'pauses' | 'cha
   return longest;
 }
 
-/** For how long grace periods may have delayed the call's reply. Each one begins when the first process reconnects. */
-function heldBackMs({ keys, until, to }: Want, changes: History['changes']): number {
+/**
+ * For how long grace periods may have delayed the call's reply. Each one begins when the first process reconnects. After
+ * its end, the caller gets back as much of its `wait` as the period can have taken.
+ */
+function heldBackMs({ keys, from: calledAt, until, to }: Want, changes: History['changes']): number {
+  const regainedMs = Math.min(until - calledAt, GRACE_MS);
   return changes
     .filter((change) => concerns(change, keys))
-    .map(({ from, reachableAt }) => lengthWithin(until, to, [[from, reachableAt + REDIAL_MS + GRACE_MS]]))
-    .reduce((sum, ms) => sum + Math.min(ms, GRACE_MS), 0);
+    .map(({ from, reachableAt }) => lengthWithin(until, to, [[from, reachableAt + REDIAL_MS + GRACE_MS + regainedMs]]))
+    .reduce((sum, ms) => sum + Math.min(ms, GRACE_MS + regainedMs), 0);
 }

@@ -153,6 +153,9 @@ function isReadyFor(inquiry: Inquiry, due: number, life: Life, time: Span): bool
   const hasTick = due % life.period === 0 && Math.abs(life.skew) <= tolerance;
   if (!hasTick || life.to < time.to || time.from + life.skew < due) return false;
 
+  // A replica only learns of a `runOnce()` job through a call, so it catches up on no tick from before its start.
+  if (plan.scheduler === 'recipe' && !wasCalled(due, life, time.to)) return false;
+
   // "Catching up begins 2 s after the start of the app."
   const delay = plan.scheduler === 'cron' && !wasCalled(due, life, time.to) ? plan.catchUpDelay : 0;
   // "A replica repeats its own run only after the method has returned."
