@@ -114,7 +114,9 @@ export class LeaseReleaser {
     }
   }
 
-  /** The last exclusive lease of each key that was released lately. All holders with earlier tokens had ended by then. */
+  /**
+   * The last exclusive lease of each key that was released lately. All holders with earlier tokens had ended by then.
+   */
   lastExclusiveLeases(): Iterable<Omit<ReclaimRequest, 'ttl'>> {
     const since = this.clock.now() - TOKEN_ORDER_MS;
     const newestFirst = this.#recent.toSorted((one, other) => other.settledAt - one.settledAt);

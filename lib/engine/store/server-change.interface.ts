@@ -15,7 +15,9 @@ export interface ServerChange {
   reclaim(request: ReclaimRequest): Promise<ReclaimOutcome>;
   /** Removes the value from the key, and keeps its former holder from reclaiming it. */
   revoke(revocation: Revocation): Promise<void>;
-  /** Asks the server of this key whether reclaims still stand. Another process may know a server that this one missed. */
+  /**
+   * Asks the server of this key whether reclaims still stand. Another process may know a server that this one missed.
+   */
   confirmReclaims(key: string): Promise<boolean>;
 }
 

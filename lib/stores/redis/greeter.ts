@@ -42,8 +42,9 @@ export class Greeter {
   ) {}
 
   /**
-   * Rejects while a server that may have changed cannot reply, as with `CLUSTERDOWN`. Otherwise, that server would grant
-   * locks without a grace period as soon as it works. If it cannot have changed, callers' commands report the error.
+   * Rejects while a server that may have changed cannot reply, as with `CLUSTERDOWN`. Otherwise, that server would
+   * grant locks without a grace period as soon as it works. If it cannot have changed, callers' commands report the
+   * error.
    */
   async greet(client: Redis): Promise<void> {
     if (this.listener() === undefined) return;

@@ -148,7 +148,9 @@ export class ReplicaWait {
   }
 }
 
-/** The `ttl` values of the leases that may still last. Releases are not tracked, so each lease counts until it expires. */
+/**
+ * The `ttl` values of the leases that may still last. Releases are not tracked, so each lease counts until it expires.
+ */
 class TtlsInUse {
   /** When the last lease with each `ttl` ends, by `performance.now()`. */
   readonly #endsAt = new Map<number, number>();

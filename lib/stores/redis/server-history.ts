@@ -7,8 +7,9 @@ import { encodeReclaim, RECLAIM } from '../scripts/reclaim.script.js';
 import { encodeRevoke, REVOKE } from '../scripts/revoke.script.js';
 
 /**
- * If the new server may have granted locks for this long without a process seeing it, that process reclaims nothing. The
- * server may have forgotten the fencing token of a later holder. The margin is for the grace period, and a slow command.
+ * If the new server may have granted locks for this long without a process seeing it, that process reclaims nothing.
+ * The server may have forgotten the fencing token of a later holder. The margin is for the grace period, and a slow
+ * command.
  */
 const MAX_UNSEEN_MS = FENCE_RETENTION_MS - 10_000;
 

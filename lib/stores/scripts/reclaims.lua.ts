@@ -4,8 +4,8 @@ import { lua, luaString } from './lua-template.js';
 
 /*
  * During a grace period, a lock may have a hash of *reclaims*. Each field is a holder's value. It holds the last token
- * with which that holder has reclaimed its lease, or `REVOKED` and the token up to which it must not reclaim it. The field
- * `fence` has the last token that a reclaim has restored, which this server has not issued.
+ * with which that holder has reclaimed its lease, or `REVOKED` and the token up to which it must not reclaim it. The
+ * field `fence` has the last token that a reclaim has restored, which this server has not issued.
  */
 
 export const REVOKED = 'revoked ';
