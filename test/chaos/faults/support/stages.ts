@@ -244,11 +244,12 @@ const shuttingDown: Stage = async (scene) => {
   let closing: Call<void> | undefined;
   /**
    * Whether the waiter may legitimately get the lock: true if the fault can delete the holder's key, or if the holder
-   * lost its lock before the shutdown began.
+   * lost its lock before the shutdown began or through a stall. A shutdown gives queued callers their turn.
    */
   let isSuccessor = false;
   const acquired = locks.acquire(key, { wait: Infinity, backendWait: Infinity }).then((next) => {
-    isSuccessor = fault.losesData !== undefined || (closing === undefined && !lock.isHeld);
+    const mayHaveExpired = closing === undefined || fault.blocksProcess === true;
+    isSuccessor = fault.losesData !== undefined || (mayHaveExpired && !lock.isHeld);
     return addHolder(next);
   });
   // Avoids an unhandled rejection if this call is refused before `during()` watches it.
