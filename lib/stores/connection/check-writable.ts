@@ -16,7 +16,9 @@ const UNUSABLE = /\b(?:max number of clients|DENIED|NOAUTH|WRONGPASS|invalid pas
  * Resolves with `'impaired'` if an ignored error is transient, such as `BUSY` or `CLUSTERDOWN`.
  */
 export async function checkWritable(client: Redis, missingKey: string): Promise<'working' | 'impaired'> {
-  await checkDatabase(client);
+  // A server that closes the connection only gives its reason to the first command. So that one is sent without delay.
+  const { db } = client.options;
+  if (db) await checkDatabase(client, db);
 
   try {
     await client.eval("return redis.call('DEL', KEYS[1])", 1, missingKey);
@@ -29,10 +31,7 @@ export async function checkWritable(client: Redis, missingKey: string): Promise<
 }
 
 /** Selects the database again, because ioredis silently stays in database 0 if the server rejects `SELECT`. */
-async function checkDatabase(client: Redis): Promise<void> {
-  const { db } = client.options;
-  if (!db) return;
-
+async function checkDatabase(client: Redis, db: number): Promise<void> {
   await client.select(db).catch((reason: unknown) => {
     const error = reason as Error;
     error.message = `the server refuses database ${db}: ${error.message}`;

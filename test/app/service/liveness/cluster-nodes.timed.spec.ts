@@ -1,4 +1,5 @@
 import { beforeAll, beforeEach, describe, expect, it, jest } from '@jest/globals';
+import { GRACE_MS } from '../../../../lib/redis-lock.constants.js';
 import { faultNamed } from '../../../chaos/harness/faults/faults.js';
 import { startCluster, type TestCluster } from '../../../chaos/harness/servers/redis-cluster.js';
 import { eventually } from '../../../support/eventually.js';
@@ -155,7 +156,7 @@ describe('if the Cluster node that would wake a process', () => {
   it('becomes a replica that still replies, the new master sends the wake-ups', async () => {
     const struck = await openSubscriber();
     const key = await keyOf((master) => master === struck);
-    await handOver(key, WOKEN_MS, () => cluster.replace(struck));
+    await handOver(key, GRACE_MS + WOKEN_MS, () => cluster.replace(struck));
     await handOver(key, WOKEN_MS, () => inboxBeside(struck));
   });
 });
