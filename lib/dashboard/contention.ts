@@ -1,9 +1,8 @@
 import type { LockEngine } from '../engine/lock-engine.js';
-import type { StalledKey } from '../engine/queue/backlogs.js';
-import { STUCK_CALLERS, type RefusedKey } from '../engine/queue/give-ups.js';
-import { LONG_MS, type LockRow } from './lock-table.js';
+import { ListCache } from './list-cache.js';
+import { rowOf, type LockRow } from './lock-table.js';
 
-/** What the callers of one process say about the locks. */
+/** What the callers of all processes have reported. */
 export interface Contention {
   /** The keys of the locks that may be stuck. */
   readonly stuck: readonly string[];
@@ -17,37 +16,40 @@ export interface GivenUp {
   readonly at: number;
 }
 
+export interface ContendedLocks extends Contention {
+  /** The locks that may be stuck, and those for which callers of this process wait. */
+  readonly rows: readonly LockRow[];
+}
+
 const MAX_GIVEN_UP = 3;
 
-/** @param locks - all locks that were read from Redis, whatever the filter is. */
-export function contentionOf(engine: LockEngine, locks: readonly LockRow[]): Contention {
-  const refused = engine.refusedKeys();
-  const byKey = new Map(refused.map((each) => [each.key, each]));
-  const stalled = new Map(engine.stalledKeys().map((each) => [each.key, each]));
-  const isStuck = (lock: LockRow): boolean =>
-    mayBeStuck(lock, byKey.get(lock.key)) || blocksListeners(lock, stalled.get(lock.key));
+/** The table has no room for more. */
+const MAX_WAITED_KEYS = 500;
 
-  const stuck = new Set(locks.filter(isStuck).map(({ key }) => key));
-  const latest = refused.filter(({ key, mayBeLimit }) => !mayBeLimit && !stuck.has(key)).slice(0, MAX_GIVEN_UP);
+/** Reads the locks that an operator must not miss. It finds them without a scan, which may be cut short or be slow. */
+export class ContentionCache extends ListCache<ContendedLocks> {
+  constructor(private readonly engine: LockEngine) {
+    super({ stuck: [], givenUp: [], rows: [] });
+  }
 
-  return {
-    stuck: [...stuck],
-    givenUp: latest.map(({ key, agoMs: [lastAgoMs = 0] }) => ({ key, at: Math.round(Date.now() - lastAgoMs) })),
-  };
-}
+  protected async find(): Promise<ContendedLocks> {
+    const { engine } = this;
+    const [stuckLocks, waitedLocks, recent] = await Promise.all([
+      engine.inspector.stuckLocks(),
+      engine.inspector.inspectAll(engine.waitedKeys().slice(0, MAX_WAITED_KEYS)),
+      engine.inspector.recentGiveUps(),
+    ]);
 
-/** Whether one holder has had the lock for long, and enough listeners wait behind it. */
-function blocksListeners({ permits, isReleased, isHeldLonger, heldMs }: LockRow, stalled?: StalledKey): boolean {
-  if (stalled === undefined || permits !== 1 || isReleased) return false;
-  return (isHeldLonger ? stalled.stalledMs : heldMs) > LONG_MS && stalled.listeners >= STUCK_CALLERS;
-}
-
-/** Whether one holder has had the lock for long, and enough callers have given up during that time. */
-function mayBeStuck({ permits, isReleased, isHeldLonger, heldMs }: LockRow, refused: RefusedKey | undefined): boolean {
-  // Redis does not say whether the holders of permits still work, or only `minHold` keeps them.
-  if (refused === undefined || permits !== 1 || isReleased) return false;
-
-  // Redis does not know since when another program has held a key.
-  const knownMs = isHeldLonger ? refused.refusedMs : heldMs;
-  return knownMs > LONG_MS && refused.agoMs.filter((ms) => ms < knownMs).length >= STUCK_CALLERS;
+    const stuck = new Set(stuckLocks.map(({ key }) => key));
+    const isOther = ({ key }: { readonly key: string }): boolean => !stuck.has(key);
+    const latest = recent.filter(isOther).slice(0, MAX_GIVEN_UP);
+    return {
+      stuck: [...stuck].sort(),
+      givenUp: latest.map(({ key, agoMs }) => ({ key, at: Math.round(Date.now() - agoMs) })),
+      rows: [
+        ...stuckLocks.map((info) => ({ ...rowOf(info, engine), mayBeStuck: true })),
+        ...waitedLocks.filter(isOther).map((info) => rowOf(info, engine)),
+      ],
+    };
+  }
 }

@@ -17,7 +17,7 @@ export interface ListReport {
   readonly restMs: number;
 }
 
-/** A list that takes a `SCAN` of Redis. It is only made when a page polls, and all open pages share it for a while. */
+/** A list that takes many reads of Redis. It is only made when a page polls, and all open pages share it for a while. */
 export abstract class ListCache<Found extends object> {
   #last: Promise<Found & ListReport> | undefined;
   #cachedUntil = 0;

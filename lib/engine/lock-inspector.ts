@@ -1,6 +1,8 @@
 import type { LockHolder, LockInfo } from '../interfaces/lock-info.interface.js';
 import { isOwner, parseHolders } from './lease/value-generator.js';
+import { mayBeStuck } from './queue/stuck-rule.js';
 import { withBackendError } from './store/deadline.js';
+import type { ListedKey } from './store/give-up-store.interface.js';
 import type { LockStore, StoredLock } from './store/lock-store.interface.js';
 
 const LOCKS_PER_COMMAND = 128;
@@ -23,6 +25,30 @@ export class LockInspector {
   async inspect(key: string): Promise<LockInfo | null> {
     const stored = await withBackendError(this.store.inspect(key), `inspect lock "${key}"`, key);
     return stored === null ? null : this.infoOf(key, stored);
+  }
+
+  /** Reads several locks, and leaves out the free ones. */
+  inspectAll(keys: readonly string[]): Promise<LockInfo[]> {
+    return inBatches(keys, (batch) => this.#readBatch(batch));
+  }
+
+  /** Finds the locks that may be stuck. That needs no scan. */
+  async stuckLocks(): Promise<LockInfo[]> {
+    const suspects = await withBackendError(this.store.giveUps.readList('suspects'), LIST_ACTION);
+    const read = async ({ key }: ListedKey) => ({ key, stored: await this.store.giveUps.read(key) });
+    const found = await inBatches(suspects, (batch) => withBackendError(Promise.all(batch.map(read)), LIST_ACTION));
+
+    return found.flatMap(({ key, stored }) => (stored !== null && mayBeStuck(stored) ? this.infoOf(key, stored) : []));
+  }
+
+  async isStuck(key: string): Promise<boolean> {
+    const stored = await withBackendError(this.store.giveUps.read(key), 'inspect the lock');
+    return stored !== null && mayBeStuck(stored);
+  }
+
+  /** The last few keys on which callers of any process gave up, the latest first. */
+  recentGiveUps(): Promise<readonly ListedKey[]> {
+    return withBackendError(this.store.giveUps.readList('recent'), LIST_ACTION);
   }
 
   /** Reads the locks in batches, and only as far as the caller iterates. */
@@ -88,6 +114,18 @@ export class LockInspector {
       since: fencingToken === undefined ? undefined : Math.floor(fencingToken / 1_000),
     };
   }
+}
+
+/** Reads one batch after the other, so that commands for locks do not wait behind thousands of reads. */
+async function inBatches<Item, Found>(
+  items: readonly Item[],
+  read: (batch: readonly Item[]) => Promise<Found[]>,
+): Promise<Found[]> {
+  const found: Found[] = [];
+  for (let start = 0; start < items.length; start += LOCKS_PER_COMMAND) {
+    found.push(...(await read(items.slice(start, start + LOCKS_PER_COMMAND))));
+  }
+  return found;
 }
 
 /**

@@ -134,12 +134,13 @@ describe('the first line of the dashboard, on a phone', () => {
   });
 
   it('names a key on which callers gave up, and then that its lock may be stuck, until it is released', async () => {
-    const key = `<b>order</b>:${'4'.repeat(300)}`;
-    await app.locks.acquire(key);
+    const key = `<b>order</b>:${'4'.repeat(36)}`;
+    const { locks } = await startHttpApp({ lock: { connection: redis.url, keyPrefix: 'lock:' } });
+    await locks.acquire(key);
     await open();
     await expectFirstLine('well', /Nothing is wrong/u);
 
-    await Promise.all(Array.from({ length: 5 }, () => app.locks.tryAcquire(key, { wait: 1_000 })));
+    await Promise.all(Array.from({ length: 5 }, () => locks.tryAcquire(key, { wait: 1_000 })));
     await expectFirstLine('well', /gave up.*<b>order<\/b>:4/u);
 
     await page.getByRole('searchbox').fill('another key');
@@ -149,24 +150,6 @@ describe('the first line of the dashboard, on a phone', () => {
 
     await app.locks.forceRelease(key);
     await expectFirstLine('well', /gave up/u);
-  });
-
-  it('stops naming a stuck lock when the process that reported it has been replaced', async () => {
-    let change = (data: DashboardData): object => ({
-      process: { ...data.process, pid: 1 },
-      contention: { stuck: ['order:1'], givenUp: [] },
-    });
-    await page.clock.install();
-    await changeData((data) => change(data));
-    await open();
-    await expectFirstLine('trouble', /stuck.*order:1/u);
-
-    change = () => ({ contention: { stuck: [], givenUp: [] } });
-    await page.getByRole('combobox', { name: 'Process' }).waitFor();
-    await expectFirstLine('trouble', /stuck.*order:1/u);
-
-    await page.clock.fastForward(30_000);
-    await expectFirstLine('well', /Nothing is wrong/u);
   });
 
   it('says that Redis is down', async () => {
@@ -196,6 +179,7 @@ describe('the first line of the dashboard, on a phone', () => {
   it.each<[string, (data: DashboardData) => object, RegExp]>([
     ['the list of jobs is cut', ({ jobs }) => ({ jobs: { ...jobs, isCut: true } }), /Not all jobs/u],
     ['the list of locks is cut', (data) => ({ redis: { ...data.redis, isCut: true } }), /Not all locks/u],
+    ['stuck locks cannot be read', (data) => ({ contention: { ...data.contention, problem: 'No.' } }), /Stuck/u],
     ['a list is cached for long', ({ jobs }) => ({ jobs: { ...jobs, restMs: 120_000 } }), /2 min/u],
   ])('warns that it may be incomplete or out of date if %s', async (_, change, text) => {
     await changeData(change);

@@ -4,6 +4,7 @@ import type { Lock } from 'nestjs-redis-lock';
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import type { Browser, BrowserContext, Locator, Page } from 'playwright-core';
 import { violations, violationsInBothColours } from '../support/accessibility.js';
+import { eventually } from '../support/eventually.js';
 import { startHttpApp, type HttpApp } from '../support/http-app.js';
 import { leaveJobRecord } from '../support/job-records.js';
 import { openBrowser } from '../support/open-browser.js';
@@ -27,7 +28,9 @@ const HOSTILE = [
 describe('the page of nestjs-redis-lock/dashboard', () => {
   let browser: Browser;
   let redis: RedisServer;
+  /** Serves the page. The callers are in `replica`, unless a test is about the last hour of this process. */
   let app: HttpApp;
+  let replica: HttpApp;
   let context: BrowserContext;
   let page: Page;
   let held: Lock[];
@@ -36,15 +39,17 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
 
   beforeAll(async () => {
     [browser, redis] = await Promise.all([openBrowser(), startRedis()]);
+    const lock = { connection: redis.url, keyPrefix: 'lock:', defaults: {} };
+    replica = await startHttpApp({ lock });
     app = await startHttpApp({
       imports: [RedisLockDashboardModule.forRoot({ guards: [OperatorGuard], allowForceRelease: true })],
-      lock: { connection: redis.url, keyPrefix: 'lock:', defaults: {} },
+      lock,
     });
     context = await browser.newContext({ reducedMotion: 'reduce' });
     context.setDefaultTimeout(HANG_TIMEOUT_MS);
   });
   afterAll(async () => {
-    await app.close();
+    await Promise.all([app.close(), replica.close()]);
     await Promise.all([browser.close(), redis.stop('SIGKILL')]);
   });
 
@@ -64,7 +69,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
   });
 
   const hold = async (...keys: string[]): Promise<void> => {
-    for (const key of keys) held.push(await app.locks.acquire(key, { metadata: `of ${key}`.slice(0, 256) }));
+    for (const key of keys) held.push(await replica.locks.acquire(key, { metadata: `of ${key}`.slice(0, 256) }));
   };
   const open = async (): Promise<void> => {
     await page.goto(`${app.url}/locks`);
@@ -145,7 +150,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
     await page.keyboard.press('Tab');
     await page.keyboard.press('Enter');
     await page.getByRole('status').getByText('The lock payment:1 was released.').waitFor();
-    expect(held[0]?.isHeld).toBe(false);
+    await eventually(() => held[0]?.isHeld === false);
     await page.getByText('No lock is held.').waitFor();
     expect(complaints).toEqual([]);
   });
@@ -166,7 +171,7 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
 
   it('lists the holders of a shared lock, also on a phone, and warns that all of them would lose it', async () => {
     for (let index = 0; index < 7; index += 1)
-      held.push(await app.locks.acquire('export:1', { permits: 9, metadata: `${index}${'x'.repeat(200)}` }));
+      held.push(await replica.locks.acquire('export:1', { permits: 9, metadata: `${index}${'x'.repeat(200)}` }));
     await open();
     await page.getByText('7 of at most 9 callers').waitFor();
     await page.getByText('and 2 more').click();
@@ -184,9 +189,9 @@ describe('the page of nestjs-redis-lock/dashboard', () => {
   });
 
   it('says who holds a lock: readers, a process with several permits, or another program', async () => {
-    held.push(await app.locks.acquire('prices', { shared: true }));
+    held.push(await replica.locks.acquire('prices', { shared: true }));
     for (const metadata of ['CSV', 'CSV', 'PDF\u202e'])
-      held.push(await app.locks.acquire('export:2', { permits: 5, metadata }));
+      held.push(await replica.locks.acquire('export:2', { permits: 5, metadata }));
     await redis.command('SET', 'lock:legacy', 'of another library');
     try {
       await open();

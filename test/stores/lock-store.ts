@@ -1,4 +1,5 @@
 import { beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
+import { LIST_LIMITS } from '../../lib/engine/store/give-up-store.interface.js';
 import type { LockStore, ReplaceOutcome } from '../../lib/engine/store/lock-store.interface.js';
 import { uniqueKey } from '../support/unique-key.js';
 
@@ -34,6 +35,53 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
     });
     beforeEach(() => {
       key = uniqueKey();
+    });
+
+    describe('give-ups', () => {
+      const HOLDER = 'host:1:a#1';
+      const note = async (callers: number, more = {}) =>
+        (await store.giveUps.add(key, { callers, agoMs: 0, listeners: 0, ...more }))?.giveUps?.callers;
+      const noted = async () => (await store.giveUps.read(key))?.giveUps?.callers;
+
+      it('add up during a hold, which a renewal does not end', async () => {
+        expect(await store.giveUps.add(key, { callers: 1, agoMs: 0, listeners: 0 })).toBeNull();
+        await token(HOLDER);
+        expect(await store.giveUps.read(key)).toMatchObject({ value: HOLDER });
+        expect([await noted(), await note(2)]).toEqual([undefined, 2]);
+
+        await store.renew(key, HOLDER, 2 * TTL);
+        expect([await note(3), await noted()]).toEqual([5, 5]);
+      });
+
+      it.each<[string, () => Promise<unknown>]>([
+        ['the key was free', () => store.release(key, HOLDER, 0).then(() => token('host:1:a#2'))],
+        ['a hand-over', () => store.renewQuantum({ key, value: HOLDER, ttl: TTL, tokens: 1, lookaheadMs: 0 })],
+      ])('begin again after %s', async (_, endHold) => {
+        await token(HOLDER);
+        await note(4);
+        await endHold();
+        expect([await noted(), await note(1)]).toEqual([undefined, 1]);
+      });
+
+      it('do not count if they are older than the hold', async () => {
+        await token(HOLDER);
+        expect(await note(4, { agoMs: TTL })).toBe(0);
+      });
+
+      it('count the same waiting listeners once', async () => {
+        await token(HOLDER);
+        expect([await note(0, { listeners: 3 }), await note(0, { listeners: 3 }), await note(1)]).toEqual([3, 3, 4]);
+      });
+
+      it('have lists, which keep their latest keys once each', async () => {
+        const keys = Array.from({ length: LIST_LIMITS.recent + 2 }, (_, index) => `${key}:${10 + index} ä`);
+        for (const each of keys) await store.giveUps.addToList('suspects', [each, key]);
+        await store.giveUps.addToList('recent', keys);
+
+        expect(await store.giveUps.readList('recent')).toHaveLength(LIST_LIMITS.recent);
+        const suspects = (await store.giveUps.readList('suspects')).filter((each) => each.key.startsWith(key));
+        expect(suspects.map((each) => each.key).sort()).toEqual([key, ...keys]);
+      });
     });
 
     describe('records', () => {

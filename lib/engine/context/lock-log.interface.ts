@@ -4,13 +4,13 @@ import type { ReclaimReport } from '../lease/reclaimer.js';
 
 export type { ReclaimReport };
 
-/** A key that may be stuck: callers keep timing out on it or listeners wait for it, and none of them acquires it. */
+/** A lock that may be stuck: during one long hold, callers keep giving up on it, or a listener waits for it. */
 export interface StuckLock {
   readonly key: string;
+  /** How many callers, across all processes, have failed to get the lock during this hold. */
   readonly callers: number;
-  /** Milliseconds since the first of these callers began to wait. */
-  readonly ms: number;
-  /** Set if the callers are listeners, which still wait. It names the first one. */
+  readonly heldMs: number;
+  /** The name of a listener in this process that has been waiting for long. */
   readonly listener?: string | undefined;
   /** True if this warning reaches the rate limit, so that other stuck keys are not logged for a while. */
   readonly isLastForNow: boolean;
@@ -35,7 +35,7 @@ export interface LockLog {
   forceReleased(key: string): void;
   /** The `Lock` acquired at `callSite` was garbage-collected without a release, so the app can never release it. */
   dropped(key: string, callSite: string | undefined): void;
-  /** Callers keep timing out on a key. Not called again for that key until this process has acquired it. */
+  /** Callers keep timing out on a key. Called once for each hold. */
   mayBeStuck(lock: StuckLock): void;
   /** Events pile up in memory. Called at most once in ten minutes for each listener. */
   listenerIsBehind(late: LateListener): void;

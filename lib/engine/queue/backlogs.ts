@@ -1,7 +1,8 @@
 import { DEFAULT_WAIT_MS } from '../../redis-lock.constants.js';
 import type { EngineContext } from '../context/engine-context.interface.js';
 import { steadyNow, type Timer } from '../time/clock.js';
-import { WARN_AFTER_MS, type GiveUps } from './give-ups.js';
+import type { GiveUps } from './give-ups.js';
+import { WARN_AFTER_MS } from './stuck-rule.js';
 import type { WaitRequest } from './wait-request.js';
 import type { WaiterQueue } from './waiter-queue.js';
 
@@ -23,23 +24,16 @@ interface Backlog {
   first: WaitRequest | undefined;
   /** Since when that caller has been first while Redis works, by `steadyNow()`. */
   since: number;
-  isLogged: boolean;
-}
-
-/** A key whose queue has not moved for as long as an ordinary caller would wait. */
-export interface StalledKey {
-  readonly key: string;
-  /** How many listeners wait for it. */
-  readonly listeners: number;
-  readonly stalledMs: number;
+  /** When the stall was last reported to `GiveUps`, by `steadyNow()`. */
+  reportedAt: number;
 }
 
 /**
  * Watches the keys for which listeners wait. Listeners never give up, so no error shows that their events pile up, and
- * the only sign of a stuck lock is a queue that does not move. The class logs both, and ends waits that look like a
- * deadlock. The dashboard reads `stalled()`.
+ * the only sign of a stuck lock is a queue that does not move. The class logs the first, reports the second to
+ * `GiveUps`, and ends waits that look like a deadlock.
  *
- * It sends no command. Its one timer only runs while listeners wait.
+ * Its one timer only runs while listeners wait.
  */
 export class Backlogs {
   readonly #backlogs = new Map<string, Backlog>();
@@ -57,7 +51,7 @@ export class Backlogs {
     if (this.#backlogs.get(key)?.queue === queue) return;
 
     const first = queue.waiters.first?.request;
-    this.#backlogs.set(key, { queue, first, since: steadyNow(this.context.clock), isLogged: false });
+    this.#backlogs.set(key, { queue, first, since: steadyNow(this.context.clock), reportedAt: -Infinity });
     this.#scheduleCheck();
   }
 
@@ -68,14 +62,6 @@ export class Backlogs {
     this.context.clock.clearTimer(this.#timer);
     this.#timer = undefined;
     this.#backlogs.clear();
-  }
-
-  stalled(): StalledKey[] {
-    const now = steadyNow(this.context.clock);
-
-    return [...this.#backlogs]
-      .filter(([, backlog]) => !isMoving(backlog) && now - backlog.since >= DEFAULT_WAIT_MS)
-      .map(([key, { queue, since }]) => ({ key, listeners: listenersIn(queue).length, stalledMs: now - since }));
   }
 
   #scheduleCheck(): void {
@@ -89,7 +75,7 @@ export class Backlogs {
     for (const [key, backlog] of this.#backlogs) {
       const first = backlog.queue.waiters.first?.request;
       if (first === undefined) this.#backlogs.delete(key);
-      else if (isMoving(backlog)) Object.assign(backlog, { first, since: now, isLogged: false });
+      else if (isMoving(backlog)) Object.assign(backlog, { first, since: now });
       else if (now - backlog.since >= DEFAULT_WAIT_MS) this.#onStalled(key, backlog, now);
 
       this.#warnIfBehind(key, backlog.queue, now);
@@ -124,10 +110,10 @@ export class Backlogs {
       return;
     }
 
-    const ms = stalledMsOf(oldest);
-    if (ms > WARN_AFTER_MS && !backlog.isLogged) {
-      const listener = oldest.options.listener?.target;
-      backlog.isLogged = this.giveUps.tryWarn({ key, callers: listeners.length, ms, listener });
+    // An ordinary caller would give up this often.
+    if (now - backlog.reportedAt >= DEFAULT_WAIT_MS) {
+      backlog.reportedAt = now;
+      this.giveUps.onStalled(oldest, listeners.length, stalledMsOf(oldest) >= WARN_AFTER_MS);
     }
     queue.refuse((request) => request.options.listener?.refusalAfter(stalledMsOf(request), key));
   }

@@ -1,134 +1,143 @@
 import type { EngineContext } from '../context/engine-context.interface.js';
-import type { StuckLock } from '../context/lock-log.interface.js';
-import { steadyNow } from '../time/clock.js';
-import type { WaitRequest } from './wait-request.js';
+import { LIST_LIMITS, type ListName } from '../store/give-up-store.interface.js';
+import type { StoredLock } from '../store/lock-store.interface.js';
+import { EXCLUSIVE } from '../store/permits.js';
+import { steadyNow, type Timer } from '../time/clock.js';
+import { deservesWarning, heldMsOf, isSuspect, SHOW_AFTER_MS } from './stuck-rule.js';
+import type { WaitOptions, WaitRequest } from './wait-request.js';
 
 /** Giving up sooner than this is no sign of a stuck lock. Such callers expect refusals, as after a double click. */
 const MIN_WAIT_MS = 1_000;
 
-/** How many callers must give up before a key counts as stuck. Fewer could be one user retrying during a long task. */
-export const STUCK_CALLERS = 5;
+/** A process writes one batch of notes in this time at most, however many callers give up. */
+const BATCH_INTERVAL_MS = 1_000;
+export const MAX_NOTES_PER_BATCH = 50;
 
-/** Only warn after callers have failed for this long. With the default `ttl`, a dead process's lock expires by then. */
-export const WARN_AFTER_MS = 30_000;
+/** While this many keys wait for a batch, give-ups on further keys are not counted. */
+const MAX_UNSENT = 1_000;
 
-/** A key is forgotten this long after its last caller gave up. The log gets at most `MAX_WARNINGS` in this time. */
-const RECENT_MS = 600_000;
+/** The log gets at most `MAX_WARNINGS` in this time. */
+const WARNING_PERIOD_MS = 600_000;
 const MAX_WARNINGS = 3;
 
-const MAX_KEYS = 1_000;
+/** How many warnings are remembered, so that a hold is not logged twice. */
+const MAX_REMEMBERED_WARNINGS = 100;
 
-/** The callers that have given up on a key since this process last acquired it. */
-interface Streak {
-  callers: number;
-  /** When the first of these callers began to wait, by `steadyNow()`. */
-  readonly since: number;
-  isLogged: boolean;
-}
-
-/** The recent history of callers that gave up on one key. All times are by `steadyNow()`. */
-interface KeyRecord {
-  /** When the last `STUCK_CALLERS` callers gave up, the latest first. */
-  times: [number, ...number[]];
-  /** True if the last caller may just have hit a rate limit that the app built with `minHold`, not a stuck lock. */
-  mayBeLimit: boolean;
-  streak: Streak | undefined;
-}
-
-/** A key on which a caller of this process has given up within the last ten minutes. */
-export interface RefusedKey extends Readonly<Pick<KeyRecord, 'mayBeLimit'>> {
+/** What this process has yet to add to a lock's note. */
+interface Unsent {
   readonly key: string;
-  /** How many milliseconds ago the last `STUCK_CALLERS` callers gave up, the latest first. */
-  readonly agoMs: readonly number[];
-  /** For how many ms this process's callers have been failing to get the key. 0 if one has acquired it since. */
-  readonly refusedMs: number;
+  /** When the first of these facts occurred, by `steadyNow()`. */
+  readonly since: number;
+  callers: number;
+  listeners: number;
+  /** The name of a listener that has waited long enough for a warning. */
+  lateListener: string | undefined;
 }
 
 /**
- * Counts the callers of this process that waited for a held lock and gave up. That is a sign of a stuck lock, whose
- * holder keeps renewing it. The other sign is in backlogs.ts. The class warns in the log, and the dashboard reads `recent()`.
+ * Reports the callers that waited for a held lock and gave up. That is the sign of a stuck lock, whose holder keeps
+ * renewing it. The store adds up the reports of all processes, and the class warns in the log if the sum calls for it.
  *
- * It sends no command and has no timer, so it cannot tell a holder that hangs from a slow one.
+ * It only has a timer while it has something to send. A note that fails is dropped, because outages have own alarms.
  */
 export class GiveUps {
-  #records = new Map<string, KeyRecord>();
-  #warnedAt: number[] = [];
+  readonly #unsent = new Map<string, Unsent>();
+  /** The oldest comes first. Times are by `steadyNow()`. */
+  readonly #warnings: { readonly key: string; readonly at: number }[] = [];
+  #timer: Timer;
+  #nextBatchAt = -Infinity;
+  #isStopped = false;
 
-  constructor(private readonly context: Pick<EngineContext, 'clock' | 'log'>) {}
+  constructor(private readonly context: Pick<EngineContext, 'clock' | 'log' | 'store'>) {}
+
+  /** Counts a caller whose `wait` ran out, or whose signal aborted, while the key was held. */
+  onGaveUp(request: WaitRequest): void {
+    if (!hintsAtStuckLock(request, steadyNow(this.context.clock))) return;
+
+    const unsent = this.#unsentFor(request);
+    if (unsent !== undefined) unsent.callers += 1;
+  }
 
   /**
-   * Records a caller whose `wait` ran out, or whose signal aborted, while the key was held.
+   * Counts the listeners in a queue that has not moved for as long as an ordinary caller would wait.
    *
-   * @param isHeldLocally - whether this process holds the key. If not, the key may be taken only because of `minHold`.
+   * @param isLate - whether the `oldest` has waited long enough for a warning.
    */
-  onGaveUp(request: WaitRequest, isHeldLocally: boolean): void {
+  onStalled(oldest: WaitRequest, listeners: number, isLate: boolean): void {
+    const unsent = this.#unsentFor(oldest);
+    if (unsent === undefined) return;
+
+    unsent.listeners = listeners;
+    if (isLate) unsent.lateListener = oldest.options.listener?.target ?? 'a listener';
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.context.clock.clearTimer(this.#timer);
+  }
+
+  #unsentFor({ key, options }: WaitRequest): Unsent | undefined {
+    if (this.#isStopped || mayBeLimit(options)) return undefined;
+
+    if (!this.#unsent.has(key) && this.#unsent.size < MAX_UNSENT) {
+      const since = steadyNow(this.context.clock);
+      this.#unsent.set(key, { key, since, callers: 0, listeners: 0, lateListener: undefined });
+      this.#scheduleBatch(since);
+    }
+    return this.#unsent.get(key);
+  }
+
+  #scheduleBatch(now: number): void {
+    const delay = Math.max(0, this.#nextBatchAt - now);
+    this.#timer ??= this.context.clock.setTimer(delay, () => void this.#sendBatch(), 'background', 'steady');
+  }
+
+  /** Never rejects. */
+  async #sendBatch(): Promise<void> {
     const now = steadyNow(this.context.clock);
-    if (!hintsAtStuckLock(request, now)) return;
+    const batch = [...this.#unsent.values()].slice(0, MAX_NOTES_PER_BATCH);
+    for (const { key } of batch) this.#unsent.delete(key);
 
-    const { key, options, requestedAt } = request;
-    const known = this.#records.get(key);
-    const earlier = known !== undefined && isRecent(known, now) ? known : undefined;
-    if (known === undefined && this.#records.size >= MAX_KEYS) this.#makeRoom(now);
+    this.#timer = undefined;
+    this.#nextBatchAt = now + BATCH_INTERVAL_MS;
+    if (this.#unsent.size > 0) this.#scheduleBatch(now);
 
-    const mayBeLimit = !isHeldLocally && (options.minHold ?? 0) >= options.wait;
-    const streak = earlier?.streak ?? { callers: 0, since: requestedAt, isLogged: false };
-    streak.callers += 1;
-    this.#records.set(key, { times: [now, ...(earlier?.times.slice(0, STUCK_CALLERS - 1) ?? [])], mayBeLimit, streak });
+    const notes = await Promise.all(batch.map(async (sent) => ({ ...sent, lock: await this.#send(sent, now) })));
+    if (this.#isStopped) return;
 
-    const mayBeStuck = !mayBeLimit && streak.callers >= STUCK_CALLERS && now - streak.since > WARN_AFTER_MS;
-    if (mayBeStuck && !streak.isLogged) {
-      streak.isLogged = this.tryWarn({ key, callers: streak.callers, ms: now - streak.since });
+    // A caller that meets a released key has hit a limit that the app has built with `minHold`.
+    const recent = notes.filter(({ callers, lock }) => callers > 0 && lock?.isReleased !== true);
+    const suspects = notes.filter(({ lock }) => lock && isSuspect(lock));
+    this.#addToList('recent', recent);
+    this.#addToList('suspects', suspects);
+
+    for (const { key, lock, lateListener } of notes) {
+      if (lock && deservesWarning(lock, lateListener !== undefined)) this.#warn(key, lock, lateListener);
     }
   }
 
-  onAcquired(key: string): void {
-    // Performance: skip the lookup, because in most processes no caller has ever given up.
-    if (this.#records.size === 0) return;
-
-    const record = this.#records.get(key);
-    if (record !== undefined) record.streak = undefined;
+  /** Resolves with `null` if the lock is free by now, or the store has failed. */
+  #send({ key, since, callers, listeners }: Unsent, now: number): Promise<StoredLock | null> {
+    const note = { callers, listeners, agoMs: Math.floor(now - since) };
+    return this.context.store.giveUps.add(key, note).catch(() => null);
   }
 
-  /** Returns the keys on which callers have recently given up, most recent first. */
-  recent(): RefusedKey[] {
+  #addToList(list: ListName, notes: readonly Pick<Unsent, 'key'>[]): void {
+    const keys = notes.slice(-LIST_LIMITS[list]).map(({ key }) => key);
+    if (keys.length > 0) this.context.store.giveUps.addToList(list, keys).catch(() => undefined);
+  }
+
+  /** Logs that a lock may be stuck, unless this hold was logged before, or the log has had too many such lines. */
+  #warn(key: string, lock: StoredLock, listener: string | undefined): void {
     const now = steadyNow(this.context.clock);
+    const heldMs = heldMsOf(lock);
+    const isLogged = this.#warnings.some((warning) => warning.key === key && now - warning.at < heldMs);
+    const recentWarnings = this.#warnings.filter(({ at }) => now - at < WARNING_PERIOD_MS).length;
+    if (isLogged || recentWarnings >= MAX_WARNINGS) return;
 
-    return this.#recentRecords(now)
-      .sort(([, one], [, other]) => other.times[0] - one.times[0])
-      .map(([key, { times, mayBeLimit, streak }]) => ({
-        key,
-        mayBeLimit,
-        agoMs: times.map((time) => now - time),
-        refusedMs: now - (streak?.since ?? now),
-      }));
-  }
-
-  #recentRecords(now: number): [string, KeyRecord][] {
-    return [...this.#records].filter(([, record]) => isRecent(record, now));
-  }
-
-  /**
-   * Shrinks the records to half of `MAX_KEYS`, keeping the keys with the most give-ups in a row (if equal, the older).
-   * If the oldest were dropped instead, thousands of stuck keys would evict each other before any caused a warning.
-   */
-  #makeRoom(now: number): void {
-    const callersOf = ({ streak }: KeyRecord): number => streak?.callers ?? 0;
-    const ranked = this.#recentRecords(now).sort(([, one], [, other]) => callersOf(other) - callersOf(one));
-    this.#records = new Map(ranked.slice(0, MAX_KEYS / 2));
-  }
-
-  /** Logs that a lock may be stuck, unless the log has had too many such lines lately. */
-  tryWarn(lock: Omit<StuckLock, 'isLastForNow'>): boolean {
-    const now = steadyNow(this.context.clock);
-    this.#warnedAt = this.#warnedAt.filter((time) => now - time < RECENT_MS);
-    if (this.#warnedAt.length >= MAX_WARNINGS) return false;
-
-    this.#warnedAt.push(now);
-    this.context.log.mayBeStuck({
-      ...lock,
-      isLastForNow: this.#warnedAt.length === MAX_WARNINGS,
-    });
-    return true;
+    if (this.#warnings.push({ key, at: now }) > MAX_REMEMBERED_WARNINGS) this.#warnings.shift();
+    const isLastForNow = recentWarnings + 1 === MAX_WARNINGS;
+    this.context.log.mayBeStuck({ key, callers: lock.giveUps?.callers ?? 0, heldMs, listener, isLastForNow });
   }
 }
 
@@ -138,6 +147,7 @@ function hintsAtStuckLock({ options, requestedAt, triesOnce }: WaitRequest, now:
   return Math.min(options.wait, Math.round(now - requestedAt)) >= MIN_WAIT_MS;
 }
 
-function isRecent({ times }: KeyRecord, now: number): boolean {
-  return now - times[0] < RECENT_MS;
+/** If a key has several holders, the store does not know whether they still work or only `minHold` keeps them. */
+function mayBeLimit({ permits, minHold = 0, wait }: WaitOptions): boolean {
+  return permits !== EXCLUSIVE && minHold >= Math.min(wait, SHOW_AFTER_MS);
 }

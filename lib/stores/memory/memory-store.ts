@@ -18,7 +18,9 @@ import {
   type TakenOutcome,
   type WakeListener,
 } from '../../engine/store/lock-store.interface.js';
+import type { GiveUpNote, GiveUpStore } from '../../engine/store/give-up-store.interface.js';
 import type { RecordStore } from '../../engine/store/record-store.interface.js';
+import { MemoryGiveUps } from './memory-give-ups.js';
 import type { MemoryLock, MemoryServer, MemorySubscriber } from './memory-server.js';
 import { EXCESS_MS, RESERVATION_MS } from '../scripts/lock-format.js';
 
@@ -34,6 +36,12 @@ export class MemoryStore implements LockStore {
     remove: (key, defaultMs) =>
       this.#execute(({ records, epoch }) => records.remove(this.prefix + key, defaultMs, epoch)),
     scan: () => this.#scanRecords(),
+  };
+  readonly giveUps: GiveUpStore = {
+    add: (key, note) => this.#noteGiveUps(key, note),
+    read: (key) => this.#noteGiveUps(key),
+    addToList: (list, keys) => this.#execute((server) => MemoryGiveUps.of(server).addToList(this.prefix, list, keys)),
+    readList: (list) => this.#execute((server) => MemoryGiveUps.of(server).readList(this.prefix, list)),
   };
 
   /** Set while the store is subscribed to wake-ups. Until then, the store does not join any queue. */
@@ -158,13 +166,7 @@ export class MemoryStore implements LockStore {
   }
 
   inspect(key: string): Promise<StoredLock | null> {
-    return this.#executeOnKey(key, '', ({ value, holders, queue, lastToken }, _, now) => {
-      if (holders.length === 0) return null;
-
-      const ttl = Math.ceil(Math.max(...holders.map(({ end }) => end)) - now);
-      const isReleased = holders.every((holder) => holder.isReleased) || undefined;
-      return { value, ttl, processes: queue.size, lastToken, isReleased };
-    });
+    return this.#executeOnKey(key, '', (lock, _, now) => describe(lock, now));
   }
 
   inspectAll(keys: readonly string[]): Promise<readonly (StoredLock | null)[]> {
@@ -197,6 +199,17 @@ export class MemoryStore implements LockStore {
     yield await this.#execute(({ records, epoch }) =>
       records.keys(this.prefix, epoch).map((storedKey) => this.#userKey(storedKey)),
     );
+  }
+
+  #noteGiveUps(key: string, note?: GiveUpNote): Promise<StoredLock | null> {
+    return this.#executeOnKey(key, '', (lock, _, now) => {
+      const stored = describe(lock, now);
+      if (stored === null) return null;
+
+      const giveUps = MemoryGiveUps.of(this.server);
+      if (note !== undefined) giveUps.add(lock, note);
+      return { ...stored, giveUps: giveUps.read(lock) };
+    });
   }
 
   #takenOutcome({ holders }: MemoryLock, now: number): TakenOutcome {
@@ -232,6 +245,14 @@ export class MemoryStore implements LockStore {
   #userKey(storedKey: string): string {
     return storedKey.slice(this.prefix.length);
   }
+}
+
+function describe({ value, holders, queue, lastToken }: MemoryLock, now: number): StoredLock | null {
+  if (holders.length === 0) return null;
+
+  const ttl = Math.ceil(Math.max(...holders.map(({ end }) => end)) - now);
+  const isReleased = holders.every((holder) => holder.isReleased) || undefined;
+  return { value, ttl, processes: queue.size, lastToken, isReleased };
 }
 
 /** Says how a holder has lost its lock. If the current holders could have shared it, it has only expired. */

@@ -1,3 +1,4 @@
+import type { ListedKey } from '../../engine/store/give-up-store.interface.js';
 import {
   SILENT_RELEASE_MS,
   type AcquireOutcome,
@@ -159,7 +160,18 @@ function mergeCopies(copies: readonly StoredLock[], majority: number): StoredLoc
     processes: Math.max(...copies.map((lock) => lock.processes)),
     lastToken: Math.max(...copies.map((lock) => lock.lastToken ?? 0)) || undefined,
     isReleased: copies.every((lock) => lock.isReleased) || undefined,
+    // A server may have missed some notes.
+    giveUps: copies.flatMap((lock) => lock.giveUps ?? []).sort((one, other) => other.callers - one.callers)[0],
   };
+}
+
+/** Unites the servers' lists, and keeps the latest entry of each key. */
+export function mergeLists(lists: readonly (readonly ListedKey[])[]): ListedKey[] {
+  const latest = new Map<string, ListedKey>();
+  for (const entry of lists.flat().sort((one, other) => one.agoMs - other.agoMs)) {
+    if (!latest.has(entry.key)) latest.set(entry.key, entry);
+  }
+  return [...latest.values()];
 }
 
 /**

@@ -4,7 +4,7 @@ import { defineScript, type LockScript } from './define-script.js';
 import { FENCE_RETENTION_MS } from './lock-format.js';
 import { lua, luaConstants } from './lua-template.js';
 import { refuseOnReplica } from './replica.lua.js';
-import { READ_STORED } from './stored-value.lua.js';
+import { DESCRIBE_LOCK, READ_STORED } from './stored-value.lua.js';
 
 const WRONG_TYPE = 0;
 
@@ -37,11 +37,8 @@ export const INSPECT: LockScript<StoredLock | null> = {
       if not stored then return probeReply and probeReply.err or false end
       if stored == OTHER_DATA then return WRONG_TYPE end
 
-      local leaseLeft = redis.call('PTTL', key)
-      local waitingProcesses = redis.call('ZCARD', queue)
-      local lastToken = redis.call('GET', fence)
-      local tokenTtl = redis.call('PTTL', fence)
-      return { stored, leaseLeft, waitingProcesses, lastToken, tokenTtl }
+      ${DESCRIBE_LOCK}
+      return description
     `,
   }),
   keys: ['key', 'queue', 'fence'],

@@ -31,3 +31,17 @@ export const READ_STORED_FOR_HOLDER = lua`
 
   ${refuseIfQuarantined('marker and not stored')}
 `;
+
+/**
+ * Puts what operators learn about a held lock into the list `description`. `decodeInspected()` reads it.
+ *
+ * @reads key, fence, queue, stored
+ * @defines description, lastToken, leaseLeft, tokenTtl, waitingProcesses
+ */
+export const DESCRIBE_LOCK = lua`
+  local leaseLeft = redis.call('PTTL', key)
+  local waitingProcesses = redis.call('ZCARD', queue)
+  local lastToken = redis.call('GET', fence)
+  local tokenTtl = redis.call('PTTL', fence)
+  local description = { stored, leaseLeft, waitingProcesses, lastToken, tokenTtl }
+`;

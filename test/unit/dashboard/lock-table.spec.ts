@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
-import { findRows, LockListCache, MAX_LOCKS, rankRows, type LockRow } from '../../../lib/dashboard/lock-table.js';
+import { LockListCache, MAX_LOCKS, rankRows, type LockRow } from '../../../lib/dashboard/lock-table.js';
+import { findRows } from '../../../lib/dashboard/row-filter.js';
 import type { LockInfo } from '../../../lib/interfaces/lock-info.interface.js';
 import type { RedisLockService } from '../../../lib/service/redis-lock.service.js';
 import { deferred, type Deferred } from '../../support/deferred.js';
@@ -24,7 +25,8 @@ describe('LockListCache', () => {
       await gate?.promise;
       yield* found.slice(0, limit);
     };
-    walk = new LockListCache({ list } as unknown as RedisLockService);
+    const engine = { isOwn: () => false, mayBeQueuedFor: () => false };
+    walk = new LockListCache({ list, internals: { engine } } as unknown as RedisLockService);
   });
   afterEach(() => void jest.useRealTimers());
 
@@ -83,21 +85,31 @@ describe('LockListCache', () => {
   });
 });
 
-it('rankRows() puts locks with waiting processes first, then long-held locks, and sorts the rest by key', () => {
-  const row = (key: string, heldMs: number, waitingProcesses = 0): LockRow =>
-    ({ key, heldMs, waitingProcesses }) as LockRow;
-  const rows = [row('d', 5), row('c', 9_000), row('f', 20_000), row('e', 30_000), row('b', 1, 1), row('a', 90_000, 2)];
-  expect(rankRows(rows).map(({ key }) => key)).toEqual(['a', 'b', 'e', 'f', 'c', 'd']);
+it('rankRows() puts stuck locks first, then those with waiters, then long-held locks, and sorts the rest by key', () => {
+  const row = (key: string, heldMs: number, more: Partial<LockRow> = {}): LockRow =>
+    ({ key, heldMs, waitingProcesses: 0, waitingHere: 0, ...more }) as LockRow;
+  const rows = [
+    ...[row('d', 5), row('c', 9_000), row('f', 20_000), row('e', 30_000), row('z', 11_000, { mayBeStuck: true })],
+    ...[row('y', 1, { waitingHere: 1 }), row('a', 90_000, { waitingProcesses: 2 })],
+  ];
+  expect(rankRows(rows).map(({ key }) => key)).toEqual(['z', 'a', 'y', 'e', 'f', 'c', 'd']);
 });
 
-const holders = [
-  { process: { host: 'replica-1', pid: 17 }, metadata: 'POST /exports' },
-  { process: { host: 'replica-2', pid: 18 }, metadata: undefined },
-  { process: undefined, metadata: undefined },
-];
-
-it.each(['export:', ' REPLICA-2', '18', 'post /exports'])('findRows() finds a shared lock by %j', (text) => {
+describe('findRows()', () => {
+  const holders = [
+    { process: { host: 'replica-1', pid: 17 }, metadata: 'POST /exports' },
+    { process: { host: 'replica-2', pid: 18 }, metadata: undefined },
+    { process: undefined, metadata: undefined },
+  ];
   const row = { key: 'export:mary', holders } as unknown as LockRow;
-  expect(findRows([row], text)).toEqual([row]);
-  expect(findRows([row], `${text}0`)).toEqual([]);
+  const find = (text: string, keyPrefix = 'App:lock:') => findRows([row], { text, keyPrefix });
+
+  it.each(['export:', ' REPLICA-2', '18', 'post /exports', 'App:lock:export:mary', '"App:lock:export:mary"\n'])(
+    'finds a shared lock by %j',
+    (text) => expect([find(text), find(`${text}0`)]).toEqual([[row], []]),
+  );
+
+  it('does not match a part of the prefix, and finds a key that begins like the prefix', () => {
+    expect([find('lock'), find('export:mary', 'export:')]).toEqual([[], [row]]);
+  });
 });

@@ -40,8 +40,8 @@ export function makeTime(at: number, format = DATE_AND_TIME): Element {
 export const makeName = (name: string): Element => make('bdi.name', { title: visible(name) }, visible(name));
 
 /** Lists some names out of `total`, as in "a, b, c and 2 more". */
-export function listNames(names: readonly string[], total: number): Content[] {
-  const listed = names.flatMap((name) => [', ', makeName(name)]).slice(1);
+export function listNames(names: readonly string[], total: number, makeItem = makeName): Content[] {
+  const listed = names.flatMap((name) => [', ', makeItem(name)]).slice(1);
   return total > names.length ? [...listed, ` and ${(total - names.length).toLocaleString('en')} more`] : listed;
 }
 

@@ -1,8 +1,8 @@
 // The first line, which answers "is anything wrong?" whatever the filter is. A finding is *trouble*, which is red, or a
 // *doubt*: something that the page cannot see. Screen readers announce each change, so no text here counts seconds.
 import type { Incident } from '../../last-hour.js';
-import { listNames, make, makeName, type Content } from './elements.js';
-import { clock, count, duration, MINUTE_MS, nameOf } from './format.js';
+import { listNames, make, type Content } from './elements.js';
+import { clock, count, duration, MINUTE_MS, nameOf, visible } from './format.js';
 import { failure, isResponseLate, lastReadAt, processes, seen, type Seen } from './page-state.js';
 
 type Line = readonly Content[];
@@ -18,12 +18,6 @@ const RECENT_MS = 10 * MINUTE_MS;
 
 /** The server caches the lists for longer if a scan is slow. From this time on, the page says so. */
 const STALE_MS = 30000;
-
-/**
- * Only a process whose callers gave up can say that a lock may be stuck, and that it no longer is. The operator may
- * have stopped that very process, so its word only counts for this long.
- */
-const STUCK_VALID_MS = 20000;
 
 const MAX_NAMES = 3;
 
@@ -47,25 +41,27 @@ function findRefusal(): Line[] {
 }
 
 function findStuckLocks(): Line[] {
-  const responses = [...processes.values()];
-  const latestAt = Math.max(...responses.map(({ at }) => at));
-  const valid = responses.filter(({ at }) => latestAt - at < STUCK_VALID_MS);
-  const keys = [...new Set(valid.flatMap(({ contention }) => contention.stuck))].sort();
+  const keys = seen?.contention.stuck ?? [];
   if (keys.length === 0) return [];
 
-  const names = listNames(keys.slice(0, MAX_NAMES), keys.length);
-  return [[`${count(keys.length, 'lock', 'locks')} may be stuck: `, ...names]];
+  return [[`${count(keys.length, 'lock', 'locks')} may be stuck: `, ...linkToRows(keys)]];
 }
 
 /** Not trouble by itself, because an app may turn callers away on purpose. */
-function findGiveUps(): Line[] {
-  const all = [...processes.values()].flatMap(({ contention }) => contention.givenUp);
-  const [last] = all.sort((one, other) => other.at - one.at);
+function findGiveUps({ contention: { givenUp } }: Seen): Line[] {
+  const [last] = givenUp;
   if (last === undefined) return [];
 
   // Sorted by name, so that the line does not change whenever two keys take turns.
-  const keys = [...new Set(all.map(({ key }) => key))].slice(0, MAX_NAMES).sort();
-  return [[`Callers gave up waiting, most recently at ${clock(last.at)}: `, ...listNames(keys, keys.length)]];
+  const keys = givenUp.map(({ key }) => key).sort();
+  return [[`Callers gave up waiting, most recently at ${clock(last.at)}: `, ...linkToRows(keys)]];
+}
+
+/** Keys often differ only at their ends, so they are not cut off like other names. */
+function linkToRows(keys: readonly string[]): Content[] {
+  const makeLink = (key: string): Element =>
+    make('a.key', { href: '#locks-title', 'data-key': key, 'data-find': key, dir: 'auto' }, visible(key));
+  return listNames(keys.slice(0, MAX_NAMES), keys.length, makeLink);
 }
 
 function findJobsInTrouble(): Line[] {
@@ -88,15 +84,16 @@ function findIncidents(): Line[] {
     if (last === undefined) return [];
 
     const text = others.length === 0 && last.count === 1 ? `${one} at` : `${several}, most recently at`;
-    return [[`${text} ${clock(last.at)}`, ...(last.key ? [': ', makeName(last.key)] : ['.'])]];
+    return [[`${text} ${clock(last.at)}`, ...(last.key ? [': ', make('bdi.key', visible(last.key))] : ['.'])]];
   });
 }
 
-function findDoubts({ redis, jobs }: Seen): Line[] {
+function findDoubts({ redis, jobs, contention }: Seen): Line[] {
   const restMs = Math.max(redis.list?.restMs ?? 0, jobs.list?.restMs ?? 0);
   const doubts = [];
 
   if (isResponseLate) doubts.push('The app is slow to respond, so this page may be out of date.');
+  if (contention.problem !== undefined) doubts.push(`Stuck locks are not shown. ${visible(contention.problem)}`);
   if (jobs.list?.isCut) doubts.push('Not all jobs were checked: Redis has too many.');
   if (redis.list?.isCut) doubts.push('Not all locks were read: Redis has too many.');
   if (restMs >= STALE_MS) doubts.push(`Scanning Redis is slow, so this page may be ${duration(restMs)} behind.`);
@@ -124,7 +121,7 @@ function judge(): Verdict {
   const doubts = findDoubts(seen);
   const paused = seen.jobs.list?.summary.paused ?? 0;
   const pause = `${count(paused, 'job is', 'jobs are')} paused.`;
-  const giveUps = findGiveUps();
+  const giveUps = findGiveUps(seen);
   const lines = [...troubles, ...doubts, ...giveUps, ...(paused > 0 ? [[pause]] : [])];
   if (troubles.length > 0) return { tone: 'trouble', lines };
   if (doubts.length > 0) return { tone: 'doubt', lines };

@@ -2,11 +2,11 @@
 // all that is wrong with a job is in the column of that status.
 import type { JobRow } from '../../job-table.js';
 import { listNames, make, makeName, makeTime, type Content } from './elements.js';
+import { isFiltered } from './filter.js';
 import { count, duration, lookUp, nameOf, visible, WITHOUT_SECONDS } from './format.js';
 import { failure, type Seen } from './page-state.js';
 import type { JobList } from './requests.js';
 import {
-  isFiltered,
   makeButton,
   makeCells,
   makeFoldButton,

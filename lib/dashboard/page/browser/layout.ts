@@ -1,5 +1,6 @@
 // Draws the whole page from the state.
 import { byId, make, update } from './elements.js';
+import { withFilter } from './filter.js';
 import { makeFirstLine } from './first-line.js';
 import { describeLocation } from './format.js';
 import { makeHour } from './hour-section.js';
@@ -35,7 +36,11 @@ export function show(): void {
   const focused = document.activeElement;
   const header = make('header', make('h1', title), makeFirstLine(), makeToolbar());
   const outcome = { id: 'outcome', role: 'status', tabindex: -1, ...(lastOutcome === '' && { hidden: '' }) };
-  const main = make('main', make('p', outcome, lastOutcome), ...(seen === undefined ? [] : makeSections(seen)));
+  const main = make(
+    'main',
+    make('p', outcome, lastOutcome),
+    ...(seen === undefined ? [] : makeSections(withFilter(seen))),
+  );
   update(byId('page'), make('div', { id: 'page' }, header, main));
   // An element that was moved has lost the focus.
   const hasLostFocus = focused instanceof HTMLElement && focused !== document.activeElement;

@@ -1,15 +1,16 @@
 // The table of the locks in Redis.
 import type { ShownLock } from '../../dashboard.js';
 import { make, makeName } from './elements.js';
+import { isFiltered } from './filter.js';
 import { count, duration, nameOf, visible } from './format.js';
 import { failure, type Seen } from './page-state.js';
 import type { LockList } from './requests.js';
 import {
-  isFiltered,
   makeButton,
   makeCells,
   makeFoldButton,
   makeTable,
+  NO_LEFTOVER,
   OUT_OF_DATE,
   shownOf,
   showsTicks,
@@ -54,16 +55,20 @@ export function heldOf({ heldMs, isHeldLonger }: ShownLock): string {
   return heldMs === 0 ? 'an unknown time' : `over ${duration(heldMs)}`;
 }
 
-/**
- * Redis only knows which processes wait, and each has at least one caller. The process that serves the page also knows
- * its own callers, and may be one of those processes.
- */
-function describeQueue({ waitingProcesses, waitingHere }: ShownLock): Element[] {
-  const callers = waitingHere === 0 ? waitingProcesses : waitingHere + Math.max(0, waitingProcesses - 1);
-  if (callers === 0) return [make('span', 'nobody')];
+/** Redis only knows which processes wait, and each has at least one caller. This process also knows its own callers. */
+function describeQueue({ waitingProcesses, waitingHere, isOutsideQueue, knowsAllWaiters }: ShownLock): Element[] {
+  const others = Math.max(0, waitingProcesses - (isOutsideQueue ? 0 : 1));
+  const callers = count(waitingHere + others, 'caller', 'callers');
+  const here = waitingHere > 0 ? [`${waitingHere.toLocaleString('en')} in this process`] : [];
+  const elsewhere = others > 0 ? [`some in ${count(others, 'other process', 'other processes')}`] : [];
+  const where = [...here, ...elsewhere].join(', ');
 
-  const here = waitingHere === 0 ? [] : [make('span.more', `${waitingHere.toLocaleString('en')} in this process`)];
-  return [make('strong', `at least ${count(callers, 'caller', 'callers')}`), ...here];
+  if (where !== '') {
+    const isExact = knowsAllWaiters && others === 0;
+    return [make('strong', isExact ? callers : `at least ${callers}`), make('span.more', where)];
+  }
+  if (knowsAllWaiters) return [make('span', 'nobody')];
+  return [make('span', 'unknown'), make('span.more', 'only the holder knows')];
 }
 
 function describeLease({ leaseMs, isReleased }: ShownLock): Element[] {
@@ -74,6 +79,10 @@ function describeLease({ leaseMs, isReleased }: ShownLock): Element[] {
 function describeKind({ isJob, isTick, isReleased }: ShownLock): Element[] {
   if (isTick) return [make('span.more', 'job tick key')];
   return isJob ? [make('span.more', isReleased ? 'job pause' : 'job lock')] : [];
+}
+
+function describeAlarm({ mayBeStuck }: ShownLock): Element[] {
+  return mayBeStuck ? [make('span.verdict', make('strong.badge', { 'data-tone': 'trouble' }, 'May be stuck'))] : [];
 }
 
 const LOCK_COLUMNS: Column<[lock: ShownLock]>[] = [
@@ -89,7 +98,7 @@ function makeLockRow(lock: ShownLock, { hasActions, isOld }: Table): Element {
   return make(
     'tr',
     { 'data-key': lock.key },
-    make('th', { scope: 'row' }, makeName(lock.key), ...describeKind(lock)),
+    make('th', { scope: 'row' }, makeName(lock.key), ...describeKind(lock), ...describeAlarm(lock)),
     ...makeCells(LOCK_COLUMNS, lock),
     ...(hasActions ? [make('td.act', make('div', button))] : []),
   );
@@ -106,7 +115,9 @@ function makeLockTable({ locks }: LockList, { redis: { problem }, allowForceRele
   ];
 }
 
-function describeTotal({ locks, total, held, isCut }: LockList): string {
+function describeTotal({ locks, total, held, isCut }: LockList, isLeftover: boolean): string {
+  if (isLeftover) return `${count(total, 'lock', 'locks')} from the last update`;
+
   const found = isFiltered() ? `${count(total, 'lock', 'locks')} found` : `${count(held, 'lock', 'locks')} held`;
   const shown =
     total > locks.length ? `. The table shows the ${locks.length} that have waiters or have been held longest` : '';
@@ -120,19 +131,25 @@ function makeTickSwitch(ticks = 0): Element[] {
   return [make('label.more', make('input', { id: 'ticks', type: 'checkbox' }), ` Show job tick keys (${ticks})`)];
 }
 
+function describeEmpty({ list, isLeftover }: Seen['redis']): string {
+  if (list === undefined) return 'The locks have not been read yet.';
+  if (isLeftover) return NO_LEFTOVER;
+  if (list.isCut) return 'None of the locks that were read matches the filter.';
+  return isFiltered() ? 'No held lock matches the filter.' : 'No lock is held.';
+}
+
 export function makeLocks(seen: Seen): Element {
-  const { list, problem } = seen.redis;
-  const none = isFiltered() ? 'No held lock matches the filter.' : 'No lock is held.';
+  const { list, problem, isLeftover = false } = seen.redis;
   return make(
     'section',
     { 'aria-labelledby': 'locks-title', 'data-key': 'locks' },
     make(
       'div.head',
       make('h2', { id: 'locks-title' }, 'Locks'),
-      make('p', list === undefined ? '' : describeTotal(list)),
+      make('p', list === undefined ? '' : describeTotal(list, isLeftover)),
       ...makeTickSwitch(list?.ticks),
     ),
     ...(problem ? [make('p.problem', visible(problem))] : []),
-    ...(list?.total ? makeLockTable(list, seen) : [make('p.empty', list ? none : 'The locks have not been read yet.')]),
+    ...(list?.total ? makeLockTable(list, seen) : [make('p.empty', describeEmpty(seen.redis))]),
   );
 }

@@ -8,6 +8,8 @@ interface Known<List> {
   readonly list?: List | undefined;
   /** Why there is no newer list. */
   readonly problem?: string;
+  /** Whether `list` only has those rows of an earlier response that match the filter. */
+  readonly isLeftover?: boolean;
 }
 
 export interface Seen extends Omit<DashboardData, 'redis' | 'jobs'> {
@@ -19,7 +21,7 @@ export interface Seen extends Omit<DashboardData, 'redis' | 'jobs'> {
 const GONE_MS = 120000;
 
 /** The last response of each process, by host and pid. Behind a load balancer, each may come from another one. */
-export const processes = new Map<string, Pick<DashboardData, 'process' | 'contention'> & { readonly at: number }>();
+export const processes = new Map<string, Pick<DashboardData, 'process'> & { readonly at: number }>();
 
 /** The latest response. While Redis is down, it has the locks and jobs that were known before. */
 export let seen: Seen | undefined;
@@ -56,8 +58,8 @@ function remember(snapshot: DashboardData): void {
   seen = { ...seen, ...snapshot, lockingProblem: snapshot.lockingProblem, redis, jobs: latestJobs(snapshot) };
   if (problem === undefined && seen.jobs.problem === undefined) lastReadAt = Date.now();
 
-  const { process, contention } = snapshot;
-  processes.set(nameOf(process), { process, contention, at: Date.now() });
+  const { process } = snapshot;
+  processes.set(nameOf(process), { process, at: Date.now() });
   for (const [name, { at }] of processes) if (Date.now() - at >= GONE_MS) processes.delete(name);
 }
 

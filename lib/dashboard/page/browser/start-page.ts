@@ -1,12 +1,14 @@
 // The entry point of the script. It polls while the page is visible, and handles what the operator does.
+import type { DashboardData } from '../../dashboard.js';
 import { actionOf, ask, describeOutcome, type Action } from './actions.js';
 import { byId } from './elements.js';
+import { filterText, setFilter } from './filter.js';
 import { clock } from './format.js';
 import { show } from './layout.js';
 import { noteLateResponse, noteOutcome, notePoll, seen } from './page-state.js';
 import { fetchData, postAction, type PollResult } from './requests.js';
 import { required } from './required.js';
-import { filterText, NARROW, showsTicks, unfolded } from './tables.js';
+import { NARROW, showsTicks, unfolded } from './tables.js';
 
 const RETRY_MS = 2000;
 const LATE_MS = 5000;
@@ -28,7 +30,13 @@ async function poll(): Promise<void> {
   window.clearTimeout(timer);
   notePoll(result);
   show();
-  timer = window.setTimeout(() => void poll(), result.redis?.restMs ?? RETRY_MS);
+  timer = window.setTimeout(() => void poll(), result.redis === undefined ? RETRY_MS : restMsOf(result));
+}
+
+/** A slow scan is cached for long, and must not delay the news of a stuck lock. */
+function restMsOf({ redis, contention }: DashboardData): number {
+  // During a deploy, an earlier version of the app may respond, whose `contention` is not cached.
+  return Math.min(redis.restMs, contention.restMs || RETRY_MS);
 }
 
 /** An app that hangs must not leave "nothing is wrong" on the page until the request times out. */
@@ -57,7 +65,13 @@ function onClick({ target }: Event): void {
     ask(action, required(seen), (form) => void carryOut(action, form));
   }
 
-  const { fold } = target.dataset;
+  // The link leads to the table, in which the filter leaves the lock's row.
+  const { find, fold } = target.dataset;
+  if (find !== undefined) {
+    setFilter(find);
+    void poll();
+  }
+
   if (fold === undefined) return;
 
   if (!unfolded.delete(fold)) unfolded.add(fold);
@@ -70,6 +84,7 @@ function onInput({ target }: Event): void {
   // The keys of ticks are the last rows, so a folded table would not show them.
   if (target.id === 'ticks' && showsTicks()) unfolded.add('locks');
 
+  if (target.id === 'filter') setFilter(filterText());
   if (target.id === 'filter' || target.id === 'ticks') void poll();
   else show();
 }
@@ -79,4 +94,5 @@ document.addEventListener('click', onClick);
 document.addEventListener('visibilitychange', () => void poll());
 NARROW.addEventListener('change', show);
 show();
+setFilter();
 void poll();

@@ -28,10 +28,6 @@ export const NARROW = matchMedia('(max-width: 860px)');
 /** The ids of the tables in which the operator has asked for all rows. */
 export const unfolded = new Set<string>();
 
-export const filterText = (): string => document.querySelector<HTMLInputElement>('#filter')?.value ?? '';
-
-export const isFiltered = (): boolean => filterText().trim() !== '';
-
 export const showsTicks = (): boolean => document.querySelector<HTMLInputElement>('#ticks')?.checked ?? false;
 
 /** A table starts with a few rows, so that the next one stays within reach. The server sends the urgent rows first. */
@@ -59,6 +55,8 @@ export function makeButton(action: ActionName, text: string, label: string, bloc
 }
 
 export const OUT_OF_DATE = 'This list is out of date.';
+
+export const NO_LEFTOVER = 'The last update had no such row.';
 
 export const makeCells = <Row extends unknown[]>(columns: readonly Column<Row>[], ...row: Row): Element[] =>
   columns.map(([name, type, describe]) => make(`td.${type}`, { 'data-column': name }, ...describe(...row)));

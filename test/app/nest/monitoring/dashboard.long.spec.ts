@@ -55,11 +55,15 @@ const JSON_BODY = { ...ALICE, 'content-type': 'application/json' };
 const envelope: NestInterceptor = { intercept: (_, next) => next.handle().pipe(map((data: unknown) => ({ data }))) };
 
 describe.each(PLATFORMS)('nestjs-redis-lock/dashboard on $platform', ({ adapter }) => {
+  /** Serves the page, and has no callers. */
   let app: HttpApp;
+  let replica: RedisLockService;
 
   const start = async (options: Partial<RedisLockDashboardOptions> = {}, more: HttpAppOptions = {}): Promise<void> => {
     const dashboard = RedisLockDashboardModule.forRoot({ ...GUARDED, ...options });
-    app = await startHttpApp({ adapter, ...more, imports: [dashboard, ...(more.imports ?? [])] });
+    const lock = { keyPrefix: `${uniqueKey('app')}:` };
+    replica = (await startHttpApp({ lock })).locks;
+    app = await startHttpApp({ adapter, lock, ...more, imports: [dashboard, ...(more.imports ?? [])] });
   };
   const get = (path: string, headers: Record<string, string> = ALICE): Promise<Response> =>
     fetch(`${app.url}/${path}`, { headers });
@@ -72,7 +76,7 @@ describe.each(PLATFORMS)('nestjs-redis-lock/dashboard on $platform', ({ adapter 
 
   it('shows nothing to clients that the guard rejects', async () => {
     await start({ allowForceRelease: true });
-    const lock = await app.locks.acquire('order:1');
+    const lock = await replica.acquire('order:1');
     for (const path of ['locks', 'locks/data']) {
       const response = await get(path, {});
       expect([path, response.status, await response.text()]).toEqual([
@@ -119,17 +123,17 @@ describe.each(PLATFORMS)('nestjs-redis-lock/dashboard on $platform', ({ adapter 
 
   it('lists holders and waiters without their tokens, and the locks of other programs without their values', async () => {
     await start();
-    const lock = await app.locks.acquire('order:1', { metadata: 'POST /orders/1' });
+    const lock = await replica.acquire('order:1', { metadata: 'POST /orders/1' });
     const free = await app.takeAsStranger('order:2', Infinity);
     const stop = new AbortController();
-    const waits = app.locks.acquire('order:1', { reentry: 'wait', signal: stop.signal }).catch(() => 'stopped');
+    const waits = replica.acquire('order:1', { reentry: 'wait', signal: stop.signal }).catch(() => 'stopped');
     const { redis } = await look();
     expect([...redis.locks].sort((one, other) => (one.key < other.key ? -1 : 1))).toMatchObject([
       {
         key: 'order:1',
         holders: [{ process: { pid: process.pid }, metadata: 'POST /orders/1' }],
         isHeldLonger: false,
-        waitingHere: 1,
+        knowsAllWaiters: false,
       },
       { key: 'order:2', holders: [{}], isHeldLonger: true, leaseMs: null, waitingHere: 0 },
     ]);
@@ -144,8 +148,8 @@ describe.each(PLATFORMS)('nestjs-redis-lock/dashboard on $platform', ({ adapter 
     await start();
     const texts = ['<b>Ärger</b>', 'one two/three 🔒', 'c++ & 5%'];
     const held = await Promise.all([
-      ...texts.map((metadata) => app.locks.acquire('export', { permits: 3, metadata })),
-      app.locks.acquire('prices', { shared: true }),
+      ...texts.map((metadata) => replica.acquire('export', { permits: 3, metadata })),
+      replica.acquire('prices', { shared: true }),
     ]);
     const { locks } = (await look()).redis;
     const holder = { host: expect.any(String), pid: process.pid };
@@ -167,7 +171,7 @@ describe.each(PLATFORMS)('nestjs-redis-lock/dashboard on $platform', ({ adapter 
 
   it('is read-only by default', async () => {
     await start();
-    const lock = await app.locks.acquire('order:1');
+    const lock = await replica.acquire('order:1');
     const { allowForceRelease, redis } = await look();
     expect(allowForceRelease).toBe(false);
     expect(await release(redis.locks[0]!)).toEqual([403, { problem: expect.stringContaining('read-only') }]);
@@ -177,15 +181,15 @@ describe.each(PLATFORMS)('nestjs-redis-lock/dashboard on $platform', ({ adapter 
 
   it('releases a lock only while the holder that was shown has it, and logs who did that', async () => {
     await start({ allowForceRelease: true });
-    const first = await app.locks.acquire('order:1');
+    const first = await replica.acquire('order:1');
     const { key, turn } = (await look()).redis.locks[0]!;
     await first.release();
     expect(await release({ key, turn })).toEqual([200, { outcome: 'free' }]);
-    const second = await app.locks.acquire('order:1');
+    const second = await replica.acquire('order:1');
     expect(await release({ key, turn })).toEqual([200, { outcome: 'changed' }]);
     expect(second.isHeld).toBe(true);
     expect(await release((await look()).redis.locks[0]!)).toEqual([200, { outcome: 'released' }]);
-    expect(second.isHeld).toBe(false);
+    await eventually(() => !second.isHeld);
     expect((await look()).redis.locks).toEqual([]);
     expect(app.log.at('log')).toContainEqual(
       expect.stringMatching(
@@ -197,13 +201,13 @@ describe.each(PLATFORMS)('nestjs-redis-lock/dashboard on $platform', ({ adapter 
 
   it('releases a shared lock while one of the holders that were shown has it, and logs that', async () => {
     await start({ allowForceRelease: true });
-    const hold = (): Promise<Lock> => app.locks.acquire('export', { permits: 3, ttl: 60_000 });
+    const hold = (): Promise<Lock> => replica.acquire('export', { permits: 3, ttl: 60_000 });
     const held = [await hold(), await hold()];
     const seen = (await look()).redis.locks[0]!;
     await held.shift()?.release();
     held.push(await hold(), await hold());
     expect(await release(seen)).toEqual([200, { outcome: 'released' }]);
-    expect(held.map(({ isHeld }) => isHeld)).toEqual([false, false, false]);
+    await eventually(() => held.every(({ isHeld }) => !isHeld));
     expect(app.log.at('log')).toContainEqual(
       expect.stringMatching(
         /^Lock "export" was force-released on the dashboard, by .+ held by 3 holders \(process \d+ on \S+\)/u,
@@ -223,7 +227,7 @@ describe.each(PLATFORMS)('nestjs-redis-lock/dashboard on $platform', ({ adapter 
     ['a form', { 'content-type': 'text/plain' }, 415],
   ])('releases nothing for %s', async (_, headers, status) => {
     await start({ allowForceRelease: true });
-    const lock = await app.locks.acquire('order:1');
+    const lock = await replica.acquire('order:1');
     const { key, turn } = (await look()).redis.locks[0]!;
     expect((await release({ key, turn }, { ...JSON_BODY, ...headers }))[0]).toBe(status);
     expect(lock.isHeld).toBe(true);

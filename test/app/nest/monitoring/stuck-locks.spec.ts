@@ -107,17 +107,17 @@ describe.each([
     expect(await alarms()).toEqual(STUCK);
   });
 
-  it('a hang under a long minHold is on the dashboard, and only its own process logs it', async () => {
+  it('a hang under a long minHold shows', async () => {
     const options = { ...WAITS, minHold: 5 * MINUTE };
     await hangIn(holder(), options);
     await eachSecond(40, () => call(options));
-    expect(await alarms()).toEqual({ ...STUCK, logged: holder() === locks ? [KEY] : [] });
+    expect(await alarms()).toEqual(STUCK);
   });
 
-  it('leaked permits are logged, and named on the dashboard', async () => {
+  it('leaked permits show', async () => {
     for (let permit = 0; permit < 3; permit += 1) await hangIn(holder(), { permits: 3 });
     await eachSecond(40, () => call({ ...WAITS, permits: 3 }));
-    expect(await alarms()).toEqual({ ...NAMED, logged: [KEY] });
+    expect(await alarms()).toEqual(STUCK);
   });
 
   it.each<[string, LockOptions]>([
@@ -150,6 +150,17 @@ it('the warning says how many callers gave up', async () => {
   await pass(MINUTE);
   await eachSecond(1).then(() => pass(MINUTE));
   expect(warnings()).toEqual([expect.stringContaining(' 8 callers')]);
+});
+
+it('give-ups in another process show, and add up with those of this one', async () => {
+  await hangIn(other);
+  await pass(MINUTE);
+  await eachSecond(4, () => void other.tryAcquire(KEY, WAITS));
+  await pass(5 * SECOND);
+  expect(await alarms()).toEqual(NAMED);
+
+  await eachSecond(1).then(() => pass(5 * SECOND));
+  expect(await alarms()).toEqual(STUCK);
 });
 
 it('a key that another program has left behind shows too', async () => {
@@ -196,6 +207,27 @@ describe('the dashboard names the key, without an alarm,', () => {
     await eachSecond(7);
     await hangIn(other);
     await pass(MINUTE);
+    expect(await alarms()).toEqual(NAMED);
+  });
+
+  it('if the key was free between two short holds', async () => {
+    for (const callers of [4, 1, 4]) {
+      void other.withLock(KEY, () => sleep(3 * SECOND));
+      await eachSecond(1, () => Array.from({ length: callers }, () => call()));
+      await pass(40 * SECOND);
+    }
+    expect(await alarms()).toEqual(NAMED);
+  });
+
+  it('if long holders in another process take turns, and a few callers give up on each', async () => {
+    for (let holder = 0; holder < 4; holder += 1) void other.withLock(KEY, { wait: Infinity }, () => sleep(MINUTE));
+    for (let caller = 0; caller < 11; caller += 1) await eachSecond(1).then(() => pass(19 * SECOND));
+    expect(await alarms()).toEqual(NAMED);
+  });
+
+  it('if all permits are used for slow work', async () => {
+    const options = { ...WAITS, permits: 2 };
+    await eachSecond(130, () => call(options, () => sleep(25 * SECOND)));
     expect(await alarms()).toEqual(NAMED);
   });
 

@@ -36,8 +36,9 @@ async function start(options: WithLockOptions = {}, shutdownGrace = 0, defaults 
   const log = new RecordingLogger();
   const lock = { server: new LockTestServer(), shutdownGrace, defaults };
   const page = RedisLockDashboardModule.forRoot({ guards: [{ canActivate: () => true }] });
-  const other = (await startModule({ imports: [RedisLockTestingModule.forRoot(lock)] }, log)).get(RedisLockService);
-  const imports = [RedisLockTestingModule.forRoot(lock), EventEmitterModule.forRoot(), page];
+  const otherApp = await startModule({ imports: [RedisLockTestingModule.forRoot(lock), page] }, log);
+  const other = otherApp.get(RedisLockService);
+  const imports = [RedisLockTestingModule.forRoot(lock), EventEmitterModule.forRoot()];
   const app = await startModule({ imports, providers: [Orders] }, log);
 
   const emit = (key = 'order', work?: () => unknown) => app.get(EventEmitter2).emitAsync('paid', key, work);
@@ -45,7 +46,7 @@ async function start(options: WithLockOptions = {}, shutdownGrace = 0, defaults 
     Array.from({ length: count }, () => watch(emit('order', work)));
   const alarms = async () => ({
     logged: log.at('warn').filter((line) => line.includes('#a-lock-is-stuck') && line.includes('Orders.onPaid')).length,
-    stuck: (await app.get(Dashboard).snapshot({ filter: '', hidesTicks: true })).contention.stuck,
+    stuck: (await otherApp.get(Dashboard).snapshot({ filter: '', hidesTicks: true })).contention.stuck,
   });
   return { app, log, other, locks: app.get(RedisLockService), ran, emit, burst, alarms };
 }

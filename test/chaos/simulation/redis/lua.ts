@@ -9,7 +9,7 @@ import { compileFunction } from 'node:vm';
  * exception is arithmetic on a string of digits, on which Lua 5.1 and 5.4 agree.
  */
 
-/** Runs a Redis command. Throws if Redis refuses it. */
+/** Runs a Redis command, or `SHA1HEX` for the function of that name. Throws if Redis refuses it. */
 export type RunCommand = (name: string, ...args: readonly (string | number)[]) => unknown;
 
 type Program = (keys: readonly string[], args: readonly string[], redis: object, library: object) => [unknown?];
@@ -273,6 +273,7 @@ export function runLua(lua: string, keys: readonly string[], args: readonly stri
   }
   const call: typeof run = (...command) => [run(...command)];
   const pcall: typeof run = (...command) => LIBRARY.pcall(call as typeof LIBRARY.type, ...command).slice(1);
-  const [reply = false] = program(keys, args, { call, pcall }, LIBRARY);
+  const sha1hex = (text: string): unknown => call('SHA1HEX', text);
+  const [reply = false] = program(keys, args, { call, pcall, sha1hex }, LIBRARY);
   return reply === false ? null : reply;
 }

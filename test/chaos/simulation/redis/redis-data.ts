@@ -1,3 +1,4 @@
+import { createHash } from 'node:crypto';
 import { StoreFailure } from '../../../../lib/engine/store/lock-store.interface.js';
 
 type Fields = Map<string, string>;
@@ -22,7 +23,7 @@ export interface RedisDataInit {
 }
 
 const NONE: Fields = new Map();
-const READS = new Set(['GET', 'HGET', 'INFO', 'PTTL', 'PUBLISH', 'TIME', 'ZCARD', 'ZRANGE', 'ZSCORE']);
+const READS = new Set(['GET', 'HGET', 'INFO', 'PTTL', 'PUBLISH', 'SHA1HEX', 'TIME', 'ZCARD', 'ZRANGE', 'ZSCORE']);
 /** When Redis is out of memory, it refuses these commands if they are a script's first write. */
 const GROWS = new Set(['HSET', 'SET', 'ZADD']);
 
@@ -108,6 +109,7 @@ export class RedisData {
       const time = this.init.time();
       return [String(Math.floor(time / 1_000_000)), String(time % 1_000_000)];
     },
+    SHA1HEX: (text: string) => createHash('sha1').update(text).digest('hex'),
     INFO: () => this.init.info(),
     PUBLISH: (channel: string, message: string) => this.init.publish(channel, message),
     HGET: (key: string, field: string) => this.#fields(key).get(field) ?? false,

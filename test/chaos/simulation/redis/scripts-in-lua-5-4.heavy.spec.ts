@@ -15,6 +15,8 @@ import { RELEASE } from '../../../../lib/stores/scripts/release.script.js';
 import { RENEW } from '../../../../lib/stores/scripts/renew.script.js';
 import { REPLACE } from '../../../../lib/stores/scripts/replace.script.js';
 import { RESERVE } from '../../../../lib/stores/scripts/reserve.script.js';
+import { LIST_GIVE_UPS } from '../../../../lib/stores/scripts/list-give-ups.script.js';
+import { NOTE_GIVE_UPS } from '../../../../lib/stores/scripts/note-give-ups.script.js';
 import { REVOKE } from '../../../../lib/stores/scripts/revoke.script.js';
 import { CHECK_ACL } from '../../../../lib/stores/scripts/check-acl.script.js';
 import { PING_CHANNEL } from '../../../../lib/stores/scripts/ping-channel.script.js';
@@ -55,7 +57,7 @@ local function run(name, keys, args, replies)
     print(show({ ... }))
     return table.remove(replies, 1)
   end
-  KEYS, ARGV, redis = keys, args, { call = call, pcall = call }
+  KEYS, ARGV, redis = keys, args, { call = call, pcall = call, sha1hex = function(text) return call('SHA1HEX', text) end }
   local _, result = pcall(scripts[name])
   print(name .. ' returns ' .. show(result))
 end
@@ -98,6 +100,8 @@ function draw(values: readonly string[], marker: readonly string[], nowUs: numbe
     call(RECLAIM, value, oneOf([0, ttl]), lastToken, graceEndsAt, startedAt, startedAt + oneOf([0, 1e6]), 'news'),
     call(REVOKE, oneOf([value, 'host:4:d#1', 'host:4:d#2']), lastToken, 'news'),
     call(INSPECT),
+    call(NOTE_GIVE_UPS, ...oneOf([[], [2, oneOf([0, 900]), oneOf([0, 7])]])),
+    { script: LIST_GIVE_UPS, keys: ['recent'], args: [2, ...oneOf([[], [value], [value, inbox]])] },
     call(TRIAL),
     call(READ_RECORD),
     call(REMOVE_RECORD, ttl),

@@ -1,47 +1,109 @@
-import { beforeEach, describe, expect, it } from '@jest/globals';
+import { beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { guarded, type LockLog, type StuckLock } from '../../../../lib/engine/context/lock-log.interface.js';
-import { GiveUps } from '../../../../lib/engine/queue/give-ups.js';
+import { GiveUps, MAX_NOTES_PER_BATCH } from '../../../../lib/engine/queue/give-ups.js';
+import { deservesWarning, mayBeStuck } from '../../../../lib/engine/queue/stuck-rule.js';
 import type { WaitRequest } from '../../../../lib/engine/queue/wait-request.js';
+import type { StoredLock } from '../../../../lib/engine/store/lock-store.interface.js';
+import { MemoryServer } from '../../../../lib/stores/memory/memory-server.js';
+import { MemoryStore } from '../../../../lib/stores/memory/memory-store.js';
 import { FakeClock } from '../../../support/fake-clock.js';
 
 const WAIT_MS = 10_000;
 
-describe('with thousands of keys on which callers give up', () => {
+describe('GiveUps', () => {
   let clock: FakeClock;
+  let server: MemoryServer;
+  let store: MemoryStore;
   let giveUps: GiveUps;
   let logged: StuckLock[];
 
   beforeEach(() => {
     [clock, logged] = [new FakeClock(), []];
+    server = new MemoryServer(clock);
+    store = new MemoryStore(server);
     const log: Partial<LockLog> = { mayBeStuck: (lock) => logged.push(lock) };
-    giveUps = new GiveUps({ clock, log: guarded(log as LockLog) });
+    giveUps = new GiveUps({ clock, store, log: guarded(log as LockLog) });
   });
 
-  const keysOf = (name: string, length: number): string[] => Array.from({ length }, (_, index) => `${name}:${index}`);
+  async function hold(name: string, length: number): Promise<string[]> {
+    const keys = Array.from({ length }, (_, index) => `${name}:${index}`);
+    for (const key of keys) await store.acquire({ key, value: 'host:1:a#1', ttl: 3_600_000, tokens: 1 });
+    await clock.advance(1_000);
+    return keys;
+  }
+
+  function giveUp(keys: readonly string[]): void {
+    const request = { requestedAt: clock.now() - WAIT_MS, options: { wait: WAIT_MS, permits: 1 } };
+    for (const key of keys) giveUps.onGaveUp({ ...request, key } as WaitRequest);
+  }
 
   /** In each round, one caller for each key waits and gives up. */
-  function refuse(rounds: number, keysIn: (round: number) => readonly string[]): void {
+  async function refuse(rounds: number, keys: readonly string[]): Promise<void> {
     for (let round = 0; round < rounds; round += 1) {
-      const request = { requestedAt: clock.now(), options: { wait: WAIT_MS } };
-      clock.block(WAIT_MS);
-      for (const key of keysIn(round)) giveUps.onGaveUp({ ...request, key } as WaitRequest, false);
+      giveUp(keys);
+      await clock.advance(WAIT_MS);
     }
   }
 
-  it('the log names three stuck keys in ten minutes, and says that it leaves out more', () => {
-    const keys = keysOf('order', 5_000);
-    refuse(60, () => keys);
+  it('names three of thousands of stuck keys in ten minutes, and says that it leaves out more', async () => {
+    const keys = await hold('order', 2_000);
+    await refuse(50, keys);
     expect(logged.map(({ isLastForNow }) => isLastForNow)).toEqual([false, false, true]);
 
-    refuse(10, () => keys);
+    await refuse(20, keys);
     expect(new Set(logged.map(({ key }) => key)).size).toBe(6);
   });
 
-  it('memory stays bounded, and a key that gets stuck later is still found', () => {
-    refuse(1, () => keysOf('burst', 50_000));
-    refuse(6, (round) => ['stuck', ...keysOf(`round ${round}`, 200)]);
+  it('writes a bounded number of notes each second, catches up soon, and then writes nothing', async () => {
+    const [burst, stuck] = [await hold('burst', 5_000), await hold('stuck', 1)];
+    const add = jest.spyOn(store.giveUps, 'add');
+    giveUp(burst);
+    await clock.advance(2_500);
+    expect(add).toHaveBeenCalledTimes(3 * MAX_NOTES_PER_BATCH);
 
-    expect(giveUps.recent().length).toBeLessThanOrEqual(1_000);
-    expect(logged).toMatchObject([{ key: 'stuck', callers: 5 }]);
+    await clock.advance(60_000);
+    expect(add).toHaveBeenCalledTimes(1_000);
+
+    await refuse(5, stuck);
+    expect(logged).toMatchObject([{ key: 'stuck:0', callers: 5 }]);
   });
+
+  it('counts each of many callers on one key, with one note a second', async () => {
+    const keys = await hold('hot', 1);
+    const add = jest.spyOn(store.giveUps, 'add');
+    for (let caller = 0; caller < 300; caller += 1) {
+      giveUp(keys);
+      await clock.advance(10);
+    }
+    await clock.advance(5_000);
+    expect([add.mock.calls.length, (await store.giveUps.read('hot:0'))?.giveUps?.callers]).toEqual([4, 300]);
+  });
+
+  it('goes on after the store has failed, and sends nothing once it is stopped', async () => {
+    const keys = await hold('order', 1);
+    server.isDown = true;
+    await refuse(2, keys);
+    server.isDown = false;
+    await refuse(2, keys);
+
+    giveUp(keys);
+    giveUps.stop();
+    await refuse(2, keys);
+    expect((await store.giveUps.read('order:0'))?.giveUps?.callers).toBe(2);
+  });
+});
+
+type Verdicts = [onPage: boolean, inLog: boolean, inLogForListener: boolean];
+
+it.each<[value: string, callers: number, heldMs: number, isReleased: boolean, Verdicts]>([
+  ['host:1:a#1', 5, 10_000, false, [false, false, false]],
+  ['host:1:a#1', 5, 10_001, false, [true, false, false]],
+  ['host:1:a#1', 5, 30_001, false, [true, true, true]],
+  ['host:1:a#1', 4, 30_001, false, [false, false, true]],
+  ['host:1:a#1', 5, 30_001, true, [false, false, false]],
+  ['.3.host:1:a#1 1', 5, 30_000, false, [false, false, false]],
+  ['.3.host:1:a#1 1', 5, 30_001, false, [true, true, true]],
+])('the stuck rule for %j, %i callers, %i ms, released: %p', (value, callers, heldMs, isReleased, verdicts) => {
+  const lock: StoredLock = { value, ttl: 1, processes: 0, lastToken: 1, isReleased, giveUps: { callers, heldMs } };
+  expect([mayBeStuck(lock), deservesWarning(lock, false), deservesWarning(lock, true)]).toEqual(verdicts);
 });

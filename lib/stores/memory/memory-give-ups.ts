@@ -1,0 +1,78 @@
+import {
+  GIVE_UPS_KEPT_MS,
+  LIST_LIMITS,
+  type GiveUpNote,
+  type ListedKey,
+  type ListName,
+} from '../../engine/store/give-up-store.interface.js';
+import type { StoredLock } from '../../engine/store/lock-store.interface.js';
+import type { MemoryLock, MemoryServer } from './memory-server.js';
+
+/** Times are in ms since 1970. */
+interface Note {
+  /** The last fencing token, which identifies the hold. */
+  readonly token: number;
+  readonly since: number;
+  callers: number;
+  writtenAt: number;
+}
+
+/**
+ * The notes and lists of a `MemoryServer`, as `GiveUpStore` describes them. They are not members of the server, because
+ * another version of this package in the same process may have created it.
+ */
+export class MemoryGiveUps {
+  static readonly #ofServers = new WeakMap<MemoryServer, MemoryGiveUps>();
+  readonly #notes = new WeakMap<MemoryLock, Note>();
+  /** Each list maps its keys to the times at which they were added, the oldest first. */
+  readonly #lists = new Map<string, Map<string, number>>();
+
+  private constructor(private readonly server: MemoryServer) {}
+
+  static of(server: MemoryServer): MemoryGiveUps {
+    const giveUps = this.#ofServers.get(server) ?? new MemoryGiveUps(server);
+    this.#ofServers.set(server, giveUps);
+    return giveUps;
+  }
+
+  add(lock: MemoryLock, { callers, agoMs, listeners }: GiveUpNote): void {
+    const now = this.server.epoch;
+    // `LockTestControl.busy()` holds a key without an expiry, and without a token.
+    const hasToken = lock.holders.every(({ end }) => end !== Infinity);
+    const since = hasToken ? Math.min(now, Math.floor(lock.lastToken / 1_000)) : now - agoMs;
+    const note = this.#noteOf(lock) ?? { token: lock.lastToken, since, callers: 0, writtenAt: now };
+
+    if (note.since <= now - agoMs) note.callers = Math.max(note.callers + callers, listeners);
+    note.writtenAt = now;
+    this.#notes.set(lock, note);
+  }
+
+  read(lock: MemoryLock): StoredLock['giveUps'] {
+    const note = this.#noteOf(lock);
+    return note && { callers: note.callers, heldMs: this.server.epoch - note.since };
+  }
+
+  addToList(prefix: string, name: ListName, keys: readonly string[]): void {
+    const list = this.#lists.get(prefix + name) ?? new Map<string, number>();
+    this.#lists.set(prefix + name, list);
+
+    for (const key of keys) {
+      list.delete(key);
+      list.set(key, this.server.epoch);
+    }
+    for (const key of [...list.keys()].slice(0, -LIST_LIMITS[name])) list.delete(key);
+  }
+
+  readList(prefix: string, name: ListName): ListedKey[] {
+    return [...(this.#lists.get(prefix + name) ?? [])]
+      .map(([key, at]) => ({ key, agoMs: this.server.epoch - at }))
+      .filter(({ agoMs }) => agoMs < GIVE_UPS_KEPT_MS)
+      .reverse();
+  }
+
+  #noteOf(lock: MemoryLock): Note | undefined {
+    const note = this.#notes.get(lock);
+    const isCurrent = note?.token === lock.lastToken && this.server.epoch - note.writtenAt < GIVE_UPS_KEPT_MS;
+    return isCurrent ? note : undefined;
+  }
+}
