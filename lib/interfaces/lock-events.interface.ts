@@ -200,6 +200,8 @@ export interface LockJobMessage extends LockServiceMessage {
   readonly due: number;
   /** For `skipped` and `missed`: why. `down`: the job's record shows that no replica ran the ticks from `due` on. */
   readonly reason?: JobSkipReason | 'down' | undefined;
+  /** For `missed` with the reason `overlap`: set if Redis has shown that the job is paused. */
+  readonly isPaused?: true | undefined;
   /** For a run: 1 for the first run of a tick, incremented for each repeat. */
   readonly attempt?: number | undefined;
   /** For a run whose end is known: how long it took, in milliseconds. */

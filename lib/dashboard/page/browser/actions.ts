@@ -4,7 +4,7 @@ import type { PauseOutcome, ResumeOutcome, RunOutcome } from '../../job-control.
 import type { JobRow } from '../../job-table.js';
 import { make, makeTime, type Content } from './elements.js';
 import { describeLocation, lookUp, MINUTE_MS, visible, WITH_ZONE, WITHOUT_SECONDS } from './format.js';
-import { tickToRepeat } from './jobs-section.js';
+import { TICK_LABELS, ticksToRepeat } from './jobs-section.js';
 import { heldOf, holderOf } from './locks-section.js';
 import type { Seen } from './page-state.js';
 import type { ActionResult } from './requests.js';
@@ -64,16 +64,23 @@ const releaseAction = (lock: ShownLock): Action<ForceReleaseOutcome> => ({
   },
 });
 
-const runAction = ({ name }: JobRow): RunAction => ({
+/** Redis keeps no history of runs, so the operator learns beforehand what will no longer be offered. */
+function warnOfLostTicks(job: JobRow): string[] {
+  if (ticksToRepeat(job).length === 0) return [];
+  return ['A scheduled run, a catch-up or "Run now" clears the failed and missed ticks from this page.'];
+}
+
+const runAction = (job: JobRow): RunAction => ({
   question: 'Run this job now?',
-  name,
+  name: job.name,
   details: [
     'The job runs once, in the process that gets this request. Its schedule stays as it is.',
     'A tick that is due during the run is missed, unless the run ends within the catchUp of the job.',
+    ...warnOfLostTicks(job),
   ],
   confirm: 'Run now',
   path: 'run',
-  body: () => ({ name }),
+  body: () => ({ name: job.name }),
   subject: 'job',
   outcomes: {
     started: 'was started.',
@@ -86,16 +93,27 @@ const runAction = ({ name }: JobRow): RunAction => ({
   },
 });
 
-const runAgainAction = (job: JobRow): RunAction => ({
-  ...runAction(job),
-  question: 'Run this tick again?',
-  details: [
-    make('span', 'Tick: ', make('strong', makeTime(required(tickToRepeat(job)), WITH_ZONE))),
-    'The job runs from the beginning for this tick, in the process that gets this request.',
-  ],
-  confirm: 'Run again',
-  body: () => ({ name: job.name, due: tickToRepeat(job) }),
-});
+function runAgainAction(job: JobRow): RunAction {
+  const ticks = ticksToRepeat(job);
+  const oldest = required(ticks[0]).due;
+  const timeOf = (due: number) => make('strong', makeTime(due, WITH_ZONE));
+  const effect = 'The job runs from the beginning for this tick, in the process that gets this request.';
+
+  const choices = ticks.map(({ due, state }) => {
+    const radio = make('input', { type: 'radio', name: 'due', value: due, ...(due === oldest && { checked: '' }) });
+    return make('label.choice', radio, make('span', TICK_LABELS[state], timeOf(due)));
+  });
+  const hasChoice = choices.length > 1;
+  return {
+    ...runAction(job),
+    question: hasChoice ? 'Run which tick again?' : 'Run this tick again?',
+    details: hasChoice
+      ? [...choices, effect, ...warnOfLostTicks(job)]
+      : [make('span', 'Tick: ', timeOf(oldest)), effect],
+    confirm: 'Run again',
+    body: (form) => ({ name: job.name, due: Number(form.get('due') ?? oldest) }),
+  };
+}
 
 const PAUSES = [
   ['15 minutes', 15],
@@ -132,16 +150,17 @@ const pauseAction = ({ name }: JobRow): Action<PauseOutcome> => ({
   },
 });
 
-const resumeAction = ({ name, pausedUntil }: JobRow): Action<ResumeOutcome> => ({
+const resumeAction = (job: JobRow): Action<ResumeOutcome> => ({
   question: 'Resume this job?',
-  name,
+  name: job.name,
   details: [
-    make('span', 'The job is paused until ', makeTime(required(pausedUntil), WITHOUT_SECONDS), '.'),
+    make('span', 'The job is paused until ', makeTime(required(job.pausedUntil), WITHOUT_SECONDS), '.'),
     'It runs again at its next tick, or at once if its latest tick is still within catchUp.',
+    ...warnOfLostTicks(job),
   ],
   confirm: 'Resume',
   path: 'resume',
-  body: () => ({ name }),
+  body: () => ({ name: job.name }),
   subject: 'job',
   outcomes: {
     resumed: 'was resumed.',

@@ -77,7 +77,9 @@ const MEANINGS: Record<string, string> = {
   'job failed': 'A job failed',
   'job interrupted': 'A job run was interrupted',
   'job missed down': 'Missed ticks: no replica ran them',
-  'job missed overlap': 'Missed tick: an earlier run or other code held the lock',
+  'job missed paused': 'Missed tick: the job was paused',
+  // The process may have failed to find out that it was a pause.
+  'job missed overlap': "Missed tick: the job's lock was already held",
   'job missed backend': 'Missed tick: Redis did not work',
   'job missed late': 'Missed tick: the scheduler called the job too late',
   'job missed clock': 'Missed tick: the local clock is ahead of the Redis clock',

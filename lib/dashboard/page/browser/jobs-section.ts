@@ -31,11 +31,13 @@ const STATUSES: Record<JobRow['status'], string> = {
 
 const isRunning = ({ lastRun }: JobRow): boolean => lastRun?.state === 'running';
 
-const unsuccessfulRunOf = ({ lastRun }: JobRow): JobRow['lastRun'] =>
-  lastRun?.state === 'failed' || lastRun?.state === 'interrupted' ? lastRun : null;
+/** A run that has cost a tick probably hangs. */
+const isRunInTheWay = (job: JobRow): boolean => isRunning(job) && (job.overdueMs > 0 || job.missedTick !== null);
 
-/** The tick that "Run again" runs, or `null`. */
-export const tickToRepeat = (job: JobRow): number | null => job.missedTick ?? unsuccessfulRunOf(job)?.due ?? null;
+/** The ticks that "Run again" offers. During a deploy, an older version of the app may respond without them. */
+export const ticksToRepeat = ({ unsettledTicks = [] }: Partial<JobRow>): JobRow['unsettledTicks'] => unsettledTicks;
+
+export const TICK_LABELS = { missed: 'Missed tick: ', failed: 'Failed tick: ', interrupted: 'Interrupted tick: ' };
 
 function describeStatus(job: JobRow): Element[] {
   const { status, isInTrouble, pausedUntil } = job;
@@ -47,30 +49,30 @@ function describeStatus(job: JobRow): Element[] {
 
 /** A job can be in trouble for several reasons, and its status only names the first. */
 function describeTrouble(job: JobRow): Element[] {
-  const { status, overdueMs, missedTick, lastRun } = job;
+  const { status, overdueMs, lastRun } = job;
+  const ticks = ticksToRepeat(job);
   // The badge of a paused job is not red, so its reasons are.
   const line = (...content: Content[]) => make(status === 'paused' ? 'span.reason.bad' : 'span.reason', ...content);
   const lines = [];
 
   if (overdueMs > 0) lines.push(line(`Its tick was due ${duration(overdueMs)} ago.`));
-  if (missedTick !== null) lines.push(line(status === 'missed' ? 'Tick: ' : 'Missed tick: ', makeTime(missedTick)));
-  if (isRunning(job)) lines.push(line(`Still running after ${duration(lastRun?.durationMs ?? 0)}.`));
-
-  const run = unsuccessfulRunOf(job);
-  if (run !== null) {
-    const tick = status === run.state ? 'Tick: ' : `${STATUSES[run.state]} tick: `;
-    lines.push(line(tick, makeTime(run.due)));
-    if (run.error) lines.push(line(make('bdi', visible(run.error))));
+  for (const { due, state } of ticks) {
+    const isNamedByBadge = status === state && ticks.length === 1 && (state === 'missed' || due === lastRun?.due);
+    lines.push(line(isNamedByBadge ? 'Tick: ' : TICK_LABELS[state], makeTime(due)));
+    if (due === lastRun?.due && lastRun.error) lines.push(line(make('bdi', visible(lastRun.error))));
   }
+  if (isRunInTheWay(job)) lines.push(line(`Still running after ${duration(lastRun?.durationMs ?? 0)}.`));
   return lines;
 }
 
 function describeLastRun(job: JobRow, now: number): Element[] {
   if (job.lastRun === null) return [make('span', 'none')];
 
-  const { startedAt, durationMs, attempt, replica } = job.lastRun;
+  const { startedAt, state, durationMs, attempt, replica } = job.lastRun;
   const parts = [`${duration(Math.max(0, now - startedAt))} ago`];
-  if (durationMs !== null && !isRunning(job)) parts.push(`took ${duration(durationMs)}`);
+  // The badge may say "Failed" for an earlier tick, which must not look like the outcome of this run.
+  const verb = state === 'succeeded' && ticksToRepeat(job).length > 0 ? 'succeeded in' : 'took';
+  if (durationMs !== null && !isRunning(job)) parts.push(`${verb} ${duration(durationMs)}`);
   if (attempt > 1) parts.push(`attempt ${attempt}`);
   return [
     make('span', ...parts.flatMap((part) => [', ', make('span.whole', part)]).slice(1)),
@@ -79,11 +81,11 @@ function describeLastRun(job: JobRow, now: number): Element[] {
   ];
 }
 
-/** What keeps the next tick from beginning on time, if anything does. A run that has cost a tick probably hangs. */
+/** What keeps the next tick from beginning on time, if anything does. */
 function obstacleOf(job: JobRow): string | undefined {
   if (job.nextTick === null) return undefined;
   if (job.pausedUntil !== null && job.nextTick < job.pausedUntil) return 'the pause';
-  return isRunning(job) && job.isInTrouble ? 'the run' : undefined;
+  return isRunInTheWay(job) ? 'the run' : undefined;
 }
 
 function whenIsNextTick(job: JobRow, leftMs: number): string {
@@ -115,7 +117,7 @@ function makeJobButtons(job: JobRow, isOld: boolean): Element[] {
   const whyNotPause = isRunning(job) ? 'The job is running.' : undefined;
   const whyNotRun = job.isHere ? whyNotPause : 'The process that serves this page does not have the job.';
   return [
-    ...(tickToRepeat(job) === null ? [] : [button('runAgain', 'Run again', whyNotRun)]),
+    ...(ticksToRepeat(job).length === 0 ? [] : [button('runAgain', 'Run again', whyNotRun)]),
     button('run', 'Run now', whyNotRun),
     button('pause', 'Pause', whyNotPause),
   ];

@@ -6,9 +6,10 @@ import { idOf, type JobRecord, type Progress } from './record-format.js';
 import type { RecordUpdate, RunEnd } from './record-update.js';
 import { crashesOf, positionOf, REMEMBERED_TICKS, type RecordView } from './record-view.js';
 import { advanceWatermark } from './tick-updates.js';
+import { saveOtherTicks } from './unsettled-ticks.js';
 
 /** The fields of a new run that do not depend on the record. `startRun()` fills in the rest. */
-export type NewRun = Pick<JobRun, 'due' | 'owner' | 'startedAt'>;
+export type NewRun = Pick<JobRun, 'due' | 'owner' | 'startedAt'> & { readonly isAgain?: boolean | undefined };
 
 /**
  * Builds the update that records a run's start.
@@ -19,10 +20,13 @@ export function startRun(
   job: Job,
   view: RecordView,
   tick: Tick | undefined,
-  newRun: NewRun,
+  { isAgain, ...newRun }: NewRun,
 ): RecordUpdate & { run: JobRun } {
   const first: JobRun = { ...newRun, endedAt: undefined, state: 'running', attempt: 1 };
-  if (tick === undefined) return withRun({ record: view.record, reports: [] }, first, view.record.progress);
+  if (tick === undefined) {
+    const record = isAgain === true ? saveOtherTicks(view.record, first) : view.record;
+    return withRun({ record, reports: [] }, first, record.progress);
+  }
 
   const { progress } = view.record;
   const ofRun = { runId: idOf(first), ...(job.repeatsInterrupted && { endsInTrace: true as const }) };

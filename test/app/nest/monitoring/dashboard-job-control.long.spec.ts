@@ -250,6 +250,90 @@ describe('"Run again" for a tick that has failed', () => {
   });
 });
 
+describe('a job that has failed, and has then missed a tick', () => {
+  const fail = () => Promise.reject(new Error('mail is down'));
+
+  async function afterFailure() {
+    const [app, work] = [await start(), jest.fn<Work>()];
+    await addJob(app, work);
+    const untilFree = () => eventually(async () => (await app.locks.inspect('export')) === null);
+
+    let last = 0;
+    const tick = async (body: Work = () => undefined) => {
+      const due = (last = Math.max(last + 1, Date.now()));
+      const outcome = await app.locks.runOnce('export', { due: new Date(due), minHold: HOUR_MS }, body).catch(() => {});
+      return { due, outcome };
+    };
+    const run = async (due?: number) => {
+      expect(await outcomeOf(app, 'run', { name: 'export', due })).toBe('started');
+      await untilFree();
+    };
+    const missInPause = async () => {
+      expect(await outcomeOf(app, 'pause')).toBe('paused');
+      const missed = await tick();
+      expect(await outcomeOf(app, 'resume')).toBe('resumed');
+      return missed;
+    };
+    const offered = async () => (await app.locks.internals.jobs.records.describe('export'))?.unsettledTicks;
+
+    const failed = (await tick(fail)).due;
+    await untilFree();
+    return { app, work, failed, tick, run, missInPause, offered };
+  }
+
+  it('offers each tick until it has succeeded, even if "Run again" fails', async () => {
+    const { app, work, failed, run, missInPause, offered } = await afterFailure();
+    const missed = (await missInPause()).due;
+    work.mockImplementationOnce(fail);
+
+    await run(missed);
+    expect(await offered()).toEqual([failed, missed].map((due) => ({ due, state: 'failed' })));
+    await run(failed);
+    expect(await offered()).toEqual([{ due: missed, state: 'failed' }]);
+    expect(await app.locks.lastRun('export')).toMatchObject({ due: failed, state: 'succeeded' });
+    await run(missed);
+    expect(await offered()).toEqual([]);
+  });
+
+  it('still offers the failed tick after a pause over many more ticks', async () => {
+    const { failed, run, missInPause, offered } = await afterFailure();
+    await run((await missInPause()).due);
+    for (let count = 0; count < 9; count++) await missInPause();
+
+    expect(await offered()).toMatchObject([{ due: failed, state: 'failed' }, { state: 'missed' }]);
+  });
+
+  it.each(['tick', 'run'] as const)('offers none after a new %s', async (kind) => {
+    const job = await afterFailure();
+    await job.run((await job.missInPause()).due);
+
+    await job[kind]();
+    expect(await job.offered()).toEqual([]);
+  });
+
+  it('blames a pause only if there is one, and keeps the reason "overlap"', async () => {
+    const { app, tick, missInPause } = await afterFailure();
+    const events: LockEvent[] = [];
+    app.locks.events$.subscribe((event) => event.type === 'job' && events.push(event));
+
+    const held = await app.locks.acquire('export');
+    await tick();
+    await held.release();
+    expect((await missInPause()).outcome).toEqual({ ran: false, reason: 'overlap' });
+
+    expect(events).toMatchObject([{ reason: 'overlap' }, { reason: 'overlap', isPaused: true }]);
+    expect((await look(app)).process.troubles.map(({ reason }) => reason)).toEqual([
+      'missed paused',
+      'missed overlap',
+      'failed',
+    ]);
+    expect(app.log.at('warn').filter((line) => line.includes('has missed'))).toEqual([
+      expect.stringContaining('has not released'),
+      expect.stringContaining('The job is paused. '),
+    ]);
+  });
+});
+
 describe('a run from the dashboard', () => {
   it('belongs to the tick that the request names, and clears the status "missed"', async () => {
     const runs: unknown[] = [];

@@ -66,7 +66,14 @@ describe('the jobs on the dashboard', () => {
       error: null,
       lacksErrorMessage: false,
     };
-    const onTime = { overdueMs: 0, missedTick: null, pausedUntil: null, isInTrouble: false, isHere: false };
+    const onTime = {
+      overdueMs: 0,
+      missedTick: null,
+      pausedUntil: null,
+      unsettledTicks: [],
+      isInTrouble: false,
+      isHere: false,
+    };
     expect(jobs.jobs).toEqual([
       {
         name: 'mail',
@@ -74,6 +81,7 @@ describe('the jobs on the dashboard', () => {
         ...onTime,
         status: 'failed',
         isInTrouble: true,
+        unsettledTicks: [{ due: due.getTime(), state: 'failed' }],
         lastRun: { ...run, state: 'failed', error: 'Error', lacksErrorMessage: true },
       },
       { name: 'backup', nextTick: null, ...onTime, status: 'running', lastRun: { ...run, state: 'running' } },
