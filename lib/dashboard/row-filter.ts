@@ -23,15 +23,16 @@ export function findRows<Row extends LockRow>(rows: readonly Row[], filter: Filt
 
 /**
  * Finds jobs with the text in the name or the status, or in the state, error, host or pid of the last run. "missed"
- * finds those with a missed tick.
+ * and "failed" find those with such a tick.
  */
 export function findJobs(rows: readonly JobRow[], filter: Filter): readonly JobRow[] {
   const matches = matcherOf(filter);
 
-  return rows.filter(({ name, status, missedTick, lastRun }) => {
-    const missed = missedTick === null ? '' : 'missed';
+  return rows.filter(({ name, status, unsettledTicks, lastRun }) => {
+    // During a deploy, the browser may have rows from an earlier version of the app, which lack these ticks.
+    const ofTicks = (unsettledTicks as JobRow['unsettledTicks'] | undefined)?.map(({ state }) => state) ?? [];
     const ofRun = [lastRun?.state, lastRun?.error, lastRun?.replica?.host, lastRun?.replica?.pid];
-    return matches(name, [status, missed, ...ofRun]);
+    return matches(name, [status, ...ofTicks, ...ofRun]);
   });
 }
 

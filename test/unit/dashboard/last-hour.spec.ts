@@ -32,6 +32,14 @@ describe('LastHour', () => {
     ]);
   });
 
+  it('only says that Redis is back once each server of a quorum is', () => {
+    for (const server of ['1 of 3', '2 of 3']) publish('backend-down', { server });
+    publish('backend-up', { server: '1 of 3' });
+    expect(hour.snapshot().backAt).toBeUndefined();
+    publish('backend-up', { server: '2 of 3' });
+    expect(hour.snapshot().backAt).toBe(NOON);
+  });
+
   it('forgets events after an hour, even without new ones', () => {
     publish('held', { waitedMs: 10 });
     publish('lost', { reason: 'expired' });

@@ -83,9 +83,23 @@ function findIncidents(): Line[] {
     const [last, ...others] = recent.filter((incident) => incident.what === what);
     if (last === undefined) return [];
 
+    const backAt = what === 'outage' ? endOfOutages() : undefined;
+    if (backAt !== undefined) {
+      return [[`Redis is back. The connection failed at ${clock(last.at)}, and recovered at ${clock(backAt)}.`]];
+    }
+
     const text = others.length === 0 && last.count === 1 ? `${one} at` : `${several}, most recently at`;
     return [[`${text} ${clock(last.at)}`, ...(last.key ? [': ', make('bdi.key', visible(last.key))] : ['.'])]];
   });
+}
+
+/** When Redis came back, or `undefined` if the last response of any process says that its outage goes on. */
+function endOfOutages(): number | undefined {
+  const affected = [...processes.values()].filter(({ process }) =>
+    process.troubles.some(({ what }) => what === 'outage'),
+  );
+  const ends = affected.map(({ process }) => process.backAt ?? Infinity);
+  return findOutages().length > 0 || ends.includes(Infinity) ? undefined : Math.max(...ends);
 }
 
 function findDoubts({ redis, jobs, contention }: Seen): Line[] {

@@ -11,6 +11,7 @@ import {
   makeCells,
   makeFoldButton,
   makeTable,
+  NO_LEFTOVER,
   OUT_OF_DATE,
   shownOf,
   type ActionName,
@@ -163,7 +164,9 @@ function makeJobTable({ jobs }: JobList, seen: Seen): Element[] {
   return [makeTable(table, rows), ...makeFoldButton('jobs', jobs), ...makeJobNotes(shown, seen)];
 }
 
-function describeJobTotal({ jobs, total, inTrouble, paused, isCut }: JobList): string {
+function describeJobTotal({ jobs, total, inTrouble, paused, isCut }: JobList, isLeftover: boolean): string {
+  if (isLeftover) return `${count(total, 'job', 'jobs')} from the last update`;
+
   const found = count(total, 'job', 'jobs') + (isFiltered() ? ' found' : '');
   const part = (number: number, words: string) => (number > 0 ? `, ${number.toLocaleString('en')} ${words}` : '');
   const shown = total > jobs.length ? `. The table shows ${jobs.length}, those in trouble first` : '';
@@ -173,17 +176,22 @@ function describeJobTotal({ jobs, total, inTrouble, paused, isCut }: JobList): s
 
 /** Returns one section, or none. */
 export function makeJobs(seen: Seen): Element[] {
-  const { list, problem } = seen.jobs;
+  const { list, problem, isLeftover = false } = seen.jobs;
   const hasAny = list?.hasAny === true;
   // The section of the locks already reports an outage.
   const hasOwnProblem = problem !== undefined && seen.redis.problem === undefined;
   if (!hasAny && !hasOwnProblem) return [];
 
-  const none = hasAny ? 'No job matches the filter.' : 'The jobs have not been read yet.';
+  const noMatch = isLeftover ? NO_LEFTOVER : 'No job matches the filter.';
+  const none = hasAny ? noMatch : 'The jobs have not been read yet.';
   const section = make(
     'section',
     { 'aria-labelledby': 'jobs-title', 'data-key': 'jobs' },
-    make('div.head', make('h2', { id: 'jobs-title' }, 'Jobs'), make('p', hasAny ? describeJobTotal(list) : '')),
+    make(
+      'div.head',
+      make('h2', { id: 'jobs-title' }, 'Jobs'),
+      make('p', hasAny ? describeJobTotal(list, isLeftover) : ''),
+    ),
     ...(problem ? [make('p.problem', visible(problem))] : []),
     ...(list?.total ? makeJobTable(list, seen) : [make('p.empty', none)]),
   );
