@@ -124,20 +124,22 @@ describe('two processes of sample/src on one Redis, without the demo', () => {
     expect(await locks.lastRun('sales-report')).toMatchObject({ attempt: 1 });
   });
 
-  it('finish a sale, and respond to a waiting order, when SIGTERM ends one of them', async () => {
-    const lock = await locks.acquire('item:1');
-    const order = post(shop, 'items/1/orders/locked', { buyer: 5 });
-    await eventually(async () => (await locks.inspect('item:1'))?.waitingProcesses === 1, HANG_TIMEOUT_MS);
+  it('finish a sale, and serve a waiting order, when SIGTERM ends one of them', async () => {
+    await post(shop, 'items/held/deliveries', { id: 'first', amount: 1 });
+    const lock = await locks.acquire('item:held');
+    const order = post(shop, 'items/held/orders/locked', { buyer: 5 });
+    await eventually(async () => (await locks.inspect('item:held'))?.waitingProcesses === 1, HANG_TIMEOUT_MS);
 
     const finishSale = await freezeInSale('last');
 
     const exited = once(shop.child, 'exit');
     shop.child.kill('SIGTERM');
 
-    expect([await finishSale(), await order]).toEqual([201, 503]);
-    expect(await stockOf(other, 'last')).toBe(8);
-    await exited;
+    expect(await finishSale()).toBe(201);
     await lock.release();
+    expect(await order).toBe(201);
+    expect([await stockOf(other, 'last'), await stockOf(other, 'held')]).toEqual([8, 0]);
+    await exited;
   });
 });
 
