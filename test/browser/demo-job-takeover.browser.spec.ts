@@ -1,18 +1,22 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { isDeepStrictEqual } from 'node:util';
 import { afterAll, beforeAll, describe, expect, it } from '@jest/globals';
 import type { Browser, Page } from 'playwright-core';
 import type { FeedEvent } from '../../sample/demo/control/event-feed.js';
+import type { ShownRun } from '../../sample/demo/control/shop-event.js';
 import { violationsInBothColours } from '../support/accessibility.js';
 import { eventually } from '../support/eventually.js';
 import { isAlive } from '../support/is-alive.js';
 import { openBrowser } from '../support/open-browser.js';
-import { HANG_TIMEOUT_MS } from '../support/timeouts.mjs';
+import { HANG_TIMEOUT_MS, TEST_LIMIT_MS } from '../support/timeouts.mjs';
 import { startSample, type SampleProcess } from '../support/sample-process.js';
 import { only, postTo } from '../support/sample-sales.js';
 import { openEvents, type EventStream } from '../support/server-sent-events.js';
 import { allowSteps, inSteps } from './in-steps.js';
 
 const KILL = { name: 'Kill the shop that runs it' };
+/** Longer than the job's lease (3 s), and than Node keeps an idle connection by default (6 s). */
+const FREEZE_MS = 6_500;
 
 let browser: Browser;
 
@@ -99,6 +103,89 @@ describe('the job of the sample, on two processes', () => {
     await kill;
     expect(sample.output()).not.toMatch(/error|unexpected/iu);
   });
+});
+
+describe('the job of the sample, when something else disturbs it', () => {
+  let sample: SampleProcess;
+  let page: Page;
+  let feed: EventStream<FeedEvent>;
+
+  beforeAll(async () => {
+    sample = await startSample();
+    [page, feed] = await Promise.all([open(sample), openEvents<FeedEvent>(`${sample.url}/events`)]);
+  });
+  afterAll(() => {
+    feed.close();
+    return sample.stop();
+  });
+
+  it('shows one finished run if Redis restarts during that run', async () => {
+    const redisPid = await sample.redisPid();
+    const run = await nextRun();
+    process.kill(redisPid, 'SIGKILL');
+    await eventually(() => runs().some(({ due }) => due > run.due), HANG_TIMEOUT_MS);
+
+    expect(runs().filter(({ due }) => due === run.due)).toEqual([{ ...run, state: 'finished' }]);
+  });
+
+  it('shows that the run of a frozen shop has lost its lock, next to the run that repeats it', async () => {
+    const run = await nextRun();
+    const ofTick = () => runs().filter(({ due }) => due === run.due);
+    await sample.whileShopsAreFrozen(async () => {
+      await nextRun();
+      expect(ofTick().map(({ state }) => state)).toEqual(['finished', 'lost']);
+    }, [pidOf(run)]);
+    await nextRun();
+
+    expect(ofTick().map(({ state }) => state)).toEqual(['finished', 'lost']);
+    await page.locator('#runs tr', { hasText: run.shop }).getByText('lost').waitFor();
+  });
+
+  it('shows the loss if all shops were frozen, so that none could take over', async () => {
+    const run = await nextRun();
+    await page.locator('#runs').getByText('running').waitFor();
+    // Frozen shops report nothing, so the test waits by the clock.
+    await sample.whileShopsAreFrozen(() => sleep(FREEZE_MS));
+    await eventually(() => runs().some(({ due }) => due > run.due), HANG_TIMEOUT_MS);
+
+    expect(runs()).toContainEqual({ ...run, state: 'lost' });
+  });
+
+  it('says next to the kill button that the job is paused, until it runs again', async () => {
+    const status = page.locator('#job-status').getByText('paused');
+    // A job cannot be paused during a run.
+    await eventually(async () => (await onDashboard('pause')) === 'paused', HANG_TIMEOUT_MS);
+    await page.getByRole('button', KILL).click();
+    await status.waitFor();
+    expect(await page.getByRole('button', KILL).isEnabled()).toBe(true);
+
+    expect(await onDashboard('resume')).toBe('resumed');
+    await status.waitFor({ state: 'hidden' });
+    expect(sample.shopPids.map(isAlive)).toEqual([true, true]);
+  });
+
+  /** The latest run comes first. */
+  function runs(): readonly ShownRun[] {
+    return only(feed.events, 'job').at(-1)?.runs ?? [];
+  }
+
+  /** Waits for the start of a new tick's run. */
+  async function nextRun(): Promise<ShownRun> {
+    const now = Date.now();
+    await eventually(() => (runs()[0]?.due ?? 0) > now, HANG_TIMEOUT_MS);
+    return runs()[0] as ShownRun;
+  }
+
+  function pidOf({ shop }: ShownRun): number {
+    return sample.shopPids[shop === 'shop-1' ? 0 : 1] as number;
+  }
+
+  async function onDashboard(action: 'pause' | 'resume'): Promise<string> {
+    const body = JSON.stringify({ name: 'sales-report', ms: TEST_LIMIT_MS });
+    const headers = { 'content-type': 'application/json' };
+    const response = await fetch(`${sample.url}/locks/${action}`, { method: 'POST', headers, body });
+    return ((await response.json()) as { outcome: string }).outcome;
+  }
 });
 
 describe('the job of the sample, without Redis', () => {

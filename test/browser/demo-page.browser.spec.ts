@@ -63,7 +63,7 @@ describe("the demo's page", () => {
     await alone.close();
   });
 
-  it('shows in red that the shop oversells without the lock', async () => {
+  it('shows in red that the shop oversells without the lock, and says why', async () => {
     const sale = page.locator('#without');
     await sale.getByRole('button').click();
     await sale.getByText(/^Oversold: \d+ buyers paid/).waitFor();
@@ -73,6 +73,7 @@ describe("the demo's page", () => {
     expect(oversold).toBe(sold - delivered);
     expect(await hue('#without [data-field=oversold]')).toBe('red');
     expect(await sale.locator('.shops .buyer.oversold').count()).toBe(oversold);
+    expect(await page.locator('.cause:visible').count()).toBe(1);
   });
 
   it('shows in green that the shop sells exactly its stock with the lock, and shows holder and waiters', async () => {
@@ -92,6 +93,7 @@ describe("the demo's page", () => {
     expect(await score(sale)).toEqual({ delivered: 10, sold: 10, oversold: 0 });
     // Between two holders, the page must not show "nobody" as the holder, because a buyer may already be paying.
     expect(await page.evaluate('holders')).not.toContainEqual(expect.stringContaining('nobody'));
+    expect(await sale.locator('.cause').isVisible()).toBe(false);
     expect(await hue('#with [data-field=sold]')).toBe('green');
     expect(await sale.locator('[data-field=peak]').innerText()).toBe('1');
     expect(await sale.locator('.shops .buyer.sold').count()).toBe(10);
@@ -155,6 +157,26 @@ describe("the demo's page", () => {
     expect(await other.locator('#without').getByRole('button').isEnabled()).toBe(true);
     expect(await page.evaluate('document.activeElement.dataset.sale')).toBe('sales/locked');
     await other.close();
+  });
+
+  it('shows the refusal of a double click in view, and then removes it', async () => {
+    const notice = page.getByRole('alert');
+    await sample.whileShopsAreFrozen(async () => {
+      // Without events, the page cannot disable the button between the two clicks.
+      await inSteps(page, async () => {
+        await page.locator('#with').getByRole('button').dblclick();
+        await page.locator('footer').scrollIntoViewIfNeeded();
+        await notice.waitFor();
+        const { y = Infinity, height = 0 } = (await notice.boundingBox()) ?? {};
+        expect(y).toBeGreaterThan(0);
+        expect(y + height).toBeLessThanOrEqual(800);
+      });
+      await page.locator('#with').getByText('The sale is on…').waitFor();
+    });
+    await settled();
+    await notice.waitFor({ state: 'hidden' });
+    // Chromium reports the refused request.
+    complaints = complaints.filter((text) => !text.includes('409'));
   });
 
   it('describes a frozen shop: the next holder, the lost lock, and the late write that is refused', async () => {

@@ -10,8 +10,8 @@ export interface SampleProcess {
   readonly shopPids: readonly number[];
   /** The process ID of the Redis that the sample started. */
   redisPid(): Promise<number>;
-  /** Freezes the processes in `shopPids` while `work` runs, so a sale that starts meanwhile cannot finish. */
-  whileShopsAreFrozen(work: () => Promise<void>): Promise<void>;
+  /** Freezes `pids` (by default, all shops) while `work` runs, so a sale that starts meanwhile cannot finish. */
+  whileShopsAreFrozen(work: () => Promise<void>, pids?: readonly number[]): Promise<void>;
   /** Everything that the sample has printed so far. */
   output(): string;
   /** Returns the exit code. */
@@ -48,12 +48,12 @@ export async function startSample(
   return {
     url,
     shopPids,
-    async whileShopsAreFrozen(work) {
-      for (const pid of shopPids) process.kill(pid, 'SIGSTOP');
+    async whileShopsAreFrozen(work, pids = shopPids) {
+      for (const pid of pids) process.kill(pid, 'SIGSTOP');
       try {
         await work();
       } finally {
-        for (const pid of shopPids) process.kill(pid, 'SIGCONT');
+        for (const pid of pids) process.kill(pid, 'SIGCONT');
       }
     },
     redisPid: async () => {

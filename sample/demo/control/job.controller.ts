@@ -19,6 +19,12 @@ export class JobController {
     this.job.onFinished(run);
   }
 
+  @Post('lost')
+  @HttpCode(204)
+  lost(@Body() run: RunId): void {
+    this.job.onLost(run);
+  }
+
   @Post('kill')
   @HttpCode(204)
   kill(): Promise<void> {

@@ -1,13 +1,15 @@
-import { ConflictException, Injectable, ServiceUnavailableException } from '@nestjs/common';
-import { filter, firstValueFrom, map, startWith, timeout } from 'rxjs';
+import { ConflictException, Injectable } from '@nestjs/common';
+import { filter, firstValueFrom, map, mergeMap, race, startWith, timeout, timer } from 'rxjs';
+import type { ShopChild } from '../launcher/shop-child.js';
 import { FaultService } from './fault.service.js';
 import { EventFeed } from './event-feed.js';
 import { Processes } from './processes.js';
-import type { KillPhase, RunId, ShownRun } from './shop-event.js';
+import type { KillPhase, NoRunReason, RunId, ShownRun } from './shop-event.js';
 
 const SHOWN_RUNS = 6;
 /** Longer than two periods of the job. */
 const RUN_TIMEOUT_MS = 25_000;
+const PAUSE_POLL_MS = 1_000;
 
 /** Keeps the last runs of the job for the page, and kills a shop in the middle of a run. */
 @Injectable()
@@ -15,6 +17,8 @@ export class JobService {
   /** The latest run comes first. */
   private runs: readonly ShownRun[] = [];
   private kill: KillPhase = 'idle';
+  /** Why the last kill found no run. The next run or kill clears it. */
+  private noRun: NoRunReason | undefined;
 
   constructor(
     private readonly feed: EventFeed,
@@ -32,7 +36,11 @@ export class JobService {
   }
 
   onStarted({ shop, due, attempt }: RunId): void {
+    // The new run holds the lock, so an unfinished run has lost it. A frozen shop cannot report that itself.
+    this.end('lost', () => true);
+
     this.runs = [{ shop, due, attempt, state: 'running' as const }, ...this.runs].slice(0, SHOWN_RUNS);
+    this.noRun = undefined;
     this.publish();
   }
 
@@ -40,21 +48,30 @@ export class JobService {
     this.end('finished', (run) => run.shop === shop && run.due === due);
   }
 
-  /** If the job is not running, waits for its next run first. Resolves when the killed shop is back. */
+  /** A shop that resumes after a freeze may report its run as finished before it notices the loss. */
+  onLost({ shop, due, attempt }: RunId): void {
+    const isLost = (run: ShownRun): boolean => run.shop === shop && run.due === due && run.attempt === attempt;
+    this.runs = this.runs.map((run) => (isLost(run) ? { ...run, state: 'lost' } : run));
+    this.publish();
+  }
+
+  /** If the job is not running, waits for its next run first. Resolves when the shop is back, or if no run comes. */
   async killRunningShop(): Promise<void> {
     const reason = this.faults.unavailableFaults()['kill-shop'];
     if (reason !== undefined) throw new ConflictException(reason);
     if (this.feed.isSaleOpen) throw new ConflictException('A sale is still running.');
     if (this.isKilling) throw new ConflictException('A shop is already being killed.');
 
+    this.noRun = undefined;
     this.enter('waiting for a run');
     try {
       // An interrupted second attempt is not repeated, so only a first attempt shows a takeover.
       const run = await this.findRun(({ state, attempt }) => state === 'running' && attempt === 1);
-      const shop = this.processes.shops.find(({ name }) => name === run?.shop);
-      if (run === undefined || shop === undefined) {
-        throw new ServiceUnavailableException('The job has not run. Is Redis running?');
+      if (typeof run === 'string') {
+        this.noRun = run;
+        return;
       }
+      const shop = this.processes.shops.find(({ name }) => name === run.shop) as ShopChild;
 
       // The restarted shop could repeat the run too. Its restart waits, so the visitor sees the other shop take over.
       const takenOver = this.findRun((other) => other.shop !== run.shop && other.due >= run.due);
@@ -67,15 +84,30 @@ export class JobService {
     }
   }
 
-  /** Resolves with `undefined` if no such run comes in time, or if the sample ends. */
-  private findRun(matches: (run: ShownRun) => boolean): Promise<ShownRun | undefined> {
+  /** Stops waiting when the job is paused, when no such run comes in time, or when the sample ends. */
+  private findRun(matches: (run: ShownRun) => boolean): Promise<ShownRun | NoRunReason> {
     const found = this.feed.live.pipe(
       startWith(undefined),
       map(() => this.runs.find(matches)),
       filter((run) => run !== undefined),
       timeout({ first: RUN_TIMEOUT_MS }),
     );
-    return firstValueFrom(found).catch(() => undefined);
+    const paused = timer(0, PAUSE_POLL_MS).pipe(
+      mergeMap(() => this.isPaused().catch(() => false)),
+      filter(Boolean),
+      map(() => 'paused' as const),
+    );
+    return firstValueFrom(race(found, paused)).catch(() => 'timeout');
+  }
+
+  /** Asks the shop that serves the dashboard, so that a visitor's Pause or Resume counts at once. */
+  private async isPaused(): Promise<boolean> {
+    const shop = this.processes.shops.find(({ name }) => this.feed.isUp(name));
+    if (shop === undefined) return false;
+
+    const response = await fetch(`${await shop.url}/locks/data`, { headers: { 'x-filter': 'sales-report' } });
+    const { jobs } = (await response.json()) as { jobs: { paused: number } };
+    return jobs.paused > 0;
   }
 
   private end(state: ShownRun['state'], matches: (run: ShownRun) => boolean): void {
@@ -89,6 +121,6 @@ export class JobService {
   }
 
   private publish(): void {
-    void this.feed.report({ type: 'job', runs: this.runs, kill: this.kill });
+    void this.feed.report({ type: 'job', runs: this.runs, kill: this.kill, noRun: this.noRun });
   }
 }

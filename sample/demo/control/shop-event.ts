@@ -30,11 +30,15 @@ export interface RunId {
 }
 
 export interface ShownRun extends RunId {
-  readonly state: 'running' | 'finished' | 'interrupted';
+  /** `interrupted`: its shop died. `lost`: it lost its lock, for example because its shop was frozen. */
+  readonly state: 'running' | 'finished' | 'interrupted' | 'lost';
 }
 
 /** The progress of the button that kills the shop which runs the job. */
 export type KillPhase = 'idle' | 'waiting for a run' | 'killed';
+
+/** Why that button found no run to kill. */
+export type NoRunReason = 'paused' | 'timeout';
 
 /** The events that the page shows. */
 export type ShopEvent =
@@ -51,5 +55,10 @@ export type ShopEvent =
   | { readonly type: 'refused'; readonly order: Order; readonly fence: number }
   | ({ readonly type: 'broken'; readonly fault: Fault } & Visit)
   | { readonly type: 'process'; readonly name: string; readonly state: ProcessState }
-  | { readonly type: 'job'; readonly runs: readonly ShownRun[]; readonly kill: KillPhase }
+  | {
+      readonly type: 'job';
+      readonly runs: readonly ShownRun[];
+      readonly kill: KillPhase;
+      readonly noRun?: NoRunReason | undefined;
+    }
   | { readonly type: 'closed' };

@@ -18,6 +18,8 @@ export async function startControlServer(
     abortOnError: false,
     forceCloseConnections: true, // Each open page keeps its stream of events open.
   });
+  // A shop that resumes after a freeze reuses its connections before it can notice that they were closed.
+  server.getHttpServer().keepAliveTimeout = 0;
   server.use('/locks', proxyToShop(processes.shops, feed));
   server.useStaticAssets(PAGE);
   await server.listen(port, '127.0.0.1');

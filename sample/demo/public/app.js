@@ -12,6 +12,7 @@ const saleButtons = [...document.querySelectorAll('[data-sale]')];
 const killButton = document.querySelector('#job button');
 const NO_RUNS = { runs: [], kill: 'idle' };
 const NARROW = '(max-width: 859px)'; // As in style.css.
+const REFUSAL_MS = 5_000;
 const message = document.querySelector('#message');
 const processes = new Map(); // The states of the processes, by name.
 let config; // The demo's configuration, which is the first message of a connection.
@@ -19,6 +20,7 @@ let current; // The sale that is on, between `opened` and `closed`.
 let job = NO_RUNS;
 let isLive = false;
 let isDrawing = false;
+let messageTimer;
 
 highlight(document.querySelectorAll('pre code'));
 for (const button of saleButtons) button.addEventListener('click', () => open(button));
@@ -104,7 +106,7 @@ async function post(path) {
   showMessage('');
   try {
     const answer = await fetch(path, { method: 'POST' });
-    if (!answer.ok) showMessage((await answer.json()).message);
+    if (!answer.ok) showMessage((await answer.json()).message, REFUSAL_MS);
   } catch {
     // `events.onerror` reports it.
   }
@@ -149,7 +151,10 @@ function drawDelivery(deliveries) {
   document.querySelector('#delivery').textContent = `Last delivery: ${done.sort().join(', ')}.`;
 }
 
-function showMessage(text) {
+/** Without `durationMs`, the message stays until the next one replaces it. */
+function showMessage(text, durationMs) {
   message.textContent = text;
   message.hidden = text === '';
+  clearTimeout(messageTimer);
+  if (durationMs !== undefined) messageTimer = setTimeout(() => showMessage(''), durationMs);
 }

@@ -4,12 +4,19 @@ const KILL_PHASES = {
   killed: 'The shop is dead. The other one takes over after the lease.',
 };
 
+const NO_RUN_REASONS = {
+  paused: 'The job is paused. Resume it on the dashboard.',
+  timeout: 'The job has not run. Is Redis running?',
+};
+
 /** Draws the job's last runs, and the progress of the kill button. */
-export function drawJob({ runs, kill }) {
+export function drawJob({ runs, kill, noRun }) {
   document.querySelector('#runs').replaceChildren(...runs.map(row));
 
   const status = document.querySelector('#job-status');
-  const text = kill === 'idle' && runs.length === 0 ? 'The first tick comes within ten seconds.' : KILL_PHASES[kill];
+  const progress =
+    kill === 'idle' && runs.length === 0 ? 'The first tick comes within ten seconds.' : KILL_PHASES[kill];
+  const text = NO_RUN_REASONS[noRun] ?? progress;
   // A screen reader reads the status after every write, so only changes are written.
   if (status.textContent !== text) status.textContent = text;
 }
@@ -25,6 +32,7 @@ function row(run) {
 }
 
 function describe({ state, attempt }) {
+  if (state === 'lost') return 'lost its lock';
   if (attempt === 1 || state === 'interrupted') return state;
   return state === 'running' ? 'repeating' : 'repeated';
 }

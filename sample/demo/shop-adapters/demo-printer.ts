@@ -20,6 +20,9 @@ export class DemoPrinter {
     if (current === undefined) throw new Error('Only the job prints reports.');
 
     const run = { shop: SHOP_NAME, due: current.due.getTime(), attempt: current.attempt };
+    const reportLoss = (): void => void this.control.post('job/lost', run).catch(() => undefined);
+    this.locks.current(current.name)?.signal.addEventListener('abort', reportLoss);
+
     await this.control.post('job/started', run);
     await sleep(PRINT_MS);
     await this.control.post('job/finished', run);
