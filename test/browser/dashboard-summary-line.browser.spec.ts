@@ -134,22 +134,24 @@ describe('the first line of the dashboard, on a phone', () => {
   });
 
   it('names a key on which callers gave up, and then that its lock may be stuck, until it is released', async () => {
-    const key = `<b>order</b>:${'4'.repeat(36)}`;
+    const key = `<b>order</b>:${'4'.repeat(300)}`;
     const { locks } = await startHttpApp({ lock: { connection: redis.url, keyPrefix: 'lock:' } });
     await locks.acquire(key);
     await open();
     await expectFirstLine('well', /Nothing is wrong/u);
 
     await Promise.all(Array.from({ length: 5 }, () => locks.tryAcquire(key, { wait: 1_000 })));
-    await expectFirstLine('well', /gave up.*<b>order<\/b>:4/u);
+    const untilNamed = (tone: string, text: string) =>
+      page.locator(`#state[data-tone=${tone}] p`, { hasText: text }).getByRole('link', { name: key }).waitFor();
+    await untilNamed('well', 'gave up');
 
     await page.getByRole('searchbox').fill('another key');
-    await expectFirstLine('trouble', /stuck.*<b>order<\/b>:4/u);
+    await untilNamed('trouble', 'stuck');
     expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(PHONE.width);
     expect(await violationsInBothColours(page)).toEqual([]);
 
     await app.locks.forceRelease(key);
-    await expectFirstLine('well', /gave up/u);
+    await untilNamed('well', 'gave up');
   });
 
   it('says that Redis is down', async () => {

@@ -58,17 +58,14 @@ export function heldOf({ heldMs, isHeldLonger }: ShownLock): string {
 /** Redis only knows which processes wait, and each has at least one caller. This process also knows its own callers. */
 function describeQueue({ waitingProcesses, waitingHere, isOutsideQueue, knowsAllWaiters }: ShownLock): Element[] {
   const others = Math.max(0, waitingProcesses - (isOutsideQueue ? 0 : 1));
+  if (waitingHere + others === 0) return [make('span', knowsAllWaiters ? 'nobody' : 'unknown')];
+
   const callers = count(waitingHere + others, 'caller', 'callers');
+  if (knowsAllWaiters && others === 0) return [make('strong', callers), make('span.more', 'in this process')];
+
   const here = waitingHere > 0 ? [`${waitingHere.toLocaleString('en')} in this process`] : [];
   const elsewhere = others > 0 ? [`some in ${count(others, 'other process', 'other processes')}`] : [];
-  const where = [...here, ...elsewhere].join(', ');
-
-  if (where !== '') {
-    const isExact = knowsAllWaiters && others === 0;
-    return [make('strong', isExact ? callers : `at least ${callers}`), make('span.more', where)];
-  }
-  if (knowsAllWaiters) return [make('span', 'nobody')];
-  return [make('span', 'unknown'), make('span.more', 'only the holder knows')];
+  return [make('strong', `at least ${callers}`), make('span.more', `(${[...here, ...elsewhere].join(', ')})`)];
 }
 
 function describeLease({ leaseMs, isReleased }: ShownLock): Element[] {
@@ -107,11 +104,14 @@ function makeLockRow(lock: ShownLock, { hasActions, isOld }: Table): Element {
 function makeLockTable({ locks }: LockList, { redis: { problem }, allowForceRelease }: Seen): Element[] {
   const isOld = Boolean(problem ?? failure);
   const table: Table = { id: 'locks', first: 'Lock', columns: LOCK_COLUMNS, hasActions: allowForceRelease, isOld };
-  const rows = shownOf('locks', locks).map((lock) => makeLockRow(lock, table));
+  const shown = shownOf('locks', locks);
+  const rows = shown.map((lock) => makeLockRow(lock, table));
+  const unknown = "Callers that wait in the holder's own process are only known to that process.";
   return [
     makeTable(table, rows),
     ...makeFoldButton('locks', locks),
     make('p.note', 'A holder renews its lease for as long as its process runs, so a stuck lock does not expire.'),
+    ...(shown.every(({ knowsAllWaiters }) => knowsAllWaiters) ? [] : [make('p.note', unknown)]),
   ];
 }
 
@@ -134,7 +134,7 @@ function makeTickSwitch(ticks = 0): Element[] {
 function describeEmpty({ list, isLeftover }: Seen['redis']): string {
   if (list === undefined) return 'The locks have not been read yet.';
   if (isLeftover) return NO_LEFTOVER;
-  if (list.isCut) return 'None of the locks that were read matches the filter.';
+  if (list.isCut) return 'No such lock is among the keys that were read.';
   return isFiltered() ? 'No held lock matches the filter.' : 'No lock is held.';
 }
 
