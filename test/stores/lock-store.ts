@@ -39,12 +39,13 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
 
     describe('give-ups', () => {
       const HOLDER = 'host:1:a#1';
+      const NOTHING_ELSE = { agoMs: 0, listeners: 0, hasLateListener: false };
       const note = async (callers: number, more = {}) =>
-        (await store.giveUps.add(key, { callers, agoMs: 0, listeners: 0, ...more }))?.giveUps?.callers;
+        (await store.giveUps.add(key, { callers, ...NOTHING_ELSE, ...more }))?.giveUps?.callers;
       const noted = async () => (await store.giveUps.read(key))?.giveUps?.callers;
 
       it('add up during a hold, which a renewal does not end', async () => {
-        expect(await store.giveUps.add(key, { callers: 1, agoMs: 0, listeners: 0 })).toBeNull();
+        expect(await store.giveUps.add(key, { callers: 1, ...NOTHING_ELSE })).toBeNull();
         await token(HOLDER);
         expect(await store.giveUps.read(key)).toMatchObject({ value: HOLDER });
         expect([await noted(), await note(2)]).toEqual([undefined, 2]);
@@ -71,6 +72,16 @@ export function describeLockStore(name: string, open: () => Promise<StoreUnderTe
       it('count the same waiting listeners once', async () => {
         await token(HOLDER);
         expect([await note(0, { listeners: 3 }), await note(0, { listeners: 3 }), await note(1)]).toEqual([3, 3, 4]);
+      });
+
+      it('remember a late listener', async () => {
+        await token(HOLDER);
+        const isLate = async () => (await store.giveUps.read(key))?.giveUps?.hasLateListener;
+        await note(1);
+        expect(await isLate()).toBe(false);
+        await note(0, { hasLateListener: true });
+        await note(1);
+        expect(await isLate()).toBe(true);
       });
 
       it('have lists, which keep their latest keys once each', async () => {

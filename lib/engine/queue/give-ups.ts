@@ -1,8 +1,10 @@
 import type { EngineContext } from '../context/engine-context.interface.js';
+import { withTimeout } from '../store/deadline.js';
 import { LIST_LIMITS, type ListName } from '../store/give-up-store.interface.js';
 import type { StoredLock } from '../store/lock-store.interface.js';
 import { EXCLUSIVE } from '../store/permits.js';
 import { steadyNow, type Timer } from '../time/clock.js';
+import { WaitGroup } from '../util/wait-group.js';
 import { deservesWarning, heldMsOf, isSuspect, SHOW_AFTER_MS } from './stuck-rule.js';
 import type { WaitOptions, WaitRequest } from './wait-request.js';
 
@@ -44,9 +46,10 @@ export class GiveUps {
   readonly #unsent = new Map<string, Unsent>();
   /** The oldest comes first. Times are by `steadyNow()`. */
   readonly #warnings: { readonly key: string; readonly at: number }[] = [];
+  readonly #batches = new WaitGroup();
   #timer: Timer;
   #nextBatchAt = -Infinity;
-  #isStopped = false;
+  #isClosed = false;
 
   constructor(private readonly context: Pick<EngineContext, 'clock' | 'log' | 'store'>) {}
 
@@ -71,13 +74,22 @@ export class GiveUps {
     if (isLate) unsent.lateListener = oldest.options.listener?.target ?? 'a listener';
   }
 
-  stop(): void {
-    this.#isStopped = true;
-    this.context.clock.clearTimer(this.#timer);
+  /**
+   * Sends a last batch, because a script may end right after its only caller has given up. Resolves when the store has
+   * all batches, or has not replied in time.
+   */
+  async close(): Promise<void> {
+    const { clock, store } = this.context;
+    this.#isClosed = true;
+    clock.clearTimer(this.#timer);
+    if (this.#unsent.size > 0) this.#startBatch();
+    if (this.#batches.count === 0) return;
+
+    await withTimeout(clock, store.commandTimeout, this.#batches.wait()).catch(() => undefined);
   }
 
   #unsentFor({ key, options }: WaitRequest): Unsent | undefined {
-    if (this.#isStopped || mayBeLimit(options)) return undefined;
+    if (this.#isClosed || mayBeLimit(options)) return undefined;
 
     if (!this.#unsent.has(key) && this.#unsent.size < MAX_UNSENT) {
       const since = steadyNow(this.context.clock);
@@ -89,7 +101,11 @@ export class GiveUps {
 
   #scheduleBatch(now: number): void {
     const delay = Math.max(0, this.#nextBatchAt - now);
-    this.#timer ??= this.context.clock.setTimer(delay, () => void this.#sendBatch(), 'background', 'steady');
+    this.#timer ??= this.context.clock.setTimer(delay, () => this.#startBatch(), 'background', 'steady');
+  }
+
+  #startBatch(): void {
+    void this.#batches.track(this.#sendBatch());
   }
 
   /** Never rejects. */
@@ -100,31 +116,29 @@ export class GiveUps {
 
     this.#timer = undefined;
     this.#nextBatchAt = now + BATCH_INTERVAL_MS;
-    if (this.#unsent.size > 0) this.#scheduleBatch(now);
+    if (this.#isClosed) this.#unsent.clear();
+    else if (this.#unsent.size > 0) this.#scheduleBatch(now);
 
     const notes = await Promise.all(batch.map(async (sent) => ({ ...sent, lock: await this.#send(sent, now) })));
-    if (this.#isStopped) return;
+    for (const { key, lock, lateListener } of notes) {
+      if (lock && deservesWarning(lock)) this.#warn(key, lock, lateListener);
+    }
 
     // A caller that meets a released key has hit a limit that the app has built with `minHold`.
     const recent = notes.filter(({ callers, lock }) => callers > 0 && lock?.isReleased !== true);
     const suspects = notes.filter(({ lock }) => lock && isSuspect(lock));
-    this.#addToList('recent', recent);
-    this.#addToList('suspects', suspects);
-
-    for (const { key, lock, lateListener } of notes) {
-      if (lock && deservesWarning(lock, lateListener !== undefined)) this.#warn(key, lock, lateListener);
-    }
+    await Promise.all([this.#addToList('recent', recent), this.#addToList('suspects', suspects)]);
   }
 
   /** Resolves with `null` if the lock is free by now, or the store has failed. */
-  #send({ key, since, callers, listeners }: Unsent, now: number): Promise<StoredLock | null> {
-    const note = { callers, listeners, agoMs: Math.floor(now - since) };
+  #send({ key, since, callers, listeners, lateListener }: Unsent, now: number): Promise<StoredLock | null> {
+    const note = { callers, listeners, hasLateListener: lateListener !== undefined, agoMs: Math.floor(now - since) };
     return this.context.store.giveUps.add(key, note).catch(() => null);
   }
 
-  #addToList(list: ListName, notes: readonly Pick<Unsent, 'key'>[]): void {
+  async #addToList(list: ListName, notes: readonly Pick<Unsent, 'key'>[]): Promise<void> {
     const keys = notes.slice(-LIST_LIMITS[list]).map(({ key }) => key);
-    if (keys.length > 0) this.context.store.giveUps.addToList(list, keys).catch(() => undefined);
+    if (keys.length > 0) await this.context.store.giveUps.addToList(list, keys).catch(() => undefined);
   }
 
   /** Logs that a lock may be stuck, unless this hold was logged before, or the log has had too many such lines. */

@@ -3,7 +3,7 @@ import type { StoredLock } from '../store/lock-store.interface.js';
 import { EXCLUSIVE, permitsOf } from '../store/permits.js';
 
 /** How many callers must give up during one hold. Fewer could be one user retrying during a long task. */
-export const STUCK_CALLERS = 5;
+const STUCK_CALLERS = 5;
 
 /** The dashboard and the CLI raise the alarm once the hold has lasted this long. They take it back when it ends. */
 export const SHOW_AFTER_MS = 10_000;
@@ -11,21 +11,26 @@ export const SHOW_AFTER_MS = 10_000;
 /** A log line stays, so the log waits for longer. With the default `ttl`, a dead process's lock expires by then. */
 export const WARN_AFTER_MS = 30_000;
 
-/** Whether the lock will count as stuck if its hold lasts. A key that only `minHold` keeps has no holder. */
-export function isSuspect({ giveUps, isReleased }: StoredLock): boolean {
-  return isReleased !== true && (giveUps?.callers ?? 0) >= STUCK_CALLERS;
+/**
+ * Whether the lock will count as stuck if its hold lasts. One listener that has waited for `WARN_AFTER_MS` is enough,
+ * because it never gives up. A key that only `minHold` keeps has no holder.
+ */
+export function isSuspect(lock: StoredLock): boolean {
+  return lock.isReleased !== true && (hasManyCallers(lock) || lock.giveUps?.hasLateListener === true);
 }
 
 export function mayBeStuck(lock: StoredLock): boolean {
   // Permits usually limit slow work, and a full semaphore that admits nobody for ten seconds is only overloaded.
-  const limitMs = permitsOf(lock.value) === EXCLUSIVE ? SHOW_AFTER_MS : WARN_AFTER_MS;
-  return isSuspect(lock) && heldMsOf(lock) > limitMs;
+  const showsEarly = permitsOf(lock.value) === EXCLUSIVE && hasManyCallers(lock);
+  return isSuspect(lock) && heldMsOf(lock) >= (showsEarly ? SHOW_AFTER_MS : WARN_AFTER_MS);
 }
 
-/** @param blocksListener - whether a listener has waited for `WARN_AFTER_MS`. One is enough, as it never gives up. */
-export function deservesWarning(lock: StoredLock, blocksListener: boolean): boolean {
-  const blocksCallers = isSuspect(lock) || (blocksListener && lock.isReleased !== true);
-  return blocksCallers && heldMsOf(lock) > WARN_AFTER_MS;
+export function deservesWarning(lock: StoredLock): boolean {
+  return isSuspect(lock) && heldMsOf(lock) >= WARN_AFTER_MS;
+}
+
+function hasManyCallers({ giveUps }: StoredLock): boolean {
+  return (giveUps?.callers ?? 0) >= STUCK_CALLERS;
 }
 
 export function heldMsOf({ giveUps }: StoredLock): number {

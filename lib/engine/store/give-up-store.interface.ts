@@ -21,6 +21,8 @@ export interface GiveUpNote {
   readonly agoMs: number;
   /** How many listeners are waiting. They are the same in each note, so they only raise the count to this number. */
   readonly listeners: number;
+  /** Whether one of them has waited for long. That stays noted for the rest of the hold. */
+  readonly hasLateListener: boolean;
 }
 
 export interface ListedKey {

@@ -14,6 +14,7 @@ interface Note {
   readonly token: number;
   readonly since: number;
   callers: number;
+  hasLateListener: boolean;
   writtenAt: number;
 }
 
@@ -35,21 +36,27 @@ export class MemoryGiveUps {
     return giveUps;
   }
 
-  add(lock: MemoryLock, { callers, agoMs, listeners }: GiveUpNote): void {
+  add(lock: MemoryLock, { callers, agoMs, listeners, hasLateListener }: GiveUpNote): void {
     const now = this.server.epoch;
     // `LockTestControl.busy()` holds a key without an expiry, and without a token.
     const hasToken = lock.holders.every(({ end }) => end !== Infinity);
     const since = hasToken ? Math.min(now, Math.floor(lock.lastToken / 1_000)) : now - agoMs;
-    const note = this.#noteOf(lock) ?? { token: lock.lastToken, since, callers: 0, writtenAt: now };
+    const empty = { token: lock.lastToken, since, callers: 0, hasLateListener: false, writtenAt: now };
+    const note = this.#noteOf(lock) ?? empty;
 
-    if (note.since <= now - agoMs) note.callers = Math.max(note.callers + callers, listeners);
+    if (note.since <= now - agoMs) {
+      note.callers = Math.max(note.callers + callers, listeners);
+      note.hasLateListener ||= hasLateListener;
+    }
     note.writtenAt = now;
     this.#notes.set(lock, note);
   }
 
   read(lock: MemoryLock): StoredLock['giveUps'] {
     const note = this.#noteOf(lock);
-    return note && { callers: note.callers, heldMs: this.server.epoch - note.since };
+    return (
+      note && { callers: note.callers, hasLateListener: note.hasLateListener, heldMs: this.server.epoch - note.since }
+    );
   }
 
   addToList(prefix: string, name: ListName, keys: readonly string[]): void {

@@ -2,6 +2,7 @@ import type { ListedKey } from '../../engine/store/give-up-store.interface.js';
 import {
   SILENT_RELEASE_MS,
   type AcquireOutcome,
+  type NotedHold,
   type RenewOutcome,
   type StoredLock,
   type StoreFailure,
@@ -160,9 +161,14 @@ function mergeCopies(copies: readonly StoredLock[], majority: number): StoredLoc
     processes: Math.max(...copies.map((lock) => lock.processes)),
     lastToken: Math.max(...copies.map((lock) => lock.lastToken ?? 0)) || undefined,
     isReleased: copies.every((lock) => lock.isReleased) || undefined,
-    // A server may have missed some notes.
-    giveUps: copies.flatMap((lock) => lock.giveUps ?? []).sort((one, other) => other.callers - one.callers)[0],
+    giveUps: mergeNotes(copies.flatMap((lock) => lock.giveUps ?? [])),
   };
+}
+
+/** A server may have missed some notes, so the greatest count applies. */
+function mergeNotes(notes: NotedHold[]): NotedHold | undefined {
+  const [fullest] = notes.sort((one, other) => other.callers - one.callers);
+  return fullest && { ...fullest, hasLateListener: notes.some((note) => note.hasLateListener) };
 }
 
 /** Unites the servers' lists, and keeps the latest entry of each key. */

@@ -7,12 +7,14 @@ import {
 import { defineScript, toInteger, type LockScript, type ScriptArgs } from './define-script.js';
 import { CLOCK_MS, READ_CLOCK } from './fencing.lua.js';
 import { lua, luaConstants } from './lua-template.js';
+import { failIfReadOnly } from './replica.lua.js';
 
 /**
  * Puts keys on a list, or reads the list if it gets no keys. The list is a sorted set, whose scores are the times at
  * which the keys were last added. Needs Redis 6.2. O(log n) for each key that is added or dropped, and O(n) to read.
  *
- * A read replies with the server's time in ms, and then with each key and its time, the oldest first.
+ * A read replies with the server's time in ms, and then with each key and its time, the oldest first. Only a
+ * write drops old entries, so that a server that refuses writes can still be read.
  */
 export const LIST_GIVE_UPS = defineScript('list-give-ups', {
   skipsMasterCheck: true,
@@ -28,19 +30,23 @@ export const LIST_GIVE_UPS = defineScript('list-give-ups', {
     ${READ_CLOCK}
     local now = ${CLOCK_MS}
 
-    for i = 2, #ARGV do redis.call('ZADD', list, string.format('%.0f', now), ARGV[i]) end
-    if ARGV[2] then redis.call('PEXPIRE', list, GIVE_UPS_KEPT_MS) end
+    -- This write changes nothing. A replica refuses it, and must not answer, because it may have stale data.
+    -- It also comes first because a server with full memory refuses a script that begins with ZADD.
+    local probeReply = redis.pcall('ZREM', list, '')
+    if type(probeReply) ~= 'table' then probeReply = nil end
+    ${failIfReadOnly('probeReply')}
 
-    -- A replica may have stale data, and must not answer. It refuses this write, which changes nothing.
-    redis.call('ZREM', list, '')
+    if not ARGV[2] then return { now, redis.call('ZRANGE', list, 0, limit, 'WITHSCORES') } end
+
+    for i = 2, #ARGV do redis.call('ZADD', list, string.format('%.0f', now), ARGV[i]) end
+    redis.call('PEXPIRE', list, GIVE_UPS_KEPT_MS)
 
     for _ = 1, redis.call('ZCARD', list) do
       local oldest = redis.call('ZRANGE', list, 0, 0, 'WITHSCORES')
       if redis.call('ZCARD', list) <= limit and now - tonumber(oldest[2]) < GIVE_UPS_KEPT_MS then break end
       redis.call('ZREM', list, oldest[1])
     end
-
-    return { now, ARGV[2] and {} or redis.call('ZRANGE', list, 0, limit, 'WITHSCORES') }
+    return { now }
   `,
 });
 
@@ -60,5 +66,6 @@ function decode(reply: unknown): ListedKey[] {
   const now = toInteger(time);
   return entries
     .flatMap((key, index) => (index % 2 === 0 ? { key, agoMs: Math.max(0, now - Number(entries[index + 1])) } : []))
+    .filter(({ agoMs }) => agoMs < GIVE_UPS_KEPT_MS)
     .reverse();
 }

@@ -25,7 +25,7 @@ describe('LockListCache', () => {
       await gate?.promise;
       yield* found.slice(0, limit);
     };
-    const engine = { isOwn: () => false, mayBeQueuedFor: () => false };
+    const engine = { knowsAllWaitersOf: () => false, mayBeQueuedFor: () => false };
     walk = new LockListCache({ list, internals: { engine } } as unknown as RedisLockService);
   });
   afterEach(() => void jest.useRealTimers());

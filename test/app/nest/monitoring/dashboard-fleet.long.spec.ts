@@ -6,9 +6,11 @@ import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import type { DashboardData } from '../../../../lib/dashboard/dashboard.js';
 import { MAX_LOCKS } from '../../../../lib/dashboard/lock-table.js';
 import { STARTS, TOPOLOGIES } from '../../../chaos/harness/servers/start-topology.js';
+import { deferred } from '../../../support/deferred.js';
 import { eventually } from '../../../support/eventually.js';
 import { startHttpApp, type HttpAppOptions } from '../../../support/http-app.js';
 import { grant, LEAST_ACL, urlFor } from '../../../support/least-acl.js';
+import { startContext } from '../../../support/nest-context.js';
 import { startRedis } from '../../../support/redis-server.js';
 import { untilWaiting } from '../../../support/until-waiting.js';
 import { watch } from '../../../support/watch.js';
@@ -98,6 +100,42 @@ it('a row says whether the process that serves the page knows all waiters', asyn
     { key: 'idle', knowsAllWaiters: true },
     { key: 'kept', knowsAllWaiters: true },
   ]);
+});
+
+it('the serving process does not claim to know callers that wait for another key, or for their turn', async () => {
+  const { ofPage, look } = await startFleet((await startRedis()).url);
+  await Promise.all([ofPage.acquire('order:01'), ofPage.acquire(['a', 'b'])]);
+  const [started, finish] = [deferred(), deferred()];
+  const share = () => ofPage.withLock('shared', { reentry: 'share' }, () => (started.resolve(), finish.promise));
+  const outer = ofPage.withLock('shared', () => Promise.all([share(), share()]));
+  await started.promise;
+
+  const known = (await look()).redis.locks.filter(({ knowsAllWaiters }) => knowsAllWaiters).map(({ key }) => key);
+  expect(known.filter((key) => key !== 'order:1')).toEqual([]);
+  finish.resolve();
+  await outer;
+});
+
+it('apps that close right after a give-up raise the alarm, also while Redis is full or refuses writes', async () => {
+  const server = await startRedis();
+  const { one, look } = await startFleet(server.url);
+  await one.acquire(KEY, { ttl: 600_000 });
+  const scripts = [];
+  for (let count = 0; count < 5; count += 1) {
+    scripts.push(await startContext({ lock: { connection: server.url, keyPrefix: 'lock:' } }));
+  }
+  await Promise.all(scripts.map(({ app, locks }) => giveUp(locks, 1).then(() => app.close())));
+
+  await one.acquire('while full', { ttl: 600_000 });
+  await server.command('CONFIG', 'SET', 'maxmemory', 1);
+  await giveUp(one, 5, 'while full');
+  await eventually(async () => (await look()).contention.stuck.length === 2);
+
+  await server.command('CONFIG', 'SET', 'maxmemory', 0);
+  await server.command('CONFIG', 'SET', 'min-replicas-to-write', 1);
+  const listed = await runJson(['list'], { REDIS_URL: server.url });
+  expect(listed).toMatchObject({ code: 0, locks: [{ mayBeStuck: true }, { mayBeStuck: true }] });
+  await server.command('CONFIG', 'SET', 'min-replicas-to-write', 0);
 });
 
 it('callers that get their lock, or do not really wait, leave no note', async () => {

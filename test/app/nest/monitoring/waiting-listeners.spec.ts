@@ -64,12 +64,12 @@ describe('the alarm for a stuck lock', () => {
     expect([await nest.alarms(), nest.ran.length]).toEqual([{ logged: 1, stuck: [] }, 5]);
   });
 
-  it.each([{}, { wait: Infinity }])('is logged for a single listener with %p', async (options) => {
+  it.each([{}, { wait: Infinity }])('is raised by a single listener with %p', async (options) => {
     const { other, burst, alarms } = await start(options);
     const lock = await other.acquire('order');
     burst(1);
     await pass(MINUTE);
-    expect((await alarms()).logged).toBe(1);
+    expect(await alarms()).toEqual({ logged: 1, stuck: ['order'] });
     await lock.release();
   });
 

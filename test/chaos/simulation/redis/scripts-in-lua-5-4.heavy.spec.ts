@@ -100,7 +100,7 @@ function draw(values: readonly string[], marker: readonly string[], nowUs: numbe
     call(RECLAIM, value, oneOf([0, ttl]), lastToken, graceEndsAt, startedAt, startedAt + oneOf([0, 1e6]), 'news'),
     call(REVOKE, oneOf([value, 'host:4:d#1', 'host:4:d#2']), lastToken, 'news'),
     call(INSPECT),
-    call(NOTE_GIVE_UPS, ...oneOf([[], [2, oneOf([0, 900]), oneOf([0, 7])]])),
+    call(NOTE_GIVE_UPS, ...oneOf([[], [2, oneOf([0, 900]), oneOf([0, 7]), oneOf([0, 1])]])),
     { script: LIST_GIVE_UPS, keys: ['recent'], args: [2, ...oneOf([[], [value], [value, inbox]])] },
     call(TRIAL),
     call(READ_RECORD),

@@ -79,7 +79,7 @@ describe('GiveUps', () => {
     expect([add.mock.calls.length, (await store.giveUps.read('hot:0'))?.giveUps?.callers]).toEqual([4, 300]);
   });
 
-  it('goes on after the store has failed, and sends nothing once it is stopped', async () => {
+  it('goes on after the store has failed, sends a last batch when it closes, and then nothing', async () => {
     const keys = await hold('order', 1);
     server.isDown = true;
     await refuse(2, keys);
@@ -87,23 +87,26 @@ describe('GiveUps', () => {
     await refuse(2, keys);
 
     giveUp(keys);
-    giveUps.stop();
+    await giveUps.close();
     await refuse(2, keys);
-    expect((await store.giveUps.read('order:0'))?.giveUps?.callers).toBe(2);
+    expect((await store.giveUps.read('order:0'))?.giveUps?.callers).toBe(3);
   });
 });
 
-type Verdicts = [onPage: boolean, inLog: boolean, inLogForListener: boolean];
-
-it.each<[value: string, callers: number, heldMs: number, isReleased: boolean, Verdicts]>([
-  ['host:1:a#1', 5, 10_000, false, [false, false, false]],
-  ['host:1:a#1', 5, 10_001, false, [true, false, false]],
-  ['host:1:a#1', 5, 30_001, false, [true, true, true]],
-  ['host:1:a#1', 4, 30_001, false, [false, false, true]],
-  ['host:1:a#1', 5, 30_001, true, [false, false, false]],
-  ['.3.host:1:a#1 1', 5, 30_000, false, [false, false, false]],
-  ['.3.host:1:a#1 1', 5, 30_001, false, [true, true, true]],
-])('the stuck rule for %j, %i callers, %i ms, released: %p', (value, callers, heldMs, isReleased, verdicts) => {
-  const lock: StoredLock = { value, ttl: 1, processes: 0, lastToken: 1, isReleased, giveUps: { callers, heldMs } };
-  expect([mayBeStuck(lock), deservesWarning(lock, false), deservesWarning(lock, true)]).toEqual(verdicts);
+it.each<
+  [value: string, callers: number, heldMs: number, more: 'late' | 'released' | '', shows: boolean, logs: boolean]
+>([
+  ['host:1:a#1', 5, 9_999, '', false, false],
+  ['host:1:a#1', 5, 10_000, '', true, false],
+  ['host:1:a#1', 5, 30_000, '', true, true],
+  ['host:1:a#1', 4, 30_000, '', false, false],
+  ['host:1:a#1', 1, 29_999, 'late', false, false],
+  ['host:1:a#1', 1, 30_000, 'late', true, true],
+  ['host:1:a#1', 5, 30_000, 'released', false, false],
+  ['.3.host:1:a#1 1', 5, 29_999, '', false, false],
+  ['.3.host:1:a#1 1', 5, 30_000, '', true, true],
+])('the stuck rule for %j, %i callers, %i ms %s', (...[value, callers, heldMs, more, ...verdicts]) => {
+  const giveUps = { callers, hasLateListener: more === 'late', heldMs };
+  const lock: StoredLock = { value, ttl: 1, processes: 0, lastToken: 1, isReleased: more === 'released', giveUps };
+  expect([mayBeStuck(lock), deservesWarning(lock)]).toEqual(verdicts);
 });
