@@ -2,6 +2,7 @@
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { LockOptions, RedisLockService } from 'nestjs-redis-lock';
+import type { LockView } from '../../../lib/cli/lock-view.js';
 import { run, runJson } from '../../app/cli/run-command.js';
 import { collectGarbage } from '../../support/collect-garbage.js';
 import { deferred } from '../../support/deferred.js';
@@ -38,9 +39,10 @@ async function hangUnderLock(options: LockOptions = {}): Promise<void> {
 /** Diagnoses the lock as docs/troubleshooting.md says: runs `inspect` twice, a third of the `ttl` apart. */
 async function diagnose(): Promise<'renewed' | 'counts down'> {
   const leaseEnd = async (): Promise<number> => {
-    const { stdout } = await run(['inspect', KEY], env);
-    expect(stdout).toContain(String(process.pid));
-    return Date.now() + 1_000 * Number(/in (\d+) s/u.exec(stdout)?.[1]);
+    // The table has whole seconds, which is too coarse for this short `ttl`.
+    const { lock } = (await runJson(['inspect', KEY], env)) as { lock: LockView };
+    expect(lock.holders[0]?.pid).toBe(process.pid);
+    return Date.now() + Number(lock.ttlMs);
   };
   const first = await leaseEnd();
   await sleep(TTL_MS / 3);
