@@ -355,7 +355,9 @@ describe('a job that is added under the name of a removed one', () => {
     const { fleet, second, add, listed } = await startAfterFailure();
     add(second, '0 * * * *', CATCH_UP);
     await pass(MINUTE);
-    expect(await listed()).toEqual([{ name: JOB, nextTick: DATE.getTime() + 3 * HOUR, lastRun: null }]);
+    expect(await listed()).toEqual([
+      { name: JOB, nextTick: DATE.getTime() + 3 * HOUR, lastRun: null, unsettledTicks: [] },
+    ]);
 
     await pass(HOUR);
     expect(fleet.outcomes).toEqual(['failed', 'succeeded']);
