@@ -1,5 +1,6 @@
 import { parseArgs } from 'node:util';
 import { toStoredKey } from '../options/lock-keys.js';
+import { MAX_ITEMS, MAX_TEXT_LENGTH } from '../options/connection/size-limits.js';
 import { DEFAULT_LIST_LIMIT, MAX_LIST_LIMIT } from '../redis-lock.constants.js';
 import { UsageError } from './report.js';
 import { unescapeText } from './terminal-text.js';
@@ -58,6 +59,7 @@ export interface Invocation {
  * @throws {LockKeyError} when no lock can have the key.
  */
 export function parseArguments(args: readonly string[]): Invocation | 'help' | 'version' {
+  checkSizes(args);
   checkOptions(args);
   const { values: flags, positionals } = parseArgs({ args: [...args], options: OPTIONS, allowPositionals: true });
   const [name = '', ...keys] = positionals;
@@ -80,9 +82,21 @@ export function parseArguments(args: readonly string[]): Invocation | 'help' | '
   return { command, key: readKey(command, keys), limit: readLimit(flags.limit), flags };
 }
 
+function checkSizes(args: readonly string[]): void {
+  const remedy = 'Check what your script or shell has expanded.';
+  if (args.length > MAX_ITEMS) {
+    throw new UsageError(`There are ${args.length} arguments, and the limit is ${MAX_ITEMS}. ${remedy}`);
+  }
+
+  const index = args.findIndex((arg) => arg.length > MAX_TEXT_LENGTH);
+  if (index >= 0) throw new UsageError(`Argument ${index + 1} has more than ${MAX_TEXT_LENGTH} characters. ${remedy}`);
+}
+
 /** The errors of `parseArgs()` repeat the wrong argument, which may be a password. These name its position instead. */
 function checkOptions(args: readonly string[]): void {
-  const { tokens } = parseArgs({ args: [...args], options: OPTIONS, strict: false, tokens: true });
+  // Performance: `parseArgs()` splits `-abc` into one option for each letter, in quadratic time. The first is enough.
+  const shortened = args.map((arg) => (/^-[^-]/u.test(arg) ? arg.slice(0, 2) : arg));
+  const { tokens } = parseArgs({ args: shortened, options: OPTIONS, strict: false, tokens: true });
   const seen = new Set<string>();
 
   for (const token of tokens) {

@@ -10,7 +10,7 @@ import { hintAtUrl, parseArguments, type Invocation } from './arguments.js';
 import { check } from './check/check.js';
 import { followingRedirection, wholeTarget } from './cluster/discovery.js';
 import { requireAllMasters } from './cluster/masters.js';
-import { describeSource, readEnvironment } from './environment.js';
+import { readEnvironment } from './environment.js';
 import { HELP } from './help.js';
 import { forgetJob, listJobs } from './list-jobs.js';
 import { inspectLock, listLocks } from './list-locks.js';
@@ -34,12 +34,11 @@ async function run(args: readonly string[]): Promise<Report> {
     if (invocation === 'version') return version();
 
     // These come first, because `release` may ask a question, and because they may explain an error.
-    const environment = readEnvironment(invocation.flags, process.env);
-    const source = describeSource(environment);
-    await write(process.stderr, toText([...source, ...hintAtUrl(invocation)]));
+    const { variables, notes } = readEnvironment(invocation.flags, process.env);
+    await write(process.stderr, toText([...notes, ...hintAtUrl(invocation)]));
 
-    target = readTarget(invocation.flags, environment.variables);
-    if (source.length > 0) await write(process.stderr, toText([`Connecting to ${target.addresses.join(', ')}.`]));
+    target = readTarget(invocation.flags, variables);
+    if (notes.length > 0) await write(process.stderr, toText([`Connecting to ${target.addresses.join(', ')}.`]));
 
     return await execute(invocation, target);
   } catch (error) {

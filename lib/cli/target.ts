@@ -25,7 +25,7 @@ export interface Target {
 }
 
 /** Between two URLs in `REDIS_URL`. A space or a comma within a password does not match. */
-export const URL_SEPARATOR = /[\s,]+(?=[a-z]+:\/\/)/iu;
+const URL_SEPARATOR = /(?<![\s,])[\s,]+(?=[a-z]+:\/\/)/iu;
 
 /** The flags that set a module option. All other options come from the URL. */
 const FLAG_BY_OPTION: Readonly<Record<string, string>> = {
@@ -188,7 +188,7 @@ function toConnection(servers: readonly RedisOptions[], flags: Flags, env: NodeJ
 }
 
 function behindSentinels(servers: readonly RedisOptions[], name: string, env: NodeJS.ProcessEnv): object {
-  if (name === '' || /\/\/|:.*@/su.test(name)) {
+  if (name === '' || /\/\/|^[^:]*:.*@/su.test(name)) {
     throw new UsageError('--sentinel needs the name of the master, such as mymaster. Pass the Sentinels as --url.');
   }
 

@@ -4,7 +4,7 @@ import { KEEP_SETTINGS } from '../errors/remedies.js';
 import type { RedisLockModuleOptionsInput } from '../interfaces/module-options.interface.js';
 import type { Endpoint } from '../stores/connection/endpoint.js';
 import { locationOf } from './connection/lock-location.js';
-import { describePart, isSamePart, placesNamedBy, placesOf, type Part } from './named-location.js';
+import { describePart, isSamePart, placesNamedBy, placesOf, type Part, type Place } from './named-location.js';
 import { findSettings, type Setting } from './ignored-options.js';
 import { prefixHasMissingValue } from './lock-keys.js';
 import type { ResolvedOptions } from './module-options.js';
@@ -27,6 +27,9 @@ interface Location {
   readonly keyPrefix: string;
   /** Whether the app has chosen a prefix for its locks. A `prefix` or `namespace` then belongs to its cache or queue. */
   readonly hasOwnPrefix: boolean;
+  readonly servers: readonly Place[];
+  /** The parts of all servers, such as `port=6379`. */
+  readonly parts: ReadonlySet<string>;
 }
 
 type Conflict = readonly [part: Part, value: string];
@@ -42,7 +45,8 @@ export function assertLocation(
   besideFactory: readonly Setting[],
 ): void {
   const clientPrefixes = placesOf(endpoint).flatMap((place) => place.keyPrefix ?? []);
-  const location = { endpoint, keyPrefix, hasOwnPrefix: given.keyPrefix !== undefined || clientPrefixes.length > 0 };
+  const hasOwnPrefix = given.keyPrefix !== undefined || clientPrefixes.length > 0;
+  const location = toLocation(endpoint, keyPrefix, hasOwnPrefix);
   assertNoClusterDatabase(location);
   // No cache or queue reads what is beside this module's factory.
   for (const setting of besideFactory) assertAgrees(setting, { ...location, hasOwnPrefix: false });
@@ -50,7 +54,7 @@ export function assertLocation(
   // The servers of a quorum may differ in their databases, so each is compared with its own settings.
   const servers = endpoint.kind === 'quorum' ? endpoint.nodes : [endpoint];
   for (const [index, connection] of [given.connection].flat().entries()) {
-    const ofServer = { ...location, endpoint: servers[index] as Endpoint };
+    const ofServer = toLocation(servers[index] as Endpoint, keyPrefix, hasOwnPrefix);
     for (const setting of findSettings(connection)) assertAgrees(setting, ofServer);
   }
 
@@ -62,9 +66,15 @@ export function assertLocation(
 
 /** For the CLI: describes the part of a URL that has no effect, such as `the database 3`. */
 export function findIgnoredPart(connection: unknown, endpoint: Endpoint): string | undefined {
-  const location = { endpoint, keyPrefix: '', hasOwnPrefix: true };
+  const location = toLocation(endpoint, '', true);
   const [conflict] = findSettings(connection).flatMap((setting) => conflictsOf(setting, location));
   return conflict && describePart(...conflict);
+}
+
+function toLocation(endpoint: Endpoint, keyPrefix: string, hasOwnPrefix: boolean): Location {
+  const servers = placesOf(endpoint);
+  const parts = new Set(servers.flatMap((server) => Object.entries(server).map((entry) => entry.join('='))));
+  return { endpoint, keyPrefix, hasOwnPrefix, servers, parts };
 }
 
 function assertAgrees(setting: Setting, location: Location): void {
@@ -82,8 +92,10 @@ function assertAgrees(setting: Setting, location: Location): void {
 }
 
 /** The parts in which the first wrong place of the setting differs from the closest server. */
-function conflictsOf({ name, value }: Setting, { endpoint, keyPrefix, hasOwnPrefix }: Location): Conflict[] {
-  const servers = placesOf(endpoint);
+function conflictsOf({ name, value }: Setting, { servers, parts, keyPrefix, hasOwnPrefix }: Location): Conflict[] {
+  // Performance: otherwise the address of each Cluster node would be compared with that of every other.
+  const isPlain = typeof value === 'string' || typeof value === 'number';
+  if (isPlain && parts.has(`${name}=${value}`)) return [];
 
   for (const place of placesNamedBy(name, value)) {
     const byServer = servers.map((server) =>

@@ -1,25 +1,24 @@
 import { trimAndUnquote } from '../engine/util/trim-and-unquote.js';
 import { printValue } from '../errors/print-value.js';
 import { KEEP_SETTINGS } from '../errors/remedies.js';
-import { hasMethods } from './connection/app-client-options.js';
-import { isClientSetting, isMemory, isPlainObject } from './connection/connection-option.js';
-import { isSamePart } from './named-location.js';
-import { CLUSTER_OPTIONS, SENTINEL_OPTIONS, SERVER_OPTIONS } from './connection/option-names.js';
+import { hasMethods, isPlainObject } from './connection/app-client-options.js';
+import { isClientSetting, isMemory } from './connection/connection-option.js';
 import { listSettings, parseAddress } from './connection/redis-address.js';
 import { faultOfAddress, isSet } from './connection/server-address.js';
 import { canBeDefault, copyModuleOptions, MODULE_OPTIONS } from './module-options.js';
-import { findSimilarName, LOCK_SYNONYMS } from './similar-name.js';
-import { isEmptyText } from './text-values.js';
+import { findLocationName, isSamePart } from './named-location.js';
+import { CLIENT_SYNONYMS, findSimilarName, LOCK_SYNONYMS } from './similar-name.js';
 
 /*
- * Finds the options that Nest or ioredis would drop without a word. One that names another place for the locks stops
- * the app (see `ignored-location.ts`). The others cause a warning.
+ * Lists the settings beside the factory and in `connection`. One that names another place for the locks stops the app
+ * (see `ignored-location.ts`). A warning is for this module's own options in the wrong place, and for other clients'
+ * names for the location, the login and TLS. All other options in `connection` are left to ioredis.
  *
  * Many apps pass one configuration to their cache, their queues and this module. An option may be right for those, so a
  * remedy that would change the locks first advises leaving it out.
  */
 
-/** An option that has no effect, or one for the location of the locks, which another option may override. */
+/** An option that may have no effect, because it is misnamed, misplaced or overridden. */
 export interface Setting {
   /** Its name and its place, as the subject of a sentence. */
   readonly option: string;
@@ -28,7 +27,7 @@ export interface Setting {
   readonly name: string;
   /** May contain a password. */
   readonly value: unknown;
-  /** The advice for the warning. Undefined if the option has the right name for its place. */
+  /** The advice for the warning. Undefined if there is no reason for one. */
   readonly remedy?: string | undefined;
 }
 
@@ -52,14 +51,10 @@ export const ASYNC_OPTIONS = [
   'useExisting',
 ] as const;
 
-/** An app may have one set of options for both a server and a Cluster. Those of a Cluster do no harm on a server. */
-const IOREDIS_OPTIONS = [...SERVER_OPTIONS, ...CLUSTER_OPTIONS.filter((name) => name !== 'redisOptions')];
-
 /** node-redis has these in `socket`. This package only reads the other options of that object. */
 const ADDRESS_IN_SOCKET = ['host', 'port', 'path', 'tls'];
 
 const REMOVE_IT = 'Check its spelling, or remove it';
-const IF_PASSWORD = 'Remove it. If it is part of a password, encode that with encodeURIComponent()';
 const LEAVE_IT_OUT = 'Leave it out of the options for this module';
 
 /** What an option does to the locks, if a cache or a queue has a similar one for its own purpose. */
@@ -72,21 +67,11 @@ const EFFECTS: Readonly<Record<string, string>> = {
   wait: 'limit how long callers wait for any lock, in milliseconds',
 };
 
-/** What an option takes, if other clients accept more under their name for it, as in `address: 'host:6379'`. */
-const FORMS: Readonly<Record<string, string>> = {
-  db: 'a database number',
-  host: 'only the host name, with the port in "port"',
-  password: 'only the password, with the user in "username"',
-};
-
 const ANY_EFFECT = 'apply to all locks';
-
-/** ioredis knows these, but one may override another, as `path` does `host`. */
-const LOCATION_OPTIONS = ['host', 'port', 'path', 'db', 'keyPrefix'];
 
 /** @param options - the argument of `forRootAsync()`. */
 export function findSettingsBesideFactory(options: object): Setting[] {
-  return unknownEntries(copyModuleOptions(options), ASYNC_OPTIONS).map(([name, value]) => ({
+  return entriesExcept(copyModuleOptions(options), ASYNC_OPTIONS).map(([name, value]) => ({
     option: `Option ${printValue(name)} next to the forRootAsync() factory`,
     path: name,
     name,
@@ -135,23 +120,8 @@ export function findSettings(connection: unknown): Setting[] {
 }
 
 function inClusterOptions(options: Readonly<Record<string, unknown>>): Setting[] {
-  const { redisOptions } = options;
-  const own = unknownEntries(options, CLUSTER_OPTIONS).map(([name, value]) =>
-    settingIn('connection.options', name, value, remedyInClusterOptions(name, options)),
-  );
-  return isObject(redisOptions) ? [...own, ...inServer(redisOptions, 'connection.options.redisOptions')] : own;
-}
-
-function remedyInClusterOptions(name: string, options: Readonly<Record<string, unknown>>): string {
-  const meant = findSimilarName(name, SERVER_OPTIONS);
-  if (meant === undefined || findSimilarName(name, CLUSTER_OPTIONS) !== undefined) {
-    return remedyInConnection(name, CLUSTER_OPTIONS, options);
-  }
-  return adviseUnlessSet(
-    `Pass it as "${meant}" in "connection.options.redisOptions"${formFor(meant, options[name])}`,
-    meant,
-    options.redisOptions,
-  );
+  const own = entriesExcept(options, ['redisOptions']).map((entry) => settingIn('connection.options', entry));
+  return [...own, ...inServer(options.redisOptions, 'connection.options.redisOptions')];
 }
 
 function inServer(server: unknown, path: string): Setting[] {
@@ -161,19 +131,14 @@ function inServer(server: unknown, path: string): Setting[] {
 
   const sentinels = Array.isArray(server.sentinels) ? (server.sentinels as readonly object[]) : [];
   return [
-    ...inEntries(Object.entries(server), server, path),
-    ...inSocket(server, path),
-    ...sentinels.flatMap((sentinel) => inSentinel(sentinel, server, path)),
+    ...inEntries(entriesExcept(server, ['sentinels', 'socket']), path),
+    ...inSocket(server.socket, path),
+    ...sentinels.flatMap((sentinel) => inSentinel(sentinel, path)),
   ];
 }
 
-function inEntries(entries: readonly Entry[], server: object, path: string): Setting[] {
-  return entries.flatMap(([name, value]) => {
-    if (value === undefined || value === null) return [];
-    if (LOCATION_OPTIONS.includes(name)) return isFiller(name, value) ? [] : settingIn(path, name, value);
-    if (IOREDIS_OPTIONS.some((each) => each === name)) return [];
-    return settingIn(path, name, value, remedyInConnection(name, SERVER_OPTIONS, server));
-  });
+function inEntries(entries: readonly Entry[], path: string): Setting[] {
+  return entries.filter(([name, value]) => !isFiller(name, value)).map((entry) => settingIn(path, entry));
 }
 
 /** A configuration that also serves Sentinels or a socket has the default host and port, or unusable ones, beside those. */
@@ -186,69 +151,49 @@ function isFiller(name: string, value: unknown): boolean {
 }
 
 /** @param path - the option that contains `socket`. */
-function inSocket(server: Readonly<Record<string, unknown>>, path: string): Setting[] {
-  const { socket } = server;
+function inSocket(socket: unknown, path: string): Setting[] {
   if (!isObject(socket)) return [];
 
   return ADDRESS_IN_SOCKET.filter((name) => isSet(socket, name)).map((name) =>
-    settingIn(`${path}.socket`, name, socket[name], adviseUnlessSet(`Pass it directly in "${path}"`, name, server)),
+    settingIn(`${path}.socket`, [name, socket[name]], passInstead(`"${name}" directly in "${path}"`)),
   );
 }
 
 /** @param path - the option that contains `sentinels`. */
-function inSentinel(sentinel: object, server: object, path: string): Setting[] {
-  return unknownEntries(sentinel, SENTINEL_OPTIONS).map(([name, value]) => {
-    // The login and the TLS of the Sentinels have names such as `sentinelPassword`.
-    const meant = findSimilarName(`sentinel${name}`, SERVER_OPTIONS) ?? SERVER_OPTIONS.find((each) => each === name);
-    const remedy =
-      meant === undefined
-        ? remedyInConnection(name, SENTINEL_OPTIONS, sentinel)
-        : adviseUnlessSet(`Pass it as "${meant}" in "${path}"`, meant, server);
-    return settingIn(`${path}.sentinels`, name, value, remedy);
-  });
+function inSentinel(sentinel: object, path: string): Setting[] {
+  const remedy = passInstead(`it in "${path}", where the Sentinels have "sentinelPassword" and "sentinelTLS"`);
+  const entries = entriesExcept(sentinel, ['host', 'port', 'family']);
+  return entries.map((entry) => settingIn(`${path}.sentinels`, entry, remedy));
 }
 
 function inAddress(address: string, path: string): Setting[] {
-  // A `?` in a password that is not encoded makes the rest of that password look like a query.
-  const mayBePassword = address.includes('?') && address.lastIndexOf('@') > address.indexOf('?');
   const { restOfPath, inQuery } = listSettings(address);
-  const server = parseAddress(address, path);
+  const entries = [...Object.entries(parseAddress(address, path)), ...inQuery];
 
   return [
-    {
-      option: `The non-numeric part of the path in the URL of "${path}"`,
-      path,
-      name: 'keyPrefix',
-      value: mayBePassword ? undefined : restOfPath,
-    },
-    ...inEntries([...Object.entries(server), ...inQuery], server, path).map((setting) => ({
+    { option: `The non-numeric part of the path in the URL of "${path}"`, path, name: 'keyPrefix', value: restOfPath },
+    ...inEntries(entries, path).map((setting) => ({
       ...setting,
-      option: `${mayBePassword ? 'An unknown option' : `Option ${printValue(setting.name)}`} in the URL of "${path}"`,
-      remedy: mayBePassword && setting.remedy !== undefined ? IF_PASSWORD : setting.remedy,
+      option: `Option ${printValue(setting.name)} in the URL of "${path}"`,
     })),
   ];
 }
 
-/** @param known - the options that belong in `place`, where `name` was found. */
-function remedyInConnection(name: string, known: readonly string[], place: object): string {
-  const meant = findSimilarName(name, known);
-  if (meant !== undefined) {
-    return adviseUnlessSet(renameTo(meant) + formFor(meant, Reflect.get(place, name)), meant, place);
-  }
+function remedyInConnection(name: string): string | undefined {
+  const meant = findSimilarName(name, Object.keys(CLIENT_SYNONYMS), CLIENT_SYNONYMS);
+  // Both ioredis and this module have a `commandTimeout`.
+  if (meant === name || name === 'commandTimeout') return undefined;
 
-  if (name === 'url') return `Pass its parts as options, such as "host" and "port". ${KEEP_SETTINGS}`;
+  if (meant !== undefined) return passInstead(`ioredis's "${meant}" option`);
+  if (findLocationName(name) !== undefined) return passInstead(`its parts, such as "host" and "tls". ${KEEP_SETTINGS}`);
   if (MODULE_OPTIONS.includes(name)) return advise('Pass it next to "connection"', EFFECTS[name] ?? ANY_EFFECT);
   if (canBeDefault(name)) return advise('Put it into "defaults", next to "connection"', EFFECTS[name] ?? ANY_EFFECT);
-  return REMOVE_IT;
+  return undefined;
 }
 
-/** The change sets the option `meant` in `place`. It must not replace a value that the locks use, such as `tls`. */
-function adviseUnlessSet(change: string, meant: string, place: unknown): string {
-  const hasValue = isObject(place) && isSet(place, meant) && !isEmptyText(place[meant]);
-  if (hasValue) return `${LEAVE_IT_OUT}, because "${meant}" is already set`;
-
-  // In a connection, `commandTimeout` has no effect on the locks.
-  return meant === 'commandTimeout' ? change : advise(change, EFFECTS[meant]);
+/** The replacement must not override a value that the locks use, as `ssl: false` would do to `tls`. */
+function passInstead(replacement: string): string {
+  return `${LEAVE_IT_OUT}. If the locks need this setting and do not have it yet, pass ${replacement}`;
 }
 
 /** @param effect - what the change does to the locks, if the app may not want that. */
@@ -259,19 +204,13 @@ function advise(change: string, effect: string | undefined): string {
   return `${LEAVE_IT_OUT}, unless it is meant to ${effect}. In that case, ${clause}`;
 }
 
-function unknownEntries(options: object, known: readonly string[]): Entry[] {
-  return Object.entries(options).filter(([name]) => !known.includes(name) && isSet(options, name));
+/** Also leaves out the options that are `undefined` or `null`. */
+function entriesExcept(options: object, names: readonly string[]): Entry[] {
+  return Object.entries(options).filter(([name]) => !names.includes(name) && isSet(options, name));
 }
 
-function settingIn(path: string, name: string, value: unknown, remedy?: string): Setting {
+function settingIn(path: string, [name, value]: Entry, remedy = remedyInConnection(name)): Setting {
   return { option: `Option ${printValue(name)} in "${path}"`, path: `${path}.${name}`, name, value, remedy };
-}
-
-/** The clause to add to a remedy if `value` would not work under the name `meant`. */
-function formFor(meant: string, value: unknown): string {
-  const form = FORMS[meant];
-  const fits = !isObject(value) && faultOfAddress({ [meant]: value }) === undefined;
-  return form === undefined || fits ? '' : `, and pass ${form}`;
 }
 
 function renameTo(name: string): string {

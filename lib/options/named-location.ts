@@ -3,8 +3,8 @@ import { trimAndUnquote } from '../engine/util/trim-and-unquote.js';
 import { printValue } from '../errors/print-value.js';
 import type { Endpoint, ServerOptions } from '../stores/connection/endpoint.js';
 import { findSimilarName } from './similar-name.js';
-import { hasMethods } from './connection/app-client-options.js';
-import { endpointOf, isMemory, isPlainObject } from './connection/connection-option.js';
+import { hasMethods, isPlainObject } from './connection/app-client-options.js';
+import { endpointOf, isMemory } from './connection/connection-option.js';
 import { parseAddress } from './connection/redis-address.js';
 import { comparableHost } from './connection/same-server.js';
 import { faultOfAddress, tidyHost } from './connection/server-address.js';
@@ -52,10 +52,15 @@ export type Part = keyof typeof NAMES_BY_PART;
 /** One server, database and prefix, or some parts of that. */
 export type Place = Readonly<Partial<Record<Part, string>>>;
 
+/** The usual spelling of a setting that can name a place, such as `url` for `REDIS_URL`. */
+export function findLocationName(name: string): string | undefined {
+  const find = (word: string): string | undefined => findSimilarName(word, ALL_NAMES, {});
+  return find(name) ?? find(name.replace(/^(?:redis|lock)/iu, ''));
+}
+
 /** Returns an empty list if the setting is about something else, or has no value. */
 export function placesNamedBy(name: string, value: unknown, parents: readonly unknown[] = []): Place[] {
-  const find = (word: string): string | undefined => findSimilarName(word, ALL_NAMES, {});
-  const known = find(name) ?? find(name.replace(/^(?:redis|lock)/iu, ''));
+  const known = findLocationName(name);
   if (known === undefined || parents.includes(value)) return [];
 
   if (Array.isArray(value)) return value.flatMap((item) => placesNamedBy(known, item, [...parents, value]));
@@ -143,7 +148,7 @@ export function describePart(part: Part, text: string): string {
   const isAddress = part === 'host' || part === 'port';
   const isSafe = isAddress
     ? text === MEMORY || faultOfAddress({ [part]: text }) === undefined
-    : !(isPrefix ? /[@=]/u : /[@=:]/u).test(text);
+    : !(isPrefix ? /[@=]|\/\//u : /[@=:]/u).test(text);
   if (!isSafe) return `another ${LABELS[part]}`;
 
   return `the ${LABELS[part]} ${/^\d{1,9}$/u.test(text) ? text : printValue(text)}`;

@@ -11,9 +11,8 @@ export const LOCK_SYNONYMS: Synonyms = {
 /** A job never waits for its lock, so its timeout is a limit on its run. */
 export const JOB_SYNONYMS: Synonyms = { ...LOCK_SYNONYMS, maxHold: ['timeout', 'timeoutMs'] };
 
-/** What other Redis clients call an ioredis option. Outside a connection, `name` and `path` mean something else. */
-const CLIENT_SYNONYMS: Synonyms = {
-  connectionName: ['clientName'],
+/** The ioredis options for the location, the login and TLS, with the names that other clients have for them. */
+export const CLIENT_SYNONYMS: Synonyms = {
   db: ['database', 'dbIndex'],
   host: ['hostname', 'address', 'server'],
   keyPrefix: ['prefix', 'namespace'],
@@ -21,9 +20,9 @@ const CLIENT_SYNONYMS: Synonyms = {
   natMap: ['nodeAddressMap'],
   password: ['pass', 'auth', 'authPass'],
   path: ['socketPath'],
-  redisOptions: ['defaults'],
+  port: [],
   sentinels: ['sentinelRootNodes'],
-  tls: ['ssl'],
+  tls: ['ssl', 'tsl'],
   username: ['user'],
 };
 
@@ -31,11 +30,7 @@ const CLIENT_SYNONYMS: Synonyms = {
 const MIN_LENGTH_FOR_TYPOS = 4;
 
 /** Finds the option that `given` probably means: another word for it, another spelling, or the name with one typo. */
-export function findSimilarName(
-  given: string,
-  names: readonly string[],
-  synonyms = CLIENT_SYNONYMS,
-): string | undefined {
+export function findSimilarName(given: string, names: readonly string[], synonyms: Synonyms): string | undefined {
   const word = normalize(given);
   const isSpellingOf = (name: string): boolean => normalize(name) === word;
 

@@ -53,6 +53,11 @@ export function hasMethods(value: object, ...names: readonly string[]): boolean 
   return names.every((name) => typeof (value as Record<string, unknown>)[name] === 'function');
 }
 
+export function isPlainObject(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value);
+  return prototype === Object.prototype || prototype === null;
+}
+
 function pick(options: ServerOptions, names: readonly (keyof ServerOptions)[]): ServerOptions {
   return Object.fromEntries(names.map((name) => [name, options[name]]));
 }

@@ -8,12 +8,13 @@ import { DEFAULT_CONNECTION } from '../../redis-lock.constants.js';
 import type { Address } from '../../stores/connection/address.js';
 import type { Endpoint, RedisEndpoint, ServerEndpoint, ServerOptions } from '../../stores/connection/endpoint.js';
 import { wrongOption } from '../option-rules.js';
-import { fromIoredis, hasMethods, readOnce } from './app-client-options.js';
+import { fromIoredis, hasMethods, isPlainObject, readOnce } from './app-client-options.js';
 import { toCluster, toAppCluster, type ClusterClient } from './cluster-option.js';
 import { toNodeRedisEndpoint } from './node-redis-option.js';
 import { toQuorum } from './quorum-option.js';
 import { readServer } from './redis-address.js';
 import { isSet } from './server-address.js';
+import { assertSizes } from './size-limits.js';
 import { checkAppClientTls } from './tls-option.js';
 
 /** Options of other clients and modules. ioredis would ignore them, and connect to localhost. */
@@ -115,8 +116,8 @@ export function assertNoClientSettings(unknownOptions: readonly string[]): void 
 }
 
 /**
- * @throws {RedisLockOptionsError} when the `keyPrefix` of the client would put the keys of one lock into different
- *   slots of a Cluster.
+ * @throws {RedisLockOptionsError} when the `keyPrefix` of the client is too long, or would put the keys of one lock
+ *   into different slots of a Cluster.
  */
 function checkClientPrefix(endpoint: Endpoint): void {
   if (endpoint.kind === 'memory') return;
@@ -124,6 +125,8 @@ function checkClientPrefix(endpoint: Endpoint): void {
   const servers = endpoint.kind === 'quorum' ? endpoint.nodes : [endpoint];
   for (const server of servers) {
     const prefix = server.read().keyPrefix ?? '';
+    assertSizes({ keyPrefix: prefix }, 'connection.');
+
     const remedy = clientPrefixRemedy(prefix);
     if (remedy !== undefined) throw wrongOption('connection.keyPrefix', printValue(prefix), remedy);
   }
@@ -218,11 +221,6 @@ interface IoredisState {
 function isIoredisClient(value: object): value is RedisClient {
   const hasAllMethods = hasMethods(value, 'evalsha', 'eval', 'duplicate', 'subscribe', 'on', 'off', 'connect');
   return hasAllMethods && typeof (value as Partial<RedisClient>).status === 'string';
-}
-
-export function isPlainObject(value: object): boolean {
-  const prototype: unknown = Object.getPrototypeOf(value);
-  return prototype === Object.prototype || prototype === null;
 }
 
 /** The scheme of a URL may be in upper case. */

@@ -1,102 +1,79 @@
 import type { RedisOptions } from 'ioredis';
 import { trimAndUnquote } from '../../engine/util/trim-and-unquote.js';
-import type { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
-import { KEEP_SETTINGS } from '../../errors/remedies.js';
-import { joinRemedies, wrongOption, type Wording } from '../option-rules.js';
+import { printValue } from '../../errors/print-value.js';
+import { joinRemedies, wrongOption } from '../option-rules.js';
 import { EXPAND_IT, IS_IT_SET } from '../text-values.js';
-import { parseTlsFlag, readIoredisText } from './ioredis-text.js';
+import { isIoredisOption, parseTlsFlag, readIoredisText } from './ioredis-text.js';
 import {
+  assertAddressIsSet,
   checkedAddress,
   faultOfAddress,
   isIPv6,
   isPlaceholder,
-  assertAddressIsSet,
   tidyHost,
 } from './server-address.js';
+import { assertSizes } from './size-limits.js';
 import { checkTls } from './tls-option.js';
 
-const IS_TLS_BY_SCHEME: Readonly<Record<string, boolean>> = {
-  redis: false,
-  rediss: true,
-  valkey: false,
-  valkeys: true,
+const IS_TLS_BY_PROTOCOL: Readonly<Record<string, boolean>> = {
+  'redis:': false,
+  'rediss:': true,
+  'valkey:': false,
+  'valkeys:': true,
 };
 
 const URL_START = /^(?:([a-z][a-z\d+.-]*):)?\/\//iu;
 
 const SOCKET_PATH = /^\/(?!\/)/u;
 
-/** Forms of addresses that only other clients accept, each with its description and its equivalent here. */
-const OTHER_FORMS: readonly (readonly [form: RegExp, value: string, remedy: Wording])[] = [
-  [
-    /^[a-z+-]*(?:unix|socket|file):\/|^[a-z]+:\/{3}[^\d?]|^[.~]|^[^@?]*\.sock$/iu,
-    'a Unix socket in an unsupported form',
-    "pass only its absolute path, as in '/run/redis.sock'",
-  ],
-  [
-    /^[a-z+-]*sentinel:\/\//iu,
-    'a Sentinel URL',
-    {
-      module: `pass { sentinels: [{ host, port }], name }. ${KEEP_SETTINGS}`,
-      cli: `pass redis:// URLs with --sentinel NAME. ${KEEP_SETTINGS}`,
-    },
-  ],
-  [
-    /^[a-z+-]*cluster:\/\//iu,
-    'a Cluster URL',
-    {
-      module: `pass { cluster: [{ host, port }] }. ${KEEP_SETTINGS}`,
-      cli: `pass redis:// URLs with --cluster. ${KEEP_SETTINGS}`,
-    },
-  ],
-  [
-    /^[^@?=]*,[^@=]*$/u,
-    'a list',
-    {
-      module: `pass { cluster: [{ host, port }] }, or an array of independent servers. ${KEEP_SETTINGS}`,
-      cli: `pass each as a URL, with --cluster or --quorum. ${KEEP_SETTINGS}`,
-    },
-  ],
-];
-
-/** User and password, host, port, path, query. */
-const URL_PARTS = /^(?:([^/?#]*)@)?(\[[^\]]*\]|[^:/?#]*)(?::([^/?#]*))?(?:\/([^?#]*))?(?:\?([^#]*))?/u;
-
 /** Options in the query of a URL that stay strings. Others may become numbers or booleans. */
 const STRING_OPTIONS = /name|password|prefix|host|path|role|tag|tls/iu;
 
-const UNENCODED_PASSWORD = [
-  'a URL whose password has an unencoded character, such as / ? # or %',
-  {
-    module:
-      'encode user and password with encodeURIComponent(), or pass them as options: { host, port, password }. ' +
-      KEEP_SETTINGS,
-    cli: `encode user and password with encodeURIComponent(). ${KEEP_SETTINGS}`,
-  },
-] as const;
+const ONE_ADDRESS =
+  'pass one address, such as redis://user:password@host:6379/0, rediss://… for TLS, host:6379 or /run/redis.sock';
 
 const HOW_TO_WRITE = {
-  module: "pass a URL that begins with redis:// or rediss://, or host:port, or 'memory:' for one process without Redis",
-  cli: 'pass a URL that begins with redis:// or rediss://, or host:port',
+  module: `${ONE_ADDRESS}. For Sentinel, a Cluster, a quorum or 'memory:', see docs/configuration.md#connection`,
+  cli: `${ONE_ADDRESS}. For several servers, repeat --url, and pass --sentinel NAME, --cluster or --quorum`,
 };
 
+/** The parser does not say which part of a URL is wrong, so this covers the usual causes. */
+const CHECK_URL = joinRemedies(
+  'encode its user and password with encodeURIComponent(), which turns # into %23',
+  'check that it has a host, that its port is a number up to 65535, and that its variables are set and expanded',
+  HOW_TO_WRITE,
+);
+
+/** The parts of an address, without percent-encoding. A part that the address lacks is empty. */
+interface UrlParts {
+  readonly protocol: string;
+  readonly username: string;
+  readonly password: string;
+  readonly host: string;
+  readonly port: string;
+  /** Without its first slash. */
+  readonly path: string;
+  readonly query: URLSearchParams;
+}
+
 /**
- * Reads an address that `new Redis(text)` of ioredis accepts: a URL, `host:port`, a port, or the path of a Unix socket.
- * Errors do not repeat the text, because it may contain a password.
+ * Reads a URL, `host:port`, a port, or the path of a Unix socket. Errors do not repeat the text, because it may contain
+ * a password.
  *
  * @throws {RedisLockOptionsError} when the text is not an address, or a part of it comes from a variable that is not
  *   set.
  */
 export function parseAddress(text: string, option: string): RedisOptions {
+  assertSizes({ [option]: text });
   const address = trimAndUnquote(text);
-  const addressError: AddressError = (value, remedy = HOW_TO_WRITE) => wrongOption(option, value, remedy);
-  const options = readAddress(address, addressError);
+  const options = readAddress(address, option);
+  assertSizes(options, `${option}.`);
 
   const fault = faultOfAddress(options);
   if (fault === undefined) return options;
 
   const remedy = URL_START.test(address) ? fault.remedy : joinRemedies(fault.remedy, HOW_TO_WRITE);
-  throw addressError(`an address whose ${fault.part} is ${fault.value}`, remedy);
+  throw wrongOption(option, `an address whose ${fault.part} is ${fault.value}`, remedy);
 }
 
 /**
@@ -121,82 +98,101 @@ export function readServer(server: number | string | object, option: string): Re
  */
 export function listSettings(text: string): { restOfPath: string; inQuery: [name: string, value: string][] } {
   const address = trimAndUnquote(text);
-  const [, , , , path = '', query] = URL_PARTS.exec(address.replace(URL_START, '')) ?? [];
-  const inQuery = [...new URLSearchParams(query)].filter(([, value]) => value !== '');
-  if (SOCKET_PATH.test(address)) return { restOfPath: '', inQuery };
+  if (SOCKET_PATH.test(address)) return { restOfPath: '', inQuery: settingsOf(splitSocket(address).query) };
 
+  const { path = '', query = new URLSearchParams() } = parseUrl(address) ?? {};
   const hasDatabase = !Number.isNaN(Number.parseInt(path, 10));
-  return { restOfPath: path.replace(hasDatabase ? /^[^/]*\/*/u : /^\/*/u, ''), inQuery };
+  return { restOfPath: path.replace(hasDatabase ? /^[^/]*\/*/u : /^\/*/u, ''), inQuery: settingsOf(query) };
 }
 
-/** Makes the error that says why a text is not an address. */
-type AddressError = (value: string, remedy?: Wording) => RedisLockOptionsError;
+function readAddress(text: string, option: string): RedisOptions {
+  if (text === '') throw wrongOption(option, 'an empty string', joinRemedies(IS_IT_SET, HOW_TO_WRITE));
+  if (isPlaceholder(text)) throw wrongOption(option, 'a string with an unexpanded variable', EXPAND_IT);
 
-function readAddress(text: string, addressError: AddressError): RedisOptions {
-  if (text === '') throw addressError('an empty string', joinRemedies(IS_IT_SET, HOW_TO_WRITE));
-  if (isPlaceholder(text)) throw addressError('a string with an unexpanded variable', EXPAND_IT);
-
-  if (SOCKET_PATH.test(text)) {
-    const [path = '', query] = text.split(/\?(.*)/su);
-    return { ...readQuery(query), path };
-  }
-
-  const [, value, remedy] = OTHER_FORMS.find(([form]) => form.test(text)) ?? [];
-  if (value !== undefined) throw addressError(value, remedy);
-
-  const [start, scheme = 'redis'] = URL_START.exec(text) ?? [];
-  const isEncrypted = IS_TLS_BY_SCHEME[scheme.toLowerCase()];
-  if (isEncrypted === undefined) throw addressError(`a URL that begins with ${scheme}://`);
-
-  return start === undefined
-    ? readWithoutScheme(text, addressError)
-    : readUrl(text.slice(start.length), { isEncrypted }, addressError);
-}
-
-function readWithoutScheme(text: string, addressError: AddressError): RedisOptions {
   if (/^\d+$/u.test(text)) return { port: Number(text) };
   if (isIPv6(text)) return { host: text };
-  if (/^(?:rediss|valkeys):|^(?:redis|valkey):.*@/iu.test(text)) throw addressError('a URL without its //');
+  if (SOCKET_PATH.test(text)) {
+    const { path, query } = splitSocket(text);
+    return { ...readQuery(query), path };
+  }
 
   // A single word could be a host. But it is more likely the name of a connection, or a password.
   const isSingleWord = /^[^.:@/?#]+$/u.test(text) && text !== 'localhost';
   if (isSingleWord && faultOfAddress({ host: text }) === undefined) {
-    throw addressError('a string that is not a Redis URL');
+    throw wrongOption(option, 'a string that is not a Redis URL', HOW_TO_WRITE);
   }
 
-  return readUrl(text, { isEncrypted: false }, addressError);
+  // Without its slashes, a scheme would pass as a user, and the connection would lose its TLS.
+  const lacksSlashes = !URL_START.test(text) && /^(?:rediss|valkeys):|^(?:redis|valkey):.*@/iu.test(text);
+  if (lacksSlashes) throw wrongOption(option, 'a URL without its //', HOW_TO_WRITE);
+
+  const url = parseUrl(text);
+  if (url === undefined) throw wrongOption(option, 'a malformed address', CHECK_URL);
+  return readUrl(url, option);
 }
 
-/** Reads what follows the `//` of a URL. */
-function readUrl(
-  text: string,
-  { isEncrypted }: { readonly isEncrypted: boolean },
-  addressError: AddressError,
-): RedisOptions {
-  const [, login, host = '', port, path = '', query] = URL_PARTS.exec(text) ?? [];
+function splitSocket(text: string): Pick<UrlParts, 'path' | 'query'> {
+  const [path = '', query] = text.split(/\?(.*)/su);
+  return { path, query: new URLSearchParams(query) };
+}
 
-  // An @ after the host means that a character of the password ended the host too early.
-  const hasAtInQueryName = /^[^=&]*@/u.test(query ?? '');
-  const hasAtInFragment = /#.*@/su.test(text);
-  const hasAtAfterHost = path.includes('@') || hasAtInQueryName || hasAtInFragment;
-  if (hasAtAfterHost) throw addressError(...UNENCODED_PASSWORD);
+/** Returns `undefined` for a malformed URL. The scheme is optional. */
+function parseUrl(text: string): UrlParts | undefined {
+  const [start = '', scheme = 'redis'] = URL_START.exec(text) ?? [];
+  const rest = text.slice(start.length);
 
-  // The path is the number of the database.
-  if (/^(?:undefined|null|NaN)\b/u.test(path)) throw addressError(`an address whose database is ${path}`, IS_IT_SET);
-  if (/[$%{}<>]/u.test(path)) {
-    throw addressError('an address whose database is an unexpanded variable', EXPAND_IT);
+  // An empty variable leaves `host:`, which the parser would take for the default port.
+  if (/^[^/?#]*:\s*(?:[/?#]|$)/u.test(rest)) return undefined;
+
+  try {
+    const url = new URL(`${scheme}://${withoutWhiteSpace(rest)}`);
+    if (endsTooEarly(url)) return undefined;
+
+    return {
+      protocol: url.protocol,
+      username: decodeURIComponent(url.username),
+      password: decodeURIComponent(url.password),
+      host: tidyHost(decodeURIComponent(url.hostname)),
+      port: url.port,
+      path: decodeURIComponent(url.pathname.slice(1)),
+      query: url.searchParams,
+    };
+  } catch {
+    // The parser's error carries the URL with its password, so it must not become a `cause`.
+    return undefined;
   }
-  const db = Number.parseInt(path, 10);
+}
+
+/** The parser would drop a tab from a password, and reject the spaces that an env file leaves around a host or port. */
+function withoutWhiteSpace(text: string): string {
+  return text.replace(/^([^/?#]*:)\s*(\d+)\s*(?=[/?#]|$)/u, '$1$2').replace(/\s/gu, encodeURIComponent);
+}
+
+/**
+ * Whether another host follows the one that the parser found. A password with `/`, `?` or `#` has that effect:
+ * `redis://u:12#b@host` parses as the host `u`. So does a list, as in `redis://a/0,b/0`.
+ */
+function endsTooEarly({ pathname, searchParams, hash }: URL): boolean {
+  const unknownSettings = [...searchParams].filter(([name]) => !isIoredisOption(name));
+  return pathname.includes(',') || [pathname, ...unknownSettings.flat(), hash].some((part) => part.includes('@'));
+}
+
+function readUrl({ protocol, username, password, host, port, path, query }: UrlParts, option: string): RedisOptions {
+  const isEncrypted = IS_TLS_BY_PROTOCOL[protocol];
+  if (isEncrypted === undefined) {
+    throw wrongOption(option, `a URL whose scheme is ${printValue(protocol)}`, HOW_TO_WRITE);
+  }
 
   const options = readQuery(query);
   const hasAddressInQuery = options.host !== undefined || options.path !== undefined;
   if (host === '' && !hasAddressInQuery) {
-    throw addressError('an address without a host', joinRemedies(IS_IT_SET, HOW_TO_WRITE));
+    throw wrongOption(option, 'an address without a host', joinRemedies(IS_IT_SET, HOW_TO_WRITE));
   }
 
   const isTlsOffInQuery = typeof options.tls === 'string' && parseTlsFlag(options.tls) === false;
   if (isEncrypted && isTlsOffInQuery) {
-    throw addressError(
+    throw wrongOption(
+      option,
       'a URL whose scheme enables TLS, but whose query disables it',
       'leave out one of them. Keep the scheme to encrypt the connection',
     );
@@ -204,32 +200,36 @@ function readUrl(
 
   return {
     ...options,
-    ...(login !== undefined && readLogin(login, addressError)),
-    ...(host !== '' && { host: tidyHost(host) }),
-    // A port that is not a number stays text, and `faultOfAddress()` reports it.
-    ...(port !== undefined && { port: (/^\d+$/u.test(port) ? Number(port) : port) as number }),
-    ...(Number.isNaN(db) ? {} : { db }),
+    ...((username !== '' || password !== '') && { username, password }),
+    ...(host !== '' && { host }),
+    ...(port !== '' && { port: Number(port) }),
+    ...readDatabase(path, option),
     ...(isEncrypted && { tls: options.tls ?? {} }),
   };
 }
 
-function readLogin(login: string, addressError: AddressError): RedisOptions {
-  const [username = '', password = ''] = login.split(/:(.*)/su);
-  try {
-    return { username: decodeURIComponent(username), password: decodeURIComponent(password) };
-  } catch {
-    throw addressError(...UNENCODED_PASSWORD);
+function readDatabase(path: string, option: string): RedisOptions {
+  const [missing] = /^(?:undefined|null|NaN)\b/u.exec(path) ?? [];
+  if (missing !== undefined) throw wrongOption(option, `an address whose database is ${missing}`, IS_IT_SET);
+  if (/[$%{}<>]/u.test(path)) {
+    throw wrongOption(option, 'an address whose database is an unexpanded variable', EXPAND_IT);
   }
+
+  const db = Number.parseInt(path, 10);
+  return Number.isNaN(db) ? {} : { db };
 }
 
 /** Converts the options in the query. ioredis would keep them as strings, so `'false'` would switch an option on. */
-function readQuery(query = ''): RedisOptions {
+function readQuery(query: URLSearchParams): RedisOptions {
   const convert = (name: string, text: string): unknown => {
     if (STRING_OPTIONS.test(name)) return text;
     if (text === 'true' || text === 'false') return text === 'true';
     return /^\d{1,15}$/u.test(text) ? Number(text) : text;
   };
 
-  const entries = [...new URLSearchParams(query)].filter(([, text]) => text !== '');
-  return Object.fromEntries(entries.map(([name, text]) => [name, convert(name, text)]));
+  return Object.fromEntries(settingsOf(query).map(([name, text]) => [name, convert(name, text)]));
+}
+
+function settingsOf(query: URLSearchParams): [name: string, value: string][] {
+  return [...query].filter(([, value]) => value !== '');
 }

@@ -7,7 +7,7 @@ import { EXPAND_IT, IS_IT_SET } from '../text-values.js';
 
 /*
  * Validates the parts of a server's address. Most mistakes come from an environment variable that is not set or not
- * expanded. A misplaced password can end up in the host or the port, so those are only printed if they cannot be one.
+ * expanded. A misplaced password can end up in the host or the port, so a string there is only printed if it is a missing value.
  */
 
 /** The address of one server, its database, and the login. */
@@ -27,14 +27,8 @@ const PLACEHOLDER_HOST = /[$%{}<>]/u;
 /** The same for any text. A password may contain those characters, so only whole references match. */
 const PLACEHOLDER = /\$\{\w+\}|\{\{\s*\w+\s*\}\}|^\$[A-Z][A-Z0-9]*(?:_[A-Z0-9]+)+$/u;
 
-/**
- * Wrong ports that are safe to print: empty text, a number with a typo or a comment such as `"6379";` or
- * `6379 # cache`, or `tcp://10.0.0.1:6379`, which Kubernetes puts into `REDIS_PORT` if a service is called `redis`.
- */
-const NEARLY_A_PORT = /^[\s"'-]*(?:\d{1,5}(?:[.,]\d{1,3})?)?[\s"',;]*(?: #.*)?$|^tcp:\/\/[^@]*$/u;
-
-const HOST_NAME = /^[\p{L}\p{N}._-]+$/u;
-const IPV6 = /^[\da-f:.]*:[\da-f:.]*:[\da-f:.]*(?:%[\w.-]+)?$/iu;
+const HOST_NAME = /^[\p{L}\p{N}_-][\p{L}\p{N}._-]*$/u;
+const IPV6 = /^[\da-f.]*:[\da-f.]*:[\da-f:.]*(?:%[\w.-]+)?$/iu;
 
 /**
  * Finds a part that probably comes from a variable that is not set. Parts that are `undefined` or `null` are fine,
@@ -52,24 +46,25 @@ export function faultOfAddress({ host, port, db, username, password }: AddressPa
 
 function faultOfHost(host: unknown): AddressFault | undefined {
   const remedy = isGiven(host) ? remedyForHost(host) : undefined;
-  if (remedy === undefined) return undefined;
-
-  const mayBePassword = typeof host === 'string' && !isMissingHost(host);
-  return { part: 'host', value: mayBePassword ? 'not a valid host name' : printValue(host), remedy };
-}
-
-function isMissingHost(host: string): boolean {
-  return host.trim() === '' || MISSING_HOST.test(tidyHost(host));
+  return remedy === undefined ? undefined : { part: 'host', value: printPart(host, 'not a valid host name'), remedy };
 }
 
 function faultOfPort(port: unknown): AddressFault | undefined {
   if (!isGiven(port) || isIntegerInRange(port, 1, MAX_PORT)) return undefined;
 
-  // In `user:password` without a host, the password is where the port should be.
-  const isHarmless = (text: string): boolean => NEARLY_A_PORT.test(text) || MISSING_SECRET.test(text);
-  const mayBePassword = typeof port === 'string' && !isHarmless(port);
-  const value = mayBePassword ? 'not a number' : printValue(port);
-  return { part: 'port', value, remedy: `pass a port from 1 to ${MAX_PORT}; ${IS_IT_SET}` };
+  const remedy = `pass a port from 1 to ${MAX_PORT}; ${IS_IT_SET}`;
+  return { part: 'port', value: printPart(port, 'not a number'), remedy };
+}
+
+/** @param description - replaces a string that may contain a password. */
+function printPart(value: unknown, description: string): string {
+  const isSafe = typeof value !== 'string' || value.trim() === '' || isMissingValue(value);
+  return isSafe ? printValue(value) : description;
+}
+
+/** Whether a text is only a name with a missing value in it. Anything around that name could be a password. */
+function isMissingValue(text: string): boolean {
+  return MISSING_SECRET.test(text) || (HOST_NAME.test(text) && MISSING_HOST.test(text));
 }
 
 /** ioredis would end the process when it selects an invalid database. */

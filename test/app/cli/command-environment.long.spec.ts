@@ -55,7 +55,6 @@ describe('the file .env', () => {
     ['export, tabs and spaces', () => `\texport  REDIS_URL\t= ${own.url} \n`],
     ['carriage returns alone', () => `PORT=3000\rREDIS_URL=${own.url}\r`],
     ['a byte order mark', () => `\ufeffREDIS_URL="${own.url}" # the locks\r\nPORT=3000\r\n`],
-    ['UTF-16', () => Buffer.from(`\ufeffREDIS_URL="${own.url}" # the locks\r\nPORT=3000\r\n`, 'utf16le')],
     ['a host and a port', () => hostAndPort(own)],
     ['an empty URL and password', () => `REDIS_URL=\n${hostAndPort(own)}REDIS_PASSWORD=\n`],
   ])('leads to the server of the app if it has %s, and the CLI names that server', async (_, content) => {
@@ -64,6 +63,17 @@ describe('the file .env', () => {
     expect(result).toMatchObject(FOUND);
     expect(result.stderr).toContain('.env');
     expect(result.stderr).toContain(`${HOST}:${own.port}`);
+  });
+
+  it('is not understood in UTF-16, as in the app, and the CLI says which encoding it needs', async () => {
+    const file = Buffer.from(`\ufeffREDIS_URL=${other.url}\r\n`, 'utf16le');
+    const hint = expect.stringMatching(/\.env.*UTF-8/u);
+
+    expect(await listBeside(file)).toMatchObject({ code: 2, stderr: hint });
+    expect(await listBeside(file, { REDIS_HOST: HOST, REDIS_PORT: own.port })).toMatchObject({
+      ...FOUND,
+      stderr: hint,
+    });
   });
 
   it('leaves the standard output to the JSON, whatever the settings of dotenv', async () => {

@@ -188,7 +188,7 @@ describe('a string in the connection', () => {
     [{ tls: { rejectUnauthorized: 'x' } }, /"connection.tls.rejectUnauthorized" is "x": pass true or false/u],
     [{ tls: 'false', ssl: 'true' }, /"connection.ssl" is set, but tls is not/u],
     [{ port: '' }, /"connection.port" is "": pass a port from 1 to 65535/u],
-    [{ port: '6379 # default' }, /"connection.port" is "6379 # default": pass a port/u],
+    [{ port: '6379 # default' }, /"connection.port" is not a number: pass a port/u],
     [{ port: SECRET }, /"connection.port" is not a number: pass a port/u],
     [{ db: 'two' }, /"connection.db" is "two": pass an integer from 0/u],
     [{ db: `redis://:${SECRET}@a` }, /"connection.db" is "redis:..\*\*\*@a"/u],

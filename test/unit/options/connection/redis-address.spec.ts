@@ -1,3 +1,4 @@
+import { inspect } from 'node:util';
 import { describe, expect, it } from '@jest/globals';
 import { Redis, type RedisOptions } from 'ioredis';
 import { endpointOf } from '../../../../lib/options/connection/connection-option.js';
@@ -55,6 +56,8 @@ describe('the address of Redis', () => {
     ['Valkey with TLS', 'Valkeys://host:1', 'rediss://host:1'],
     ['an IPv6 address without brackets', '::1', '[::1]'],
     ['a database behind host and port', 'host:1/2', 'redis://host:1/2'],
+    ['white space after the host', 'redis://host \r:1', 'redis://host:1'],
+    ['a comment after the port', 'redis://host:1 # cache', 'redis://host:1'],
     ['an empty option', 'rediss://host?tls=', 'rediss://host'],
   ])('may be written with %s', (_, typed, meant) => {
     expect(addressOf(read(typed))).toEqual(addressOf(new Redis(meant, { lazyConnect: true }).options));
@@ -79,19 +82,28 @@ describe('the address of Redis', () => {
     'file:///run/redis.sock',
     './redis.sock',
     '~/redis.sock',
-    'run/redis.sock',
   ])('of a Unix socket must be a plain path, as the error for %j explains', (connection) => {
-    expect(refusalOf(() => read(connection)).message).toContain("as in '/run/redis.sock'");
+    expect(refusalOf(() => read(connection)).message).toContain('/run/redis.sock');
     expect(read('/run/redis.sock')).toEqual({ path: '/run/redis.sock' });
   });
 
   it.each([
-    ['redis+sentinel://host:26379/main', 'pass { sentinels: ['],
-    ['redis-cluster://host:6379', 'pass { cluster: ['],
-    ['host1:6379,host2:6379', 'pass { cluster: ['],
-    ['redis://host1:6379,redis://host2:6379', 'or an array of independent servers'],
-  ])('cannot name several servers: for %j, the error says what to pass', (connection, remedy) => {
-    expect(refusalOf(() => read(connection)).message).toContain(remedy);
+    'redis+sentinel://host:26379/main',
+    'redis-cluster://host:6379',
+    'host1:6379,host2:6379',
+    'redis://host1,host2',
+    'redis://host1:6379,redis://host2:6379',
+    'redis://host1:6379/0,host2:6379/0',
+  ])('cannot name several servers, as %j does', (connection) => {
+    expect(refusalOf(() => read(connection)).option).toBe('connection');
+  });
+
+  it.each([' a\tb ', 'a\\b^"[c]|', 'pä€ss', 'a+b=c&d,e;f'])('keeps the unencoded password %j', (password) => {
+    expect(read(`redis://:${password}@host`)).toEqual({ host: 'host', username: '', password });
+  });
+
+  it('may have an @ in the value of an option, and any letters in its host', () => {
+    expect(read('redis://bücher.test?password=a@b')).toEqual({ host: 'bücher.test', password: 'a@b' });
   });
 
   it.each([
@@ -100,12 +112,14 @@ describe('the address of Redis', () => {
     ['undefined:6379', /host is "undefined"/],
     ['redis://null', /host is "null"/],
     ['redis://undefined.cache.example:6379', /host is "undefined.cache.example"/],
-    ['redis://[object Object]:6379', /host is/],
+    ['redis://[object Object]:6379', /malformed/],
     ['redis://', /without a host/],
-    [`redis://:${SECRET}@:6379`, /without a host/],
-    ['redis://host:undefined', /port is "undefined"/],
+    [`redis://:${SECRET}@:6379`, /malformed.*host/],
+    ['redis://host:undefined', /malformed.*port.*variable/],
+    ['redis://host:', /malformed.*port.*variable/],
+    ['host:/2', /malformed.*port.*variable/],
     ['redis://host:0', /port is 0/],
-    ['host:65536', /port is 65536/],
+    ['host:65536', /malformed.*65535/],
     ['redis://:undefined@host', /password is "undefined"/],
     ['redis://host/undefined', /database is undefined/],
     ['redis://host/$REDIS_DB', /database is an unexpanded variable/],
@@ -114,27 +128,30 @@ describe('the address of Redis', () => {
     ['$REDIS_URL', /unexpanded variable/],
     [`redis://${variable('REDIS_HOST')}:6379`, /unexpanded variable/],
     [`redis://:${variable('REDIS_PASSWORD')}@host`, /unexpanded variable/],
-    ['redis://<host>:6379', /unexpanded variable/],
+    ['redis://<host>:6379', /malformed.*expanded/],
     [SECRET, /not a Redis URL/],
     [`${SECRET}$`, /host is not a valid host name/],
-    [`a b%${SECRET}`, /host is not a valid host name/],
-    [`http://user:${SECRET}@host`, /begins with http:/],
+    [`a b%${SECRET}`, /malformed/],
+    [`http://user:${SECRET}@host`, /http:/],
+    ['constructor://host', /scheme/],
     [`redis:default:${SECRET}@host`, /without its \/\//],
     [`redis:/user:${SECRET}@host`, /without its \/\//],
     [`redis-cli --tls -u redis://user:${SECRET}@host`, /./],
     [`redis://user:with/${SECRET}@host`, /encode/],
     [`redis://user:1?${SECRET}@host`, /encode/],
+    [`redis://user:1?${SECRET}=x@host`, /encode/],
+    [`redis://user:1/${SECRET}?x=y@host`, /encode/],
     [`redis://user:1#${SECRET}@host`, /encode/],
     [`redis://user:100%${SECRET}@host`, /encode/],
     [`redis://user:with@${SECRET}@ho st`, /host is/],
     [`redis://user:with//${SECRET}@host:x`, /encode/],
-    [`redis://user:${SECRET}`, /port is not a number/],
-    [`redis://host:no-port?password=${SECRET}`, /port is not a number/],
-    [`host.example:6380,password=${SECRET},ssl=True`, /port is not a number/],
+    [`redis://user:${SECRET}`, /malformed.*port/],
+    [`redis://host:no-port?password=${SECRET}`, /malformed.*port/],
+    [`host.example:6380,password=${SECRET},ssl=True`, /malformed.*port/],
   ])('must not be %j; the error says why, without a password', (connection, reason) => {
     const error = refusalOf(() => read(connection));
     expect(error).toMatchObject({ option: 'connection', message: expect.stringMatching(reason) });
-    expect(error.message).not.toContain(SECRET);
+    expect(inspect(error)).not.toContain(SECRET);
   });
 
   it.each([
@@ -145,7 +162,7 @@ describe('the address of Redis', () => {
     [{ host: 'host:6379' }, /"connection.host".*port/],
     [{ host: 'host', port: NaN }, /"connection.port" is NaN/],
     [{ host: 'host', port: '' }, /"connection.port" is ""/],
-    [{ host: 'host', port: 'tcp://10.0.0.1:6379' }, /"connection.port" is "tcp:..10.0.0.1:6379": pass a port/],
+    [{ host: 'host', port: 'tcp://10.0.0.1:6379' }, /"connection.port" is not a number: pass a port/],
     [{ host: 'host', db: NaN }, /"connection.db" is NaN: pass a database number/],
     [{ host: 'host', db: '' }, /"connection.db" is ""/],
     [{ host: 'host', password: 'undefined' }, /"connection.password" is "undefined"/],

@@ -1,0 +1,104 @@
+import { describe, expect, it } from '@jest/globals';
+import { Redis } from 'ioredis';
+import { parseArguments } from '../../../../lib/cli/arguments.js';
+import { UsageError } from '../../../../lib/cli/report.js';
+import { readTarget } from '../../../../lib/cli/target.js';
+import { RedisLockOptionsError } from '../../../../lib/errors/redis-lock-options.error.js';
+import { assertLocation } from '../../../../lib/options/ignored-location.js';
+import { findSettingsBesideFactory } from '../../../../lib/options/ignored-options.js';
+import { resolveOptions } from '../../../../lib/options/module-options.js';
+import { expectLinear } from '../../../support/linear.js';
+import { refusalOf } from '../../../support/refusal.js';
+
+const MAX_MESSAGE_LENGTH = 1_000;
+const host = 'a.test';
+
+const text = (length: number): string => 'x'.repeat(length);
+const nodes = (length: number): object[] => Array.from({ length }, (_, index) => ({ host: `n${index}.test`, port: 1 }));
+
+/** Only reads the options, and connects to nothing. */
+function check(options: object, beside: object = {}): void {
+  assertLocation(options, resolveOptions(options), findSettingsBesideFactory(beside));
+}
+
+describe('the size of a module option', () => {
+  it.each<[option: string, limit: number, make: (size: number) => unknown]>([
+    ['keyPrefix', 512, (size) => check({ keyPrefix: text(size) })],
+    ['name', 512, (size) => resolveOptions({}, text(size))],
+    ['defaults.ttl', 16_384, (size) => check({ defaults: { ttl: '5s'.padEnd(size) } })],
+    ['connection', 16_384, (size) => check({ connection: `redis://:${text(size - 11)}@a` })],
+    ['connection', 512, (size) => check({ connection: { host, [text(size)]: 1 } })],
+    ['connection.host', 512, (size) => check({ connection: `redis://${text(size)}` })],
+    ['connection.keyPrefix', 512, (size) => check({ connection: `redis://a?keyPrefix=${text(size)}` })],
+    [
+      'connection.keyPrefix',
+      512,
+      (size) => check({ connection: new Redis({ host, keyPrefix: text(size), lazyConnect: true }) }),
+    ],
+    ['connection.password', 16_384, (size) => check({ connection: { host, password: text(size) } })],
+    ['connection.cluster', 1_000, (size) => check({ connection: { cluster: nodes(size) } })],
+    ['connection.cluster.host', 512, (size) => check({ connection: { cluster: [{ host: text(size) }] } })],
+  ])('%s may be %i, but no more', (option, limit, make) => {
+    expect(() => make(limit)).not.toThrow();
+
+    const error = refusalOf(() => make(limit + 1));
+    expect(error).toMatchObject({ option, message: expect.stringContaining(String(limit)) });
+    expect(error.message).not.toContain(text(100));
+  });
+
+  it('has no limit for certificates and scripts, and the options may be circular', () => {
+    const file = text(300_000);
+    const connection = { host, tls: { ca: [file], cert: file }, scripts: { long: { lua: file } }, self: {} };
+    connection.self = connection;
+
+    expect(() => check({ connection })).not.toThrow();
+  });
+});
+
+describe('the CLI', () => {
+  it.each([
+    [
+      ['list', '--url', text(16_384)],
+      ['list', '--url', text(16_385)],
+    ],
+    [
+      ['list', ...Array<string>(999).fill('--url=a:1')],
+      ['list', ...Array<string>(1_000).fill('--url=a:1')],
+    ],
+  ])('accepts arguments up to the limit (%#)', (accepted, refused) => {
+    expect(() => parseArguments(accepted)).not.toThrow();
+    expect(() => parseArguments(refused)).toThrow(UsageError);
+  });
+});
+
+it.each(['x', ' ', ':', '-', '/', '@', '#', '"'])(
+  'a long run of %j takes linear time, and a refusal is short',
+  (unit) => {
+    const bounded = (use: (long: string) => unknown) => (long: string) => {
+      for (const each of [long, long.slice(0, 500)])
+        expect(messageOf(() => use(each)).length).toBeLessThan(MAX_MESSAGE_LENGTH);
+    };
+
+    expectLinear(unit, {
+      'a URL': bounded((long) => check({ connection: `redis://${long}!` })),
+      'a host': bounded((long) => check({ connection: { host: `${long}!` } })),
+      'the name of an option': bounded((long) => check({ defaults: { [long]: 1 } })),
+      'a name beside the factory': bounded((long) => check({}, { [long]: 1 })),
+      'a host beside the factory': bounded((long) => check({}, { host: `${long}!` })),
+      'an argument': bounded((long) => parseArguments(['inspect', `-${long}`])),
+      REDIS_URL: bounded((long) => readTarget({}, { REDIS_URL: `a${long}!` })),
+      REDIS_HOST: bounded((long) => readTarget({}, { REDIS_HOST: `a${long}!` })),
+      '--sentinel': bounded((long) => readTarget({ url: ['a:1'], sentinel: long }, {})),
+    });
+  },
+);
+
+function messageOf(run: () => unknown): string {
+  try {
+    run();
+    return '';
+  } catch (error) {
+    if (error instanceof RedisLockOptionsError || error instanceof UsageError) return error.message;
+    throw error;
+  }
+}
