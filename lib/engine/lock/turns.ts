@@ -106,8 +106,10 @@ export class Turns {
 
   /** Enters all gates, or returns one that is closed. */
   #tryEnter(keys: readonly string[], permits: number): Gate | undefined {
-    const closed = keys.map((key) => this.#gates.get(key)).find((gate) => gate?.admits(permits) === false);
-    if (closed !== undefined) return closed;
+    for (const key of keys) {
+      const gate = this.#gates.get(key);
+      if (gate?.admits(permits) === false) return gate;
+    }
 
     for (const key of keys) {
       const gate = this.#gates.get(key) ?? new Gate(key);
