@@ -74,8 +74,10 @@ export class KnownTemplates {
 
     const [prefix = ''] = literals;
     const word = firstWordOf(prefix);
+    const siblings = this.#byFirstWord.get(word) ?? [];
+    siblings.push(literals);
+    this.#byFirstWord.set(word, siblings);
     this.#seen.add(text);
-    this.#byFirstWord.set(word, [...(this.#byFirstWord.get(word) ?? []), literals]);
     if (splitsSegments(literals)) this.#splittingPrefixes.push(prefix);
     this.#lastKey = undefined;
   }

@@ -13,12 +13,14 @@ const BELOW_JOB = "below @OnOneReplica(), with a key that is not the job's name"
 /** Refuses a `@WithLock()` with which a scheduled method would run on every replica, or never. */
 export class ScheduleCheck {
   readonly #isRunning = new Map<MethodSchedule['decorator'], boolean>();
+  /** The lock decorators of each method, by its `site`. */
+  readonly #stacks = new Map<object, LockedMethod[]>();
 
   constructor(private readonly app: AppLifecycle) {}
 
   /** @throws {RedisLockOptionsError} with the decorators to write instead. */
   check(decorated: DecoratedMethod): void {
-    const { method, called, owner } = decorated;
+    const { method, called } = decorated;
     if (method.isJob === true) return;
 
     const schedule = scheduleOf(called);
@@ -31,8 +33,7 @@ export class ScheduleCheck {
       );
     }
 
-    // Ask the class, because a decorator in between may have dropped the metadata of the function.
-    const stack = lockedMethodsOfClass(owner).filter(({ site }) => site === method.site);
+    const stack = this.#stackOf(decorated);
     const job = stack.find(({ isJob }) => isJob === true);
     if (job !== undefined) this.#checkBesideJob(method, job, stack.indexOf(method) < stack.indexOf(job));
     else if (method === stack[0]) this.#checkWithoutJob(decorated, stack, schedule);
@@ -104,6 +105,20 @@ export class ScheduleCheck {
     const reentry = lock.lockOptions.reentry ?? this.#internalsOf(lock).defaults?.reentry;
     const sharesJobLock = reentry === 'share' && keys.size === 1;
     return lock.policy.name === job.policy.name && keys.has(job.keys.text) && !sharesJobLock;
+  }
+
+  /**
+   * Asks the class, because a decorator in between may have dropped the metadata of the function.
+   *
+   * Performance: each class is read once for all of its methods.
+   */
+  #stackOf({ method, owner }: DecoratedMethod): readonly LockedMethod[] {
+    if (!this.#stacks.has(method.site)) {
+      for (const each of lockedMethodsOfClass(owner)) {
+        this.#stacks.set(each.site, [...(this.#stacks.get(each.site) ?? []), each]);
+      }
+    }
+    return this.#stacks.get(method.site) ?? [];
   }
 
   /** Performance: the answer takes a search of all providers. */
