@@ -1,6 +1,6 @@
 // Suggests existing field names when a key uses a missing one, such as `{user.id}` when the guard only sets `user.sub`.
 import type { LockKeyContext } from '../../interfaces/with-lock-options.interface.js';
-import { originOf, valueAt, type PartPath } from './part-origin.js';
+import { fieldAt, originOf, valueAt, type PartPath } from './part-origin.js';
 
 const MAX_NAMES = 8;
 
@@ -31,14 +31,16 @@ function namesInPlaceOf(part: PartPath, context: LockKeyContext): readonly strin
   const declared = context.execution && originOf(part, context)?.keyRoot.namesIn?.(context.execution);
   if (declared !== undefined) return declared;
 
-  const field = part.fields.at(-1);
-  if (field === undefined) return [];
+  // Follow the path to the first field that has no value.
+  let parent = valueAt({ root: part.root, fields: [] }, context);
+  for (const field of part.fields) {
+    if (typeof parent !== 'object' || parent === null) return [];
 
-  const parentPath = { root: part.root, fields: part.fields.slice(0, -1) };
-  const parent = valueAt(parentPath, context);
-  if (typeof parent !== 'object' || parent === null) return namesInPlaceOf(parentPath, context);
-
-  // Suggest nothing if the field exists but is `undefined`, or if the parent is iterable. `Object.keys()` on an array
-  // or a Buffer would only list indexes, possibly millions.
-  return field in parent || Symbol.iterator in parent ? [] : Object.keys(parent);
+    const value = fieldAt(parent, [field]);
+    // Suggest nothing if the field exists but is `undefined`, or if the parent is iterable. `Object.keys()` on an array
+    // or a Buffer would only list indexes, possibly millions.
+    if (value === undefined) return field in parent || Symbol.iterator in parent ? [] : Object.keys(parent);
+    parent = value;
+  }
+  return [];
 }
