@@ -4,7 +4,6 @@ import { LeaderElection } from '../engine/leader-election.js';
 import { LockEngine } from '../engine/lock-engine.js';
 import type { LockStore } from '../engine/store/lock-store.interface.js';
 import type { Clock } from '../engine/time/clock.js';
-import { addAppFrame } from '../errors/mistake-stack.js';
 import { printValue } from '../errors/print-value.js';
 import { RedisLockOptionsError } from '../errors/redis-lock-options.error.js';
 import { EventPublisher } from '../events/event-publisher.js';
@@ -24,7 +23,6 @@ import { assertLocation } from '../options/ignored-location.js';
 import { findSettings, findSettingsBesideFactory, ignoredAmong, type Setting } from '../options/ignored-options.js';
 import { nameRule, resolveOptions, type ResolvedOptions } from '../options/module-options.js';
 import { flag, readOption, readOptions } from '../options/option-rules.js';
-import { CallSite } from '../service/call-site.js';
 import { describeCopies, foreignServices, noteModule } from '../service/package-copies.js';
 import { RedisLockService } from '../service/redis-lock.service.js';
 import { getRedisLockToken } from '../service/redis-lock.tokens.js';
@@ -67,22 +65,14 @@ export function withLockService(
   const isAsync = method === 'forRootAsync()';
   const besideFactory = isAsync ? findSettingsBesideFactory(options) : [];
   const callSite = isAsync ? `${method} by its factory` : method;
-  const writtenAt = CallSite.of(Reflect.get(definition.module, isAsync ? 'forRootAsync' : 'forRoot') as object);
 
   noteModule(RedisLockService);
   const token = getRedisLockToken(name);
   const service: Provider = {
     provide: token,
     inject: [MODULE_OPTIONS_TOKEN, ModulesContainer],
-    useFactory: (given: RedisLockModuleOptionsInput, modules: ModulesContainer) => {
-      try {
-        return createLocks(given, { name, callSite, besideFactory }, createBackend, modules);
-      } catch (error) {
-        // Nest calls this factory, so no line of the app is on the stack.
-        addAppFrame(error, 'RedisLockModule', writtenAt);
-        throw error;
-      }
-    },
+    useFactory: (given: RedisLockModuleOptionsInput, modules: ModulesContainer) =>
+      createLocks(given, { name, callSite, besideFactory }, createBackend, modules),
   };
   const providers = [...(definition.providers ?? []), service, RedisLockExceptionFilter, GlobalFilter];
 

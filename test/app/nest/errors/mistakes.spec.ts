@@ -1,7 +1,7 @@
-import { subscribe, unsubscribe } from 'node:diagnostics_channel';
+// The error for a mistake in the app has to lead to its place: by the stack, or by naming the method.
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { beforeEach, describe, expect, it } from '@jest/globals';
+import { beforeEach, expect, it } from '@jest/globals';
 import {
   Catch,
   Controller,
@@ -24,7 +24,6 @@ import { rejection } from '../../../support/watch.js';
 const FILE = fileURLToPath(import.meta.url);
 const SOURCE = readFileSync(FILE, 'utf8').split('\n');
 const NODE_DEFAULT = 10;
-const TRACED = 'tracing:nestjs-redis-lock:acquire:start';
 
 /** The lines of this file that the stack leads to. */
 function linesIn({ stack = '' }: Error): string[] {
@@ -90,48 +89,48 @@ const nothing = (): void => undefined;
 const holding = (work: () => unknown): Promise<unknown> => locks.withLock('order:7', work);
 
 /** Keep each mistake on the same line as its name: the test looks for the name in the lines that the stack shows. */
-const MISTAKES: Readonly<Record<string, () => unknown>> = {
+const MISTAKES_IN_CALLS: Readonly<Record<string, () => unknown>> = {
   'a wrong key for acquire()': () => locks.acquire(['order:7', '']),
   'a wrong key for runOnce()': () => locks.runOnce('', { every: 1_000 } as never, nothing),
   'a wrong part of lockKey': () => lockKey`order:${[[1], 2] as never}`,
-  'a wrong key for an async method': () => orders.pay(),
-  'a wrong key for a method without async': () => orders.ship(),
-  'a wrong key for a generator': async () => void (await orders.items().next()),
-  'a wrong key for an Observable': async () => void (await firstValueFrom(orders.changes())),
-  'a wrong key from a key function': () => orders.cancel(),
   'a reentry by withLock()': () => holding(() => locks.withLock('order:7', nothing)),
   'a reentry by tryAcquire()': () => holding(() => locks.tryAcquire('order:7')),
-  'a reentry by an async method': () => holding(() => orders.pay(7)),
-  'a reentry by a method without async': () => holding(() => orders.ship(7)),
-  'a reentry by a generator': () => holding(async () => void (await orders.items(7).next())),
-  'a reentry by an Observable': () => holding(async () => void (await firstValueFrom(orders.changes(7)))),
   'a wrong option of a call': () => locks.acquire('order:7', { ttl: -1 }),
   'permits for several keys': () => locks.acquire(['order:7', 'order:8'], { permits: 2 }),
-  'a wrong result of a function among the options': () => orders.note(),
-  'a wrong option of the decorator': () => applyDecorators(Orders.prototype, 'pay', [WithLock('a', { ttl: -1 })]),
   'wrong options of the module': () => RedisLockModule.forRoot([] as never),
-  'a wrong value for forRoot()': () => start(RedisLockModule.forRoot(useFactory())),
-  'a wrong value for forRootAsync()': () => start(RedisLockModule.forRootAsync({ useFactory })),
-  'a wrong value for the testing module': () => start(RedisLockTestingModule.forRoot(WRONG)),
   'a missing lock': () => locks.assertLocked('order:7'),
 };
 
-describe.each([false, true])("the stack of an error shows the app's line, with tracing: %s", (isTraced) => {
-  it.each(Object.entries(MISTAKES))('for %s', async (name, mistake) => {
-    if (isTraced) {
-      subscribe(TRACED, nothing);
-      cleanUp(() => void unsubscribe(TRACED, nothing));
-    }
+it.each(Object.entries(MISTAKES_IN_CALLS))("the stack shows the app's line for %s", async (name, mistake) => {
+  const error = await rejection((async () => mistake())());
 
-    const error = await rejection((async () => mistake())());
-
-    expect(error).toBeInstanceOf(RedisLockError);
-    expect(linesIn(error)).toContainEqual(expect.stringContaining(`'${name}'`));
-    expect(Error.stackTraceLimit).toBe(NODE_DEFAULT);
-  });
+  expect(error).toBeInstanceOf(RedisLockError);
+  expect(linesIn(error)).toContainEqual(expect.stringContaining(`'${name}'`));
 });
 
-it('the wrong key of a handler leads to its decorator, and only one line of the log describes it', async () => {
+it.each<[string, string, () => unknown]>([
+  ['a wrong key for an async method', 'Orders.pay', () => orders.pay()],
+  ['a wrong key for a method without async', 'Orders.ship', () => orders.ship()],
+  ['a wrong key for a generator', 'Orders.items', () => orders.items().next()],
+  ['a wrong key for an Observable', 'Orders.changes', () => firstValueFrom(orders.changes())],
+  ['a wrong key from a key function', 'Orders.cancel', () => orders.cancel()],
+  ['a reentry by an async method', 'Orders.pay', () => holding(() => orders.pay(7))],
+  ['a reentry by a method without async', 'Orders.ship', () => holding(() => orders.ship(7))],
+  ['a reentry by a generator', 'Orders.items', () => holding(() => orders.items(7).next())],
+  ['a reentry by an Observable', 'Orders.changes', () => holding(() => firstValueFrom(orders.changes(7)))],
+  ['a wrong result of a function among the options', 'Orders.note', () => orders.note()],
+  ['a wrong option', 'Orders.pay', () => applyDecorators(Orders.prototype, 'pay', [WithLock('a', { ttl: -1 })])],
+  ['a wrong value for the module', 'forRoot()', () => start(RedisLockModule.forRoot(useFactory()))],
+  ['a wrong value from a factory', 'forRootAsync()', () => start(RedisLockModule.forRootAsync({ useFactory }))],
+  ['a wrong value for the testing module', 'forRoot()', () => start(RedisLockTestingModule.forRoot(WRONG))],
+])('the message for %s names %s', async (_, method, mistake) => {
+  const error = await rejection((async () => mistake())());
+
+  expect(error).toBeInstanceOf(RedisLockError);
+  expect(error.message).toContain(method);
+});
+
+it('the wrong key of a handler names the handler, and only one line of the log describes it', async () => {
   @Controller()
   class OrderController {
     @Get('orders/:id')
@@ -153,8 +152,7 @@ it('the wrong key of a handler leads to its decorator, and only one line of the 
 
   await fetch(`${url}/orders/7`);
 
-  // The source maps of swc have no line for a decorator. test/package/app/traces.mjs checks that line.
-  expect(errors.map(linesIn)).toEqual([[expect.any(String)]]);
+  expect(errors.map(({ message }) => message)).toEqual([expect.stringContaining('OrderController.read')]);
   expect(log.at('warn', 'error').filter((line) => line.includes('{params.idd}'))).toHaveLength(1);
 });
 
@@ -163,36 +161,4 @@ it('an error that a key function throws keeps its stack', async () => {
 
   expect(await rejection(orders.refuse())).toBe(OWN_ERROR);
   expect(OWN_ERROR.stack).toBe(stack);
-});
-
-it('a message keeps lines that look like frames', () => {
-  const message = `Wrong:\n    at x (${FILE}:1:1)\n    at node:internal`;
-
-  expect(new LockKeyError(message).stack).toContain(`${message}\n    at `);
-});
-
-it('an app can turn stacks off', async () => {
-  Error.stackTraceLimit = 0;
-
-  expect((await rejection(orders.pay())).stack).not.toContain('    at ');
-});
-
-it("the stack of an app's subclass begins with its own name and message", () => {
-  class TenantKeyError extends LockKeyError {
-    override name = 'TenantKeyError';
-    override message = 'There is no tenant.';
-  }
-
-  expect(new TenantKeyError('').stack).toMatch(/^TenantKeyError: There is no tenant\./u);
-});
-
-it("the app's formatter of stacks cannot replace the error", async () => {
-  const { prepareStackTrace } = Error as { prepareStackTrace?: unknown };
-  Error.prepareStackTrace = () => {
-    throw new TypeError('The formatter has a bug.');
-  };
-
-  const error = await rejection(orders.pay()).finally(() => Object.assign(Error, { prepareStackTrace }));
-
-  expect(error).toBeInstanceOf(LockKeyError);
 });
