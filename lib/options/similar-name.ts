@@ -22,7 +22,7 @@ export const CLIENT_SYNONYMS: Synonyms = {
   path: ['socketPath'],
   port: [],
   sentinels: ['sentinelRootNodes'],
-  tls: ['ssl', 'tsl'],
+  tls: ['ssl', 'tsl', 'scheme'],
   username: ['user'],
 };
 
