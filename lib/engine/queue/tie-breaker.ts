@@ -24,7 +24,7 @@ const ROLLBACK_MS = 100;
 export class TieBreaker {
   #tieCount = 0;
   /** When each value in the last tie's `suspects` was first seen, by `Clock.now()`. */
-  #firstSeenAt = new Map<string, number>();
+  #firstSeenAt: ReadonlyMap<string, number> | undefined;
 
   constructor(private readonly random: () => number) {}
 
@@ -34,7 +34,7 @@ export class TieBreaker {
    */
   record({ suspects }: Tie, sentAt: number, now: number): 'tie' | 'held' {
     this.#tieCount += 1;
-    this.#firstSeenAt = new Map(suspects.map((value) => [value, this.#firstSeenAt.get(value) ?? now]));
+    this.#firstSeenAt = new Map(suspects.map((value) => [value, this.#firstSeenAt?.get(value) ?? now]));
 
     const longestStay = sentAt - Math.min(...this.#firstSeenAt.values());
     return longestStay >= 2 * (now - sentAt) + ROLLBACK_MS ? 'held' : 'tie';
@@ -52,8 +52,7 @@ export class TieBreaker {
   }
 
   reset(): void {
-    if (this.#tieCount === 0) return;
     this.#tieCount = 0;
-    this.#firstSeenAt.clear();
+    this.#firstSeenAt = undefined;
   }
 }

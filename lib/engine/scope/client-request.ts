@@ -1,6 +1,6 @@
 import type { Lock } from '../../interfaces/lock.interface.js';
 import type { Client } from '../queue/wait-request.js';
-import { findMarker, runWithMarker, type ScopeMarker, type Scope } from './async-scope.js';
+import { findMarker, type ScopeMarker, type Scope } from './async-scope.js';
 
 /** Each time a request's lock list grows to a multiple of this, the locks that are no longer held are removed. */
 const PRUNE_EVERY = 64;
@@ -15,43 +15,32 @@ export class RequestMarker implements ScopeMarker {
   isOver = false;
   readonly lock = undefined;
   scope: Scope | undefined;
-  #locks: Lock[] = [];
+  #locks: Lock[] | undefined;
 
   constructor(private readonly connection: Connection) {}
 
   /** Any lock makes the request a holder, including locks from other modules and locks taken with `acquire()`. */
   get client(): Client {
-    return this.#locks.some(({ isHeld }) => isHeld) ? 'holds a lock' : this.connection;
+    return this.#locks?.some(({ isHeld }) => isHeld) === true ? 'holds a lock' : this.connection;
   }
 
   get heldLocks(): readonly Lock[] {
-    return this.#locks.filter(({ isHeld }) => isHeld);
+    return this.#locks?.filter(({ isHeld }) => isHeld) ?? [];
   }
 
   add(lock: Lock): void {
-    const last = this.#locks.length - 1;
+    const locks = this.#locks;
     // Most requests hold one lock at a time. If the previous lock is no longer held, reuse its slot.
-    if (this.#locks[last]?.isHeld === false) {
-      this.#locks[last] = lock;
-      return;
-    }
-
-    this.#locks.push(lock);
-    if (this.#locks.length % PRUNE_EVERY === 0) this.#locks = this.#locks.filter(({ isHeld }) => isHeld);
+    if (locks === undefined) this.#locks = [lock];
+    else if (locks.at(-1)?.isHeld === false) locks[locks.length - 1] = lock;
+    else if (locks.push(lock) % PRUNE_EVERY === 0) this.#locks = locks.filter(({ isHeld }) => isHeld);
   }
 
   /** Call this once the response is sent. Clears the lock list, because background work may keep this marker alive. */
   end(): void {
     this.isOver = true;
-    this.#locks = [];
+    this.#locks = undefined;
   }
-}
-
-/** Runs `body` as part of a request. `onEnd` receives a function to call when the client has its response. */
-export function runForRequest<T>(connection: Connection, body: () => T, onEnd?: (end: () => void) => unknown): T {
-  const marker = new RequestMarker(connection);
-  onEnd?.(() => marker.end());
-  return runWithMarker(marker, body);
 }
 
 /** Returns the unfinished client request that the running code serves, if any. */

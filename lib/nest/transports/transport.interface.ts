@@ -21,15 +21,12 @@ export interface KeyRoot {
   readonly isValue?: boolean;
 }
 
-/** The property under which a connection keeps the callbacks for its `close` event. */
-export const CLOSE_CALLBACKS = Symbol('nestjs-redis-lock:close-callbacks');
-
 /** What responses, sockets and gRPC calls have in common. */
 export interface Closable {
-  readonly destroyed: boolean;
-  [CLOSE_CALLBACKS]?: Set<() => void>;
+  readonly destroyed?: boolean;
+  /** An HTTP/2 response has no `destroyed`, but its stream has. */
+  readonly stream?: { readonly destroyed: boolean };
   once(event: 'close', listener: () => void): unknown;
-  off?(event: 'close', listener: () => void): unknown;
 }
 
 /** What the exception filter passes to a transport, so that it can respond through the app's own filters. */

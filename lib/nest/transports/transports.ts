@@ -4,13 +4,15 @@ import { logErrorResponse, unhandledLockErrorIn } from './error-responses.js';
 import { graphql, isFieldResolver } from './graphql.transport.js';
 import { http, responseOf } from './http.transport.js';
 import { handlesEvents, rpc } from './rpc.transport.js';
-import { CLOSE_CALLBACKS, type Closable, type Transport } from './transport.interface.js';
+import type { Transport } from './transport.interface.js';
 import { ws } from './ws.transport.js';
 
 export const TRANSPORTS: readonly Transport[] = [http, rpc, ws, graphql];
 
+const TRANSPORTS_BY_NAME = new Map<string, Transport>(TRANSPORTS.map((transport) => [transport.name, transport]));
+
 export function transportNamed(name: string): Transport | undefined {
-  return TRANSPORTS.find((transport) => transport.name === name);
+  return TRANSPORTS_BY_NAME.get(name);
 }
 
 /**
@@ -38,7 +40,13 @@ export function isUnsubscribedByDisconnect(execution: ExecutionContext): boolean
   const transport = transportOf(execution);
   if (transport !== ws && transport !== rpc && !isEventStream(execution.getHandler())) return false;
 
-  return transport?.hasClientLeft?.(execution) ?? transport?.connectionOf(execution)?.destroyed === true;
+  return transport?.hasClientLeft?.(execution) ?? isDisconnected(execution);
+}
+
+/** Whether the client's connection has closed. Some transports never show that. */
+export function isDisconnected(execution: ExecutionContext): boolean {
+  const connection = transportOf(execution)?.connectionOf(execution);
+  return (connection?.destroyed ?? connection?.stream?.destroyed) === true;
 }
 
 /** Converts a lock error into an exception of the call's transport. Other errors are returned unchanged. */
@@ -57,35 +65,4 @@ export async function toTransportError(host: ArgumentsHost, error: unknown): Pro
     // The transport's package could not be loaded, or the host lacks a method. That must not hide the lock error.
     return error;
   }
-}
-
-/**
- * Calls back when the client disconnects, or at once if it already has. Some transports never report a disconnect.
- *
- * @returns a function that removes the callback.
- */
-export function onClientClose(execution: ExecutionContext, callback: () => void): () => void {
-  const transport = transportOf(execution);
-  const connection = transport?.connectionOf(execution);
-  if (connection === undefined) return () => undefined;
-
-  if (connection.destroyed) callback();
-  if (transport === http) {
-    // Performance: an HTTP response serves only one call, so it needs no shared listener. Adding `CLOSE_CALLBACKS`
-    // would change the response's V8 hidden class, and slow down all code that uses it.
-    connection.once('close', callback);
-    return () => connection.off?.('close', callback);
-  }
-
-  connection[CLOSE_CALLBACKS] ??= listenTo(connection);
-  const callbacks = connection[CLOSE_CALLBACKS];
-  callbacks.add(callback);
-  return () => callbacks.delete(callback);
-}
-
-/** Returns a set of callbacks to run when the connection closes. Its many concurrent calls thus share one listener. */
-function listenTo(connection: Closable): Set<() => void> {
-  const callbacks = new Set<() => void>();
-  connection.once('close', () => callbacks.forEach((callback) => callback()));
-  return callbacks;
 }

@@ -6,7 +6,8 @@ import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import { LockTestControl, LockTestServer, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { Dashboard } from '../../../../lib/dashboard/dashboard.js';
 import { MAX_WAITING_LISTENERS } from '../../../../lib/engine/listener-waits.js';
-import { runForRequest } from '../../../../lib/engine/scope/client-request.js';
+import { runWithMarker } from '../../../../lib/engine/scope/async-scope.js';
+import { RequestMarker } from '../../../../lib/engine/scope/client-request.js';
 import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';
 import { RecordingLogger } from '../../../support/recording-logger.js';
 import { startModule } from '../../../support/start-module.js';
@@ -204,7 +205,7 @@ describe('in a shutdown, a listener that a request has emitted', () => {
     const { locks, other, emit } = await start({}, 10 * SECOND);
     watch(other.withLock('order', () => sleep(heldMs)));
     await pass(0);
-    const emitted = watch(runForRequest('stays connected', () => emit()));
+    const emitted = watch(runWithMarker(new RequestMarker('stays connected'), () => emit()));
     locks.internals.engine.shutdown.startDraining();
     await pass(20 * SECOND);
     expect(emitted.state).toBe(state);

@@ -1,0 +1,51 @@
+import type { ExecutionContext } from '@nestjs/common';
+import { CancellationToken, type AbortListener } from '../../engine/util/cancellation-token.js';
+import { CLIENT_GONE } from '../../nest/transports/http.transport.js';
+import type { Closable } from '../../nest/transports/transport.interface.js';
+import { isDisconnected, transportOf } from '../../nest/transports/transports.js';
+
+/** The waiting requests of each connection. They share a listener, because Node warns of a leak from the eleventh on. */
+const waitingByConnection = new WeakMap<Closable, Set<HangUp>>();
+
+/**
+ * Aborts when a request's client has left. Most requests never wait for a holder, so the connection is only watched
+ * once the engine listens.
+ */
+export class HangUp extends CancellationToken {
+  #waiting: Set<HangUp> | undefined;
+
+  constructor(private readonly execution: ExecutionContext) {
+    super();
+  }
+
+  override get aborted(): boolean {
+    return super.aborted || isDisconnected(this.execution);
+  }
+
+  override get reason(): unknown {
+    return CLIENT_GONE;
+  }
+
+  override addEventListener(type: 'abort', listener: AbortListener): void {
+    super.addEventListener(type, listener);
+
+    const connection = transportOf(this.execution)?.connectionOf(this.execution);
+    if (connection !== undefined) this.#waiting ??= waitingOn(connection).add(this);
+  }
+
+  /** Call this after each acquisition, because a connection may outlive its requests. */
+  stopWatching(): void {
+    this.#waiting?.delete(this);
+    this.#waiting = undefined;
+  }
+}
+
+function waitingOn(connection: Closable): Set<HangUp> {
+  const known = waitingByConnection.get(connection);
+  if (known !== undefined) return known;
+
+  const waiting = new Set<HangUp>();
+  waitingByConnection.set(connection, waiting);
+  connection.once('close', () => waiting.forEach((hangUp) => hangUp.cancel(CLIENT_GONE)));
+  return waiting;
+}
