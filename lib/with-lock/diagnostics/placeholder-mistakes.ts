@@ -8,7 +8,7 @@ import { TRANSPORTS } from '../../nest/transports/transports.js';
 
 const BRACES = /\$?\{([^{}]+)\}/gu;
 const ROUTE_PARAMETER = /(?<=^|\/):[A-Za-z_]\w*/gu;
-const JOINED_PARAMETER = /(?<=([A-Za-z]+)[:._-]):([A-Za-z_]\w*)\b(?!.*\{)/gu;
+const JOINED_PARAMETER = /(?<=([A-Za-z]+)[:._-]):([A-Za-z_]\w*)/gu;
 
 const ROOTS = TRANSPORTS.flatMap(({ keyRoots }) => Object.keys(keyRoots));
 
@@ -58,5 +58,6 @@ export function joinedParameterIn(template: string, routeParameters: readonly st
   // a parameter of the route, or the ID of the preceding word, as in `order::id` and `order::orderId`.
   const isParameter = ([, word = '', name = '']: readonly string[]): boolean =>
     routeParameters.includes(name) || (NAME_OF_ID.test(name) && word.startsWith(name.replace(/_?id$/iu, '')));
-  return [...template.matchAll(JOINED_PARAMETER)].find(isParameter)?.[0];
+  const afterPlaceholders = template.slice(template.lastIndexOf('{') + 1);
+  return [...afterPlaceholders.matchAll(JOINED_PARAMETER)].find(isParameter)?.[0];
 }
