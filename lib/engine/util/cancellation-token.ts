@@ -16,8 +16,6 @@ export interface AbortSignalLike {
   removeEventListener(type: 'abort', listener: AbortListener): void;
 }
 
-const NO_LISTENERS: readonly AbortListener[] = [];
-
 /**
  * Stops a wait, like an `AbortController` and its signal in one object.
  *
@@ -26,7 +24,7 @@ const NO_LISTENERS: readonly AbortListener[] = [];
  */
 export class CancellationToken implements AbortSignalLike {
   #state: { readonly reason: unknown } | undefined;
-  #listeners = NO_LISTENERS;
+  #listeners: readonly AbortListener[] | undefined;
 
   constructor(readonly hangUp?: CancellationToken) {}
 
@@ -39,12 +37,12 @@ export class CancellationToken implements AbortSignalLike {
   }
 
   addEventListener(_type: 'abort', listener: AbortListener): void {
-    this.#listeners = this.#listeners.concat(listener);
+    this.#listeners = this.#listeners === undefined ? [listener] : [...this.#listeners, listener];
   }
 
   removeEventListener(_type: 'abort', listener: AbortListener): void {
-    const index = this.#listeners.indexOf(listener);
-    if (index >= 0) this.#listeners = this.#listeners.toSpliced(index, 1);
+    const others = this.#listeners?.filter((other) => other !== listener);
+    this.#listeners = others?.length === 0 ? undefined : others;
   }
 
   /** Aborts with `reason` and calls the listeners. Only the first call has an effect. */
@@ -52,7 +50,7 @@ export class CancellationToken implements AbortSignalLike {
     if (this.#state !== undefined) return;
 
     this.#state = { reason };
-    for (const listener of this.#listeners) callListener(listener);
+    for (const listener of this.#listeners ?? []) callListener(listener);
   }
 }
 
