@@ -52,3 +52,9 @@ export async function startServer(options) {
   const [, version] = /(?:redis|valkey)_version:(\S+)/u.exec(await server.command('INFO', 'server'));
   return { ...server, version };
 }
+
+/** How many commands the server has executed, those inside scripts included. */
+export async function countCommands(server) {
+  const [, count] = /total_commands_processed:(\d+)/u.exec(await server.command('INFO', 'stats'));
+  return Number(count);
+}

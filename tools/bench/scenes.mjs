@@ -1,5 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { now } from '../../test/chaos/harness/clock.mjs';
+import { countCommands } from './prepare.mjs';
 import { median } from './statistics.mjs';
 
 /** How long it takes until all processes know when to start. */
@@ -106,10 +107,14 @@ async function clickTwice({ key, poll, workers }) {
   return { delay: median(delays) };
 }
 
-async function compete({ key, poll, workers }, { callers, workMs, ms }) {
+async function compete({ key, poll, workers, server }, { callers, workMs, ms }) {
+  const commandsBefore = await countCommands(server);
   const startAt = now() + BARRIER_MS;
   const terms = { key, callers, workMs, poll, startAt, endAt: startAt + ms };
-  const parts = await Promise.all(workers.map((worker) => worker.ask('compete', terms)));
+  const [commandsAtEnd, ...parts] = await Promise.all([
+    sleep(terms.endAt - now()).then(() => countCommands(server)),
+    ...workers.map((worker) => worker.ask('compete', terms)),
+  ]);
 
   const locks = inOrder(parts.flatMap(({ holds }) => holds)).filter(({ from }) => from < terms.endAt).length;
   if (locks === 0) throw new Error('nobody got the lock');
@@ -118,7 +123,7 @@ async function compete({ key, poll, workers }, { callers, workMs, ms }) {
   return {
     rate: (1_000 * locks) / ms,
     slowest: waits[Math.floor(0.99 * waits.length)],
-    commands: parts.reduce((sum, { commands }) => sum + commands, 0) / locks,
+    commands: (commandsAtEnd - commandsBefore) / locks,
   };
 }
 

@@ -10,14 +10,6 @@ const LONG_MS = 30_000;
 
 const [contestant, url] = process.argv.slice(2);
 
-let commands = 0;
-const { sendCommand } = Redis.prototype;
-// Counts on the prototype, so this includes the clients that a library makes.
-Redis.prototype.sendCommand = function (...args) {
-  commands += 1;
-  return sendCommand.apply(this, args);
-};
-
 // Without a listener, ioredis would print each failed dial of an outage.
 const client = new Redis(url).on('error', () => undefined);
 // A build that `--before` names plays under its package name.
@@ -82,8 +74,6 @@ answer({
   /** All callers want one key, again and again. A caller that still waits when the round ends gives up. */
   async compete({ key, callers, workMs, poll, startAt, endAt }) {
     await sleepUntil(startAt);
-    const commandsBefore = commands;
-    const commandsInRound = sleepUntil(endAt).then(() => commands - commandsBefore);
     const holds = [];
     const waits = [];
 
@@ -98,7 +88,7 @@ answer({
         waits.push(Math.min(hold?.from ?? now(), endAt) - askedAt);
       }
     });
-    return { holds, waits, commands: await commandsInRound };
+    return { holds, waits };
   },
 
   /** Redis is down. Callers with a key each keep arriving at this rate, however many of them are still waiting. */

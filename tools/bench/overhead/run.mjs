@@ -5,7 +5,7 @@ import { Agent, get } from 'node:http';
 import { cpus } from 'node:os';
 import { text } from 'node:stream/consumers';
 import { readOptions } from '../../../test/support/options.mjs';
-import { installClones, installedVersion, prepare, startServer } from '../prepare.mjs';
+import { countCommands, installClones, installedVersion, prepare, startServer } from '../prepare.mjs';
 import { publish } from '../publish.mjs';
 import { mean, median, playInTurns, spreadOf } from '../statistics.mjs';
 import { describeSpread } from '../table.mjs';
@@ -73,17 +73,12 @@ async function measure(app, route, requests) {
   return ((await app.ask('cpu')) - cpuAtStart) / (CONNECTIONS * requests);
 }
 
-async function countCommands() {
-  const [, count] = /total_commands_processed:(\d+)/u.exec(await redis.command('INFO', 'stats'));
-  return Number(count);
-}
-
 /** Also checks that the app locks. A decorator that has no effect would win the comparison. */
 async function warmUp(name, app) {
-  const commandsAtStart = await countCommands();
+  const commandsAtStart = await countCommands(redis);
   for (const [route, requests] of Object.entries(REQUESTS_TO_WARM_UP)) await measure(app, route, requests);
 
-  const commandsPerLock = ((await countCommands()) - commandsAtStart) / (CONNECTIONS * REQUESTS_TO_WARM_UP.locked);
+  const commandsPerLock = ((await countCommands(redis)) - commandsAtStart) / (CONNECTIONS * REQUESTS_TO_WARM_UP.locked);
   if (commandsPerLock < 2) throw new Error(`${name} does not acquire and release a lock in each request`);
 }
 
