@@ -4,7 +4,7 @@ import type { Flags } from './arguments.js';
 import { HOST_VARIABLES } from './host-variables.js';
 import { UsageError } from './report.js';
 
-const NO_SERVER_IN_FILE = 'The .env file in this folder was read, but names no server. It has to be saved as UTF-8.';
+const NO_SERVER_IN_FILE = 'The .env file in this folder was read, but names no server. If it should, save it as UTF-8.';
 
 /** The environment from which the command takes its server. */
 export interface Environment {

@@ -155,7 +155,8 @@ function parseUrl(text: string): UrlParts | undefined {
       host: tidyHost(decodeURIComponent(url.hostname)),
       port: url.port,
       path: decodeURIComponent(url.pathname.slice(1)),
-      query: url.searchParams,
+      // This also drops the second `?` of `${base}?${other.search}`.
+      query: new URLSearchParams(url.search.slice(1)),
     };
   } catch {
     // The parser's error carries the URL with its password, so it must not become a `cause`.
@@ -172,9 +173,9 @@ function withoutWhiteSpace(text: string): string {
  * Whether another host follows the one that the parser found. A password with `/`, `?` or `#` has that effect:
  * `redis://u:12#b@host` parses as the host `u`. So does a list, as in `redis://a/0,b/0`.
  */
-function endsTooEarly({ pathname, searchParams, hash }: URL): boolean {
-  const unknownSettings = [...searchParams].filter(([name]) => !isIoredisOption(name));
-  return pathname.includes(',') || [pathname, ...unknownSettings.flat(), hash].some((part) => part.includes('@'));
+function endsTooEarly({ pathname, search, hash }: URL): boolean {
+  const unknownSettings = search.split(/[?&]/u).filter((setting) => !isIoredisOption(setting.split('=')[0] ?? ''));
+  return pathname.includes(',') || [pathname, ...unknownSettings, hash].some((part) => part.includes('@'));
 }
 
 function readUrl({ protocol, username, password, host, port, path, query }: UrlParts, option: string): RedisOptions {

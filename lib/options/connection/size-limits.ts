@@ -1,6 +1,7 @@
 import { printValue } from '../../errors/print-value.js';
-import { isPlainObject } from './app-client-options.js';
 import { wrongOption } from '../option-rules.js';
+import { isPlainObject } from './app-client-options.js';
+import { isIoredisOption } from './ioredis-text.js';
 
 /** Leaves room for a URL whose password is an access token of several kilobytes. */
 export const MAX_TEXT_LENGTH = 16_384;
@@ -12,11 +13,12 @@ const NAME_OPTIONS = ['keyPrefix', 'name', 'host', 'path'];
 /** Leaves room for all nodes of a large Cluster. */
 export const MAX_ITEMS = 1_000;
 
-/** These hold the content of files, such as a bundle of certificates. This package only passes them on. */
-const FILE_OPTIONS = ['ca', 'cert', 'crl', 'key', 'pfx', 'lua'];
+/** The options in `connection` that contain servers, or their options. */
+const NESTED_OPTIONS = ['cluster', 'options', 'redisOptions', 'sentinels'];
 
 /**
- * Checks the size of all options in an object, at any depth. It does not look into instances, such as a client.
+ * Checks the size of the options that this package reads. `connection` may have others, such as certificates or the
+ * settings of a cache, which can be of any size.
  *
  * @param path - comes before an option's name in an error, such as `connection.`
  * @throws {RedisLockOptionsError} when a string, a list or the name of an option is too long.
@@ -28,8 +30,8 @@ export function assertSizes(options: object, path = '', seen = new Set<unknown>(
       throw wrongOption(path.slice(0, -1) || 'options', `an object with a name of ${name.length} characters`, remedy);
     }
 
-    const limit = NAME_OPTIONS.includes(name) ? MAX_NAME_LENGTH : MAX_TEXT_LENGTH;
-    if (!FILE_OPTIONS.includes(name)) assertSize(value, path + name, limit, seen);
+    const isRead = !path.startsWith('connection.') || isIoredisOption(name) || NESTED_OPTIONS.includes(name);
+    if (isRead) assertSize(value, path + name, NAME_OPTIONS.includes(name) ? MAX_NAME_LENGTH : MAX_TEXT_LENGTH, seen);
   }
 }
 

@@ -53,6 +53,17 @@ describe('the size of a module option', () => {
 
     expect(() => check({ connection })).not.toThrow();
   });
+
+  it('does not apply to the rest of a shared configuration, which is not even read', () => {
+    const queue = {
+      get secret(): never {
+        throw new Error('not configured');
+      },
+    };
+    const connection = { host, caCert: text(300_000), cache: { warm: nodes(2_000) }, queue };
+
+    expect(() => check({ connection })).not.toThrow();
+  });
 });
 
 describe('the CLI', () => {
