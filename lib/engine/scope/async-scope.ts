@@ -8,7 +8,7 @@ export interface ScopeMarker {
   readonly isOver: boolean;
   /** The lock of the call, once it has one. */
   readonly lock: Lock | undefined;
-  /** The scope that `scopeWith()` created for this marker. `runAgain()` re-enters it. */
+  /** The scope that `runWithMarker()` created for this marker. `runAgain()` re-enters it. */
   scope: Scope | undefined;
 }
 
@@ -59,18 +59,8 @@ function mayBeLazy(result: unknown): boolean {
 
 /** Runs `body` in an async context that carries `marker`. Once `marker.lock` is set, the context holds that lock. */
 export function runWithMarker<T>(marker: ScopeMarker, body: () => T): T {
-  return scopes.run(scopeWith(marker), body);
-}
-
-/**
- * Creates the scope that carries `marker`, for `runInScope()`.
- *
- * Performance: from Node 24 on, each entry into a scope copies the async context twice. So nested scopes are created
- * first, and entered once.
- */
-export function scopeWith(marker: ScopeMarker, outer = enclosingScope()): Scope {
-  marker.scope = { lock: undefined, marker, outer, serial: ++lastSerial };
-  return marker.scope;
+  marker.scope = { lock: undefined, marker, outer: enclosingScope(), serial: ++lastSerial };
+  return scopes.run(marker.scope, body);
 }
 
 /**

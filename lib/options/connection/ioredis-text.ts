@@ -57,7 +57,15 @@ const RULES = new Map<string, OptionRule>([
 const ADDRESS_PARTS = ['host', 'port', 'db', 'path', 'name'];
 
 /** The options that a query may have besides those with a rule. */
-const PLAIN_TEXTS = ['username', 'password', 'keyPrefix', 'connectionName', 'clientInfoTag', 'sentinelUsername', 'sentinelPassword'];
+const PLAIN_TEXTS = [
+  'username',
+  'password',
+  'keyPrefix',
+  'connectionName',
+  'clientInfoTag',
+  'sentinelUsername',
+  'sentinelPassword',
+];
 
 export function isIoredisOption(name: string): boolean {
   return RULES.has(name) || PLAIN_TEXTS.includes(name);

@@ -4,7 +4,7 @@ import { CLIENT_GONE } from '../../nest/transports/http.transport.js';
 import type { Closable } from '../../nest/transports/transport.interface.js';
 import { isDisconnected, transportOf } from '../../nest/transports/transports.js';
 
-/** The waiting requests of each connection. They share a listener, because Node warns of a leak from the eleventh on. */
+/** The waiting requests of each connection share a listener, because Node warns of a leak from the eleventh on. */
 const waitingByConnection = new WeakMap<Closable, Set<HangUp>>();
 
 /**

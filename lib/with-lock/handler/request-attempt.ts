@@ -1,6 +1,6 @@
 import type { CallHandler, ExecutionContext } from '@nestjs/common';
 import { Observable, type Observer, type Subscriber, type Subscription } from 'rxjs';
-import { runInScope, scopeWith } from '../../engine/scope/async-scope.js';
+import { runWithMarker } from '../../engine/scope/async-scope.js';
 import type { AppLifecycle } from '../../nest/patches/app-lifecycle.js';
 import { Chain, type ChainOwner } from './chain.js';
 import { expectationOf } from './expected-call.js';
@@ -43,12 +43,16 @@ export class RequestAttempt implements ChainOwner {
 
   /** Runs what follows the latest call, with that call in the async context. */
   subscribeToRest(observer: Observer<unknown>): Subscription {
+    return runWithMarker(this.calls[this.#position] as HandlerCall, () => this.#rest().subscribe(observer));
+  }
+
+  #rest(): Observable<unknown> {
     const { calls, execution, next } = this;
-    const lower = this.#position + 1;
-    const scope = scopeWith(calls[this.#position] as HandlerCall);
-    if (lower < calls.length) return runInScope(scope, () => this.fromCall(lower).subscribe(observer));
+    if (this.#position + 1 < calls.length) return this.fromCall(this.#position + 1);
 
     keepForOtherInterceptors(execution, calls);
-    return runInScope(scopeWith(expectationOf(calls), scope), () => next.handle().subscribe(observer));
+    // Nest calls the method in the async context of `handle()`. The subscription must not have the marker: it reaches
+    // the outer interceptors, whose direct calls of the method would then pass for Nest's.
+    return runWithMarker(expectationOf(calls), () => next.handle());
   }
 }

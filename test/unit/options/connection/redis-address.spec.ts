@@ -33,6 +33,7 @@ describe('the address of Redis', () => {
     'redis://host/1?keyPrefix=5',
     'redis://host_1.example-2.com',
     'redis://?host=other',
+    'redis://host?clientInfoTag=app@1&client_name=me%40pod',
     '//host:1/2',
     'host:1',
     'localhost',
@@ -103,6 +104,7 @@ describe('the address of Redis', () => {
   });
 
   it('may have an @ in the value of an option, and any letters in its host', () => {
+    expect(read('redis://host??db=3')).toEqual({ host: 'host', db: 3 });
     expect(read('redis://bücher.test?password=a@b')).toEqual({ host: 'bücher.test', password: 'a@b' });
   });
 
