@@ -84,3 +84,19 @@ describe.each(['before', 'after'])('a client that hangs up just %s the call', (w
     expect(result.error).toBe('timeout');
   });
 });
+
+it.each([2, READERS])(
+  'a caller behind another leaves the queue when its client hangs up (%d permits)',
+  async (permits) => {
+    await world.occupy('a');
+    watch(world.acquire('a', { permits }));
+    await world.clock.advance(10 * ROUND_TRIP_MS);
+
+    const hangUp = new CancellationToken();
+    const result = watch(world.acquire('a', { permits, signal: new CancellationToken(hangUp) }));
+    hangUp.cancel(GONE);
+    await world.clock.settle();
+
+    expect(result.error).toBe(GONE);
+  },
+);
