@@ -174,7 +174,10 @@ function withoutWhiteSpace(text: string): string {
  * `redis://u:12#b@host` parses as the host `u`. So does a list, as in `redis://a/0,b/0`.
  */
 function endsTooEarly({ pathname, search, hash }: URL): boolean {
-  const unknownSettings = search.split(/[?&]/u).filter((setting) => !isIoredisOption(setting.split('=')[0] ?? ''));
+  const unknownSettings = search
+    .replace(/^\?+/u, '')
+    .split('&')
+    .filter((setting) => !isIoredisOption(setting.split('=')[0] ?? ''));
   return pathname.includes(',') || [pathname, ...unknownSettings, hash].some((part) => part.includes('@'));
 }
 

@@ -33,6 +33,7 @@ describe('the address of Redis', () => {
     'redis://host/1?keyPrefix=5',
     'redis://host_1.example-2.com',
     'redis://?host=other',
+    'redis://host?password=a?b@c',
     'redis://host?clientInfoTag=app@1&client_name=me%40pod',
     '//host:1/2',
     'host:1',
