@@ -100,3 +100,17 @@ it.each([2, READERS])(
     expect(result.error).toBe(GONE);
   },
 );
+
+it('a caller with a ticket continues its lock, although its client has hung up and another caller waits', async () => {
+  const first = watch(world.acquire('a').then((lock) => lock.handOff()));
+  await world.clock.advance(10 * ROUND_TRIP_MS);
+  watch(world.acquire('a'));
+  await world.clock.advance(10 * ROUND_TRIP_MS);
+
+  const hangUp = new CancellationToken();
+  hangUp.cancel(GONE);
+  const result = watch(world.acquire('a', { ticket: first.value, signal: new CancellationToken(hangUp) }));
+  await world.clock.advance(10 * ROUND_TRIP_MS);
+
+  expect(result.value?.isContinued).toBe(true);
+});
