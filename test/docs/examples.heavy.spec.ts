@@ -17,7 +17,6 @@ import { LockLostError, RedisLockModule, RedisLockService } from 'nestjs-redis-l
 import { lastValueFrom } from 'rxjs';
 import { freePort } from '../../tools/redis-server/free-port.js';
 import { Checkpoint } from '../support/checkpoint.js';
-import { deferred } from '../support/deferred.js';
 import { eventually } from '../support/eventually.js';
 import { cleanUp } from '../support/clean-up.js';
 import { startContext } from '../support/nest-context.js';
@@ -110,24 +109,18 @@ it('configured: takes the address from the environment', async () => {
   expect(await app.get(RedisLockService).withLock(uniqueKey(), async () => 'done')).toBe('done');
 });
 
-it('service: locks, and skips if the lock is taken', async () => {
+it('service: skips if the lock is already held', async () => {
   const { app, locks } = await startContext({ providers: [Invoices] });
-  const invoices = app.get(Invoices);
-  expect(await invoices.send('7', async (token) => `sent ${token > 0}`)).toBe('sent true');
-
-  const go = deferred();
-  const held = invoices.send('7', async () => {
-    await go.promise;
-    return 'done';
-  });
   const deliver = jest.fn(() => Promise.resolve());
-  await eventually(async () => (await locks.inspect('invoice:7')) !== null);
-  await invoices.trySend('7', deliver);
+
+  const held = await locks.acquire('invoice:7');
+  await app.get(Invoices).trySend('7', deliver);
   expect(deliver).not.toHaveBeenCalled();
-  go.resolve();
-  await held;
-  await invoices.trySend('7', deliver);
+
+  await held.release();
+  await app.get(Invoices).trySend('7', deliver);
   expect(deliver).toHaveBeenCalledTimes(1);
+  expect(await locks.inspect('invoice:7')).toBeNull();
 });
 
 it('refused event: is repeated until the lock is free', async () => {

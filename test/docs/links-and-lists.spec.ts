@@ -60,11 +60,10 @@ describe('the README and its pages', () => {
     }
   });
 
-  it('show every example, unless llms.txt does', () => {
+  it('show every example', () => {
     const shown = new Set([...readPages().matchAll(BLOCK)].map(([, , file]) => file));
     const examples = readdirSync(join(ROOT, 'test/docs/examples')).map((file) => `test/docs/examples/${file}`);
-    const llms = readExample('llms.txt');
-    expect(examples.filter((file) => !shown.has(file) && !llms.includes(readExample(file)))).toEqual([]);
+    expect(examples.filter((file) => !shown.has(file))).toEqual([]);
   });
 
   it('are all in the index of the manual', () => {
@@ -117,9 +116,9 @@ describe('the README and its pages', () => {
     expect(scripts.filter((name) => /^(?:(?:pre|post)?install|prepare)$/u.test(name))).toEqual([]);
   });
 
-  it.each(['docs/keys.md', 'llms.txt'])('list all placeholders of a key template: %s', (page) => {
+  it('list all placeholders of a key template', () => {
     const roots = TRANSPORTS.flatMap(({ keyRoots }) => Object.keys(keyRoots));
-    expect(roots.filter((root) => !new RegExp(`\\{${root}[.}]`, 'u').test(readExample(page)))).toEqual([]);
+    expect(roots.filter((root) => !new RegExp(`\\{${root}[.}]`, 'u').test(readExample('docs/keys.md')))).toEqual([]);
   });
 
   it('list all errors', () => {

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { renderApiPage } from './api-page.js';
 import { OPTION_PAGES } from './api-sections.js';
 import { ExportReader, ROOT } from './exports.js';
-import { asList, asSections, fillInOptions } from './options.js';
+import { fillInOptions } from './options.js';
 
 export const readPage = (path: string): string => readFileSync(join(ROOT, path), 'utf8');
 
@@ -14,7 +14,6 @@ export function renderPages(): Map<string, string> {
 
   return new Map([
     ['docs/api.md', renderApiPage(reader)],
-    ['llms.txt', fillInOptions(readPage('llms.txt'), asList, reader)],
-    ...[...withOptions].map((path) => [path, fillInOptions(readPage(path), asSections, reader)] as const),
+    ...[...withOptions].map((path) => [path, fillInOptions(readPage(path), reader)] as const),
   ]);
 }

@@ -10,38 +10,25 @@ import { linkToType } from './links.js';
 const REGION = /(<!-- options of (.+) -->\n)(?:(?!<!--)[\s\S])*(<!-- end of options -->)/gu;
 const MARKER = /<!--.*(?:options of|end of)/gu;
 
-type Layout = (options: readonly ts.PropertySignature[]) => string;
-
 /** Returns the page with the current options in each of its regions. */
-export function fillInOptions(page: string, layout: Layout, reader: ExportReader): string {
+export function fillInOptions(page: string, reader: ExportReader): string {
   const stray = page.replaceAll(REGION, '').match(MARKER);
   if (stray !== null) throw new Error(`"${stray[0]}" is mistyped, or lacks the other line of its pair.`);
 
   return page.replaceAll(REGION, (_, start: string, types: string, end: string) => {
     const options = types.split(' and ').flatMap((type) => optionsOf(reader.find(type)));
-    return `${start}${layout(options)}\n\n${end}`;
+    return `${start}${asSections(options)}\n\n${end}`;
   });
 }
 
-/** The whole docstring of each option, for the manual. */
-export const asSections: Layout = (options) => {
+/** The whole docstring of each option, below a heading. */
+function asSections(options: readonly ts.PropertySignature[]): string {
   const sections = options.flatMap((option) => [
     `### \`${option.name.getText()}\``,
     describeOption(option, linkToType(acceptedTypeOf(option), 'api.md')),
   ]);
   return sections.join('\n\n');
-};
-
-/** The first paragraph of each docstring, its list of choices and its range, for llms.txt. */
-export const asList: Layout = (options) => {
-  const items = options.map((option) => {
-    const [summary, ...details] = textOf(option).split('\n\n');
-    const choices = details.filter((paragraph) => paragraph.startsWith('- '));
-    const head = `- \`${option.name.getText()}\` (default: ${defaultOf(option)}): ${summary} ${rangeOf(option) ?? ''}`;
-    return [head.trimEnd(), ...choices.map((list) => list.replaceAll(/^/gmu, '  '))].join('\n');
-  });
-  return items.join('\n');
-};
+}
 
 /** The text below an option's heading. `type` is Markdown. */
 export function describeOption(option: ts.PropertySignature, type: string): string {

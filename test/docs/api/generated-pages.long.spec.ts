@@ -3,7 +3,7 @@ import { OPTION_PAGES } from '../../../tools/api-docs/api-sections.js';
 import type { ExportReader } from '../../../tools/api-docs/exports.js';
 import { readPage, renderPages } from '../../../tools/api-docs/generated-pages.js';
 import { anchorOf, headingsOf } from '../../../tools/api-docs/markdown.js';
-import { asSections, fillInOptions } from '../../../tools/api-docs/options.js';
+import { fillInOptions } from '../../../tools/api-docs/options.js';
 
 it.each([...renderPages()])('%s says what the docstrings say. After a change: npm run surface', (path, text) => {
   expect(readPage(path)).toBe(text);
@@ -24,7 +24,7 @@ it.each([
   ],
   ['its start is mistyped', '<!-- options of A --> \n<!-- end of options -->'],
 ])('options are neither skipped nor written over other text if %s', (_, page) => {
-  expect(() => fillInOptions(page, asSections, {} as ExportReader)).toThrow('mistyped');
+  expect(() => fillInOptions(page, {} as ExportReader)).toThrow('mistyped');
 });
 
 it('the signatures in docs/api.md have no wrapper that tools/api-docs/plain-types.ts has missed', () => {
