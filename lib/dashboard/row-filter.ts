@@ -29,7 +29,7 @@ export function findJobs(rows: readonly JobRow[], filter: Filter): readonly JobR
   const matches = matcherOf(filter);
 
   return rows.filter(({ name, status, unsettledTicks, lastRun }) => {
-    // During a deploy, the browser may have rows from an earlier version of the app, which lack these ticks.
+    // During a deploy, the browser may have rows from a replica on 0.10.0, which lack these ticks.
     const ofTicks = (unsettledTicks as JobRow['unsettledTicks'] | undefined)?.map(({ state }) => state) ?? [];
     const ofRun = [lastRun?.state, lastRun?.error, lastRun?.replica?.host, lastRun?.replica?.pid];
     return matches(name, [status, ...ofTicks, ...ofRun]);

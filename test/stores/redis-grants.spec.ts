@@ -222,7 +222,7 @@ describe('a lock that is granted to a waiting process', () => {
     async (mark, third) => {
       const join = async (name: string): Promise<string> =>
         (await holder.store.acquire({ key, value: mark + name, ttl: TTL, tokens: 1 })).status;
-      // Imitate that older version, which stores only the waiter's value, without the time at which its lease ends.
+      // Such a grant is only the waiter's value, without the time at which its lease ends.
       await command('SET', `lock:${key}`, `${mark}first`, 'PX', TTL);
 
       expect([await join('second'), await join('third')]).toEqual(['acquired', third]);

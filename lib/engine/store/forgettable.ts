@@ -4,7 +4,7 @@
  *
  * The value says whether a lock is forgettable, because each command for the lock carries the value, even a retry long
  * after the release. The mark is a leading zero in the counter of the owner token, as in `host:1:abc#07`. No other
- * counter has one, an app cannot influence that part, and all versions read it as an ordinary owner token.
+ * counter has one, an app cannot influence that part, and the result is still a valid owner token.
  */
 
 export const FORGETTABLE_MARK = '0';

@@ -28,7 +28,7 @@ const FAILURES_BEFORE_REPORT = 5;
 /** A grant message: the value, the attempt's ID, the first fencing token, and the key, which may contain spaces. */
 const GRANT = new RegExp(`^${GRANTED}\\S+ \\d+\\.\\d+\\.\\d+ \\d+ ([^]+)$`, 'u');
 
-/** Fills the two counters after the attempt number in a stored offer. The last release expects them in a grant. */
+/** Fills the two counters after the attempt number in a stored offer. Processes of 0.10.0 expect them in a grant. */
 const UNUSED_COUNTERS = '.0.0';
 
 /** An empty message only tests whether a process is subscribed. */

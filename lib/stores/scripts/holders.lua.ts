@@ -87,7 +87,7 @@ export const READ_HOLDERS = lua`
   local function readHolders()
     if not stored then return {} end
 
-    -- A value alone ends with the key. Versions without shared locks also grant a shared one in that form.
+    -- A value that is stored without the end of its lease ends with the key.
     local isList = string.find(stored, '^%.%d+%.%S+ %d')
     if not isList then
       local remaining = redis.call('PTTL', key)

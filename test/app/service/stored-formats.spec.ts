@@ -23,7 +23,7 @@ const DUMPS = [
   { format: 3, commit: '770c85ab' },
   { format: 4, commit: 'f3cbc843' },
   { format: 4, commit: '6ab52155' },
-  { format: 4, commit: '3c000d5b' }, // version 0.7.0, which leaves tombstones
+  { format: 4, commit: '3c000d5b' }, // the first with tombstones
 ];
 
 /** `due` is the tick for which the daily jobs were called. `ticket` continues the lock `handed-off`. */

@@ -35,7 +35,7 @@ const isRunning = ({ lastRun }: JobRow): boolean => lastRun?.state === 'running'
 /** A run that has cost a tick probably hangs. */
 const isRunInTheWay = (job: JobRow): boolean => isRunning(job) && (job.overdueMs > 0 || job.missedTick !== null);
 
-/** The ticks that "Run again" offers. During a deploy, an older version of the app may respond without them. */
+/** The ticks that "Run again" offers. During a deploy, a replica on 0.10.0 may respond without them. */
 export const ticksToRepeat = ({ unsettledTicks = [] }: Partial<JobRow>): JobRow['unsettledTicks'] => unsettledTicks;
 
 export const TICK_LABELS = { missed: 'Missed tick: ', failed: 'Failed tick: ', interrupted: 'Interrupted tick: ' };

@@ -35,7 +35,7 @@ async function poll(): Promise<void> {
 
 /** A slow scan is cached for long, and must not delay the news of a stuck lock. */
 function restMsOf({ redis, contention }: DashboardData): number {
-  // During a deploy, an earlier version of the app may respond, whose `contention` is not cached.
+  // During a deploy, a replica on 0.10.0 may respond, whose `contention` is not cached.
   return Math.min(redis.restMs, contention.restMs || RETRY_MS);
 }
 

@@ -89,7 +89,7 @@ describe('servers that have forgotten the longest lease of a process', () => {
     minHold: (locks) => locks.withLock('render', { minHold: HOUR_MS, ...PATIENT }, () => undefined),
   };
 
-  /** Starts servers that have forgotten the longest lease, as after a rolling restart in which 0.6.0 gave them IDs. */
+  /** Starts servers whose markers do not have the longest lease. */
   async function startForgetful() {
     const servers = await startServers();
     const idle = await startApp(servers, HOUR_MS);
