@@ -64,8 +64,7 @@ export interface JobOptions {
 }
 
 /**
- * Options of `@OnOneReplica()`: the job options, plus the `@WithLock()` options except those that would let a second
- * replica run the job. Some defaults differ from a lock's.
+ * Options of `@OnOneReplica()`. Some defaults differ from a lock's.
  *
  * @see `docs/jobs-reference.md#options`
  * @publicApi

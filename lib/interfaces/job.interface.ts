@@ -48,14 +48,13 @@ export interface JobRun {
   readonly owner: string;
   /**
    * Why the run failed or was interrupted, if that is known: the name of the error, such as `TypeError`. With
-   * `recordErrorMessage`, the messages of the error and of its causes follow, each after a colon. It is one line of at
-   * most 200 characters. Longer strings are truncated in the middle.
+   * `recordErrorMessage`, the messages of the error and of its causes follow. It is one line of at most 200 characters.
    */
   readonly error?: string | undefined;
 }
 
 /**
- * Describes the current job run. It comes from memory, so it is available even while Redis is down.
+ * Describes the current job run.
  *
  * @publicApi
  */
@@ -74,7 +73,8 @@ export interface RunningJob {
   readonly trigger: 'schedule' | 'catch-up' | 'hand';
   /**
    * Aborts when the shutdown begins, or the lock is lost. During a shutdown, a job that throws counts as interrupted,
-   * and one that returns has succeeded. To keep working during `shutdownGrace`, use `locks.current(name)?.signal` instead.
+   * and one that returns has succeeded. To let a run finish within `shutdownGrace`, stop on
+   * `locks.current(name)?.signal` instead.
    */
   readonly signal: AbortSignal;
 }

@@ -211,8 +211,7 @@ export interface LockJobMessage extends LockServiceMessage {
 }
 
 /**
- * The channels of Node's `diagnostics_channel`, with the type of their messages. `nestjs-redis-lock:acquire` is a
- * tracing channel.
+ * The channels of Node's `diagnostics_channel`, with the type of their messages.
  *
  * @publicApi
  */

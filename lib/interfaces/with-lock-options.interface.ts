@@ -12,9 +12,8 @@ export interface LockKeyContext<Args extends readonly unknown[] = readonly any[]
   /** How the method was called: by a Nest transport, or like any other method (`'call'`). */
   readonly transport: 'http' | 'rpc' | 'ws' | 'graphql' | 'call';
   /**
-   * The method's arguments. In a handler, these are the values after the pipes. A function that reads them in a handler
-   * runs twice: before the pipes, where reading them ends the function, and after the pipes, where the lock is
-   * acquired. If only `onBusy` reads them, the call waits for its lock before the pipes, and again after them.
+   * The method's arguments. In a handler, these are the values after the pipes. So a function that reads them there
+   * runs twice: its first run, before the pipes, ends at that read.
    */
   readonly args: Args;
   /** Class and method, such as `OrderController.pay`. */
@@ -48,7 +47,7 @@ export interface LockKeyContext<Args extends readonly unknown[] = readonly any[]
  * @publicApi
  */
 export interface LockBusyContext<Args extends readonly unknown[] = readonly any[]> extends LockKeyContext<Args> {
-  /** The error that `onBusy: 'throw'` would throw. It says how long the call waited, and when a retry may succeed. */
+  /** The error that `onBusy: 'throw'` would throw. */
   readonly error: LockNotAcquiredError;
 }
 
@@ -64,10 +63,7 @@ export type LockKey<Args extends readonly unknown[] = readonly any[]> =
   | ((ctx: LockKeyContext<Args>) => string | readonly string[]);
 
 /**
- * Options of `@WithLock()`: the lock options, and what to do when the lock is already held, Redis fails, or
- * the lock is lost. An unknown option or a value out of range throws `RedisLockOptionsError` when the class is defined.
- *
- * Use `WithLockOptionsInput` instead if a value is a string, as in `ttl: '30s'`.
+ * Options of `@WithLock()`. Use `WithLockOptionsInput` instead if a value is a string, as in `ttl: '30s'`.
  *
  * @publicApi
  */
@@ -76,19 +72,15 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
   'metadata' | 'ticket'
 > {
   /**
-   * The `metadata` of the lock, or a function that returns it.
-   *
-   * The function gets the same context as a key function. If it reads `args` in a handler, the lock is acquired after
-   * the pipes.
+   * The `metadata` of the lock, or a function that returns it. If that function reads `args` in a handler, the lock is
+   * acquired after the pipes.
    *
    * @default none
    */
   metadata?: string | ((ctx: LockKeyContext<Args>) => string | undefined);
 
   /**
-   * The `ticket` of the lock, or a function that returns it.
-   *
-   * The function gets the same context as a key function, and returns `undefined` if there is no ticket.
+   * The `ticket` of the lock, or a function that returns it. `undefined` means no ticket.
    *
    * @default none
    */
@@ -96,8 +88,6 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
 
   /**
    * Which lock service to use, if the app has several.
-   *
-   * The app does not start if no module has this `name`.
    *
    * @default the unnamed service
    */
@@ -108,7 +98,7 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
    *
    * - `'throw'`: throw a `LockNotAcquiredError`. HTTP clients get a 409.
    * - `'skip'`: return `undefined`. This also replaces the `LockClosedError` during a shutdown.
-   * - a function: return its result. The function gets a `LockBusyContext`.
+   * - a function: return its result.
    *
    * If the handler has `@Res()` without `passthrough`, `'skip'` sends an empty response, and a function has to respond.
    *
@@ -145,7 +135,7 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
    *   `@Res()` is sent.
    * - `'return'`: until the method has returned, or its promise has resolved.
    *
-   * After a failure, interceptors may still retry the method under the lock. The option has no effect on a direct call.
+   * The option has no effect on a direct call.
    *
    * @default 'complete'
    */

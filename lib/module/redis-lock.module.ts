@@ -74,8 +74,7 @@ function createRedisStore(
 /**
  * Provides `RedisLockService`, and everything `@WithLock()` needs.
  *
- * The app starts even if Redis is down. The connection opens at startup or on first use. It closes at shutdown, after
- * the last lock is released.
+ * The app starts even if Redis is down.
  *
  * @publicApi
  */
@@ -95,8 +94,7 @@ export class RedisLockModule extends BaseLockModule {
    * > export class AppModule {}
    * > ```
    *
-   * @param options - see `RedisLockModuleOptions` for the defaults. They are checked when the app starts. Values may be
-   *   strings, such as environment variables.
+   * @param options - checked when the app starts. Values may be strings, such as environment variables.
    * @throws {RedisLockOptionsError} when an option is invalid, or two modules have the same name.
    */
   static override forRoot<Text extends string = never>(
@@ -128,9 +126,7 @@ export class RedisLockModule extends BaseLockModule {
    * > export class AppModule {}
    * > ```
    *
-   * @param options - exactly one of `useFactory`, `useClass` and `useExisting`, and its dependencies. Of the module's
-   *   options, only `name` and `isGlobal` belong here. Any other stops the app if it names another place for the
-   *   locks, and otherwise causes a warning.
+   * @param options - the source of the options. Of the module's own options, only `name` and `isGlobal` belong here.
    * @throws {RedisLockOptionsError} when an option is invalid, or two modules have the same name.
    */
   static override forRootAsync<Text extends string = never>(

@@ -35,12 +35,10 @@ type JobBody<T> = (lock: Lock, run: RunningJob) => T | PromiseLike<T>;
 type OptionsAndBody<Options, T> = [Options, LockBody<T>] | [LockBody<T>, (Options | undefined)?];
 
 /**
- * Acquires locks in code, where the `@WithLock()` decorator does not fit.
+ * Acquires locks in code. Build a key that contains values with `lockKey`, so that it matches a template's key.
  *
- * Each method checks its arguments before it contacts Redis. It throws `LockKeyError` when a key is invalid or there
- * are too many, and `RedisLockOptionsError` when an option is unknown or out of range.
- *
- * Build a key that contains values with `lockKey`, so that it matches a template's key.
+ * Each method throws `LockKeyError` when a key is invalid or there are too many, and `RedisLockOptionsError` when an
+ * option is unknown or out of range.
  *
  * @publicApi
  */
@@ -61,8 +59,7 @@ export class RedisLockService {
   }
 
   /**
-   * This service's events, each with its `type`. They are the diagnostics channel messages, emitted a microtask later.
-   * Without subscribers there is no overhead. The Observable completes when the app has shut down.
+   * This service's events, emitted a microtask after they happen. The Observable completes when the app has shut down.
    *
    * As with any Observable, RxJS rethrows a subscriber's error as an uncaught exception.
    */
@@ -72,7 +69,7 @@ export class RedisLockService {
 
   /**
    * Acquires a lock, and waits while others hold it. The caller has to release it. A forgotten lock is renewed until
-   * the returned object is garbage-collected, which can take a long time. Only then does it expire, with a warning.
+   * the returned object is garbage-collected.
    *
    * @example
    * ```ts
@@ -85,8 +82,7 @@ export class RedisLockService {
    * @param key - 1 to 512 bytes of UTF-8 without control characters. Up to 100 keys are acquired at once, all or none.
    * @param options - override the module's `defaults`.
    * @throws {LockNotAcquiredError} when others held the lock for `wait` milliseconds.
-   * @throws {LockBackendError} when Redis kept failing for `backendWait` milliseconds, or until `wait` ended. To
-   *   outlast an outage, raise both.
+   * @throws {LockBackendError} when Redis kept failing for `backendWait` milliseconds, or until `wait` ended.
    * @throws {LockReentryError} when the caller already holds the key, unless the `reentry` option allows it.
    * @throws {LockQueueFullError} when `maxWaiters` callers in this process are already waiting.
    * @throws {LockClosedError} when the app is shutting down.
@@ -160,8 +156,8 @@ export class RedisLockService {
   }
 
   /**
-   * Runs `fn` under the lock, and then releases it according to the `release` option. Return values and exceptions pass
-   * through unchanged, even if the lock is lost (`lock.signal` aborts) or its release fails (it is logged and retried).
+   * Runs `fn` under the lock, and then releases it. Return values and exceptions pass through unchanged, even if the
+   * lock is lost or its release fails.
    *
    * Open the outermost transaction inside `fn`, and await its commit there: see `docs/transactions.md`.
    *
@@ -178,7 +174,6 @@ export class RedisLockService {
    *
    * @param key - as for `acquire()`, whose errors this method throws too.
    * @param fn - receives the lock. If `fn` releases it early, the rest of `fn` runs unlocked.
-   * @param options - may come before or after `fn`.
    */
   withLock<T>(key: string | readonly string[], fn: LockBody<T>, options?: LockOptionsInput): Promise<T>;
   withLock<T>(key: string | readonly string[], options: LockOptionsInput, fn: LockBody<T>): Promise<T>;
@@ -200,9 +195,7 @@ export class RedisLockService {
 
   /**
    * Runs `fn` on one process at a time, among those that call `lead()` for the key. When `fn` ends or its process
-   * fails, another process takes over (within `ttl` after a crash). Calls within one process also take turns. If a
-   * wake-up is lost or the key is deleted with `DEL`, the next leader may take up to 25 s. `forceRelease()` wakes it at
-   * once.
+   * fails, another process takes over (within `ttl` after a crash).
    *
    * Keep `fn` running for as long as the process should lead, and return when `lock.signal` aborts. That happens when
    * leadership is lost, the app shuts down, or `options.signal` aborts. When `fn` returns, its process queues again.
@@ -247,8 +240,8 @@ export class RedisLockService {
    * Runs one tick of a job on just one of the replicas that call this method. Use it instead of `@OnOneReplica()` with
    * other schedulers. Exceptions from `fn` pass through.
    *
-   * The call may last for `catchUp`: it waits for Redis or for the previous run. By default, that is 90 s if `due` is a
-   * `CronJob`, and 0 if it is a `Date`. With `'repeat'`, the call also waits for another replica's run to end.
+   * The call may wait for Redis or for the previous run for as long as `catchUp`. With `'repeat'`, it also waits for
+   * another replica's run to end.
    *
    * @example
    * ```ts
@@ -294,7 +287,7 @@ export class RedisLockService {
 
   /**
    * Creates a job at run time, with all the features of `@OnOneReplica()`. Call it on each replica. It starts
-   * `cronJob`, and stops it when the app shuts down. A job with no record yet has nothing to catch up on.
+   * `cronJob`, and stops it when the app shuts down.
    *
    * @example
    * ```ts
@@ -323,8 +316,8 @@ export class RedisLockService {
 
   /**
    * Stops a job from `addJob()` on this replica, and deletes its record. Call it on each replica, because one that
-   * still has the job writes a new record. A run that already holds its lock continues. Jobs stop automatically at
-   * shutdown.
+   * still has the job writes a new record. A run that already holds its lock continues. Do not call it at shutdown:
+   * jobs stop automatically, and the next replica needs the record.
    *
    * A tick that has begun does not begin again, even if the job is added again. Only `'repeat'` still repeats an
    * interrupted run. To change the pattern or the options of a job, remove it with `keepRecord`, and add it again.
@@ -420,7 +413,7 @@ export class RedisLockService {
   }
 
   /**
-   * Shows who holds a lock, for operators: `null` if it is free. The result may be stale by the time it arrives.
+   * Shows who holds a lock, for operators: `null` if it is free.
    *
    * @example
    * ```ts
@@ -446,8 +439,8 @@ export class RedisLockService {
    * Lists the held locks in no particular order, for operators. Locks that are acquired or released meanwhile may be
    * missing.
    *
-   * Uses `SCAN` with a thousand keys per step, on all Cluster masters and all quorum servers. The server's ACL needs
-   * `+scan`. With `keyPrefix: ''`, every string in the database counts as a lock.
+   * Scans the whole database, so the Redis user needs `+scan`. With `keyPrefix: ''`, every string in it counts as a
+   * lock.
    *
    * @example
    * ```ts
@@ -458,8 +451,7 @@ export class RedisLockService {
    * }
    * ```
    *
-   * @returns an iterable for `for await`. Each loop runs its own scan, which stops with the loop. It throws
-   *   `LockBackendError` when a server fails; the list is then incomplete.
+   * @returns an iterable that scans anew for each loop. It throws `LockBackendError` when a server fails.
    */
   list(options: ListOptionsInput = {}): AsyncIterable<LockInfo> {
     RedisLockService.#assertBound(this, 'list');
@@ -467,9 +459,8 @@ export class RedisLockService {
   }
 
   /**
-   * Force-releases a lock, for operators, and logs it. The holder's `signal` aborts immediately, or after 0.1 s if its
-   * process has just acquired its first lock. If the notification is lost, it aborts at the next renewal. If the holder
-   * is a job run, that run is not repeated.
+   * Force-releases a lock, for operators, and logs it. The holder's `signal` aborts, which takes until the next renewal
+   * if the notification is lost. A job run that is stopped this way is not repeated.
    *
    * @example
    * ```ts

@@ -2,8 +2,7 @@ import type { InjectionToken } from '@nestjs/common';
 import { RedisLockService } from './redis-lock.service.js';
 
 /**
- * Returns the injection token of a lock service, for tests and factories: the `RedisLockService` class, or a string for
- * a named service.
+ * Returns the injection token of a lock service, for tests and factories.
  *
  * @example
  * ```ts

@@ -3,8 +3,8 @@ import { MemoryServer } from '../stores/memory/memory-server.js';
 import { testClock } from './test-clock.js';
 
 /**
- * Stands in for one Redis that several apps in a test share, as replicas do. Pass the same server to each of them, as
- * the `server` option of `RedisLockTestingModule.forRoot()` or `useLocksInMemory()`. It needs no setup or teardown.
+ * Stands in for one Redis that several apps in a test share, as replicas do. Pass it to each of them as the `server`
+ * option. It needs no setup or teardown.
  *
  * @publicApi
  */

@@ -32,8 +32,7 @@ type Checked<Method, Template extends string> = Method extends (
 /**
  * The type of the decorator that `WithLock()` returns.
  *
- * `Method` is inferred from the decorated method. If there is none yet, as in `applyDecorators(WithLock(…))`, it is
- * `unknown`, and the decorator fits any method.
+ * In `applyDecorators()`, the decorator fits any method, and its template is not checked.
  *
  * @publicApi
  */

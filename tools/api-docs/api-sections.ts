@@ -11,7 +11,7 @@ export interface ApiSection {
 
 export const API_INTRODUCTION = `# API reference
 
-This page lists every export of the package with its types and errors. Import them from \`nestjs-redis-lock\`, unless a section names another path. The text is generated from the source, so your editor shows it too.
+This page lists every export, with the text that your editor shows. Import them from \`nestjs-redis-lock\`, unless a section names another path.
 
 * **Signatures show the plain option types,** in which times are milliseconds. Options also accept [durations](options.md#durations) such as \`'30s'\`, and a module's options accept [environment variables](options.md#environment-variables). To keep such options in a variable, use [an \`…Input\` type](#the-input-types).
 * **\`LockBody<T>\`** is the function that runs under a lock: \`(lock: Lock) => T | PromiseLike<T>\`. \`JobBody<T>\` also gets the \`RunningJob\`, as its second argument.
@@ -23,7 +23,7 @@ export const INPUT_TYPES = {
   heading: 'The `…Input` types',
   text: `Each of these is the type without that suffix, widened to accept durations such as \`'30s'\` and strings from environment variables.
 
-\`RedisLockModuleOptionsInput\` and \`RedisLockModuleAsyncOptionsInput\` accept any string as a time. Write \`RedisLockModuleOptionsInput<Duration>\` to have the compiler check the strings. A class for \`useClass\` implements \`RedisLockOptionsFactory<RedisLockModuleOptionsInput>\`.
+\`RedisLockModuleOptionsInput\` and \`RedisLockModuleAsyncOptionsInput\` accept any string as a time. Write \`RedisLockModuleOptionsInput<Duration>\` to have the compiler check the strings.
 
 If one literal in the module options is invalid, the compiler reports the plain strings beside it too, so fix the literal first.`,
 } as const;
