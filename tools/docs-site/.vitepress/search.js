@@ -40,7 +40,7 @@ export const miniSearch = {
     boost: { title: 6, text: 2, titles: 1 },
     // Ranks the pages that explain a term above those that give its details, or only mention it.
     boostDocument: (url) => {
-      if (/\/(?:api|benchmarks|design|upgrading|CHANGELOG)\.html/u.test(url)) return 0.5;
+      if (/\/(?:api|benchmarks|design|CHANGELOG)\.html/u.test(url)) return 0.5;
       return /-reference|migration|compared-with/u.test(url) ? 0.75 : 1;
     },
   },
