@@ -22,6 +22,7 @@ const FOLDERS_WITH_README = [
   'test/chaos/harness',
   'test/chaos/mutations',
   'test/chaos/simulation',
+  'test/chaos/simulation/jobs',
   'test/chaos/torture',
   'test/docs',
   'test/package/brokers',

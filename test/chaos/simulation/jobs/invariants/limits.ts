@@ -1,8 +1,8 @@
 /**
  * The documented limits of the job guarantees. An invariant may only excuse a violation by naming one of these.
  *
- * Each comment starts with the section that documents the limit. "Edge cases" is "Edge cases of jobs" in
- * docs/design.md. The other sections are in docs/jobs-reference.md.
+ * Each comment starts with the section that documents the limit. "Edge cases" is ../README.md. The other sections
+ * are in docs/jobs-reference.md.
  */
 export type Limit =
   // A tick runs twice, or overlaps another run
