@@ -10,8 +10,8 @@ import {
 import { cleanUp } from './clean-up.js';
 import { sendCommand } from './send-command.js';
 
-/** Where Redis stores its append-only data: a file before Redis 7.0, and a folder since. */
-const AOF_PATHS = ['appendonly.aof', 'appendonlydir'];
+/** Where Redis stores its snapshot, and its append-only data: a file before Redis 7.0, and a folder since. */
+const DATA_PATHS = ['dump.rdb', 'appendonly.aof', 'appendonlydir'];
 
 export interface RedisServerOptions extends Omit<RedisProcessOptions, 'configFile'> {
   /** Config file lines, which the server may rewrite, as in a failover. `args` instead apply anew at each restart. */
@@ -34,7 +34,7 @@ export interface RedisServer extends RedisProcess {
   kill(): Promise<void>;
   /** Kills the process if it still runs, and starts it again. Without persistence, it loses its data. */
   restart(): Promise<void>;
-  /** Deletes a killed server's append-only files, so that it restarts without its data. */
+  /** Deletes a killed server's data files, so that it restarts without its data. */
   forget(): Promise<void>;
 }
 
@@ -102,7 +102,7 @@ export async function startRedis({
       current = await launch({ port });
     },
     async forget() {
-      for (const name of AOF_PATHS) await remove(join(folder, name));
+      for (const name of DATA_PATHS) await remove(join(folder, name));
     },
     async stop(signal = 'SIGKILL') {
       await current.stop(signal);

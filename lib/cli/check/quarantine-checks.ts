@@ -64,6 +64,6 @@ export function checkQuarantine({ state, readAt }: MemberFacts, members: readonl
   const end = `${formatTime(readAt + state.leftMs)}, for another ${formatDuration(state.leftMs)}`;
   const remedy =
     'Wait until then, and do not restart another server meanwhile. ' +
-    'If none of your locks lasts that long, see "Shorten the quarantine" in docs/high-availability.md.';
+    'If none of your locks lasts that long, see docs/troubleshooting.md#a-quarantine-is-too-long.';
   return [report('quarantine', `The server has lost its data, and is in quarantine until ${end}. ${effect}`, remedy)];
 }

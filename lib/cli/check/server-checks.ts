@@ -1,6 +1,6 @@
 // Checks of what a server is and how it is set up. They only read.
 import { evictionPolicyOf } from '../../stores/redis/eviction-check.js';
-import { SERVER_FIELDS } from '../../stores/scripts/greet.script.js';
+import { SERVER_FIELDS } from '../../stores/scripts/server-info.lua.js';
 import { AVOID_EVICTION } from '../../errors/remedies.js';
 import { isRejection, type Probe } from '../probe.js';
 import { fieldOf, type ServerFacts } from '../server-facts.js';

@@ -48,7 +48,8 @@ const AFTER_CRASH = -40 * MINUTE;
 let servers: { url: string; client: Redis }[];
 
 beforeAll(async () => {
-  const started = await Promise.all(Array.from({ length: 4 }, () => startRedis()));
+  // Without an append-only file, old markers on a new server are a snapshot, and begin a quarantine.
+  const started = await Promise.all(Array.from({ length: 4 }, () => startRedis({ settings: ['appendonly yes'] })));
   servers = started.map(({ url }) => ({ url, client: new Redis(url) }));
   cleanUp(() => servers.forEach(({ client }) => client.disconnect()));
 });

@@ -33,12 +33,16 @@ export const OF_PROCESSES: readonly Fault[] = named({
     begin: killAndRestart,
   },
   'killed, and back with an old snapshot': {
-    on: ['single'],
+    on: ['single', 'quorum'],
     lasts: SHORT,
     serverChanges: 1,
     losesWrites: 'latest',
-    // The file stays as it is now. The restart reads the config file, and so loads this file and appends to it again.
-    prepare: (server) => server.command('CONFIG', 'SET', 'appendonly', 'no'),
+    // A single server's append-only file stays as it is now. The restart reads the config file, and so loads this file
+    // and appends to it again. A quorum server has no such file, and loads the snapshot.
+    prepare: async (server) => {
+      await server.command('CONFIG', 'SET', 'appendonly', 'no');
+      await server.command('SAVE');
+    },
     begin: killAndRestart,
   },
   'killed while its replicas lag': {

@@ -4,6 +4,7 @@ import { permitsPrefixOf } from '../../../../lib/engine/store/permits.js';
 import type { Script } from '../../../../lib/stores/connection/script.interface.js';
 import { ACQUIRE } from '../../../../lib/stores/scripts/acquire.script.js';
 import type { LockScript } from '../../../../lib/stores/scripts/define-script.js';
+import { DROP_RESTORED_MARKER } from '../../../../lib/stores/scripts/drop-restored-marker.script.js';
 import { FORCE_RELEASE } from '../../../../lib/stores/scripts/force-release.script.js';
 import { GREET } from '../../../../lib/stores/scripts/greet.script.js';
 import { INSPECT } from '../../../../lib/stores/scripts/inspect.script.js';
@@ -107,6 +108,7 @@ function draw(values: readonly string[], marker: readonly string[], nowUs: numbe
     call(REMOVE_RECORD, ttl),
     call(WRITE_RECORD, oneOf([1, 2, nowUs]), record, ttl, oneOf([0, 1, nowUs])),
     { script: IDENTIFY, keys: ['marker'], args: [oneOf(['', 'a']), 5_000, ttl] },
+    { script: DROP_RESTORED_MARKER, keys: ['marker'], args: [] },
     { script: GREET, keys: ['grace'], args: [oneOf(['', ...RUN_IDS]), oneOf([0, 3_000, 400_000]), oneOf([0, 1])] },
     { script: RESERVE, keys: ['key', 'other'], args: [oneOf(PLAIN)] },
     { script: CHECK_ACL, keys: ['rights'], args: [] },
@@ -117,7 +119,7 @@ function draw(values: readonly string[], marker: readonly string[], nowUs: numbe
 /** The reply to `INFO`, of a server that changes every few seconds. */
 function infoAt(nowUs: number): string {
   const runId = RUN_IDS[Math.floor(nowUs / 5_000_000) % RUN_IDS.length];
-  return `run_id:${runId} server_time_usec:${nowUs} uptime_in_seconds:1 second_repl_offset:${oneOf([-1, 7])}`;
+  return `run_id:${runId} server_time_usec:${nowUs} uptime_in_seconds:1 second_repl_offset:${oneOf([-1, 7])} aof_enabled:${oneOf([0, 1])}`;
 }
 
 function toLua(value: unknown): string {

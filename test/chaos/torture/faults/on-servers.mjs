@@ -48,8 +48,12 @@ async function play(fault, context) {
   const picked = random.pick(...(await server.topology.masters()));
   if (effectsOn(server.name, fault).serverChanges > 0) return changeServer(fault, picked, context);
 
+  if (fault.prepare !== undefined) {
+    await fault.prepare(picked);
+    await sleep(random.between(...LEAD_MS));
+  }
   await strikeAndRecord(fault, picked, context);
-  if (quarantines(fault, server.name)) await untilQuarantineBegins(context);
+  if (quarantines(fault, server.name)) await untilQuarantineBegins(picked, context);
   return true;
 }
 
@@ -100,11 +104,11 @@ async function changeServer(fault, picked, context) {
  * A server that lost its data only begins its quarantine once one worker has watched it for five seconds. Few workers
  * run undisturbed that long, so this shields one from faults. Otherwise the next server fault might wait forever.
  */
-async function untilQuarantineBegins({ crew, server, random }) {
+async function untilQuarantineBegins(picked, { crew, server, random }) {
   const worker = await untilServers(() => crew.pick(random));
   worker.isReserved = true;
   try {
-    await untilServers(() => server.hasAllNodeIds());
+    await untilServers(() => server.isQuarantined(picked));
   } finally {
     worker.isReserved = false;
   }

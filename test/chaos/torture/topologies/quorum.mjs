@@ -3,6 +3,9 @@ import { useClient } from './use-client.mjs';
 
 const MAJORITY = 2;
 
+/** When the quarantine in this marker ends. `NaN` if the server has no marker. */
+const opensAt = (marker) => Number(/ opens (\d+)/.exec(marker)?.[1]);
+
 /** Three independent servers. A majority decides who has a lock. */
 export async function openQuorum({ topology, clients, keys }) {
   const stored = keys.map((key) => STORED_PREFIX + key);
@@ -11,7 +14,7 @@ export async function openQuorum({ topology, clients, keys }) {
     const running = topology.nodes.filter(({ state }) => state === 'running');
     const asked = running.map((node) => clients.of(node).mget(MARKER, ...names));
     const answers = await Promise.all(asked.map((answer) => answer.catch(() => [])));
-    return answers.filter(([marker]) => / opens (\d+)/.exec(marker)?.[1] <= Date.now()).map(([, ...values]) => values);
+    return answers.filter(([marker]) => opensAt(marker) <= Date.now()).map(([, ...values]) => values);
   };
 
   return {
@@ -24,10 +27,7 @@ export async function openQuorum({ topology, clients, keys }) {
     },
     /** Whether all servers grant locks. Only then may a fault strike one of them. */
     isReadyForFault: async () => (await ask([])).length === topology.nodes.length,
-    async hasAllNodeIds() {
-      const markers = await Promise.all(topology.nodes.map((node) => clients.of(node).get(MARKER)));
-      return !markers.includes(null);
-    },
+    isQuarantined: async (node) => opensAt(await clients.of(node).get(MARKER)) > Date.now(),
     everywhere: (action) => Promise.all(topology.nodes.map(({ url }) => useClient(url, action))),
     async use(action) {
       for (const { url } of topology.nodes) await useClient(url, action);
