@@ -9,8 +9,11 @@ import { beforeAll, describe, expect, it, jest } from '@jest/globals';
 import { CronJob } from 'cron';
 import { Redis } from 'ioredis';
 import type { RedisLockService, RunningJob } from 'nestjs-redis-lock';
+import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
+import { Dashboard } from '../../../lib/dashboard/dashboard.js';
 import { cleanUp } from '../../support/clean-up.js';
 import { eventually } from '../../support/eventually.js';
+import { startFaultProxy } from '../../support/fault-proxy.js';
 import { startContext } from '../../support/nest-context.js';
 import { startRedis } from '../../support/redis-server.js';
 
@@ -24,10 +27,15 @@ const DUMPS = [
   { format: 4, commit: 'f3cbc843' },
   { format: 4, commit: '6ab52155' },
   { format: 4, commit: '3c000d5b' }, // the first with tombstones
+  { format: 4, commit: 'bd4deaff' }, // 0.10.0
+  { format: 4, commit: '2013de0b' }, // the first with a grace period, reclaims, give-ups and `unsettled` receipts
 ];
 
-/** `due` is the tick for which the daily jobs were called. `ticket` continues the lock `handed-off`. */
-type Header = { dumpedAt: number; due: number; ticket: string };
+/**
+ * `due` is the tick for which the daily jobs were called. `ticket` continues the lock `handed-off`. If the single
+ * server restarted just before the dump, `runId` is its new `run_id`.
+ */
+type Header = { dumpedAt: number; due: number; ticket: string; runId?: string };
 /** Server 0 is a single server, and 1 to 3 are a quorum. A hash or sorted set has its pairs in one list. */
 type StoredKey = [server: number, name: string, type: string, expiresAt: number | null, value: string | string[]];
 
@@ -45,12 +53,15 @@ const AFTER_TICK = -10 * MINUTE;
 /** The lease of the job `running`, half an hour, has expired too. */
 const AFTER_CRASH = -40 * MINUTE;
 
-let servers: { url: string; client: Redis }[];
+/** A give-up note names its hold by a hash of the fencing token, so this token must not move with the other times. */
+const STUCK_FENCE = String.raw`lock:stuck\u001ffence`;
+
+let servers: { url: string; port: number; client: Redis }[];
 
 beforeAll(async () => {
   // Without an append-only file, old markers on a new server are a snapshot, and begin a quarantine.
   const started = await Promise.all(Array.from({ length: 4 }, () => startRedis({ settings: ['appendonly yes'] })));
-  servers = started.map(({ url }) => ({ url, client: new Redis(url) }));
+  servers = started.map(({ url, port }) => ({ url, port, client: new Redis(url) }));
   cleanUp(() => servers.forEach(({ client }) => client.disconnect()));
 });
 
@@ -64,13 +75,21 @@ function moveTimes(dump: string, ms: number): string {
   });
 }
 
-/** Restores a dump as if it had been made `offset` ms from now, and starts an app on its single server. */
-async function restore(commit: string, offset: number) {
+/**
+ * Restores a dump as if it had been made `offset` ms from now, and starts an app on its single server.
+ *
+ * @param runId - replaces the dumped server's run ID, because no server can be started with a given one.
+ */
+async function restore(commit: string, offset: number, runId?: string) {
   const dump = readFileSync(new URL(`stored-formats/${commit}.jsonl`, import.meta.url), 'utf8').trim();
   const parse = (text: string) => text.split('\n').map((line) => JSON.parse(line)) as [Header, ...StoredKey[]];
+  const [original] = parse(dump);
   // Cron ticks have to stay on whole seconds.
-  const seconds = Math.round((Date.now() + offset - parse(dump)[0].dumpedAt) / 1_000);
-  const [header, ...keys] = parse(moveTimes(dump, seconds * 1_000));
+  const seconds = Math.round((Date.now() + offset - original.dumpedAt) / 1_000);
+  const moved = dump.replaceAll(/.+/gu, (line) =>
+    line.includes(STUCK_FENCE) ? line : moveTimes(line, seconds * 1_000),
+  );
+  const [header, ...keys] = parse(runId === undefined ? moved : moved.replaceAll(original.runId!, runId));
 
   await Promise.all(servers.map(({ client }) => client.flushall()));
   for (const [server, name, type, expiresAt, value] of keys) {
@@ -91,6 +110,14 @@ async function restore(commit: string, offset: number) {
 
 async function startApp(connection: string | string[]): Promise<RedisLockService> {
   return (await startContext({ lock: { connection, keyPrefix: 'lock:', catchUpDelay: 0 } })).locks;
+}
+
+async function readDashboard() {
+  const { app } = await startContext({
+    lock: { connection: servers[0]!.url, keyPrefix: 'lock:' },
+    imports: [RedisLockDashboardModule.forRoot({ guards: [{ canActivate: () => true }] })],
+  });
+  return app.get(Dashboard).snapshot({ filter: '', hidesTicks: true });
 }
 
 const ownersIn = (text: string): string[] => [...(text.match(OWNER) ?? [])].sort();
@@ -238,4 +265,49 @@ describe.each(DUMPS)('format $format, as $commit wrote it:', ({ commit }) => {
       expect(await locks.runOnce(name, { ...REPEAT, due: new Date(due) }, attemptOf)).toEqual(ELSEWHERE);
     },
   );
+
+  if (!isSince('2013de0b')) return;
+
+  it('a process that connects during the grace period gets no lock before its end', async () => {
+    const [, runId] = /run_id:(\w+)/u.exec(await servers[0]!.client.info('server'))!;
+    const startedAt = performance.now();
+    const { locks } = await restore(commit, AHEAD, runId);
+
+    // The stored end is an hour away, but a process waits for one grace period at most.
+    await locks.withLock('free', { wait: MINUTE }, () => undefined);
+    expect(performance.now() - startedAt).toBeGreaterThan(1_900);
+  });
+
+  it('a reader that has reclaimed its lock is evicted by a holder with a later fencing token', async () => {
+    // The server had lost the lock `reclaimed`, so only the hash of reclaims has its reader's token.
+    const { locks } = await restore(commit, AHEAD);
+    const former = servers[1]!;
+    await former.client.set('{lock:reclaimed}lock:reclaimed\u001ffence', (Date.now() + 2 * AHEAD) * 1_000);
+    const proxy = await startFaultProxy(former.port);
+    const lock = await (await startApp(proxy.url)).acquire('reclaimed', { metadata: 'later' });
+
+    proxy.leadTo(servers[0]!.port);
+    proxy.cut();
+    await eventually(async () => lock.signal.aborted || (await locks.inspect('reclaimed'))?.permits === 1);
+    expect(await locks.inspect('reclaimed')).toMatchObject({ metadata: 'later' });
+    await lock.release();
+  });
+
+  it('the dashboard shows the locks on which callers gave up', async () => {
+    // Five callers gave up on the lock `stuck`, and one on `held`.
+    await restore(commit, -MINUTE);
+
+    expect((await readDashboard()).contention).toMatchObject({ stuck: ['stuck'], givenUp: [{ key: 'held' }] });
+  });
+
+  it('the dashboard still offers a failed tick after another tick was run again', async () => {
+    // The job `unsettled` failed at `due`, and missed its next tick in a pause. "Run again" then ran the missed one.
+    const { due } = await restore(commit, AFTER_TICK);
+
+    expect((await readDashboard()).jobs.jobs.find(({ name }) => name === 'unsettled')).toMatchObject({
+      status: 'failed',
+      lastRun: { state: 'succeeded' },
+      unsettledTicks: [{ due, state: 'failed' }],
+    });
+  });
 });
