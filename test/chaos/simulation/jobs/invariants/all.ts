@@ -20,7 +20,7 @@ import { checkCalledTick, checkIdleInterval } from './true-alarms.js';
 
 /**
  * Checks a history against the "Guarantees" in docs/jobs-reference.md. jobs.long.spec.ts lists the invariants. In this
- * folder, sentences in double quotes come from the manual, some of them shortened or paraphrased.
+ * folder, sentences in double quotes are quoted from that page or from ../README.md.
  */
 export function checkInvariants(plan: Plan, history: History): JobViolation[] {
   const inquiry = new Inquiry(plan, history);

@@ -39,7 +39,7 @@ export function checkCaughtUp(inquiry: Inquiry, due: number): void {
   }
 }
 
-/** "With 'repeat', an interrupted tick begins again after each shutdown and after one crash." */
+/** With 'repeat', an interrupted tick begins again. "That happens after each shutdown and after one crash." */
 export function checkRepeated(inquiry: Inquiry, due: number): void {
   const { history, catchUp } = inquiry;
   const runs = inquiry.runsOf(due);
@@ -156,7 +156,7 @@ function isReadyFor(inquiry: Inquiry, due: number, life: Life, time: Span): bool
   // A replica only learns of a `runOnce()` job through a call, so it catches up on no tick from before its start.
   if (plan.scheduler === 'recipe' && !wasCalled(due, life, time.to)) return false;
 
-  // "Catching up begins 2 s after the start of the app."
+  // Catching up begins `catchUpDelay` after the start of the app.
   const delay = plan.scheduler === 'cron' && !wasCalled(due, life, time.to) ? plan.catchUpDelay : 0;
   // "A replica repeats its own run only after the method has returned."
   const isRunning = inquiry.runsOf(due).some((run) => run.life === life && run.to >= time.from);

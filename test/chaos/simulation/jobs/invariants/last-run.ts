@@ -1,4 +1,4 @@
-// "lastRun() returns the latest run, in its true state."
+// "lastRun() returns the latest run." It also has to show that run's true state.
 import { overlaps, type Status } from '../history.js';
 import { isSameRun } from '../job-servers.js';
 import type { Excuses, Inquiry } from './inquiry.js';

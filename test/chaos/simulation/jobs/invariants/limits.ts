@@ -2,15 +2,15 @@
  * The documented limits of the job guarantees. An invariant may only excuse a violation by naming one of these.
  *
  * Each comment starts with the section that documents the limit. "Edge cases" is ../README.md. The other sections
- * are in docs/jobs-reference.md.
+ * are in docs/jobs-reference.md. The comments summarize those texts.
  */
 export type Limit =
   // A tick runs twice, or overlaps another run
-  /** Limits: With 'repeat', a run that did its work but could not record its end is repeated. */
+  /** Which runs are repeated: With 'repeat', a run is repeated once if Redis cannot record its end. */
   | 'twiceWithoutEnd'
   /**
-   * Limits: If Redis loses its data, a tick can run twice. restarts.ts allows no such excuse for a run that has kept its
-   * lock, or for a tick that is due in the grace period.
+   * Limits: If Redis loses its data, a tick that has just finished can run again. restarts.ts allows no such excuse for
+   * a run that has kept its lock, or for a tick that is due in the grace period.
    */
   | 'twiceAfterDataLoss'
   /** Edge cases: A replica with a wrong clock runs ticks early, and the other replicas may run them again. */
@@ -19,8 +19,8 @@ export type Limit =
   | 'twiceAfterUnrecordedRelease'
   /**
    * Edge cases: After a forced release or data loss, the former holder may still start or continue its run until it
-   * notices the lost lock. Section "Redis restarts and failovers": A restart only counts if the holder is frozen or cut
-   * off, another outage interrupts the grace period, or a new replica connects first. See `Inquiry.couldReclaim()`.
+   * notices the lost lock. A restart only counts if the holder is frozen or cut off, another outage interrupts the
+   * grace period, or a new replica connects first. See `Inquiry.couldReclaim()`.
    */
   | 'unnoticedLoss'
   /** Edge cases: A holder that has not yet noticed its lost lock may record the next holder's run as interrupted. */
@@ -30,12 +30,12 @@ export type Limit =
 
   // Two ticks of an interval are less than minHold apart
   /**
-   * Limits: If a deploy lengthens an interval and a new replica runs a tick that an old one has claimed, the next tick
-   * may follow after the old minHold.
+   * Edge cases: If a deploy lengthens an interval and a new replica runs a tick that an old one has claimed, the next
+   * tick may follow after the old minHold.
    */
   | 'claimOfShorterPeriod'
   /**
-   * Limits: If Redis or a replica stalls while an interval's tick is being claimed, minHold counts from the stalled
+   * Edge cases: If Redis or a replica stalls while an interval's tick is being claimed, minHold counts from the stalled
    * call, so the next run can follow sooner.
    */
   | 'stalledClaim'
@@ -61,7 +61,7 @@ export type Limit =
    * once the tombstone has expired, and replace a newer one.
    */
   | 'undeletedRecord'
-  /** Limits: After a record is deleted and recreated, a delayed write can replace the new record with the old one. */
+  /** Edge cases: After a record is deleted and recreated, a delayed write can replace the new one with the old one. */
   | 'writeFromBeforeDeletion'
   /**
    * Edge cases: If a process dies during a @Timeout() job, the interruption is only reported when the job runs again.
@@ -86,22 +86,22 @@ export type Limit =
   | 'startWithoutRun'
   /** Edge cases: A replica does not restore a deleted record while its own tick of that job waits for the lock. */
   | 'deletedWhileWaiting'
-  /** Redis restarts and failovers: While a tick waits for a run that has kept its lock, the job may show no next tick. */
+  /** Edge cases: While a tick waits for a run that has kept its lock, the job may show no next tick. */
   | 'lostWhileWaiting'
 
   // Catching up on a tick
   /**
-   * Limits: If Redis loses its data, a missed tick may not be caught up. Section "Ticks that are not caught up": A new
-   * job has no record yet, so it cannot catch up on ticks from before its first deploy.
+   * Limits: If Redis loses its data, a missed tick may not be caught up. Section "Ticks that are not caught up": A tick
+   * from before the job's first deploy, except in a job for one date.
    */
   | 'noRecord'
   /** Edge cases: Without catchUp, a call only waits backendWait for Redis. */
   | 'outageWithoutCatchUp'
-  /** Options: backendWait is how long a tick keeps trying while Redis does not work. catchUp extends this time. */
+  /** Lock and decorator options: While Redis is down, a tick waits for backendWait, or until catchUp is over. */
   | 'outageBeyondCatchUp'
-  /** Guarantees: A shutdown counts as a crash if the replica cannot record it in Redis. */
+  /** Edge cases: A shutdown counts as a crash if the replica cannot record it in Redis. */
   | 'unheardShutdown'
-  /** Guarantees: An interrupted tick does not begin again after a forced release. */
+  /** Which runs are repeated: A run that is released by force is not repeated. */
   | 'releasedByForce'
   /**
    * Edge cases: If a process dies just as it claims an interval's tick, the tick key stays for the job's ttl. Runs in
@@ -117,7 +117,7 @@ export type Limit =
   // Replicas with different clocks or schedules
   /**
    * Limits: If the replica clocks and the Redis clock differ by more than minHold, a tick can run early, twice or not
-   * at all, and reports can be wrong.
+   * at all. Edge cases: A replica whose clock is wrong reports its ticks as missed without the record.
    */
   | 'wrongClock'
   /**

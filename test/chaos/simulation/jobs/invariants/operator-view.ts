@@ -1,4 +1,4 @@
-// "A job that has missed its latest tick is in trouble until it runs again."
+// A job is in trouble if "it has missed its latest tick, even in a pause, and has not run since."
 import type { Status, Report, Span } from '../history.js';
 import { hasTimer } from '../plan.js';
 import { describeRun, REACTION_MS, type Excuses, type Inquiry } from './inquiry.js';

@@ -44,7 +44,7 @@ export function checkReminderGone(inquiry: Inquiry, status: Status): void {
   }
 }
 
-/** "The job may call removeJob(name) in its own run. No replica runs that tick again." */
+/** "The job may call removeJob(name) in its own run." No replica runs that tick again. */
 export function checkSelfRemoval(inquiry: Inquiry, run: Run): void {
   const { removedJobAt = Infinity, life } = run;
   const again = inquiry.history.runs.find((other) => inquiry.lockedAt(other) > removedJobAt + inquiry.commandsMs);

@@ -1,5 +1,6 @@
-// "A running job keeps its lock, even if Redis has lost its data. A tick that is due in the grace period runs late, and
-// is not missed." The data that the restart has lost excuses nothing here.
+// "A running job reclaims its lock like any other holder, and other replicas do not repeat its tick." "Ticks that are
+// due in the two-second grace period run afterwards, in order." The data that the restart has lost excuses nothing
+// here.
 import { overlaps, type Call, type Restart, type Run, type Span } from '../history.js';
 import { hasTimer, ttlOf } from '../plan.js';
 import { describeRun, type Inquiry } from './inquiry.js';
@@ -7,7 +8,7 @@ import { describeRun, type Inquiry } from './inquiry.js';
 /** How long a replica needs to find the new server, and to renew a lease there. */
 const RECONNECT_MS = 1_000;
 
-/** "The job has three seconds after the grace period to start them." */
+/** "A job has three seconds after a grace period to start the ticks that it held back." */
 const BACKLOG_MS = 3_000;
 
 export function checkRestart(inquiry: Inquiry, restart: Restart): void {

@@ -100,7 +100,7 @@ export function checkIntervalRhythm(inquiry: Inquiry, run: Run): void {
   const hasNextRun = history.runs.some((next) => next.from > run.from && next.from <= span.to);
   if (hasNextRun || span.to > history.calm.to || run.to > calledAt + period / 2) return;
 
-  // "A paused job misses its ticks." unmet-intervals.ts checks what follows the pause.
+  // A paused job misses its ticks. unmet-intervals.ts checks what follows the pause.
   if (history.holds.some((hold) => hold.isPause && overlaps(hold, { ...span, from: calledAt + period }))) return;
 
   const present = history.lives.filter((life) => overlaps({ from: life.from, to: life.endedAt }, span));

@@ -3,7 +3,10 @@ import type { Run } from '../history.js';
 import { isSameRun } from '../job-servers.js';
 import { describeRun, type Inquiry } from './inquiry.js';
 
-/** "A job only begins while it holds its lock, and after Redis has recorded its start." So runs do not overlap. */
+/**
+ * "Runs do not overlap unless one loses its lock." A job only begins while it holds its lock, and after Redis has
+ * recorded its start.
+ */
 export function checkNoOverlap(inquiry: Inquiry, run: Run): void {
   const what = describeRun(run);
 
@@ -44,7 +47,7 @@ export function checkUnmet(inquiry: Inquiry, run: Run): void {
   const isFirstAttempt = run.start?.run.attempt === 1;
   if (lateness < 0 && isFirstAttempt) inquiry.report('only when due', 'a run starts too early', what);
 
-  // "Catching up begins 2 s after the start of the app."
+  // Catching up begins `catchUpDelay` after the start of the app.
   const isFromBeforeStart = plan.scheduler === 'cron' && due < Math.floor(life.from + life.skew);
   if (isFromBeforeStart && from < life.from + plan.catchUpDelay - 1) {
     inquiry.report('only when due', 'a replica catches up within catchUpDelay', what);

@@ -1,4 +1,4 @@
-// "A calendar's watermark only moves forward."
+// Checks that a calendar's watermark only moves forward, which is one of the invariants in docs/design.md.
 import type { Write } from '../history.js';
 import { hasTimer } from '../plan.js';
 import type { Inquiry } from './inquiry.js';
