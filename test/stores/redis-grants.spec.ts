@@ -218,11 +218,11 @@ describe('a lock that is granted to a waiting process', () => {
     ['.2.', 'taken'],
     ['.0.', 'acquired'],
   ])(
-    'is shared as usual if a version without shared locks has granted it (%j before its value)',
+    'is shared as usual if its value is stored without the end of its lease (%j before its value)',
     async (mark, third) => {
       const join = async (name: string): Promise<string> =>
         (await holder.store.acquire({ key, value: mark + name, ttl: TTL, tokens: 1 })).status;
-      // Such a grant is only the waiter's value, without the time at which its lease ends.
+      // A process that writes format 1 grants any offer this way, even one for a shared lock.
       await command('SET', `lock:${key}`, `${mark}first`, 'PX', TTL);
 
       expect([await join('second'), await join('third')]).toEqual(['acquired', third]);
