@@ -4,6 +4,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from '@jest/glob
 import { RedisLockDashboardModule } from 'nestjs-redis-lock/dashboard';
 import { eventually } from '../../support/eventually.js';
 import { startHttpApp } from '../../support/http-app.js';
+import { LAST_RELEASE } from '../../support/last-release.js';
 import { compileOnce } from '../../support/run-compiled.js';
 import { prepare } from '../../chaos/torture/prepare.mjs';
 import {
@@ -16,8 +17,6 @@ import {
   type Replica,
 } from './replica-fleet.js';
 import { DISTANT_PATTERN } from '../../support/distant-tick.js';
-
-const LAST_RELEASE = 'bd4deaff';
 
 const PERIOD_MS = 1_000;
 const CATCH_UP = { catchUp: 3_600_000 };

@@ -11,11 +11,10 @@ import type { WorkerProcess } from '../../chaos/harness/workers/worker-process.j
 import { Workers, type CrowdSettings } from '../../chaos/harness/workers/workers.js';
 import { prepare } from '../../chaos/torture/prepare.mjs';
 import { eventually } from '../../support/eventually.js';
+import { LAST_RELEASE } from '../../support/last-release.js';
 import type { RedisServer } from '../../support/redis-server.js';
 import { HANG_TIMEOUT_MS, TEST_LIMIT_MS } from '../../support/timeouts.mjs';
 import { EVERY_SECOND, expectNoTickTwice, HEAD_START_MS, ProcessFleet, type Replica } from '../jobs/replica-fleet.js';
-
-const LAST_RELEASE = 'bd4deaff';
 
 const PRODUCTION: Conditions = { tls: true, roundTripMs: 4 };
 /** So long that no Redis replica is promoted during a test. */
