@@ -6,7 +6,7 @@ const COMMAND = /^ACL SETUSER \S+ (.*)$/gmu;
 
 export const PASSWORD = 'hunter2';
 
-/** The minimum `ACL SETUSER` rules, as docs/redis.md lists them for a single server and for a Cluster. */
+/** The `ACL SETUSER` rules of docs/redis.md for a single server and for a Cluster, without the optional `+info`. */
 export const LEAST_ACL = readRules();
 
 /** Creates a user with these rules, or replaces all its rules. */
@@ -27,7 +27,10 @@ export const urlFor = ({ url }: Pick<RedisServer, 'url'>, user = 'locks'): strin
 function readRules(): Record<'server' | 'cluster', readonly string[]> {
   const page = readFileSync(join(import.meta.dirname, '..', '..', 'docs/redis.md'), 'utf8');
   const [server = [], cluster = []] = [...page.matchAll(COMMAND)].map(([, rules = '']) =>
-    rules.split(' ').map((rule) => (rule.startsWith('>') ? `>${PASSWORD}` : rule)),
+    rules
+      .split(' ')
+      .filter((rule) => rule !== '+info')
+      .map((rule) => (rule.startsWith('>') ? `>${PASSWORD}` : rule)),
   );
   return { server, cluster: [...server, ...cluster] };
 }
