@@ -42,9 +42,15 @@ export function toMarkdown({ about: { redis, node, cores, rounds, roundTripMs },
       ]),
     );
 
-  return `${tableOf(false, ['Best other library', CONTESTANTS['by-hand'].title, 'Ours ÷ other library'])}
+  return `### A free key
+
+${tableOf(false, ['Best other library', CONTESTANTS['by-hand'].title, 'Ours ÷ other library'])}
+
+### A contended key
 
 ${tableOf(true, ['Best other library, at its default', 'Best other library, tuned', 'Ours ÷ tuned'])}
+
+### An outage
 
 ${table('llr', ['Scenario', 'Figure', CONTESTANTS.ours.title], ownRows)}
 
