@@ -23,8 +23,13 @@ export class LockInspector {
   ) {}
 
   async inspect(key: string): Promise<LockInfo | null> {
-    const stored = await withBackendError(this.store.inspect(key), `inspect lock "${key}"`, key);
+    const stored = await this.read(key);
     return stored === null ? null : this.infoOf(key, stored);
+  }
+
+  /** Reads a lock as the store has it, with the key's value. */
+  read(key: string): Promise<StoredLock | null> {
+    return withBackendError(this.store.inspect(key), `inspect lock "${key}"`, key);
   }
 
   /** Reads several locks, and leaves out the free ones. */

@@ -61,6 +61,10 @@ const releaseAction = (lock: ShownLock): Action<ForceReleaseOutcome> => ({
     released: 'was released.',
     free: 'was already free.',
     changed: 'has another holder now, so it was not released.',
+    unidentified:
+      'was not released: an empty or binary value does not identify its holder. ' +
+      'Remove the key with DEL only if it is a lock whose holder has stopped.',
+    unsteady: 'was not released: its holders change or renew it too often. Try again.',
   },
 });
 

@@ -1,4 +1,4 @@
-import { describe, expect, it } from '@jest/globals';
+import { describe, expect, it, jest } from '@jest/globals';
 import {
   Injectable,
   Module,
@@ -20,8 +20,11 @@ import {
   type RedisLockService,
 } from 'nestjs-redis-lock';
 import { RedisLockDashboardModule, type RedisLockDashboardOptions } from 'nestjs-redis-lock/dashboard';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { map } from 'rxjs';
 import type { DashboardData } from '../../../../lib/dashboard/dashboard.js';
+import { digest } from '../../../../lib/engine/util/crypto.js';
+import { QUANTUM_MS } from '../../../../lib/redis-lock.constants.js';
 import { freePort } from '../../../../tools/redis-server/free-port.js';
 import { eventually } from '../../../support/eventually.js';
 import { PLATFORMS, startHttpApp, type HttpApp, type HttpAppOptions } from '../../../support/http-app.js';
@@ -197,6 +200,63 @@ describe.each(PLATFORMS)('nestjs-redis-lock/dashboard on $platform', ({ adapter 
       ),
     );
     await second.release();
+  });
+
+  it('does not release a lock that the holder has passed on within its process', async () => {
+    await start({ allowForceRelease: true });
+    const first = await replica.acquire('order:1');
+    const seen = (await look()).redis.locks[0]!;
+    const waiting = replica.acquire('order:1');
+    await eventually(async () => (await replica.inspect('order:1'))?.waiting === 1);
+    const owner = (await replica.inspect('order:1'))?.owner;
+    // Within a quantum, the next caller gets a token that was reserved earlier, and Redis sees no change.
+    await sleep(2 * QUANTUM_MS);
+    await first.release();
+    const second = await waiting;
+    expect(await replica.inspect('order:1')).toMatchObject({ owner });
+
+    expect(await release(seen)).toEqual([200, { outcome: 'changed' }]);
+    expect(await second.release()).toBe('released');
+  });
+
+  it.each(['another process', "the dashboard's process"])(
+    'does not release a lock that %s acquires during the request',
+    async (who) => {
+      await start({ allowForceRelease: true });
+      let lock = await replica.acquire('order:1');
+      const seen = (await look()).redis.locks[0]!;
+      // This step lies between reading the lock and releasing it.
+      jest.spyOn(app.locks.internals.jobs.records, 'stopRun').mockImplementationOnce(async () => {
+        await lock.release();
+        lock = await (who === 'another process' ? replica : app.locks).acquire('order:1');
+      });
+
+      expect(await release(seen)).toEqual([200, { outcome: 'changed' }]);
+      expect(lock.isHeld).toBe(true);
+      expect(await lock.release()).toBe('released');
+    },
+  );
+
+  it('releases a lock whose token reads a little higher than in the row, as on another server of a quorum', async () => {
+    await start({ allowForceRelease: true });
+    const lock = await replica.acquire('order:1');
+    const { key, turn } = (await look()).redis.locks[0]!;
+    const earlier = turn.replace(/\d+$/u, (token) => String(Number(token) - 1_000));
+
+    expect(await release({ key, turn: earlier })).toEqual([200, { outcome: 'released' }]);
+    await lock.release();
+  });
+
+  it('releases nothing if the row and the request are served by different versions', async () => {
+    await start({ allowForceRelease: true });
+    const lock = await replica.acquire('order:1');
+    const { key, turn } = (await look()).redis.locks[0]!;
+    // Version 0.10 sends this hash, and releases the lock if it finds the hash among the words of `turn`.
+    const hash = digest('sha256', (await replica.inspect(key))!.owner, 'base64url').slice(0, 16);
+
+    expect(turn.split(' ')).not.toContain(hash);
+    expect(await release({ key, turn: hash })).toEqual([200, { outcome: 'changed' }]);
+    expect(await lock.release()).toBe('released');
   });
 
   it('releases a shared lock while one of the holders that were shown has it, and logs that', async () => {
