@@ -27,7 +27,7 @@ Connection:
 Other options:
   --limit N             Maximum rows for list and jobs (default: 1000)
   --ticks               With list, also show job tick keys
-  --exit-code           With jobs, exit with 1 if a job is in trouble
+  --exit-code           With jobs, exit with 1 if a job is in trouble, or there is none
   --yes                 Release without asking
   --json                Print one JSON object
   --help, -h            Show this help

@@ -35,6 +35,13 @@ it('jobs shows those in trouble first, with their errors, and exits with 1 only 
   expect((await Promise.all(codes)).map((result) => result.code)).toEqual([1, 1, 0, 1]);
 });
 
+it('jobs --exit-code exits with 1 if it finds no job, as with a wrong prefix', async () => {
+  await leaveJobRecord(locks, 'a-fine', { next: Date.now() + HOUR });
+
+  expect(await runJson(['jobs', '--exit-code', '--prefix', 'wrong:'], env)).toMatchObject({ code: 1, jobs: [] });
+  expect(await runJson(['jobs', '--prefix', 'wrong:'], env)).toMatchObject({ code: 0, jobs: [] });
+});
+
 it('jobs names a missed tick, and --exit-code fails until the job has run again', async () => {
   const missedTick = new Date(Math.floor(Date.now() / HOUR) * HOUR - HOUR);
   await locks.runOnce('export', { due: missedTick }, () => undefined);
