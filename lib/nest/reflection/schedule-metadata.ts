@@ -54,12 +54,22 @@ export function scheduleOf(method: object): MethodSchedule | undefined {
 
   // Identify the decorator by its options key, because a release may renumber the types. The type number only breaks
   // the tie if the method has several schedule decorators.
-  const applied = DECORATORS.filter(({ key }) => Reflect.hasMetadata(key, method));
+  const applied = appliedTo(method);
   const active = applied.find((each) => each.type === type) ?? applied.at(0);
   if (active === undefined) return undefined;
 
   const [options, name] = [active.key, SCHEDULER_NAME].map((key): unknown => Reflect.getMetadata(key, method));
   return { decorator: active.decorator, options, name } as MethodSchedule;
+}
+
+/** The method's other schedule decorators, which Nest ignores. Two of one kind leave no trace of the lower one. */
+export function ignoredSchedulesOf(method: object): MethodSchedule['decorator'][] {
+  const active = scheduleOf(method)?.decorator;
+  return appliedTo(method).flatMap(({ decorator }) => (decorator === active ? [] : decorator));
+}
+
+function appliedTo(method: object): (typeof DECORATORS)[number][] {
+  return DECORATORS.filter(({ key }) => Reflect.hasMetadata(key, method));
 }
 
 /**

@@ -1,7 +1,12 @@
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import type { AppLifecycle } from '../../nest/patches/app-lifecycle.js';
 import { isListener } from '../../nest/reflection/callbacks.js';
-import { runsSchedules, scheduleOf, type MethodSchedule } from '../../nest/reflection/schedule-metadata.js';
+import {
+  ignoredSchedulesOf,
+  runsSchedules,
+  scheduleOf,
+  type MethodSchedule,
+} from '../../nest/reflection/schedule-metadata.js';
 import { permitsIn } from '../../options/lock-options.js';
 import type { ServiceInternals } from '../../service/service-internals.js';
 import { listenerOptionsOf } from '../call/listener-options.js';
@@ -10,7 +15,7 @@ import { lockedMethodsOfClass, type LockedMethod } from '../method/locked-method
 
 const BELOW_JOB = "below @OnOneReplica(), with a key that is not the job's name";
 
-/** Refuses a `@WithLock()` with which a scheduled method would run on every replica, or never. */
+/** Refuses decorators with which a scheduled method would run on every replica, or never. */
 export class ScheduleCheck {
   readonly #isRunning = new Map<MethodSchedule['decorator'], boolean>();
   /** The lock decorators of each method, by its `site`. */
@@ -21,9 +26,10 @@ export class ScheduleCheck {
   /** @throws {RedisLockOptionsError} with the decorators to write instead. */
   check(decorated: DecoratedMethod): void {
     const { method, called } = decorated;
+    const schedule = scheduleOf(called);
+    if (schedule !== undefined) this.#checkSingleSchedule(decorated, schedule);
     if (method.isJob === true) return;
 
-    const schedule = scheduleOf(called);
     if (schedule === undefined) {
       if (method.policy.onEveryReplica !== true) return;
       throw lockError(
@@ -37,6 +43,18 @@ export class ScheduleCheck {
     const job = stack.find(({ isJob }) => isJob === true);
     if (job !== undefined) this.#checkBesideJob(method, job, stack.indexOf(method) < stack.indexOf(job));
     else if (method === stack[0]) this.#checkWithoutJob(decorated, stack, schedule);
+  }
+
+  /** Nest only starts the topmost schedule of a method. */
+  #checkSingleSchedule({ method, called }: DecoratedMethod, { decorator }: MethodSchedule): void {
+    const ignored = ignoredSchedulesOf(called).find((each) => this.#hasScheduler(each));
+    if (ignored === undefined || this.#internalsOf(method).isPassThrough !== false) return;
+
+    const message =
+      `${method.target} has ${decorator} above ${ignored}. Nest ignores the lower one, so that schedule would never run. ` +
+      'Keep one schedule on this method. Move the other to a second method that calls this one, ' +
+      'or locks.runNow() for a job, as docs/jobs.md#run-a-job-at-startup shows.';
+    throw new RedisLockOptionsError({ option: ignored, message });
   }
 
   /** A lock only keeps runs from overlapping. The topmost lock decides, because all replicas reach it. */

@@ -97,6 +97,48 @@ it('an app without a scheduler starts with two jobs of one name', async () => {
   expect(await app.get(providers[1]!).run()).toBe('done');
 });
 
+describe('a method with two schedules, of which Nest ignores the lower one,', () => {
+  const [[, cron], [, interval], [, timeout]] = SCHEDULES;
+  const job = OnOneReplica('job');
+
+  it.each([
+    ['@Timeout() above @Cron()', [timeout, cron, job]],
+    ['@Cron() above @Interval()', [cron, interval, job]],
+    ['a schedule on each side of the job', [cron, job, timeout]],
+    ['only a lock', [timeout, cron, WithLock('job', { onEveryReplica: true })]],
+  ])('stops the start with %s', async (_, decorators) => {
+    await expect(start(jobsWith(...decorators))).rejects.toMatchObject({
+      code: 'LOCK_OPTIONS',
+      message: expect.stringMatching(/Jobs\.run.*@Cron\(\)/u),
+    });
+  });
+
+  it.each([
+    ['the app has no scheduler', () => [RedisLockTestingModule.forRoot()]],
+    [
+      'the lower one is switched off',
+      () => [RedisLockTestingModule.forRoot(), ScheduleModule.forRoot({ cronJobs: false })],
+    ],
+    ['a test has passThrough', () => [RedisLockTestingModule.forRoot({ passThrough: true }), ScheduleModule.forRoot()]],
+  ])('can be called if %s', async (_, imports) => {
+    const Jobs = jobsWith(timeout, cron, job);
+    expect(await (await startModule({ imports: imports(), providers: [Jobs] })).get(Jobs).run()).toBe('done');
+  });
+
+  it.each([
+    ['a job name', [timeout, OnOneReplica('heir')]],
+    ['no job name', [timeout]],
+  ])('is not mistaken for an override with another schedule and %s', async (_, decorators) => {
+    class Heir extends jobsWith(cron, job) {
+      override run(): Promise<string> {
+        return super.run();
+      }
+    }
+    applyDecorators(Heir.prototype, 'run', decorators);
+    expect((await start(Heir)).log.at('warn')).toEqual([]);
+  });
+});
+
 describe('onEveryReplica is refused', () => {
   it('on a method without a schedule', async () => {
     const Jobs = jobsWith(WithLock('job', { onEveryReplica: true }));
