@@ -39,6 +39,15 @@ export const LOCALHOST_IS_LOCAL = 'Locks on localhost do not exclude processes o
 /** The errors of a host name that has no address, or whose resolver does not reply. */
 export const LOOKUP_FAILURE = /\b(?:ENOTFOUND|EAI_AGAIN|DNS lookup)\b/u;
 
+/** The errors about TLS certificates. `untrusted` also matches the other two, so it has to come last in a table. */
+export const CERTIFICATE_FAILURES = {
+  wrongName: /altnames/u,
+  ofClient: /certificate required|bad certificate|unknown ca/iu,
+  untrusted: /certificate/iu,
+} as const;
+
+export const IF_PRIVATE_CA = "If the server's certificate comes from a private CA, pass that CA";
+
 export const AVOID_EVICTION =
   'Set maxmemory-policy noeviction, unless this Redis is also a cache, which would then refuse writes once it is full. ' +
   `In that case, use a separate Redis for the locks, and ${STOP_FIRST}`;

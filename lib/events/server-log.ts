@@ -1,5 +1,12 @@
 import { quoted } from '../errors/print-value.js';
-import { AVOID_EVICTION, LOOKUP_FAILURE, remedyFor, type RemedyTable } from '../errors/remedies.js';
+import {
+  AVOID_EVICTION,
+  CERTIFICATE_FAILURES,
+  IF_PRIVATE_CA,
+  LOOKUP_FAILURE,
+  remedyFor,
+  type RemedyTable,
+} from '../errors/remedies.js';
 import { logAt } from './log-at.js';
 
 /** One server of a quorum. */
@@ -15,9 +22,15 @@ const REFUSED_LOGIN = /\b(?:NOAUTH|WRONGPASS|invalid password)\b/u;
 
 const CHECK_LOGIN = 'Check the user name and password in the "connection" option.';
 const CHECK_SERVER = 'Check that the server is running, and that the "connection" option points to it.';
+const IN_CONNECTION =
+  'in the "connection" option (for a Cluster in options.redisOptions.tls, and for the Sentinels themselves in sentinelTLS)';
 const SETUP_REMEDIES: RemedyTable = [
   ['database', 'Check the database number in the "connection" option, and that the user may run SELECT.'],
   [LOOKUP_FAILURE, 'Check the host name in the "connection" option, and that DNS works on this machine.'],
+  // The error itself advises `servername`. But the connection may also lead to the wrong server.
+  [CERTIFICATE_FAILURES.wrongName, CHECK_SERVER],
+  [CERTIFICATE_FAILURES.ofClient, `Pass a client certificate as tls.cert and tls.key ${IN_CONNECTION}.`],
+  [CERTIFICATE_FAILURES.untrusted, `${IF_PRIVATE_CA} as tls.ca ${IN_CONNECTION}.`],
 ];
 
 function effectOnQuorum({ hasMajority }: Member): string {

@@ -1,5 +1,11 @@
 import { quoted } from '../../errors/print-value.js';
-import { LOOKUP_FAILURE, remedyFor, type RemedyTable } from '../../errors/remedies.js';
+import {
+  CERTIFICATE_FAILURES,
+  IF_PRIVATE_CA,
+  LOOKUP_FAILURE,
+  remedyFor,
+  type RemedyTable,
+} from '../../errors/remedies.js';
 import { ConnectionDown } from '../../stores/connection/redis-failure.js';
 import { SERVERNAME_ADVICE } from '../../stores/connection/socket.js';
 import { problem, type Finding } from './finding.js';
@@ -44,7 +50,7 @@ const CHECK_SCHEME =
 /** What to do about any other error. */
 const REMEDIES: RemedyTable = [
   [
-    /altnames/u,
+    CERTIFICATE_FAILURES.wrongName,
     "Use the host name in the server's certificate. " +
       'If you must use another address, such as one that Sentinels or a Cluster announce, pass that name as --sni. ' +
       'The module then needs it as servername in tls (for a Cluster in options.redisOptions.tls).',
@@ -63,8 +69,8 @@ const REMEDIES: RemedyTable = [
       'REDIS_PASSWORD is only read if there is no URL. The user has to exist on every node, including replicas.',
   ],
   ['database', 'Check the database number in the URL, and grant +select to the user.'],
-  [/certificate required|bad certificate|unknown ca/iu, 'Pass a client certificate as --tls-cert and --tls-key.'],
-  [/certificate/iu, "If the server's certificate comes from a private CA, pass that CA as --tls-ca."],
+  [CERTIFICATE_FAILURES.ofClient, 'Pass a client certificate as --tls-cert and --tls-key.'],
+  [CERTIFICATE_FAILURES.untrusted, `${IF_PRIVATE_CA} as --tls-ca.`],
   [/TLS handshake \(ETIMEDOUT\)/u, `Check that the server is not overloaded. ${CHECK_SCHEME}`],
   ['tls', CHECK_SCHEME],
   [/TLS|SSL/u, CHECK_SCHEME],

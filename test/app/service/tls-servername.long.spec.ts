@@ -71,10 +71,22 @@ describe.each(Object.entries(SETUPS))('if the certificate only has host names, a
     }, HANG_TIMEOUT_MS);
     expect(error?.message).toMatch(/servername.*options\.redisOptions\.tls/u);
     expect(log.at('warn')).toEqual([expect.stringContaining('servername')]);
+    expect(log.at('warn')).not.toContainEqual(expect.stringContaining('tls.ca'));
     expect(inspect([error, log.at('warn')], { depth: 9, showHidden: true })).not.toContain(PASSWORD);
 
     const mended = await startContext({ lock: { connection: connection({ ca, servername: 'localhost' }) } });
     expect(await mended.locks.withLock('a', () => 'held')).toBe('held');
+  });
+
+  it('the log names the option tls.ca if the certificate is not trusted', async () => {
+    const lock = { connection: connection({ servername: 'localhost' }), shutdownGrace: 0 };
+    const { locks, log } = await startContext({ lock });
+
+    await eventually(async () => {
+      await rejection(locks.acquire('a', { backendWait: 100 }));
+      return log.at('warn').length > 0;
+    }, HANG_TIMEOUT_MS);
+    expect(log.at('warn')).toEqual([expect.stringContaining('tls.ca')]);
   });
 
   it.each(['check', 'list'])('%s names the flag --sni, which helps', async (command) => {
