@@ -37,11 +37,9 @@ export function placeholderInKey(key: string): string | undefined {
   );
 }
 
-/** Returns a template placeholder that is mistakenly written in JavaScript or route syntax: `o:${0}` or `o/:id`. */
+/** Returns a template placeholder that is mistakenly written in route syntax, as in `o/:id`. */
 export function foreignPlaceholderIn(template: string): string | undefined {
-  return (
-    template.match(BRACES)?.find((placeholder) => placeholder.startsWith('$')) ?? template.match(ROUTE_PARAMETER)?.[0]
-  );
+  return template.match(ROUTE_PARAMETER)?.[0];
 }
 
 /**

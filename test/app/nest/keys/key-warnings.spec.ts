@@ -2,7 +2,7 @@
 import { describe, expect, it } from '@jest/globals';
 import { Injectable, type Type } from '@nestjs/common';
 import { CronJob } from 'cron';
-import { lockKey, RedisLockService, WithLock, type LockKey } from 'nestjs-redis-lock';
+import { lockKey, RedisLockOptionsError, RedisLockService, WithLock, type LockKey } from 'nestjs-redis-lock';
 import { RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { DISTANT_PATTERN } from '../../../support/distant-tick.js';
 import { startContext } from '../../../support/nest-context.js';
@@ -130,7 +130,8 @@ describe('a placeholder that is not filled in', () => {
     expect(log.at('warn')).toEqual([about(key)]);
   });
 
-  it.each(['o/:id', 'o:${0}'])('causes one warning at the start in the template %s', async (template) => {
+  it('causes one warning at the start in a template', async () => {
+    const template = 'o/:id';
     const Exports = lockedBy(template);
     const { app, log } = await startContext({ providers: [Exports] });
     expect(log.at('warn')).toEqual([about(template)]);
@@ -143,5 +144,24 @@ describe('a placeholder that is not filled in', () => {
     const { locks, log } = await startWith();
     for (let index = 0; index < 1_000; index++) locks.current(`o:\${name${index}}`);
     expect(log.at('warn')).toHaveLength(10);
+  });
+});
+
+describe('a "$" in a template', () => {
+  it.each<[LockKey]>([['o:${0}'], ['${0}'], ['o:{0}:${body.id}'], [['a', 'o:${0}']]])(
+    'is refused before a placeholder, as in %s',
+    (key) => expect(() => lockedBy(key)).toThrow(RedisLockOptionsError),
+  );
+
+  it.each<[string, LockKey, string]>([
+    ['elsewhere', '$o:{0}$', '$o:7$'],
+    ['by the key function that the error advises', ({ args: [id] }) => lockKey`o:$${id}`, 'o:$7'],
+  ])('is kept %s', async (_, key, locked) => {
+    const Exports = lockedBy(key);
+    const { app, locks, log } = await startContext({ providers: [Exports] });
+
+    await using _held = await locks.acquire(locked);
+    await expect(app.get(Exports).run(7)).rejects.toMatchObject({ key: locked });
+    expect(log.at('warn')).toEqual([]);
   });
 });

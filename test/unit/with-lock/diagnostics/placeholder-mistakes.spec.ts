@@ -47,13 +47,10 @@ describe('a placeholder', () => {
     ['o/:id', ':id'],
     ['o/:slug/{0}', ':slug'],
     [':id', ':id'],
-    ['o:${0}', '${0}'],
-    ['o:{0}:${body.id}', '${body.id}'],
     ['o:{0}', undefined],
     ['o:{0}:id', undefined],
     ['o/:{0}', undefined],
     ['a::b', undefined],
-    ['$o:{0}$', undefined],
   ])('of another syntax in the template %s is %s', (template, placeholder) => {
     expect(foreignPlaceholderIn(template)).toBe(placeholder);
   });
