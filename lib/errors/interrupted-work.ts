@@ -4,7 +4,7 @@ import { RedisLockError } from './redis-lock.error.js';
 const INTERRUPTED = Symbol.for('nestjs-redis-lock:interrupted');
 
 /**
- * Marks a lock error that has interrupted work under another lock. That work may already have had effects, so the
+ * Marks a lock error that has interrupted work under a lock. That work may already have had effects, so the
  * response must not invite the client to retry. Errors of the app are not changed.
  */
 export function noteInterrupted(error: unknown): void {

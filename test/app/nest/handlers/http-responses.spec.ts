@@ -14,6 +14,7 @@ import {
 import { of } from 'rxjs';
 import { Checkpoint } from '../../../support/checkpoint.js';
 import { PLATFORMS, startHttpApp, type HttpApp } from '../../../support/http-app.js';
+import { startRedis } from '../../../support/redis-server.js';
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
 import { untilWaiting } from '../../../support/until-waiting.js';
 
@@ -227,6 +228,27 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     expect(runs.splice(0)).toEqual([undefined]);
     expect(http.log.at('warn').join('\n')).toMatch(/BrokenController\.run runs WITHOUT its lock/);
   });
+
+  it.each(['release', 'extend', 'handOff'] as const)(
+    'the response is not 503 if Redis fails in %s(), because clients would repeat the work before it',
+    async (method) => {
+      const redis = await startRedis();
+      @Controller()
+      class PayController {
+        @Get('pay')
+        async pay(): Promise<void> {
+          const lock = await http.locks.acquire('order');
+          await redis.kill();
+          await lock[method]();
+        }
+      }
+      const lock = { connection: redis.url, commandTimeout: 1_000, shutdownGrace: 0 };
+      http = await startHttpApp({ adapter, controllers: [PayController], lock });
+
+      const response = await fetch(`${http.url}/pay`);
+      expect([response.status, await response.json()]).toMatchObject([424, { code: 'LOCK_BACKEND' }]);
+    },
+  );
 
   it('a response whose headers were already sent ends when the lock is taken or lost', async () => {
     http = await startHttpApp({ adapter, controllers: [BusyController], configure: (app) => app.use(sendHeaders) });
