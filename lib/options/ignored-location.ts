@@ -6,6 +6,7 @@ import type { Endpoint } from '../stores/connection/endpoint.js';
 import { locationOf } from './connection/lock-location.js';
 import { describePart, isSamePart, placesNamedBy, placesOf, type Part, type Place } from './named-location.js';
 import { findSettings, type Setting } from './ignored-options.js';
+import { assertTls } from './ignored-tls.js';
 import { prefixHasMissingValue } from './lock-keys.js';
 import type { ResolvedOptions } from './module-options.js';
 
@@ -36,8 +37,8 @@ type Conflict = readonly [part: Part, value: string];
 
 /**
  * @param besideFactory - the options of `forRootAsync()` that Nest drops.
- * @throws {RedisLockOptionsError} when a setting names another place than that of the locks, or their prefix seems to
- *   come from a variable that is not set.
+ * @throws {RedisLockOptionsError} when a setting names another place than that of the locks, or asks for TLS that their
+ *   connection lacks. Also when their prefix seems to come from a variable that is not set.
  */
 export function assertLocation(
   given: RedisLockModuleOptionsInput,
@@ -49,13 +50,13 @@ export function assertLocation(
   const location = toLocation(endpoint, keyPrefix, hasOwnPrefix);
   assertNoClusterDatabase(location);
   // No cache or queue reads what is beside this module's factory.
-  for (const setting of besideFactory) assertAgrees(setting, { ...location, hasOwnPrefix: false });
+  for (const setting of besideFactory) assertSetting(setting, { ...location, hasOwnPrefix: false });
 
   // The servers of a quorum may differ in their databases, so each is compared with its own settings.
   const servers = endpoint.kind === 'quorum' ? endpoint.nodes : [endpoint];
   for (const [index, connection] of [given.connection].flat().entries()) {
     const ofServer = toLocation(servers[index] as Endpoint, keyPrefix, hasOwnPrefix);
-    for (const setting of findSettings(connection)) assertAgrees(setting, ofServer);
+    for (const setting of findSettings(connection)) assertSetting(setting, ofServer);
   }
 
   // No other environment can see the locks in memory.
@@ -75,6 +76,11 @@ function toLocation(endpoint: Endpoint, keyPrefix: string, hasOwnPrefix: boolean
   const servers = placesOf(endpoint);
   const parts = new Set(servers.flatMap((server) => Object.entries(server).map((entry) => entry.join('='))));
   return { endpoint, keyPrefix, hasOwnPrefix, servers, parts };
+}
+
+function assertSetting(setting: Setting, location: Location): void {
+  assertAgrees(setting, location);
+  assertTls(setting, location.endpoint);
 }
 
 function assertAgrees(setting: Setting, location: Location): void {

@@ -11,8 +11,9 @@ import { CLIENT_SYNONYMS, findSimilarName, LOCK_SYNONYMS } from './similar-name.
 
 /*
  * Lists the settings beside the factory and in `connection`. One that names another place for the locks stops the app
- * (see `ignored-location.ts`). A warning is for this module's own options in the wrong place, and for other clients'
- * names for the location, the login and TLS. All other options in `connection` are left to ioredis.
+ * (see `ignored-location.ts`), and so does one that asks for TLS that the connection lacks (see `ignored-tls.ts`). A
+ * warning is for this module's own options in the wrong place, and for other clients' names for the location, the login
+ * and TLS. All other options in `connection` are left to ioredis.
  *
  * Many apps pass one configuration to their cache, their queues and this module. An option may be right for those, so a
  * remedy that would change the locks first advises leaving it out.

@@ -137,7 +137,8 @@ function checkSentinels(options: RedisOptions, option: string): void {
   if (options[ignored]) throw wrongOption(`${option}.${ignored}`, 'set, but tls is not', `${PASS_TLS} to the server`);
 }
 
-function isOn(value: unknown): boolean {
+/** Whether the value of an option switches TLS on. */
+export function isOn(value: unknown): boolean {
   return Boolean(value) && !isEmptyText(value) && !isOff(value);
 }
 

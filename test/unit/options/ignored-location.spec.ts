@@ -197,3 +197,43 @@ describe('the CLI', () => {
     },
   );
 });
+
+describe('a request for TLS that has no effect', () => {
+  const login = { ...node, password: SECRET };
+  const socket = { tls: true };
+  const others = [2, 3].map((port) => ({ ...node, port, tls: {} }));
+
+  it.each<[string, unknown, object?]>([
+    ['connection.tsl', { ...login, tsl: true }],
+    ['connection.tsl', `${url}?tsl=true`],
+    ['connection.scheme', { ...login, scheme: 'tls' }],
+    ['connection.options', { ...login, options: { tls: {} } }],
+    ['connection.dsn', { ...login, dsn: `rediss://:${SECRET}@a.test:1` }],
+    ['connection.cluster.socket.tls', { cluster: [{ ...login, socket }] }],
+    ['connection.options.redisOptions.socket.tls', { cluster, options: { redisOptions: { socket } } }],
+    ['connection.options.defaults', { cluster, options: { defaults: { socket } } }],
+    ['connection.sentinels.ssl', { ...sentinels, sentinels: [{ ...node, ssl: true }], tls: {} }],
+    ['connection.tsl', [...others, { ...login, tsl: true }]],
+    ['tls', url, { tls: { passphrase: SECRET } }],
+    ['ssl', [...others, login], { ssl: 'true' }],
+  ])('is refused in %s, without a password (%#)', (path, connection, beside = {}) => {
+    const { option, message } = refusalOf(() => check({ connection }, beside));
+
+    expect(option).toBe(path);
+    expect(message).not.toContain(SECRET);
+  });
+
+  it.each<[unknown, object]>([
+    [{ ...login, ssl: false, tsl: 'false' }, { tls: '' }],
+    [{ ...login, scheme: 'tcp' }, { ssl: 'false' }],
+    [{ ...login, ssl: true, tsl: true, tls: {} }, { tls: {} }],
+    [`rediss://a.test:1?tsl=true`, { ssl: true }],
+    [{ cluster: [{ ...login, socket }], options: { redisOptions: { tls: {} } } }, {}],
+    [{ ...sentinels, sentinels: [{ ...node, tls: {} }], sentinelTLS: {}, tls: false }, {}],
+    [[...others, login], {}],
+    [new Redis({ ...lazily, tls: {} }), { tls: {} }],
+    ['memory:', { tls: {} }],
+  ])('is accepted if it is off, or the connection needs no more TLS (%#)', (connection, beside) => {
+    expect(() => check({ connection }, beside)).not.toThrow();
+  });
+});
