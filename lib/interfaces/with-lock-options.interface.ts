@@ -144,8 +144,8 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
   /**
    * Confirms that each replica should run this `@Cron()`, `@Interval()` or `@Timeout()` method, one after the other.
    *
-   * Without it, the app does not start if a scheduled method has a lock but no `@OnOneReplica()`. Keep
-   * `wait` above the time that the other replicas need. The option is rejected on any other method.
+   * Without it, the app does not start if a scheduled method's lock would let each replica run it. Keep `wait` above
+   * the time that the other replicas need. The option is rejected on any other method.
    *
    * @default false
    */

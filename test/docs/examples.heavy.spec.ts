@@ -129,7 +129,8 @@ it('refused event: is repeated until the lock is free', async () => {
     transport: Transport.RMQ,
     options: { urls: [broker], queue: 'orders', noAck: false },
   };
-  const locks = RedisLockModule.forRoot({ connection: url, defaults: { wait: 0 } });
+  // A listener ignores the module's `wait`.
+  const locks = RedisLockModule.forRoot({ connection: url, maxWaiters: 0 });
   @Module({ imports: [locks], controllers: [PaidOrders] })
   class ShippingModule {}
   const service = await NestFactory.createMicroservice(ShippingModule, { ...options, logger: false });
@@ -138,11 +139,11 @@ it('refused event: is repeated until the lock is free', async () => {
   const lock = await service.get(RedisLockService).acquire(`order:${id}`);
   const client = ClientProxyFactory.create({ ...options, options: { ...options.options, noAck: true } });
   let refusals = 0;
-  const onBusy = (): void => void (refusals += 1);
-  subscribe('nestjs-redis-lock:busy', onBusy);
+  const onRefused = (): void => void (refusals += 1);
+  subscribe('nestjs-redis-lock:refused', onRefused);
   await lastValueFrom(client.emit({ event: 'order.paid' }, { id }), { defaultValue: undefined });
   await eventually(() => refusals > 1);
-  unsubscribe('nestjs-redis-lock:busy', onBusy);
+  unsubscribe('nestjs-redis-lock:refused', onRefused);
   expect(service.get(PaidOrders).shipped).toEqual([]);
   await lock.release();
   await eventually(() => service.get(PaidOrders).shipped.length > 0);

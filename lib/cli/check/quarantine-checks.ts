@@ -4,6 +4,7 @@ import { DEFAULT_TTL_MS } from '../../redis-lock.constants.js';
 import { majorityOf } from '../../stores/quorum/broadcast.js';
 import { judgeQuorum, quarantineStateOf, TRIAL_RENEWAL, type QuarantineState } from '../../stores/quorum/quarantine.js';
 import { markerOf } from '../../stores/redis/redis-keys.js';
+import { DROP_RESTORED_MARKER } from '../../stores/scripts/drop-restored-marker.script.js';
 import { parseMarker } from '../../stores/scripts/identify.script.js';
 import { encodeRenew, RENEW } from '../../stores/scripts/renew.script.js';
 import { formatDuration, formatTime } from '../terminal-text.js';
@@ -27,6 +28,9 @@ export async function readMember(probe: Probe): Promise<MemberFacts> {
   const marker = markerOf(probe.server.space);
   const shortens = false;
 
+  // An app does this when it connects. If none has yet, the server would seem ready, and the next one be restarted.
+  await probe.run(DROP_RESTORED_MARKER, [marker]).catch(() => undefined);
+
   const [stored, state] = await Promise.all([
     probe.sendOptional((client) => client.get(marker)),
     quarantineStateOf(probe.runOnLock(RENEW, encodeRenew(TRIAL_RENEWAL.value, TRIAL_RENEWAL.ttl, shortens), marker)),
@@ -47,7 +51,7 @@ export function checkQuarantine({ state, readAt }: MemberFacts, members: readonl
 
   const length = formatDuration(Math.max(DEFAULT_TTL_MS, ...members.map(({ longestTtl = 0 }) => longestTtl)));
   if (state.status === 'open') {
-    const outlook = `If it restarts empty, it grants no locks for at least ${length}.`;
+    const outlook = `If it restarts empty or from a snapshot, it grants no locks for at least ${length}.`;
     return [ok('quarantine', `The server is not in quarantine. ${outlook}`)];
   }
 
@@ -55,7 +59,7 @@ export function checkQuarantine({ state, readAt }: MemberFacts, members: readonl
   const effect = verdict === 'open' ? 'A majority is not in quarantine.' : 'No majority can grant a lock.';
 
   if (state.status === 'no id') {
-    const message = `The server is empty. When an app next uses it, a quarantine of at least ${length} begins.`;
+    const message = `The server is empty, or has restarted from a snapshot. When an app next uses it, a quarantine of at least ${length} begins.`;
     const remedy =
       'Let your app try a lock or run its health check, and check again. Do not restart another server yet.';
     return [report('quarantine', `${message} ${effect}`, remedy)];

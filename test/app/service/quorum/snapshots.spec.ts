@@ -1,9 +1,11 @@
 import { describe, expect, it } from '@jest/globals';
 import type { RedisLockService } from 'nestjs-redis-lock';
+import type { Finding } from '../../../../lib/cli/check/finding.js';
 import { eventually } from '../../../support/eventually.js';
 import { startContext, type NestContext } from '../../../support/nest-context.js';
 import { startRedis, type RedisServer } from '../../../support/redis-server.js';
 import { HANG_TIMEOUT_MS } from '../../../support/timeouts.mjs';
+import { runJson } from '../../cli/run-command.js';
 
 const MARKER = 'lock:\u001fquorum';
 const PATIENT = { backendWait: HANG_TIMEOUT_MS };
@@ -47,6 +49,17 @@ describe('a quorum server that restarts from a snapshot', () => {
 
     expect(await locks.withLock('other', PATIENT, () => true)).toBe(true);
     expect(await canLock(locks, 'payout')).toBe(false);
+  });
+
+  it('is reported by check before any app has connected', async () => {
+    const { servers, used } = await startUsedQuorum();
+    await used.app.close();
+
+    await servers[0].restart();
+    const { findings } = await runJson(['check', '--quorum'], { REDIS_URL: servers.map(({ url }) => url).join(' ') });
+
+    const levels = (findings as Finding[]).filter(({ check }) => check === 'quarantine').map(({ level }) => level);
+    expect(levels).toEqual(['warning', 'ok', 'ok']);
   });
 
   it('is not quarantined if all servers have restarted', async () => {
