@@ -51,7 +51,7 @@ export function checkQuarantine({ state, readAt }: MemberFacts, members: readonl
 
   const length = formatDuration(Math.max(DEFAULT_TTL_MS, ...members.map(({ longestTtl = 0 }) => longestTtl)));
   if (state.status === 'open') {
-    const outlook = `If it restarts empty or from a snapshot, it grants no locks for at least ${length}.`;
+    const outlook = `If it restarts empty, it grants no locks for at least ${length}.`;
     return [ok('quarantine', `The server is not in quarantine. ${outlook}`)];
   }
 
