@@ -39,7 +39,7 @@ const strikesFromOutside = ({ needs }: Fault): boolean => needs === undefined ||
 /** Ends a quorum server's quarantine, as an operator may. After a data loss, the quarantine blocks its locks. */
 async function endQuarantine(server: RedisServer): Promise<void> {
   const marker = (await eventually(() => server.command('GET', QUORUM_MARKER))) as string;
-  await server.command('SET', QUORUM_MARKER, marker.replace(/opens \d+/u, 'opens 0'));
+  await server.command('SET', QUORUM_MARKER, marker.replace(/opens \d+/u, `opens ${Date.now()}`));
 }
 
 /** Waits until the process has recovered. Reads the log first, because a health check could itself cause recovery. */

@@ -335,7 +335,7 @@ describe('a quorum', () => {
     await repair();
 
     await eventually(() => warnings().some((line) => line.includes('quarantine')));
-    await server.command('SET', 'lock:\u001fquorum', 'id0 opens 0 ttl 30000');
+    await server.command('SET', 'lock:\u001fquorum', `id0 opens ${Date.now()} ttl 30000`);
     await eventually(() => ends().length === 1);
   });
 
@@ -343,14 +343,14 @@ describe('a quorum', () => {
     const { nodes, connection } = await startIndependentServers();
     for (const [index, node] of nodes.entries()) {
       await node.command('ACL', 'SETUSER', 'reader', 'on', '>secret', '~*', '+@read', '+@scripting', '+time');
-      await node.command('SET', 'lock:\u001fquorum', `id${index} opens 0 ttl 30000`);
+      await node.command('SET', 'lock:\u001fquorum', `id${index} opens ${Date.now()} ttl 30000`);
     }
     await nodes[0]?.command('SET', 'lock:\u001fquorum', `id0 opens ${Date.now() + 3_600_000} ttl 30000`);
     const asReader = connection.map((url) => url.replace('//', '//reader:secret@'));
     const { health, warnings, ends } = await startApp({ connection: asReader });
     await eventually(async () => (await health()) === 'up' && warnings().length > 0);
 
-    await nodes[0]?.command('SET', 'lock:\u001fquorum', 'id0 opens 0 ttl 30000');
+    await nodes[0]?.command('SET', 'lock:\u001fquorum', `id0 opens ${Date.now()} ttl 30000`);
     await eventually(async () => (await health()) === 'up' && warnings().length + ends().length > 1);
     expect(warnings()).toEqual([expect.stringContaining('quarantine')]);
   });

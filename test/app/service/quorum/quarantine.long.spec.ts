@@ -119,7 +119,7 @@ describe('the length of a quarantine', () => {
     const isPaused = [];
     for (const server of servers.slice(0, 2)) {
       expect(await loseData(server, locks)).toBeLessThanOrEqual(Date.now() + SHORTEST_MS);
-      await setQuarantineEnd(server, 0);
+      await setQuarantineEnd(server, Date.now());
       isPaused.push((await locks.inspect('export')) !== null);
     }
 
@@ -231,7 +231,7 @@ describe('the log', () => {
         await setQuarantineEnd(servers[1], end);
         await useUntil(() => loggedEnds(app).length > index);
       }
-      await setQuarantineEnd(servers[1], 0);
+      await setQuarantineEnd(servers[1], Date.now());
       await useUntil(() => linesOfSecondServer(app, 'log').length > 0);
 
       expect(loggedEnds(app)).toEqual(ends.map(about));

@@ -76,7 +76,7 @@ describe('a rolling restart, while the process with the longest lease is idle', 
 
     for (const server of [...servers, servers[0]]) {
       expect(await restart(server, busy)).toEqual(about(Date.now() + HOUR_MS));
-      await setMarker(server, { opens: 0 });
+      await setMarker(server, { opens: Date.now() });
     }
   });
 });
