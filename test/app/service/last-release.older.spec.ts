@@ -1,6 +1,7 @@
 // A deploy under conditions of production: processes of the last release and of today's build share one Redis, with TLS
 // and some milliseconds away. Nothing fails but the master in one test, so no caller may get an error.
 import { afterAll, afterEach, beforeAll, expect, it } from '@jest/globals';
+import { QUANTUM_MS } from '../../../lib/redis-lock.constants.js';
 import { check } from '../../chaos/harness/checker/check.js';
 import type { Section } from '../../chaos/harness/checker/history.js';
 import { now } from '../../chaos/harness/clock.mjs';
@@ -25,6 +26,8 @@ const DOWN_AFTER_MS = 2_000;
 const LOCKS = 200;
 /** Each process has to get at least this share of the locks that the busiest one with the same settings gets. */
 const FAIR_SHARE = 0.75;
+/** A process's share grows with its quantum, whose default may differ between the versions. */
+const SAME_TURNS = { ms: QUANTUM_MS };
 
 let builds: ReturnType<typeof prepare>;
 
@@ -55,7 +58,7 @@ class MixedFleet {
   async addPair(settings: CrowdSettings, module: { minReplicas?: number } = {}): Promise<WorkerProcess[]> {
     const { connection, ...options } = this.options;
     const start = (library: string): Promise<WorkerProcess> =>
-      this.#workers.start(connection, settings, { ...options, ...module, library });
+      this.#workers.start(connection, settings, { ...options, ...module, quantum: SAME_TURNS, library });
     return [await start(builds.otherLibrary), await start(builds.library)];
   }
 

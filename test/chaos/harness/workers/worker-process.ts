@@ -6,7 +6,7 @@ import { now } from '../clock.mjs';
 
 const WORKER = new URL('./worker.mjs', import.meta.url);
 
-/** `connection`, `shutdownGrace`, `commandTimeout`, `minReplicas` and `defaults` are passed to `RedisLockModule`. */
+/** `connection`, `shutdownGrace`, `commandTimeout`, `minReplicas`, `quantum` and `defaults` are module options. */
 export interface WorkerOptions {
   /** Unique among the workers of a history. */
   readonly name: string;
@@ -17,6 +17,7 @@ export interface WorkerOptions {
   readonly shutdownGrace?: number;
   readonly commandTimeout?: number;
   readonly minReplicas?: number;
+  readonly quantum?: { readonly ms: number };
   readonly defaults?: object;
   /** The URL of the script that starts the worker's callers. Default: `crowd.mjs`. */
   readonly role?: string;
@@ -42,10 +43,10 @@ export class WorkerProcess {
 
   constructor(options: WorkerOptions) {
     const { name, library, connection, shutdownGrace = 0, commandTimeout, defaults = {}, settings, history } = options;
-    const { minReplicas, role = new URL('./crowd.mjs', import.meta.url).href } = options;
+    const { minReplicas, quantum, role = new URL('./crowd.mjs', import.meta.url).href } = options;
     this.#options = options;
     this.name = name;
-    const ofModule = { connection, shutdownGrace, commandTimeout, minReplicas, defaults };
+    const ofModule = { connection, shutdownGrace, commandTimeout, minReplicas, quantum, defaults };
     const init = JSON.stringify({ name, library, role, settings, ...ofModule });
     this.child = fork(WORKER, [init], { stdio: ['ignore', 2, 2, 'ipc'], execArgv: [] });
     this.pid = this.child.pid ?? 0;

@@ -23,7 +23,7 @@ export interface CrowdSettings {
 }
 
 /** Without a `library`, the worker uses the source. */
-type App = Partial<Pick<WorkerOptions, 'library' | 'minReplicas'>>;
+type App = Partial<Pick<WorkerOptions, 'library' | 'minReplicas' | 'quantum'>>;
 
 /** The workers of a spec, and the history of their locks, which `check()` reads. */
 export class Workers {
