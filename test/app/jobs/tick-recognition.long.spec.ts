@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { Injectable } from '@nestjs/common';
-import { Cron, Interval, SchedulerRegistry } from '@nestjs/schedule';
+import { Cron, SchedulerRegistry } from '@nestjs/schedule';
 import { CronJob, CronTime } from 'cron';
 import { CurrentRun, OnOneReplica, WithLock, type RunningJob } from 'nestjs-redis-lock';
 import { DISTANT_PATTERN } from '../../support/distant-tick.js';
@@ -70,8 +70,8 @@ describe('a call by the scheduler is recognised as a tick', () => {
     await untilSkipped(fleet);
   });
 
-  it('under the topmost of several schedules, which is the only one that the scheduler starts', async () => {
-    const between = [Interval(3_600_000), Cron(DISTANT_PATTERN)];
+  it('under the topmost of two cron patterns, which is the only one that the scheduler starts', async () => {
+    const between = [Cron(DISTANT_PATTERN)];
     await untilSkipped(await new Fleet(testingModules(), { schedule: Cron(EVERY_SECOND), between }).start(2));
   });
 

@@ -86,9 +86,9 @@ async function restore(commit: string, offset: number, runId?: string) {
   const [original] = parse(dump);
   // Cron ticks have to stay on whole seconds.
   const seconds = Math.round((Date.now() + offset - original.dumpedAt) / 1_000);
-  const moved = dump.replaceAll(/.+/gu, (line) =>
-    line.includes(STUCK_FENCE) ? line : moveTimes(line, seconds * 1_000),
-  );
+  const move = (text: string): string => moveTimes(text, seconds * 1_000);
+  const moveExpiry = (line: string): string => line.replace(/\b\d{13}\b/u, move);
+  const moved = dump.replaceAll(/.+/gu, (line) => (line.includes(STUCK_FENCE) ? moveExpiry(line) : move(line)));
   const [header, ...keys] = parse(runId === undefined ? moved : moved.replaceAll(original.runId!, runId));
 
   await Promise.all(servers.map(({ client }) => client.flushall()));
