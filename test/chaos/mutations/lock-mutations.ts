@@ -232,7 +232,7 @@ export const LOCK_MUTATIONS = mutations({
     file: 'stores/scripts/greet.script.ts',
     find: 'local hasMissedServer = not isLatest and latestId ~= formerId',
     replace: 'local hasMissedServer = false',
-    firstSeed: 144,
+    firstSeed: 4_201,
     weather: 'crashes that holders miss',
   },
   'after a crash, the offers of the former server get grants': {
