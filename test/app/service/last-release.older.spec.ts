@@ -24,6 +24,8 @@ const DOWN_AFTER_MS = 2_000;
 
 /** A comparison lasts until the busiest process has had this many locks. */
 const LOCKS = 200;
+/** A process admits between 3 and 20 readers in a turn, so it takes this many for the shares to even out. */
+const READER_LOCKS = 2_000;
 /** Each process has to get at least this share of the locks that the busiest one with the same settings gets. */
 const FAIR_SHARE = 0.75;
 /** A process's share grows with its quantum, whose default may differ between the versions. */
@@ -95,7 +97,7 @@ class MixedFleet {
 }
 
 /** Checks that these processes get about as many locks as each other, from when all of them have had another one. */
-async function expectFairTurns(workers: readonly WorkerProcess[]): Promise<void> {
+async function expectFairTurns(workers: readonly WorkerProcess[], lockCount = LOCKS): Promise<void> {
   const countFromNow = (): (() => number[]) => {
     const before = workers.map(({ got }) => got);
     return () => workers.map(({ got }, index) => got - (before[index] ?? NaN));
@@ -104,7 +106,7 @@ async function expectFairTurns(workers: readonly WorkerProcess[]): Promise<void>
   const warmUp = countFromNow();
   await eventually(() => Math.min(...warmUp()) > 0, HANG_TIMEOUT_MS);
   const locks = countFromNow();
-  await eventually(() => Math.max(...locks()) >= LOCKS, HANG_TIMEOUT_MS);
+  await eventually(() => Math.max(...locks()) >= lockCount, HANG_TIMEOUT_MS);
 
   expect(Math.min(...locks()) / Math.max(...locks())).toBeGreaterThanOrEqual(FAIR_SHARE);
 }
@@ -132,7 +134,7 @@ it('readers and writers of both versions take turns', async () => {
   const readers = await fleet.addPair({ callers: 3, shared: true });
   const writers = await fleet.addPair({});
 
-  await Promise.all([expectFairTurns(readers), expectFairTurns(writers)]);
+  await Promise.all([expectFairTurns(readers, READER_LOCKS), expectFairTurns(writers)]);
   fleet.expectNoViolation();
 });
 
