@@ -149,6 +149,8 @@ async function createApp(dir, { tarball, redisUrl, collectorUrl }) {
   await mustRun(join(cli, 'node_modules/.bin/nest'), ['new', 'shop', ...flags], { cwd: dir });
   const app = join(dir, 'shop');
   const src = join(app, 'src');
+  // No check runs the template's linter, whose latest version can require a peer that the registry does not have yet.
+  await mustRun('npm', ['pkg', 'delete', 'devDependencies.oxlint', 'devDependencies.oxlint-tsgolint'], { cwd: app });
   await npmInstall(
     app,
     tarball,
