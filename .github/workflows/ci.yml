@@ -8,15 +8,9 @@ permissions: { contents: read }
 concurrency: { group: 'ci-${{ github.ref }}', cancel-in-progress: true }
 jobs:
   ci:
-    name: Node ${{ matrix.node }}
     runs-on: ubuntu-latest
-    container: node:${{ matrix.node }}-bookworm
+    container: node:26-bookworm
     timeout-minutes: 30
-    strategy:
-      fail-fast: false
-      matrix:
-        # Node 20 is the oldest supported version.
-        node: [20, 24]
     steps:
       - uses: actions/checkout@v4
       # In a container, the checkout belongs to another user, and git refuses to read or clone it.

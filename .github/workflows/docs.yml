@@ -12,7 +12,7 @@ jobs:
       - uses: actions/checkout@v4
         with: { persist-credentials: false }
       - uses: actions/setup-node@v4
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - uses: actions/configure-pages@v5
         id: pages
       - run: npm ci --prefix tools/docs-site --ignore-scripts

@@ -7,21 +7,15 @@ on:
 permissions: { contents: read }
 jobs:
   part:
-    name: ${{ matrix.part }}, Node ${{ matrix.node }}
+    name: ${{ matrix.part }}
     runs-on: ubuntu-latest
     # As root on Debian, .ci/full installs the programs that a part needs.
-    container: node:${{ matrix.node }}-bookworm
+    container: node:26-bookworm
     timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
-        node: [24]
         part: [heavy, timed, faults, browser, sample, package, newest, torture, older, simulation, mutations]
-        include:
-          - { node: 20, part: package }
-          - { node: 22, part: package }
-          - { node: 26, part: package }
-          - { node: 22, part: node22 }
     steps:
       - uses: actions/checkout@v4
         with: { fetch-depth: 0 }
@@ -31,22 +25,18 @@ jobs:
 
   # In place of the part `servers`: more specs, on the official images.
   servers:
-    name: ${{ matrix.server }}, Node ${{ matrix.node }}
+    name: ${{ matrix.server }}
     runs-on: ubuntu-latest
     timeout-minutes: 60
     strategy:
       fail-fast: false
       matrix:
-        node: [24]
         server:
           ['redis:6.2', 'redis:7.2', 'redis:7.4', 'redis:8', 'valkey/valkey:7.2', 'valkey/valkey:8', 'valkey/valkey:9']
-        include:
-          - { node: 20, server: 'redis:6.2' }
-          - { node: 20, server: 'valkey/valkey:9' }
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-node@v4
-        with: { node-version: '${{ matrix.node }}' }
+        with: { node-version: 26 }
       - run: npm install
       # The tests start servers of their own, many of them: they need the program, not a service. Its libraries are those of the image.
       - name: A program that runs the server of the image

@@ -21,9 +21,9 @@ jobs:
     steps:
       - uses: actions/checkout@v4
         with: { persist-credentials: false }
-      # Trusted publishing needs npm 11.5.1 or later, which comes with Node 24.
+      # Trusted publishing needs npm 11.5.1 or later, which comes with Node 26.
       - uses: actions/setup-node@v4
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - name: Check that the tag is the version of package.json
         run: |
           version=$(node -p "require('./package.json').version")

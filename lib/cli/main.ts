@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 // The command `nestjs-redis-lock`. Nothing that it imports may load NestJS.
+import '../engine/util/assert-node.js';
 import { readFileSync } from 'node:fs';
 import { withBackendError } from '../engine/store/deadline.js';
 import { LockKeyError } from '../errors/lock-key.error.js';

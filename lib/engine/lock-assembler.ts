@@ -97,7 +97,7 @@ export class LockAssembler {
       if (!lender.covers(options.permits)) {
         throw new LockReentryError(key, { holder: lender.lock.target, caller: options.target, cannotShare: true });
       }
-      lenders.set(lender, [...(lenders.get(lender) ?? []), key]);
+      lenders.getOrInsert(lender, []).push(key);
     }
     return lenders;
   }

@@ -58,7 +58,7 @@ export class TransactionKeeper {
   watch(keys: readonly string[], transactions: readonly Transaction[], listener: () => void): () => void {
     const all = transactions.map((transaction) => this.#locksOf(transaction).waiters);
     for (const waiters of all) {
-      for (const key of keys) waiters.set(key, (waiters.get(key) ?? new Set()).add(listener));
+      for (const key of keys) waiters.getOrInsert(key, new Set()).add(listener);
     }
 
     return () => {

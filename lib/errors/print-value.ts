@@ -43,12 +43,6 @@ export function hasControlCharacters(text: string): boolean {
   return CONTROL_CHARACTER.test(text);
 }
 
-/** Whether every surrogate of the text has its other half. All lone surrogates become the same bytes in UTF-8. */
-export function isWellFormed(text: string): boolean {
-  // Node 20 has the method, but TypeScript knows it only from ES2024.
-  return (text as unknown as { isWellFormed(): boolean }).isWellFormed();
-}
-
 function printText(text: string): string {
   if (text.length <= MAX_LENGTH) return withoutCredentials(text, text.lastIndexOf('@'));
 

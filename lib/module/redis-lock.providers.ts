@@ -54,7 +54,6 @@ export function withLockService(
   createBackend: BackendFactory,
   method: 'forRoot()' | 'forRootAsync()' = 'forRoot()',
 ): DynamicModule {
-  assertNode();
   const { name } = options;
   const given: Record<keyof typeof options, unknown> = { name, isGlobal: options.isGlobal };
   const { isGlobal = true } = readOptions<RedisLockModuleExtras & { name?: string }>(given, {
@@ -205,14 +204,6 @@ function warnOfOptions(given: RedisLockModuleOptionsInput, besideFactory: readon
   for (const { option, remedy } of ignoredAmong([...besideFactory, ...findSettings(given.connection)])) {
     lockLog.ignoredOption(option, remedy, name);
   }
-}
-
-/** Detects Node 20 by `String.prototype.isWellFormed`, which the check of keys needs. */
-function assertNode(): void {
-  if ('isWellFormed' in String.prototype) return;
-
-  const message = `nestjs-redis-lock needs Node.js 20.19 or later, but this is ${process.version}. Update Node.js.`;
-  throw new RedisLockOptionsError({ option: 'Node.js', message });
 }
 
 /**

@@ -1,5 +1,5 @@
 import { LockKeyError, APP_FAULT } from '../errors/lock-key.error.js';
-import { hasControlCharacters, isWellFormed, printValue } from '../errors/print-value.js';
+import { hasControlCharacters, printValue } from '../errors/print-value.js';
 import { IF_FROM_CLIENT } from '../errors/remedies.js';
 import { MAX_KEY_BYTES, MAX_KEYS } from '../redis-lock.constants.js';
 
@@ -118,7 +118,7 @@ function checkKey(key: unknown, remedy: string, subject = 'The key'): string {
   if (hasControlCharacters(key)) {
     throw keyError(`${subject} ${printValue(key)} has control characters. Remove or encode them.`);
   }
-  if (!isWellFormed(key)) {
+  if (!key.isWellFormed()) {
     throw keyError(
       `${subject} ${printValue(key)} has half of a surrogate pair. ` +
         'Remove it: Redis could confuse the key with another.',

@@ -1,5 +1,4 @@
 import { digest } from '../engine/util/crypto.js';
-import { isWellFormed } from '../errors/print-value.js';
 import { MAX_KEY_BYTES } from '../redis-lock.constants.js';
 import { trustKey } from './lock-keys.js';
 
@@ -19,14 +18,16 @@ export function shortenLongKey(key: string): string {
 
   // All lone surrogates encode to the same bytes, so the hash could be that of another key. Such a key is returned
   // unchanged, and `toKeys()` rejects it.
-  if (!isWellFormed(key)) return key;
+  if (!key.isWellFormed()) return key;
 
   return trustKey(`${beginningOf(key)}${HASH_MARK}${hash(key)}`);
 }
 
 /** The cut may split a surrogate pair. Its remaining half is dropped. */
 export function beginningOf(text: string): string {
-  return Array.from(text.slice(0, READABLE_CHARS)).filter(isWellFormed).join('');
+  return Array.from(text.slice(0, READABLE_CHARS))
+    .filter((character) => character.isWellFormed())
+    .join('');
 }
 
 export function hash(text: string): string {

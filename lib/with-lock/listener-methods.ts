@@ -92,7 +92,7 @@ function wrap(host: object, method: LockedMethod, onLockError: (error: unknown, 
     return returned;
   };
 
-  wrapped.set(owner, (wrapped.get(owner) ?? new Set()).add(originalOf(called)));
+  wrapped.getOrInsert(owner, new Set()).add(originalOf(called));
   const value = replacementOf(called, { apply });
   Reflect.defineProperty(owner, propertyKey, { value, writable: true, configurable: true });
 }

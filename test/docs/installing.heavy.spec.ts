@@ -21,11 +21,11 @@ interface Manager {
 }
 
 const MANAGERS: Manager[] = [
-  { row: 'npm', release: 'npm@11.19.1', node: 'node' },
+  { row: 'npm', release: 'npm@11.21.3', node: 'node' },
   { row: 'pnpm', release: 'pnpm@10.34.11', node: 'node' },
   { row: 'pnpm', release: 'pnpm@12.31.0', node: 'node' },
   { row: 'Yarn 1', release: 'yarn@1.22.22', node: 'node' },
-  { row: 'Yarn 4', release: '@yarnpkg/cli-dist@4.18.1', node: 'yarn node' },
+  { row: 'Yarn 4', release: '@yarnpkg/cli-dist@4.19.0', node: 'yarn node' },
 ];
 
 const UPDATES = [

@@ -1,5 +1,6 @@
 // An app with the libraries of docs/other-libraries.md. Its programs run the code of that page, and the mistakes that
-// the page warns of. It has Nest 11, because nestjs-trpc and ts-rest do not accept Nest 12.
+// the page warns of. It has Nest 11, because nestjs-trpc and ts-rest do not accept Nest 12. Peer ranges also hold back
+// zod, rxjs and nestjs-cls. The app has oRPC 1, because nest-new.mjs has oRPC 2.
 import { copyFile, cp, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import '@swc-node/register/esm-register';
@@ -15,19 +16,25 @@ export const LIBRARIES = 'Nest 11, with other libraries';
 const inTransactionsOf = (...databases) => databases.map((name) => ['callers-in-transactions.js', name]);
 
 /** These programs run again with `OLDER_VERSIONS`. */
-const TYPEORM_AND_MONGOOSE = [
+const ORM_PROGRAMS = [
   ['transactions.js', 'typeorm-transactional'],
   ['transactions.js', '@nestjs-cls/transactional'],
   ...inTransactionsOf('typeorm', 'typeorm-runner', 'typeorm-transactional', 'nestjs-cls-typeorm'),
-  ...inTransactionsOf('mongoose', 'mongoose-session'),
+  ...inTransactionsOf('mongoose', 'mongoose-session', 'mikro-orm', 'mikro-orm-fork'),
+  ['mikro-orm.js'],
 ];
 /** TypeORM 0.3 does not accept the MongoDB driver of Mongoose 9. */
-const OLDER_VERSIONS = ['typeorm@0.3.31', 'mongoose@8.24.15'];
+const OLDER_VERSIONS = [
+  'typeorm@0.3.31',
+  'mongoose@8.24.16',
+  '@mikro-orm/core@6.6.17',
+  '@mikro-orm/nestjs@6.1.2',
+  '@mikro-orm/postgresql@6.6.17',
+];
 
 const PROGRAMS = [
-  ...TYPEORM_AND_MONGOOSE,
-  ...inTransactionsOf('nestjs-cls-other', 'mikro-orm', 'mikro-orm-fork', 'knex', 'sequelize'),
-  ['mikro-orm.js'],
+  ...ORM_PROGRAMS,
+  ...inTransactionsOf('nestjs-cls-other', 'knex', 'sequelize'),
   ['commander.js'],
   ['cache.js'],
   ['--import=./sentry-instrument.js', 'sentry.js'],
@@ -50,12 +57,18 @@ export async function checkLibraries(report, { dir, tarball, env }) {
       check([program.join(' '), ...notes].join(', '), () => mustRun(process.execPath, program, inApp));
     for (const program of PROGRAMS) await run(program);
 
-    const install = () => npmInstall(dir, '--strict-peer-deps', ...OLDER_VERSIONS);
-    if (!(await check(`installs ${OLDER_VERSIONS.join(' and ')}`, install))) return;
-    for (const program of TYPEORM_AND_MONGOOSE) await run(program, 'older version');
+    if (!(await check(`installs ${OLDER_VERSIONS.join(', ')}`, () => installOlderVersions(dir)))) return;
+    for (const program of ORM_PROGRAMS) await run(program, 'older version');
   } finally {
     await stopServers();
   }
+}
+
+async function installOlderVersions(dir) {
+  // The packages of MikroORM require each other's exact version, so npm cannot replace them one by one.
+  const mikroOrm = ['core', 'decorators', 'nestjs', 'postgresql'].map((name) => `@mikro-orm/${name}`);
+  await mustRun('npm', ['uninstall', ...mikroOrm], { cwd: dir });
+  return npmInstall(dir, '--strict-peer-deps', ...OLDER_VERSIONS);
 }
 
 async function build(dir, tarball) {

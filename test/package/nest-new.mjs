@@ -16,26 +16,26 @@ const { startCollector } = await import('../support/telemetry-collector.ts');
 export const NEST_NEW = 'nest new, with Observe';
 
 /** The schematics are pinned too, because they contain the templates from which `nest new` generates the app. */
-const CLI = { '@nestjs/cli': '12.0.15', '@nestjs/schematics': '12.0.17' };
+const CLI = { '@nestjs/cli': '12.1.0', '@nestjs/schematics': '12.1.0' };
 const PACKAGES_OF_PAGE = ['@nestjs/config', '@nestjs/schedule'];
 const PACKAGES_OF_ROUTES = [
   '@codegenie/serverless-express@5.0.0',
-  '@orpc/contract@1.15.2',
-  '@orpc/nest@1.15.2',
-  '@orpc/server@1.15.2',
+  '@orpc/contract@2.0.4',
+  '@orpc/nest@2.0.4',
+  '@orpc/server@2.0.4',
 ];
 const PACKAGES_OF_REMEDIES = [
   '@keyv/redis@5.1.6',
   '@nestjs/cache-manager',
   '@nestjs/platform-node',
   '@types/express-session@1.19.0',
-  'cache-manager@7.2.9',
+  'cache-manager@7.2.12',
   'class-transformer@0.5.1',
   'class-validator@0.15.1',
-  'connect-redis@9.0.0',
+  'connect-redis@11.0.0',
   'express-session@1.19.0',
   'keyv@5.6.0',
-  'redis@5.12.5',
+  'redis@6.4.0',
 ];
 const PACKAGES_OF_SPECS = ['@suites/unit@3.1.1', '@suites/di.nestjs@3.1.0', '@suites/doubles.vitest@3.1.0'];
 
@@ -149,8 +149,6 @@ async function createApp(dir, { tarball, redisUrl, collectorUrl }) {
   await mustRun(join(cli, 'node_modules/.bin/nest'), ['new', 'shop', ...flags], { cwd: dir });
   const app = join(dir, 'shop');
   const src = join(app, 'src');
-  // No check runs the template's linter, whose latest version can require a peer that the registry does not have yet.
-  await mustRun('npm', ['pkg', 'delete', 'devDependencies.oxlint', 'devDependencies.oxlint-tsgolint'], { cwd: app });
   await npmInstall(
     app,
     tarball,

@@ -7,15 +7,15 @@ import { mustRun, npmInstall } from './run.mjs';
 export const PLUG_N_PLAY = "Nest 12, ES modules, no client, Yarn with Plug'n'Play";
 
 const PACKAGES = {
-  '@nestjs/common': '12.8.0',
-  '@nestjs/core': '12.8.0',
-  '@nestjs/microservices': '12.6.3',
-  '@nestjs/platform-express': '12.8.0',
+  '@nestjs/common': '12.9.0',
+  '@nestjs/core': '12.9.0',
+  '@nestjs/microservices': '12.9.0',
+  '@nestjs/platform-express': '12.9.0',
   '@nestjs/platform-ws': '12.6.3',
-  '@nestjs/websockets': '12.8.0',
+  '@nestjs/websockets': '12.9.0',
   'reflect-metadata': '0.2.2',
   rxjs: '7.8.2',
-  ws: '8.23.0',
+  ws: '8.23.4',
 };
 
 const SETTINGS = `nodeLinker: pnp
@@ -31,7 +31,7 @@ export async function runWithPlugNPlay({ dir, tarball, env }) {
   const manager = join(dir, 'manager');
   const app = join(dir, 'app');
   for (const folder of [manager, app]) await mkdir(folder, { recursive: true });
-  await writeFile(join(manager, 'package.json'), '{ "dependencies": { "@yarnpkg/cli-dist": "4.18.1" } }');
+  await writeFile(join(manager, 'package.json'), '{ "dependencies": { "@yarnpkg/cli-dist": "4.19.0" } }');
   await npmInstall(manager);
 
   const source = await readFile(join(import.meta.dirname, 'app', 'transports.ts'), 'utf8');

@@ -220,7 +220,6 @@ describe('a migration from murlock', () => {
 describe('a migration from other decorators', () => {
   let lines: string[];
 
-  // Use a separate process, because murlock loads Nest with require(), which fails in Jest before Node 24.
   beforeAll(async () => {
     const RECIPE = 'sample/recipes/from-other-decorators/main.js';
     const { exited, output } = runProgram('recipes/programs/other-decorators.ts', { REDIS_URL: url, RECIPE });

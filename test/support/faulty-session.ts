@@ -56,10 +56,10 @@ export class FaultySession {
       new Lane(this.#upstream, faults),
       new Lane(client, faults, performance.now() + faults.handshakeDelay),
     ];
-    client.on('data', (chunk) =>
+    client.on('data', (chunk: Buffer) =>
       inOneChunk(this.#upstream, () => requests.push(chunk).forEach((frame) => this.#onRequest(frame, toServer))),
     );
-    this.#upstream.on('data', (chunk) =>
+    this.#upstream.on('data', (chunk: Buffer) =>
       inOneChunk(client, () => replies.push(chunk).forEach((frame) => this.#onReply(frame, toClient))),
     );
     for (const socket of [client, this.#upstream]) {

@@ -35,7 +35,7 @@ export class Listening {
       (message: unknown) => void this.heard.push({ on: `acquire ${event}`, message }),
     ]),
   ) as Record<'start' | 'end' | 'asyncStart' | 'asyncEnd' | 'error', (message: unknown) => void>;
-  readonly #acquire = tracingChannel<unknown, LockAcquireMessage>('nestjs-redis-lock:acquire');
+  readonly #acquire = tracingChannel<LockAcquireMessage, unknown>('nestjs-redis-lock:acquire');
 
   constructor() {
     for (const name of PLAIN_CHANNELS) subscribe(name, this.#listen);

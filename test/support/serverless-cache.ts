@@ -89,8 +89,8 @@ async function startScriptProxy(rules: readonly ServerlessRule[], serverPort: ()
     upstream.on('close', () => client.end());
 
     const frames = new RespFrames();
-    client.on('data', (chunk) => upstream.write(frames.push(chunk).map(applyRules).join(''), 'latin1'));
-    upstream.on('data', (chunk) => client.write(chunk));
+    client.on('data', (chunk: Buffer) => upstream.write(frames.push(chunk).map(applyRules).join(''), 'latin1'));
+    upstream.on('data', (chunk: Buffer) => client.write(chunk));
   });
   markAsRelay(proxy);
   proxy.listen(0, '127.0.0.1');

@@ -21,7 +21,7 @@ export async function startShardingProxy(shards: readonly [Redis, Redis]): Promi
     socket.on('error', () => undefined);
     const frames = new RespFrames();
     let last = Promise.resolve();
-    socket.on('data', (chunk) => {
+    socket.on('data', (chunk: Buffer) => {
       for (const frame of frames.push(chunk)) {
         const words = wordsOf(frame);
         if (UNSUPPORTED.test((words[0] ?? '').toLowerCase())) return void socket.destroy();

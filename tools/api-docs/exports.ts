@@ -76,13 +76,11 @@ export class ExportReader {
   }
 
   #signatures(name: string, signatures: readonly ts.Signature[]): string[] {
-    return (
-      signatures
-        .filter(({ declaration }) => declaration === undefined || isPublic(declaration))
-        .map((signature) => name + this.#checker.signatureToString(signature, signature.declaration, FORMAT))
-        // An inherited constructor belongs to another file.
-        .map((line) => line.replace(/import\("[^"]+"\)\./gu, ''))
-    );
+    return signatures
+      .filter(({ declaration }) => declaration === undefined || isPublic(declaration))
+      .map((signature) => name + this.#checker.signatureToString(signature, signature.declaration, FORMAT))
+      // An inherited constructor belongs to another file.
+      .map((line) => line.replace(/import\("[^"]+"\)\./gu, ''));
   }
 
   /** Only members that lib declares, so errors do not repeat the members of `Error`. */

@@ -15,7 +15,7 @@ export function headline() {
     return cellsOf(ours.figures[figure].median, other.figures[figure].median, LIBRARIES[other.contestant].title);
   };
 
-  const isLockedRoute = ({ route, node, kind }) => route === 'locked' && node === '24' && kind === 'plain';
+  const isLockedRoute = ({ route, kind }) => route === 'locked' && kind === 'plain';
   const { cpu } = scenesIn('overhead/results.json').find(isLockedRoute);
   const decorator = cheapestDecorator(cpu);
   const ofRoute = cellsOf(cpu.ours, cpu[decorator], DECORATOR_LIBRARIES[decorator].package);
@@ -31,7 +31,7 @@ export function headline() {
         'One `withLock()` on a free key, after a pause: time per lock, in ms',
         ...ofSpeed('request', 'atDefaults', 'time'),
       ],
-      ['A locked route with an empty handler, on Node 24: CPU time per request, in µs', ...ofRoute],
+      ['A locked route with an empty handler: CPU time per request, in µs', ...ofRoute],
     ],
   );
 }

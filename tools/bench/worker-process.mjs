@@ -11,10 +11,9 @@ const NODE_FLAGS = ['--no-memory-reducer'];
 export class Worker {
   #child;
 
-  /** `execPath`: the Node that runs the module, with `flags`. */
-  constructor(file, args = [], { execPath = process.execPath, flags = [] } = {}) {
+  constructor(file, args = [], { flags = [] } = {}) {
     const execArgv = [...NODE_FLAGS, ...flags];
-    const options = { execPath, execArgv, serialization: 'advanced', stdio: ['ignore', 2, 2, 'ipc'] };
+    const options = { execArgv, serialization: 'advanced', stdio: ['ignore', 2, 2, 'ipc'] };
     this.#child = fork(new URL(file, import.meta.url), args, options);
     // `once()` rejects after an `error`.
     this.#child.on('error', () => undefined);

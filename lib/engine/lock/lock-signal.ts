@@ -1,11 +1,9 @@
-import { newAbortController } from '../util/cancellation-token.js';
-
 /**
  * Creates the controller for the signal of a lock. Whenever code reads the state of that signal, `beforeRead` runs
  * first and may abort it. Code that has blocked the event loop thus notices a loss before any timer could fire.
  */
 export function newLockController(beforeRead: () => void): AbortController {
-  const controller = newAbortController();
+  const controller = new AbortController();
   const { signal } = controller;
   const prototype = Object.getPrototypeOf(signal) as AbortSignal;
 

@@ -112,8 +112,7 @@ export class Turns {
     }
 
     for (const key of keys) {
-      const gate = this.#gates.get(key) ?? new Gate(key);
-      this.#gates.set(key, gate);
+      const gate = this.#gates.getOrInsertComputed(key, () => new Gate(key));
       gate.permits = gate.count === 0 ? permits : Math.min(gate.permits, permits);
       gate.count += 1;
     }

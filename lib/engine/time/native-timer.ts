@@ -7,9 +7,7 @@
  * - A stub calls back synchronously, or returns something that is not a timer. A lease would then renew in an endless
  *   loop. So the package uses a real timer instead, which caps long delays but lets the event loop turn.
  */
-import * as imported from 'node:timers';
 import { promisify } from 'node:util';
-import { unmocked } from '../util/builtin.js';
 
 export interface NativeTimer {
   ref(): unknown;
@@ -19,7 +17,8 @@ export interface NativeTimer {
 /** The longest delay while a test has stubbed `setTimeout()`. Jest and Vitest time a test out after 5 s. */
 const MAX_STUBBED_DELAY_MS = 1_000;
 
-const timers = unmocked('node:timers', imported);
+// An import would get the mock of an app's test.
+const timers = process.getBuiltinModule('node:timers');
 
 /** Like `setTimeout()`. It reads that global at each call, so fake timers take effect whenever they are installed. */
 export function setNativeTimer(callback: () => void, delay: number): NativeTimer {

@@ -2,10 +2,9 @@
  * Helpers that bypass an app's fake timers. Leases and waits follow the `Clock`, so a test can advance them. But no
  * test advances its timers to flush a socket or to deliver a result, so such steps are scheduled here.
  */
-import * as workerThreads from 'node:worker_threads';
-import { unmocked } from '../util/builtin.js';
 
-const { MessageChannel } = unmocked('node:worker_threads', workerThreads);
+// An import would get the mock of an app's test.
+const { MessageChannel } = process.getBuiltinModule('node:worker_threads');
 
 // These are Node's real functions only if this package is loaded before a test installs fake timers.
 export const realNextTick = process.nextTick.bind(process);
@@ -32,11 +31,6 @@ export function afterPromises(callback: () => void): void {
   port2.postMessage(undefined);
 }
 
-/** Declares `Atomics.waitAsync()`. Node has it since version 16, but TypeScript only declares it for ES2024. */
-interface AsyncAtomics {
-  waitAsync(cell: Int32Array, index: number, value: number, timeoutMs: number): { readonly value: unknown };
-}
-
 /** Sleeps for `ms` of real time, or until `until` resolves. Avoids `node:timers/promises`, which tests also fake. */
 export async function realSleep(ms: number, until?: Promise<unknown>): Promise<void> {
   const cell = new Int32Array(new SharedArrayBuffer(Int32Array.BYTES_PER_ELEMENT));
@@ -45,6 +39,6 @@ export async function realSleep(ms: number, until?: Promise<unknown>): Promise<v
   // Unlike a timer, `waitAsync()` does not keep the process alive, so an open port does that.
   const { port1: keepAlive } = new MessageChannel();
   keepAlive.ref();
-  await (Atomics as unknown as AsyncAtomics).waitAsync(cell, 0, 0, ms).value;
+  await Atomics.waitAsync(cell, 0, 0, ms).value;
   keepAlive.close();
 }

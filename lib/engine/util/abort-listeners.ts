@@ -5,7 +5,7 @@ export interface AbortHandler {
   handleEvent(): void;
 }
 
-/** The handlers of one signal. They share a listener, because Node warns of a leak from the eleventh listener on. */
+/** The handlers of one signal. They share a listener, because some signals warn of a leak from the eleventh on. */
 interface Subscription {
   readonly handlers: Set<AbortHandler>;
   readonly listener: () => void;

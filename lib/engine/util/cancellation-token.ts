@@ -1,5 +1,3 @@
-import { setMaxListeners } from 'node:events';
-
 /**
  * Called on an abort. Pass an object to a `CancellationToken`, which saves a closure. Pass a function to a user's
  * signal, which may be a polyfill that only calls functions.
@@ -57,14 +55,4 @@ export class CancellationToken implements AbortSignalLike {
 export function callListener(listener: AbortListener): void {
   if (typeof listener === 'function') listener();
   else listener.handleEvent();
-}
-
-/**
- * Creates a controller whose signal allows any number of listeners. Many requests may listen to one signal, and Node 20
- * would otherwise warn of a leak after ten.
- */
-export function newAbortController(): AbortController {
-  const controller = new AbortController();
-  setMaxListeners(0, controller.signal);
-  return controller;
 }

@@ -68,8 +68,7 @@ export class CronPlanner implements ForwardTicks {
     const { source, timeZone, utcOffset, getNextDateFrom } = time;
     if (typeof source !== 'string') return new CronPlanner(time);
 
-    const byPattern = planners.get(getNextDateFrom) ?? new Map<string, CronPlanner>();
-    planners.set(getNextDateFrom, byPattern);
+    const byPattern = planners.getOrInsertComputed(getNextDateFrom, () => new Map<string, CronPlanner>());
     return remember(byPattern, MAX_PLANNERS, `${source}|${timeZone}|${utcOffset}`, () => new CronPlanner(time));
   }
 

@@ -19,8 +19,7 @@ const floods = new Map<string, Flood>();
 /** Logs a message that `target` did not handle, or counts it for a later line. */
 export function logUnhandled(line: Line, target: string, error: unknown): void {
   const id = `${line} ${target} ${lockErrorOf(error)?.code}`;
-  const flood = floods.get(id) ?? new Flood(line, target, () => floods.delete(id));
-  floods.set(id, flood);
+  const flood = floods.getOrInsertComputed(id, () => new Flood(line, target, () => floods.delete(id)));
   flood.add(error);
 }
 

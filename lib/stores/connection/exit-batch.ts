@@ -87,7 +87,7 @@ function collectWrites(socket: Socket): () => void {
 
 /**
  * Node has no public way to read from a socket synchronously, so this takes the file descriptor from its handle. On
- * Windows, a socket has none. Checked against Node 20, 22 and 24. The process-exit tests fail if this stops working.
+ * Windows, a socket has none. Checked against Node 26. The process-exit tests fail if this stops working.
  */
 function descriptorOf(socket: Socket): number | undefined {
   const { _handle: handle } = socket as { readonly _handle?: { readonly fd?: number } | null };

@@ -31,9 +31,7 @@ export class MemoryGiveUps {
   private constructor(private readonly server: MemoryServer) {}
 
   static of(server: MemoryServer): MemoryGiveUps {
-    const giveUps = this.#ofServers.get(server) ?? new MemoryGiveUps(server);
-    this.#ofServers.set(server, giveUps);
-    return giveUps;
+    return this.#ofServers.getOrInsertComputed(server, () => new MemoryGiveUps(server));
   }
 
   add(lock: MemoryLock, { callers, agoMs, listeners, hasLateListener }: GiveUpNote): void {
@@ -60,8 +58,7 @@ export class MemoryGiveUps {
   }
 
   addToList(prefix: string, name: ListName, keys: readonly string[]): void {
-    const list = this.#lists.get(prefix + name) ?? new Map<string, number>();
-    this.#lists.set(prefix + name, list);
+    const list = this.#lists.getOrInsertComputed(prefix + name, () => new Map<string, number>());
 
     for (const key of keys) {
       list.delete(key);

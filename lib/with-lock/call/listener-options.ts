@@ -15,7 +15,7 @@ export type ListenerOptions = Partial<Pick<AcquireOptions, 'wait' | 'backendWait
 const listeningHosts = new WeakMap<LockedMethod, Set<object>>();
 
 export function markAsListener(method: LockedMethod, host: object): void {
-  listeningHosts.set(method, (listeningHosts.get(method) ?? new Set()).add(host));
+  listeningHosts.getOrInsert(method, new Set()).add(host);
 }
 
 /** True if Nest calls the handler for an event. Kafka redelivers a refused event, and a long wait blocks a rebalance. */

@@ -34,10 +34,8 @@ type Execution = ExecutionContext & { [CHAIN_END]?: Promise<void> };
  */
 export const chainEndInterceptor: NestInterceptor = {
   intercept(execution: Execution, next) {
-    let onEnd!: () => void;
-    execution[CHAIN_END] = new Promise((resolve) => {
-      onEnd = resolve;
-    });
+    const { promise, resolve: onEnd }: PromiseWithResolvers<void> = Promise.withResolvers();
+    execution[CHAIN_END] = promise;
     return next.handle().pipe(finalize(onEnd));
   },
 };

@@ -74,9 +74,7 @@ export class KnownTemplates {
 
     const [prefix = ''] = literals;
     const word = firstWordOf(prefix);
-    const siblings = this.#byFirstWord.get(word) ?? [];
-    siblings.push(literals);
-    this.#byFirstWord.set(word, siblings);
+    this.#byFirstWord.getOrInsert(word, []).push(literals);
     this.#seen.add(text);
     if (splitsSegments(literals)) this.#splittingPrefixes.push(prefix);
     this.#lastKey = undefined;

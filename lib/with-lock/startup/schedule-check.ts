@@ -133,7 +133,7 @@ export class ScheduleCheck {
   #stackOf({ method, owner }: DecoratedMethod): readonly LockedMethod[] {
     if (!this.#stacks.has(method.site)) {
       for (const each of lockedMethodsOfClass(owner)) {
-        this.#stacks.set(each.site, [...(this.#stacks.get(each.site) ?? []), each]);
+        this.#stacks.getOrInsert(each.site, []).push(each);
       }
     }
     return this.#stacks.get(method.site) ?? [];
@@ -141,9 +141,7 @@ export class ScheduleCheck {
 
   /** Performance: the answer takes a search of all providers. */
   #hasScheduler(decorator: MethodSchedule['decorator']): boolean {
-    const isRunning = this.#isRunning.get(decorator) ?? runsSchedules(this.app.modules, decorator);
-    this.#isRunning.set(decorator, isRunning);
-    return isRunning;
+    return this.#isRunning.getOrInsertComputed(decorator, () => runsSchedules(this.app.modules, decorator));
   }
 
   /** A mock of the service has no internals. */

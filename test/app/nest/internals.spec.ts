@@ -35,7 +35,7 @@ function methodWith(decorator: MethodDecorator): object {
 describe('the metadata of the optional packages', () => {
   it.each<[string, MethodDecorator, unknown]>([
     [keys.MESSAGE_PATTERN, MessagePattern('pay'), ['pay']],
-    [keys.MESSAGE_KIND, EventPattern('paid') as MethodDecorator, keys.EVENT_HANDLER],
+    [keys.MESSAGE_KIND, EventPattern('paid'), keys.EVENT_HANDLER],
     [keys.SOCKET_MESSAGE, SubscribeMessage('pay'), true],
     [keys.RESOLVER_TYPE, Query('order'), 'Query'],
     [keys.FIELD_RESOLVER, ResolveField('total'), true],

@@ -92,7 +92,7 @@ describe('if an app configures TLS', () => {
     firstBytes = [];
     const server = createServer((socket) => {
       socket.on('error', () => undefined);
-      socket.once('data', (data) => {
+      socket.once('data', (data: Buffer) => {
         firstBytes.push(data[0]);
         socket.destroy();
       });

@@ -1,6 +1,6 @@
 import type { ModuleMetadata } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
-import { Server } from '@nestjs/microservices';
+import { Server, type CustomTransportStrategy } from '@nestjs/microservices';
 import { RedisLockModule, RedisLockService } from 'nestjs-redis-lock';
 import { lastValueFrom } from 'rxjs';
 import { RecordingLogger } from '../../support/recording-logger.js';
@@ -28,7 +28,10 @@ export class InProcessServer extends Server {
   }
 }
 
-export async function startConsumer(metadata: ModuleMetadata, server = new InProcessServer()) {
+export async function startConsumer<T extends CustomTransportStrategy = InProcessServer>(
+  metadata: ModuleMetadata,
+  server = new InProcessServer() as CustomTransportStrategy as T,
+) {
   const connection = process.env.TEST_REDIS_URL ?? '';
   const options = { connection, keyPrefix: `${uniqueKey('app')}:`, ...LONG_TIMEOUTS, shutdownGrace: 0 };
   const root = { module: RootModule, imports: [RedisLockModule.forRoot(options)], ...metadata };

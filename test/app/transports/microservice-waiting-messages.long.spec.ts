@@ -1,7 +1,7 @@
 import { EventEmitter } from 'node:events';
 import { describe, expect, it, jest } from '@jest/globals';
 import { Controller } from '@nestjs/common';
-import { EventPattern, KafkaContext, MessagePattern, RmqContext } from '@nestjs/microservices';
+import { EventPattern, KafkaContext, MessagePattern, RmqContext, ServerGrpc } from '@nestjs/microservices';
 import { WithLock } from 'nestjs-redis-lock';
 import { firstValueFrom, range, tap, type Observable } from 'rxjs';
 import { eventually } from '../../support/eventually.js';
@@ -73,8 +73,11 @@ describe.each(['event', 'request', 'nested'])('a message that waits for a lock (
   });
 });
 
-it('a synchronous stream stops when the transport unsubscribes', async () => {
-  const { server } = await startConsumer({ controllers: [Stock] });
+// On other transports, Nest 12.9 itself runs such a stream to its end.
+it('a synchronous stream stops when the gRPC transport unsubscribes', async () => {
+  const server = new ServerGrpc({ package: 'unused' });
+  server.listen = async (onReady) => onReady();
+  await startConsumer({ controllers: [Stock] }, server);
   const work = jest.fn();
   await firstValueFrom(await server.getHandlerByPattern('stream')?.(work, {}));
   expect(work).toHaveBeenCalledTimes(1);

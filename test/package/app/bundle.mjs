@@ -41,7 +41,7 @@ const BUNDLERS = {
       load(variant === 'older' ? 'webpack-of-nest-10' : 'webpack')(
         {
           mode: 'production',
-          target: 'node20',
+          target: 'node26',
           entry,
           output: { path: resolve('bundles'), filename: 'webpack.mjs', module: true, library: { type: 'module' } },
           experiments: { outputModule: true },

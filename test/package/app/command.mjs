@@ -12,6 +12,17 @@ assert.strictEqual(run('--version'), `${version}\n`);
 assert.strictEqual(JSON.parse(run('check', '--json')).ok, true);
 assert.deepStrictEqual(JSON.parse(run('list', '--prefix', 'unused:', '--json')), { locks: [], isCut: false });
 
+// npm only warns of an old Node. So the command and the library refuse it before anything else fails.
+const OLD_NODE = '--import=data:text/javascript,delete Map.prototype.getOrInsert';
+for (const args of [
+  ['node_modules/.bin/nestjs-redis-lock', '--version'],
+  ['--eval', 'import("nestjs-redis-lock")'],
+]) {
+  const { status, stderr } = spawnSync(process.execPath, [OLD_NODE, ...args], { encoding: 'utf8' });
+  assert.strictEqual(status, 1);
+  assert.ok(stderr.includes(`Node.js 26 or later, but this is ${process.version}`), stderr);
+}
+
 // npx consumes some arguments itself. The help argument that our errors recommend must still reach the CLI.
 const npx = (...args) => spawnSync('npx', ['--offline', '--no', 'nestjs-redis-lock', ...args], { encoding: 'utf8' });
 for (const mistake of [['lsit'], ['list', '--unknown']]) {

@@ -1,5 +1,5 @@
 // A handler calls itself for another key, after an attempt that never reached it. Nest 11 passes the async context of
-// that attempt on to the retry, unlike Nest 12.8, on which the specs run.
+// that attempt on to the retry, unlike Nest 12.9, on which the specs run.
 import 'reflect-metadata';
 import assert from 'node:assert';
 import { Controller, Get, Param, UseInterceptors } from '@nestjs/common';

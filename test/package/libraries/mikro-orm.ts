@@ -1,7 +1,7 @@
-// Tests locks around MikroORM transactions on PostgreSQL. Its decorators copy no metadata. MikroORM 7 needs Node 22.
+// Tests locks around MikroORM transactions on PostgreSQL. Its decorators copy no metadata.
 import assert from 'node:assert/strict';
 import { test, type TestContext } from 'node:test';
-import { CreateRequestContext, RequestContext, Transactional } from '@mikro-orm/core';
+import * as core from '@mikro-orm/core';
 import { getMikroORMToken, MikroOrmModule } from '@mikro-orm/nestjs';
 import { EntityManager, EntitySchema, MikroORM, PostgreSqlDriver, TransactionPropagation } from '@mikro-orm/postgresql';
 import {
@@ -19,6 +19,11 @@ import { OnOneReplica, WithLock } from 'nestjs-redis-lock';
 import { Checkpoint } from '../../support/checkpoint.js';
 import { eventually } from '../../support/eventually.js';
 import { startApp } from './start-app.js';
+
+// MikroORM 6 has its decorators in the core.
+type Decorators = typeof import('@mikro-orm/decorators/legacy');
+const { CreateRequestContext, Transactional } =
+  'Transactional' in core ? (core as unknown as Decorators) : await import('@mikro-orm/decorators/legacy');
 
 const Account = new EntitySchema<{ id: number; balance: number }>({
   name: 'MikroAccount',
@@ -145,7 +150,7 @@ test('a lock above the transaction keeps all deposits if the call comes from ano
 test('a transaction of begin() in a request context keeps the key until its commit()', async (t) => {
   const { em, locks } = await startBank(t, {});
 
-  await RequestContext.create(em, async () => {
+  await core.RequestContext.create(em, async () => {
     await em.begin();
     await locks.withLock('account:7', () => em.findOneOrFail(Account, 7));
     await em.transactional(() => locks.withLock('account:7', () => {}), {

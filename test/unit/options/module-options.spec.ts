@@ -1,23 +1,12 @@
 import { describe, expect, it } from '@jest/globals';
 import { Cluster } from 'ioredis';
-import { RedisLockModule } from 'nestjs-redis-lock';
 import { createClient, createSentinel } from 'redis';
 import { resolveOptions } from '../../../lib/options/module-options.js';
-import { cleanUp } from '../../support/clean-up.js';
 import { refusalOf } from '../../support/refusal.js';
 
 const resolve = (options: object) => resolveOptions(options);
 const errorFor = (options: unknown) => refusalOf(() => resolve(options as object));
 const SECRET = 'hunter2';
-
-it('a version of Node.js that is too old causes an error with the required version', () => {
-  const original = Object.getOwnPropertyDescriptor(String.prototype, 'isWellFormed') as PropertyDescriptor;
-  cleanUp(() => Object.defineProperty(String.prototype, 'isWellFormed', original));
-  Reflect.deleteProperty(String.prototype, 'isWellFormed');
-  expect(() => RedisLockModule.forRoot()).toThrow(
-    `nestjs-redis-lock needs Node.js 20.19 or later, but this is ${process.version}`,
-  );
-});
 
 describe('the options of the module', () => {
   it.each([

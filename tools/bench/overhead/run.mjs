@@ -1,5 +1,4 @@
 // Measures the CPU time of whole Nest apps, each with another lock decorator. `npm run bench:overhead -- --help` lists the options.
-import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { Agent, get } from 'node:http';
 import { cpus } from 'node:os';
@@ -10,20 +9,10 @@ import { publish } from '../publish.mjs';
 import { mean, median, playInTurns, spreadOf } from '../statistics.mjs';
 import { describeSpread } from '../table.mjs';
 import { Worker } from '../worker-process.mjs';
-import {
-  cheapestDecorator,
-  COLD_REQUESTS,
-  CONNECTIONS,
-  DECORATORS,
-  KINDS,
-  NODE_22_FLAG,
-  NODES,
-  ROUTES,
-} from './scenes.mjs';
+import { cheapestDecorator, COLD_REQUESTS, CONNECTIONS, DECORATORS, KINDS, ROUTES } from './scenes.mjs';
 import { toMarkdown } from './table.mjs';
 
 const options = readOptions({
-  node: { takes: 'PATH', multiple: true, help: 'a Node to run the apps on, instead of this one; can be repeated' },
   rounds: { takes: 'NUMBER', default: 7, help: 'how often each route is measured; the table shows medians' },
   before: {
     takes: 'FOLDER',
@@ -32,13 +21,7 @@ const options = readOptions({
   },
   'no-build': { help: 'uses the package as it was built last' },
 });
-const { node: nodes = [process.execPath], rounds, before } = options;
-const versions = nodes.map((node) => execFileSync(node, ['-p', 'process.versions.node'], { encoding: 'utf8' }).trim());
-const majors = versions.map((version) => version.split('.')[0]);
-const runtimes = nodes.flatMap((execPath, index) => {
-  const runtime = { title: majors[index], execPath, flags: [] };
-  return runtime.title === '22' ? [{ title: '22 with the flag', execPath, flags: [NODE_22_FLAG] }, runtime] : runtime;
-});
+const { rounds, before } = options;
 
 prepare({ build: !options['no-build'], needsRivals: true });
 const clones = installClones(before);
@@ -93,11 +76,11 @@ async function playRounds(apps, route) {
 }
 
 /** Starts an app for each contestant, and ends them after `use`. */
-async function withApps(runtime, kind, use) {
+async function withApps(kind, use) {
   const apps = new Map();
   try {
     for (const name of contestants) {
-      const app = new Worker('overhead/app.mjs', [name, redis.url, kind], runtime);
+      const app = new Worker('overhead/app.mjs', [name, redis.url, kind]);
       apps.set(name, app);
       await app.ready;
     }
@@ -136,9 +119,9 @@ async function playCold(apps) {
 }
 
 /** Like `playRounds()`, but each round has new apps. */
-async function playColdRounds(runtime, kind) {
+async function playColdRounds(kind) {
   const played = [];
-  for (let round = 0; round < rounds; round += 1) played.push(await withApps(runtime, kind, playCold));
+  for (let round = 0; round < rounds; round += 1) played.push(await withApps(kind, playCold));
   return Object.fromEntries(contestants.map((name) => [name, played.map((times) => times[name])]));
 }
 
@@ -151,35 +134,38 @@ function summarize(times) {
 }
 
 /** Returns a row of the table, and prints how it compares with each clone. */
-function toScene(route, runtime, kind, times) {
+function toScene(route, kind, times) {
   for (const { folder, name } of clones) {
     const ratio = describeSpread(ratioOf(times.ours, times[name]));
     console.error(`  ${ROUTES[route]}: ${ratio} times as much as ${folder}`);
   }
-  return { route, node: runtime.title, kind, ...summarize(times) };
+  return { route, kind, ...summarize(times) };
 }
 
 const scenes = [];
 try {
-  for (const runtime of runtimes)
-    for (const kind of Object.keys(KINDS)) {
-      console.error(`Node ${runtime.title}, ${kind}`);
-      const played = await withApps(runtime, kind, playWarm);
-      for (const [route, times] of Object.entries(played)) scenes.push(toScene(route, runtime, kind, times));
-    }
+  for (const kind of Object.keys(KINDS)) {
+    console.error(`Warm apps, ${kind}`);
+    const played = await withApps(kind, playWarm);
+    for (const [route, times] of Object.entries(played)) scenes.push(toScene(route, kind, times));
+  }
 
-  const [runtime] = runtimes;
-  console.error(`Node ${runtime.title}, new apps`);
-  scenes.push(toScene('cold', runtime, 'plain', await playColdRounds(runtime, 'plain')));
+  console.error('New apps');
+  scenes.push(toScene('cold', 'plain', await playColdRounds('plain')));
 } finally {
   agent.destroy();
   await redis.stop();
 }
 
-const machine = { nodes: versions, nest: installedVersion('@nestjs/core'), redis: redis.version, cores: cpus().length };
+const machine = {
+  node: process.versions.node,
+  nest: installedVersion('@nestjs/core'),
+  redis: redis.version,
+  cores: cpus().length,
+};
 publish({
   file: new URL('results.json', import.meta.url),
   results: { about: { ...machine, rounds }, scenes },
   toMarkdown,
-  isComplete: NODES.every((major) => majors.includes(major)),
+  isComplete: true,
 });

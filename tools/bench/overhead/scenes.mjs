@@ -1,9 +1,3 @@
-/** The versions of Node in the published table. From Node 24 on, `AsyncLocalStorage` needs no hook on promises. */
-export const NODES = ['24', '22', '20'];
-
-/** Gives Node 22 the `AsyncLocalStorage` of Node 24. So Node 22 is measured twice. */
-export const NODE_22_FLAG = '--experimental-async-context-frame';
-
 /** The other libraries, by the names of their modules in ../decorators/contestants. */
 export const DECORATORS = ['murlock', 'anchan828', 'redlock-universal'];
 

@@ -39,8 +39,7 @@ export class UnconfirmedWrites {
    */
   add(job: Job, write: UnconfirmedWrite): void {
     const isChecking = this.#byJob.has(job.name);
-    const writes = this.#byJob.get(job.name) ?? new Set();
-    this.#byJob.set(job.name, writes.add(write));
+    const writes = this.#byJob.getOrInsert(job.name, new Set()).add(write);
     if (isChecking) return;
 
     const forget = (): void => {

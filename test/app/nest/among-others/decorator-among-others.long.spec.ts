@@ -3,7 +3,7 @@
 // A failure prints the smallest scenario that was found.
 import { expect, it, jest } from '@jest/globals';
 import { runInThisContext } from 'node:vm';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SEED } from '../../../support/seed.js';
 import { TEST_LIMIT_MS } from '../../../support/timeouts.mjs';
 import { keyAt } from './layers.js';
@@ -78,7 +78,7 @@ async function compareAmongBareWrappers(stage: Stage, scenario: Scenario): Promi
 type Check = (stage: Stage, scenario: Scenario) => Promise<void>;
 
 async function forAll(scenarios: fc.Arbitrary<Scenario>, count: number, check: Check): Promise<void> {
-  const property = fc.asyncProperty(scenarios.filter(manual.isSupported), (scenario) => checkInApp(scenario, check));
+  const property = fc.property(scenarios.filter(manual.isSupported), (scenario) => checkInApp(scenario, check));
   await fc.assert(property, { seed: SEED, numRuns: Math.ceil(count) });
 }
 

@@ -1,5 +1,5 @@
 // What the test draws: a method, the neighbours of its locks, and its callers.
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 
 const KEYS_OF_ARGUMENTS = ['argument', 'function of arguments', 'function with fallback'] as const;
 const KEYS_OF_REQUEST = ['request', 'function of request'] as const;

@@ -296,7 +296,9 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
 
 it('a rejected promise that a microservice does not await is logged', async () => {
   afterwards = () => Promise.reject(new Error('the commit has failed'));
-  const decorator = compose(WithLock('orders'), AsyncMap);
+  // From 12.9 on, Nest awaits a promise that reaches it. So an outer interceptor drops this one.
+  const Acknowledge = Intercept((next) => next.handle().pipe(map(() => 'ok')));
+  const decorator = compose(Acknowledge, WithLock('orders'), AsyncMap);
   const { call, log } = await startHybridApp({
     platform: 'Express',
     driver: 'none',

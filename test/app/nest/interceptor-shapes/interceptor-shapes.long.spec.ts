@@ -14,10 +14,9 @@ function casesOf(shapes: readonly Shape[]): Case[] {
   const transports = has('needsHttp') ? (['http'] as const) : (['http', 'graphql', 'tcp'] as const);
   const outcomes = has('skipsHandler') ? (['returns'] as const) : (['returns', 'throws', 'key is held'] as const);
 
-  // In a microservice, nothing starts a lazy query, or handles the rejection of an emitted promise.
-  const runsUnawaited = shapes.length === 1 && ['of(promise)', 'map(async …)'].includes(shapes[0]!.name);
-  const works = ({ transport, outcome }: Case): boolean =>
-    transport !== 'tcp' || !has('emitsPromise') || (runsUnawaited && outcome === 'returns');
+  // In a microservice, nothing starts a lazy query.
+  const isLazy = shapes.some(({ name }) => name.includes('lazy query'));
+  const works = ({ transport }: Case): boolean => transport !== 'tcp' || !isLazy;
 
   return transports.flatMap((transport) => outcomes.map((outcome) => ({ shapes, transport, outcome }))).filter(works);
 }

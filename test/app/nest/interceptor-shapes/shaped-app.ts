@@ -171,7 +171,8 @@ export class ShapedApp {
 
     return {
       commit,
-      inTransaction: (work) =>
+      // Without `async`, the promise would come from outside Jest's sandbox, and Nest's `instanceof` would miss it.
+      inTransaction: async (work) =>
         nextTurn()
           .then(() => appContext.run('transaction', work))
           .then(commit),

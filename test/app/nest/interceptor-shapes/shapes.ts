@@ -42,7 +42,7 @@ export interface Shape {
   readonly intercept: (next: CallHandler, tools: Tools) => Observable<unknown> | Promise<Observable<unknown>>;
   /** True if the interceptor commits a transaction as part of its result, so an HTTP response waits for the commit. */
   readonly awaitsCommit?: true;
-  /** True if the interceptor emits a promise. Nest awaits it for HTTP and GraphQL, but not in a microservice. */
+  /** True if the interceptor emits a promise. In a microservice, Nest only awaits it from 12.9 on, and never a lazy query. */
   readonly emitsPromise?: true;
   /** True if it can wrap any other shape: it waits for completion, and does not drop or delay an emitted promise. */
   readonly wrapsAny?: true;

@@ -10,12 +10,7 @@ import {
   type DataPoint,
   type MetricData,
 } from '@opentelemetry/sdk-metrics';
-import {
-  BasicTracerProvider,
-  InMemorySpanExporter,
-  SimpleSpanProcessor,
-  type ReadableSpan,
-} from '@opentelemetry/sdk-trace-base';
+import { InMemorySpanExporter, SimpleSpanProcessor, TracerProvider, type ReadableSpan } from '@opentelemetry/sdk-trace';
 import type { Lock, LockOptions } from 'nestjs-redis-lock';
 import { RedisLockTelemetryModule, type RedisLockTelemetryOptions } from 'nestjs-redis-lock/opentelemetry';
 import { keyOf } from '../../../../lib/stores/redis/redis-keys.js';
@@ -33,7 +28,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
   let metricExporter: InMemoryMetricExporter;
   let meterProvider: MeterProvider;
   let spanExporter: InMemorySpanExporter;
-  let tracerProvider: BasicTracerProvider;
+  let tracerProvider: TracerProvider;
   let nest: NestContext;
   let key: string;
 
@@ -49,7 +44,7 @@ describe('nestjs-redis-lock/opentelemetry', () => {
     });
     meterProvider = new MeterProvider({ readers: [reader] });
     spanExporter = new InMemorySpanExporter();
-    tracerProvider = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcessor(spanExporter)] });
+    tracerProvider = new TracerProvider({ spanProcessors: [new SimpleSpanProcessor({ exporter: spanExporter })] });
     context.setGlobalContextManager(new AsyncLocalStorageContextManager().enable());
     nest = await start({ meterProvider, tracerProvider });
   });

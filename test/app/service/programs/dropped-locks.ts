@@ -35,7 +35,7 @@ const ofNode: string[] = [];
 process.on('warning', ({ message }) => ofNode.push(message));
 
 const held = await locks.acquire('held', { ttl: TTL });
-// Node 20 warns of a leak from the eleventh listener on, unless the module prevents it.
+// A signal with a listener limit would warn of a leak from the eleventh listener on.
 for (let count = 0; count < 20; count += 1) held.signal.addEventListener('abort', () => count);
 await (await locks.acquire('released')).release();
 await locks.withLock('with a function', () => undefined);

@@ -5,7 +5,7 @@ import type { Type } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { ClientProxyFactory, EventPattern, MessagePattern, Payload, Transport } from '@nestjs/microservices';
 import type { ConsumerDeserializer, IncomingRequest } from '@nestjs/microservices';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { RedisLockModule } from 'nestjs-redis-lock';
 import { lastValueFrom } from 'rxjs';
 import { freePort } from '../../../../tools/redis-server/free-port.js';
@@ -80,7 +80,7 @@ it.each(['TCP', 'Redis'] as const)(
   `on %s, calls with one key begin in the order of their messages (SEED=${SEED})`,
   async (name) => {
     const address = await TRANSPORTS[name]();
-    const property = fc.asyncProperty(scenarios, (scenario) => play(scenario, address));
+    const property = fc.property(scenarios, (scenario) => play(scenario, address));
     await fc.assert(property, { seed: SEED, numRuns: SCENARIOS });
   },
 );
@@ -136,7 +136,7 @@ async function play(scenario: Scenario, address: { transport: any; options: obje
 }
 
 function controllersOf({ isEvent, handlers }: Pattern, name: string): Type[] {
-  const route = (isEvent ? EventPattern(name) : MessagePattern(name)) as MethodDecorator;
+  const route = isEvent ? EventPattern(name) : MessagePattern(name);
   return handlers.map((handler) => classWith(handler, route, Payload()));
 }
 

@@ -145,11 +145,7 @@ describe('if the key function only logs `args`, the lock covers', () => {
       async pay(_id: string): Promise<void> {}
     }
     parameter?.(Orders.prototype, 'pay', 0);
-    applyDecorators(
-      Orders.prototype,
-      'pay',
-      [EventPattern('paid'), above, WithLock(keyThatLogs), below].flat() as MethodDecorator[],
-    );
+    applyDecorators(Orders.prototype, 'pay', [EventPattern('paid'), above, WithLock(keyThatLogs), below].flat());
     onClass?.(Orders);
     const consumer = await startConsumer({ controllers: [Orders], providers });
     ({ locks } = consumer);

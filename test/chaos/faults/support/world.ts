@@ -70,7 +70,8 @@ export async function startOpener(name: TopologyName, conditions: Conditions): P
     const needsProxies = needs === 'proxy' || needs === 'names';
     const proxies = needsProxies ? await startProxies(topology) : new Map<RedisServer, FaultProxy>();
     const { setInterval } = globalThis;
-    if (isSilent) globalThis.setInterval = (work: () => void) => setInterval(work, CHECK_INTERVAL_MS);
+    if (isSilent)
+      globalThis.setInterval = ((work: () => void) => setInterval(work, CHECK_INTERVAL_MS)) as typeof setInterval;
     const user = needs === 'login' ? FIRST_USER : undefined;
     return openWorld(name, { ...setup, outside, proxies, user }).finally(() => (globalThis.setInterval = setInterval));
   };

@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, jest } from '@jest/globals';
 import { MessageChannel } from 'node:worker_threads';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { SingleTimerClock } from '../../../../lib/engine/time/single-timer-clock.js';
 import { nativeClock, type Clock } from '../../../../lib/engine/time/clock.js';
 import { startProgram } from '../../../support/run-program.js';
@@ -18,13 +18,13 @@ describe('SingleTimerClock', () => {
   });
   afterEach(() => void jest.useRealTimers());
 
-  it(`fires each timer once and in order, unless it was cleared (SEED=${SEED})`, () => {
+  it(`fires each timer once and in order, unless it was cleared (SEED=${SEED})`, async () => {
     const timer = fc.record({
       delay: fc.integer({ min: 0, max: 1_000 }),
       isCleared: fc.boolean(),
       after: fc.integer({ min: 0, max: 200 }),
     });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(timer, { maxLength: 200 }), (timers) => {
         const fired: number[] = [];
         const expected: number[] = [];
@@ -43,8 +43,8 @@ describe('SingleTimerClock', () => {
     );
   });
 
-  it(`lets timers set and clear others when they fire (SEED=${SEED})`, () => {
-    fc.assert(
+  it(`lets timers set and clear others when they fire (SEED=${SEED})`, async () => {
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 1, max: 100 }), { minLength: 1, maxLength: 50 }), (delays) => {
         let fired = 0;
         for (const delay of delays) {

@@ -1,7 +1,7 @@
 // Compares the module's ticks with the firings of real `CronJob`s. It runs once for each major version of `cron`.
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import type { CronJob } from 'cron';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CronFirings } from '../../../../lib/jobs/schedules/cron-firings.js';
 import { CronSchedule } from '../../../../lib/jobs/schedules/cron-schedule.js';
 import { SEED } from '../../../support/seed.js';
@@ -118,7 +118,7 @@ export function describeTicksOf(version: typeof CronJob, effort: 'quick' | 'thor
       },
     );
 
-    it(`in any of these nights, with any pattern (SEED=${SEED})`, () => {
+    it(`in any of these nights, with any pattern (SEED=${SEED})`, async () => {
       const zones = fc.constantFrom(...(Object.keys(CHANGES) as ZoneName[]));
       const directions = fc.constantFrom<Direction>('forward', 'back');
       const patterns = fc
@@ -131,7 +131,7 @@ export function describeTicksOf(version: typeof CronJob, effort: 'quick' | 'thor
       const minutes = fc.array(fc.integer({ min: -90, max: 90 }), { minLength: 4, maxLength: 4 });
       const numRuns = effort === 'quick' ? 3 : 10;
 
-      fc.assert(fc.property(zones, directions, patterns, minutes, expectNight), { seed: SEED, numRuns });
+      await fc.assert(fc.property(zones, directions, patterns, minutes, expectNight), { seed: SEED, numRuns });
     });
 
     it.each<Zone>([

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
 import { CronJob } from 'cron';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { CronFirings } from '../../../../lib/jobs/schedules/cron-firings.js';
 import { CronSchedule } from '../../../../lib/jobs/schedules/cron-schedule.js';
 import { SEED } from '../../../support/seed.js';
@@ -141,7 +141,7 @@ it('fireOnTick() is not a tick, before or after a firing', async () => {
   expect(watched.computed).toEqual(['none', iso(NOON + HOUR), 'none']);
 });
 
-it(`lastBetween() finds the same tick as stepping through all ticks (SEED=${SEED})`, () => {
+it(`lastBetween() finds the same tick as stepping through all ticks (SEED=${SEED})`, async () => {
   // Each pattern comes with a time span that contains a few of its ticks.
   const patterns = fc.constantFrom<[string, number]>(
     ['* * * * * *', 10_000],
@@ -173,5 +173,5 @@ it(`lastBetween() finds the same tick as stepping through all ticks (SEED=${SEED
 
     expect(iso(new CronSchedule(job).lastBetween(from, to))).toBe(iso(last));
   });
-  fc.assert(property, { seed: SEED, numRuns: 50 });
+  await fc.assert(property, { seed: SEED, numRuns: 50 });
 });

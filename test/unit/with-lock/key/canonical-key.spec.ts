@@ -1,5 +1,5 @@
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { canonicalKey, isPlainKey, splitsSegments } from '../../../../lib/with-lock/key/canonical-key.js';
 import { keyPattern } from '../../../../lib/with-lock/key/key-parts.js';
 import { SEED } from '../../../support/seed.js';
@@ -99,7 +99,7 @@ describe('the canonical spelling', () => {
     expect(canonical(key, 'order:{0}', 'export:all customers')).toBe(key);
   });
 
-  it('is never missed by the quick test, and has no further spelling', () => {
+  it('is never missed by the quick test, and has no further spelling', async () => {
     const piece = fc.constantFrom(...'0 1 7 - + . e x A : : % %20 # { } T09 // a'.split(' '), ' ', ...MIXED_CASE);
     const keys = fc.array(piece, { minLength: 1, maxLength: 7 }).map((pieces) => `k:${pieces.join('')}`);
     const templates = ['k:{0}', 'k:{0}:{1}'];
@@ -110,7 +110,7 @@ describe('the canonical spelling', () => {
       if (isPlainKey(key)) expect(spelt).toBe(key);
       expect(canonical(spelt, ...templates)).toBe(spelt);
     };
-    fc.assert(fc.property(keys, check), { seed: SEED, numRuns: 5_000 });
+    await fc.assert(fc.property(keys, check), { seed: SEED, numRuns: 5_000 });
     expect(MIXED_CASE.filter((uuid) => isPlainKey(`k:${uuid}`))).toEqual([]);
   });
 });

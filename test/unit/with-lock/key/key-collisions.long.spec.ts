@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { describe, expect, it } from '@jest/globals';
-import fc from 'fast-check';
+import * as fc from 'fast-check';
 import { LockKeyError } from '../../../../lib/errors/lock-key.error.js';
 import { toKey } from '../../../../lib/options/lock-keys.js';
 import { shortenLongKey } from '../../../../lib/options/shorten-long-key.js';
@@ -39,9 +39,9 @@ function keyOf(template: string, args: readonly string[]): string | undefined {
 }
 
 describe.each(SEPARATORS)('different parts, separated by %p,', (separator) => {
-  it(`never make the same key (SEED=${SEED})`, () => {
+  it(`never make the same key (SEED=${SEED})`, async () => {
     const template = ['{0}', '{1}', '{2}'].join(separator);
-    fc.assert(
+    await fc.assert(
       fc.property(parts, parts, (one, other) => {
         fc.pre(one.join('\0') !== other.join('\0'));
         const key = keyOf(template, one);
