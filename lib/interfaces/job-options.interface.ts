@@ -73,7 +73,7 @@ export type OnOneReplicaOptions = Omit<WithLockOptions, 'wait' | 'permits' | 'sh
   JobOptions;
 
 /**
- * The members of a `CronJob` that `runOnce()` reads. Versions 3 and 4 of the `cron` package have them.
+ * The members of a `CronJob` that `runOnce()` reads. Versions 3 to 5 of the `cron` package have them.
  *
  * @publicApi
  */
@@ -103,7 +103,7 @@ export interface RunOnceOptions
 }
 
 /**
- * The members of a `CronJob` that `addJob()` uses. Versions 3 and 4 of the `cron` package have them.
+ * The members of a `CronJob` that `addJob()` uses. Versions 3 to 5 of the `cron` package have them.
  *
  * @publicApi
  */

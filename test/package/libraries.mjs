@@ -78,7 +78,13 @@ async function build(dir, tarball) {
   await copyFile(join(dir, 'package/libraries/package.json'), join(dir, 'package.json'));
 
   // `skipLibCheck` is needed because the declarations of several libraries import optional peers.
-  const compilerOptions = { ...COMPILER_OPTIONS, module: 'NodeNext', allowJs: true, skipLibCheck: true };
+  const compilerOptions = {
+    ...COMPILER_OPTIONS,
+    lib: ['ES2024'],
+    module: 'NodeNext',
+    allowJs: true,
+    skipLibCheck: true,
+  };
   await writeFile(join(dir, 'tsconfig.json'), JSON.stringify({ compilerOptions, include: ['package/libraries'] }));
   await npmInstall(dir, '--strict-peer-deps', tarball);
   return mustRun(process.execPath, ['node_modules/typescript/bin/tsc'], { cwd: dir });

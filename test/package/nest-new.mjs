@@ -22,6 +22,7 @@ const PACKAGES_OF_ROUTES = [
   '@codegenie/serverless-express@5.0.0',
   '@orpc/contract@2.0.4',
   '@orpc/nest@2.0.4',
+  '@orpc/openapi@2.0.4',
   '@orpc/server@2.0.4',
 ];
 const PACKAGES_OF_REMEDIES = [

@@ -22,7 +22,7 @@ export interface Scope {
 }
 
 /**
- * Performance: each `AsyncLocalStorage` adds to the cost of every promise in the process. So there is one for all
+ * Performance: entering an `AsyncLocalStorage` copies the values of all others. So there is one for all
  * engines and purposes, and locks are told apart by their `engineId`.
  */
 const scopes = new AsyncLocalStorage<Scope | undefined>();

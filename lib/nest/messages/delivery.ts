@@ -75,7 +75,7 @@ export class Delivery extends WaitObserver {
   /**
    * Runs `body` so that its locks are requested in arrival order and, for Kafka, its lock waits call `beginWait()`.
    *
-   * Performance: observing waits takes an async context, which slows down all promises. So other transports skip it.
+   * Performance: observing waits takes a further async context. So other transports skip it.
    */
   #inScope<T>(body: () => T): T {
     return this.arrival.run(this.heartbeats === undefined ? body : () => runWithMarker(this, body));

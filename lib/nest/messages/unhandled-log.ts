@@ -16,11 +16,24 @@ type Line = 'eventNotHandled' | 'messageNotHandled' | 'listenerRefused';
 /** The ongoing floods, by handler and error code. All apps in the process share them, as they share Nest's logger. */
 const floods = new Map<string, Flood>();
 
+const loggedErrors = new WeakSet<Error>();
+
 /** Logs a message that `target` did not handle, or counts it for a later line. */
 export function logUnhandled(line: Line, target: string, error: unknown): void {
-  const id = `${line} ${target} ${lockErrorOf(error)?.code}`;
+  const lockError = lockErrorOf(error);
+  if (lockError !== undefined) loggedErrors.add(lockError);
+
+  const id = `${line} ${target} ${lockError?.code}`;
   const flood = floods.getOrInsertComputed(id, () => new Flood(line, target, () => floods.delete(id)));
   flood.add(error);
+}
+
+/**
+ * Logs a lock error that has reached the exception filter past the message's `Delivery`. From 12.9 on, Nest awaits an
+ * emitted promise after the delivery has ended. It does not tell a filter which handler has failed.
+ */
+export function logUnlessLogged(error: Error): void {
+  if (!loggedErrors.has(error)) logUnhandled('messageNotHandled', 'its handler', error);
 }
 
 /**

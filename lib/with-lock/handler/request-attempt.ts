@@ -1,6 +1,7 @@
 import type { CallHandler, ExecutionContext } from '@nestjs/common';
 import { Observable, type Observer, type Subscriber, type Subscription } from 'rxjs';
 import { runWithMarker } from '../../engine/scope/async-scope.js';
+import type { WaitGroup } from '../../engine/util/wait-group.js';
 import type { AppLifecycle } from '../../nest/patches/app-lifecycle.js';
 import { Chain, type ChainOwner } from './chain.js';
 import { expectationOf } from './expected-call.js';
@@ -16,7 +17,7 @@ import { keepForOtherInterceptors } from './other-interceptors.js';
  */
 export class RequestAttempt implements ChainOwner {
   readonly hangUp: HangUp;
-  promiseEnd: Promise<void> | undefined;
+  emittedPromises: WaitGroup | undefined;
   /** The position of the call that began last. */
   #position = 0;
 

@@ -135,7 +135,8 @@ describe('an error does not advise', () => {
 
   it('removeJob() for a method', async () => {
     const { first } = await startFleet({ schedule: hourly() });
-    const add = () => first.locks.addJob(NAME, new CronJob('0 3 * * *', () => {}), {}, () => undefined);
+    const add = () =>
+      first.locks.addJob(NAME, CronJob.from({ cronTime: '0 3 * * *', onTick: () => {} }), {}, () => undefined);
 
     expect(add).toThrow(/^(?!.*removeJob).*@OnOneReplica/u);
   });

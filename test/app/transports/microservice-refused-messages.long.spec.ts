@@ -3,7 +3,7 @@ import { Controller, Injectable, UseFilters, UseGuards, UseInterceptors, type Ne
 import { APP_FILTER } from '@nestjs/core';
 import { EventPattern, MessagePattern } from '@nestjs/microservices';
 import { WithLock } from 'nestjs-redis-lock';
-import { catchError, of, retry, timeout } from 'rxjs';
+import { catchError, map, of, retry, timeout } from 'rxjs';
 import { DropWithoutKeyFilter, Meters, Readings } from '../../docs/examples/meters.controller.js';
 import { applyDecorators, naive } from '../../support/apply-decorators.js';
 import { eventually } from '../../support/eventually.js';
@@ -65,6 +65,13 @@ describe.each([
     await Promise.allSettled([server.deliver('paid')]);
     await app.close();
     expect(lines()).toHaveLength(1);
+  });
+
+  it('is logged once if a promise that an interceptor has emitted needs the lock', async () => {
+    const audit = (): Promise<void> => locks.withLock('order', { wait: 0 }, () => undefined);
+    const { server, locks, linesAbout } = await start([intercepting(map(audit))]);
+    await expect(server.deliver('paid')).rejects.toMatchObject({ code: 'LOCK_NOT_ACQUIRED' });
+    expect(linesAbout('"order"')).toHaveLength(1);
   });
 
   it('is logged without the text of an error that its key function throws', async () => {

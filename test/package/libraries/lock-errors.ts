@@ -1,5 +1,6 @@
 import { Injectable } from '@nestjs/common';
-import { onError, ORPCError, ORPCModule } from '@orpc/nest';
+import { ORPCModule } from '@orpc/nest';
+import { onError, ORPCError } from '@orpc/server';
 import { TRPCError } from '@trpc/server';
 import { RedisLockError } from 'nestjs-redis-lock';
 import type { MiddlewareOptions, TRPCMiddleware } from 'nestjs-trpc';

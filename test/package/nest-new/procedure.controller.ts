@@ -2,7 +2,9 @@
 import { EventEmitter, once } from 'node:events';
 import { Controller, Get, Param, Post } from '@nestjs/common';
 import { oc, type } from '@orpc/contract';
-import { Implement, implement } from '@orpc/nest';
+import { Implement } from '@orpc/nest';
+import { openapi } from '@orpc/openapi';
+import { implement } from '@orpc/server';
 import { RedisLockService, WithLock } from 'nestjs-redis-lock';
 
 /** Records the calls for one order, and keeps them running until the test lets them finish. */
@@ -36,7 +38,8 @@ function callsOf(id: string): Calls {
   return calls;
 }
 
-const route = (path: string) => oc.route({ method: 'POST', path: `/${path}/{id}` }).input(type<{ id: string }>());
+const route = (path: string) =>
+  oc.meta(openapi({ method: 'POST', path: `/${path}/{id}` })).input(type<{ id: string }>());
 const routes = (path: string) => ({ pay: route(`${path}/pay`), refunds: { create: route(`${path}/refund`) } });
 
 const procedure = (contract: ReturnType<typeof route>) =>

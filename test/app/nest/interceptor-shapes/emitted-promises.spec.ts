@@ -14,7 +14,20 @@ import {
   type CallHandler,
 } from '@nestjs/common';
 import { WithLock, type LockOptions } from 'nestjs-redis-lock';
-import { concatMap, finalize, from, lastValueFrom, map, of, Subject, takeUntil, type Observable } from 'rxjs';
+import {
+  concat,
+  concatMap,
+  defer,
+  finalize,
+  from,
+  lastValueFrom,
+  map,
+  of,
+  Subject,
+  takeUntil,
+  throwError,
+  type Observable,
+} from 'rxjs';
 import { applyDecorators } from '../../../support/apply-decorators.js';
 import { Checkpoint } from '../../../support/checkpoint.js';
 import { deferred } from '../../../support/deferred.js';
@@ -283,6 +296,33 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
 
     commit.open();
     expect([await response, await background]).toEqual(['paid', 0]);
+  });
+
+  describe.each<[string, () => Observable<unknown>]>([
+    ['a later promise', () => of(Promise.resolve('last'))],
+    ['a plain value', () => of('last')],
+    ['an error', () => throwError(() => new NotFoundException())],
+  ])('a promise that is followed by %s', (_, rest) => {
+    const stream = (): Observable<unknown> => defer(() => concat(of(afterwards('first')), rest()));
+
+    it('keeps its locks until it has settled', async () => {
+      await start([WithLock('shop'), WithLock('order:{0}')], stream());
+      const response = paid();
+      await commit.arrived();
+      // A release that did not wait for the promise would reach Redis before the last of these reads.
+      for (let read = 0; read < 3; read += 1) expect(await app.takenKeys()).toEqual(['order:7', 'shop']);
+
+      commit.open();
+      await response;
+      expect(await app.takenKeys()).toEqual([]);
+    });
+
+    it('has its failure logged', async () => {
+      afterwards = () => Promise.reject(new Error('the commit has failed'));
+      await start([WithLock('order:{0}')], stream());
+      await paid();
+      await eventually(() => app.log.at('error').some((line) => line.includes('the commit has failed')));
+    });
   });
 
   it('a lazy query only runs if it is the last value', async () => {
