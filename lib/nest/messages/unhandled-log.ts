@@ -1,6 +1,7 @@
 import { nativeClock as clock, type Timer } from '../../engine/time/clock.js';
 import { afterPromises } from '../../engine/time/real-time.js';
 import { lockErrorOf } from '../../errors/lock-error-of.js';
+import { asSentence } from '../../errors/print-value.js';
 import { lockLog } from '../../events/redis-lock.logger.js';
 
 /** How many similar unhandled messages are logged one by one. Further ones are counted and logged as summaries. */
@@ -33,7 +34,10 @@ export function logUnhandled(line: Line, target: string, error: unknown): void {
  * emitted promise after the delivery has ended. It does not tell a filter which handler has failed.
  */
 export function logUnlessLogged(error: Error): void {
-  if (!loggedErrors.has(error)) logUnhandled('messageNotHandled', 'its handler', error);
+  if (loggedErrors.has(error)) return;
+
+  const reason = `${asSentence(error.message)} The handler may have run, so check the outcome before you resend it.`;
+  logUnhandled('messageNotHandled', 'its handler or an interceptor', reason);
 }
 
 /**

@@ -3,6 +3,11 @@ export function isThenable(value: unknown): value is PromiseLike<unknown> {
   return typeof value === 'object' && value !== null && typeof (value as { then?: unknown }).then === 'function';
 }
 
+/** True for an ordinary promise, whose work runs whether or not it is awaited. A subclass may start work in `then()`. */
+export function isEager(value: unknown): value is Promise<unknown> {
+  return isThenable(value) && value.then === Promise.prototype.then;
+}
+
 /** Prevents an unhandled rejection if the value is a promise that nobody will await. */
 export function ignoreFailure(value: unknown): void {
   if (isThenable(value)) value.then(undefined, () => undefined);
@@ -13,7 +18,7 @@ export function ignoreFailure(value: unknown): void {
  * on each `then()` call. Any other value is returned unchanged.
  */
 export function startIfLazy<T>(value: T): T | Promise<unknown> {
-  if (!isThenable(value) || value.then === Promise.prototype.then) return value;
+  if (!isThenable(value) || isEager(value)) return value;
 
   return new Promise((resolve, reject) => {
     void value.then(resolve, reject);

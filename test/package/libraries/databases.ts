@@ -140,9 +140,11 @@ async function mikroOrm() {
   orm.em.getEventManager().registerSubscriber(subscriber);
 
   type Manager = typeof orm.em;
+  // Only MikroORM 6 runs on Knex, which reports each query.
+  const sees: Database['sees'] = 'getKnex' in orm.em ? ['queries', 'level', 'first query'] : ['level'];
   const common: Omit<Database<Manager>, 'read' | 'write'> = {
     parts: { providers: [{ provide: MikroORM, useValue: orm }] },
-    sees: ['context', 'queries', 'level', 'first query'],
+    sees: ['context', ...sees],
     transaction: (work, level) => orm.em.transactional(work, { isolationLevel: level?.toLowerCase() as any }),
     savepoint: (em, work) => em.transactional(work),
     requiresNew: (work) => orm.em.transactional(work, { propagation: 'requires_new' as any }),
@@ -151,7 +153,7 @@ async function mikroOrm() {
     close: () => orm.close(true),
   };
   const create = (own: Partial<typeof common>) => inSql<Manager>((em, sql) => em.execute(sql), { ...common, ...own });
-  return { orm, create };
+  return { orm, create, sees };
 }
 
 async function mongoose() {
@@ -231,9 +233,9 @@ export const DATABASES: Record<string, () => Promise<Database>> = {
   'mikro-orm': async () => (await mikroOrm()).create({}),
 
   async 'mikro-orm-fork'() {
-    const { orm, create } = await mikroOrm();
+    const { orm, create, sees } = await mikroOrm();
     return create({
-      sees: ['queries', 'level', 'first query'],
+      sees,
       requiresNew: undefined,
       async transaction(work, level) {
         const em = orm.em.fork();

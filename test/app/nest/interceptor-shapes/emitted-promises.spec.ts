@@ -20,10 +20,12 @@ import {
   defer,
   finalize,
   from,
+  interval,
   lastValueFrom,
   map,
   of,
   Subject,
+  take,
   takeUntil,
   throwError,
   type Observable,
@@ -305,16 +307,13 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
   ])('a promise that is followed by %s', (_, rest) => {
     const stream = (): Observable<unknown> => defer(() => concat(of(afterwards('first')), rest()));
 
-    it('keeps its locks until it has settled', async () => {
+    it('keeps its locks until it has settled, but does not delay the response', async () => {
       await start([WithLock('shop'), WithLock('order:{0}')], stream());
-      const response = paid();
-      await commit.arrived();
-      // A release that did not wait for the promise would reach Redis before the last of these reads.
-      for (let read = 0; read < 3; read += 1) expect(await app.takenKeys()).toEqual(['order:7', 'shop']);
+      await paid();
+      expect(await app.takenKeys()).toEqual(['order:7', 'shop']);
 
       commit.open();
-      await response;
-      expect(await app.takenKeys()).toEqual([]);
+      await eventually(async () => (await app.takenKeys()).length === 0);
     });
 
     it('has its failure logged', async () => {
@@ -325,9 +324,31 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     });
   });
 
-  it('a lazy query only runs if it is the last value', async () => {
+  it('promises that fail long before the end of their stream cause one log line', async () => {
+    const failures = interval(1).pipe(
+      take(5),
+      map(() => Promise.reject(new Error('the commit has failed'))),
+    );
+    await start([WithLock('order:{0}')], concat(failures, of('paid')));
+    expect(await paid()).toBe('paid');
+    expect(app.log.at('error')).toEqual([expect.stringContaining('the commit has failed')]);
+  });
+
+  it('a promise keeps the lock although an outer interceptor only takes the value before it', async () => {
+    const outer = Intercept((next) => next.handle().pipe(take(1)));
+    const stream = of(false, true).pipe(map(async (commits) => (commits ? commit.pass() : 'first')));
+    await start([WithLock('order:{0}'), outer], stream);
+    expect(await paid()).toBe('first');
+    expect(await app.takenKeys()).toEqual(['order:7']);
+    commit.open();
+  });
+
+  it.each([
+    ['a thenable', lazy],
+    ['a promise with its own then()', (run: () => Promise<unknown>) => Object.assign(Promise.resolve(), lazy(run))],
+  ])('a lazy query only runs if it is the last value: %s', async (_, queryOf) => {
     const ran: string[] = [];
-    const queries = ['first', 'last'].map((name) => lazy(async () => ran.push(name)));
+    const queries = ['first', 'last'].map((name) => queryOf(async () => ran.push(name)));
     await start([WithLock('order:{0}')], of(...queries));
     await pay();
     expect(ran).toEqual(['last']);
