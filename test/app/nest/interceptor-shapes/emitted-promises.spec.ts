@@ -23,6 +23,7 @@ import {
   interval,
   lastValueFrom,
   map,
+  NEVER,
   of,
   Subject,
   take,
@@ -307,12 +308,15 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
   ])('a promise that is followed by %s', (_, rest) => {
     const stream = (): Observable<unknown> => defer(() => concat(of(afterwards('first')), rest()));
 
-    it('keeps its locks until it has settled, but does not delay the response', async () => {
+    it('keeps its locks until it has settled', async () => {
       await start([WithLock('shop'), WithLock('order:{0}')], stream());
-      await paid();
-      expect(await app.takenKeys()).toEqual(['order:7', 'shop']);
+      const response = paid();
+      await commit.arrived();
+      // A release that did not wait for the promise would reach Redis before the last of these reads.
+      for (let read = 0; read < 3; read += 1) expect(await app.takenKeys()).toEqual(['order:7', 'shop']);
 
       commit.open();
+      await response;
       await eventually(async () => (await app.takenKeys()).length === 0);
     });
 
@@ -322,6 +326,49 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
       await paid();
       await eventually(() => app.log.at('error').some((line) => line.includes('the commit has failed')));
     });
+  });
+
+  it('a pending promise does not delay the response to an error', async () => {
+    const stream = defer(() =>
+      concat(
+        of(afterwards('first')),
+        throwError(() => new NotFoundException()),
+      ),
+    );
+    await start([WithLock('order:{0}')], stream);
+    expect([(await pay()).status, await app.takenKeys()]).toEqual([404, ['order:7']]);
+    commit.open();
+  });
+
+  it("onLost: 'reject' reports a lock that is lost during an earlier promise", async () => {
+    const stream = defer(() =>
+      of(
+        commit.pass().then(() => app.locks.forceRelease('order:7')),
+        'paid',
+      ),
+    );
+    await start([WithLock('order:{0}', { onLost: 'reject' })], stream);
+    const response = pay();
+    await commit.arrived();
+    commit.open();
+    expect(await (await response).json()).toMatchObject({ code: 'LOCK_LOST' });
+  });
+
+  it("an earlier promise's failure does not keep that of the last one out of the log", async () => {
+    const stream = of('audit', 'commit').pipe(map((step) => Promise.reject(new Error(`the ${step} has failed`))));
+    const outer = Intercept((next) => next.handle().pipe(map(() => 'ok')));
+    await start([WithLock('order:{0}'), outer], stream);
+    await paid();
+    await eventually(() => app.log.at('error').some((line) => line.includes('the commit has failed')));
+  });
+
+  it('a promise keeps the lock if it is emitted synchronously after an outer interceptor has unsubscribed', async () => {
+    const commits = of(false, false, true).pipe(map(async (isCommit) => (isCommit ? commit.pass() : 'first')));
+    const inner = Intercept(() => concat(commits, NEVER));
+    await start([inner, WithLock('orders'), Intercept((next) => next.handle().pipe(take(1)))]);
+    await paid();
+    for (let read = 0; read < 3; read += 1) expect(await app.takenKeys()).toEqual(['orders']);
+    commit.open();
   });
 
   it('promises that fail long before the end of their stream cause one log line', async () => {
