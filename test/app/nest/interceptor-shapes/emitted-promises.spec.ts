@@ -1,6 +1,7 @@
 // The options of a lock and the timing of its release, below an interceptor that emits a promise.
 import { beforeEach, describe, expect, it } from '@jest/globals';
 import { PassThrough } from 'node:stream';
+import { pipeline } from 'node:stream/promises';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import {
   applyDecorators as compose,
@@ -326,6 +327,14 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
       await paid();
       await eventually(() => app.log.at('error').some((line) => line.includes('the commit has failed')));
     });
+  });
+
+  it('a promise that feeds a download does not wait for itself', async () => {
+    const [content, file] = [Buffer.alloc(1_000_000), new PassThrough()];
+    const stream = defer(() => of((async () => pipeline([content], file))(), new StreamableFile(file)));
+    await start([WithLock('order:{0}')], stream);
+    expect(await paid()).toHaveLength(content.length);
+    await eventually(async () => (await app.takenKeys()).length === 0);
   });
 
   it('a pending promise does not delay the response to an error', async () => {
