@@ -329,12 +329,23 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     });
   });
 
-  it('a promise that feeds a download does not wait for itself', async () => {
+  it.each([
+    ['one lock', [WithLock('order:{0}')]],
+    ["until: 'return'", [WithLock('order:{0}', { until: 'return' })]],
+    ["until: 'return' above another lock", [WithLock('shop', { until: 'return' }), WithLock('order:{0}')]],
+    ["until: 'return' below another lock", [WithLock('shop'), WithLock('order:{0}', { until: 'return' })]],
+  ])('a promise that feeds a download does not wait for itself, with %s', async (_, locks) => {
     const [content, file] = [Buffer.alloc(1_000_000), new PassThrough()];
     const stream = defer(() => of((async () => pipeline([content], file))(), new StreamableFile(file)));
-    await start([WithLock('order:{0}')], stream);
+    await start(locks, stream);
     expect(await paid()).toHaveLength(content.length);
     await eventually(async () => (await app.takenKeys()).length === 0);
+  });
+
+  it("with until: 'return', an earlier promise does not delay the response", async () => {
+    await start([WithLock('order:{0}', { until: 'return' })], of(commit.pass(), 'paid'));
+    expect(await paid()).toBe('paid');
+    commit.open();
   });
 
   it('a pending promise does not delay the response to an error', async () => {
