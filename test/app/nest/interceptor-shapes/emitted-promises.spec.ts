@@ -39,6 +39,7 @@ import { eventually } from '../../../support/eventually.js';
 import { PLATFORMS, startHttpApp, type HttpApp } from '../../../support/http-app.js';
 import { startHybridApp } from '../../../support/hybrid-app.js';
 import { startContext } from '../../../support/nest-context.js';
+import { startRedis } from '../../../support/redis-server.js';
 import { uniqueKey } from '../../../support/unique-key.js';
 import { lazy } from './shapes.js';
 
@@ -345,6 +346,16 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
   it("with until: 'return', an earlier promise does not delay the response", async () => {
     await start([WithLock('order:{0}', { until: 'return' })], of(commit.pass(), 'paid'));
     expect(await paid()).toBe('paid');
+    commit.open();
+  });
+
+  it("with until: 'return', onLost: 'reject' reports a loss although a promise is pending", async () => {
+    const redis = await startRedis();
+    // The interceptor runs under the lock, and deletes it without notifying the holder.
+    const LoseLock = Intercept((next) => from(redis.command('FLUSHALL')).pipe(concatMap(() => next.handle())));
+    const lock = WithLock('orders', { until: 'return', onLost: 'reject' });
+    await start([LoseLock, lock], of(commit.pass(), 'paid'), { connection: redis.url });
+    expect(await (await pay()).json()).toMatchObject({ code: 'LOCK_LOST' });
     commit.open();
   });
 
