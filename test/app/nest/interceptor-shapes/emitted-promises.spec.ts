@@ -343,9 +343,13 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
     await eventually(async () => (await app.takenKeys()).length === 0);
   });
 
-  it("with until: 'return', an earlier promise does not delay the response", async () => {
-    await start([WithLock('order:{0}', { until: 'return' })], of(commit.pass(), 'paid'));
-    expect(await paid()).toBe('paid');
+  it.each([
+    ['the method', []],
+    ['an interceptor that skips the method', [Intercept(() => of(commit.pass(), 'paid'))]],
+  ])("with until: 'return', an earlier promise from %s delays nothing", async (_, inner) => {
+    const stream = defer(() => of(commit.pass(), 'paid'));
+    await start([...inner, WithLock('orders', { until: 'return' })], stream);
+    expect([await paid(), await app.takenKeys()]).toEqual(['paid', []]);
     commit.open();
   });
 
