@@ -40,9 +40,11 @@ export class LeaseReleaser {
   readonly #recent: RecentRelease[] = [];
   #nextRecentIndex = 0;
 
+  /** @param tryReclaim - see `Reclaimer.tryReclaimReleased()`. */
   constructor(
     private readonly cleaner: Cleaner,
     private readonly clock: Clock,
+    private readonly tryReclaim: (lease: HeldLease) => Promise<boolean>,
   ) {}
 
   /**
@@ -60,7 +62,7 @@ export class LeaseReleaser {
       (outcome) => {
         this.#onSettled(task, lease);
         this.cleaner.removeAgainIfInDoubt(task);
-        return outcome;
+        return outcome === 'stolen' ? this.#confirmStolen(lease) : outcome;
       },
       (error: unknown) => {
         this.#onSettled(task, lease);
@@ -152,6 +154,10 @@ export class LeaseReleaser {
   /** Resolves when no release is in flight. The cleaner may still be retrying those that failed. */
   whenIdle(): Promise<void> {
     return this.#inFlight.wait();
+  }
+
+  async #confirmStolen(lease: HeldLease): Promise<ReleaseOutcome> {
+    return (await this.tryReclaim(lease)) ? 'released' : 'stolen';
   }
 
   /**

@@ -4,7 +4,7 @@ import { steadyNow, type Clock } from '../time/clock.js';
 import { Sleeper } from '../time/sleeper.js';
 import { trace } from '../util/trace.js';
 import type { LeaseReleaser } from './lease-releaser.js';
-import type { Loss } from './lease.interface.js';
+import type { HeldLease, Loss } from './lease.interface.js';
 import type { Lease } from './lease.js';
 import { lossOf, ttlUntil } from './renewal-tracker.js';
 import { holderValuesOf } from './value-generator.js';
@@ -64,7 +64,9 @@ export class Reclaimer {
   /** The latest values that were taken from their holders, oldest first. One value may have been in several keys. */
   readonly #revoked = new Map<string, Revocation>();
   /** The change that has last concerned each lease. */
-  readonly #lastChange = new WeakMap<Lease, ServerChange>();
+  readonly #lastChange = new WeakMap<HeldLease, ServerChange>();
+  /** The changes whose grace period still lasts, oldest first. */
+  readonly #inGrace = new Set<ServerChange>();
   readonly #sleeper: Sleeper;
 
   constructor(private readonly init: ReclaimerInit) {
@@ -107,11 +109,28 @@ export class Reclaimer {
     if (graceMs > 0) this.#reportEndedLeases(change);
 
     // 2. By the end of the grace period, another process may have contradicted a reclaim.
+    this.#inGrace.add(change);
     await this.#sleeper.sleep(graceMs);
+    this.#inGrace.delete(change);
     await Promise.all([this.#confirm(change, [...round.restored]), ...held.map((lease) => lease.verify())]);
 
     const lost = held.filter(({ wasLost }) => wasLost).length;
     if (!this.#sleeper.isStopped) this.init.onReport({ kept: held.length - lost, lost, graceMs });
+  }
+
+  /**
+   * Call this if a release has found another value in the key. If the release has reached a new server before the lease
+   * could be reclaimed, that value may be outdated, and only a reclaim can tell. Resolves with `true` if no other caller
+   * has had the lock. Never rejects.
+   */
+  async tryReclaimReleased(lease: HeldLease): Promise<boolean> {
+    const { key, value, lastToken, wasLost } = lease;
+    const change = [...this.#inGrace].findLast((each) => each.concerns(key));
+    const isAheadOfReclaim = change?.mayReclaim === true && this.#lastChange.get(lease) !== change;
+    if (!isAheadOfReclaim || wasLost || lastToken === undefined) return false;
+
+    const outcome = await change.reclaim({ key, value, ttl: 0, lastToken }).catch(() => undefined);
+    return outcome?.status === 'restored';
   }
 
   /** Keeps holders from reclaiming a lock that was taken from them, or that a caller of this process has had since. */

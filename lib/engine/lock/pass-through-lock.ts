@@ -40,6 +40,7 @@ function endlessLease(clock: Clock, key: string): HeldLease {
     longestTtl: ttl,
     validUntil: Number.MAX_SAFE_INTEGER / 2,
     lastToken: undefined,
+    wasLost: false,
     renewalsInFlight: undefined,
     isHeldAt: () => true,
     addHolder: () => undefined,

@@ -131,6 +131,47 @@ it('a holder reclaims its lock although the server was busy when its process fir
   expect(await lock.release()).toBe('released');
 });
 
+describe('a release that reaches a restarted server before its reclaim', () => {
+  /** Leads a holder to a server that has started from a snapshot, and releases the lock during the handshake. */
+  async function releaseAfterRestart(snapshotHas: 'an earlier holder' | 'a later holder'): Promise<unknown> {
+    const [former, next] = [await startRedis({ args: ['--repl-diskless-sync-delay', '0'] }), await startRedis()];
+    const [holder, other] = [await startBehindProxy(former), await start(former.url)];
+    const saveWithOtherHolder = (): Promise<void> =>
+      other.locks.withLock('a', async () => {
+        await follow(next, former);
+        await next.command('REPLICAOF', 'NO', 'ONE');
+        await next.command('SAVE');
+      });
+
+    if (snapshotHas === 'an earlier holder') await saveWithOtherHolder();
+    const lock = await holder.locks.acquire('a', { renew: false });
+    if (snapshotHas === 'a later holder') {
+      await former.command('DEL', 'lock:a');
+      await saveWithOtherHolder();
+    }
+    // Redis only reports the second of its start.
+    await sleep(1_000);
+    await next.restart();
+
+    const released = new Promise((resolve) => {
+      const stop = holder.proxy.onCommand('run_id', () => {
+        stop();
+        resolve(lock.release());
+      });
+    });
+    holder.moveTo(next.port);
+    return released;
+  }
+
+  it('reports no loss if the key only has an earlier holder', async () => {
+    expect(await releaseAfterRestart('an earlier holder')).toBe('released');
+  });
+
+  it('reports the loss if another caller has had the lock since', async () => {
+    expect(await releaseAfterRestart('a later holder')).toBe('stolen');
+  });
+});
+
 describe('on a Cluster', () => {
   it('a process that has never used a master keeps the grace period after its restart', async () => {
     const cluster = await STARTS.cluster(60_000);

@@ -39,7 +39,7 @@ describe('Cleaner and LeaseReleaser', () => {
     clock = new FakeClock();
     store = new TappedStore(clock);
     cleaner = new Cleaner(store, clock);
-    releaser = new LeaseReleaser(cleaner, clock);
+    releaser = new LeaseReleaser(cleaner, clock, async () => false);
   });
 
   it('sends every removal, but retries at most 10,000', async () => {
