@@ -120,8 +120,8 @@ export class Reclaimer {
 
   /**
    * Call this if a release has found another value in the key. If the release has reached a new server before the lease
-   * could be reclaimed, that value may be outdated, and only a reclaim can tell. Resolves with `true` if no other caller
-   * has had the lock. Never rejects.
+   * could be reclaimed, that value may be outdated, and only a reclaim can tell. Resolves with `true` if the server
+   * knows of no later holder. Never rejects.
    */
   async tryReclaimReleased(lease: HeldLease): Promise<boolean> {
     const { key, value, lastToken, wasLost } = lease;
