@@ -87,7 +87,7 @@ export async function checkNestNew(report, { dir, tarball, env }) {
     if (!(await check('npm run build', () => mustRun('npm', ['run', 'build'], inApp)))) return;
     await check('npm test', () => mustRun('npm', ['test'], inApp));
     await check('npm run test:e2e', () => mustRun('npm', ['run', 'test:e2e'], inApp));
-    await check('serverless-express: the lock is free when the function returns, except after response.send()', () =>
+    await check('serverless-express: the lock is free when Lambda freezes, unless the handler still works', () =>
       mustRun(process.execPath, ['dist/lambda.js'], inApp),
     );
 

@@ -1,3 +1,4 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Controller, Get, Param, Res, StreamableFile } from '@nestjs/common';
 import type { Response } from 'express';
 import { WithLock } from 'nestjs-redis-lock';
@@ -25,6 +26,13 @@ export class InvoiceController {
   @WithLock('invoice:{0}')
   async send(@Param('id') id: string, @Res() response: Response) {
     response.type('text').send(await render(id));
+  }
+
+  @Get(':id/sent-early')
+  @WithLock('invoice:{0}')
+  async sendAndGoOn(@Param('id') id: string, @Res() response: Response) {
+    response.type('text').send(await render(id));
+    await sleep(500); // work after the response
   }
 
   @Get(':id/text')
