@@ -76,7 +76,7 @@ export function mayFailToReclaim(holder: Section, key: string, change: ServerCha
   );
 }
 
-/** Foreign programs and older releases neither reclaim their locks nor wait for a grace period. */
+/** Foreign programs and releases before 0.11.0 neither reclaim their locks nor wait for a grace period. */
 export const canReclaim = (worker: string, { olderWorkers }: Circumstances): boolean =>
   worker !== 'outside' && !olderWorkers.includes(worker);
 

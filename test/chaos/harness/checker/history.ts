@@ -149,7 +149,7 @@ export class History {
   orphans: { readonly since: number; readonly at: number; readonly what: string }[] = [];
   failOvers: FailOver[] = [];
   changes: ServerChange[] = [];
-  /** The workers that use an older release, which has no grace period. */
+  /** The workers that use a release before 0.11.0, which has no grace period. */
   olderWorkers: string[] = [];
   /** The time spans in which a worker was running, but could not reach the server. */
   cutOffs: { readonly worker: string; readonly pause: Time }[] = [];
