@@ -13,6 +13,12 @@ export interface AcquireOptions extends WaitOptions, HoldOptions {
   readonly ticket: string | undefined;
   /** The open transactions among the arguments of a locked method. */
   readonly transactions?: readonly Transaction[] | undefined;
+  /** A library's object for one more transaction, or `false` if no transaction may keep the lock. */
+  readonly transaction?: object | false | undefined;
+  /** True if the caller gets the lock without a callback, and releases it itself. */
+  isManual?: boolean;
+  /** True if the caller handles an event, whatever its `wait`. */
+  readonly isListener?: boolean | undefined;
   /** The keys for the values that a handler's pipes have produced. They are another spelling of the call's keys. */
   readonly convertedKeys?: readonly string[] | undefined;
   /** True if none of the app's work runs under the lock. It then has no other spelling, and ignores transactions. */

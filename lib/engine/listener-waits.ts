@@ -3,12 +3,12 @@ import { explainRefusal, LockNotAcquiredError } from '../errors/lock-not-acquire
 import { LockReentryError } from '../errors/lock-reentry.error.js';
 import { DEFAULT_WAIT_MS } from '../redis-lock.constants.js';
 import type { AcquireOptions, Keys } from './acquire-options.interface.js';
-import type { Transaction } from './context/transaction.interface.js';
 import type { LockHandle } from './lock/lock-handle.js';
 import type { WaitingListener } from './queue/wait-request.js';
 import { locksInScope } from './scope/async-scope.js';
 import { currentRequest } from './scope/client-request.js';
-import type { TransactionKeeper } from './transaction-keeper.js';
+import type { CallTransactions } from './transactions/call-transactions.js';
+import type { TransactionKeeper } from './transactions/transaction-keeper.js';
 
 /** A listener that waits for a key of its own takes about this much heap, besides its event. */
 const BYTES_PER_LISTENER = 8_192;
@@ -28,8 +28,8 @@ type Acquire = (keys: Keys, options: AcquireOptions) => Promise<LockHandle>;
  * Sets the limits of listeners, which otherwise wait for as long as it takes. Each limit prevents something worse than
  * a lost event:
  *
- * - A listener whose caller holds its key waits for that caller. If the caller awaits the listener, neither can go on.
- *   Nothing shows whether it does, so the listener is refused if its caller keeps the key for `DEFAULT_WAIT_MS`.
+ * - A listener waits for a key that its caller holds, or that its caller's transaction keeps. If the caller awaits the
+ *   listener, neither can go on. Nothing shows whether it does, so the listener is refused after `DEFAULT_WAIT_MS`.
  * - Other locks and open transactions can close such a circle too, even across processes. Those waits are usually
  *   harmless, so they only end after `DEADLOCK_MS`.
  * - Beyond `MAX_WAITING_LISTENERS`, a listener gets the ordinary `wait`. So a stuck key cannot fill the memory, and
@@ -47,7 +47,7 @@ export class ListenerWaits {
   ) {}
 
   /** Call it in the listener's async context. */
-  acquire(keys: Keys, given: AcquireOptions, transactions: readonly Transaction[]): Promise<LockHandle> {
+  acquire(keys: Keys, given: AcquireOptions, transactions: CallTransactions): Promise<LockHandle> {
     const locks = [...locksInScope(), ...(currentRequest()?.heldLocks ?? [])];
     const waitsForCaller = given.reentry === 'fail' && given.asListener?.waitsForCaller === true;
     const holder = waitsForCaller
@@ -56,12 +56,16 @@ export class ListenerWaits {
     const minWait = given.asListener?.minWait ?? 0;
 
     const refusalAfter: WaitingListener['refusalAfter'] = (stalledMs, key) => {
-      if (holder?.isHeld === true && stalledMs >= DEFAULT_WAIT_MS) {
-        return new LockReentryError(key, { holder: holder.target, caller: given.target });
+      if (stalledMs < DEFAULT_WAIT_MS) return undefined;
+
+      const caller = given.target;
+      if (holder?.isHeld === true) return new LockReentryError(key, { holder: holder.target, caller });
+      if (given.reentry === 'fail' && this.keeper.keptFor(key, transactions).length > 0) {
+        return new LockReentryError(key, { holder: "its caller's transaction", caller });
       }
       if (stalledMs < Math.max(DEADLOCK_MS, minWait)) return undefined;
 
-      const hasTransaction = this.keeper.keeps(key) || transactions.some(({ isOpen }) => isOpen);
+      const hasTransaction = this.keeper.keeps(key) || transactions.all.some(({ isOpen }) => isOpen);
       return hasTransaction || locks.some(({ isHeld }) => isHeld) ? deadlockError(key, stalledMs) : undefined;
     };
 

@@ -3,14 +3,14 @@ import { LockLostError } from '../errors/lock-lost.error.js';
 import { LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
 import { LockReentryError } from '../errors/lock-reentry.error.js';
 import type { AcquireOptions, Keys } from './acquire-options.interface.js';
-import type { Transaction } from './context/transaction.interface.js';
 import type { Claim } from './lock/claim.js';
 import { JoinedLock } from './lock/joined-lock.js';
 import { LockHandle, type HandleOptions } from './lock/lock-handle.js';
 import { WaitLimit } from './lock/turns.js';
 import { EXCLUSIVE } from './store/permits.js';
 import type { Clock } from './time/clock.js';
-import type { TransactionKeeper } from './transaction-keeper.js';
+import type { CallTransactions } from './transactions/call-transactions.js';
+import type { FollowedCall, TransactionKeeper } from './transactions/transaction-keeper.js';
 import { cancelWith, unlessAborted } from './util/abort-listeners.js';
 import { CancellationToken } from './util/cancellation-token.js';
 
@@ -21,13 +21,12 @@ const KEPT = new Error('A transaction of this call keeps the key.');
 const HOLD_AND_WAIT_MS = 1_000;
 
 /** A call whose lock is more than its keys from the store. */
-export interface AssemblyRequest {
+export interface AssemblyRequest extends FollowedCall {
   /** The keys as the caller wrote them. */
   readonly keys: Keys;
   /** Each spelling of those keys, from the canonical to the written one. */
   readonly spellings: readonly Keys[];
   readonly options: AcquireOptions;
-  readonly transactions: readonly Transaction[];
   /** The claims of the caller's outer calls, which it may borrow from. */
   readonly outer: readonly Claim[];
 }
@@ -47,27 +46,25 @@ export class LockAssembler {
   ) {}
 
   async acquire(request: AssemblyRequest): Promise<LockHandle> {
-    const { keys, options, transactions } = request;
+    const { keys, options } = request;
     const limit = new WaitLimit(this.clock, options.wait, options.signal);
 
     let parts = await this.#tryWithTransactions(request, limit);
     while (parts === undefined) parts = await this.#tryWithTransactions(request, limit);
 
     const lock = parts.length === 1 ? (parts[0] as LockHandle) : join(parts, options);
-    this.keeper.follow(lock.claims, transactions, options.target);
+    if (request.transactions.all.length > 0) this.keeper.follow(lock.claims, request);
     lock.applyMinHold(options.minHold);
     return lock.describeAs({ keys, waitedMs: limit.waitedMs, acquiredAt: Math.floor(this.clock.epoch()) });
   }
 
   /** Like `#tryGetParts()`, but also stops waiting once the call can borrow a key from one of its transactions. */
   async #tryWithTransactions(request: AssemblyRequest, limit: WaitLimit): Promise<readonly LockHandle[] | undefined> {
-    const { spellings, options } = request;
-    // Work that nobody awaits passes `reentry: 'wait'`. It inherits the transaction in which it was started, but usually
-    // writes outside it. So it has to see the commit, unless it gets that transaction as an argument.
-    const transactions = options.reentry === 'wait' ? (options.transactions ?? []) : request.transactions;
+    const { spellings } = request;
+    const transactions = lendingTransactionsOf(request);
     const keys = [...new Set(spellings.flat())];
     const lenders = this.#findLenders(keys, { ...request, transactions });
-    if (transactions.length === 0) return this.#tryGetParts(request, lenders, limit);
+    if (transactions.all.length === 0) return this.#tryGetParts(request, lenders, limit);
 
     const token = new CancellationToken(limit.signal?.hangUp);
     const stopWatching = this.keeper.watch(keys, transactions, () => token.cancel(KEPT));
@@ -191,6 +188,15 @@ export class LockAssembler {
     const isOver = new Promise<void>((resolve) => this.clock.setTimer(minHoldLeft, resolve, 'process', 'steady'));
     await unlessAborted(limit.signal, isOver);
   }
+}
+
+/**
+ * A listener, and other work that nobody awaits, inherits the transaction in which it was started, but usually writes
+ * outside it. So it has to see the commit, unless it is given that transaction.
+ */
+function lendingTransactionsOf({ transactions, options: { reentry, isListener } }: AssemblyRequest): CallTransactions {
+  const isDetached = reentry === 'wait' || (isListener === true && reentry !== 'share');
+  return isDetached ? transactions.givenOnly : transactions;
 }
 
 /** A lock that only a transaction keeps begins anew for the call that borrows it. */

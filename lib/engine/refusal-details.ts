@@ -5,7 +5,7 @@ import type { Keys } from './acquire-options.interface.js';
 import type { Transaction } from './context/transaction.interface.js';
 import { locksInScope } from './scope/async-scope.js';
 import { currentRequest } from './scope/client-request.js';
-import type { TransactionKeeper } from './transaction-keeper.js';
+import type { TransactionKeeper } from './transactions/transaction-keeper.js';
 
 /** How many of a refused caller's other keys its error names. */
 const MAX_NAMED_KEYS = 10;

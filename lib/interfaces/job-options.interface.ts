@@ -9,6 +9,14 @@ import type { WithLockOptions } from './with-lock-options.interface.js';
  */
 export interface JobOptions {
   /**
+   * `false` says that the job's lock protects none of the data of a transaction in which the job is called.
+   *
+   * @default the transactions around the call
+   * @see `docs/transactions.md#the-transaction-option`
+   */
+  transaction?: false;
+
+  /**
    * How late a tick may still run if no replica was up, Redis was down, or the job's lock was held. Only the latest
    * missed tick runs. With `0`, such a tick is dropped.
    *
@@ -69,7 +77,10 @@ export interface JobOptions {
  * @see `docs/jobs-reference.md#options`
  * @publicApi
  */
-export type OnOneReplicaOptions = Omit<WithLockOptions, 'wait' | 'permits' | 'shared' | 'ticket' | 'onEveryReplica'> &
+export type OnOneReplicaOptions = Omit<
+  WithLockOptions,
+  'wait' | 'permits' | 'shared' | 'ticket' | 'onEveryReplica' | 'transaction'
+> &
   JobOptions;
 
 /**

@@ -69,7 +69,7 @@ export type LockKey<Args extends readonly unknown[] = readonly any[]> =
  */
 export interface WithLockOptions<Args extends readonly unknown[] = readonly any[]> extends Omit<
   LockOptions,
-  'metadata' | 'ticket'
+  'metadata' | 'ticket' | 'transaction'
 > {
   /**
    * The `metadata` of the lock, or a function that returns it. If that function reads `args` in a handler, the lock is
@@ -85,6 +85,14 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
    * @default none
    */
   ticket?: string | ((ctx: LockKeyContext<Args>) => string | undefined);
+
+  /**
+   * `false`, or a function that returns the `transaction` of the lock. A handler calls that function again just before
+   * its method runs, so it may return a transaction that an inner interceptor opens.
+   *
+   * @default the transactions around the call, and among the method's arguments
+   */
+  transaction?: false | ((ctx: LockKeyContext<Args>) => object | false | null | undefined);
 
   /**
    * Which lock service to use, if the app has several.

@@ -151,7 +151,7 @@ export function createLocks(
   if (isPassThrough && process.env.NODE_ENV === 'production') lockLog.passThrough();
 
   const keyChecker = new KeyWarnings(modules, name);
-  const transactions = new AppTransactions(modules);
+  const transactions = new AppTransactions(modules, { acceptsMocks: isForTests });
   const engine = new LockEngine({
     store,
     clock,
@@ -162,7 +162,7 @@ export function createLocks(
     quantum,
     shutdownGrace,
     canonicalOf: (key) => keyChecker.templates.canonicalOf(key),
-    currentTransactions: () => transactions.current(),
+    transactionFinder: transactions,
   });
 
   const leaders = new LeaderElection({ engine, clock, log: lockLog });
@@ -194,7 +194,7 @@ export function createLocks(
     keyChecker,
     onInit: () => {
       keyChecker.templates.readMethods();
-      transactions.findLibraries();
+      transactions.onInit((search) => app.start.whenStarted(search));
     },
   });
 }

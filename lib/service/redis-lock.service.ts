@@ -105,7 +105,10 @@ export class RedisLockService {
       RedisLockService.#assertBound(this, 'acquire');
       if (isFromDecorator(options)) return this.#acquireForDecorator(key, options, cancellation);
 
-      return this.#engine.acquire(this.#toKeys(key), this.#resolveForManualRelease('acquire', options));
+      const keys = this.#toKeys(key);
+      const resolved = this.#resolveForManualRelease('acquire', options);
+      resolved.isManual = true;
+      return this.#engine.acquire(keys, resolved);
     } catch (error) {
       // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- thrown by our own checks
       return Promise.reject(error);
@@ -148,7 +151,8 @@ export class RedisLockService {
     try {
       const keys = this.#toKeys(key);
       const resolved = this.#resolveForManualRelease('tryAcquire', options);
-      return await this.#engine.acquire(keys, { ...resolved, wait: options?.wait === undefined ? 0 : resolved.wait });
+      const wait = options?.wait === undefined ? 0 : resolved.wait;
+      return await this.#engine.acquire(keys, { ...resolved, wait, isManual: true });
     } catch (error) {
       if (error instanceof LockNotAcquiredError) return null;
       throw error;
@@ -159,7 +163,8 @@ export class RedisLockService {
    * Runs `fn` under the lock, and then releases it. Return values and exceptions pass through unchanged, even if the
    * lock is lost or its release fails.
    *
-   * Open the outermost transaction inside `fn`, and await its commit there: see `docs/transactions.md`.
+   * If `fn` uses a transaction that is already open, the key stays locked until that transaction ends: see
+   * `docs/transactions.md`.
    *
    * @example
    * ```ts

@@ -39,8 +39,6 @@ export interface LockLog {
   mayBeStuck(lock: StuckLock): void;
   /** Events pile up in memory. Called at most once in ten minutes for each listener. */
   listenerIsBehind(late: LateListener): void;
-  /** A lock was acquired in a transaction that cannot see the previous holder's writes. Called once per `target`. */
-  inSnapshot(key: string, target: string | undefined): void;
   /** Redis has restarted or failed over. Called once for each such change, after its grace period. */
   serverChanged(report: ReclaimReport): void;
   /** The server forbids subscriptions. Waiting processes poll from now on. */
@@ -58,7 +56,6 @@ export function guarded(log: LockLog, monitor = NO_MONITOR): LockLog {
     dropped: (key, callSite) => ignoreErrors(() => log.dropped(key, callSite)),
     mayBeStuck: (lock) => ignoreErrors(() => log.mayBeStuck(lock)),
     listenerIsBehind: (late) => ignoreErrors(() => log.listenerIsBehind(late)),
-    inSnapshot: (key, target) => ignoreErrors(() => log.inSnapshot(key, target)),
     serverChanged: (report) => ignoreErrors(() => log.serverChanged(report)),
     wakeUpsRefused: (refusal) => {
       ignoreErrors(() => log.wakeUpsRefused(refusal));

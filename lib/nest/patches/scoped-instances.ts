@@ -1,6 +1,6 @@
 import type { ModulesContainer } from '@nestjs/core';
 import { changedInternalError } from '../reflection/changed-internal.js';
-import { controllersAndProvidersOf, isObject, type InstanceWrapper } from '../reflection/discovery.js';
+import { controllersAndProvidersOf, isObject, watchLookups, type InstanceWrapper } from '../reflection/discovery.js';
 
 /**
  * Calls a listener with each instance of a request-scoped controller or provider, before Nest uses it.
@@ -27,18 +27,11 @@ export function watchScopedInstances(
     const listener = listenerFor(prototype);
     if (listener === undefined) continue;
 
-    const { getInstanceByContextId } = wrapper as Partial<InstanceWrapper>;
-    if (getInstanceByContextId === undefined) {
+    watchedWrappers.add(wrapper);
+    if (!watchLookups(wrapper, ({ instance }) => isObject(instance) && listener(instance))) {
       const purpose = 'keep the guards on the locked handlers of a request-scoped class';
       throw changedInternalError('@nestjs/core', 'InstanceWrapper.getInstanceByContextId()', purpose);
     }
-
-    watchedWrappers.add(wrapper);
-    wrapper.getInstanceByContextId = (...context) => {
-      const host = getInstanceByContextId.apply(wrapper, context);
-      if (isObject(host.instance)) listener(host.instance);
-      return host;
-    };
   }
 }
 

@@ -102,6 +102,26 @@ export function instancesOf(modules: ModulesContainer): ReadonlySet<object> {
   return new Set(instances.filter(isObject));
 }
 
+type InstanceHost = ReturnType<InstanceWrapper['getInstanceByContextId']>;
+
+/**
+ * Calls `listener` each time Nest looks up an instance of a request-scoped controller or provider, before Nest uses it.
+ * Until Nest has constructed that instance, it is missing, or is an empty placeholder.
+ *
+ * @returns false if Nest no longer has the method that this patches.
+ */
+export function watchLookups(wrapper: InstanceWrapper, listener: (host: InstanceHost) => void): boolean {
+  const { getInstanceByContextId } = wrapper as Partial<InstanceWrapper>;
+  if (getInstanceByContextId === undefined) return false;
+
+  wrapper.getInstanceByContextId = (...context) => {
+    const host = getInstanceByContextId.apply(wrapper, context);
+    listener(host);
+    return host;
+  };
+  return true;
+}
+
 /** True if `type` is a class whose instances have all these methods. */
 export function hasMethods(type: unknown, names: readonly string[]): boolean {
   const prototype = (typeof type === 'function' ? type.prototype : undefined) as Record<string, unknown> | undefined;

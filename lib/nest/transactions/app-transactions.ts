@@ -1,46 +1,90 @@
 import type { ModulesContainer } from '@nestjs/core';
-import type { Transaction } from '../../engine/context/transaction.interface.js';
+import type { Transaction, TransactionFinder, TransactionStart } from '../../engine/context/transaction.interface.js';
 import { currentScope } from '../../engine/scope/async-scope.js';
-import { inheritsMembers, instancesOf } from '../reflection/discovery.js';
-import type { ProviderAdapter, TransactionReader } from './adapter.interface.js';
-import { fieldOf, tryRead } from './inspection.js';
-import { MIKRO_ORM_ENTITY_MANAGER } from './mikro-orm.adapter.js';
-import { NESTJS_CLS_HOST } from './nestjs-cls.adapter.js';
-import { TransactionMarker } from './transaction-callbacks.js';
+import { printValue } from '../../errors/print-value.js';
+import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import { controllersAndProvidersOf, watchLookups } from '../reflection/discovery.js';
+import type { Adapter } from './adapter.interface.js';
+import { NESTJS_CLS } from './adapters/nestjs-cls.adapter.js';
+import { TransactionMarker } from './callback-marks.js';
+import { wasHandle } from './handles.js';
+import { fieldOf, isInspectable, tryRead, valuesIn } from './inspection.js';
+import { currentStarts } from './start-marks.js';
+import { adapterOfHandle, LIBRARIES, transactionOf } from './transaction-of.js';
 import { withTransaction } from './transactions-among.js';
-import { TYPEORM_DATA_SOURCE } from './typeorm.adapter.js';
 
-const ADAPTERS: readonly ProviderAdapter[] = [NESTJS_CLS_HOST, TYPEORM_DATA_SOURCE, MIKRO_ORM_ENTITY_MANAGER];
+const ADAPTERS: readonly Adapter[] = [NESTJS_CLS, ...LIBRARIES];
 
-/** Finds the database transactions around the running code, for the libraries among the providers of one app. */
-export class AppTransactions {
-  #readers: readonly TransactionReader[] = [];
+/**
+ * Finds the database transactions around the running code. It hooks each library whose client is a provider of one app,
+ * or a field of a provider.
+ */
+export class AppTransactions implements TransactionFinder {
+  /** Each returns the handle that its library has stored in the current async context. */
+  #readers: readonly (() => unknown)[] = [];
+  #hasLibraries = false;
   /** The number of modules at the last search. A lazy module adds to it. */
   #moduleCount: number | undefined;
 
-  constructor(private readonly modules: ModulesContainer) {}
+  /** @param options - with `acceptsMocks`, the `transaction` option may be any object, as in a unit test. */
+  constructor(
+    private readonly modules: ModulesContainer,
+    private readonly options: { readonly acceptsMocks: boolean },
+  ) {}
+
+  get hasLibraries(): boolean {
+    this.#findLibrariesOfNewModules();
+    return this.#hasLibraries;
+  }
+
+  /** Call it once Nest has created the providers. */
+  onInit(whenStarted: (callback: () => void) => void): void {
+    this.#findLibraries();
+    this.#watchScopedProviders();
+    // A provider may create its client in `onModuleInit()`.
+    whenStarted(() => this.#findLibraries());
+  }
 
   /** Hooks the libraries among the providers that Nest has created so far. May be called more than once. */
-  findLibraries(): void {
-    const candidates = new Set<unknown>();
-    // The provider of MikroORM's manager may be request-scoped or missing, but `MikroORM` and repositories have an `em`.
-    for (const instance of instancesOf(this.modules)) candidates.add(instance).add(fieldOf(instance, 'em'));
+  #findLibraries(): void {
+    const providers = controllersAndProvidersOf(this.modules).map(({ instance }): unknown => instance);
+    for (const value of new Set([...providers, ...[...new Set(providers)].flatMap(valuesIn)])) this.#tryHook(value);
 
-    this.#readers = [...candidates].flatMap((candidate) => tryRead(() => attach(candidate)) ?? []);
+    // The provider of MikroORM's manager may be request-scoped or missing, but `MikroORM` and repositories have an `em`.
+    const shared = new Set(providers.flatMap((provider) => [provider, fieldOf(provider, 'em')]));
+    this.#readers = [...shared].flatMap((client) => {
+      const adapter = adapterOfClient(client);
+      return adapter?.currentOf === undefined ? [] : () => adapter.currentOf?.(client);
+    });
     this.#moduleCount = this.modules.size;
   }
 
-  /**
-   * Returns the distinct open transactions around the running code, or `undefined` if there is none. They include an
-   * outer transaction that REQUIRES_NEW has suspended. Never throws.
-   */
-  current(): readonly Transaction[] | undefined {
-    // A test may acquire locks without starting its app.
-    if (this.#moduleCount !== this.modules.size) this.findLibraries();
-    if (this.#readers.length === 0) return undefined;
+  /** Hooks the clients that request-scoped providers will get, such as one for each tenant. */
+  #watchScopedProviders(): void {
+    for (const wrapper of controllersAndProvidersOf(this.modules)) {
+      if (wrapper.isDependencyTreeStatic()) continue;
+
+      const seen = new WeakSet<object>();
+      // Performance: a provider whose first instance has no client is not inspected again.
+      let hasClients: boolean | undefined;
+      watchLookups(wrapper, ({ instance, isResolved }) => {
+        if (hasClients === false || isResolved !== true || Object(instance) !== instance) return;
+        if (seen.has(instance as object)) return;
+
+        seen.add(instance as object);
+        const hasClient =
+          this.#tryHook(instance) || valuesIn(instance).filter((each) => this.#tryHook(each)).length > 0;
+        hasClients ??= hasClient;
+      });
+    }
+  }
+
+  /** They include an outer transaction that REQUIRES_NEW has suspended. */
+  around(): readonly Transaction[] | undefined {
+    this.#findLibrariesOfNewModules();
 
     let found: Transaction[] | undefined;
-    for (const read of this.#readers) found = withTransaction(found, tryRead(read));
+    for (const read of this.#readers) found = withTransaction(found, transactionOf(tryRead(read)));
 
     for (let scope = currentScope(); scope !== undefined; scope = scope.outer) {
       if (!(scope.marker instanceof TransactionMarker)) continue;
@@ -48,8 +92,48 @@ export class AppTransactions {
     }
     return found;
   }
+
+  starts(): readonly TransactionStart[] | undefined {
+    return currentStarts();
+  }
+
+  named(handle: object): Transaction | undefined {
+    const transaction = transactionOf(handle);
+    if (transaction !== undefined || this.options.acceptsMocks || isOfLibrary(handle)) return transaction;
+
+    const remedy =
+      "pass the library's own transaction object, such as an EntityManager, a tx, a session or a client. " +
+      'With Prisma, Drizzle and Kysely, the database client also has to be a provider. ' +
+      'With a library that docs/transactions.md does not list, open the transaction inside the lock';
+    const value = `${printValue(handle)} whose transaction the module cannot follow`;
+    throw new RedisLockOptionsError({ option: 'transaction', value, remedy });
+  }
+
+  /** A test may acquire locks without starting its app. */
+  #findLibrariesOfNewModules(): void {
+    if (this.#moduleCount !== this.modules.size) this.#findLibraries();
+  }
+
+  #tryHook(client: unknown): boolean {
+    const adapter = adapterOfClient(client);
+    if (adapter === undefined) return false;
+
+    tryRead(() => adapter.hook(client));
+    this.#hasLibraries = true;
+    return true;
+  }
 }
 
-function attach(provider: unknown): TransactionReader | undefined {
-  return ADAPTERS.find(({ members }) => inheritsMembers(provider, members))?.attach(provider as object);
+function adapterOfClient(value: unknown): Adapter | undefined {
+  if (Object(value) !== value) return undefined;
+  return ADAPTERS.find((adapter) => tryRead(() => adapter.isClient(value as object)));
+}
+
+/** True for a library's object that is outside any transaction. Code that runs with and without one passes such objects. */
+function isOfLibrary(handle: object): boolean {
+  if (wasHandle(handle)) return true;
+  if (isInspectable(handle) && tryRead(() => adapterOfHandle(handle))) return true;
+
+  const adapter = adapterOfClient(handle);
+  return adapter !== undefined && adapter.isUnseenHandle?.(handle) !== true;
 }

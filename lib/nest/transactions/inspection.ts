@@ -17,9 +17,15 @@ export function ownValueOf(object: object, name: string): unknown {
   return Object.hasOwn(object, name) ? Reflect.getOwnPropertyDescriptor(object, name)?.value : undefined;
 }
 
+/** The values of an object's own properties, except getters. A list or a buffer has none that is of interest. */
+export function valuesIn(value: unknown): unknown[] {
+  if (!isInspectable(value) || Array.isArray(value) || ArrayBuffer.isView(value)) return [];
+  return Object.keys(value).map((name) => ownValueOf(value, name));
+}
+
 /** True if the object's class has all these methods. A test's stand-in that is an object literal has none. */
 export function inheritsMethods(object: object, names: readonly string[]): boolean {
-  return names.every((name) => inheritsMethod(object, name));
+  return !types.isProxy(object) && names.every((name) => inheritsMethod(object, name));
 }
 
 function inheritsMethod(object: object, name: string): boolean {

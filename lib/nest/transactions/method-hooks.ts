@@ -1,7 +1,7 @@
 /* Wraps the methods of database libraries. A wrapped method returns, throws and rejects as it did before. */
 import { types } from 'node:util';
 import { findMethod, prototypesOf, replaceMethod } from '../reflection/discovery.js';
-import { isReplacement, replacementOf, type ApplyTrap } from '../reflection/replacement.js';
+import { isReplacement, type ApplyTrap } from '../reflection/replacement.js';
 import { tryRead } from './inspection.js';
 
 /**
@@ -19,13 +19,13 @@ export function hookClassOf(object: object, name: string, hook: ApplyTrap): void
 /**
  * Wraps a method for one object, without adding an enumerable property. Does nothing if the object lacks the method.
  *
- * @throws {TypeError} if the object is frozen. Its transaction must then be ignored, because its end would go unnoticed.
+ * @throws {TypeError} if the object is frozen.
  */
-export function hookObject(object: object, name: string, hook: ApplyTrap): void {
-  const method = findMethod(object, name);
-  if (method === undefined) return;
+export function hookObject(object: object, name: string | symbol, hook: ApplyTrap): void {
+  const method: unknown = Reflect.get(object, name);
+  if (typeof method !== 'function') return;
 
-  const value = replacementOf(method, { apply: hook });
+  const value = new Proxy(method, { apply: hook });
   Object.defineProperty(object, name, { value, writable: true, configurable: true });
 }
 
@@ -37,28 +37,33 @@ export function before(listener: (args: readonly unknown[]) => void): ApplyTrap 
   };
 }
 
-/** Creates a hook that calls `listener` when the call has settled, and before its caller continues. */
-export function after(listener: () => void): ApplyTrap {
-  return (method, self, args) => onSettled(Reflect.apply(method, self, args), listener);
+/** Creates a hook that calls `listener` with the method's result, or with the value of its promise. */
+export function onResult(listener: (value: any, self: any) => void): ApplyTrap {
+  return (method, self, args) => onResolved(Reflect.apply(method, self, args), (value) => listener(value, self));
 }
 
 /**
- * Calls `listener` when `result` has settled. The caller has to get the returned promise instead of `result`, because
- * merely watching a promise would hide its unhandled rejection.
+ * Calls `listener` when `result` has settled, with its error if it has failed. The caller has to get the returned promise
+ * instead of `result`, because merely watching a promise would hide its unhandled rejection.
  */
-export function onSettled(result: unknown, listener: () => void): unknown {
-  if (types.isPromise(result)) return result.finally(() => tryRead(listener));
-
-  tryRead(listener);
-  return result;
+export function onSettled(result: unknown, listener: (error: unknown) => void): unknown {
+  return onResolved(result, () => listener(undefined), listener);
 }
 
-/** Like `onSettled()`, but only for a promise that resolves. */
-export function onResolved(result: unknown, listener: (value: unknown) => void): unknown {
-  if (!types.isPromise(result)) return result;
-
-  return result.then((value) => {
+/** Like `onSettled()`, but with a listener for each outcome. A result that is not a promise counts as resolved. */
+export function onResolved(
+  result: unknown,
+  listener: (value: unknown) => void,
+  onFailure?: (error: unknown) => void,
+): unknown {
+  const onValue = (value: unknown): unknown => {
     tryRead(() => listener(value));
     return value;
+  };
+  if (!types.isPromise(result)) return onValue(result);
+
+  return result.then(onValue, (error: unknown) => {
+    tryRead(() => onFailure?.(error));
+    throw error;
   });
 }

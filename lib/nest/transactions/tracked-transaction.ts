@@ -1,72 +1,108 @@
 import type { Transaction } from '../../engine/context/transaction.interface.js';
+import { tryRead } from './inspection.js';
+import { isControl, isolationLevelIn } from './statements.js';
 
-/** Matches the spellings of all libraries, such as `REPEATABLE READ` and Prisma's `RepeatableRead`. */
+/**
+ * Matches the spellings of all libraries, such as `REPEATABLE READ` and Prisma's `RepeatableRead`. Under `SERIALIZABLE`,
+ * the database itself prevents a write that is based on old data.
+ */
 const SNAPSHOT_LEVEL = /^(?:repeatable|snapshot)/iu;
-/** The databases whose default level is REPEATABLE READ. */
-const SNAPSHOT_DIALECT = /mysql|mariadb/iu;
+/** The databases whose transactions read from a snapshot by default. */
+const SNAPSHOT_DIALECT = /mysql|maria|mongo/iu;
 
-export interface TransactionTraits {
-  /** Whether the adapter calls `countQuery()` for every query. */
-  readonly isCounted: boolean;
-  /** The library's name for the database. */
-  readonly dialect?: unknown;
-  /** The level that the app has asked for, if the adapter can see one. */
-  readonly isolationLevel?: unknown;
-}
+/** Watches for an end that no method of the library reports. It may call `end` at once, and may return how to stop. */
+export type EndWatch = (end: () => void) => (() => void) | undefined;
 
-/** What is known about one transaction. An adapter creates it, and updates it from its hooks. */
+/** What is known about one transaction. The hooks of its library update it. */
 export class TrackedTransaction implements Transaction {
-  readonly #dialect: unknown;
-  #isolationLevel: unknown;
-  #queries: number;
-  /** `undefined` if the transaction was found after its start, so that it may have run queries before. */
-  #queriesAtStart: number | undefined;
-  /** `undefined` once the transaction has ended. */
-  #listeners: (() => void)[] | undefined = [];
+  /** Sources of writes that no hook counts. Each returns whether there may be such a write now. */
+  readonly uncountedWrites = new Map<unknown, () => boolean>();
 
-  constructor({ isCounted, dialect, isolationLevel }: TransactionTraits) {
-    this.#queries = isCounted ? 0 : NaN;
-    this.#dialect = dialect;
-    this.#isolationLevel = isolationLevel;
-  }
+  #queries = 0;
+  /** `undefined` while the level is unknown. A lock is only refused for a snapshot that is certain. */
+  #usesSnapshot: boolean | undefined;
+  readonly #queryListeners: (() => void)[] = [];
+  /** `undefined` once the transaction has ended. */
+  #endListeners: (() => void)[] | undefined = [];
+  /** `undefined` once they run. */
+  #waitingWatches: EndWatch[] | undefined = [];
+
+  /** @param dialect - the library's name for the database. */
+  constructor(private readonly dialect?: unknown) {}
 
   get queries(): number {
     return this.#queries;
   }
 
+  get mayHaveUncountedWrites(): boolean {
+    return this.uncountedWrites.values().some((mayHaveWrites) => tryRead(mayHaveWrites) ?? true);
+  }
+
   /** A database takes its snapshot at the first query, not at the start of the transaction. */
   get hasSnapshot(): boolean {
-    if (this.#queries === this.#queriesAtStart) return false;
-
-    if (typeof this.#isolationLevel === 'string') return SNAPSHOT_LEVEL.test(this.#isolationLevel);
-    return typeof this.#dialect === 'string' && SNAPSHOT_DIALECT.test(this.#dialect);
+    return this.#usesSnapshot === true && this.#queries > 0;
   }
 
   get isOpen(): boolean {
-    return this.#listeners !== undefined;
+    return this.#endListeners !== undefined;
+  }
+
+  onQuery(listener: () => void): void {
+    this.#queryListeners.push(listener);
   }
 
   onEnd(listener: () => void): void {
-    if (this.#listeners === undefined) listener();
-    else this.#listeners.push(listener);
+    if (this.#endListeners === undefined) {
+      listener();
+      return;
+    }
+    this.#endListeners.push(listener);
+
+    const watches = this.#waitingWatches ?? [];
+    this.#waitingWatches = undefined;
+    for (const watch of watches) this.endWith(watch);
   }
 
-  /** Records that the transaction has just begun. If one library wraps another, the inner one calls first and wins. */
-  noteStart(isolationLevel: unknown): void {
-    if (this.#queriesAtStart !== undefined) return;
-
-    this.#queriesAtStart = this.#queries;
-    this.#isolationLevel ??= isolationLevel;
+  /** Performance: the watch only starts once a lock depends on the end. */
+  endWith(watch: EndWatch): this {
+    if (this.#waitingWatches !== undefined) this.#waitingWatches.push(watch);
+    else if (this.isOpen) this.#run(watch);
+    return this;
   }
 
-  countQuery(): void {
+  #run(watch: EndWatch): void {
+    const stop = tryRead(() => watch(() => this.end()));
+    if (typeof stop === 'function') this.onEnd(stop);
+  }
+
+  /** Records the level with which the transaction has begun. Anything but a string stands for the database's default. */
+  noteLevel(level: unknown): this {
+    if (typeof level === 'string') this.#usesSnapshot = SNAPSHOT_LEVEL.test(level);
+    else this.#usesSnapshot ??= typeof this.dialect === 'string' && SNAPSHOT_DIALECT.test(this.dialect);
+    return this;
+  }
+
+  /**
+   * Call it before the statement is sent. A statement whose text is unknown counts as a query.
+   *
+   * @throws {RedisLockOptionsError} if a lock refuses the query, which must then not be sent.
+   */
+  noteStatement(sql?: unknown): void {
+    if (!this.isOpen) return;
+
+    if (isControl(sql)) {
+      const level = isolationLevelIn(sql);
+      if (level !== undefined) this.noteLevel(level);
+      return;
+    }
+    for (const listener of this.#queryListeners) listener();
     this.#queries += 1;
   }
 
   /** May be called more than once. */
   end(): void {
-    const listeners = this.#listeners ?? [];
-    this.#listeners = undefined;
+    const listeners = this.#endListeners ?? [];
+    this.#endListeners = undefined;
     for (const listener of listeners) listener();
   }
 }

@@ -1,34 +1,44 @@
-import type { HandleAdapter } from './adapter.interface.js';
-import { inheritsMethods, isInspectable } from './inspection.js';
-import { transactionOfKnex } from './knex.adapter.js';
-import { MIKRO_ORM_ENTITY_MANAGER } from './mikro-orm.adapter.js';
-import { MONGODB_SESSION } from './mongodb.adapter.js';
-import { SEQUELIZE_TRANSACTION } from './sequelize.adapter.js';
+import type { Adapter } from './adapter.interface.js';
+import { DRIZZLE } from './adapters/drizzle.adapter.js';
+import { KNEX } from './adapters/knex.adapter.js';
+import { KYSELY } from './adapters/kysely.adapter.js';
+import { MIKRO_ORM } from './adapters/mikro-orm.adapter.js';
+import { MONGODB } from './adapters/mongodb.adapter.js';
+import { PG } from './adapters/pg.adapter.js';
+import { PRISMA_8 } from './adapters/prisma-8.adapter.js';
+import { PRISMA } from './adapters/prisma.adapter.js';
+import { SEQUELIZE } from './adapters/sequelize.adapter.js';
+import { TYPEORM } from './adapters/typeorm.adapter.js';
+import { openTransactionOf } from './handles.js';
+import { isInspectable } from './inspection.js';
 import type { TrackedTransaction } from './tracked-transaction.js';
-import { TYPEORM_ENTITY_MANAGER, TYPEORM_QUERY_RUNNER } from './typeorm.adapter.js';
 
-const ADAPTERS: readonly HandleAdapter[] = [
-  TYPEORM_ENTITY_MANAGER,
-  TYPEORM_QUERY_RUNNER,
-  MIKRO_ORM_ENTITY_MANAGER,
-  MONGODB_SESSION,
-  SEQUELIZE_TRANSACTION,
+/** The database libraries. A new adapter only has to be listed here. */
+export const LIBRARIES: readonly Adapter[] = [
+  TYPEORM,
+  PRISMA,
+  PRISMA_8,
+  DRIZZLE,
+  MIKRO_ORM,
+  KYSELY,
+  KNEX,
+  SEQUELIZE,
+  MONGODB,
+  PG,
 ];
 
 /** Performance: each class is inspected once. `null` means that no adapter knows it. */
-const adaptersByPrototype = new WeakMap<object, HandleAdapter | null>();
+const adaptersByPrototype = new WeakMap<object, Adapter | null>();
 
 /**
  * Returns the open transaction that a library's object stands for. Never throws, and runs no code of any other value.
  */
 export function transactionOf(value: unknown): TrackedTransaction | undefined {
-  return isInspectable(value) ? transactionOfObject(value) : undefined;
-}
-
-/** Like `transactionOf()`, for an object that is known not to be a Proxy. */
-export function transactionOfObject(object: object): TrackedTransaction | undefined {
   try {
-    const found = typeof object === 'function' ? transactionOfKnex(object) : adapterOf(object)?.transactionOf(object);
+    const known = openTransactionOf(value);
+    if (known !== undefined || !isInspectable(value)) return known;
+
+    const found = adapterOfHandle(value)?.follow?.(value);
     return found?.isOpen === true ? found : undefined;
   } catch {
     // The object is a mock, or its class only has the same method names.
@@ -36,13 +46,17 @@ export function transactionOfObject(object: object): TrackedTransaction | undefi
   }
 }
 
-function adapterOf(object: object): HandleAdapter | null {
+/** @param object - not a Proxy. */
+export function adapterOfHandle(object: object): Adapter | null {
   const prototype = Reflect.getPrototypeOf(object);
   if (prototype === null) return null;
 
+  // All functions have the same prototype.
+  if (typeof object === 'function') return KNEX.isHandle?.(object) === true ? KNEX : null;
+
   let adapter = adaptersByPrototype.get(prototype);
   if (adapter === undefined) {
-    adapter = ADAPTERS.find(({ methods }) => inheritsMethods(object, methods)) ?? null;
+    adapter = LIBRARIES.find((each) => each.isHandle?.(object)) ?? null;
     adaptersByPrototype.set(prototype, adapter);
   }
   return adapter;

@@ -1,10 +1,10 @@
 import { types } from 'node:util';
 import type { Transaction } from '../../engine/context/transaction.interface.js';
 import { isInspectable, ownValueOf } from './inspection.js';
-import { transactionOf, transactionOfObject } from './transaction-of.js';
+import { transactionOf } from './transaction-of.js';
 
 /** The fields in which an options object may have a transaction. Repositories use `queryRunner` and `em`. */
-const FIELDS = ['transaction', 'trx', 'session', 'manager', 'queryRunner', 'em'];
+const FIELDS = ['transaction', 'tx', 'trx', 'client', 'session', 'manager', 'queryRunner', 'em'];
 
 /**
  * Returns the distinct open transactions among a method's arguments and their `FIELDS`, or `undefined` if there is none.
@@ -18,9 +18,10 @@ export function transactionsAmong(args: readonly unknown[]): Transaction[] | und
 
   let found: Transaction[] | undefined;
   for (const arg of args) {
-    if (!isInspectable(arg)) continue;
+    if (Object(arg) !== arg) continue;
 
-    found = withTransaction(found, transactionOfObject(arg));
+    found = withTransaction(found, transactionOf(arg));
+    if (!isInspectable(arg)) continue;
     for (const name of FIELDS) found = withTransaction(found, transactionOf(ownValueOf(arg, name)));
   }
   return found;

@@ -9,7 +9,7 @@ import { findMethod, isObject } from '../../nest/reflection/discovery.js';
 import { handlesEvents } from '../../nest/transports/rpc.transport.js';
 import type { DirectCall, LockedMethod } from '../method/locked-method.js';
 
-export type ListenerOptions = Partial<Pick<AcquireOptions, 'wait' | 'backendWait' | 'asListener'>>;
+export type ListenerOptions = Partial<Pick<AcquireOptions, 'wait' | 'backendWait' | 'asListener' | 'isListener'>>;
 
 /** For each lock, the prototypes and instances on which its method is a listener. In a sibling class, it may not be. */
 const listeningHosts = new WeakMap<LockedMethod, Set<object>>();
@@ -46,10 +46,10 @@ function isKafkaHandler(called: object | undefined): boolean {
 export function listenerOptionsOf({ lockOptions, policy }: LockedMethod): ListenerOptions {
   const { wait, backendWait, reentry } = lockOptions;
   const limitsOutage = backendWait !== undefined || policy.onBackendError !== 'throw';
-  const inOutage = limitsOutage ? {} : { backendWait: Infinity };
+  const always = limitsOutage ? { isListener: true } : { isListener: true, backendWait: Infinity };
 
   // This listener needs no other limit, but its backlog still has to raise the alarms.
-  if (wait === Infinity) return { ...inOutage, asListener: { waitsForCaller: false, minWait: Infinity } };
-  if (wait !== undefined || policy.onBusy !== 'throw') return inOutage;
-  return { ...inOutage, wait: Infinity, asListener: { waitsForCaller: reentry === undefined } };
+  if (wait === Infinity) return { ...always, asListener: { waitsForCaller: false, minWait: Infinity } };
+  if (wait !== undefined || policy.onBusy !== 'throw') return always;
+  return { ...always, wait: Infinity, asListener: { waitsForCaller: reentry === undefined } };
 }

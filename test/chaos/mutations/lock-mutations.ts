@@ -172,7 +172,7 @@ export const LOCK_MUTATIONS = mutations({
   },
   'a lock is not kept until its transaction ends': {
     invariant: 'kept',
-    file: 'engine/transaction-keeper.ts',
+    file: 'engine/transactions/transaction-keeper.ts',
     find: 'if (keepers.length === 0) return;',
     replace: 'if (keepers.length >= 0) return;',
     options: NESTING,

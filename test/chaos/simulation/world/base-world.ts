@@ -145,7 +145,6 @@ export abstract class BaseWorld<W extends Weather> {
       dropped: () => undefined,
       mayBeStuck: () => undefined,
       listenerIsBehind: () => undefined,
-      inSnapshot: () => undefined,
       serverChanged: () => undefined,
       wakeUpsFail: () => undefined,
       wakeUpsRefused: () => {

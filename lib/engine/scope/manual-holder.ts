@@ -1,0 +1,53 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import type { Claim } from '../lock/claim.js';
+import type { LockHandle } from '../lock/lock-handle.js';
+
+/** Not a scope, because code may hold thousands of such locks at once, and each call walks all scopes. */
+const holders = new AsyncLocalStorage<ManualHolder>();
+
+/**
+ * Stands for the code that follows a call of `acquire()`. Such a lock has no callback, so no scope shows which code is
+ * its work. The code keeps one holder for as long as it waits for or holds any such lock.
+ */
+export class ManualHolder {
+  #calls = 0;
+  #latestHold: object | undefined;
+
+  /** The holder of the running code, if that code waits for or holds a lock from `acquire()`. */
+  static get current(): ManualHolder | undefined {
+    const holder = holders.getStore();
+    return holder !== undefined && holder.#calls > 0 ? holder : undefined;
+  }
+
+  /** Calls `acquire`, and marks the running code and all that follows it. */
+  static acquire(acquire: (holder: ManualHolder) => Promise<LockHandle>): Promise<LockHandle> {
+    const holder = ManualHolder.current ?? new ManualHolder();
+    const acquiring = acquire(holder);
+    holder.#calls += 1;
+    holders.enterWith(holder);
+
+    return acquiring.then(
+      (lock) => holder.#hold(lock),
+      (error: unknown) => {
+        holder.#calls -= 1;
+        throw error;
+      },
+    );
+  }
+
+  #hold(lock: LockHandle): LockHandle {
+    const { callEndListeners } = lock.claims[0] as Claim;
+    const onEnd = (): void => {
+      callEndListeners.delete(onEnd);
+      this.#calls -= 1;
+    };
+    callEndListeners.add(onEnd);
+    this.#latestHold = {};
+    return lock;
+  }
+
+  /** Changes with each lock that the code acquires. `undefined` until it has one. */
+  get latestHold(): object | undefined {
+    return this.#latestHold;
+  }
+}

@@ -1,0 +1,224 @@
+import type { Transaction, TransactionStart } from '../context/transaction.interface.js';
+import type { Claim } from '../lock/claim.js';
+import { LockHandle } from '../lock/lock-handle.js';
+import type { ManualHolder } from '../scope/manual-holder.js';
+import { EXCLUSIVE } from '../store/permits.js';
+import { listenForAbort, stopListening } from '../util/abort-listeners.js';
+import type { CallTransactions } from './call-transactions.js';
+import { WorkWatch, type Work } from './work-watch.js';
+
+interface KeptKey {
+  /** The claim that its call has released, and that now waits for the end of the transaction. */
+  readonly claim: Claim;
+  /** See `CallTransactions.mayBorrow()`. */
+  start: TransactionStart | undefined;
+}
+
+interface LocksOfTransaction {
+  readonly kept: Map<string, KeptKey>;
+  /** For each key, the calls in the transaction that are waiting for it. */
+  readonly waiters: Map<string, Set<() => void>>;
+  readonly works: WorkWatch;
+}
+
+/** A call that holds a lock, and may use transactions under it. */
+export interface FollowedCall {
+  readonly transactions: CallTransactions;
+  readonly options: { readonly target?: string | undefined; readonly transaction?: object | false | undefined };
+  /** Set for a lock from `acquire()`. */
+  readonly holder?: ManualHolder | undefined;
+  /** True if the lock was acquired earlier, so that a transaction which the call has inherited since is newer. */
+  readonly isAcquiredEarlier?: boolean;
+}
+
+/**
+ * Keeps a lock until the database transactions that its work has used have ended, as the database keeps its row locks.
+ * Otherwise the next holder would read old data. The caller's own release returns at once.
+ *
+ * A call in the same transaction must not wait for that end. So it borrows what its transaction keeps, and a call that
+ * is already waiting is notified.
+ */
+export class TransactionKeeper {
+  readonly #locks = new WeakMap<Transaction, LocksOfTransaction>();
+  /** For each key, how many claims on it are kept. */
+  readonly #keptCounts = new Map<string, number>();
+
+  get keepsAny(): boolean {
+    return this.#keptCounts.size > 0;
+  }
+
+  /** Whether any transaction of this process keeps the key. */
+  keeps(key: string): boolean {
+    return this.#keptCounts.has(key);
+  }
+
+  *keysKeptBy(transactions: readonly Transaction[]): Iterable<string> {
+    for (const transaction of transactions) yield* this.#locksOf(transaction).kept.keys();
+  }
+
+  /** The claims with which the call's own transactions keep `key`. */
+  keptFor(key: string, transactions: CallTransactions): Claim[] {
+    return transactions.all.flatMap((transaction) => {
+      const kept = this.#locks.get(transaction)?.kept.get(key);
+      return kept?.claim.canLend === true && transactions.mayBorrow(transaction, kept.start) ? kept.claim : [];
+    });
+  }
+
+  /**
+   * The claims on `key` that a call in these transactions may borrow from. While an outer call still runs under a kept
+   * lock, only its own inner calls may.
+   */
+  lendersOf(key: string, transactions: CallTransactions, outer: readonly Claim[]): Claim[] {
+    const isFree = ({ runningLenders: [running] }: Claim): boolean =>
+      running === undefined || outer.some((claim) => claim.findNearest((each) => each === running));
+
+    return this.keptFor(key, transactions).filter(isFree);
+  }
+
+  /** Calls `onKept` when the call may have become able to borrow one of the keys. Returns a function to stop that. */
+  watch(keys: readonly string[], transactions: CallTransactions, onKept: () => void): () => void {
+    const listener = (): void => {
+      if (keys.some((key) => this.keptFor(key, transactions).length > 0)) onKept();
+    };
+    const all = transactions.all.map((transaction) => this.#locksOf(transaction).waiters);
+    for (const waiters of all) {
+      for (const key of keys) waiters.getOrInsert(key, new Set()).add(listener);
+    }
+
+    return () => {
+      for (const waiters of all) {
+        for (const key of keys) {
+          waiters.get(key)?.delete(listener);
+          if (waiters.get(key)?.size === 0) waiters.delete(key);
+        }
+      }
+    };
+  }
+
+  /** Keeps each claim when it ends, for the transactions that its work has used until then. */
+  follow(claims: readonly Claim[], call: FollowedCall): void {
+    for (const claim of claims) {
+      // Readers and the holders of permits run beside others anyway, so their locks protect no writes.
+      if (claim.permits !== EXCLUSIVE) continue;
+
+      const works = this.#addWorks(claim, call);
+      const queriesBefore = new Map(works.keys().map((transaction) => [transaction, transaction.queries]));
+      const isUsed = ([transaction, { start, hasQueried }]: [Transaction, Work]): boolean => {
+        // A library or a loader may send the work's query in the async context of another call. So any query counts,
+        // unless the call may be a sibling.
+        const hasRunQuery = start === undefined ? transaction.queries !== queriesBefore.get(transaction) : hasQueried;
+        return transaction.isOpen && (hasRunQuery || (isOwn(transaction, start) && transaction.mayHaveUncountedWrites));
+      };
+
+      claim.follow([...works.keys()], () => {
+        for (const [transaction, work] of works) this.#locksOf(transaction).works.remove(work);
+        if (!claim.lock.isHeld) return;
+
+        this.#keep(claim, new Map(works.entries().filter(isUsed)));
+
+        // `maxHold` and `renew: false` limit a call's work. The commit needs the lock however long it takes.
+        const isOnlyKept = claim.runningLenders.length === 0;
+        if (isOnlyKept && claim.findNearest(({ wasKept }) => wasKept)) claim.lock.removeLimits();
+      });
+    }
+  }
+
+  /** A claim that is borrowed from an outer call in the same transaction is left to that call. */
+  #addWorks(claim: Claim, { transactions, options, holder, isAcquiredEarlier }: FollowedCall): Map<Transaction, Work> {
+    const added = new Map<Transaction, Work>();
+    if (options.transaction === false) return added;
+
+    for (const transaction of transactions.all.filter(({ isOpen }) => isOpen)) {
+      const { works } = this.#locksOf(transaction);
+      const start = transactions.isCertainlyIn(transaction) ? undefined : transactions.latestStart;
+      if (claim.isFollowedFor(transaction)) {
+        const outerWork = works.workOf(claim);
+        if (outerWork !== undefined && start === undefined) outerWork.start = undefined;
+        continue;
+      }
+
+      // Unrelated calls may share a holder, so a holder does not prove that a query in an earlier transaction is theirs.
+      const ownHolder = isOwn(transaction, start) ? holder : undefined;
+      const work = { claim, target: options.target, holder: ownHolder, start, hasQueried: false };
+      works.add(work, !(isAcquiredEarlier === true && transactions.isInherited(transaction)));
+      added.set(transaction, work);
+    }
+    return added;
+  }
+
+  /** Holds the claim until each of these transactions has ended, unless it keeps the claim's keys already. */
+  #keep(claim: Claim, uses: ReadonlyMap<Transaction, Work>): void {
+    const keepers: Transaction[] = [];
+    for (const [transaction, { start }] of uses) {
+      const known = claim.keys.map((key) => this.#locksOf(transaction).kept.get(key));
+      if (!known.every((kept) => kept?.claim.canLend)) keepers.push(transaction);
+      else if (start === undefined) for (const kept of known as KeptKey[]) kept.start = undefined;
+    }
+    if (keepers.length === 0) return;
+
+    const lock = new LockHandle(claim.lock, { release: 'sent' }, claim.keep());
+    const { runningLenders } = claim;
+    const notify = (): void => {
+      notifyAll(keepers.flatMap((each) => claim.keys.map((key) => this.#locksOf(each).waiters.get(key))));
+    };
+    for (const { callEndListeners } of runningLenders) callEndListeners.add(notify);
+
+    const release = (): void => {
+      if (lock.isReleased) return;
+
+      for (const { callEndListeners } of runningLenders) callEndListeners.delete(notify);
+      stopListening(lock.signal, onAbort);
+      this.#count(claim, -1);
+      void lock.releaseAfterCall();
+    };
+    // If one of several keys is lost, the transaction's next call would otherwise wait for the others to expire.
+    const onAbort = { handleEvent: () => !lock.hasKeys && release() };
+    listenForAbort(lock.signal, onAbort);
+    this.#count(claim, 1);
+
+    let openCount = keepers.length;
+    for (const transaction of keepers) {
+      const { kept } = this.#locksOf(transaction);
+      for (const key of claim.keys) kept.set(key, { claim, start: uses.get(transaction)?.start });
+
+      transaction.onEnd(() => {
+        openCount -= 1;
+        if (openCount === 0) release();
+      });
+    }
+    notify();
+  }
+
+  #count({ keys }: Claim, change: 1 | -1): void {
+    for (const key of keys) {
+      const count = (this.#keptCounts.get(key) ?? 0) + change;
+      if (count === 0) this.#keptCounts.delete(key);
+      else this.#keptCounts.set(key, count);
+    }
+  }
+
+  #locksOf(transaction: Transaction): LocksOfTransaction {
+    const known = this.#locks.get(transaction);
+    if (known !== undefined) return known;
+
+    const kept = new Map<string, KeptKey>();
+    const works = new WorkWatch(transaction, () => kept.values().map(({ claim }) => claim.lock));
+    const locks: LocksOfTransaction = { kept, waiters: new Map(), works };
+    this.#locks.set(transaction, locks);
+    transaction.onEnd(() => {
+      kept.clear();
+      // The start of this transaction may have hidden a waiting call's own.
+      notifyAll([...locks.waiters.values()]);
+    });
+    return locks;
+  }
+}
+
+/** False for a transaction that the call only knows by an earlier start than its latest. */
+function isOwn(transaction: Transaction, start: TransactionStart | undefined): boolean {
+  return start === undefined || start.transaction === transaction;
+}
+
+function notifyAll(waiters: readonly (ReadonlySet<() => void> | undefined)[]): void {
+  for (const listener of waiters.flatMap((listeners) => [...(listeners ?? [])])) listener();
+}

@@ -1,0 +1,98 @@
+import { printValue } from '../../errors/print-value.js';
+import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
+import type { Transaction, TransactionStart } from '../context/transaction.interface.js';
+import type { Claim } from '../lock/claim.js';
+import type { HeldLock } from '../lock/held-lock.js';
+import { locksInScope } from '../scope/async-scope.js';
+import { ManualHolder } from '../scope/manual-holder.js';
+
+/** What one call does in one transaction while it holds its lock. */
+export interface Work {
+  readonly claim: Claim;
+  /** The decorated method, for errors. */
+  readonly target: string | undefined;
+  /** Set for a lock from `acquire()`. */
+  readonly holder: ManualHolder | undefined;
+  /** The call's latest start. `undefined` if the call is certainly in the transaction. */
+  start: TransactionStart | undefined;
+  /** True once a query came from the call's own code. */
+  hasQueried: boolean;
+}
+
+/**
+ * Attributes the queries of one transaction to the calls that hold a lock in it, and refuses those that would read old
+ * data.
+ *
+ * A snapshot hides what the previous holder has committed since. So a lock is *late* unless the transaction's first
+ * query was part of its work, or ran while the transaction kept it. That does not depend on how long the call has
+ * waited, so an app's first test finds a late lock.
+ */
+export class WorkWatch {
+  readonly #works = new Map<Claim, Work>();
+  /** Performance: a call leaves this set with its first query, so that a batch of such locks takes linear time. */
+  readonly #manualWorks = new Set<Work>();
+  readonly #lateLocks = new WeakSet<HeldLock>();
+
+  constructor(
+    private readonly transaction: Transaction,
+    private readonly keptLocks: () => Iterable<HeldLock>,
+  ) {
+    transaction.onQuery(() => this.#onQuery());
+  }
+
+  /** @param mayBeLate - false if the lock is older than the transaction. */
+  add(work: Work, mayBeLate: boolean): void {
+    const { claim } = work;
+    this.#works.set(claim, work);
+    if (work.holder !== undefined) this.#manualWorks.add(work);
+    // A borrowed lock is as late as it was for its first call.
+    if (mayBeLate && claim.lender === undefined) this.#lateLocks.add(claim.lock);
+  }
+
+  remove(work: Work): void {
+    this.#works.delete(work.claim);
+    this.#manualWorks.delete(work);
+  }
+
+  /** The work of this claim, or of the outer call that it is a part of. */
+  workOf(claim: Claim): Work | undefined {
+    const nearest = claim.findNearest((each) => this.#works.has(each));
+    return nearest && this.#works.get(nearest);
+  }
+
+  #onQuery(): void {
+    const { hasSnapshot, queries } = this.transaction;
+    if (queries === 0) for (const lock of this.keptLocks()) this.#lateLocks.delete(lock);
+    if (this.#works.size === 0) return;
+
+    const works = this.#runningWorks();
+    const late = hasSnapshot ? works.find(({ claim }) => this.#lateLocks.has(claim.lock)) : undefined;
+    if (late !== undefined) throw lateLockError(late);
+
+    for (const work of works) {
+      work.hasQueried = true;
+      this.#manualWorks.delete(work);
+      this.#lateLocks.delete(work.claim.lock);
+    }
+  }
+
+  /** The works that the running code is a part of. */
+  #runningWorks(): Work[] {
+    const scoped = locksInScope().flatMap(({ claims }) => claims.flatMap((claim) => this.workOf(claim) ?? []));
+    // A helper that awaits something before `acquire()` does not mark its caller. So only a sibling is left out.
+    const manual = [...this.#manualWorks].filter(
+      ({ start, holder }) => start === undefined || holder === ManualHolder.current,
+    );
+    return [...scoped, ...manual];
+  }
+}
+
+function lateLockError({ claim, target }: Work): RedisLockOptionsError {
+  const lock = target === undefined ? `Lock ${printValue(claim.keys[0])}` : `The lock of ${target}`;
+  const message =
+    `${lock} came after its transaction's snapshot, so this query could miss the previous holder's writes. ` +
+    'Open the transaction inside the lock, as in withLock(key, () => db.transaction(fn)), ' +
+    'or pass the isolation level READ COMMITTED to the transaction. ' +
+    "If the lock protects none of the transaction's data, pass transaction: false. See docs/transactions.md#snapshots.";
+  return new RedisLockOptionsError({ option: 'transaction', key: claim.keys[0], message });
+}

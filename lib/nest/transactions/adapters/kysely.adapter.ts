@@ -1,0 +1,127 @@
+/*
+ * Kysely, which MikroORM 7 also uses. Its fields are private, so what a builder or a `trx` stands for is passed on to the
+ * objects that are derived from it.
+ *
+ * Undocumented: `getExecutor()`, the name of its `adapter`'s class, and that an idle `trx` provides its connection at once.
+ */
+import type { ApplyTrap } from '../../reflection/replacement.js';
+import type { Adapter } from '../adapter.interface.js';
+import { runsCallback } from '../callback-marks.js';
+import { ends, link, openTransactionOf, sends, wasHandle } from '../handles.js';
+import { fieldOf, inheritsMethods } from '../inspection.js';
+import { hookClassOf, hookObject, onResolved, onResult } from '../method-hooks.js';
+import { startsByHand } from '../start-marks.js';
+import { TrackedTransaction } from '../tracked-transaction.js';
+
+interface Kysely {
+  readonly isTransaction: boolean;
+  /** Only a transaction that the app ends by hand has these two. */
+  readonly isCommitted?: boolean;
+  readonly isRolledBack?: boolean;
+  transaction(): object;
+  startTransaction?(): object;
+  getExecutor(): {
+    readonly adapter: object;
+    provideConnection(use: (connection: object) => Promise<void>): Promise<void>;
+  };
+}
+
+const isKysely = (value: object): boolean => inheritsMethods(value, ['transaction', 'withPlugin', 'getExecutor']);
+
+export const KYSELY: Adapter<Kysely, Kysely> = {
+  isClient: isKysely,
+  hook(db) {
+    hookBuilder(db.transaction(), withCallback);
+    if (db.startTransaction !== undefined) hookBuilder(db.startTransaction(), byHand);
+  },
+  isHandle: (value) => isKysely(value) && inheritsMethods(value, ['commit']),
+  isUnseenHandle: (db) => db.isTransaction,
+  follow,
+};
+
+/** The isolation level of each builder that has one. */
+const levels = new WeakMap<object, unknown>();
+
+function hookBuilder(builder: object, execute: ApplyTrap): void {
+  hookClassOf(builder, 'execute', execute);
+  hookClassOf(builder, 'setIsolationLevel', (set, self, args) =>
+    onResolved(Reflect.apply(set, self, args), (next) => levels.set(next as object, args[0])),
+  );
+  hookClassOf(
+    builder,
+    'setAccessMode',
+    onResult((next: object, self: object) => levels.set(next, levels.get(self))),
+  );
+}
+
+const withCallback = runsCallback({
+  follow: (trx: Kysely, call) => track(trx, call.open(dialectOf(trx))).noteLevel(levels.get(call.self as object)),
+});
+
+const byHand = startsByHand({
+  follow: (builder: object, _args, trx: Kysely) => follow(trx)?.noteLevel(levels.get(builder)),
+});
+
+function follow(trx: Kysely): TrackedTransaction | undefined {
+  const isNew = !wasHandle(trx) && trx.isCommitted === false && trx.isRolledBack === false;
+  return isNew ? track(trx, new TrackedTransaction(dialectOf(trx))) : openTransactionOf(trx);
+}
+
+function track(trx: Kysely, transaction: TrackedTransaction): TrackedTransaction {
+  hookTrxClass(trx);
+
+  let isCounted = false;
+  transaction.uncountedWrites.set(trx, () => !isCounted);
+  const hookConnection = async (connection: object): Promise<void> => {
+    link(connection, transaction, CONNECTION_HOOKS);
+    isCounted = true;
+  };
+  trx
+    .getExecutor()
+    .provideConnection(hookConnection)
+    .catch(() => undefined);
+  return link(trx, transaction);
+}
+
+const sendsQuery = sends((query) => fieldOf(query, 'sql'));
+
+/** Kysely hides the driver's connection. So unless that is in a hooked pool, only a query shows that it has closed. */
+const endsIfClosed = ends((_connection, error) => {
+  const isFatal = fieldOf(error, 'fatal') === true || fieldOf(error, 'severity') === 'FATAL';
+  return isFatal || /is not queryable|^Connection terminated/u.test(String(fieldOf(error, 'message')));
+});
+
+const CONNECTION_HOOKS = { executeQuery: [sendsQuery, endsIfClosed], streamQuery: sendsQuery };
+
+const DERIVING = [
+  'withPlugin',
+  'withoutPlugins',
+  'withSchema',
+  'withTables',
+  '$extendTables',
+  '$omitTables',
+  '$pickTables',
+];
+const hookedClasses = new WeakSet<object>();
+
+function hookTrxClass(trx: Kysely): void {
+  if (hookedClasses.has(trx.constructor)) return;
+  hookedClasses.add(trx.constructor);
+
+  const passOn = (derived: object, from: unknown): unknown => {
+    const transaction = openTransactionOf(from);
+    return transaction && link(derived, transaction);
+  };
+  for (const name of DERIVING) hookClassOf(trx, name, onResult(passOn));
+
+  // These methods return a command, which does nothing until it is executed.
+  const onExecute = (hookOf: (self: object) => ApplyTrap): ApplyTrap =>
+    onResult((command: object, self: object) => hookObject(command, 'execute', hookOf(self)));
+  const derives = onExecute((self) => onResult((derived: object) => passOn(derived, self)));
+  for (const name of ['savepoint', 'rollbackToSavepoint', 'releaseSavepoint']) hookClassOf(trx, name, derives);
+  for (const name of ['commit', 'rollback']) hookClassOf(trx, name, onExecute(ends()));
+}
+
+function dialectOf(trx: Kysely): string {
+  return trx.getExecutor().adapter.constructor.name;
+}

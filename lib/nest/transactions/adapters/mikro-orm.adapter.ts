@@ -1,0 +1,101 @@
+/*
+ * MikroORM 6 and 7. A manager's transaction context is a handle of the library beneath it: Knex, Kysely or MongoDB.
+ *
+ * Undocumented: a manager's `getContext()`, and a connection's `getKnex()` and `getClient()`.
+ */
+import type { ApplyTrap } from '../../reflection/replacement.js';
+import type { Adapter } from '../adapter.interface.js';
+import { runsCallback } from '../callback-marks.js';
+import { link, openTransactionOf } from '../handles.js';
+import { fieldOf, inheritsMethods, isInspectable, tryRead } from '../inspection.js';
+import { hookClassOf } from '../method-hooks.js';
+import { startsByHand } from '../start-marks.js';
+import type { TrackedTransaction } from '../tracked-transaction.js';
+import { KNEX } from './knex.adapter.js';
+import { KYSELY } from './kysely.adapter.js';
+import { readFreshUnderLocks } from './mikro-orm-identity-map.js';
+import { MONGODB } from './mongodb.adapter.js';
+import { PG } from './pg.adapter.js';
+
+/** These methods work on the global manager even without `allowGlobalContext`. */
+interface EntityManager {
+  getTransactionContext(): unknown;
+  /** Returns the forked manager of the current async context. */
+  getContext(validate: false): EntityManager;
+  getConnection?(type: 'write'): object;
+  getUnitOfWork(
+    useContext: false,
+  ): Record<'getIdentityMap' | 'getPersistStack' | 'getRemoveStack', () => Iterable<unknown>>;
+}
+
+type Connection = Partial<Record<'ensureConnection' | 'getNativeClient' | 'getKnex' | 'getClient', () => unknown>>;
+
+const BENEATH: readonly Adapter[] = [KNEX, KYSELY, MONGODB, PG];
+
+const isManager = (value: object): boolean =>
+  inheritsMethods(value, ['transactional', 'isInTransaction', 'getTransactionContext']);
+
+export const MIKRO_ORM: Adapter<EntityManager, EntityManager> = {
+  isClient: isManager,
+  hook(manager) {
+    hookClassOf(manager, 'transactional', withCallback);
+    hookClassOf(manager, 'begin', byHand);
+    readFreshUnderLocks(manager);
+
+    const connection = manager.getConnection?.('write');
+    if (connection !== undefined) hookClassOf(connection, 'begin', hooksBeneathFirst);
+  },
+  currentOf: (manager) => manager,
+  isHandle: isManager,
+  follow,
+};
+
+const withCallback = runsCallback({
+  outerOf: follow,
+  // With a propagation such as `SUPPORTS`, MikroORM opens no transaction, but still flushes a new fork after the callback
+  // has returned. That fork then stands for a transaction.
+  follow: (fork: EntityManager, call) => follow(fork) ?? link(contextOf(fork), call.openUncounted()),
+});
+
+const byHand = startsByHand({ isSkipped: (_manager, [options]) => Boolean(fieldOf(options, 'ctx')), follow });
+
+function follow(manager: EntityManager): TrackedTransaction | undefined {
+  const context = contextOf(manager);
+  if (!isInspectable(context)) return undefined;
+
+  const beneath = (): Adapter | undefined => BENEATH.find((adapter) => adapter.isHandle?.(context));
+  const transaction = openTransactionOf(context) ?? beneath()?.follow?.(context);
+
+  // Work can change an entity without a query, and the commit then writes it.
+  const fork = manager.getContext(false);
+  transaction?.uncountedWrites.getOrInsert(fork, () => hasEntities(fork));
+  return transaction;
+}
+
+function contextOf(manager: EntityManager): object {
+  return manager.getTransactionContext() ?? manager.getContext(false);
+}
+
+function hasEntities(fork: EntityManager): boolean {
+  const unit = fork.getUnitOfWork(false);
+  const lists = [unit.getIdentityMap(), unit.getPersistStack(), unit.getRemoveStack()];
+  return lists.some((entities) => Iterator.from(entities).some(() => true));
+}
+
+const hookedConnections = new WeakSet<object>();
+
+/** The libraries beneath only exist once MikroORM has connected, so a connection's first transaction waits for that. */
+const hooksBeneathFirst: ApplyTrap = (begin, connection, args) => {
+  const run = (): unknown => Reflect.apply(begin, connection, args);
+  return hookedConnections.has(connection as object) ? run() : hookBeneath(connection as Connection).then(run);
+};
+
+async function hookBeneath(connection: Connection): Promise<void> {
+  await connection.ensureConnection?.();
+
+  for (const name of ['getNativeClient', 'getKnex', 'getClient'] as const) {
+    const client = await Promise.try(() => connection[name]?.()).catch(() => undefined);
+    if (isInspectable(client)) tryRead(() => BENEATH.find((adapter) => adapter.isClient(client))?.hook(client));
+  }
+  hookedConnections.add(connection);
+}

@@ -1,0 +1,138 @@
+/*
+ * Mongoose and the MongoDB driver. A transaction belongs to a session, and always reads from a snapshot.
+ *
+ * Undocumented: a session's `client` and `transaction.isStarting`, that the driver reads its `isPinned` before each
+ * operation, and the `explicit` option.
+ */
+import { nativeClock } from '../../../engine/time/clock.js';
+import type { ApplyTrap } from '../../reflection/replacement.js';
+import type { Adapter } from '../adapter.interface.js';
+import { runsCallback } from '../callback-marks.js';
+import { ends, link, openTransactionOf, wasHandle, type HandleHook } from '../handles.js';
+import { fieldOf, inheritsMethods, isInspectable } from '../inspection.js';
+import { before, hookClassOf } from '../method-hooks.js';
+import { connects, startsByHand } from '../start-marks.js';
+import { TrackedTransaction, type EndWatch } from '../tracked-transaction.js';
+
+interface Session {
+  readonly id: { readonly id: unknown };
+  readonly client: {
+    db(name: 'admin'): { aggregate(stages: object[], options: object): { toArray(): Promise<unknown[]> } };
+  };
+  /** `isStarting` is true until the server has answered the transaction's first command. */
+  readonly transaction: { readonly isStarting?: boolean };
+  /** True if the transaction runs through a router or a load balancer. */
+  readonly isPinned?: boolean;
+  inTransaction(): boolean;
+}
+
+/** How often the server is asked whether it has ended a transaction that keeps a lock. It does so after a minute. */
+const POLL_MS = 5_000;
+
+export const MONGODB: Adapter<object, Session> = {
+  isClient: (value) => ['getClient', 'withSession'].some((name) => inheritsMethods(value, ['startSession', name])),
+  hook(connection) {
+    const client = fieldOf(connection, 'client');
+    for (const each of [connection, client]) if (isInspectable(each)) hookClassOf(each, 'startSession', startsSession);
+  },
+  isHandle: (value) =>
+    inheritsMethods(value, ['inTransaction', 'startTransaction', 'commitTransaction', 'abortTransaction']),
+  follow,
+};
+
+function hookSessionClass(session: Session): void {
+  hookClassOf(session, 'startTransaction', byHand);
+  hookClassOf(session, 'withTransaction', withCallback);
+}
+
+const connectsSession = connects(hookSessionClass);
+
+/** The driver starts an implicit session for each operation that has none. */
+const startsSession: ApplyTrap = (start, client, args) =>
+  fieldOf(args[0], 'explicit') === false
+    ? (Reflect.apply(start, client, args) as unknown)
+    : connectsSession(start, client, args);
+
+const byHand = startsByHand({ follow });
+const withCallback = runsCallback({ follow: (_given, { self }) => follow(self as Session) });
+
+/** The sessions whose commit or abort is under way. Its operation is not a query. */
+const finishing = new WeakSet<Session>();
+
+const finishes: HandleHook = (session: Session) => (method, self, args) => {
+  finishing.add(session);
+  return Reflect.apply(method, self, args) as unknown;
+};
+
+/** After this error, the driver or the app repeats the commit, which may still succeed. */
+const isUnknownResult = (error: unknown): boolean =>
+  (error as { hasErrorLabel?(label: string): boolean } | undefined)?.hasErrorLabel?.(
+    'UnknownTransactionCommitResult',
+  ) === true;
+
+const SESSION_HOOKS = {
+  commitTransaction: [finishes, ends((_session, error) => !isUnknownResult(error))],
+  abortTransaction: [finishes, ends()],
+  endSession: ends(),
+  // The app has given up on a commit with an unknown result, or that commit began before the session was hooked.
+  startTransaction: (session: Session) => before(() => session.inTransaction() || openTransactionOf(session)?.end()),
+};
+
+function follow(session: Session): TrackedTransaction | undefined {
+  const known = openTransactionOf(session);
+  if (known !== undefined || !session.inTransaction()) return known;
+
+  const transaction = new TrackedTransaction('mongodb').noteLevel(undefined);
+  if (session.transaction.isStarting !== true) transaction.noteStatement();
+  transaction.endWith(abortOf(session, transaction));
+
+  if (!('isPinned' in session)) transaction.uncountedWrites.set(session, () => true);
+  else if (!wasHandle(session)) countOperations(session);
+  finishing.delete(session);
+  return link(session, transaction, SESSION_HOOKS);
+}
+
+/** An operation calls no method of its session that the app does not call too. If this getter throws, it fails unsent. */
+function countOperations(session: Session): void {
+  const get = (): boolean => {
+    if (!finishing.has(session)) openTransactionOf(session)?.noteStatement();
+    return isPinned(session);
+  };
+  Object.defineProperty(session, 'isPinned', { get, configurable: true });
+}
+
+function isPinned(session: Session): boolean {
+  return Reflect.get(Reflect.getPrototypeOf(session) as object, 'isPinned', session) === true;
+}
+
+/**
+ * MongoDB ends a transaction after `transactionLifetimeLimitSeconds`, and does not notify the client. A user may list its
+ * own transactions without a privilege. Behind a router, the list may come from another server, and proves nothing.
+ */
+function abortOf(session: Session, transaction: TrackedTransaction): EndWatch {
+  const isGone = async (): Promise<boolean> => {
+    if (session.transaction.isStarting === true || isPinned(session)) return false;
+
+    const stages = [
+      { $currentOp: { allUsers: false, idleSessions: true } },
+      { $match: { 'lsid.id': session.id.id, transaction: { $exists: true } } },
+    ];
+    return (await session.client.db('admin').aggregate(stages, { readPreference: 'primary' }).toArray()).length === 0;
+  };
+
+  return (end) => {
+    let timer: unknown;
+    // The list is not atomic, so a transaction that changes between idle and active can be missing once.
+    const poll = async (wasGone: boolean): Promise<void> => {
+      const queries = transaction.queries;
+      const isGoneNow = (await isGone().catch(() => false)) && transaction.queries === queries;
+      if (isGoneNow && wasGone) end();
+      else if (transaction.isOpen) schedule(isGoneNow);
+    };
+    const schedule = (wasGone: boolean): void => {
+      timer = nativeClock.setTimer(POLL_MS, () => void poll(wasGone), 'background');
+    };
+    schedule(false);
+    return () => nativeClock.clearTimer(timer);
+  };
+}

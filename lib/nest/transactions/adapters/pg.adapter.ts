@@ -1,0 +1,81 @@
+/*
+ * A pool of `pg`. The app's own statements open and end its transactions. The server says with each reply whether one is
+ * open, so only the start is read from a statement.
+ *
+ * Undocumented: a pool's `Client`, and a client's `connection` with its `readyForQuery` event.
+ */
+import type { EventEmitter } from 'node:events';
+import type { ApplyTrap } from '../../reflection/replacement.js';
+import type { Adapter } from '../adapter.interface.js';
+import { closeOf, link, openTransactionOf } from '../handles.js';
+import { fieldOf, inheritsMethods, tryRead } from '../inspection.js';
+import { hookClassOf } from '../method-hooks.js';
+import { connects, enterStart, noteBegun, type Start } from '../start-marks.js';
+import { beginsTransaction, isolationLevelIn } from '../statements.js';
+import { TrackedTransaction } from '../tracked-transaction.js';
+
+interface Client {
+  readonly connection: EventEmitter;
+  getTransactionStatus?(): string | null;
+}
+
+const isPool = (value: object): boolean =>
+  inheritsMethods(value, ['connect', 'query', 'newClient']) && typeof fieldOf(value, 'Client') === 'function';
+
+export const PG: Adapter<{ readonly Client: { readonly prototype: object } }, Client> = {
+  isClient: isPool,
+  hook(pool) {
+    hookClassOf(pool, 'connect', connectsUnlessCallback);
+    hookClassOf(Object.create(pool.Client.prototype) as object, 'query', sendsStatement);
+  },
+  isHandle: (value) => inheritsMethods(value, ['query', 'escapeLiteral', 'getTransactionStatus']),
+  follow(client) {
+    if (!['T', 'E'].includes(client.getTransactionStatus?.() ?? '')) return undefined;
+
+    hookClassOf(client, 'query', sendsStatement);
+    return openTransactionOf(client) ?? track(client);
+  },
+};
+
+const connectsClient = connects(() => undefined);
+
+/** `pool.query()` passes a callback. */
+const connectsUnlessCallback: ApplyTrap = (connect, pool, args) =>
+  args.length === 0 ? connectsClient(connect, pool, args) : (Reflect.apply(connect, pool, args) as unknown);
+
+const sendsStatement: ApplyTrap = (query, client, args) => {
+  const sql = typeof args[0] === 'string' ? args[0] : fieldOf(args[0], 'text');
+  openTransactionOf(client)?.noteStatement(sql);
+  if (beginsTransaction(sql)) tryRead(() => awaitBegin(client as Client, { start: enterStart(), sql }));
+  return Reflect.apply(query, client, args) as unknown;
+};
+
+/** For each watched client, the statement that is about to begin its transaction. */
+const beginning = new WeakMap<Client, { readonly start: Start; readonly sql: string } | undefined>();
+
+function awaitBegin(client: Client, begin: { readonly start: Start; readonly sql: string } | undefined): void {
+  // This listener goes first, so that the app continues after it.
+  if (!beginning.has(client)) {
+    client.connection.prependListener('readyForQuery', ({ status }) => onReply(client, status));
+  }
+  beginning.set(client, begin);
+}
+
+/** @param status - `I` outside a transaction. */
+function onReply(client: Client, status: unknown): void {
+  if (status === 'I') openTransactionOf(client)?.end();
+
+  const begin = beginning.get(client);
+  if (status === 'I' || begin === undefined) return;
+
+  const transaction = openTransactionOf(client) ?? track(client);
+  beginning.set(client, undefined);
+  // The string may go on with a query.
+  tryRead(() => transaction.noteLevel(isolationLevelIn(begin.sql)).noteStatement(begin.sql));
+  noteBegun(begin.start, client, transaction);
+}
+
+function track(client: Client): TrackedTransaction {
+  awaitBegin(client, undefined);
+  return link(client, new TrackedTransaction().endWith(closeOf(client)));
+}

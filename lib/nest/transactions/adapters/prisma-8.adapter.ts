@@ -1,0 +1,40 @@
+/*
+ * Prisma 8. Its client and its `tx` are plain objects, so each client is hooked by itself. A transaction ends with its
+ * call, which rejects at once after a timeout.
+ *
+ * Undocumented: that a `tx` inherits the methods which send its queries, and the `startActivity()` that its ORM calls.
+ */
+import type { Adapter } from '../adapter.interface.js';
+import { runsCallback } from '../callback-marks.js';
+import { link, openTransactionOf, sends } from '../handles.js';
+import { fieldOf } from '../inspection.js';
+import { hookObject } from '../method-hooks.js';
+
+const hooked = new WeakSet<object>();
+
+export const PRISMA_8: Adapter<object> = {
+  isClient: (value) =>
+    ['transaction', 'runtime', 'orm', 'contract'].every((name) => fieldOf(value, name) !== undefined),
+  hook(client) {
+    if (!hooked.has(client)) hookObject(client, 'transaction', withCallback);
+    hooked.add(client);
+  },
+};
+
+const withCallback = runsCallback({
+  // A call on a `tx` creates a savepoint.
+  outerOf: openTransactionOf,
+  follow(tx: object, call) {
+    const dialect = fieldOf(fieldOf(call.self, 'contract'), 'target');
+    const transaction = call.outer ?? call.open(dialect).noteLevel(fieldOf(call.args[1], 'isolationLevel'));
+    const sendsQuery = sends(() => undefined)(tx);
+
+    // The members for prepared statements and for the ORM have symbols as their names.
+    const queryable = Reflect.getPrototypeOf(tx) as Record<symbol, object>;
+    const symbols = Object.getOwnPropertySymbols(queryable);
+    for (const name of ['query', 'execute', ...symbols]) hookObject(queryable, name, sendsQuery);
+    for (const name of symbols) hookObject(queryable[name] as object, 'startActivity', sendsQuery);
+
+    return link(tx, transaction, { transaction: () => withCallback });
+  },
+});

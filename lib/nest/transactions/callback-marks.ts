@@ -1,0 +1,91 @@
+/*
+ * Marks the async context of a transaction's callback. A library's own context is not enough: most have none, and the
+ * others forget the outer transaction while REQUIRES_NEW suspends it.
+ */
+import { runWithMarker, type Scope, type ScopeMarker } from '../../engine/scope/async-scope.js';
+import type { ApplyTrap, Method } from '../reflection/replacement.js';
+import { tryRead } from './inspection.js';
+import { onSettled } from './method-hooks.js';
+import { Opening } from './start-marks.js';
+import { TrackedTransaction } from './tracked-transaction.js';
+
+export class TransactionMarker implements ScopeMarker {
+  readonly lock = undefined;
+  scope: Scope | undefined;
+
+  constructor(readonly transactions: readonly TrackedTransaction[]) {}
+
+  get isOver(): boolean {
+    return !this.transactions.some(({ isOpen }) => isOpen);
+  }
+}
+
+/** One call of a method that runs a callback in a transaction. */
+export interface CallbackCall {
+  /** The object whose method was called. */
+  readonly self: any;
+  readonly args: readonly any[];
+  /** What `outerOf()` has returned. */
+  readonly outer: TrackedTransaction | undefined;
+  /** Is called when the app's callback has settled, before the library commits or rolls back. */
+  onCallbackEnd?: () => void;
+  /** Creates a transaction that ends when this call settles, for a handle that does not show its own end. */
+  open(dialect?: unknown): TrackedTransaction;
+  /** Like `open()`, for a library whose queries cannot be counted. Such a transaction keeps each lock. */
+  openUncounted(): TrackedTransaction;
+}
+
+/** Describes a library's method that runs a callback in a transaction. Each member may throw. */
+export interface CallbackMethod {
+  /** The transaction that the call is made on or in, which it may join or suspend. */
+  outerOf?(self: any): TrackedTransaction | undefined;
+  /** Follows the transaction that the callback runs in. `given` is the callback's first argument. */
+  follow(given: any, call: CallbackCall): TrackedTransaction | undefined;
+}
+
+/** Creates the hook for such a method. */
+export function runsCallback(library: CallbackMethod): ApplyTrap {
+  return (method, self, args) => {
+    const opening = new Opening();
+    const outer = tryRead(() => library.outerOf?.(self));
+    let own: TrackedTransaction | undefined;
+    let hasJoined = false as boolean;
+
+    const call: CallbackCall = {
+      self,
+      args,
+      outer,
+      open: (dialect?: unknown) => (own = new TrackedTransaction(dialect)),
+      openUncounted() {
+        const transaction = this.open();
+        transaction.uncountedWrites.set(transaction, () => true);
+        return transaction;
+      },
+    };
+
+    const runMarked = (callback: Method, selfOfCallback: unknown, given: unknown[]): unknown => {
+      const inner = tryRead(() => library.follow(given[0], call));
+      hasJoined = inner === undefined || inner === outer;
+      if (!hasJoined) opening.onBegun(inner);
+
+      const marker = new TransactionMarker([inner, outer].filter((each) => each !== undefined));
+      const run = (): unknown => opening.runCallback(() => Reflect.apply(callback, selfOfCallback, given));
+      const result = marker.isOver ? run() : runWithMarker(marker, run);
+      return call.onCallbackEnd === undefined ? result : onSettled(result, call.onCallbackEnd);
+    };
+    // A Proxy keeps the callback's name, which libraries use in their errors.
+    const marked = args.map((arg) =>
+      typeof arg === 'function' ? new Proxy(arg as Method, { apply: runMarked }) : arg,
+    );
+
+    try {
+      const result = opening.run(() => Reflect.apply(method, self, marked));
+      // A call that joins a transaction may return the promise from the app's callback. The app may have handled its
+      // rejection already, and a derived promise would reject unhandled.
+      return hasJoined ? result : onSettled(result, () => own?.end());
+    } catch (error) {
+      own?.end();
+      throw error;
+    }
+  };
+}

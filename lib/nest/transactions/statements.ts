@@ -1,0 +1,26 @@
+/* Reads the few SQL statements that control a transaction. Every other statement is a query. */
+
+/** Skips whitespace and comments, which tracers put first. */
+const LEAD = String.raw`^(?:\s|--[^\n]*\n|/\*(?:[^*]|\*(?!/))*\*/)*`;
+const BEGIN = new RegExp(String.raw`${LEAD}(?:begin|start\s+transaction)\b`, 'iu');
+const CONTROL = new RegExp(
+  String.raw`${LEAD}(?:begin|start|commit|end|rollback|abort|savepoint|release|set|show)\b`,
+  'iu',
+);
+/** A second statement, unless it only sets something. It may also be a semicolon in a string. */
+const FURTHER_QUERY = /;\s*(?!set\b)[^\s;]/iu;
+const LEVEL = /\bisolation\s+level\s+(\w+)/iu;
+
+export function beginsTransaction(sql: unknown): sql is string {
+  return typeof sql === 'string' && BEGIN.test(sql);
+}
+
+/** True for a statement that reads and writes no data, and so takes no snapshot. */
+export function isControl(sql: unknown): sql is string {
+  return typeof sql === 'string' && CONTROL.test(sql) && !FURTHER_QUERY.test(sql);
+}
+
+/** The first word of the isolation level that the statement asks for. */
+export function isolationLevelIn(sql: string): string | undefined {
+  return LEVEL.exec(sql)?.[1];
+}
