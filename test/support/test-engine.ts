@@ -15,8 +15,6 @@ export interface TestEngine {
   /** The errors that the engine has logged for lost locks. */
   readonly losses: LockLostError[];
   readonly unconfirmed: unknown[];
-  /** The keys in the warnings about a transaction's snapshot. */
-  readonly snapshotKeys: string[];
   acquire(key: string | readonly [string, ...string[]], options?: Partial<AcquireOptions>): Promise<LockHandle>;
 }
 
@@ -33,12 +31,11 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
     quantum = { handOvers: 128, ms: 20 },
     shutdownGrace = 0,
     canonicalOf = (key) => key,
-    currentTransactions = () => undefined,
+    transactionFinder,
   } = init;
   store.givesUp = true;
   const losses: LockLostError[] = [];
   const unconfirmed: unknown[] = [];
-  const snapshotKeys: string[] = [];
   const log = {
     lost: (error: LockLostError) => void losses.push(error),
     releaseUnconfirmed: (_key: string, cause: unknown) => void unconfirmed.push(cause),
@@ -46,23 +43,22 @@ export function testEngine(init: Partial<EngineInit> & { clock?: FakeClock; stor
     dropped: () => undefined,
     mayBeStuck: () => undefined,
     listenerIsBehind: () => undefined,
-    inSnapshot: (key: string) => void snapshotKeys.push(key),
     wakeUpsRefused: () => undefined,
     serverChanged: () => undefined,
     wakeUpsFail: () => undefined,
   };
-  const app = { canonicalOf, currentTransactions };
+  const app = { canonicalOf, transactionFinder };
   const engine = new LockEngine({ store, clock, random, maxWaiters, quantum, shutdownGrace, log, ...app });
   const acquire: TestEngine['acquire'] = async (key, options = {}) =>
     engine.acquire(typeof key === 'string' ? [key] : key, { ...DEFAULT_OPTIONS, ...options });
   const occupy: TestEngine['occupy'] = (key = 'a', ttl = 600_000) =>
     store.inner.acquire({ key, value: 'foreign', ttl, tokens: 1 });
-  return { clock, store, engine, losses, unconfirmed, snapshotKeys, acquire, occupy };
+  return { clock, store, engine, losses, unconfirmed, acquire, occupy };
 }
 
 /** Creates two engines that share their keys and receive each other's messages. */
 export function twoProcesses(
-  init: Pick<EngineInit, 'canonicalOf' | 'currentTransactions' | 'shutdownGrace'> = {},
+  init: Pick<EngineInit, 'canonicalOf' | 'transactionFinder' | 'shutdownGrace'> = {},
 ): [one: TestEngine, other: TestEngine] {
   const clock = new FakeClock();
   const space = new MemoryServer(clock);

@@ -177,6 +177,20 @@ export const LOCK_MUTATIONS = mutations({
     replace: 'if (keepers.length >= 0) return;',
     options: NESTING,
   },
+  'a sibling that has inherited a start borrows the keys of any call': {
+    invariant: 'kept',
+    file: 'engine/transactions/call-transactions.ts',
+    find: 'if (this.isCertainlyIn(transaction)) return true;',
+    replace: 'if (this.all.includes(transaction)) return true;',
+    options: NESTING,
+  },
+  "a lock that comes after its transaction's snapshot may query": {
+    invariant: 'fresh',
+    file: 'engine/transactions/work-watch.ts',
+    find: 'throw lateLockError(late);',
+    replace: 'void lateLockError(late);',
+    options: NESTING,
+  },
   'a turn ends with its call, although inner calls still run': {
     invariant: 'exclusion',
     file: 'engine/lock/claim.ts',

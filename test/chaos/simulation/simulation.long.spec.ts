@@ -29,7 +29,10 @@ const WORLDS = 40;
  * - kept: no key becomes free before its `minHold` is over or its ticket has expired, unless it is taken away by force.
  *   No lease lasts much longer than its holder wants, even if the server's clock was changed. With a quorum, a
  *   `minHold` survives a rolling restart if its release has succeeded. If an exclusive call has run a query, no caller
- *   outside its transaction gets the key until that transaction has ended, unless the lock is lost.
+ *   outside its transaction gets the key until that transaction has ended, unless the lock is lost. That includes
+ *   a sibling that has inherited the transaction's start, if the call got the transaction as an argument.
+ * - fresh: a query under an exclusive lock is refused if that lock was acquired after the transaction's snapshot. A lock
+ *   never causes a refusal if the transaction's first query was its own work, or if the transaction began under it.
  * - liveness: even if messages are lost, a waiting caller acquires a free key or permit within two seconds, or within
  *   25 s if every `wait` is above 60 s. If a process is ready to lead, there is a new leader within one lease plus that
  *   time, plus 0.3 s for each hanging process in the queue. A caller with a valid ticket continues the lock.

@@ -1,11 +1,11 @@
 // Who keeps a key and who gets a turn during a shutdown. test/app/nest/module/shutdown.spec.ts has whole apps.
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import type { Transaction } from '../../../lib/engine/context/transaction.interface.js';
 import type { AcquireOptions } from '../../../lib/engine/lock-engine.js';
 import { runHolding } from '../../../lib/engine/scope/async-scope.js';
 import { READERS } from '../../../lib/engine/store/permits.js';
 import { testEngine, twoProcesses, type TestEngine } from '../../support/test-engine.js';
 import { watch } from '../../support/watch.js';
+import { FakeTransaction } from './fake-transactions.js';
 
 const TTL = 3_000;
 const GRACE = 10_000;
@@ -78,22 +78,16 @@ describe('work that outlasts the grace period', () => {
   it.each(['before', 'after'])(
     'keeps its key until the commit, if its call returns %s the grace is over',
     async (when) => {
-      const endListeners: (() => void)[] = [];
-      const transaction = {
-        queries: 0,
-        hasSnapshot: false,
-        isOpen: true,
-        onEnd: (end) => void endListeners.push(end),
-      } satisfies Transaction;
+      const transaction = new FakeTransaction();
       const lock = await one.acquire('a', { ttl: TTL, transactions: [transaction] });
-      transaction.queries += 1;
+      transaction.query();
 
       if (when === 'before') await lock.release();
       await outlastGrace();
       await lock.release();
       expect(await isTaken('a')).toBe(true);
 
-      for (const end of endListeners) end();
+      transaction.end();
       await one.clock.settle();
       expect(await isTaken('a')).toBe(false);
     },

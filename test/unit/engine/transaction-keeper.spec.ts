@@ -1,29 +1,13 @@
 // The rules for locks in transactions. test/package/libraries has the real libraries.
 import { beforeEach, describe, expect, it } from '@jest/globals';
-import type { Transaction } from '../../../lib/engine/context/transaction.interface.js';
 import type { AcquireOptions } from '../../../lib/engine/lock-engine.js';
 import type { LockHandle } from '../../../lib/engine/lock/lock-handle.js';
 import { runHolding } from '../../../lib/engine/scope/async-scope.js';
 import { READERS } from '../../../lib/engine/store/permits.js';
-import { LockNotAcquiredError } from '../../../lib/index.js';
+import { LockNotAcquiredError, LockReentryError, RedisLockOptionsError } from '../../../lib/index.js';
 import { twoProcesses, type TestEngine } from '../../support/test-engine.js';
 import { watch } from '../../support/watch.js';
-
-class FakeTransaction implements Transaction {
-  queries = 0;
-  hasSnapshot = false;
-  isOpen = true;
-  readonly #listeners: (() => void)[] = [];
-
-  onEnd(listener: () => void): void {
-    this.#listeners.push(listener);
-  }
-
-  end(): void {
-    this.isOpen = false;
-    for (const listener of this.#listeners.splice(0)) listener();
-  }
-}
+import { FakeFinder, FakeTransaction } from './fake-transactions.js';
 
 type Keys = Parameters<TestEngine['acquire']>[0];
 type Options = Partial<Omit<AcquireOptions, 'transactions'>> & { readonly transactions?: FakeTransaction[] };
@@ -31,19 +15,18 @@ type Options = Partial<Omit<AcquireOptions, 'transactions'>> & { readonly transa
 let one: TestEngine;
 let other: TestEngine;
 let tx: FakeTransaction;
-/** The transactions around the running code. */
-let around: FakeTransaction[] | undefined;
+let finder: FakeFinder;
 
 beforeEach(() => {
-  [one, other] = twoProcesses({ canonicalOf: (key) => key.toLowerCase(), currentTransactions: () => around });
-  around = undefined;
+  finder = new FakeFinder();
+  [one, other] = twoProcesses({ canonicalOf: (key) => key.toLowerCase(), transactionFinder: finder });
   tx = new FakeTransaction();
 });
 
 /** Runs a query in each of the call's transactions under the lock, and releases the lock. */
 async function write(keys: Keys = 'a', { transactions = [tx], ...options }: Options = {}) {
   const lock = await one.acquire(keys, { transactions, ...options });
-  for (const transaction of transactions) transaction.queries += 1;
+  for (const transaction of transactions) transaction.query();
   await lock.release();
   return lock;
 }
@@ -66,15 +49,23 @@ describe('a lock in a transaction', () => {
     expect([await heldKeys(), one.losses]).toEqual([[], []]);
   });
 
-  it.each<[string, number, Options, string[]]>([
-    ['runs no query', 0, {}, []],
-    ['runs queries that nobody counts', NaN, {}, ['a']],
-    ['is a reader', NaN, { permits: READERS }, []],
-    ['has a permit', NaN, { permits: 2 }, []],
-  ])('whose work %s leaves these keys held: %4$p', async (_, queries, options, held) => {
-    tx.queries = queries;
+  it.each<[string, boolean, Options, string[]]>([
+    ['runs no query', false, {}, []],
+    ['may write without a counted query', true, {}, ['a']],
+    ['is a reader', true, { permits: READERS }, []],
+    ['has a permit', true, { permits: 2 }, []],
+  ])('whose work %s leaves the right keys held', async (_, mayHaveUncountedWrites, options, held) => {
+    tx.mayHaveUncountedWrites = mayHaveUncountedWrites;
     await (await one.acquire('a', { ...options, transactions: [tx] })).release();
     expect(await heldKeys()).toEqual(held);
+  });
+
+  it('is kept for a query that a library sends in another async context', async () => {
+    const lock = await finder.runInside(tx, () => one.acquire('a'));
+    tx.query();
+    await lock.release();
+
+    expect(await heldKeys()).toEqual(['a']);
   });
 
   it('is kept until all transactions that it has used have ended', async () => {
@@ -89,8 +80,8 @@ describe('a lock in a transaction', () => {
 
   it('is kept for a transaction that was only opened after it was acquired', async () => {
     const lock = await one.acquire('a');
-    one.engine.keepForTransactions(lock, [tx]);
-    tx.queries += 1;
+    one.engine.keepForTransactions(lock, { transactions: [tx] });
+    tx.query();
     await lock.release();
 
     expect(await heldKeys()).toEqual(['a']);
@@ -100,19 +91,142 @@ describe('a lock in a transaction', () => {
     const outer = await one.acquire('a', { transactions: [tx] });
     const inner = await runHolding(outer, () => one.acquire('a', { reentry: 'share', transactions: [tx] }));
     await outer.release();
-    tx.queries += 1;
+    tx.query();
     await inner.release();
 
     expect(await heldKeys()).toEqual(['a']);
   });
+});
 
-  it('causes one warning if the transaction reads from an older snapshot', async () => {
-    tx.hasSnapshot = true;
-    await one.engine.hold(one.acquire('b'), () => write('b', { reentry: 'share' }));
-    expect(one.snapshotKeys).toEqual([]);
+describe('the transaction option', () => {
+  it('keeps the lock for the transaction that it names, and lets later calls borrow it', async () => {
+    const transaction = finder.handleOf(tx);
+    await one.engine.hold(one.acquire('a', { transaction }), () => tx.query());
+    await one.engine.hold(one.acquire('a', { transaction, wait: 0 }), () => tx.query());
+    expect(await heldKeys()).toEqual(['a']);
 
-    await Promise.all([write('a'), write('c')]);
-    expect(one.snapshotKeys).toEqual(['a']);
+    tx.end();
+    expect(await heldKeys()).toEqual([]);
+  });
+
+  it("adds to the transactions among the call's arguments", async () => {
+    const named = new FakeTransaction();
+    await one.engine.hold(one.acquire('a', { transaction: finder.handleOf(named), transactions: [tx] }), () => {
+      tx.query();
+      named.query();
+    });
+
+    named.end();
+    expect(await heldKeys()).toEqual(['a']);
+    tx.end();
+    expect(await heldKeys()).toEqual([]);
+  });
+
+  it('gives an ordinary lock if the transaction has ended', async () => {
+    tx.end();
+    await (await one.acquire('a', { transaction: finder.handleOf(tx) })).release();
+    expect(await heldKeys()).toEqual([]);
+  });
+
+  it('acquires nothing if the object cannot be followed', async () => {
+    await expect(one.acquire('a', { transaction: {} })).rejects.toThrow(RedisLockOptionsError);
+    expect(await heldKeys()).toEqual([]);
+  });
+});
+
+describe('a lock with transaction: false', () => {
+  it('is not kept, however the call knows its transaction', async () => {
+    const work = () => one.engine.hold(one.acquire('a', { transaction: false }), () => tx.query());
+    await finder.runInside(tx, work);
+    await finder.runAfterStart(tx, work);
+    await write('b', { transaction: false });
+
+    expect(await heldKeys()).toEqual([]);
+  });
+
+  it('is not kept for a transaction that was opened after it was acquired', async () => {
+    const lock = await one.acquire('a');
+    one.engine.keepForTransactions(lock, { transactions: [tx], transaction: false });
+    tx.query();
+    await lock.release();
+
+    expect(await heldKeys()).toEqual([]);
+  });
+
+  it.each<Options>([{}, { maxHold: 1_000 }, { renew: false, ttl: 1_000 }])(
+    'and %p borrows what its transaction keeps, which still lasts until the end',
+    async (options) => {
+      await write();
+      await write('a', { ...options, transaction: false, wait: 0 });
+      await one.clock.advance(100_000);
+      expect(await heldKeys()).toEqual(['a']);
+
+      tx.end();
+      expect([await heldKeys(), one.losses]).toEqual([[], []]);
+    },
+  );
+});
+
+describe("a listener that wants a key of its emitter's transaction", () => {
+  const LISTENER: Options = { isListener: true, wait: Infinity, asListener: { waitsForCaller: true } };
+
+  describe.each(['runInside', 'runAfterStart'] as const)('with %s()', (run) => {
+    const emit = (options: Options) => watch(finder[run](tx, () => one.acquire('a', options)));
+
+    beforeEach(() => finder[run](tx, () => one.engine.hold(one.acquire('a'), () => tx.query())));
+
+    it.each<Options>([LISTENER, { isListener: true, wait: 20_000 }])('and %j waits for the commit', async (options) => {
+      const listener = emit(options);
+      await one.clock.advance(9_000);
+      expect(listener.state).toBe('pending');
+
+      tx.end();
+      await one.clock.advance(1);
+      expect(listener.value?.isHeld).toBe(true);
+    });
+
+    it("borrows the key with reentry: 'share'", async () => {
+      const listener = emit({ ...LISTENER, reentry: 'share' });
+      await one.clock.advance(1);
+      expect(listener.value?.isHeld).toBe(true);
+    });
+
+    it('borrows the key if it gets the transaction as an argument', async () => {
+      const listener = emit({ ...LISTENER, transactions: [tx] });
+      await one.clock.advance(1);
+      expect(listener.value?.isHeld).toBe(true);
+    });
+
+    it('is refused after 10 s, because the emitter may be awaiting it', async () => {
+      const listener = emit(LISTENER);
+      await one.clock.advance(9_999);
+      expect(listener.state).toBe('pending');
+
+      await one.clock.advance(1_001);
+      expect(listener.error).toBeInstanceOf(LockReentryError);
+      expect(await heldKeys()).toEqual(['a']);
+    });
+
+    it("waits beyond 10 s with reentry: 'wait'", async () => {
+      const listener = emit({ ...LISTENER, reentry: 'wait' });
+      await one.clock.advance(30_000);
+      expect(listener.state).toBe('pending');
+
+      tx.end();
+      await one.clock.advance(1);
+      expect(listener.value?.isHeld).toBe(true);
+    });
+  });
+
+  it('waits beyond 10 s if another transaction keeps the key', async () => {
+    await write();
+    const listener = watch(finder.runInside(new FakeTransaction(), () => one.acquire('a', LISTENER)));
+    await one.clock.advance(30_000);
+    expect(listener.state).toBe('pending');
+
+    tx.end();
+    await one.clock.advance(1);
+    expect(listener.value?.isHeld).toBe(true);
   });
 });
 
@@ -135,12 +249,11 @@ describe('later calls in that transaction', () => {
   });
 
   it("wait for its end with reentry: 'wait', unless they get it as an argument", async () => {
-    around = [tx];
-    await write();
-    const listener = watch(one.acquire('a', { reentry: 'wait' }));
+    await finder.runInside(tx, () => write());
+    const listener = watch(finder.runInside(tx, () => one.acquire('a', { reentry: 'wait' })));
 
-    await (await one.acquire('a')).release();
-    await write('a', { reentry: 'wait' });
+    await (await finder.runInside(tx, () => one.acquire('a'))).release();
+    await finder.runInside(tx, () => write('a', { reentry: 'wait' }));
     await one.clock.advance(1);
     expect(listener.value).toBeUndefined();
 
@@ -214,7 +327,7 @@ describe('later calls in that transaction', () => {
   it('do not wait behind another inner transaction of their outer one', async () => {
     const twice = async (inner: FakeTransaction): Promise<void> => {
       for (const _ of [1, 2])
-        await one.engine.hold(one.acquire('a', { transactions: [tx, inner] }), () => inner.queries++);
+        await one.engine.hold(one.acquire('a', { transactions: [tx, inner] }), () => inner.query());
       inner.end();
     };
     await Promise.all([twice(new FakeTransaction()), twice(new FakeTransaction())]);
@@ -258,10 +371,10 @@ describe('the inner calls of a holder', () => {
 
   it("do not wait behind work with reentry: 'wait' in their transaction", async () => {
     const outer = await one.acquire('a');
-    around = [tx];
-    watch(runHolding(outer, () => one.acquire('a', { reentry: 'wait' })));
+    const inner = (options: Options) => finder.runInside(tx, () => runHolding(outer, () => one.acquire('a', options)));
+    watch(inner({ reentry: 'wait' }));
 
-    expect((await runHolding(outer, () => one.acquire('a', { reentry: 'share', wait: 0 }))).isHeld).toBe(true);
+    expect((await inner({ reentry: 'share', wait: 0 })).isHeld).toBe(true);
   });
 
   it('do not let their transaction run beside the holder', async () => {

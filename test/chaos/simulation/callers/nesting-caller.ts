@@ -8,7 +8,8 @@ import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';
 import { canonicalOf, NestedCall } from '../watchers/nested-call.js';
 import type { NestingWatch } from '../watchers/nesting-watch.js';
 import { BaseCaller, type BaseCallerInit } from './base-caller.js';
-import { SimulatedTransaction } from './simulated-transaction.js';
+import { runAfterStart, runInside } from './simulated-finder.js';
+import { SimulatedTransaction, WAYS_TO_KNOW } from './simulated-transaction.js';
 
 /** Only these callers use these keys. The upper-case keys are second spellings. */
 export const NESTING_KEYS = ['c', 'd', 'C', 'D'] as const;
@@ -43,10 +44,36 @@ export class NestingCaller extends BaseCaller<NestingCallerInit> {
     await process.sleep(2 * TICKET_MS);
   }
 
-  async #transact(parent: NestedCall | undefined): Promise<void> {
+  #transact(parent: NestedCall | undefined): Promise<void> {
     const { process, log } = this.init;
-    const transaction = new SimulatedTransaction(`T${process.time.now().toFixed(0)}`);
+    const knownBy = this.one(WAYS_TO_KNOW);
+    const transaction = new SimulatedTransaction(`T${process.time.now().toFixed(0)}`, {
+      knownBy,
+      usesSnapshot: this.chance(0.4),
+      // Such a transaction would keep its siblings' locks too, because nothing shows that they have not written.
+      mayHaveUncountedWrites: knownBy !== 'start and argument' && this.chance(0.15),
+    });
+    log?.(process.name, `begins ${transaction.name}: ${JSON.stringify(transaction.traits)}`);
+
+    const run = (): Promise<void> => this.#runTransaction(transaction, parent);
+    switch (knownBy) {
+      case 'argument':
+        return run();
+      case 'callback':
+        return runInside(transaction, run);
+      case 'start':
+      case 'start and argument':
+        return runAfterStart(transaction, run);
+    }
+  }
+
+  async #runTransaction(transaction: SimulatedTransaction, parent: NestedCall | undefined): Promise<void> {
+    const { process, watch, log } = this.init;
+    // Siblings inherit the start, but are not in the transaction. Only the argument tells them from the calls that are.
+    const hasSiblings = transaction.traits.knownBy === 'start and argument';
     for (let rounds = this.one([1, 2, 3]); rounds > 0; rounds -= 1) {
+      if (this.chance(0.15)) watch.query(transaction, parent);
+      if (hasSiblings) this.#unawaited.push(this.#callInParallel({ parent, transaction: undefined }));
       await this.#callInParallel({ parent, transaction });
       await process.sleep(this.upTo(60));
     }
@@ -101,10 +128,7 @@ export class NestingCaller extends BaseCaller<NestingCallerInit> {
     const { process, watch } = this.init;
     const { transaction } = call;
     if (this.chance(0.8)) await process.sleep(this.upTo(this.chance(0.1) ? 300 : 30));
-    if (transaction?.isOpen === true && this.chance(0.7)) {
-      transaction.queries += 1;
-      watch.onQuery(call);
-    }
+    if (transaction?.isOpen === true && this.chance(0.7)) watch.query(transaction, call);
     if (!hasInnerCalls) return;
 
     if (transaction === undefined && this.chance(0.2)) this.#unawaited.push(this.#transact(call));
@@ -157,7 +181,7 @@ export class NestingCaller extends BaseCaller<NestingCallerInit> {
       release: this.one(['sent', 'confirmed'] as const),
       renew: weather.isGentle || this.chance(0.85),
       maxHold: !weather.isGentle && this.chance(0.1) ? 50 + Math.floor(this.upTo(300)) : undefined,
-      transactions: transaction && [transaction],
+      transactions: transaction?.isPassed === true ? [transaction] : undefined,
     };
   }
 }

@@ -1,20 +1,56 @@
 import type { Transaction } from '../../../../lib/engine/context/transaction.interface.js';
 
+/** How the calls in a transaction can know it. */
+export const WAYS_TO_KNOW = ['argument', 'callback', 'start', 'start and argument'] as const;
+
+export interface TransactionTraits {
+  readonly knownBy: (typeof WAYS_TO_KNOW)[number];
+  /** Whether the first query takes a snapshot. */
+  readonly usesSnapshot: boolean;
+  readonly mayHaveUncountedWrites: boolean;
+}
+
 /** A database transaction without a database. */
 export class SimulatedTransaction implements Transaction {
-  readonly hasSnapshot = false;
   queries = 0;
   isOpen = true;
-  readonly #listeners: (() => void)[] = [];
+  readonly #queryListeners: (() => void)[] = [];
+  readonly #endListeners: (() => void)[] = [];
 
-  constructor(readonly name: string) {}
+  constructor(
+    readonly name: string,
+    readonly traits: TransactionTraits,
+  ) {}
+
+  get mayHaveUncountedWrites(): boolean {
+    return this.traits.mayHaveUncountedWrites;
+  }
+
+  get hasSnapshot(): boolean {
+    return this.traits.usesSnapshot && this.queries > 0;
+  }
+
+  /** Whether its calls get it as an argument. */
+  get isPassed(): boolean {
+    return this.traits.knownBy === 'argument' || this.traits.knownBy === 'start and argument';
+  }
+
+  onQuery(listener: () => void): void {
+    this.#queryListeners.push(listener);
+  }
 
   onEnd(listener: () => void): void {
-    this.#listeners.push(listener);
+    this.#endListeners.push(listener);
+  }
+
+  /** Throws if a listener refuses the query, which then does not count. */
+  query(): void {
+    for (const listener of this.#queryListeners) listener();
+    this.queries += 1;
   }
 
   end(): void {
     this.isOpen = false;
-    for (const listener of this.#listeners.splice(0)) listener();
+    for (const listener of this.#endListeners.splice(0)) listener();
   }
 }

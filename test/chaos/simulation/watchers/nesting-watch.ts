@@ -3,10 +3,12 @@ import type { LockHandle } from '../../../../lib/engine/lock/lock-handle.js';
 import { EXCLUSIVE, hasRoom, READERS } from '../../../../lib/engine/store/permits.js';
 import { RedisLockError } from '../../../../lib/errors/redis-lock.error.js';
 import { COMMAND_TIMEOUT_MS } from '../../../../lib/redis-lock.constants.js';
+import type { SimulatedTransaction } from '../callers/simulated-transaction.js';
 import type { SimulatedRedis } from '../redis/simulated-redis.js';
 import type { Log } from '../trace.js';
 import type { BaseWatcher } from './base-watcher.js';
 import type { NestedCall } from './nested-call.js';
+import { SnapshotWatch } from './snapshot-watch.js';
 import type { Waiting } from './watched.js';
 
 /** The errors of a call that has to ask Redis. */
@@ -27,13 +29,16 @@ export class NestingWatch {
   readonly #refused = new Map<NestedCall, readonly NestedCall[]>();
   /** By canonical key, the greatest fencing token of any call, and of an exclusive one. */
   readonly #tokens = new Map<string, { readonly any: number; readonly exclusive: number }>();
+  readonly #snapshots: SnapshotWatch;
   #count = 0;
 
   constructor(
     private readonly watcher: BaseWatcher,
     private readonly server: SimulatedRedis,
     private readonly log: Log | undefined,
-  ) {}
+  ) {
+    this.#snapshots = new SnapshotWatch(watcher);
+  }
 
   async acquire(call: NestedCall, acquire: () => Promise<LockHandle>): Promise<LockHandle> {
     const { process, parent, spellings, terms } = call;
@@ -67,9 +72,14 @@ export class NestingWatch {
     await (call.transaction === undefined ? currentCall.run(call, release) : release());
   }
 
-  onQuery(call: NestedCall): void {
-    this.#trace(call, 'runs a query');
-    if (call.terms.permits === EXCLUSIVE) this.#kept.add(call);
+  /** @param call - the innermost call around the query. It may have opened the transaction, and then is not in it. */
+  query(transaction: SimulatedTransaction, call: NestedCall | undefined): void {
+    const isAdmitted = this.#snapshots.tryQuery(transaction, call);
+    const outcome = isAdmitted ? 'runs a query' : 'is refused a query';
+    this.log?.('nested', `${call ?? 'code without a lock'} ${outcome} in ${transaction.name}`);
+
+    const isWrite = isAdmitted && call?.transaction === transaction && call.terms.permits === EXCLUSIVE;
+    if (isWrite) this.#kept.add(call);
   }
 
   /** Called for each command that a process sends. */
@@ -99,6 +109,7 @@ export class NestingWatch {
     Object.assign(call, { state: 'running', lock });
     this.#trace(call, `begins with token ${lock.fencingToken}${lock.isContinued ? ', continued' : ''}`);
     this.watcher.granted += 1;
+    this.#snapshots.onGranted(call, lock);
     lock.signal.addEventListener('abort', () => (call.isNotified ||= call.state === 'running'));
     // A part of the lock may be interrupted: a borrowed key, or a spelling that was held first. The signal must show that.
     const hasOlderPart = call.outers.length > 0 || call.transaction !== undefined || lock.claims.length > 1;

@@ -13,6 +13,7 @@ export type Invariant =
   | 'notified in time'
   | 'nothing left'
   | 'kept'
+  | 'fresh'
   | 'liveness'
   | 'no false alarm'
   | 'no false refusal'
