@@ -1,17 +1,26 @@
 // An app with the libraries of docs/other-libraries.md. Its programs run the code of that page, and the mistakes that
 // the page warns of. It has Nest 11, because nestjs-trpc and ts-rest do not accept Nest 12. Peer ranges also hold back
 // zod, rxjs and nestjs-cls. The app has oRPC 1, because nest-new.mjs has oRPC 2.
-import { copyFile, cp, writeFile } from 'node:fs/promises';
+import { copyFile, cp, mkdir, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import '@swc-node/register/esm-register';
 import { COMPILER_OPTIONS } from './apps.mjs';
 import { mustRun, npmInstall } from './run.mjs';
 
 const { cleanUpSince } = await import('../support/clean-up.ts');
+const { startMariaDb } = await import('../support/mariadb.ts');
 const { startMongoDb } = await import('../support/mongodb.ts');
 const { startPostgres } = await import('../support/postgres.ts');
 
 export const LIBRARIES = 'Nest 11, with other libraries';
+
+/** No telemetry, no update check, and no download of the schema engine, which only migrations use. */
+const PRISMA_OFFLINE = {
+  CHECKPOINT_DISABLE: '1',
+  DO_NOT_TRACK: '1',
+  PRISMA_HIDE_UPDATE_MESSAGE: '1',
+  PRISMA_SCHEMA_ENGINE_BINARY: process.execPath,
+};
 
 const inTransactionsOf = (...databases) => databases.map((name) => ['callers-in-transactions.js', name]);
 
@@ -19,7 +28,8 @@ const inTransactionsOf = (...databases) => databases.map((name) => ['callers-in-
 const ORM_PROGRAMS = [
   ['transactions.js', 'typeorm-transactional'],
   ['transactions.js', '@nestjs-cls/transactional'],
-  ...inTransactionsOf('typeorm', 'typeorm-runner', 'typeorm-transactional', 'nestjs-cls-typeorm'),
+  ...inTransactionsOf('typeorm', 'typeorm-runner', 'typeorm-unit-of-work', 'typeorm-mariadb', 'typeorm-runner-mariadb'),
+  ...inTransactionsOf('typeorm-transactional', 'nestjs-cls-typeorm'),
   ...inTransactionsOf('mongoose', 'mongoose-session', 'mikro-orm', 'mikro-orm-fork'),
   ['mikro-orm.js'],
 ];
@@ -34,7 +44,23 @@ const OLDER_VERSIONS = [
 
 const PROGRAMS = [
   ...ORM_PROGRAMS,
-  ...inTransactionsOf('nestjs-cls-other', 'knex', 'sequelize'),
+  ...inTransactionsOf(
+    'prisma',
+    'prisma-extended',
+    'prisma-mariadb',
+    'prisma-8',
+    'nestjs-cls-prisma',
+    'nestjs-cls-other',
+  ),
+  ...inTransactionsOf(
+    'drizzle',
+    'drizzle-postgres-js',
+    'drizzle-mariadb',
+    'kysely',
+    'kysely-by-hand',
+    'kysely-and-pool',
+  ),
+  ...inTransactionsOf('knex', 'knex-by-hand', 'sequelize', 'sequelize-by-hand', 'pg'),
   ['commander.js'],
   ['cache.js'],
   ['--import=./sentry-instrument.js', 'sentry.js'],
@@ -50,9 +76,11 @@ export async function checkLibraries(report, { dir, tarball, env }) {
   try {
     const POSTGRES_URL = await check('PostgreSQL starts', startPostgres);
     const MONGODB_URL = await check('MongoDB starts', startMongoDb);
-    if (!POSTGRES_URL || !MONGODB_URL) return;
+    const MARIADB_URL = await check('MariaDB starts', startMariaDb);
+    if (!POSTGRES_URL || !MONGODB_URL || !MARIADB_URL) return;
 
-    const inApp = { cwd: join(dir, 'dist/package/libraries'), env: { ...env, POSTGRES_URL, MONGODB_URL } };
+    const servers = { POSTGRES_URL, MONGODB_URL, MARIADB_URL };
+    const inApp = { cwd: join(dir, 'dist/package/libraries'), env: { ...env, ...servers, ...PRISMA_OFFLINE } };
     const run = (program, ...notes) =>
       check([program.join(' '), ...notes].join(', '), () => mustRun(process.execPath, program, inApp));
     for (const program of PROGRAMS) await run(program);
@@ -67,8 +95,27 @@ export async function checkLibraries(report, { dir, tarball, env }) {
 async function installOlderVersions(dir) {
   // The packages of MikroORM require each other's exact version, so npm cannot replace them one by one.
   const mikroOrm = ['core', 'decorators', 'nestjs', 'postgresql'].map((name) => `@mikro-orm/${name}`);
-  await mustRun('npm', ['uninstall', ...mikroOrm], { cwd: dir });
-  return npmInstall(dir, '--strict-peer-deps', ...OLDER_VERSIONS);
+  await mustRun('npm', ['uninstall', '--ignore-scripts', ...mikroOrm], { cwd: dir });
+  return npmInstall(dir, '--strict-peer-deps', '--ignore-scripts', ...OLDER_VERSIONS);
+}
+
+async function generatePrismaClient(dir, provider) {
+  const cwd = join(dir, 'prisma', provider);
+  await mkdir(cwd, { recursive: true });
+  const schema = [
+    'generator client {\n provider = "prisma-client-js"\n output = "./client"\n}',
+    `datasource db {\n provider = "${provider}"\n}`,
+    'model wallet {\n id Int @id\n balance Int\n}',
+  ];
+  await writeFile(join(cwd, 'schema.prisma'), schema.join('\n'));
+  const command = [
+    join(dir, 'node_modules/prisma/build/index.js'),
+    'generate',
+    '--no-hints',
+    '--schema',
+    'schema.prisma',
+  ];
+  await mustRun(process.execPath, command, { cwd, env: PRISMA_OFFLINE });
 }
 
 async function build(dir, tarball) {
@@ -86,6 +133,8 @@ async function build(dir, tarball) {
     skipLibCheck: true,
   };
   await writeFile(join(dir, 'tsconfig.json'), JSON.stringify({ compilerOptions, include: ['package/libraries'] }));
-  await npmInstall(dir, '--strict-peer-deps', tarball);
+  // Prisma's install script would download its schema engine.
+  await npmInstall(dir, '--strict-peer-deps', '--ignore-scripts', tarball);
+  for (const provider of ['postgresql', 'mysql']) await generatePrismaClient(dir, provider);
   return mustRun(process.execPath, ['node_modules/typescript/bin/tsc'], { cwd: dir });
 }

@@ -13,7 +13,8 @@ const MONGOD_PROGRAM: Program = {
   },
 };
 
-const SERVER = `exec "$0" --dbpath "$HOME" --port "$1" --bind_ip 127.0.0.1 --nounixsocket --replSet test`;
+const SERVER = `exec "$0" --dbpath "$HOME" --port "$1" --bind_ip 127.0.0.1 --nounixsocket --replSet test \\
+  --setParameter enableTestCommands=1`;
 
 /**
  * Starts a MongoDB server on loopback, and returns its URL. The server never outlives this process. Transactions need a

@@ -14,7 +14,7 @@ export class CallTransactions {
   constructor(
     private readonly given: readonly Transaction[],
     private readonly around: readonly Transaction[],
-    readonly starts: readonly TransactionStart[],
+    private readonly starts: readonly TransactionStart[],
   ) {
     this.all = [...new Set([...given, ...around, ...starts.map(({ transaction }) => transaction)])];
   }
@@ -33,15 +33,29 @@ export class CallTransactions {
     return this.given.includes(transaction) || this.around.includes(transaction);
   }
 
+  /** False for a transaction that the call only knows by an earlier start than its latest. */
+  isOwn(transaction: Transaction): boolean {
+    return this.isCertainlyIn(transaction) || this.latestStart?.transaction === transaction;
+  }
+
   isInherited(transaction: Transaction): boolean {
-    return this.around.includes(transaction) || this.starts.some((start) => start.transaction === transaction);
+    return this.around.includes(transaction) || this.#hasStartOf(transaction);
+  }
+
+  /** The start under which other calls may borrow what this call keeps. An app that passes a transaction allows none. */
+  lendingStartFor(transaction: Transaction): TransactionStart | undefined {
+    return this.#hasStartOf(transaction) && !this.given.includes(transaction) ? this.latestStart : undefined;
+  }
+
+  #hasStartOf(transaction: Transaction): boolean {
+    return this.starts.some((start) => start.transaction === transaction);
   }
 
   /**
    * Whether the call may borrow a key that `transaction` keeps. A sibling that borrows would read old data. So a start
-   * only gives access to the keys of calls that knew nothing but that same start.
+   * only gives access to the keys of calls that had that same latest start.
    *
-   * @param keptUnder - the latest start of the calls that have used the key. `undefined` if one of them was certain.
+   * @param keptUnder - the `lendingStartFor()` of the calls that have used the key. `undefined` if one of them had none.
    */
   mayBorrow(transaction: Transaction, keptUnder: TransactionStart | undefined): boolean {
     if (this.isCertainlyIn(transaction)) return true;

@@ -103,11 +103,11 @@ export class TransactionKeeper {
 
       const works = this.#addWorks(claim, call);
       const queriesBefore = new Map(works.keys().map((transaction) => [transaction, transaction.queries]));
-      const isUsed = ([transaction, { start, hasQueried }]: [Transaction, Work]): boolean => {
-        // A library or a loader may send the work's query in the async context of another call. So any query counts,
-        // unless the call may be a sibling.
-        const hasRunQuery = start === undefined ? transaction.queries !== queriesBefore.get(transaction) : hasQueried;
-        return transaction.isOpen && (hasRunQuery || (isOwn(transaction, start) && transaction.mayHaveUncountedWrites));
+      const isUsed = ([transaction, { standing, hasQueried }]: [Transaction, Work]): boolean => {
+        // A loader may send the work's query in the async context of another call. So any query counts, unless the call
+        // may be a sibling.
+        const hasRunQuery = standing.isCertain ? transaction.queries !== queriesBefore.get(transaction) : hasQueried;
+        return transaction.isOpen && (hasRunQuery || (standing.isOwn && transaction.mayHaveUncountedWrites));
       };
 
       claim.follow([...works.keys()], () => {
@@ -130,16 +130,25 @@ export class TransactionKeeper {
 
     for (const transaction of transactions.all.filter(({ isOpen }) => isOpen)) {
       const { works } = this.#locksOf(transaction);
-      const start = transactions.isCertainlyIn(transaction) ? undefined : transactions.latestStart;
+      const standing = {
+        isCertain: transactions.isCertainlyIn(transaction),
+        isOwn: transactions.isOwn(transaction),
+        lendingStart: transactions.lendingStartFor(transaction),
+      };
       if (claim.isFollowedFor(transaction)) {
         const outerWork = works.workOf(claim);
-        if (outerWork !== undefined && start === undefined) outerWork.start = undefined;
+        if (outerWork?.standing.lendingStart !== undefined && standing.isCertain) outerWork.standing = standing;
         continue;
       }
 
       // Unrelated calls may share a holder, so a holder does not prove that a query in an earlier transaction is theirs.
-      const ownHolder = isOwn(transaction, start) ? holder : undefined;
-      const work = { claim, target: options.target, holder: ownHolder, start, hasQueried: false };
+      const work = {
+        claim,
+        target: options.target,
+        holder: standing.isOwn ? holder : undefined,
+        standing,
+        hasQueried: false,
+      };
       works.add(work, !(isAcquiredEarlier === true && transactions.isInherited(transaction)));
       added.set(transaction, work);
     }
@@ -149,10 +158,10 @@ export class TransactionKeeper {
   /** Holds the claim until each of these transactions has ended, unless it keeps the claim's keys already. */
   #keep(claim: Claim, uses: ReadonlyMap<Transaction, Work>): void {
     const keepers: Transaction[] = [];
-    for (const [transaction, { start }] of uses) {
+    for (const [transaction, { standing }] of uses) {
       const known = claim.keys.map((key) => this.#locksOf(transaction).kept.get(key));
       if (!known.every((kept) => kept?.claim.canLend)) keepers.push(transaction);
-      else if (start === undefined) for (const kept of known as KeptKey[]) kept.start = undefined;
+      else if (standing.lendingStart === undefined) for (const kept of known as KeptKey[]) kept.start = undefined;
     }
     if (keepers.length === 0) return;
 
@@ -179,7 +188,10 @@ export class TransactionKeeper {
     let openCount = keepers.length;
     for (const transaction of keepers) {
       const { kept } = this.#locksOf(transaction);
-      for (const key of claim.keys) kept.set(key, { claim, start: uses.get(transaction)?.start });
+      const start = uses.get(transaction)?.standing.lendingStart;
+      for (const key of claim.keys) kept.set(key, { claim, start });
+      // When a later transaction ends, the keys that were kept under its start become free to borrow.
+      if (start?.transaction !== transaction) start?.transaction.onEnd(notify);
 
       transaction.onEnd(() => {
         openCount -= 1;
@@ -212,11 +224,6 @@ export class TransactionKeeper {
     });
     return locks;
   }
-}
-
-/** False for a transaction that the call only knows by an earlier start than its latest. */
-function isOwn(transaction: Transaction, start: TransactionStart | undefined): boolean {
-  return start === undefined || start.transaction === transaction;
 }
 
 function notifyAll(waiters: readonly (ReadonlySet<() => void> | undefined)[]): void {

@@ -6,6 +6,13 @@ import type { HeldLock } from '../lock/held-lock.js';
 import { locksInScope } from '../scope/async-scope.js';
 import { ManualHolder } from '../scope/manual-holder.js';
 
+/** How a call knows a transaction: see the methods of `CallTransactions`. */
+export interface Standing {
+  readonly isCertain: boolean;
+  readonly isOwn: boolean;
+  readonly lendingStart: TransactionStart | undefined;
+}
+
 /** What one call does in one transaction while it holds its lock. */
 export interface Work {
   readonly claim: Claim;
@@ -13,8 +20,8 @@ export interface Work {
   readonly target: string | undefined;
   /** Set for a lock from `acquire()`. */
   readonly holder: ManualHolder | undefined;
-  /** The call's latest start. `undefined` if the call is certainly in the transaction. */
-  start: TransactionStart | undefined;
+  /** An inner call that knows the transaction better replaces this. */
+  standing: Standing;
   /** True once a query came from the call's own code. */
   hasQueried: boolean;
 }
@@ -81,7 +88,7 @@ export class WorkWatch {
     const scoped = locksInScope().flatMap(({ claims }) => claims.flatMap((claim) => this.workOf(claim) ?? []));
     // A helper that awaits something before `acquire()` does not mark its caller. So only a sibling is left out.
     const manual = [...this.#manualWorks].filter(
-      ({ start, holder }) => start === undefined || holder === ManualHolder.current,
+      ({ standing, holder }) => standing.isCertain || holder === ManualHolder.current,
     );
     return [...scoped, ...manual];
   }

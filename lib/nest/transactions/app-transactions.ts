@@ -11,7 +11,7 @@ import { wasHandle } from './handles.js';
 import { fieldOf, isInspectable, tryRead, valuesIn } from './inspection.js';
 import { currentStarts } from './start-marks.js';
 import { adapterOfHandle, LIBRARIES, transactionOf } from './transaction-of.js';
-import { withTransaction } from './transactions-among.js';
+import { FIELDS, transactionsAmong, withTransaction } from './transactions-among.js';
 
 const ADAPTERS: readonly Adapter[] = [NESTJS_CLS, ...LIBRARIES];
 
@@ -48,7 +48,7 @@ export class AppTransactions implements TransactionFinder {
   /** Hooks the libraries among the providers that Nest has created so far. May be called more than once. */
   #findLibraries(): void {
     const providers = controllersAndProvidersOf(this.modules).map(({ instance }): unknown => instance);
-    for (const value of new Set([...providers, ...[...new Set(providers)].flatMap(valuesIn)])) this.#tryHook(value);
+    for (const provider of new Set(providers)) this.#tryHookIn(provider);
 
     // The provider of MikroORM's manager may be request-scoped or missing, but `MikroORM` and repositories have an `em`.
     const shared = new Set(providers.flatMap((provider) => [provider, fieldOf(provider, 'em')]));
@@ -72,8 +72,7 @@ export class AppTransactions implements TransactionFinder {
         if (seen.has(instance as object)) return;
 
         seen.add(instance as object);
-        const hasClient =
-          this.#tryHook(instance) || valuesIn(instance).filter((each) => this.#tryHook(each)).length > 0;
+        const hasClient = this.#tryHookIn(instance);
         hasClients ??= hasClient;
       });
     }
@@ -98,8 +97,9 @@ export class AppTransactions implements TransactionFinder {
   }
 
   named(handle: object): Transaction | undefined {
-    const transaction = transactionOf(handle);
-    if (transaction !== undefined || this.options.acceptsMocks || isOfLibrary(handle)) return transaction;
+    const [transaction] = transactionsAmong([handle]) ?? [];
+    if (transaction !== undefined || this.options.acceptsMocks) return transaction;
+    if ([handle, ...FIELDS.map((name) => fieldOf(handle, name))].some(isOfLibrary)) return undefined;
 
     const remedy =
       "pass the library's own transaction object, such as an EntityManager, a tx, a session or a client. " +
@@ -112,6 +112,10 @@ export class AppTransactions implements TransactionFinder {
   /** A test may acquire locks without starting its app. */
   #findLibrariesOfNewModules(): void {
     if (this.#moduleCount !== this.modules.size) this.#findLibraries();
+  }
+
+  #tryHookIn(provider: unknown): boolean {
+    return this.#tryHook(provider) || valuesIn(provider).filter((value) => this.#tryHook(value)).length > 0;
   }
 
   #tryHook(client: unknown): boolean {
@@ -130,7 +134,7 @@ function adapterOfClient(value: unknown): Adapter | undefined {
 }
 
 /** True for a library's object that is outside any transaction. Code that runs with and without one passes such objects. */
-function isOfLibrary(handle: object): boolean {
+function isOfLibrary(handle: unknown): boolean {
   if (wasHandle(handle)) return true;
   if (isInspectable(handle) && tryRead(() => adapterOfHandle(handle))) return true;
 

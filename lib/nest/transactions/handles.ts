@@ -2,7 +2,7 @@
 import { Socket } from 'node:net';
 import { types } from 'node:util';
 import type { ApplyTrap } from '../reflection/replacement.js';
-import { fieldOf, tryRead } from './inspection.js';
+import { fieldOf } from './inspection.js';
 import { hookObject, onSettled } from './method-hooks.js';
 import type { EndWatch, TrackedTransaction } from './tracked-transaction.js';
 
@@ -22,8 +22,8 @@ export function openTransactionOf(value: unknown): TrackedTransaction | undefine
 }
 
 /** True if `value` stands for a transaction, or has ever done so. */
-export function wasHandle(value: object): boolean {
-  return latest.has(value);
+export function wasHandle(value: unknown): boolean {
+  return latest.has(value as object);
 }
 
 /**
@@ -47,7 +47,9 @@ export function sends(sqlOf: (first: unknown) => unknown = (sql) => sql): Handle
       openTransactionOf(handle)?.noteStatement(sqlOf(args[0]));
     } catch (error) {
       // The library may only clean up after a rejection.
-      if (types.isAsyncFunction(method) && !types.isGeneratorFunction(method)) return Promise.reject(error);
+      const isAsync = types.isAsyncFunction(method) && !types.isGeneratorFunction(method);
+      // oxlint-disable-next-line typescript/prefer-promise-reject-errors -- thrown by our own check
+      if (isAsync) return Promise.reject(error);
       throw error;
     }
     return Reflect.apply(method, self, args) as unknown;

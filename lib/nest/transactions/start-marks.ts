@@ -120,7 +120,12 @@ export class Opening {
     const open = new Set(this.#beneath.filter(isOpen).map((start) => start.transaction));
     // With several, the app's subscriber has opened one too, and nothing shows which is which.
     const [inner] = open.size === 1 ? open : [];
-    if (inner !== undefined && inner !== transaction) transaction?.endWith((end) => void inner.onEnd(end));
+    if (inner === undefined || inner === transaction) return;
+
+    transaction?.endWith((end) => {
+      inner.onEnd(end);
+      return undefined;
+    });
   }
 }
 

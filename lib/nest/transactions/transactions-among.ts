@@ -4,7 +4,7 @@ import { isInspectable, ownValueOf } from './inspection.js';
 import { transactionOf } from './transaction-of.js';
 
 /** The fields in which an options object may have a transaction. Repositories use `queryRunner` and `em`. */
-const FIELDS = ['transaction', 'tx', 'trx', 'client', 'session', 'manager', 'queryRunner', 'em'];
+export const FIELDS = ['transaction', 'tx', 'trx', 'client', 'session', 'manager', 'queryRunner', 'em'];
 
 /**
  * Returns the distinct open transactions among a method's arguments and their `FIELDS`, or `undefined` if there is none.

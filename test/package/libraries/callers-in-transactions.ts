@@ -1,11 +1,14 @@
 // Tests locks that are acquired inside a caller's transaction. The command line names an entry of `DATABASES`.
 import assert from 'node:assert/strict';
+import { AsyncResource } from 'node:async_hooks';
 import { after, test, type TestContext } from 'node:test';
-import { Injectable } from '@nestjs/common';
-import { WithLock } from 'nestjs-redis-lock';
+import { Injectable, Scope, type Provider } from '@nestjs/common';
+import { EventEmitter2, EventEmitterModule, OnEvent } from '@nestjs/event-emitter';
+import { RedisLockOptionsError, WithLock } from 'nestjs-redis-lock';
 import { deferred } from '../../support/deferred.js';
 import { eventually } from '../../support/eventually.js';
-import { DATABASES } from './databases.js';
+import { HANG_TIMEOUT_MS } from '../../support/timeouts.mjs';
+import { DATABASES, type Level } from './databases.js';
 import { startApp } from './start-app.js';
 
 const db = await DATABASES[process.argv[2]]();
@@ -22,41 +25,75 @@ async function balance() {
   return value;
 }
 
-async function startBank(t: TestContext) {
-  // Each test has its own class, because the module warns once about a method.
+/** @param provider - the provider of the library's client. */
+async function startBank(t: TestContext, provider: Provider = { provide: 'DB', useValue: db.client }) {
   @Injectable()
   class Wallets {
     @WithLock('wallet')
     async run(work: () => Promise<unknown>, _given?: unknown) {
       await work();
     }
+
+    @WithLock('wallet', { transaction: ({ args }) => args[1]() })
+    async runIn(work: () => Promise<unknown>, _transactionOf: () => object | false) {
+      await work();
+    }
+
+    @OnEvent('paid', { suppressErrors: false })
+    @WithLock('wallet')
+    async onPaid(work: () => Promise<unknown>) {
+      await work();
+    }
+
+    @OnEvent('paying', { suppressErrors: false })
+    @WithLock('wallet', { reentry: 'share' })
+    async onPaying(work: () => Promise<unknown>) {
+      await work();
+    }
   }
   const { app, locks, warnings } = await startApp(t, {
-    ...db.parts,
-    providers: [Wallets, ...(db.parts?.providers ?? [])],
+    imports: [EventEmitterModule.forRoot(), ...(db.parts?.imports ?? [])],
+    providers: db.parts ? [Wallets] : [Wallets, provider],
   });
   await db.transaction((tx) => db.write(tx, 0));
 
   const wallets = app.get(Wallets);
   const isHeld = async () => (await locks.inspect('wallet')) !== null;
-  /** Passes the transaction only if the module cannot see it otherwise. */
-  const run = (tx: unknown, work: () => Promise<unknown>) =>
-    wallets.run(work, db.sees.includes('context') ? undefined : tx);
   return {
+    app,
     wallets,
     locks,
     warnings,
-    run,
     isHeld,
-    credit: (tx: unknown) => run(tx, () => addOne(tx)),
-    freed: () => eventually(async () => !(await isHeld())),
+    /** Does not pass the transaction to the locked method. */
+    credit: (tx: unknown) => wallets.run(() => addOne(tx)),
+    freed: () => eventually(async () => !(await isHeld()), HANG_TIMEOUT_MS),
   };
+}
+
+/** Runs `work` outside the transaction's async context, so that only an argument or an option can show it. */
+async function outsideContextOf(work: (tx: unknown) => Promise<unknown>, level?: Level) {
+  const opened = deferred<{ tx: unknown }>();
+  const done = opened.promise.then(({ tx }) => work(tx));
+  await db.transaction((tx) => (opened.resolve({ tx }), done), level);
 }
 
 /** Defines a test if it applies to the library. */
 function testIf(applies: unknown, name: string, body: (t: TestContext) => Promise<void>) {
   if (applies) test(name, body);
 }
+
+// This test comes first, because a hook stays on its class.
+testIf(db.parts === undefined, "a request-scoped provider shows its tenant's library", async (t) => {
+  const bank = await startBank(t, { provide: 'DB', scope: Scope.REQUEST, useFactory: async () => db.client });
+  await bank.app.resolve('DB');
+
+  await db.transaction(async (tx) => {
+    await bank.credit(tx);
+    assert.equal(await bank.isHeld(), true);
+  });
+  await bank.freed();
+});
 
 test('two replicas lose no update', async (t) => {
   const replicas = [await startBank(t), await startBank(t)];
@@ -110,39 +147,169 @@ for (const [end, finish, expected] of [
     assert.equal(await balance(), expected + 1);
   });
 
-  testIf(db.interrupt, `the key is free after a ${end} on a broken connection`, async (t) => {
-    const bank = await startBank(t);
+  // Mongoose repeats the whole callback after this error.
+  testIf(
+    db.snapshot !== 'always' || db.isByHand || end === 'rollback',
+    `the key is free after a ${end} on a broken connection`,
+    async (t) => {
+      const bank = await startBank(t);
 
-    await assert.rejects(
-      db.transaction((tx) =>
-        bank
-          .credit(tx)
-          .then(() => db.interrupt!(tx))
-          .then(finish),
-      ),
-    );
-    await bank.freed();
-    assert.equal(await balance(), 0);
-  });
+      await assert.rejects(
+        db.transaction((tx) =>
+          bank
+            .credit(tx)
+            .then(() => db.interrupt(tx))
+            .then(finish),
+        ),
+      );
+      await bank.freed();
+      assert.equal(await balance(), 0);
+    },
+  );
 }
 
-testIf(db.formsOf, 'each form of argument keeps the key', async (t) => {
+testIf(
+  db.noticesClose !== 'never',
+  'the key is free when the database has ended the transaction by itself',
+  async (t) => {
+    const bank = await startBank(t);
+    const freed = deferred<unknown>();
+
+    const neverRollsBack = async (tx: unknown) => {
+      await bank.credit(tx);
+      if (db.noticesClose !== 'timeout') await db.interrupt(tx);
+      if (db.noticesClose === 'next query') await db.read(tx).catch(() => {});
+      freed.resolve(bank.freed());
+      await freed.promise;
+      await fail();
+    };
+    await assert.rejects(db.transaction(neverRollsBack, undefined, 2_000));
+    await freed.promise;
+    assert.equal(await balance(), 0);
+  },
+);
+
+testIf(db.dropCommit, 'the key is held while the commit is repeated', async (t) => {
+  const [bank, other] = [await startBank(t), await startBank(t)];
+  let seen: Promise<number> | undefined;
+  const readUnderLock = AsyncResource.bind(() => other.locks.withLock('wallet', balance));
+
+  await db.transaction(async (tx) => {
+    await bank.credit(tx);
+    seen = readUnderLock();
+    await eventually(async () => (await other.locks.inspect('wallet'))?.waiting === 1);
+    await db.dropCommit!();
+  });
+  assert.equal(await seen, 1);
+});
+
+test('each form of argument keeps the key, and so does the option', async (t) => {
   const bank = await startBank(t);
-  let forms = 1;
+  const ways = [
+    (tx: unknown, form: unknown) => bank.wallets.run(() => addOne(tx), form),
+    (tx: unknown, form: unknown) =>
+      bank.wallets.runIn(
+        () => addOne(tx),
+        () => form as object,
+      ),
+    (tx: unknown, form: unknown) => bank.locks.withLock('wallet', { transaction: form as object }, () => addOne(tx)),
+  ];
 
-  for (let index = 0; index < forms; index += 1) {
-    // The call is made outside the transaction's async context, so that only the argument can show the transaction.
-    const opened = deferred<{ tx: unknown }>();
-    const wasHeld = opened.promise.then(async ({ tx }) => {
-      forms = db.formsOf!(tx).length;
-      await bank.wallets.run(() => addOne(tx), db.formsOf!(tx)[index]);
-      return bank.isHeld();
-    });
-    await db.transaction((tx) => (opened.resolve({ tx }), wasHeld));
-
-    assert.equal(await wasHeld, true, `form ${index}`);
-    await bank.freed();
+  for (const [way, credit] of ways.entries()) {
+    for (let index = 0, count = 1; index < count; index += 1) {
+      await outsideContextOf(async (tx) => {
+        const forms = db.formsOf(tx);
+        count = forms.length;
+        await credit(tx, forms[index]);
+        await credit(tx, forms[index]);
+        assert.equal(await bank.isHeld(), true, `way ${way}, form ${index}`);
+      });
+      await bank.freed();
+    }
   }
+});
+
+test('the option refuses an object that is not from a library, and accepts a transaction that has ended', async (t) => {
+  const bank = await startBank(t);
+  let ended: any;
+  await db.transaction(async (tx) => void (ended = tx));
+
+  await assert.rejects(bank.locks.withLock('wallet', { transaction: {} }, fail), RedisLockOptionsError);
+  await bank.locks.withLock('wallet', { transaction: ended }, () => {});
+  await bank.freed();
+});
+
+test('with transaction: false, the key ends with its call, and may come after the snapshot', async (t) => {
+  const bank = await startBank(t);
+
+  await db.transaction(async (tx) => {
+    await db.read(tx);
+    await bank.locks.withLock('wallet', { transaction: false }, () => addOne(tx));
+    await bank.wallets.runIn(
+      () => addOne(tx),
+      () => false,
+    );
+    await bank.freed();
+  }, 'REPEATABLE READ');
+  assert.equal(await balance(), 2);
+});
+
+test('a listener sees the commit, unless it shares the key', async (t) => {
+  const bank = await startBank(t);
+  const events = bank.app.get(EventEmitter2);
+  let bonus: Promise<unknown> | undefined;
+
+  await db.transaction(async (tx) => {
+    await bank.credit(tx);
+    bonus = events.emitAsync('paid', () => (db.requiresNew ?? db.transaction)(addOne));
+    await events.emitAsync('paying', () => addOne(tx));
+    await addOne(tx);
+  });
+  await bonus;
+  assert.equal(await balance(), 4);
+});
+
+testIf(db.isByHand, 'a sibling waits for a passed transaction, and its own key is not kept', async (t) => {
+  const bank = await startBank(t);
+  const [credited, tokenUsed, hasQueried, isWaiting] = [deferred(), deferred(), deferred(), deferred()];
+
+  const owner = async (tx: unknown) => {
+    await bank.wallets.run(() => addOne(tx), tx);
+    credited.resolve();
+    await tokenUsed.promise;
+    await db.read(tx);
+    hasQueried.resolve();
+    await isWaiting.promise;
+  };
+  const sibling = async () => {
+    await credited.promise;
+    const manual = await bank.locks.acquire('manual');
+    await bank.locks.withLock('token', () => (tokenUsed.resolve(), hasQueried.promise));
+    await manual.release();
+    assert.deepEqual([await bank.locks.inspect('token'), await bank.locks.inspect('manual')], [null, null]);
+    assert.equal(await bank.locks.tryAcquire('wallet'), null);
+  };
+  await Promise.all([db.transaction(owner, 'REPEATABLE READ'), sibling().finally(() => isWaiting.resolve())]);
+});
+
+test('transactions that a loop starts without awaiting them lose no update', async (t) => {
+  const bank = await startBank(t);
+  const all: Promise<unknown>[] = [];
+
+  for (let count = 0; count < 4; count += 1) {
+    const begun = deferred();
+    all.push(
+      db.transaction(async (tx) => {
+        begun.resolve();
+        await bank.credit(tx);
+        await eventually(() => all.length === 4);
+        await bank.credit(tx);
+      }),
+    );
+    await begun.promise;
+  }
+  await Promise.all(all);
+  assert.equal(await balance(), 8);
 });
 
 test('calls in one transaction take turns, and do not wait for its end', async (t) => {
@@ -171,30 +338,39 @@ test('work that outlasts the transaction does not keep the key', async (t) => {
 
   await db.transaction(async (tx) => {
     await bank.credit(tx);
-    detached = committed.promise.then(() => bank.run(tx, async () => {}));
+    detached = committed.promise.then(() => bank.wallets.run(async () => {}, tx));
   });
   committed.resolve();
   await detached;
   await bank.freed();
 });
 
-testIf(db.sees.includes('queries'), 'a lock whose work runs no query is not kept', async (t) => {
+testIf(!db.isUncounted, 'a lock whose work runs no query is not kept', async (t) => {
   const bank = await startBank(t);
 
   await db.transaction(async (tx) => {
     await addOne(tx);
-    await bank.run(tx, async () => {});
+    await bank.wallets.run(async () => {});
+    await bank.wallets.run(async () => {}, tx);
     await bank.freed();
   });
 });
 
-testIf(db.sees.includes('context'), 'a lock of the service is kept too', async (t) => {
+test('a lock of the service is kept too', async (t) => {
   const bank = await startBank(t);
 
   await db.transaction(async (tx) => {
     await bank.locks.withLock('wallet', () => addOne(tx));
     assert.equal(await bank.isHeld(), true);
     const lock = await bank.locks.acquire('wallet');
+    await lock.release();
+    assert.equal(await bank.isHeld(), true);
+  });
+  await bank.freed();
+
+  await db.transaction(async (tx) => {
+    const lock = await bank.locks.acquire('wallet');
+    await addOne(tx);
     await lock.release();
     assert.equal(await bank.isHeld(), true);
   });
@@ -206,7 +382,7 @@ testIf(db.requiresNew, 'REQUIRES_NEW does not wait for the key of the suspended 
 
   await db.transaction(async (tx) => {
     await bank.credit(tx);
-    await db.requiresNew!((inner) => bank.run(inner, () => db.read(inner)));
+    await db.requiresNew!((inner) => bank.wallets.run(() => db.read(inner)));
     assert.equal(await bank.isHeld(), true);
   });
   await bank.freed();
@@ -224,25 +400,44 @@ testIf(db.afterCommit, 'a hook that the commit awaits can acquire the key', asyn
   await bank.freed();
 });
 
-const seesSnapshot = db.sees.includes('level') || db.alwaysHasSnapshot === true;
-for (const [level, first, warns] of [
-  ['REPEATABLE READ', 'a query', seesSnapshot],
-  ['REPEATABLE READ', 'the lock', seesSnapshot && !db.sees.includes('first query')],
-  [undefined, 'a query', db.alwaysHasSnapshot === true],
+for (const [level, first, hasSnapshot] of [
+  ['REPEATABLE READ', 'a query', true],
+  ['REPEATABLE READ', 'the lock', false],
+  ['READ COMMITTED', 'a query', db.snapshot === 'always'],
+  [undefined, 'a query', db.snapshot !== undefined],
 ] as const) {
-  test(`${level ?? 'the default level'} with ${first} first causes ${warns ? 'one' : 'no'} warning`, async (t) => {
-    const bank = await startBank(t);
-    const pay = async (tx: unknown) => {
-      if (first === 'a query') await db.read(tx);
-      await bank.credit(tx);
-      await bank.credit(tx);
-    };
+  const isRefused = hasSnapshot && !db.isUncounted;
 
-    await db.transaction(pay, level);
-    await db.transaction(pay, level);
+  test(`${level ?? 'the default level'} with ${first} first ${isRefused ? 'is refused each time' : 'works'}`, async (t) => {
+    const bank = await startBank(t);
+    const credits = [
+      bank.credit,
+      (tx: unknown) => bank.wallets.run(() => addOne(tx), tx),
+      async (tx: unknown) => {
+        const lock = await bank.locks.acquire('wallet');
+        await addOne(tx).finally(() => lock.release());
+      },
+    ];
+
+    for (const credit of credits) {
+      const paying = db.transaction(async (tx) => {
+        if (first === 'a query') await db.read(tx);
+        await credit(tx);
+        await credit(tx);
+      }, level);
+      await (isRefused ? assert.rejects(paying, { code: 'LOCK_OPTIONS', option: 'transaction' }) : paying);
+      await bank.freed();
+    }
     assert.deepEqual(
-      bank.warnings.map((line) => /snapshot/u.test(line)),
-      warns ? [true] : [],
+      { balance: await balance(), warnings: bank.warnings },
+      { balance: isRefused ? 0 : 6, warnings: [] },
     );
   });
 }
+
+testIf(db.savepoint, 'a savepoint takes no snapshot', async (t) => {
+  const bank = await startBank(t);
+
+  await db.transaction((tx) => db.savepoint!(tx, bank.credit), 'REPEATABLE READ');
+  assert.equal(await balance(), 1);
+});

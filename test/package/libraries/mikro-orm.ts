@@ -25,9 +25,13 @@ type Decorators = typeof import('@mikro-orm/decorators/legacy');
 const { CreateRequestContext, Transactional } =
   'Transactional' in core ? (core as unknown as Decorators) : await import('@mikro-orm/decorators/legacy');
 
-const Account = new EntitySchema<{ id: number; balance: number }>({
+const Account = new EntitySchema<{ id: number; balance: number; note?: string | null }>({
   name: 'MikroAccount',
-  properties: { id: { type: 'integer', primary: true }, balance: { type: 'integer' } },
+  properties: {
+    id: { type: 'integer', primary: true },
+    balance: { type: 'integer' },
+    note: { type: 'string', nullable: true },
+  },
 });
 const DATABASE = { driver: PostgreSqlDriver, clientUrl: process.env.POSTGRES_URL, entities: [Account] };
 
@@ -72,8 +76,8 @@ async function startBank(t: TestContext, { imports = [], ...parts }: ModuleMetad
 test.beforeEach(async () => {
   reads = 0;
   const orm = await MikroORM.init(DATABASE);
-  await orm.em.execute('create table if not exists mikro_account (id int primary key, balance int)');
-  await orm.em.fork().upsert(Account, { id: 7, balance: 0 });
+  await orm.em.execute('create table if not exists mikro_account (id int primary key, balance int, note text)');
+  await orm.em.fork().upsert(Account, { id: 7, balance: 0, note: 'reserved' });
   await orm.close();
 });
 
@@ -194,29 +198,43 @@ test('an inherited method with a transaction on a second connection keeps all de
   assert.equal(await bank.balance(), 10);
 });
 
-test('an entity that was loaded before the lock is stale under it, unless it is refreshed', async (t) => {
-  @Controller()
-  class Statements {
-    constructor(readonly em: EntityManager) {}
+for (const way of ['withLock()', 'acquire()', 'a transaction in the lock']) {
+  test(`an entity that was loaded before the lock is fresh under ${way}`, async (t) => {
+    const { em: global, locks } = await startBank(t, {});
+    const em = global.fork();
+    const read = async (manager = em) => ({ ...(await manager.findOneOrFail(Account, 7)) });
+    await read();
+    await global.fork().nativeUpdate(Account, 7, { balance: 5, note: null });
+    assert.equal((await read()).balance, 0);
 
-    @Post()
-    async print() {
-      await this.em.findOneOrFail(Account, 7);
-      await this.em.fork().nativeUpdate(Account, 7, { balance: 5 });
-      return this.read();
-    }
+    const lock = way === 'acquire()' ? await locks.acquire('account:7') : undefined;
+    const fresh = await (lock
+      ? read().finally(() => lock.release())
+      : locks.withLock('account:7', () => (way === 'withLock()' ? read() : em.transactional(read))));
+    assert.deepEqual(fresh, { id: 7, balance: 5, note: null });
+  });
+}
 
-    @WithLock('account:7')
-    @Transactional()
-    async read() {
-      const { balance: cached } = await this.em.findOneOrFail(Account, 7);
-      const { balance: refreshed } = await this.em.findOneOrFail(Account, 7, { refresh: true });
-      return { cached, refreshed };
-    }
-  }
-  const bank = await startBank(t, { controllers: [Statements] });
+test('an entity is queried once for each lock, and keeps its unflushed changes', async (t) => {
+  const { em: global, locks } = await startBank(t, {});
+  const em = global.fork();
+  const queries = t.mock.method(em.getDriver(), 'findOne');
+  const addOne = async () => void ((await em.findOneOrFail(Account, 7)).balance += 1);
+  await addOne();
 
-  assert.deepEqual(JSON.parse((await bank.request('POST', '')).text), { cached: 0, refreshed: 5 });
+  for (const _ of [1, 2]) await locks.withLock('account:7', () => addOne().then(addOne).then(addOne));
+  await addOne();
+  assert.deepEqual([queries.mock.callCount(), (await em.findOneOrFail(Account, 7)).balance], [3, 8]);
+});
+
+test('a lock whose work changes an entity without a query is kept', async (t) => {
+  const { em, locks } = await startBank(t, {});
+
+  await em.transactional(async (fork) => {
+    const account = await fork.findOneOrFail(Account, 7);
+    await locks.withLock('account:7', () => void (account.balance = 100));
+    assert.notEqual(await locks.inspect('account:7'), null);
+  });
 });
 
 for (const place of ['above', 'below']) {

@@ -150,9 +150,11 @@ describe('a call that only knows a start', () => {
   it('borrows a key that was kept under a later start, once that transaction has ended', async () => {
     await afterBothStarts(() => write());
     await expect(afterStart(() => write(tx, { wait: 0 }))).rejects.toThrow(LockNotAcquiredError);
+    const waiting = watch(afterStart(() => write()));
 
     later.end();
+    await one.clock.advance(1);
     await afterStart(() => write(tx, { wait: 0 }));
-    expect([tx.queries, await isTaken()]).toEqual([2, true]);
+    expect([waiting.state, tx.queries, await isTaken()]).toEqual(['fulfilled', 3, true]);
   });
 });

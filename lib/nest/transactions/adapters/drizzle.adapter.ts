@@ -14,7 +14,7 @@ interface Database {
   readonly session: { readonly client?: unknown };
 }
 
-const isDatabase = (value: object): boolean => inheritsMethods(value, ['transaction', 'selectDistinct', '$with']);
+const isDatabase = (value: object): boolean => inheritsMethods(value, ['transaction', 'selectDistinct', 'insert']);
 
 export const DRIZZLE: Adapter<Database, Database> = {
   isClient: (value) => isDatabase(value) || fieldOf(value, '$primary') !== undefined,
@@ -37,10 +37,12 @@ const withCallback = runsCallback({
   },
 });
 
-/** A prepared query may run later, and more than once. Which of these methods it has depends on the driver. */
+/** Which of these methods a prepared query has depends on the driver. */
+const EXECUTING = ['execute', 'all', 'iterator', 'run', 'get', 'values'];
+
+/** A prepared query may run later, and more than once. */
 const preparesQuery: HandleHook = (session) => (prepare, self, args) =>
   onResolved(Reflect.apply(prepare, self, args), (prepared) => {
     const hook = sends(() => fieldOf(args[0], 'sql'))(session);
-    for (const name of ['execute', 'all', 'iterator', 'run', 'get', 'values'])
-      hookObject(prepared as object, name, hook);
+    for (const name of EXECUTING) hookObject(prepared as object, name, hook);
   });

@@ -31,7 +31,8 @@ export function readFreshUnderLocks(manager: object): void {
   hookClassOf(manager, 'shouldRefresh', refreshesOnce);
   for (const name of ['find', 'findOne']) hookClassOf(manager, name, notesEntities);
 
-  const factory = (manager as { getEntityFactory?(): object }).getEntityFactory?.();
+  // The global manager refuses this call.
+  const factory = (manager as { fork(): { getEntityFactory?(): object } }).fork().getEntityFactory?.();
   if (factory !== undefined) hookClassOf(factory, 'mergeData', mergesNulls);
 }
 

@@ -32,18 +32,24 @@ type Connection = Partial<Record<'ensureConnection' | 'getNativeClient' | 'getKn
 
 const BENEATH: readonly Adapter[] = [KNEX, KYSELY, MONGODB, PG];
 
+const hookedClasses = new WeakSet<object>();
+
 const isManager = (value: object): boolean =>
   inheritsMethods(value, ['transactional', 'isInTransaction', 'getTransactionContext']);
 
 export const MIKRO_ORM: Adapter<EntityManager, EntityManager> = {
   isClient: isManager,
   hook(manager) {
+    // Performance: an app may have a manager for each request.
+    if (hookedClasses.has(manager.constructor)) return;
+    hookedClasses.add(manager.constructor);
+
     hookClassOf(manager, 'transactional', withCallback);
     hookClassOf(manager, 'begin', byHand);
-    readFreshUnderLocks(manager);
 
     const connection = manager.getConnection?.('write');
     if (connection !== undefined) hookClassOf(connection, 'begin', hooksBeneathFirst);
+    readFreshUnderLocks(manager);
   },
   currentOf: (manager) => manager,
   isHandle: isManager,

@@ -9,10 +9,16 @@ import type { ApplyTrap } from '../../reflection/replacement.js';
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
 import { ends, link, openTransactionOf, wasHandle, type HandleHook } from '../handles.js';
-import { fieldOf, inheritsMethods, isInspectable } from '../inspection.js';
+import { fieldOf, inheritsMethods } from '../inspection.js';
 import { before, hookClassOf } from '../method-hooks.js';
 import { connects, startsByHand } from '../start-marks.js';
 import { TrackedTransaction, type EndWatch } from '../tracked-transaction.js';
+
+/** A `MongoClient`, or a Mongoose connection. */
+interface Client {
+  getClient?(): Client | undefined;
+  startSession(options: object): unknown;
+}
 
 interface Session {
   readonly id: { readonly id: unknown };
@@ -24,16 +30,26 @@ interface Session {
   /** True if the transaction runs through a router or a load balancer. */
   readonly isPinned?: boolean;
   inTransaction(): boolean;
+  endSession(): Promise<void>;
 }
 
 /** How often the server is asked whether it has ended a transaction that keeps a lock. It does so after a minute. */
 const POLL_MS = 5_000;
 
-export const MONGODB: Adapter<object, Session> = {
+export const MONGODB: Adapter<Client, Session> = {
   isClient: (value) => ['getClient', 'withSession'].some((name) => inheritsMethods(value, ['startSession', name])),
   hook(connection) {
-    const client = fieldOf(connection, 'client');
-    for (const each of [connection, client]) if (isInspectable(each)) hookClassOf(each, 'startSession', startsSession);
+    hookClassOf(connection, 'startSession', startsSession);
+
+    // A Mongoose connection that has not been opened has no client yet.
+    const client = connection.getClient === undefined ? connection : connection.getClient();
+    if (client === undefined) return;
+
+    hookClassOf(client, 'startSession', startsSession);
+    // The app may have started its session already. A session that is never used does not reach the server.
+    const session = client.startSession({ explicit: false }) as Session;
+    hookSessionClass(session);
+    void session.endSession();
   },
   isHandle: (value) =>
     inheritsMethods(value, ['inTransaction', 'startTransaction', 'commitTransaction', 'abortTransaction']),

@@ -8,13 +8,14 @@ import { runsCallback } from '../callback-marks.js';
 import { closeOf, ends, link, openTransactionOf, sends, wasHandle, type HandleHook } from '../handles.js';
 import { fieldOf, inheritsMethods, isInspectable } from '../inspection.js';
 import { before, hookClassOf, hookObject, onResult } from '../method-hooks.js';
-import { awaitStartOn, startsByHand } from '../start-marks.js';
+import { awaitStartOn, Opening, startsByHand } from '../start-marks.js';
 import { TrackedTransaction } from '../tracked-transaction.js';
 
 interface DataSource {
   /** typeorm-transactional makes this the manager of the current async context. */
   readonly manager: object;
   readonly options?: { readonly type?: unknown; readonly isolationLevel?: unknown };
+  createQueryRunner(): unknown;
 }
 
 interface QueryRunner {
@@ -38,6 +39,8 @@ export const TYPEORM: Adapter<DataSource, object> = {
     // `DataSource.transaction()` and typeorm-transactional call this method too.
     hookClassOf(dataSource.manager, 'transaction', withCallback);
     hookClassOf(dataSource, 'createQueryRunner', createsRunner);
+    // The app may have created its runner already. A runner that is never used does not connect.
+    new Opening().run(() => dataSource.createQueryRunner());
   },
   currentOf: ({ manager }) => manager,
   isHandle: (value) => [RUNNER, MANAGER, REPOSITORY].some((methods) => inheritsMethods(value, methods)),

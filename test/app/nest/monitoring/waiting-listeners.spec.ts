@@ -12,6 +12,7 @@ import { DEFAULT_OPTIONS } from '../../../../lib/options/lock-options.js';
 import { RecordingLogger } from '../../../support/recording-logger.js';
 import { startModule } from '../../../support/start-module.js';
 import { testEngine } from '../../../support/test-engine.js';
+import { FakeTransaction } from '../../../unit/engine/fake-transactions.js';
 import { watch } from '../../../support/watch.js';
 
 const SECOND = 1_000;
@@ -218,7 +219,7 @@ describe('in the engine,', () => {
   beforeEach(() => void jest.useRealTimers());
 
   it('a listener that its transaction awaits is refused', async () => {
-    const transaction = { isOpen: true, queries: NaN, hasSnapshot: false, onEnd: () => undefined };
+    const transaction = Object.assign(new FakeTransaction(), { mayHaveUncountedWrites: true });
     const { engine, clock, acquire } = testEngine();
     await engine.hold(engine.acquire(['a'], { ...DEFAULT_OPTIONS, transactions: [transaction] }), () => undefined);
 
