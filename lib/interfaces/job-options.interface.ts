@@ -9,14 +9,6 @@ import type { WithLockOptions } from './with-lock-options.interface.js';
  */
 export interface JobOptions {
   /**
-   * `false` says that the job's lock protects none of the data of a transaction in which the job is called.
-   *
-   * @default the transactions around the call
-   * @see `docs/transactions.md#the-transaction-option`
-   */
-  transaction?: false;
-
-  /**
    * How late a tick may still run if no replica was up, Redis was down, or the job's lock was held. Only the latest
    * missed tick runs. With `0`, such a tick is dropped.
    *
@@ -77,10 +69,7 @@ export interface JobOptions {
  * @see `docs/jobs-reference.md#options`
  * @publicApi
  */
-export type OnOneReplicaOptions = Omit<
-  WithLockOptions,
-  'wait' | 'permits' | 'shared' | 'ticket' | 'onEveryReplica' | 'transaction'
-> &
+export type OnOneReplicaOptions = Omit<WithLockOptions, 'wait' | 'permits' | 'shared' | 'ticket' | 'onEveryReplica'> &
   JobOptions;
 
 /**
@@ -105,7 +94,7 @@ export interface CronJobLike {
  * @publicApi
  */
 export interface RunOnceOptions
-  extends JobOptions, Pick<LockOptions, 'maxHold' | 'backendWait' | 'signal' | 'label' | 'metadata'> {
+  extends JobOptions, Pick<LockOptions, 'maxHold' | 'backendWait' | 'signal' | 'label' | 'metadata' | 'transaction'> {
   /**
    * The tick: a time that is the same on all replicas, or the `CronJob` that makes the call. If that job has not fired
    * since the last call with this name, the call is not a tick, and runs like a manual call.

@@ -87,12 +87,12 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
   ticket?: string | ((ctx: LockKeyContext<Args>) => string | undefined);
 
   /**
-   * `false`, or a function that returns the `transaction` of the lock. A handler calls that function again just before
-   * its method runs, so it may return a transaction that an inner interceptor opens.
+   * The `transaction` of the lock, or a function that returns it. A handler calls that function again just before its
+   * method runs, so it may return a transaction that an inner interceptor opens.
    *
    * @default the transactions around the call, and among the method's arguments
    */
-  transaction?: false | ((ctx: LockKeyContext<Args>) => object | false | null | undefined);
+  transaction?: object | false | ((ctx: LockKeyContext<Args>) => object | false | null | undefined);
 
   /**
    * Which lock service to use, if the app has several.
