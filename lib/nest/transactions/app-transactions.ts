@@ -8,7 +8,7 @@ import type { Adapter } from './adapter.interface.js';
 import { NESTJS_CLS } from './adapters/nestjs-cls.adapter.js';
 import { TransactionMarker } from './callback-marks.js';
 import { wasHandle } from './handles.js';
-import { fieldOf, isInspectable, tryRead, valuesIn } from './inspection.js';
+import { fieldOf, isInspectable, isObjectOrFunction, tryRead, valuesIn } from './inspection.js';
 import { currentStarts } from './start-marks.js';
 import { adapterOfHandle, LIBRARIES, transactionOf } from './transaction-of.js';
 import { FIELDS, transactionsAmong, withTransaction } from './transactions-among.js';
@@ -68,10 +68,10 @@ export class AppTransactions implements TransactionFinder {
       // Performance: a provider whose first instance has no client is not inspected again.
       let hasClients: boolean | undefined;
       watchLookups(wrapper, ({ instance, isResolved }) => {
-        if (hasClients === false || isResolved !== true || Object(instance) !== instance) return;
-        if (seen.has(instance as object)) return;
+        if (hasClients === false || isResolved !== true || !isObjectOrFunction(instance)) return;
+        if (seen.has(instance)) return;
 
-        seen.add(instance as object);
+        seen.add(instance);
         const hasClient = this.#tryHookIn(instance);
         hasClients ??= hasClient;
       });
@@ -129,8 +129,8 @@ export class AppTransactions implements TransactionFinder {
 }
 
 function adapterOfClient(value: unknown): Adapter | undefined {
-  if (Object(value) !== value) return undefined;
-  return ADAPTERS.find((adapter) => tryRead(() => adapter.isClient(value as object)));
+  if (!isObjectOrFunction(value)) return undefined;
+  return ADAPTERS.find((adapter) => tryRead(() => adapter.isClient(value)));
 }
 
 /** True for a library's object that is outside any transaction. Code that runs with and without one passes such objects. */

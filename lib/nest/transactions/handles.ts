@@ -2,12 +2,13 @@
 import { Socket } from 'node:net';
 import { types } from 'node:util';
 import type { ApplyTrap } from '../reflection/replacement.js';
+import { hiddenField } from './hidden-field.js';
 import { fieldOf } from './inspection.js';
 import { hookObject, onSettled } from './method-hooks.js';
 import type { EndWatch, TrackedTransaction } from './tracked-transaction.js';
 
 /** A handle may be used for one transaction after another. This has its latest. */
-const latest = new WeakMap<object, TrackedTransaction>();
+const latest = hiddenField<TrackedTransaction>();
 
 /** Creates the hook for one method of a handle. */
 export type HandleHook = (handle: any) => ApplyTrap;
@@ -17,13 +18,13 @@ export type HandleHooks = Readonly<Record<string, HandleHook | readonly HandleHo
 
 /** Runs no code of `value`, which may be anything. */
 export function openTransactionOf(value: unknown): TrackedTransaction | undefined {
-  const transaction = latest.get(value as object);
+  const transaction = latest.get(value);
   return transaction?.isOpen === true ? transaction : undefined;
 }
 
 /** True if `value` stands for a transaction, or has ever done so. */
 export function wasHandle(value: unknown): boolean {
-  return latest.has(value as object);
+  return latest.get(value) !== undefined;
 }
 
 /**
@@ -32,8 +33,8 @@ export function wasHandle(value: unknown): boolean {
  * @throws {TypeError} if the handle is frozen. Its transaction must then be ignored, because its end would go unnoticed.
  */
 export function link(handle: object, transaction: TrackedTransaction, hooks: HandleHooks = {}): TrackedTransaction {
-  for (const [name, each] of latest.has(handle) ? [] : Object.entries(hooks)) {
-    for (const hook of [each].flat()) hookObject(handle, name, hook(handle));
+  for (const [name, each] of wasHandle(handle) ? [] : Object.entries(hooks)) {
+    for (const hook of typeof each === 'function' ? [each] : each) hookObject(handle, name, hook(handle));
   }
 
   latest.set(handle, transaction);

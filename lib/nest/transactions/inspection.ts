@@ -1,9 +1,12 @@
 /* Looks at the values of an app without running their getters or Proxy traps. */
 import { types } from 'node:util';
 
+export function isObjectOrFunction(value: unknown): value is object {
+  return (typeof value === 'object' && value !== null) || typeof value === 'function';
+}
+
 export function isInspectable(value: unknown): value is object {
-  const isObject = (typeof value === 'object' && value !== null) || typeof value === 'function';
-  return isObject && !types.isProxy(value);
+  return isObjectOrFunction(value) && !types.isProxy(value);
 }
 
 /** Reads an own property, unless it is a getter or `value` is a Proxy. */

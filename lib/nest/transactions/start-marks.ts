@@ -11,6 +11,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { TransactionStart } from '../../engine/context/transaction.interface.js';
 import type { ApplyTrap } from '../reflection/replacement.js';
+import { hiddenField } from './hidden-field.js';
 import { tryRead } from './inspection.js';
 import { onResolved } from './method-hooks.js';
 import type { TrackedTransaction } from './tracked-transaction.js';
@@ -31,7 +32,7 @@ interface Marks {
 const context = new AsyncLocalStorage<Marks | undefined>();
 
 /** For each connection or session, the mark that waits for its next transaction. */
-const waiting = new WeakMap<object, Start>();
+const waiting = hiddenField<Start>();
 
 export function currentStarts(): readonly TransactionStart[] | undefined {
   const open = context.getStore()?.starts.filter(isOpen);
@@ -50,7 +51,7 @@ export function enterStart(start = new Start()): Start {
 
 /** Marks the running code for the next transaction on `handle`. */
 export function awaitStartOn(handle: object): void {
-  enterStart(waiting.getOrInsertComputed(handle, () => new Start()));
+  waiting.set(handle, enterStart(waiting.get(handle)));
 }
 
 /** Gives a transaction that has begun to its start, and to the mark that has waited for it. */
@@ -58,8 +59,10 @@ export function noteBegun(start: Start, handle: object, transaction: TrackedTran
   start.transaction = transaction;
 
   const earlier = waiting.get(handle);
-  if (earlier !== undefined) earlier.transaction = transaction;
-  waiting.delete(handle);
+  if (earlier === undefined) return;
+
+  earlier.transaction = transaction;
+  waiting.set(handle, undefined);
 }
 
 /** Creates the hook for a method that gives the app a connection or a session. */
@@ -117,6 +120,8 @@ export class Opening {
 
   /** The library beneath may see an end that the one above misses, such as a broken connection. */
   onBegun(transaction: TrackedTransaction | undefined): void {
+    if (this.#beneath.length === 0) return;
+
     const open = new Set(this.#beneath.filter(isOpen).map((start) => start.transaction));
     // With several, the app's subscriber has opened one too, and nothing shows which is which.
     const [inner] = open.size === 1 ? open : [];

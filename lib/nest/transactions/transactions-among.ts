@@ -1,6 +1,6 @@
 import { types } from 'node:util';
 import type { Transaction } from '../../engine/context/transaction.interface.js';
-import { isInspectable, ownValueOf } from './inspection.js';
+import { isInspectable, isObjectOrFunction, ownValueOf } from './inspection.js';
 import { transactionOf } from './transaction-of.js';
 
 /** The fields in which an options object may have a transaction. Repositories use `queryRunner` and `em`. */
@@ -18,7 +18,7 @@ export function transactionsAmong(args: readonly unknown[]): Transaction[] | und
 
   let found: Transaction[] | undefined;
   for (const arg of args) {
-    if (Object(arg) !== arg) continue;
+    if (!isObjectOrFunction(arg)) continue;
 
     found = withTransaction(found, transactionOf(arg));
     if (!isInspectable(arg)) continue;

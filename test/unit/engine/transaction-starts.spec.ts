@@ -109,13 +109,12 @@ describe('a call that only knows a start', () => {
 
   it.each<[string, () => Promise<void>]>([
     ['has acquired', () => write(tx, { transactions: [tx] })],
-    ['has acquired in a callback', () => finder.runInside(tx, write)],
     ['has borrowed', () => write().then(() => write(tx, { transactions: [tx], wait: 0 }))],
     [
       'has shared as an inner call',
       () => one.engine.hold(one.acquire('a'), () => write(tx, { transactions: [tx], reentry: 'share' })),
     ],
-  ])('waits for the end if a call that is certainly in the transaction %s the key', async (_, use) => {
+  ])('waits for the end if a call that is given the transaction %s the key', async (_, use) => {
     await afterStart(use);
     const sibling = watch(afterStart(() => one.acquire('a')));
     await one.clock.advance(1_000);
@@ -124,6 +123,17 @@ describe('a call that only knows a start', () => {
     tx.end();
     await one.clock.advance(1);
     expect(sibling.value?.isHeld).toBe(true);
+  });
+
+  it("borrows a key that was kept in the callback of its transaction's savepoint", async () => {
+    await afterStart(() => finder.runInside(tx, write));
+    await afterStart(() => write(tx, { wait: 0 }));
+    expect(tx.queries).toBe(2);
+  });
+
+  it('does not borrow a key that was kept in a callback without that start', async () => {
+    await finder.runInside(tx, write);
+    await expect(afterStart(() => write(tx, { wait: 0 }))).rejects.toThrow(LockNotAcquiredError);
   });
 
   it('only borrows by its latest start', async () => {

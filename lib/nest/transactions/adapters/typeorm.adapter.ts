@@ -6,7 +6,7 @@
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
 import { closeOf, ends, link, openTransactionOf, sends, wasHandle, type HandleHook } from '../handles.js';
-import { fieldOf, inheritsMethods, isInspectable } from '../inspection.js';
+import { fieldOf, inheritsMethods, tryRead } from '../inspection.js';
 import { before, hookClassOf, hookObject, onResult } from '../method-hooks.js';
 import { awaitStartOn, Opening, startsByHand } from '../start-marks.js';
 import { TrackedTransaction } from '../tracked-transaction.js';
@@ -23,6 +23,8 @@ interface QueryRunner {
   readonly dataSource?: DataSource;
   /** TypeORM 0.3 */
   readonly connection?: DataSource;
+  readonly isTransactionActive?: boolean;
+  readonly isReleased?: boolean;
   readonly databaseConnection?: unknown;
   readonly broadcaster?: object;
   /** Above 1 inside a savepoint. */
@@ -65,7 +67,8 @@ function hookRunnerClass(runner: QueryRunner): void {
   hookClassOf(runner, 'startTransaction', byHand);
   hookClassOf(runner, 'connect', (connect, self, args) => {
     // `startTransaction()` connects too, before the app's subscribers can run a query.
-    if (follow(self as object) === undefined) awaitStartOn(self as object);
+    if (isInTransaction(self as QueryRunner)) tryRead(() => follow(self as QueryRunner));
+    else awaitStartOn(self as QueryRunner);
     return Reflect.apply(connect, self, args) as unknown;
   });
 }
@@ -78,8 +81,10 @@ const byHand = startsByHand({
 
 function follow(handle: object): TrackedTransaction | undefined {
   const runner = fieldOf(handle, 'queryRunner') ?? handle;
-  if (!isInTransaction(runner)) return undefined;
-  return openTransactionOf(runner) ?? (inheritsMethods(runner, RUNNER) ? track(runner) : undefined);
+  const known = openTransactionOf(runner);
+  if (known !== undefined || fieldOf(runner, 'isTransactionActive') !== true) return known;
+
+  return inheritsMethods(runner, RUNNER) && isInTransaction(runner) ? track(runner) : undefined;
 }
 
 function track(runner: QueryRunner): TrackedTransaction {
@@ -98,7 +103,7 @@ function track(runner: QueryRunner): TrackedTransaction {
   return link(runner, transaction, RUNNER_HOOKS);
 }
 
-const endsIfOver = ends((runner) => !isInTransaction(runner));
+const endsIfOver = ends((runner: QueryRunner) => !isInTransaction(runner));
 
 /** If the command fails, `isTransactionActive` stays true. */
 const endsUnlessSavepoint: HandleHook = (runner: QueryRunner) => (method, self, args) =>
@@ -113,9 +118,8 @@ const RUNNER_HOOKS = {
   release: endsIfOver,
 };
 
-function isInTransaction(runner: unknown): runner is QueryRunner {
-  const isActive = isInspectable(runner) && fieldOf(runner, 'isTransactionActive') === true;
-  return isActive && fieldOf(runner, 'isReleased') !== true;
+function isInTransaction({ isTransactionActive, isReleased }: QueryRunner): boolean {
+  return isTransactionActive === true && isReleased !== true;
 }
 
 function dataSourceOf(runner: QueryRunner): DataSource | undefined {

@@ -2,13 +2,25 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { describe, expect, it, jest } from '@jest/globals';
-import { Inject, Injectable, Module, Scope, type Provider } from '@nestjs/common';
+import {
+  Controller,
+  Inject,
+  Injectable,
+  Module,
+  Post,
+  Scope,
+  UseInterceptors,
+  type NestInterceptor,
+  type Provider,
+} from '@nestjs/common';
 import { LazyModuleLoader } from '@nestjs/core';
 import { Test } from '@nestjs/testing';
 import { RedisLockService, WithLock } from 'nestjs-redis-lock';
 import { RedisLockTestingModule } from 'nestjs-redis-lock/testing';
+import request from 'supertest';
 import { cleanUp } from '../../../support/clean-up.js';
 import { eventually } from '../../../support/eventually.js';
+import { startHttpApp } from '../../../support/http-app.js';
 import { startContext } from '../../../support/nest-context.js';
 
 type Work = () => unknown;
@@ -118,6 +130,34 @@ describe('a library is found', () => {
     await expectKeptUntilEnd(locks, (body) => em.transactional(body));
   });
 
+  it('in a field that a provider sets in onModuleInit()', async () => {
+    const { EntityManager } = defineLibraries();
+    @Injectable()
+    class Database {
+      manager?: InstanceType<typeof EntityManager>;
+
+      async onModuleInit(): Promise<void> {
+        await nextTurn();
+        this.manager = new EntityManager();
+      }
+    }
+    const { app, locks } = await startContext({ providers: [Database] });
+
+    await expectKeptUntilEnd(locks, (body) => app.get(Database).manager?.transactional(body));
+  });
+
+  it('in a field of a request-scoped provider', async () => {
+    const { EntityManager } = defineLibraries();
+    @Injectable({ scope: Scope.REQUEST })
+    class Tenant {
+      readonly manager = new EntityManager();
+    }
+    const { app, locks } = await startContext({ providers: [Tenant] });
+    const { manager } = await app.resolve(Tenant);
+
+    await expectKeptUntilEnd(locks, (body) => manager.transactional(body));
+  });
+
   it('in a testing module that has not started, from its first lock on', async () => {
     const { TransactionHost } = defineLibraries();
     const metadata = { imports: [RedisLockTestingModule.forRoot()], providers: [TransactionHost] };
@@ -200,6 +240,64 @@ describe('a hooked withTransaction()', () => {
     Object.defineProperty(host, 'tx', { get: refuse });
 
     expect(await host.withTransaction(() => wallets.run(work))).toBe('paid');
+  });
+});
+
+describe('the transaction option', () => {
+  it.each([true, 0, 'tx', {}, Promise.resolve()])('refuses %p', async (transaction) => {
+    const { locks } = await startContext({});
+    const locking = locks.withLock('wallet', { transaction: transaction as object }, refuse);
+    await expect(locking).rejects.toMatchObject({ code: 'LOCK_OPTIONS', option: 'transaction' });
+  });
+
+  it('is refused as a default', async () => {
+    const starting = startContext({ lock: { defaults: { transaction: false } } });
+    await expect(starting).rejects.toMatchObject({ option: 'defaults.transaction' });
+  });
+
+  it('accepts a mock in a testing module', async () => {
+    const app = await Test.createTestingModule({ imports: [RedisLockTestingModule.forRoot()] }).compile();
+    cleanUp(() => app.close());
+    expect(await app.get(RedisLockService).withLock('wallet', { transaction: {} }, work)).toBe('paid');
+  });
+
+  it('of a handler may come from an interceptor inside the lock', async () => {
+    const runner = new QueryRunner();
+    const begin: NestInterceptor = {
+      intercept(context, next) {
+        context.switchToHttp().getRequest().runner = runner;
+        return next.handle();
+      },
+    };
+    @Controller()
+    class Deposits {
+      @Post()
+      @UseInterceptors(begin)
+      @WithLock('wallet', { transaction: ({ request }) => request.runner })
+      async deposit(): Promise<string> {
+        return runner.query('update');
+      }
+    }
+    const { app } = await startHttpApp({ controllers: [Deposits] });
+    const locks = app.get(RedisLockService);
+
+    await request(app.getHttpServer()).post('/').expect(201);
+    expect(await locks.inspect('wallet')).not.toBeNull();
+    await runner.commitTransaction();
+    await eventually(async () => (await locks.inspect('wallet')) === null);
+  });
+
+  it.each([
+    [undefined, true],
+    [false, false],
+  ] as const)('%p of a job keeps its key: %p', async (transaction, isKept) => {
+    const { TransactionHost } = defineLibraries();
+    const { app, locks } = await startContext({ providers: [TransactionHost] });
+
+    await app.get(TransactionHost).withTransaction(async () => {
+      await locks.runOnce('export', { due: new Date(), transaction }, work);
+      expect((await locks.inspect('export')) !== null).toBe(isKept);
+    });
   });
 });
 
