@@ -30,7 +30,10 @@ export function nameHeldLocks(
   const more = keys.size > MAX_NAMED_KEYS ? ' and more' : '';
   if (names.length > 0) explainRefusal(error, `While it waited, the caller held ${names.join(', ')}${more}.`);
   if (keeper.keeps(error.key ?? '')) {
-    explainRefusal(error, 'An open transaction in this process keeps the lock: see docs/transactions.md.');
+    explainRefusal(
+      error,
+      "An open transaction in this process keeps the lock. If that is the caller's own, pass it as the transaction option: see docs/transactions.md.",
+    );
   }
 }
 

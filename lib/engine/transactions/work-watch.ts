@@ -99,7 +99,7 @@ function lateLockError({ claim, target }: Work): RedisLockOptionsError {
   const message =
     `${lock} came after its transaction's snapshot, so this query could miss the previous holder's writes. ` +
     'Open the transaction inside the lock, as in withLock(key, () => db.transaction(fn)), ' +
-    'or pass the isolation level READ COMMITTED to the transaction. ' +
+    "or, in SQL, pass READ COMMITTED to the transaction, even if that is the server's default. " +
     "If the lock protects none of the transaction's data, pass transaction: false. See docs/transactions.md#snapshots.";
   return new RedisLockOptionsError({ option: 'transaction', key: claim.keys[0], message });
 }

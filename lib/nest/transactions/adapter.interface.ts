@@ -14,7 +14,7 @@ import type { TrackedTransaction } from './tracked-transaction.js';
  * Any member may throw, because a value may be a mock, or of an unrelated class with the same method names.
  */
 export interface Adapter<Client = any, Handle = any> {
-  /** Must not run a getter of `value`. */
+  /** Is asked about each provider and its fields, so it must not run a getter. */
   isClient(value: object): boolean;
   /** Hooks the client's class, and so all clients of that class. May be called more than once. */
   hook(client: Client): void;

@@ -23,6 +23,7 @@ export class AppTransactions implements TransactionFinder {
   /** Each returns the handle that its library has stored in the current async context. */
   #readers: readonly (() => unknown)[] = [];
   #hasLibraries = false;
+  readonly #hooked = new WeakSet<object>();
   /** The number of modules at the last search. A lazy module adds to it. */
   #moduleCount: number | undefined;
 
@@ -48,7 +49,7 @@ export class AppTransactions implements TransactionFinder {
   /** Hooks the libraries among the providers that Nest has created so far. May be called more than once. */
   #findLibraries(): void {
     const providers = controllersAndProvidersOf(this.modules).map(({ instance }): unknown => instance);
-    for (const provider of new Set(providers)) this.#tryHookIn(provider);
+    for (const provider of new Set(providers)) this.#hookIn(provider);
 
     // The provider of MikroORM's manager may be request-scoped or missing, but `MikroORM` and repositories have an `em`.
     const shared = new Set(providers.flatMap((provider) => [provider, fieldOf(provider, 'em')]));
@@ -64,17 +65,8 @@ export class AppTransactions implements TransactionFinder {
     for (const wrapper of controllersAndProvidersOf(this.modules)) {
       if (wrapper.isDependencyTreeStatic()) continue;
 
-      const seen = new WeakSet<object>();
-      // Performance: a provider whose first instance has no client is not inspected again.
-      let hasClients: boolean | undefined;
-      watchLookups(wrapper, ({ instance, isResolved }) => {
-        if (hasClients === false || isResolved !== true || !isObjectOrFunction(instance)) return;
-        if (seen.has(instance)) return;
-
-        seen.add(instance);
-        const hasClient = this.#tryHookIn(instance);
-        hasClients ??= hasClient;
-      });
+      // A request without a tenant may come first, so each instance is inspected.
+      watchLookups(wrapper, ({ instance, isResolved }) => isResolved === true && this.#hookIn(instance));
     }
   }
 
@@ -114,23 +106,32 @@ export class AppTransactions implements TransactionFinder {
     if (this.#moduleCount !== this.modules.size) this.#findLibraries();
   }
 
-  #tryHookIn(provider: unknown): boolean {
-    return this.#tryHook(provider) || valuesIn(provider).filter((value) => this.#tryHook(value)).length > 0;
+  #hookIn(provider: unknown): void {
+    if (!this.#tryHook(provider)) for (const value of valuesIn(provider)) this.#tryHook(value);
   }
 
   #tryHook(client: unknown): boolean {
     const adapter = adapterOfClient(client);
     if (adapter === undefined) return false;
 
-    tryRead(() => adapter.hook(client));
+    if (!this.#hooked.has(client as object)) tryRead(() => adapter.hook(client));
+    this.#hooked.add(client as object);
     this.#hasLibraries = true;
     return true;
   }
 }
 
+/** Performance: the providers of each request are inspected. `null` means that no adapter knows the class. */
+const adaptersByPrototype = new WeakMap<object, Adapter | null>();
+
 function adapterOfClient(value: unknown): Adapter | undefined {
   if (!isObjectOrFunction(value)) return undefined;
-  return ADAPTERS.find((adapter) => tryRead(() => adapter.isClient(value)));
+
+  const find = (): Adapter | null => ADAPTERS.find((adapter) => tryRead(() => adapter.isClient(value))) ?? null;
+  // The prototype says nothing about a Proxy, a function, or a client that is a plain object.
+  const isOfClass = typeof value === 'object' && isInspectable(value) && !Object.hasOwn(value, 'transaction');
+  const prototype = isOfClass ? Reflect.getPrototypeOf(value) : null;
+  return (prototype === null ? find() : adaptersByPrototype.getOrInsertComputed(prototype, find)) ?? undefined;
 }
 
 /** True for a library's object that is outside any transaction. Code that runs with and without one passes such objects. */

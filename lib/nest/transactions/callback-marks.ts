@@ -66,7 +66,7 @@ export function runsCallback(library: CallbackMethod): ApplyTrap {
     const runMarked = (callback: Method, selfOfCallback: unknown, given: unknown[]): unknown => {
       const inner = tryRead(() => library.follow(given[0], call));
       hasJoined = inner === undefined || inner === outer;
-      if (!hasJoined) opening.onBegun(inner);
+      opening.finish(hasJoined ? undefined : inner);
 
       const marker = new TransactionMarker([inner, outer].filter((each) => each !== undefined));
       const run = (): unknown => opening.runCallback(() => Reflect.apply(callback, selfOfCallback, given));
@@ -78,13 +78,18 @@ export function runsCallback(library: CallbackMethod): ApplyTrap {
       typeof arg === 'function' ? new Proxy(arg as Method, { apply: runMarked }) : arg,
     );
 
+    const onEnd = (): void => {
+      opening.finish();
+      own?.end();
+    };
+
     try {
       const result = opening.run(() => Reflect.apply(method, self, marked));
       // A call that joins a transaction may return the promise from the app's callback. The app may have handled its
       // rejection already, and a derived promise would reject unhandled.
-      return hasJoined ? result : onSettled(result, () => own?.end());
+      return hasJoined ? result : onSettled(result, onEnd);
     } catch (error) {
-      own?.end();
+      onEnd();
       throw error;
     }
   };

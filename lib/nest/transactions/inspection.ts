@@ -20,10 +20,20 @@ export function ownValueOf(object: object, name: string): unknown {
   return Object.hasOwn(object, name) ? Reflect.getOwnPropertyDescriptor(object, name)?.value : undefined;
 }
 
-/** The values of an object's own properties, except getters. A list or a buffer has none that is of interest. */
+/** An object with more fields is a table of data. */
+const MAX_FIELDS = 1_000;
+/** Performance: listing the keys of such a table can take a quarter of a second, so it happens once. */
+const tables = new WeakSet<object>();
+
+/** The values of an object's own properties, except getters. A list, a buffer or a table has none that is of interest. */
 export function valuesIn(value: unknown): unknown[] {
-  if (!isInspectable(value) || Array.isArray(value) || ArrayBuffer.isView(value)) return [];
-  return Object.keys(value).map((name) => ownValueOf(value, name));
+  if (!isInspectable(value) || Array.isArray(value) || ArrayBuffer.isView(value) || tables.has(value)) return [];
+
+  const names = Object.keys(value);
+  if (names.length <= MAX_FIELDS) return names.map((name) => ownValueOf(value, name));
+
+  tables.add(value);
+  return [];
 }
 
 /** True if the object's class has all these methods. A test's stand-in that is an object literal has none. */

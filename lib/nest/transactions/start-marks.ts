@@ -24,8 +24,8 @@ export class Start {
 interface Marks {
   /** The oldest first. Only the last one can be without a transaction. */
   readonly starts: readonly Start[];
-  /** Set inside a library that is opening a transaction. Collects the starts of the library beneath it. */
-  readonly beneath?: Start[];
+  /** Set inside a library that is opening a transaction. */
+  readonly opening?: Opening;
 }
 
 /** Not a scope: a start that never begins has no end, and would keep all scopes around it in memory. */
@@ -44,9 +44,14 @@ export function enterStart(start = new Start()): Start {
   const marks = context.getStore();
   if (marks?.starts.at(-1) === start) return start;
 
-  marks?.beneath?.push(start);
+  marks?.opening?.noteStartBeneath(start);
   context.enterWith({ ...marks, starts: [...(marks?.starts.filter(isOpen) ?? []), start] });
   return start;
+}
+
+/** Runs `body`, whose marks do not reach the running code. */
+export function withoutMarking(body: () => unknown): unknown {
+  return context.run({ starts: context.getStore()?.starts ?? [] }, body);
 }
 
 /** Marks the running code for the next transaction on `handle`. */
@@ -68,7 +73,7 @@ export function noteBegun(start: Start, handle: object, transaction: TrackedTran
 /** Creates the hook for a method that gives the app a connection or a session. */
 export function connects(onHandle: (handle: any) => void): ApplyTrap {
   return (method, self, args) => {
-    const result = new Opening().run(() => Reflect.apply(method, self, args));
+    const result = withoutMarking(() => Reflect.apply(method, self, args));
     const start = enterStart();
     return onResolved(result, (handle) => {
       onHandle(handle);
@@ -93,10 +98,15 @@ export function startsByHand(library: StartMethod): ApplyTrap {
     const opening = new Opening();
     const result = opening.run(() => Reflect.apply(method, self, args));
     const start = enterStart();
-    return onResolved(result, (value) => {
-      noteBegun(start, self as object, library.follow(self, args, value));
-      opening.onBegun(start.transaction);
-    });
+    const onBegun = (value: unknown): void => {
+      noteBegun(
+        start,
+        self as object,
+        tryRead(() => library.follow(self, args, value)),
+      );
+      opening.finish(start.transaction);
+    };
+    return onResolved(result, onBegun, () => opening.finish());
   };
 }
 
@@ -106,11 +116,12 @@ export function startsByHand(library: StartMethod): ApplyTrap {
  */
 export class Opening {
   readonly #starts = context.getStore()?.starts.filter(isOpen) ?? [];
-  readonly #beneath: Start[] = [];
+  /** `undefined` after `finish()`. A connection that the library has created keeps this object for as long as it lives. */
+  #beneath: Start[] | undefined = [];
 
   /** Runs the library's code. */
   run(body: () => unknown): unknown {
-    return context.run({ starts: this.#starts, beneath: this.#beneath }, body);
+    return context.run({ starts: this.#starts, opening: this }, body);
   }
 
   /** Runs the app's callback, with the starts that its caller had. */
@@ -118,11 +129,19 @@ export class Opening {
     return context.run({ starts: this.#starts }, body);
   }
 
-  /** The library beneath may see an end that the one above misses, such as a broken connection. */
-  onBegun(transaction: TrackedTransaction | undefined): void {
-    if (this.#beneath.length === 0) return;
+  noteStartBeneath(start: Start): void {
+    this.#beneath?.push(start);
+  }
 
-    const open = new Set(this.#beneath.filter(isOpen).map((start) => start.transaction));
+  /**
+   * The library beneath may see an end that the one above misses, such as a broken connection. So the two are linked.
+   *
+   * @param transaction - the transaction that has begun, if any.
+   */
+  finish(transaction?: TrackedTransaction): void {
+    const open = new Set(this.#beneath?.filter(isOpen).map((start) => start.transaction));
+    this.#beneath = undefined;
+
     // With several, the app's subscriber has opened one too, and nothing shows which is which.
     const [inner] = open.size === 1 ? open : [];
     if (inner === undefined || inner === transaction) return;

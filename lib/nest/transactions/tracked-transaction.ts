@@ -19,7 +19,7 @@ export class TrackedTransaction implements Transaction {
   readonly uncountedWrites = new Map<unknown, () => boolean>();
 
   #queries = 0;
-  /** `undefined` while the level is unknown. A lock is only refused for a snapshot that is certain. */
+  /** `undefined` while the level is unknown, as when no hook has seen the start. No lock is refused then. */
   #usesSnapshot: boolean | undefined;
   readonly #queryListeners: (() => void)[] = [];
   /** `undefined` once the transaction has ended. */
@@ -38,7 +38,7 @@ export class TrackedTransaction implements Transaction {
     return this.uncountedWrites.values().some((mayHaveWrites) => tryRead(mayHaveWrites) ?? true);
   }
 
-  /** A database takes its snapshot at the first query, not at the start of the transaction. */
+  /** A database takes its snapshot at the first query. InnoDB may wait for the first read, but a write counts here too. */
   get hasSnapshot(): boolean {
     return this.#usesSnapshot === true && this.#queries > 0;
   }

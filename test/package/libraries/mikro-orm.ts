@@ -33,7 +33,18 @@ const Account = new EntitySchema<{ id: number; balance: number; note?: string | 
     note: { type: 'string', nullable: true },
   },
 });
-const DATABASE = { driver: PostgreSqlDriver, clientUrl: process.env.POSTGRES_URL, entities: [Account] };
+const Show: EntitySchema<any> = new EntitySchema<any>({
+  name: 'MikroShow',
+  properties: {
+    id: { type: 'integer', primary: true },
+    bookings: { kind: '1:m', entity: () => Booking, mappedBy: 'show' } as any,
+  },
+});
+const Booking: EntitySchema<any> = new EntitySchema<any>({
+  name: 'MikroBooking',
+  properties: { id: { type: 'integer', primary: true }, show: { kind: 'm:1', entity: () => Show } as any },
+});
+const DATABASE = { driver: PostgreSqlDriver, clientUrl: process.env.POSTGRES_URL, entities: [Account, Show, Booking] };
 
 let reads = 0;
 
@@ -78,6 +89,8 @@ test.beforeEach(async () => {
   const orm = await MikroORM.init(DATABASE);
   await orm.em.execute('create table if not exists mikro_account (id int primary key, balance int, note text)');
   await orm.em.fork().upsert(Account, { id: 7, balance: 0, note: 'reserved' });
+  await orm.em.execute(`drop table if exists mikro_show, mikro_booking;
+    create table mikro_show as select 1 as id; create table mikro_booking (id int primary key, show_id int)`);
   await orm.close();
 });
 
@@ -225,6 +238,42 @@ test('an entity is queried once for each lock, and keeps its unflushed changes',
   for (const _ of [1, 2]) await locks.withLock('account:7', () => addOne().then(addOne).then(addOne));
   await addOne();
   assert.deepEqual([queries.mock.callCount(), (await em.findOneOrFail(Account, 7)).balance], [3, 8]);
+});
+
+test('a collection that was loaded before the lock is fresh under it', async (t) => {
+  const { em: global, locks } = await startBank(t, {});
+  const book = async (id: number) => {
+    const em = global.fork();
+    const findShow = () => em.findOneOrFail(Show, 1, { populate: ['bookings'] as any });
+    await findShow();
+    await locks.withLock('show:1', async () => {
+      const show = await findShow();
+      if (show.bookings.length < 3) await em.persist(em.create(Booking, { id, show })).flush();
+    });
+  };
+
+  await Promise.all([1, 2, 3, 4, 5, 6].map(book));
+  assert.equal(await global.fork().count(Booking), 3);
+});
+
+test('a collection keeps its unflushed changes under a lock', async (t) => {
+  const { em: global, locks } = await startBank(t, {});
+  const em = global.fork();
+  const findShow = () => em.findOneOrFail(Show, 1, { populate: ['bookings'] as any });
+  (await findShow()).bookings.add(em.create(Booking, { id: 1 }, { persist: false }));
+
+  await locks.withLock('show:1', () => findShow().then(() => em.flush()));
+  assert.equal(await global.fork().count(Booking), 1);
+});
+
+test('a lock whose work changes nothing is only kept in MikroORM 7', async (t) => {
+  const { em, locks } = await startBank(t, {});
+
+  await em.transactional(async (fork) => {
+    await fork.findOneOrFail(Account, 7);
+    await locks.withLock('token', () => {});
+    assert.equal((await locks.inspect('token')) !== null, !('getKnex' in fork));
+  });
 });
 
 test('a lock whose work changes an entity without a query is kept', async (t) => {

@@ -1,39 +1,39 @@
 /*
- * Makes what MikroORM reads under a lock fresh. Its `findOne()` answers from the identity map, whose entity may be older
- * than the lock. So an entity is queried again, once for each lock. The app's unflushed changes stay.
+ * Makes what MikroORM reads under a lock fresh. It answers `findOne()` and `populate` from the identity map, whose
+ * entities may be older than the lock. So each entity and collection is queried again, once for each lock. The app's
+ * unflushed changes stay.
  *
- * Undocumented: a manager's `shouldRefresh()`, the entity factory's `mergeData()`, and an entity's `__helper`.
+ * Undocumented: a manager's `shouldRefresh()`, the entity factory's `mergeData()`, the entity loader's
+ * `filterCollections()`, and a collection's `hydrate()`.
  */
-import { isDeepStrictEqual } from 'node:util';
 import { locksInScope } from '../../../engine/scope/async-scope.js';
 import { ManualHolder } from '../../../engine/scope/manual-holder.js';
 import type { ApplyTrap } from '../../reflection/replacement.js';
-import { tryRead } from '../inspection.js';
+import { fieldOf, tryRead } from '../inspection.js';
 import { hookClassOf, onResolved } from '../method-hooks.js';
+import { isDirtyCollection, unchangedAmong, type Collection, type Entity, type Row } from './mikro-orm-entities.js';
 
-type Data = Record<string, unknown>;
+interface Manager {
+  fork(): Manager;
+  getEntityFactory(): object;
+  getEntityLoader(): object;
+}
 
 interface Metadata {
   readonly properties: Record<string, { readonly embedded?: unknown } | undefined>;
 }
 
-interface Entity extends Data {
-  readonly __helper: {
-    readonly __originalEntityData?: Data;
-    readonly __em: { getComparator(): { prepareEntity(entity: object): Data } };
-  };
-}
-
-/** For each lock, the entities that were read from the database under it. */
+/** For each lock, the entities and collections that were read from the database under it. */
 const readUnder = new WeakMap<object, WeakSet<object>>();
 
 export function readFreshUnderLocks(manager: object): void {
-  hookClassOf(manager, 'shouldRefresh', refreshesOnce);
+  hookClassOf(manager, 'shouldRefresh', refreshesOldEntity);
   for (const name of ['find', 'findOne']) hookClassOf(manager, name, notesEntities);
 
-  // The global manager refuses this call.
-  const factory = (manager as { fork(): { getEntityFactory?(): object } }).fork().getEntityFactory?.();
-  if (factory !== undefined) hookClassOf(factory, 'mergeData', mergesNulls);
+  // The global manager refuses these calls.
+  const fork = (manager as Manager).fork();
+  hookClassOf(fork.getEntityFactory(), 'mergeData', mergesRow);
+  hookClassOf(fork.getEntityLoader(), 'filterCollections', addsOldCollections);
 }
 
 function currentLocks(): readonly object[] {
@@ -41,40 +41,74 @@ function currentLocks(): readonly object[] {
   return manual === undefined ? locksInScope() : [manual, ...locksInScope()];
 }
 
-const refreshesOnce: ApplyTrap = (shouldRefresh, manager, args) => {
-  const isOld = currentLocks().some((lock) => readUnder.get(lock)?.has(args[1] as object) !== true);
-  return isOld || (Reflect.apply(shouldRefresh, manager, args) as unknown);
-};
+function isOld(value: object, locks: readonly object[]): boolean {
+  return locks.some((lock) => readUnder.get(lock)?.has(value) !== true);
+}
+
+function noteRead(values: readonly object[], locks: readonly object[]): void {
+  for (const lock of locks) {
+    const read = readUnder.getOrInsertComputed(lock, () => new WeakSet());
+    for (const value of values) read.add(value);
+  }
+}
+
+// Entities
+
+const refreshesOldEntity: ApplyTrap = (shouldRefresh, manager, args) =>
+  isOld(args[1] as object, currentLocks()) || (Reflect.apply(shouldRefresh, manager, args) as unknown);
 
 const notesEntities: ApplyTrap = (find, manager, args) => {
   const locks = currentLocks();
   const found: unknown = Reflect.apply(find, manager, args);
   if (locks.length === 0) return found;
 
-  return onResolved(found, (result) => {
-    for (const lock of locks) {
-      const entities = readUnder.getOrInsertComputed(lock, () => new WeakSet());
-      for (const entity of [result ?? []].flat()) entities.add(entity);
-    }
-  });
+  const isPartial = ['fields', 'exclude'].some((name) => fieldOf(args[2], name) !== undefined);
+  return isPartial ? found : onResolved(found, (result) => noteRead([result ?? []].flat(), locks));
 };
 
-/** When MikroORM merges a row into an entity that it already has, it ignores a column that has become NULL. */
-const mergesNulls: ApplyTrap = (mergeData, factory, args) => {
-  const result: unknown = Reflect.apply(mergeData, factory, args);
-  if (currentLocks().length > 0) tryRead(() => clearColumns(...(args as [Metadata, Entity, Data])));
+/** Merges a row into an entity that MikroORM already has. */
+const mergesRow: ApplyTrap = (mergeData, factory, args) => {
+  if (currentLocks().length === 0) return Reflect.apply(mergeData, factory, args) as unknown;
+
+  // MikroORM would replace a collection that the app has changed.
+  const [metadata, entity, row, ...rest] = args as [Metadata, Entity, Row];
+  const safeRow = Object.fromEntries(Object.entries(row).filter(([name]) => !isDirtyCollection(entity[name])));
+  const result: unknown = Reflect.apply(mergeData, factory, [metadata, entity, safeRow, ...rest]);
+  tryRead(() => clearColumns(metadata, entity, row));
   return result;
 };
 
-function clearColumns({ properties }: Metadata, entity: Entity, row: Data): void {
-  const { __originalEntityData: original = {}, __em: manager } = entity.__helper;
+/** MikroORM ignores a column that has become NULL. */
+function clearColumns({ properties }: Metadata, entity: Entity, row: Row): void {
+  const original = entity.__helper.__originalEntityData ?? {};
   const isCleared = (name: string): boolean => row[name] === null && (original[name] ?? null) !== null;
   const cleared = Object.keys(row).filter((name) => isCleared(name) && properties[name]?.embedded === undefined);
   if (cleared.length === 0) return;
 
-  const current = manager.getComparator().prepareEntity(entity);
-  for (const name of cleared.filter((each) => isDeepStrictEqual(current[each], original[each]))) {
+  for (const name of unchangedAmong(entity, cleared)) {
     entity[name] = null;
     original[name] = null;
   }
 }
+
+// Collections
+
+/** The method returns the entities whose collection has to be loaded. */
+const addsOldCollections: ApplyTrap = (filter, loader, args) => {
+  const unloaded = Reflect.apply(filter, loader, args) as Entity[];
+  const locks = currentLocks();
+  if (locks.length === 0) return unloaded;
+
+  const [entities, name] = args as [Entity[], string];
+  const owners = entities.filter((entity) => (entity[name] as Partial<Collection> | null | undefined)?.isDirty);
+  if (owners[0] !== undefined) hookClassOf(owners[0][name] as Collection, 'hydrate', notesCollection);
+
+  const isToLoad = ({ __helper: helper, [name]: collection }: Entity): boolean =>
+    helper.__managed === true && !isDirtyCollection(collection) && isOld(collection as Collection, locks);
+  return [...new Set([...unloaded, ...owners.filter(isToLoad)])];
+};
+
+const notesCollection: ApplyTrap = (hydrate, collection, args) => {
+  noteRead([collection as object], currentLocks());
+  return Reflect.apply(hydrate, collection, args) as unknown;
+};

@@ -13,6 +13,7 @@ import { startsByHand } from '../start-marks.js';
 import type { TrackedTransaction } from '../tracked-transaction.js';
 import { KNEX } from './knex.adapter.js';
 import { KYSELY } from './kysely.adapter.js';
+import { hasChanges, hasEntities, type UnitOfWork } from './mikro-orm-entities.js';
 import { readFreshUnderLocks } from './mikro-orm-identity-map.js';
 import { MONGODB } from './mongodb.adapter.js';
 import { PG } from './pg.adapter.js';
@@ -23,9 +24,7 @@ interface EntityManager {
   /** Returns the forked manager of the current async context. */
   getContext(validate: false): EntityManager;
   getConnection?(type: 'write'): object;
-  getUnitOfWork(
-    useContext: false,
-  ): Record<'getIdentityMap' | 'getPersistStack' | 'getRemoveStack', () => Iterable<unknown>>;
+  getUnitOfWork(useContext: false): UnitOfWork;
 }
 
 type Connection = Partial<Record<'ensureConnection' | 'getNativeClient' | 'getKnex' | 'getClient', () => unknown>>;
@@ -72,20 +71,16 @@ function follow(manager: EntityManager): TrackedTransaction | undefined {
   const beneath = (): Adapter | undefined => BENEATH.find((adapter) => adapter.isHandle?.(context));
   const transaction = openTransactionOf(context) ?? beneath()?.follow?.(context);
 
-  // Work can change an entity without a query, and the commit then writes it.
+  // Work can change an entity without a query, and the commit then writes it. In version 6, whose context is a Knex
+  // function, only a change that is found keeps a lock.
   const fork = manager.getContext(false);
-  transaction?.uncountedWrites.getOrInsert(fork, () => hasEntities(fork));
+  const mayHaveWrites = typeof context === 'function' ? hasChanges : hasEntities;
+  transaction?.uncountedWrites.getOrInsert(fork, () => mayHaveWrites(fork.getUnitOfWork(false)));
   return transaction;
 }
 
 function contextOf(manager: EntityManager): object {
   return manager.getTransactionContext() ?? manager.getContext(false);
-}
-
-function hasEntities(fork: EntityManager): boolean {
-  const unit = fork.getUnitOfWork(false);
-  const lists = [unit.getIdentityMap(), unit.getPersistStack(), unit.getRemoveStack()];
-  return lists.some((entities) => Iterator.from(entities).some(() => true));
 }
 
 const hookedConnections = new WeakSet<object>();

@@ -19,11 +19,8 @@ interface Client {
   getTransactionStatus?(): string | null;
 }
 
-const isPool = (value: object): boolean =>
-  inheritsMethods(value, ['connect', 'query', 'newClient']) && typeof fieldOf(value, 'Client') === 'function';
-
 export const PG: Adapter<{ readonly Client: { readonly prototype: object } }, Client> = {
-  isClient: isPool,
+  isClient: (value) => inheritsMethods(value, ['connect', 'query', 'newClient']),
   hook(pool) {
     hookClassOf(pool, 'connect', connectsUnlessCallback);
     hookClassOf(Object.create(pool.Client.prototype) as object, 'query', sendsStatement);
@@ -45,10 +42,24 @@ const connectsUnlessCallback: ApplyTrap = (connect, pool, args) =>
 
 const sendsStatement: ApplyTrap = (query, client, args) => {
   const sql = typeof args[0] === 'string' ? args[0] : fieldOf(args[0], 'text');
-  openTransactionOf(client)?.noteStatement(sql);
+  try {
+    openTransactionOf(client)?.noteStatement(sql);
+  } catch (error) {
+    return refuse(args, error as Error);
+  }
   if (beginsTransaction(sql)) tryRead(() => awaitBegin(client as Client, { start: enterStart(), sql }));
   return Reflect.apply(query, client, args) as unknown;
 };
+
+/** Fails in the way that the caller expects. A cursor or a stream has no such way. */
+function refuse(args: readonly unknown[], error: Error): unknown {
+  const callback = args.at(-1);
+  if (typeof args[0] === 'object' && 'submit' in (args[0] as object)) throw error;
+  if (typeof callback !== 'function') return Promise.reject(error);
+
+  process.nextTick(callback, error);
+  return undefined;
+}
 
 /** For each watched client, the statement that is about to begin its transaction. */
 const beginning = new WeakMap<Client, { readonly start: Start; readonly sql: string } | undefined>();

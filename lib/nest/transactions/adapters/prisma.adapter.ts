@@ -29,6 +29,7 @@ interface Client {
 const TIMEOUT_MARGIN_MS = 100;
 
 export const PRISMA: Adapter<Client> = {
+  // Only a Proxy's traps can show whether it is a client.
   isClient: (value) =>
     !isInspectable(value) &&
     '_originalClient' in value &&

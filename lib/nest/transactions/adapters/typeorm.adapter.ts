@@ -8,7 +8,7 @@ import { runsCallback } from '../callback-marks.js';
 import { closeOf, ends, link, openTransactionOf, sends, wasHandle, type HandleHook } from '../handles.js';
 import { fieldOf, inheritsMethods, tryRead } from '../inspection.js';
 import { before, hookClassOf, hookObject, onResult } from '../method-hooks.js';
-import { awaitStartOn, Opening, startsByHand } from '../start-marks.js';
+import { awaitStartOn, startsByHand, withoutMarking } from '../start-marks.js';
 import { TrackedTransaction } from '../tracked-transaction.js';
 
 interface DataSource {
@@ -42,7 +42,7 @@ export const TYPEORM: Adapter<DataSource, object> = {
     hookClassOf(dataSource.manager, 'transaction', withCallback);
     hookClassOf(dataSource, 'createQueryRunner', createsRunner);
     // The app may have created its runner already. A runner that is never used does not connect.
-    new Opening().run(() => dataSource.createQueryRunner());
+    withoutMarking(() => (Reflect.getPrototypeOf(dataSource) as DataSource).createQueryRunner.call(dataSource));
   },
   currentOf: ({ manager }) => manager,
   isHandle: (value) => [RUNNER, MANAGER, REPOSITORY].some((methods) => inheritsMethods(value, methods)),

@@ -146,16 +146,18 @@ describe('a library is found', () => {
     await expectKeptUntilEnd(locks, (body) => app.get(Database).manager?.transactional(body));
   });
 
-  it('in a field of a request-scoped provider', async () => {
+  it('in a field of a request-scoped provider, although the first request has no tenant', async () => {
     const { EntityManager } = defineLibraries();
+    const managers = [undefined, new EntityManager()];
     @Injectable({ scope: Scope.REQUEST })
     class Tenant {
-      readonly manager = new EntityManager();
+      readonly manager = managers.shift();
     }
     const { app, locks } = await startContext({ providers: [Tenant] });
+    await app.resolve(Tenant);
     const { manager } = await app.resolve(Tenant);
 
-    await expectKeptUntilEnd(locks, (body) => manager.transactional(body));
+    await expectKeptUntilEnd(locks, (body) => manager?.transactional(body));
   });
 
   it('in a testing module that has not started, from its first lock on', async () => {
@@ -246,7 +248,7 @@ describe('a hooked withTransaction()', () => {
 describe('the transaction option', () => {
   it.each([true, 0, 'tx', {}, Promise.resolve()])('refuses %p', async (transaction) => {
     const { locks } = await startContext({});
-    const locking = locks.withLock('wallet', { transaction: transaction as object }, refuse);
+    const locking = locks.withLock('wallet', { transaction }, refuse);
     await expect(locking).rejects.toMatchObject({ code: 'LOCK_OPTIONS', option: 'transaction' });
   });
 
