@@ -149,8 +149,8 @@ export class LockAssembler {
 
   /**
    * Acquires one group of keys after the other, which keeps callers in their order. But a later group may be taken by a
-   * caller that needs the first one to finish, such as the bearer of a ticket. So the wait for it is short. If it fails,
-   * the call waits for that group alone, and then tries the others once.
+   * caller that needs the first one to finish, such as the bearer of a ticket. So the wait for it is short. If it
+   * fails, the call waits for that group alone, and then tries the others once.
    */
   async #acquireGroups(groups: readonly Keys[], given: AcquireOptions, limit: WaitLimit): Promise<LockHandle[]> {
     // `maxHold` only begins with the work. A lease that is not renewed must not be used up by a wait either.

@@ -36,7 +36,9 @@ export interface Backend {
   readonly clock: Clock;
   /** Whether methods under `@WithLock()` run without their locks, as some unit tests want. */
   readonly isPassThrough?: boolean;
-  /** In a test, `connection` is not used. Fake timers may move the clock by months, so a regular timer would be slow. */
+  /**
+   * In a test, `connection` is not used. Fake timers may move the clock by months, so a regular timer would be slow.
+   */
   readonly isForTests?: boolean;
 }
 

@@ -11,7 +11,9 @@ export interface Transaction {
   readonly hasSnapshot: boolean;
   /** False once the database has ended the transaction, or its last commit or rollback has failed. */
   readonly isOpen: boolean;
-  /** Calls `listener` before each query is counted, in that query's async context. If it throws, the query fails unsent. */
+  /**
+   * Calls `listener` before each query is counted, in that query's async context. If it throws, the query fails unsent.
+   */
   onQuery(listener: () => void): void;
   /** Calls `listener` once when the transaction ends, before the code that awaits its end continues. */
   onEnd(listener: () => void): void;

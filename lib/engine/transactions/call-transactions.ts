@@ -23,7 +23,10 @@ export class CallTransactions {
     return new CallTransactions(this.given, [], []);
   }
 
-  /** A loop that does not await its transactions passes each start on to all later ones. So the latest is the call's own. */
+  /**
+   * A loop that does not await its transactions passes each start on to all later ones. So the latest is the call's
+   * own.
+   */
   get latestStart(): TransactionStart | undefined {
     return this.starts.findLast(({ transaction }) => transaction.isOpen);
   }
@@ -42,7 +45,9 @@ export class CallTransactions {
     return this.around.includes(transaction) || this.#hasStartOf(transaction);
   }
 
-  /** The start under which other calls may borrow what this call keeps. An app that passes a transaction allows none. */
+  /**
+   * The start under which other calls may borrow what this call keeps. An app that passes a transaction allows none.
+   */
   lendingStartFor(transaction: Transaction): TransactionStart | undefined {
     return this.#hasStartOf(transaction) && !this.given.includes(transaction) ? this.latestStart : undefined;
   }
@@ -55,7 +60,8 @@ export class CallTransactions {
    * Whether the call may borrow a key that `transaction` keeps. A sibling that borrows would read old data. So a start
    * only gives access to the keys of calls that had that same latest start.
    *
-   * @param keptUnder - the `lendingStartFor()` of the calls that have used the key. `undefined` if one of them had none.
+   * @param keptUnder - the `lendingStartFor()` of the calls that have used the key. `undefined` if one of them had
+   *   none.
    */
   mayBorrow(transaction: Transaction, keptUnder: TransactionStart | undefined): boolean {
     if (this.isCertainlyIn(transaction)) return true;

@@ -141,7 +141,8 @@ export class TransactionKeeper {
         continue;
       }
 
-      // Unrelated calls may share a holder, so a holder does not prove that a query in an earlier transaction is theirs.
+      // Unrelated calls may share a holder, so a holder does not prove that a query in an earlier transaction is
+      // theirs.
       const work = {
         claim,
         target: options.target,

@@ -51,7 +51,8 @@ export class AppTransactions implements TransactionFinder {
     const providers = controllersAndProvidersOf(this.modules).map(({ instance }): unknown => instance);
     for (const provider of new Set(providers)) this.#hookIn(provider);
 
-    // The provider of MikroORM's manager may be request-scoped or missing, but `MikroORM` and repositories have an `em`.
+    // The provider of MikroORM's manager may be request-scoped or missing, but `MikroORM` and repositories have an
+    // `em`.
     const shared = new Set(providers.flatMap((provider) => [provider, fieldOf(provider, 'em')]));
     this.#readers = [...shared].flatMap((client) => {
       const adapter = adapterOfClient(client);
@@ -134,7 +135,9 @@ function adapterOfClient(value: unknown): Adapter | undefined {
   return (prototype === null ? find() : adaptersByPrototype.getOrInsertComputed(prototype, find)) ?? undefined;
 }
 
-/** True for a library's object that is outside any transaction. Code that runs with and without one passes such objects. */
+/**
+ * True for a library's object that is outside any transaction. Code that runs with and without one passes such objects.
+ */
 function isOfLibrary(handle: unknown): boolean {
   if (wasHandle(handle)) return true;
   if (isInspectable(handle) && tryRead(() => adapterOfHandle(handle))) return true;

@@ -30,7 +30,8 @@ export function wasHandle(value: unknown): boolean {
 /**
  * Records that `handle` now stands for `transaction`, and hooks the handle if it is new.
  *
- * @throws {TypeError} if the handle is frozen. Its transaction must then be ignored, because its end would go unnoticed.
+ * @throws {TypeError} if the handle is frozen. Its transaction must then be ignored, because its end would go
+ *   unnoticed.
  */
 export function link(handle: object, transaction: TrackedTransaction, hooks: HandleHooks = {}): TrackedTransaction {
   for (const [name, each] of wasHandle(handle) ? [] : Object.entries(hooks)) {

@@ -25,7 +25,9 @@ const MAX_FIELDS = 1_000;
 /** Performance: listing the keys of such a table can take a quarter of a second, so it happens once. */
 const tables = new WeakSet<object>();
 
-/** The values of an object's own properties, except getters. A list, a buffer or a table has none that is of interest. */
+/**
+ * The values of an object's own properties, except getters. A list, a buffer or a table has none that is of interest.
+ */
 export function valuesIn(value: unknown): unknown[] {
   if (!isInspectable(value) || Array.isArray(value) || ArrayBuffer.isView(value) || tables.has(value)) return [];
 

@@ -43,8 +43,8 @@ export function onResult(listener: (value: any, self: any) => void): ApplyTrap {
 }
 
 /**
- * Calls `listener` when `result` has settled, with its error if it has failed. The caller has to get the returned promise
- * instead of `result`, because merely watching a promise would hide its unhandled rejection.
+ * Calls `listener` when `result` has settled, with its error if it has failed. The caller has to get the returned
+ * promise instead of `result`, because merely watching a promise would hide its unhandled rejection.
  */
 export function onSettled(result: unknown, listener: (error: unknown) => void): unknown {
   return onResolved(result, () => listener(undefined), listener);

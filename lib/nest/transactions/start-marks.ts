@@ -1,12 +1,12 @@
 /*
- * Marks the code that opens a transaction by hand. There is no callback to wrap, so `enterWith()` marks the running code
- * and all that follows it.
+ * Marks the code that opens a transaction by hand. There is no callback to wrap, so `enterWith()` marks the running
+ * code and all that follows it.
  *
  * Two steps leave a mark: the start itself, and the step before it, in which the app gets its connection or session. A
  * helper that awaits that first step only passes the first mark on to its caller.
  *
- * A mark also reaches siblings (see `TransactionStart`). Whatever begins while a start is still under way has not awaited
- * it, and so is such a sibling: it drops that mark.
+ * A mark also reaches siblings (see `TransactionStart`). Whatever begins while a start is still under way has not
+ * awaited it, and so is such a sibling: it drops that mark.
  */
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { TransactionStart } from '../../engine/context/transaction.interface.js';
@@ -116,7 +116,9 @@ export function startsByHand(library: StartMethod): ApplyTrap {
  */
 export class Opening {
   readonly #starts = context.getStore()?.starts.filter(isOpen) ?? [];
-  /** `undefined` after `finish()`. A connection that the library has created keeps this object for as long as it lives. */
+  /**
+   * `undefined` after `finish()`. A connection that the library has created keeps this object for as long as it lives.
+   */
   #beneath: Start[] | undefined = [];
 
   /** Runs the library's code. */

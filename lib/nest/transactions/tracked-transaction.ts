@@ -3,8 +3,8 @@ import { tryRead } from './inspection.js';
 import { isControl, isolationLevelIn } from './statements.js';
 
 /**
- * Matches the spellings of all libraries, such as `REPEATABLE READ` and Prisma's `RepeatableRead`. Under `SERIALIZABLE`,
- * the database itself prevents a write that is based on old data.
+ * Matches the spellings of all libraries, such as `REPEATABLE READ` and Prisma's `RepeatableRead`. Under
+ * `SERIALIZABLE`, the database itself prevents a write that is based on old data.
  */
 const SNAPSHOT_LEVEL = /^(?:repeatable|snapshot)/iu;
 /** The databases whose transactions read from a snapshot by default. */
@@ -38,7 +38,9 @@ export class TrackedTransaction implements Transaction {
     return this.uncountedWrites.values().some((mayHaveWrites) => tryRead(mayHaveWrites) ?? true);
   }
 
-  /** A database takes its snapshot at the first query. InnoDB may wait for the first read, but a write counts here too. */
+  /**
+   * A database takes its snapshot at the first query. InnoDB may wait for the first read, but a write counts here too.
+   */
   get hasSnapshot(): boolean {
     return this.#usesSnapshot === true && this.#queries > 0;
   }
@@ -75,7 +77,9 @@ export class TrackedTransaction implements Transaction {
     if (typeof stop === 'function') this.onEnd(stop);
   }
 
-  /** Records the level with which the transaction has begun. Anything but a string stands for the database's default. */
+  /**
+   * Records the level with which the transaction has begun. Anything but a string stands for the database's default.
+   */
   noteLevel(level: unknown): this {
     if (typeof level === 'string') this.#usesSnapshot = SNAPSHOT_LEVEL.test(level);
     else this.#usesSnapshot ??= typeof this.dialect === 'string' && SNAPSHOT_DIALECT.test(this.dialect);

@@ -7,8 +7,8 @@ import { transactionOf } from './transaction-of.js';
 export const FIELDS = ['transaction', 'tx', 'trx', 'client', 'session', 'manager', 'queryRunner', 'em'];
 
 /**
- * Returns the distinct open transactions among a method's arguments and their `FIELDS`, or `undefined` if there is none.
- * Never throws, and runs no getter or Proxy trap.
+ * Returns the distinct open transactions among a method's arguments and their `FIELDS`, or `undefined` if there is
+ * none. Never throws, and runs no getter or Proxy trap.
  *
  * Performance: this runs for every locked call, and allocates nothing unless it finds a transaction.
  */

@@ -18,7 +18,9 @@ export function markAsListener(method: LockedMethod, host: object): void {
   listeningHosts.getOrInsert(method, new Set()).add(host);
 }
 
-/** True if Nest calls the handler for an event. Kafka redelivers a refused event, and a long wait blocks a rebalance. */
+/**
+ * True if Nest calls the handler for an event. Kafka redelivers a refused event, and a long wait blocks a rebalance.
+ */
 export function isListenerRequest(execution: ExecutionContext): boolean {
   return handlesEvents(execution.getHandler()) && heartbeatsOf(execution.getArgByIndex(1)) === undefined;
 }
@@ -34,7 +36,9 @@ export function isListenerCall({ method, self }: Pick<DirectCall, 'method' | 'se
   return false;
 }
 
-/** A handler is called directly if another decorator hides its lock from Nest. Only Kafka puts a `Delivery` in scope. */
+/**
+ * A handler is called directly if another decorator hides its lock from Nest. Only Kafka puts a `Delivery` in scope.
+ */
 function isKafkaHandler(called: object | undefined): boolean {
   return called !== undefined && handlesEvents(called) && findMarker((each) => each instanceof Delivery) !== undefined;
 }

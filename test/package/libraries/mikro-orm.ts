@@ -42,7 +42,10 @@ const Show: EntitySchema<any> = new EntitySchema<any>({
 });
 const Booking: EntitySchema<any> = new EntitySchema<any>({
   name: 'MikroBooking',
-  properties: { id: { type: 'integer', primary: true }, show: { kind: 'm:1', entity: () => Show } as any },
+  properties: {
+    id: { type: 'integer', primary: true },
+    show: { kind: 'm:1', entity: () => Show, nullable: true } as any,
+  },
 });
 const DATABASE = { driver: PostgreSqlDriver, clientUrl: process.env.POSTGRES_URL, entities: [Account, Show, Booking] };
 
@@ -264,6 +267,27 @@ test('a collection keeps its unflushed changes under a lock', async (t) => {
 
   await locks.withLock('show:1', () => findShow().then(() => em.flush()));
   assert.equal(await global.fork().count(Booking), 1);
+});
+
+test('a collection keeps its items if a path of populate leads back to its owner', async (t) => {
+  const { em: global, locks } = await startBank(t, {});
+  const em = global.fork();
+  await em.insert(Booking, { id: 1, show: 1 });
+  const show = await em.findOneOrFail(Show, 1, { populate: ['bookings'] as any });
+
+  await locks.withLock('show:1', () => em.findOneOrFail(Show, 1, { populate: ['*'] }));
+  assert.equal(show.bookings.length, 1);
+});
+
+test("an item keeps its unflushed change of owner when its owner's collection is joined under a lock", async (t) => {
+  const { em: global, locks } = await startBank(t, {});
+  const em = global.fork();
+  await em.insert(Booking, { id: 1, show: 1 });
+  const findShow = () => em.findOneOrFail(Show, 1, { populate: ['bookings'] as any, strategy: 'joined' });
+  (await findShow()).bookings[0].show = null;
+
+  await locks.withLock('show:1', () => findShow().then(() => em.flush()));
+  assert.equal(await global.fork().count(Booking, { show: null }), 1);
 });
 
 test('a lock whose work changes nothing is only kept in MikroORM 7', async (t) => {

@@ -1,8 +1,9 @@
 /*
- * Kysely, which MikroORM 7 also uses. Its fields are private, so what a builder or a `trx` stands for is passed on to the
- * objects that are derived from it.
+ * Kysely, which MikroORM 7 also uses. Its fields are private, so what a builder or a `trx` stands for is passed on to
+ * the objects that are derived from it.
  *
- * Undocumented: `getExecutor()`, the name of its `adapter`'s class, and that an idle `trx` provides its connection at once.
+ * Undocumented: `getExecutor()`, the name of its `adapter`'s class, and that an idle `trx` provides its connection at
+ * once.
  */
 import type { ApplyTrap } from '../../reflection/replacement.js';
 import type { Adapter } from '../adapter.interface.js';

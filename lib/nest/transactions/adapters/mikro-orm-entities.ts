@@ -1,7 +1,7 @@
 /*
  * What MikroORM knows of the app's unflushed changes.
  *
- * Undocumented: an entity's `__helper`.
+ * Undocumented: an entity's `__helper`, and a collection's `property` and `getSnapshot()`.
  */
 import { isDeepStrictEqual } from 'node:util';
 
@@ -23,7 +23,11 @@ interface Comparator {
 }
 
 export interface Collection {
+  readonly property: { readonly mappedBy?: string };
   isDirty(): boolean;
+  getItems(check: false): Entity[];
+  /** The items as they were last read or written. */
+  getSnapshot(): Entity[] | undefined;
 }
 
 export type UnitOfWork = Record<'getIdentityMap' | 'getPersistStack' | 'getRemoveStack', () => Iterable<Entity>>;
@@ -37,8 +41,24 @@ export function hasChanges(unit: UnitOfWork): boolean {
   return hasQueuedEntities(unit) || Iterator.from(unit.getIdentityMap()).some(isChanged);
 }
 
+export function isCollection(value: unknown): value is Collection {
+  return typeof (value as Partial<Collection> | null | undefined)?.getSnapshot === 'function';
+}
+
 export function isDirtyCollection(value: unknown): boolean {
-  return (value as Partial<Collection> | null | undefined)?.isDirty?.() === true;
+  return isCollection(value) && value.isDirty();
+}
+
+/** Also true if the app has changed an item's reference to the owner, which does not make the collection dirty. */
+export function isChangedCollection(value: unknown): boolean {
+  if (!isCollection(value)) return false;
+  if (value.isDirty()) return true;
+
+  const { mappedBy } = value.property;
+  if (mappedBy === undefined) return false;
+
+  const items = new Set([...value.getItems(false), ...(value.getSnapshot() ?? [])]);
+  return items.values().some((item) => unchangedAmong(item, [mappedBy]).length === 0);
 }
 
 /** Those of the columns that the app has not changed. */

@@ -4,14 +4,22 @@
  * unflushed changes stay.
  *
  * Undocumented: a manager's `shouldRefresh()`, the entity factory's `mergeData()`, the entity loader's
- * `filterCollections()`, and a collection's `hydrate()`.
+ * `filterCollections()` with its `filtered` option, and a collection's `hydrate()`.
  */
 import { locksInScope } from '../../../engine/scope/async-scope.js';
 import { ManualHolder } from '../../../engine/scope/manual-holder.js';
 import type { ApplyTrap } from '../../reflection/replacement.js';
 import { fieldOf, tryRead } from '../inspection.js';
 import { hookClassOf, onResolved } from '../method-hooks.js';
-import { isDirtyCollection, unchangedAmong, type Collection, type Entity, type Row } from './mikro-orm-entities.js';
+import {
+  isChangedCollection,
+  isCollection,
+  isDirtyCollection,
+  unchangedAmong,
+  type Collection,
+  type Entity,
+  type Row,
+} from './mikro-orm-entities.js';
 
 interface Manager {
   fork(): Manager;
@@ -72,7 +80,8 @@ const mergesRow: ApplyTrap = (mergeData, factory, args) => {
 
   // MikroORM would replace a collection that the app has changed.
   const [metadata, entity, row, ...rest] = args as [Metadata, Entity, Row];
-  const safeRow = Object.fromEntries(Object.entries(row).filter(([name]) => !isDirtyCollection(entity[name])));
+  const isChanged = (name: string): boolean => tryRead(() => isChangedCollection(entity[name])) ?? true;
+  const safeRow = Object.fromEntries(Object.entries(row).filter(([name]) => !isChanged(name)));
   const result: unknown = Reflect.apply(mergeData, factory, [metadata, entity, safeRow, ...rest]);
   tryRead(() => clearColumns(metadata, entity, row));
   return result;
@@ -99,8 +108,10 @@ const addsOldCollections: ApplyTrap = (filter, loader, args) => {
   const locks = currentLocks();
   if (locks.length === 0) return unloaded;
 
-  const [entities, name] = args as [Entity[], string];
-  const owners = entities.filter((entity) => (entity[name] as Partial<Collection> | null | undefined)?.isDirty);
+  // If a path leads back to an entity, MikroORM leaves that entity out of `filtered`, and does not query for it.
+  const [all, name, { filtered = all }] = args as [Entity[], string, { readonly filtered?: Entity[] }];
+  const queried = new Set(filtered);
+  const owners = all.filter((entity) => queried.has(entity) && isCollection(entity[name]));
   if (owners[0] !== undefined) hookClassOf(owners[0][name] as Collection, 'hydrate', notesCollection);
 
   const isToLoad = ({ __helper: helper, [name]: collection }: Entity): boolean =>

@@ -57,8 +57,8 @@ export const MIKRO_ORM: Adapter<EntityManager, EntityManager> = {
 
 const withCallback = runsCallback({
   outerOf: follow,
-  // With a propagation such as `SUPPORTS`, MikroORM opens no transaction, but still flushes a new fork after the callback
-  // has returned. That fork then stands for a transaction.
+  // With a propagation such as `SUPPORTS`, MikroORM opens no transaction, but still flushes a new fork after the
+  // callback has returned. That fork then stands for a transaction.
   follow: (fork: EntityManager, call) => follow(fork) ?? link(contextOf(fork), call.openUncounted()),
 });
 

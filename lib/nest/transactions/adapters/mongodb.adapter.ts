@@ -108,7 +108,9 @@ function follow(session: Session): TrackedTransaction | undefined {
   return link(session, transaction, SESSION_HOOKS);
 }
 
-/** An operation calls no method of its session that the app does not call too. If this getter throws, it fails unsent. */
+/**
+ * An operation calls no method of its session that the app does not call too. If this getter throws, it fails unsent.
+ */
 function countOperations(session: Session): void {
   const get = (): boolean => {
     if (!finishing.has(session)) openTransactionOf(session)?.noteStatement();
@@ -122,8 +124,8 @@ function isPinned(session: Session): boolean {
 }
 
 /**
- * MongoDB ends a transaction after `transactionLifetimeLimitSeconds`, and does not notify the client. A user may list its
- * own transactions without a privilege. Behind a router, the list may come from another server, and proves nothing.
+ * MongoDB ends a transaction after `transactionLifetimeLimitSeconds`, and does not notify the client. A user may list
+ * its own transactions without a privilege. Behind a router, the list may come from another server, and proves nothing.
  */
 function abortOf(session: Session, transaction: TrackedTransaction): EndWatch {
   const isGone = async (): Promise<boolean> => {

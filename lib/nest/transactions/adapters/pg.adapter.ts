@@ -1,6 +1,6 @@
 /*
- * A pool of `pg`. The app's own statements open and end its transactions. The server says with each reply whether one is
- * open, so only the start is read from a statement.
+ * A pool of `pg`. The app's own statements open and end its transactions. The server says with each reply whether one
+ * is open, so only the start is read from a statement.
  *
  * Undocumented: a pool's `Client`, and a client's `connection` with its `readyForQuery` event.
  */

@@ -1,8 +1,8 @@
 /*
  * Prisma 7. Its client and its `tx` are Proxies, and a `tx` does not show its end.
  *
- * Undocumented: a client's `_originalClient`, `_activeProvider`, `_engineConfig.transactionOptions`, `_createItxClient()`
- * and `_request()`.
+ * Undocumented: a client's `_originalClient`, `_activeProvider`, `_engineConfig.transactionOptions`,
+ * `_createItxClient()` and `_request()`.
  */
 import { nativeClock } from '../../../engine/time/clock.js';
 import type { ApplyTrap } from '../../reflection/replacement.js';
@@ -42,7 +42,9 @@ export const PRISMA: Adapter<Client> = {
   },
 };
 
-/** For each `tx`, the object by which its requests name their transaction. Their async context may be another call's. */
+/**
+ * For each `tx`, the object by which its requests name their transaction. Their async context may be another call's.
+ */
 const idsOfTx = new WeakMap<object, object>();
 
 const createsTx: ApplyTrap = (create, client, args) =>

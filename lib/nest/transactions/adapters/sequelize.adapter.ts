@@ -51,7 +51,9 @@ const runsQuery: ApplyTrap = (run, query, args) => {
   return Reflect.apply(run, query, args) as unknown;
 };
 
-/** `commit()` awaits the app's `afterCommit()` hooks, which may need the transaction's keys. A cleanup runs before them. */
+/**
+ * `commit()` awaits the app's `afterCommit()` hooks, which may need the transaction's keys. A cleanup runs before them.
+ */
 const HOOKS = { commit: ends(), rollback: ends(), cleanup: ends(), forceCleanup: ends() };
 
 function follow(given: Transaction): TrackedTransaction | undefined {

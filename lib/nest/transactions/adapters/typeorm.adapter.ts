@@ -1,7 +1,8 @@
 /*
  * TypeORM 0.3 and 1, also under typeorm-transactional. A transaction belongs to a query runner.
  *
- * Undocumented: a runner's `transactionDepth`, `databaseConnection` and `broadcaster`, and a repository's `queryRunner`.
+ * Undocumented: a runner's `transactionDepth`, `databaseConnection` and `broadcaster`, and a repository's
+ * `queryRunner`.
  */
 import type { Adapter } from '../adapter.interface.js';
 import { runsCallback } from '../callback-marks.js';
