@@ -10,7 +10,16 @@ export class Bank {
   readonly beforeCommit = new Checkpoint();
   readonly current = new AsyncLocalStorage<PoolClient>();
 
-  constructor(readonly pool: Pool) {}
+  /** Private, so that the module cannot see the transactions, as with a library that it does not know. */
+  readonly #pool: Pool;
+
+  constructor(pool: Pool) {
+    this.#pool = pool;
+  }
+
+  get pool(): Pool {
+    return this.#pool;
+  }
 
   async begin(): Promise<PoolClient> {
     const sql = await this.pool.connect();

@@ -2,7 +2,7 @@
 import type { Server } from 'node:http';
 import { promisify } from 'node:util';
 import { beforeAll, beforeEach, describe, expect, it } from '@jest/globals';
-import { RequestTimeoutException, type INestApplication } from '@nestjs/common';
+import { RequestTimeoutException, type INestApplication, type Provider } from '@nestjs/common';
 import { Pool } from 'pg';
 import { race, Subject } from 'rxjs';
 import { cleanUp } from '../../support/clean-up.js';
@@ -32,13 +32,15 @@ beforeEach(async () => {
   keyPrefix = `${uniqueKey('bank')}:`;
 });
 
+function startBank({ imports = [], ...options }: HttpAppOptions, ...more: Provider[]): Promise<HttpApp> {
+  const providers = [{ provide: Bank, useValue: bank }, ...more];
+  const bankModule = { module: class BankModule {}, global: true, providers, exports: [Bank] };
+  const lock = { keyPrefix, defaults: { wait: 60_000 } };
+  return startHttpApp({ ...options, imports: [bankModule, ...imports], lock });
+}
+
 describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
-  function start({ imports = [], ...options }: HttpAppOptions): Promise<HttpApp> {
-    const providers = [{ provide: Bank, useValue: bank }];
-    const bankModule = { module: class BankModule {}, global: true, providers, exports: [Bank] };
-    const lock = { keyPrefix, defaults: { wait: 60_000 } };
-    return startHttpApp({ ...options, adapter, imports: [bankModule, ...imports], lock });
-  }
+  const start = (options: HttpAppOptions): Promise<HttpApp> => startBank({ ...options, adapter });
 
   describe.each(PLACEMENTS)('a transaction from $opener', ({ right, wrong }) => {
     it.each([
@@ -109,6 +111,22 @@ describe.each(PLATFORMS)('on $platform', ({ adapter }) => {
   it("the guide's key function gives a 400 for an ID that is not a number", async () => {
     expect(await deposit(await start(IN_INTERCEPTOR), 'abc')).toBe(400);
   });
+});
+
+// These tests come last, because the hooks stay on the classes of pg.
+describe.each(PLATFORMS)('on $platform, with the pool as a provider,', ({ adapter }) => {
+  const start = (options: HttpAppOptions): Promise<HttpApp> =>
+    startBank({ ...options, adapter }, { provide: Pool, useValue: bank.pool });
+
+  it.each(PLACEMENTS)(
+    'a transaction from $opener keeps both deposits in the other placement too',
+    async ({ wrong }) => {
+      const [first, second] = [await start(wrong), await start(wrong)];
+
+      expect(await Promise.all([deposit(first), depositDuringCommit(first, second)])).toEqual([201, 201]);
+      expect(await finalBalance()).toBe(2);
+    },
+  );
 });
 
 async function deposit({ url }: HttpApp, id = '1'): Promise<number> {
