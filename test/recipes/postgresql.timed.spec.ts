@@ -29,15 +29,15 @@ function connect(): Pool {
   return pool;
 }
 
-it('around a transaction: one seat has one guest when the lock ends after the commit', async () => {
+it('around a transaction: one seat has one guest in both orders', async () => {
   process.env.POSTGRES_URL = postgres;
   const lines: string[] = [];
   await showTransaction(process.env.TEST_REDIS_URL ?? '', (line) => lines.push(line));
   expect(lines).toEqual([
-    'the lock ends before the commit:',
+    'the lock is inside the transaction:',
     '  Ada has the seat',
-    '  Bob has the seat',
-    'the lock ends after the commit:',
+    '  Bob comes too late',
+    'the lock is around the transaction:',
     '  Ada has the seat',
     '  Bob comes too late',
   ]);
