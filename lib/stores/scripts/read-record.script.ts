@@ -2,16 +2,26 @@ import type { RecordReply, StoredRecord } from '../../engine/store/record-store.
 import { defineScript, toInteger, type LockScript } from './define-script.js';
 import { CLOCK_MS, READ_CLOCK } from './fencing.lua.js';
 import { READ_RECORD_TEXT } from './job-record.lua.js';
-import { lua } from './lua-template.js';
+import { lua, luaConstants } from './lua-template.js';
 
 /** Splits a record into version and text. It must accept all that `WRITE_RECORD` does, or no write would succeed. */
 const VERSION_AND_TEXT = /^(\d+) (.*)$/su;
 
+/** How long the note in the key `intact` lives. A read renews it after half that time. */
+const NOTE_MS = 86_400_000;
+
 /**
  * Reads the record of a job. Needs Redis 2.6.12. O(1).
  *
- * Replies `{ now, stored, isListed }`: the server's time in milliseconds, the record or an empty string, and 1 if that
- * record has not been removed.
+ * Replies `{ now, stored, isListed, intactSince }`: the server's time in milliseconds, the record or an empty string, 1
+ * if that record has not been removed, and the time since which the server has lost no write.
+ *
+ * For most servers, that time follows from their uptime. A former replica does not report when it became the master,
+ * and some servers refuse `INFO`. There, the first read leaves the note `<identity> <time>`. A snapshot or a replica has
+ * that note too, but under the identity of the former server.
+ *
+ * Without `INFO`, the identity comes from the address of a Lua table, which the operating system randomizes for each
+ * process. `SCRIPT FLUSH` may change it too, and then counts as a restart.
  */
 export const READ_RECORD: LockScript<RecordReply> = {
   ...defineScript('read-record', {
@@ -20,19 +30,39 @@ export const READ_RECORD: LockScript<RecordReply> = {
       -- Returns the server's time in ms, and the record of a job.
 
       -- KEYS[3] gives the time if TIME is refused and somebody has removed the expiry of the record.
-      local job, removed = KEYS[1], KEYS[2]
+      local job, removed, intact = KEYS[1], KEYS[2], KEYS[4]
+      ${luaConstants({ NOTE_MS })}
 
       ${READ_RECORD_TEXT}
       ${READ_CLOCK}
-      return { ${CLOCK_MS}, stored, record and 1 or 0 }
+      local now, isListed = ${CLOCK_MS}, record and 1 or 0
+
+      local server, replication = redis.pcall('INFO', 'server'), redis.pcall('INFO', 'replication')
+      local info = type(server) == 'string' and type(replication) == 'string' and server .. replication or ''
+      local runId, uptime = string.match(info, 'run_id:(%S+)'), string.match(info, 'uptime_in_seconds:(%d+)')
+      -- Each promotion of a replica sets this offset.
+      local promotion = string.match(info, 'second_repl_offset:(%S+)')
+      if uptime and promotion == '-1' then
+        -- The uptime counts whole seconds, so this is the end of the second in which the server started.
+        return { now, stored, isListed, math.min(now, (math.floor(now / 1000) - uptime + 1) * 1000) }
+      end
+
+      local identity = runId and promotion and runId .. '/' .. promotion or redis.sha1hex(tostring(redis))
+      local notedIdentity, since = string.match(redis.call('GET', intact) or '', '^(%S+) (%d+)$')
+      local isNoted = notedIdentity == identity
+      if not isNoted then since = string.format('%.0f', now) end
+      if record and (not isNoted or redis.call('PTTL', intact) < NOTE_MS / 2) then
+        redis.pcall('SET', intact, identity .. ' ' .. since, 'PX', NOTE_MS) -- a server with full memory refuses this
+      end
+      return { now, stored, isListed, math.min(now, tonumber(since)) }
     `,
   }),
-  keys: ['job', 'removed', 'fence'],
+  keys: ['job', 'removed', 'fence', 'intact'],
   decode(reply) {
-    const [now, stored, isListed] = Array.isArray(reply) ? (reply as unknown[]) : [];
-    const time = toInteger(now);
+    const [now, stored, isListed, intactSince] = Array.isArray(reply) ? (reply as unknown[]) : [];
     const record = decodeRecord(String(stored));
-    return { now: time, record, isRemoved: record !== null && toInteger(isListed) === 0 };
+    const isRemoved = record !== null && toInteger(isListed) === 0;
+    return { now: toInteger(now), record, isRemoved, intactSince: toInteger(intactSince) };
   },
 };
 

@@ -9,7 +9,7 @@ import { lua } from './lua-template.js';
  */
 export const REMOVE_RECORD = defineLockScript('remove-record', {
   summary: 'Deletes the record of a job. A copy stays for as long as one of its ticks could begin again.',
-  keys: ['job', 'removed'],
+  keys: ['job', 'removed', 'intact'],
   args: { defaultMs: 'how long after its tick the copy stays, if the record does not say' },
   skipsMasterCheck: false,
   body: lua`
@@ -33,6 +33,7 @@ export const REMOVE_RECORD = defineLockScript('remove-record', {
       end
     end
 
+    redis.call('DEL', intact)
     return redis.call('DEL', job)
   `,
   decode: (reply) => reply === 1,

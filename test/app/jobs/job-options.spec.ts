@@ -1,26 +1,52 @@
 // The options of a job, except catchUp, onInterrupted and those for an outage, which have specs of their own.
 import { afterEach, describe, expect, it, jest } from '@jest/globals';
-import { LockLostError, LockNotAcquiredError, OnOneReplica, RedisLockOptionsError } from 'nestjs-redis-lock';
+import { Cron, Interval, Timeout } from '@nestjs/schedule';
+import { LockLostError, LockNotAcquiredError, OnOneReplica, RedisLockOptionsError, type Lock } from 'nestjs-redis-lock';
 import { LockTestControl, RedisLockTestingModule } from 'nestjs-redis-lock/testing';
 import { eventually } from '../../support/eventually.js';
-import { HOUR, startAtNight } from './support/fake-time.js';
+import { HOUR, MINUTE, pass, startAtNight } from './support/fake-time.js';
 import { Fleet, jobsWith, lastTick, NAME, startReplicas, type FleetInit } from './support/fleet.js';
 
 afterEach(() => void jest.useRealTimers());
 
 describe('the ttl of a job', () => {
+  const OFTEN = { schedule: Interval(10_000) };
+
   it.each<[string, FleetInit, number]>([
-    ['5 s by default', {}, 5_000],
-    ["30 s with 'repeat'", { options: { catchUp: HOUR, onInterrupted: 'repeat' } }, 30_000],
-    ['the ttl that the app has set for all locks', { module: { defaults: { ttl: 120_000 } } }, 120_000],
-    ['not a shorter ttl of all locks', { module: { defaults: { ttl: 1_500 } } }, 5_000],
-    ['its own ttl', { module: { defaults: { ttl: 120_000 } }, options: { ttl: 60_000 } }, 60_000],
+    ['30 s for a cron job', { schedule: Cron('*/10 * * * * *') }, 30_000],
+    ['30 s for a rare cron job without catchUp', { schedule: Cron('* * * * *'), options: { catchUp: 0 } }, 30_000],
+    ['30 s for a long interval', { schedule: Interval(30_000) }, 30_000],
+    ['30 s for a timeout', { schedule: Timeout(1_000) }, 30_000],
+    ['5 s for a short interval', OFTEN, 5_000],
+    [
+      '5 s for a frequent cron job without catchUp',
+      { schedule: Cron('*/10 * * * * *'), options: { catchUp: 0 } },
+      5_000,
+    ],
+    ['30 s if catchUp lets the next tick wait', { ...OFTEN, options: { catchUp: 20_000 } }, 30_000],
+    ["30 s with 'repeat'", { ...OFTEN, options: { catchUp: 1_000, onInterrupted: 'repeat' } }, 30_000],
+    ['the ttl that the app has set for all locks', { ...OFTEN, module: { defaults: { ttl: 120_000 } } }, 120_000],
+    ['not a shorter ttl of all locks', { ...OFTEN, module: { defaults: { ttl: 1_500 } } }, 5_000],
+    ['its own ttl', { ...OFTEN, module: { defaults: { ttl: 120_000 } }, options: { ttl: 60_000 } }, 60_000],
   ])('is %s', async (_, init, ttl) => {
     jest.useFakeTimers();
     const fleet = await startReplicas(1, init);
-    fleet.work = (lock) => lock.expiresAt - lock.acquiredAt;
+    const leases: number[] = [];
+    fleet.work = (lock) => leases.push(lock.expiresAt - lock.acquiredAt);
+    await pass(MINUTE);
 
-    expect(Number(await fleet.replicas[0]!.call()) / ttl).toBeCloseTo(1, 1);
+    expect(leases[0]! / ttl).toBeCloseTo(1, 1);
+  });
+
+  it('is 30 s for a manual call and for a Date', async () => {
+    jest.useFakeTimers();
+    const fleet = await startReplicas(1, OFTEN);
+    const { locks } = fleet.replicas[0]!;
+    const leaseOf = (lock: Lock): number => Math.round((lock.expiresAt - lock.acquiredAt) / 1_000);
+    fleet.work = leaseOf;
+
+    expect(await locks.runNow(NAME)).toEqual({ ran: true, result: 30 });
+    expect(await locks.runOnce('report', { due: new Date() }, leaseOf)).toEqual({ ran: true, result: 30 });
   });
 
   it("is renewed and released, whatever the module's defaults say", async () => {

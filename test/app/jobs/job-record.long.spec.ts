@@ -194,7 +194,8 @@ it('a replica whose clock jumps ahead leaves the tick to the others', async () =
 });
 
 it('the next tick reports ticks that no replica has run', async () => {
-  const { fleet } = await start(1);
+  // These ticks are older than the server, so the default `catchUp` would not run them.
+  const { fleet } = await start(1, { options: { catchUp: HOUR } });
   const due = lastTick();
   for (const tick of [-5, -4, 0]) await fleet.fire(due + tick * 1_000);
 

@@ -84,6 +84,21 @@ describe('the ticks that are due in the grace period', () => {
   });
 });
 
+it('a run without options survives an outage of six seconds', async () => {
+  const redis = await startRedis();
+  const fleet = await new Fleet(modulesOn(redis.url)).start(1);
+  fleet.work = async ({ signal }) => {
+    await redis.command('SAVE');
+    await redis.kill();
+    await sleep(6_000);
+    await restart(redis, fleet);
+    signal.throwIfAborted();
+  };
+  await fleet.fire(lastTick());
+
+  expect(fleet.outcomes).toEqual(['succeeded']);
+});
+
 describe('a run during which Redis restarts empty', () => {
   async function restartDuringRun(options: FleetInit['options']) {
     const redis = await startRedis();

@@ -162,7 +162,24 @@ function withOlderSnapshot(ordinary: Plan, dice: Dice): Plan {
     fault('is added', crashAt + MINUTE + dice.below(period / 4), 0, skews.length),
   ];
   const isReminder = scheduler === 'cron' && dice.chance(0.4);
+  if (scheduler === 'cron' && dice.chance(0.6))
+    return withHostCrash(isReminder ? asAdded(plan, tick) : plan, tick, dice);
   return adding({ ...(isReminder ? asAdded(plan, tick) : plan), works }, faults);
+}
+
+/** A job has the default `catchUp`. Around its tick, Redis crashes together with all of its replicas, some, or none. */
+function withHostCrash(plan: Plan, tick: number, dice: Dice): Plan {
+  const { catchUp: _own, onInterrupted: _needsCatchUp, minHold: _limitsReminders, ...options } = plan.options;
+  const works = dice.times(STORM_TICKS, (): Work => ({ ...QUICK, ms: dice.pick(QUICK.ms, 4_000) }));
+
+  const crashAt = tick + dice.pick(-dice.below(1_000), dice.below(300), dice.below(10_000), dice.below(10_000));
+  const restart = dice.pick<FaultKind>('Redis restarts from its snapshot', 'Redis restarts empty');
+  const deaths = plan.skews.map((_, slot) => fault('dies', crashAt, dice.below(20_000), slot));
+  return adding({ ...plan, options, works }, [
+    fault('Redis takes a snapshot', tick - 1_200, 0),
+    fault(restart, crashAt, dice.below(dice.pick(300, 10_000))),
+    ...deaths.filter(() => dice.chance(0.7)),
+  ]);
 }
 
 /** Redis restarts during a long run, or between the ticks of a frequent job. Most restarts lose data. */

@@ -11,7 +11,6 @@ import {
   STORM_TICKS,
   stormEndOf,
   toleranceOf,
-  ttlOf,
   type Fault,
   type FaultKind,
   type Plan,
@@ -106,8 +105,13 @@ function randomOptions(scheduler: Scheduler, period: number, dice: Dice): Plan['
   };
 }
 
+/** The shortest lease that these options allow. Faults of about that length are the ones that end a lease. */
+function shortestTtlOf({ ttl, onInterrupted }: Plan['options']): number {
+  return ttl ?? (onInterrupted ? 30_000 : 5_000);
+}
+
 function randomSpan({ options, period }: Plan, dice: Dice): number {
-  return dice.below(dice.pick(300, 3_000, Math.min(2 * ttlOf(options), 5 * period), period, 2.5 * period));
+  return dice.below(dice.pick(300, 3_000, Math.min(2 * shortestTtlOf(options), 5 * period), period, 2.5 * period));
 }
 
 function randomWork(plan: Plan, dice: Dice): Work {
@@ -155,7 +159,11 @@ function withCatchUp(plan: Plan, dice: Dice): Plan {
   const waitsForCompletion = (scheduler === 'cron' || scheduler === 'recipe') && dice.chance(0.3);
 
   // Freeze a process for longer than its lease while it records a run's start, so that it has to undo that start.
-  const pause = { write: dice.below(STORM_TICKS), kind: 'freezes', ms: ttlOf(options) + dice.below(4_000) } as const;
+  const pause = {
+    write: dice.below(STORM_TICKS),
+    kind: 'freezes',
+    ms: shortestTtlOf(options) + dice.below(4_000),
+  } as const;
   const traps = dice.chance(0.4) ? [pause] : [];
 
   const calm = { ...plan, scheduler, period, options, works, skews, waitsForCompletion, faults: [], traps };

@@ -6,7 +6,7 @@ import type { JobViolation } from './invariants/inquiry.js';
 import { strike, type Targets } from './job-faults.js';
 import { JobServers } from './job-servers.js';
 import { Operator } from './operator.js';
-import { hasTimer, maxSkewOf, stormEndOf, toleranceOf, ttlOf, type Plan } from './plan.js';
+import { hasTimer, longestTtlOf, maxSkewOf, stormEndOf, toleranceOf, type Plan } from './plan.js';
 import { Stage } from './stage.js';
 
 /** How long the replicas get to reconnect and to finish their retries, once the last fault and lease are over. */
@@ -51,7 +51,7 @@ export class JobWorld {
     operator.monitor();
 
     stage.busyUntil = Math.max(stormEndOf(plan), ...plan.faults.map(({ at }) => at));
-    const calmFrom = (): number => stage.busyUntil + ttlOf(plan.options) + RECOVERY_MS;
+    const calmFrom = (): number => stage.busyUntil + longestTtlOf(plan.options) + RECOVERY_MS;
     await stage.runUntil(calmFrom);
 
     const calm = { from: calmFrom(), to: calmFrom() + this.#calmMs() };

@@ -21,7 +21,7 @@ async function simulateJobs(firstSeed: number, worlds: number) {
  *
  * - once: no tick runs twice, except as 'repeat' allows. A removal of its job is no exception. The ticks of a timer
  *   are `minHold` apart. "Run again" never repeats a tick that has succeeded, and neither does an older snapshot
- *   once a replica has put the record back.
+ *   once a replica has put the record back. With the default `catchUp`, no new replica repeats a tick after a restart.
  * - no overlap: a run starts under its lock, after its start is recorded, and no other run holds the lock.
  * - only when due: no run starts too early, too late, after a later tick, or within `catchUpDelay`.
  * - reported: each tick that does not run is reported, and so is the end of each run.
@@ -68,6 +68,8 @@ it.each([
   ['the ticks of an interval stay whole milliseconds after a grace period', 342],
   ['an interval does not repeat its last run if its call changes ticks after a refused start', 8_047],
   ['a write that is resent after a freeze may bring a deleted record back', 149_355_313],
+  ['a replica whose clock is behind keeps watching the ticks of an old schedule', 698_421_261],
+  ['a forced release that a frozen server applies after its timeout may count as a crash', 698_422_024],
 ])(
   '%s (seed %i)',
   async (_, seed) => {

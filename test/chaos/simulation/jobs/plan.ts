@@ -116,7 +116,18 @@ export const toleranceOf = ({ minHold = 60_000 }: Plan['options']): number => Ma
 export const catchUpOf = ({ scheduler, options }: Pick<Plan, 'scheduler' | 'options'>): number =>
   options.catchUp ?? (scheduler === 'cron' || scheduler === 'recipe' ? 90_000 : 0);
 
-export const ttlOf = ({ ttl, onInterrupted }: Plan['options']): number => ttl ?? (onInterrupted ? 30_000 : 5_000);
+export const hasDefaultCatchUp = (plan: Plan): boolean => plan.options.catchUp === undefined && catchUpOf(plan) > 0;
+
+/** The lease of a manual run. No run has a longer one. */
+export const longestTtlOf = ({ ttl = 30_000 }: Plan['options']): number => ttl;
+
+/** The lease of a tick's run, on a replica with this period. */
+export function ttlOf(plan: Plan, period = Math.max(plan.period, plan.release?.period ?? 0)): number {
+  const { scheduler, options, date } = plan;
+  const hasNextTick = scheduler !== 'date' && scheduler !== 'timeout' && date === undefined;
+  const isShort = hasNextTick && options.onInterrupted === undefined && period + catchUpOf(plan) < 30_000;
+  return options.ttl ?? (isShort ? 5_000 : 30_000);
+}
 
 export const hasTimer = ({ scheduler }: Pick<Plan, 'scheduler'>): boolean =>
   scheduler === 'interval' || scheduler === 'timeout';

@@ -40,6 +40,15 @@ describe('QuorumStore', () => {
     expect(await rejection(store.acquire(request()))).toMatchObject({ transient: false });
   });
 
+  it('a record is only intact since all servers of the majority that has replied are', async () => {
+    const reply = (intactSince: number) => async () => ({ record: null, isRemoved: false, now: 9, intactSince });
+    jest.spyOn(nodes[0].records, 'read').mockImplementation(reply(1));
+    jest.spyOn(nodes[1].records, 'read').mockImplementation(reply(5));
+    jest.spyOn(nodes[2].records, 'read').mockImplementation(silence);
+
+    expect(await store.records.read('job')).toMatchObject({ intactSince: 5 });
+  });
+
   it('an attempt without a majority leaves no value, and reports if a majority may be free', async () => {
     await occupy(nodes[0], nodes[1]);
     expect(await store.acquire(request())).toMatchObject({ status: 'taken', remaining: TTL, isSplit: true });

@@ -156,11 +156,26 @@ function isReadyFor(inquiry: Inquiry, due: number, life: Life, time: Span): bool
   // A replica only learns of a `runOnce()` job through a call, so it catches up on no tick from before its start.
   if (plan.scheduler === 'recipe' && !wasCalled(due, life, time.to)) return false;
 
+  if (!canVouchFor(inquiry, due, life, time)) return false;
+
   // Catching up begins `catchUpDelay` after the start of the app.
   const delay = plan.scheduler === 'cron' && !wasCalled(due, life, time.to) ? plan.catchUpDelay : 0;
   // "A replica repeats its own run only after the method has returned."
   const isRunning = inquiry.runsOf(due).some((run) => run.life === life && run.to >= time.from);
   return addedAt(life, time.to) + delay <= time.from && !isRunning && inquiry.works(life, time);
+}
+
+/**
+ * False if the default `catchUp` keeps this replica from running the tick, because a restart may have lost its run.
+ * A replica that was called on time still runs it, unless another one may have claimed it before the restart.
+ */
+function canVouchFor(inquiry: Inquiry, due: number, life: Life, time: Span): boolean {
+  const restart = inquiry.restartSince(due, time.to);
+  if (restart === undefined) return true;
+
+  const [first, ...rivals] = inquiry.history.calls.filter((call) => call.due === due && call.at < restart.from);
+  const mayHaveLostClaim = first !== undefined && (first.life !== life || rivals.length > 0);
+  return inquiry.callOnTime(due, life) !== undefined && !mayHaveLostClaim;
 }
 
 /** True if the replica had the job without a break from before the tick until `until`, so its scheduler fired. */

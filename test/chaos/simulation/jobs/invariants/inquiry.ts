@@ -1,6 +1,7 @@
 import type { Violation } from '../../watchers/watched.js';
 import {
   overlaps,
+  type Call,
   type History,
   type Life,
   type Restart,
@@ -10,7 +11,7 @@ import {
   type Write,
 } from '../history.js';
 import { isSameRun } from '../job-servers.js';
-import { catchUpOf, maxSkewOf, toleranceOf, ttlOf, type Plan } from '../plan.js';
+import { catchUpOf, hasDefaultCatchUp, longestTtlOf, maxSkewOf, toleranceOf, type Plan } from '../plan.js';
 import type { Limit } from './limits.js';
 
 export interface JobViolation extends Violation {
@@ -204,6 +205,21 @@ export class Inquiry {
     };
   }
 
+  /** The first restart after which the default `catchUp` cannot trust the record about this tick, up to `time`. */
+  restartSince(due: number, time: number): Restart | undefined {
+    // Redis reports its uptime in whole seconds.
+    const isAfterTick = ({ to }: Restart): boolean => to + 1_000 + this.maxSkew + this.commandsMs > due;
+    const restarts = hasDefaultCatchUp(this.plan) ? this.history.restarts : [];
+    return restarts.find((restart) => isAfterTick(restart) && restart.from <= time);
+  }
+
+  /** The call with which this replica's scheduler fired for the tick, if that was at most two seconds late. */
+  callOnTime(due: number, life: Life): Call | undefined {
+    return this.history.calls.find(
+      (call) => call.life === life && call.due === due && call.at + life.skew <= due + 2_000,
+    );
+  }
+
   runsOf(due: number): Run[] {
     return this.history.runs.filter((run) => run.due === due);
   }
@@ -251,7 +267,7 @@ export class Inquiry {
     const end = run.start && this.endOf(run.start);
     if (end === undefined || end.life === run.life) return false;
 
-    const from = end.at - ttlOf(this.plan.options) - this.commandsMs;
+    const from = end.at - longestTtlOf(this.plan.options) - this.commandsMs;
     const to = this.lockedAt(run);
     const isForced = this.history.holds.some(({ forcedAt = Infinity }) => from <= forcedAt && forcedAt <= to);
     return isForced || this.losesLocksOf(end.life, from, to);

@@ -10,7 +10,8 @@ export type Limit =
   | 'twiceWithoutEnd'
   /**
    * Limits: If Redis loses its data, a tick that has just finished can run again. restarts.ts allows no such excuse for
-   * a run that has kept its lock, or for a tick that is due in the grace period.
+   * a run that has kept its lock, or for a tick that is due in the grace period. With the default catchUp, a restart
+   * only excuses a replica that was called for the tick on time.
    */
   | 'twiceAfterDataLoss'
   /** Edge cases: A replica with a wrong clock runs ticks early, and the other replicas may run them again. */

@@ -2,7 +2,7 @@
 // due in the two-second grace period run afterwards, in order." The data that the restart has lost excuses nothing
 // here.
 import { overlaps, type Call, type Restart, type Run, type Span } from '../history.js';
-import { hasTimer, ttlOf } from '../plan.js';
+import { hasTimer, longestTtlOf, ttlOf } from '../plan.js';
 import { describeRun, type Inquiry } from './inquiry.js';
 
 /** How long a replica needs to find the new server, and to renew a lease there. */
@@ -28,7 +28,8 @@ export function checkRestart(inquiry: Inquiry, restart: Restart): void {
 
 /** A lease is renewed after a third of its `ttl`, so the rest has to outlast the outage. */
 function mustKeepLock(inquiry: Inquiry, run: Run, restart: Restart): boolean {
-  const outlastsOutage = restart.to - restart.from + RECONNECT_MS < 0.6 * ttlOf(inquiry.plan.options);
+  const ttl = run.due === undefined ? longestTtlOf(inquiry.plan.options) : ttlOf(inquiry.plan, run.life.period);
+  const outlastsOutage = restart.to - restart.from + RECONNECT_MS < 0.6 * ttl;
   const wasHeld = (run.lost?.at ?? Infinity) > restart.from && !inquiry.isLockRemoved(run, run.to);
   const otherOutages = inquiry.history.outages.filter(({ from }) => from !== restart.from);
   const isTroubled = [...run.life.troubles, ...otherOutages].some((trouble) =>
@@ -61,7 +62,7 @@ function checkKeptRun(inquiry: Inquiry, run: Run, restart: Restart): void {
 /** True if the grace period is all that delays the job: its runs are short, and the restart is the only fault. */
 function hasOnlyBacklog(inquiry: Inquiry, restart: Restart, grace: Span): boolean {
   const { history, plan, tolerance, maxSkew } = inquiry;
-  const span = { from: restart.from - ttlOf(plan.options), to: grace.to + BACKLOG_MS };
+  const span = { from: restart.from - ttlOf(plan), to: grace.to + BACKLOG_MS };
 
   const present = history.lives.filter((life) => overlaps({ from: life.from, to: life.endedAt }, span));
   const areReplicasWell = present.every(

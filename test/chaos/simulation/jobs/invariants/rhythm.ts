@@ -133,7 +133,7 @@ function hasAbandonedClaim({ history, plan, commandsMs }: Inquiry, time: number)
   const lastCalls = history.calls.filter(
     ({ life, at }) => life.hasShutDown !== true && life.endedAt <= at + commandsMs,
   );
-  return lastCalls.some(({ at }) => at <= time && time <= at + commandsMs + ttlOf(plan.options));
+  return lastCalls.some(({ at }) => at <= time && time <= at + commandsMs + ttlOf(plan));
 }
 
 /** True if `life` was up and the job lock free throughout the span, and no replica had a fault or stopped. */

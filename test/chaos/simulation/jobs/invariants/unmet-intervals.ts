@@ -110,5 +110,5 @@ function hasAbandonedClaim({ history, plan, commandsMs }: Inquiry, { from, to }:
   const abandoned = history.claims.filter(
     ({ life, at }) => life.hasShutDown !== true && life.endedAt <= at + commandsMs,
   );
-  return abandoned.some(({ at }) => at <= to && from <= at + ttlOf(plan.options));
+  return abandoned.some(({ at }) => at <= to && from <= at + ttlOf(plan));
 }

@@ -25,6 +25,7 @@ const CALL: CallState = {
   tick: tickAt(T),
   now: T,
   isClaimant: true,
+  connectedAt: T - HOUR,
   isElsewhere: false,
   lockedAt: undefined,
   lockTimeout: undefined,
@@ -56,6 +57,34 @@ function stepOf([, job, record, call, , clockSkewMs = 0]: Case): string {
 
 const check = (...row: Case): void => expect(stepOf(row)).toBe(row[4]);
 const table = (rows: Case[]): (readonly [string, Case])[] => rows.map((row) => [row[0], row]);
+
+describe('a tick from before a restart of Redis', () => {
+  const RESTART = T + 10_000;
+  const DEFAULT = { catchUp: 90_000, isCatchUpDefault: true };
+  const WAITED = { now: RESTART, connectedAt: RESTART, lockedAt: RESTART };
+  const NEWCOMER = { ...WAITED, tick: { ...tickAt(T), calledAt: RESTART, isCatchUp: true } };
+  const YIELDED = { ...NEWCOMER, lockedAt: undefined, yieldedAt: RESTART };
+
+  it.each<[string, Partial<CallState>, string, Partial<Job>?, JobRecord?]>([
+    ['runs where it has waited for Redis', WAITED, 'start'],
+    ['runs after a claim was lost on the new server', { ...WAITED, lostClaimAt: RESTART }, 'start'],
+    ['is left to others after a claim was lost on the former server', { ...WAITED, lostClaimAt: T }, 'yield'],
+    ['is left to others by a late call', { ...WAITED, tick: { ...tickAt(T), calledAt: T + 5_000 } }, 'yield'],
+    ['is left to others by a new replica', NEWCOMER, 'yield'],
+    ['runs there if the app has set catchUp', NEWCOMER, 'start', CATCH_UP],
+    ['runs if the connection is older than the tick', { ...NEWCOMER, connectedAt: T - 1 }, 'start'],
+    ['is not missed while the lock is taken', { ...NEWCOMER, ...TIMED_OUT, lockedAt: undefined }, 'lock'],
+    ['is not missed at once', YIELDED, 'wait'],
+    ['is missed if no other replica runs it', { ...YIELDED, now: RESTART + 4_000 }, 'miss'],
+    ['is not missed in a shutdown', { ...YIELDED, now: RESTART + 4_000, isClosing: true }, 'leave'],
+    ['gets no second attempt on a new replica', NEWCOMER, 'leave', DEFAULT, endedBy('not begun')],
+  ])('%s', (...[, call, kind, job = DEFAULT, record = UNMET]) => {
+    const state = { ...CALL, ...call };
+    const view = { ...viewOf(record, state.now), intactSince: RESTART };
+
+    expect(decide(jobWith(job), view, state).kind).toBe(kind);
+  });
+});
 
 describe('"Run again"', () => {
   const again = { tick: undefined, manual: { due: T, wait: 0, isAgain: true } };
