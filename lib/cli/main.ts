@@ -3,10 +3,11 @@
 import '../engine/util/assert-node.js';
 import { readFileSync } from 'node:fs';
 import { withBackendError } from '../engine/store/deadline.js';
+import { fullMessageOf } from '../errors/full-message.js';
 import { LockKeyError } from '../errors/lock-key.error.js';
+import { SERVERNAME_ADVICE } from '../errors/remedies.js';
 import { MAX_TIMER_MS } from '../redis-lock.constants.js';
 import { CLUSTER_ADVICE } from '../stores/connection/redis-failure.js';
-import { SERVERNAME_ADVICE } from '../stores/connection/socket.js';
 import { hintAtUrl, parseArguments, type Invocation } from './arguments.js';
 import { check } from './check/check.js';
 import { followingRedirection, wholeTarget } from './cluster/discovery.js';
@@ -44,7 +45,7 @@ async function run(args: readonly string[]): Promise<Report> {
     return await execute(invocation, target);
   } catch (error) {
     const isUsage = error instanceof UsageError || error instanceof LockKeyError;
-    const text = error instanceof Error ? error.message : String(error);
+    const text = error instanceof Error ? fullMessageOf(error) : String(error);
     const withFlags = FLAG_ADVICE.reduce((rest, [advice, flag]) => rest.replaceAll(advice, flag), text);
     const message = withoutPasswords(withFlags, target);
     return { exitCode: isUsage ? EXIT.usage : EXIT.failed, json: { error: message }, lines: [], notes: [message] };

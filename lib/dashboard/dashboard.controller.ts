@@ -1,5 +1,6 @@
 import { Get, Inject, Post, Req, Res } from '@nestjs/common';
 import { unescape } from 'node:querystring';
+import { fullMessageOf } from '../errors/full-message.js';
 import { LockKeyError } from '../errors/lock-key.error.js';
 import { printValue } from '../errors/print-value.js';
 import { RedisLockError } from '../errors/redis-lock.error.js';
@@ -147,7 +148,7 @@ export class DashboardController {
       return [200, { outcome: await action((request.body ?? {}) as Body, senderOf(request)) }];
     } catch (error) {
       if (error instanceof BadBody || error instanceof LockKeyError) return [400, { problem: error.message }];
-      if (error instanceof RedisLockError) return [503, { problem: error.message }];
+      if (error instanceof RedisLockError) return [503, { problem: fullMessageOf(error) }];
       throw error;
     }
   }

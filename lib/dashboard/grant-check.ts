@@ -1,3 +1,4 @@
+import { fullMessageOf } from '../errors/full-message.js';
 import { remedyFor } from '../errors/remedies.js';
 import { HEALTH_KEY } from '../redis-lock.constants.js';
 import type { RedisLockService } from '../service/redis-lock.service.js';
@@ -16,7 +17,7 @@ export class GrantCheck extends ListCache<object> {
   }
 
   protected override describe(failure: Error): string {
-    return `${failure.message} ${remedyFor(failure) ?? ''}`.trim();
+    return `${fullMessageOf(failure)} ${remedyFor(failure) ?? ''}`.trim();
   }
 
   protected async find(): Promise<object> {

@@ -1,3 +1,4 @@
+import { fullMessageOf } from '../errors/full-message.js';
 import { nativeClock } from '../engine/time/clock.js';
 import { Stopwatch } from '../engine/time/stopwatch.js';
 
@@ -43,7 +44,7 @@ export abstract class ListCache<Found extends object> {
   protected abstract find(): Promise<Found>;
 
   protected describe(failure: Error): string {
-    return failure.message;
+    return fullMessageOf(failure);
   }
 
   async #scan(): Promise<Found & ListReport> {

@@ -1,3 +1,5 @@
+import { fullMessageOf } from './full-message.js';
+
 const MAX_LENGTH = 60;
 
 // oxlint-disable-next-line no-control-regex -- control characters are what is looked for
@@ -12,9 +14,9 @@ export function printable(message: string): string {
   return message.replace(UNSAFE_CHARACTERS, (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
-/** The message of another error, to end a sentence with. A final dot, as in some errors of Redis, is removed. */
-export function quoted({ name, message }: Error): string {
-  return (message || name).replace(/\.$/u, '');
+/** An error's full message, to end a sentence with. A final dot, as in some errors of Redis, is removed. */
+export function quoted(error: Error): string {
+  return (fullMessageOf(error) || error.name).replace(/\.$/u, '');
 }
 
 /** Ends text that a user may have written with a full stop, unless it has one, so that another sentence can follow. */

@@ -1,4 +1,5 @@
 import { kindOf, type FailureKind } from './failure-kind.js';
+import { fullMessageOf } from './full-message.js';
 
 /*
  * Sentences that several remedies share, without their full stop. People follow a remedy to the letter, and roll it out
@@ -46,6 +47,11 @@ export const CERTIFICATE_FAILURES = {
   untrusted: /certificate/iu,
 } as const;
 
+/** For a certificate that lacks the server's name. The CLI replaces this advice with its `--sni` flag. */
+export const SERVERNAME_ADVICE =
+  "connect to the host name in the server's certificate, or set that name as servername in tls " +
+  '(for a Cluster in options.redisOptions.tls, and for the Sentinels themselves in sentinelTLS)';
+
 export const IF_PRIVATE_CA = "If the server's certificate comes from a private CA, pass that CA";
 
 export const AVOID_EVICTION =
@@ -78,6 +84,6 @@ const REFUSALS: RemedyTable = [
 /** The remedy for an error of a server, as whole sentences. Undefined if the error has none, or names its own. */
 export function remedyFor(error: unknown, table = REFUSALS): string | undefined {
   const kind = kindOf(error);
-  const text = error instanceof Error ? error.message : String(error);
+  const text = error instanceof Error ? fullMessageOf(error) : String(error);
   return table.find(([cause]) => (typeof cause === 'string' ? cause === kind : cause.test(text)))?.[1];
 }

@@ -4,10 +4,10 @@ import {
   IF_PRIVATE_CA,
   LOOKUP_FAILURE,
   remedyFor,
+  SERVERNAME_ADVICE,
   type RemedyTable,
 } from '../../errors/remedies.js';
 import { ConnectionDown } from '../../stores/connection/redis-failure.js';
-import { SERVERNAME_ADVICE } from '../../stores/connection/socket.js';
 import { problem, type Finding } from './finding.js';
 
 export const REPLICA = problem(

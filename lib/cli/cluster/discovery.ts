@@ -3,6 +3,7 @@
 // A server is used alone if it serves each slot that the command needs. That includes the only master of a Cluster,
 // which may announce an address that this machine cannot reach. An ACL or a proxy may deny the commands that describe a
 // Cluster, so the proof is an empty script with a key in the slot.
+import { fullMessageOf } from '../../errors/full-message.js';
 import { LockBackendError } from '../../errors/lock-backend.error.js';
 import { clientFactoryFor } from '../../stores/connection/client-factory.js';
 import { isReply } from '../../stores/connection/redis-failure.js';
@@ -46,7 +47,7 @@ export async function followingRedirection<T>(target: Target, run: (target: Targ
       if (node === undefined || !(failure instanceof LockBackendError)) throw failure;
 
       const hint = `The key belongs to the Cluster node ${node}. Check that it is running. If you use a tunnel, point it at that node.`;
-      throw new Error(`${failure.message} ${hint}`, { cause: failure });
+      throw new Error(`${fullMessageOf(failure)} ${hint}`, { cause: failure });
     });
   }
 }

@@ -1,5 +1,7 @@
+import { noteFullReason } from '../../errors/full-message.js';
 import { LockBackendError } from '../../errors/lock-backend.error.js';
 import { quoted } from '../../errors/print-value.js';
+import { publicReasonFor } from '../../errors/public-reason.js';
 
 export interface StoreFailureInit {
   /** Whether another attempt may succeed without a change to the setup. */
@@ -23,10 +25,15 @@ export interface StoreFailureInit {
    * without this process noticing. Default: `Infinity`.
    */
   readonly outageMs?: number | undefined;
+  /**
+   * The message for errors that an app gets, which must not have a server's address. Default: the reason for `cause`.
+   * Without a cause, the default is the message itself, which then has to be in this package's own words.
+   */
+  readonly publicMessage?: string | undefined;
   readonly cause?: unknown;
 }
 
-/** A failed store command. The engine turns this into a `LockBackendError` for the caller. */
+/** A failed store command. Its message is for operators. The engine turns it into a `LockBackendError` for the caller. */
 export class StoreFailure extends Error {
   readonly transient: boolean;
   readonly applied: 'no' | 'unknown';
@@ -34,6 +41,7 @@ export class StoreFailure extends Error {
   readonly quarantineLeftMs: number | undefined;
   readonly certainUntil: number;
   readonly outageMs: number;
+  readonly publicMessage: string;
 
   constructor(message: string, init: StoreFailureInit) {
     const { transient, applied, quarantine, quarantineLeftMs, cause } = init;
@@ -45,7 +53,12 @@ export class StoreFailure extends Error {
     this.quarantineLeftMs = quarantineLeftMs;
     this.certainUntil = init.certainUntil ?? -Infinity;
     this.outageMs = init.outageMs ?? Infinity;
+    this.publicMessage = init.publicMessage ?? (cause === undefined ? message : publicMessageOf(cause));
   }
+}
+
+export function publicMessageOf(error: unknown): string {
+  return error instanceof StoreFailure ? error.publicMessage : publicReasonFor(error);
 }
 
 /** The store works, but an event-loop stall made its reply too old to use. Logs print this class name as a cause. */
@@ -60,7 +73,9 @@ export function isDueToStall(error: unknown): boolean {
   return error instanceof LockBackendError && error.cause instanceof BlockFailure;
 }
 
-/** Creates the error that a caller gets for a store failure. Its message is `summary`, then the failure's message. */
+/** Creates the error that a caller gets for a store failure. Its message is `summary`, then the reason. */
 export function backendError(summary: string, failure: StoreFailure, key?: string): LockBackendError {
-  return new LockBackendError(`${summary}: ${quoted(failure)}.`, { key, cause: failure.cause ?? failure });
+  const error = new LockBackendError(`${summary}: ${failure.publicMessage}.`, { key, cause: failure.cause ?? failure });
+  noteFullReason(error, failure.publicMessage, quoted(failure));
+  return error;
 }

@@ -1,5 +1,6 @@
 import { nativeClock as clock, type Timer } from '../../engine/time/clock.js';
 import { afterPromises } from '../../engine/time/real-time.js';
+import { fullMessageOf } from '../../errors/full-message.js';
 import { lockErrorOf } from '../../errors/lock-error-of.js';
 import { asSentence } from '../../errors/print-value.js';
 import { lockLog } from '../../events/redis-lock.logger.js';
@@ -36,7 +37,7 @@ export function logUnhandled(line: Line, target: string, error: unknown): void {
 export function logUnlessLogged(error: Error): void {
   if (loggedErrors.has(error)) return;
 
-  const reason = `${asSentence(error.message)} The handler may have run, so check the outcome before you resend it.`;
+  const reason = `${asSentence(fullMessageOf(error))} The handler may have run, so check the outcome before you resend it.`;
   logUnhandled('messageNotHandled', 'its handler or an interceptor', reason);
 }
 

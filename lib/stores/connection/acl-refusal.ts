@@ -26,8 +26,9 @@ export function isKeyDenied(message: string): boolean {
 /**
  * Says which permission the Redis user lacks, and how to grant it. If the error does not name the denied command, this
  * lists the commands on the script line that failed. If it names no line either, this lists all the script's commands.
+ * Returns `undefined` if it can add nothing to the server's message.
  */
-export function explainAclRefusal(message: string, lua: string): string {
+export function explainAclRefusal(message: string, lua: string): string | undefined {
   const deniedCommand = COMMAND.exec(message)?.[1];
   if (deniedCommand !== undefined) return explainDeniedCommands([deniedCommand]);
 
@@ -42,12 +43,12 @@ export function explainAclRefusal(message: string, lua: string): string {
   }
 
   // If the error is not from a script, keep the server's message. In Valkey 9.1, it may be about a database.
-  if (!IN_SCRIPT.test(message)) return message;
+  if (!IN_SCRIPT.test(message)) return undefined;
 
   const line = LINE.exec(message)?.[1];
   const failedCode = line === undefined ? lua : (lua.split('\n')[Number(line) - 1] ?? lua);
   const candidates = commandsIn(failedCode).filter((name) => name !== OPTIONAL_COMMAND);
-  return candidates.length === 0 ? message : explainDeniedCommands(candidates);
+  return candidates.length === 0 ? undefined : explainDeniedCommands(candidates);
 }
 
 function explainDeniedCommands(names: readonly string[]): string {

@@ -169,6 +169,7 @@ export class Votes<Reply> {
       quarantine: this.quarantined >= this.majority ? 'waiting' : undefined,
       certainUntil: timeForQuorum('certainUntil'),
       outageMs: timeForQuorum('outageMs'),
+      publicMessage: `${summary}; ${first.publicMessage}`,
       cause: first.cause ?? first,
     });
   }

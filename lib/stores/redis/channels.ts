@@ -56,5 +56,5 @@ export function toWakeUpFailure(error: unknown): StoreFailure {
   if (!isSlotRefusal(failure)) return failure;
 
   const message = 'the server requires a lock and its channels to be in the same slot (CROSSSLOT)';
-  return new StoreFailure(message, { transient: false, applied: 'no', cause: failure.cause });
+  return new StoreFailure(message, { transient: false, applied: 'no', publicMessage: message, cause: failure.cause });
 }

@@ -5,7 +5,7 @@ import { StoreFailure } from '../../engine/store/lock-store.interface.js';
 import type { AcquireOutcome, RenewQuantumOutcome, ReplaceOutcome } from '../../engine/store/lock-store.interface.js';
 import type { OpenSession } from '../connection/command.interface.js';
 import { runCommand } from '../connection/script-command.js';
-import { toStoreFailure } from '../connection/redis-failure.js';
+import { messagesFor, toStoreFailure } from '../connection/redis-failure.js';
 import { Refusal } from '../connection/refusals.js';
 
 /** `WAIT` blocks the connection for at most this fraction of the command timeout, so that no command times out. */
@@ -132,8 +132,7 @@ export class ReplicaWait {
     if (leaseLimitMs < this.commandTimeout()) wakeServerAfter(leaseLimitMs, session, reply);
 
     const replicas = await reply.catch((error: unknown) => {
-      const cause = toStoreFailure(error);
-      throw replicationFailure(`minReplicas needs WAIT, which failed: ${cause.message}`, cause);
+      throw replicationFailure('minReplicas needs WAIT, which failed', toStoreFailure(error));
     });
 
     if (Number(replicas) >= this.minReplicas) {
@@ -193,7 +192,8 @@ function wakeServerAfter(ms: number, session: OpenSession, reply: Promise<unknow
 }
 
 /** The failure of a lock that Redis has stored, but that too few replicas may have. */
-function replicationFailure(message: string, cause?: StoreFailure): StoreFailure {
+function replicationFailure(summary: string, cause?: StoreFailure): StoreFailure {
   const Failure = cause === undefined || cause instanceof Refusal ? Refusal : StoreFailure;
-  return new Failure(message, { transient: cause?.transient ?? true, applied: 'unknown', cause });
+  const { message, publicMessage } = messagesFor(summary, cause);
+  return new Failure(message, { transient: cause?.transient ?? true, applied: 'unknown', publicMessage, cause });
 }

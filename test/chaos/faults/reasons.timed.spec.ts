@@ -6,6 +6,8 @@ import { Redis } from 'ioredis';
 import { Cluster as Cluster5, Redis as Redis5 } from 'ioredis5';
 import type { Connection } from 'nestjs-redis-lock';
 import { createCluster } from 'redis';
+import { fullMessageOf } from '../../../lib/errors/full-message.js';
+import { publicReasonFor } from '../../../lib/errors/public-reason.js';
 import { freePort } from '../../../tools/redis-server/free-port.js';
 import { startBareCluster } from '../../support/bare-cluster.js';
 import { makeCertificates, tlsArgs, type Certificates } from '../../support/certificates.js';
@@ -59,7 +61,7 @@ interface Failure {
   readonly on?: keyof typeof WAYS;
 }
 
-/** Each entry is a mistake in the options or on the server, with the error message that it must cause. */
+/** Each entry is a mistake in the options or on the server, with the reason that operators must get. */
 const FAILURES: Record<string, Failure> = {
   'nothing listens': { options: () => ({ port: ports.closed }), reason: /ECONNREFUSED/ },
   'the CA is unknown': { options: () => ({ port: ports.tls, tls: {} }), reason: /self-signed|unable to verify/ },
@@ -186,9 +188,12 @@ describe.each(Object.entries(WAYS))('a connection to %s that fails', (kind, ways
       const { locks, log } = await startContext({ lock: { connection, shutdownGrace: 0, commandTimeout: 300 } });
       const error = await eventually(async () => {
         const refusal = await rejection(locks.acquire('a', { backendWait: 100 }));
-        return reason.test(refusal.message) ? refusal : Promise.reject(new Error(refusal.message));
+        const message = fullMessageOf(refusal);
+        return reason.test(message) ? refusal : Promise.reject(new Error(message));
       }, HANG_TIMEOUT_MS);
       expect(error).toMatchObject({ code: 'LOCK_BACKEND' });
+      expect(error.message).not.toMatch(/127\.0\.0\.1|\.example|localhost/u);
+      expect(publicReasonFor(error.cause)).not.toBe(publicReasonFor('an unknown error'));
       const logged = log.at('warn', 'error');
       expect(logged).toEqual([expect.stringMatching(reason)]);
       expect(`${inspect(error, { depth: 9, showHidden: true })} ${logged.join()}`).not.toContain(PASSWORD);
