@@ -1,5 +1,6 @@
-import { getHeapStatistics } from 'node:v8';
-import { explainRefusal, LockNotAcquiredError } from '../errors/lock-not-acquired.error.js';
+import { LockBackendError } from '../errors/lock-backend.error.js';
+import { explainRefusal, LockNotAcquiredError, replaceMessage } from '../errors/lock-not-acquired.error.js';
+import { LockQueueFullError } from '../errors/lock-queue-full.error.js';
 import { LockReentryError } from '../errors/lock-reentry.error.js';
 import { DEFAULT_WAIT_MS } from '../redis-lock.constants.js';
 import type { AcquireOptions, Keys } from './acquire-options.interface.js';
@@ -9,15 +10,23 @@ import { locksInScope } from './scope/async-scope.js';
 import { currentRequest } from './scope/client-request.js';
 import type { CallTransactions } from './transactions/call-transactions.js';
 import type { TransactionKeeper } from './transactions/transaction-keeper.js';
+import { HeapShare } from './util/heap-share.js';
 
-/** A listener that waits for a key of its own takes about this much heap, besides its event. */
-const BYTES_PER_LISTENER = 8_192;
+/** How many listeners may wait without a time limit. Each one costs CPU time, however large the heap is. */
+export const MAX_WAITING_LISTENERS = 100_000;
 
-/** How many listeners may wait without a time limit. They get up to a quarter of the heap. */
-export const MAX_WAITING_LISTENERS = Math.min(
-  100_000,
-  Math.floor(getHeapStatistics().heap_size_limit / 4 / BYTES_PER_LISTENER),
-);
+/**
+ * The memory for waiting listeners, a third to a half of the free heap in all. Like the heap, it is shared by all engines.
+ *
+ * The app's own data may grow during one long wait, and fill the first share. The second one then starts from the new
+ * size, so that listeners can still wait.
+ */
+const SHARES_TO_WAIT = [new HeapShare({ hasReserve: true }), new HeapShare()];
+
+/** The memory for listeners that only try once. A Redis that hangs makes them pile up too. */
+const SHARE_TO_TRY = new HeapShare();
+
+const NO_MEMORY = 'Waiting events have used up their share of the heap: see docs/decorator-reference.md#listeners.';
 
 /** How long a queue has to stand still before a listener that may be blocking the holder is refused. */
 const DEADLOCK_MS = 60_000;
@@ -32,10 +41,12 @@ type Acquire = (keys: Keys, options: AcquireOptions) => Promise<LockHandle>;
  *   listener, neither can go on. Nothing shows whether it does, so the listener is refused after `DEFAULT_WAIT_MS`.
  * - Other locks and open transactions can close such a circle too, even across processes. Those waits are usually
  *   harmless, so they only end after `DEADLOCK_MS`.
- * - Beyond `MAX_WAITING_LISTENERS`, a listener gets the ordinary `wait`. So a stuck key cannot fill the memory, and
- *   listeners on other keys still run.
+ * - Beyond `MAX_WAITING_LISTENERS`, a listener gets the ordinary `wait`.
+ * - Each listener keeps its event in memory. Once they have used up their share of the heap, a new one only tries once,
+ *   whatever its `wait`. So an outage or a stuck key cannot end the process, and listeners on free keys still run.
  *
- * A longer `wait` in the module's `defaults` extends the last two limits.
+ * A longer `wait` in the module's `defaults` extends the second and third limit. A listener with a time limit of its own
+ * only has the last one.
  */
 export class ListenerWaits {
   #waiting = 0;
@@ -43,17 +54,30 @@ export class ListenerWaits {
   constructor(
     private readonly engineId: object,
     private readonly keeper: TransactionKeeper,
+    private readonly transactionsOf: (options: AcquireOptions) => CallTransactions,
     private readonly acquireInScope: Acquire,
   ) {}
 
   /** Call it in the listener's async context. */
-  acquire(keys: Keys, given: AcquireOptions, transactions: CallTransactions): Promise<LockHandle> {
+  acquire(keys: Keys, given: AcquireOptions): Promise<LockHandle> {
+    const share = SHARES_TO_WAIT.find((each) => each.tryJoin());
+    if (share !== undefined) return asMemberOf(share, () => this.#acquireWithLimits(keys, given));
+    if (!SHARE_TO_TRY.tryJoin()) return Promise.reject(noMemoryError(keys[0]));
+
+    const trying = asMemberOf(SHARE_TO_TRY, () => this.acquireInScope(keys, { ...given, wait: 0 }));
+    return explained(trying, NO_MEMORY);
+  }
+
+  #acquireWithLimits(keys: Keys, given: AcquireOptions): Promise<LockHandle> {
+    if (given.asListener === undefined) return this.acquireInScope(keys, given);
+
+    const transactions = this.transactionsOf(given);
     const locks = [...locksInScope(), ...(currentRequest()?.heldLocks ?? [])];
-    const waitsForCaller = given.reentry === 'fail' && given.asListener?.waitsForCaller === true;
+    const waitsForCaller = given.reentry === 'fail' && given.asListener.waitsForCaller;
     const holder = waitsForCaller
       ? locksInScope(this.engineId).find((lock) => keys.some((key) => lock.keys.includes(key)))
       : undefined;
-    const minWait = given.asListener?.minWait ?? 0;
+    const minWait = given.asListener.minWait ?? 0;
 
     const refusalAfter: WaitingListener['refusalAfter'] = (stalledMs, key) => {
       if (stalledMs < DEFAULT_WAIT_MS) return undefined;
@@ -71,12 +95,13 @@ export class ListenerWaits {
 
     const options: AcquireOptions = {
       ...given,
-      asListener: undefined,
       reentry: holder === undefined ? given.reentry : 'wait',
       listener: { target: given.target, refusalAfter },
     };
     if (this.#waiting < MAX_WAITING_LISTENERS) return this.#wait(keys, options);
-    return this.#waitBriefly(keys, { ...options, wait: Math.max(DEFAULT_WAIT_MS, minWait) });
+
+    const acquiring = this.acquireInScope(keys, { ...options, wait: Math.max(DEFAULT_WAIT_MS, minWait) });
+    return explained(acquiring, `${MAX_WAITING_LISTENERS} other events were already waiting in this process.`);
   }
 
   #wait(keys: Keys, options: AcquireOptions): Promise<LockHandle> {
@@ -89,15 +114,32 @@ export class ListenerWaits {
     acquiring.then(onSettled, onSettled);
     return acquiring;
   }
+}
 
-  #waitBriefly(keys: Keys, options: AcquireOptions): Promise<LockHandle> {
-    return this.acquireInScope(keys, options).catch((error: unknown) => {
-      if (error instanceof LockNotAcquiredError) {
-        explainRefusal(error, `${MAX_WAITING_LISTENERS} other events were already waiting in this process.`);
-      }
-      throw error;
-    });
+/** Leaves the share, which the listener has joined, when the listener no longer waits. */
+function asMemberOf(share: HeapShare, acquire: () => Promise<LockHandle>): Promise<LockHandle> {
+  try {
+    const acquiring = acquire();
+    acquiring.then(share.leave, share.leave);
+    return acquiring;
+  } catch (error) {
+    share.leave();
+    throw error;
   }
+}
+
+/** Adds the reason why the listener could not wait longer to its error. */
+function explained(acquiring: Promise<LockHandle>, reason: string): Promise<LockHandle> {
+  return acquiring.catch((error: unknown) => {
+    if (error instanceof LockNotAcquiredError || error instanceof LockBackendError) explainRefusal(error, reason);
+    throw error;
+  });
+}
+
+function noMemoryError(key: string): LockQueueFullError {
+  const error = new LockQueueFullError(key, 0);
+  replaceMessage(error, `Lock "${key}" was not requested. ${NO_MEMORY}`);
+  return error;
 }
 
 function deadlockError(key: string, stalledMs: number): LockNotAcquiredError {

@@ -52,7 +52,7 @@ export function listenerOptionsOf({ lockOptions, policy }: LockedMethod): Listen
   const limitsOutage = backendWait !== undefined || policy.onBackendError !== 'throw';
   const always = limitsOutage ? { isListener: true } : { isListener: true, backendWait: Infinity };
 
-  // This listener needs no other limit, but its backlog still has to raise the alarms.
+  // This listener needs no other time limit, but its backlog still has to raise the alarms.
   if (wait === Infinity) return { ...always, asListener: { waitsForCaller: false, minWait: Infinity } };
   if (wait !== undefined || policy.onBusy !== 'throw') return always;
   return { ...always, wait: Infinity, asListener: { waitsForCaller: reentry === undefined } };
