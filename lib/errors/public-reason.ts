@@ -1,6 +1,6 @@
 /*
  * Some frameworks send an error's message to clients, so it must not have a server's address. Node, ioredis, Redis and
- * proxies put addresses into their errors in many forms. So a message never quotes them: it names the reason in words
+ * proxies put addresses into their errors in many forms. So a message does not repeat them: it names the reason in words
  * from the table below. Operators still get the original text: see full-message.ts.
  */
 import { CERTIFICATE_FAILURES, remedyFor, SERVERNAME_ADVICE, type RemedyTable } from './remedies.js';
@@ -59,11 +59,11 @@ const REASONS: RemedyTable = [
   [/Connection is closed/u, 'the connection was closed'],
 ];
 
-/** This package's words before the server's reply to `SELECT`. */
-const REFUSED_DATABASE = /\bthe server refuses database \d+/u;
+/** Phrases that may be quoted, because all that varies in them is a database number or a command's name. */
+const SAFE_PHRASE = /\bthe server refuses database \d+|\bno permissions to run the '[a-z|]+' command/u;
 
-/** Says why a command or a connection has failed, without quoting any other program. */
+/** Says why a command or a connection has failed, without the error's free text. */
 export function publicReasonFor(error: unknown): string {
-  const reasons = [REFUSED_DATABASE.exec(String(error))?.[0], remedyFor(error, REASONS)];
+  const reasons = [SAFE_PHRASE.exec(String(error))?.[0], remedyFor(error, REASONS)];
   return reasons.filter((reason) => reason !== undefined).join(': ') || "see this error's cause";
 }
