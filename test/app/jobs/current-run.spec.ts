@@ -47,7 +47,8 @@ describe('a run can read', () => {
       look();
       void afterRun.promise.then(look);
     };
-    await pass(HOUR + 3 * MINUTE);
+    // The lost lease's cleanup has to end too, because its fake timers would keep the app from closing.
+    await pass(HOUR + 10 * MINUTE);
     afterRun.resolve();
     await pass(0);
 
