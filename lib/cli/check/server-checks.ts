@@ -80,11 +80,12 @@ export async function checkRoundTrip(probe: Probe): Promise<Finding> {
 export async function checkRestarts(probe: Probe): Promise<Finding> {
   const info = await probe.sendOptional((client) => client.eval(INFO_SERVER, 1, ...probe.keys('trial')));
   const isIdentified = Object.values(SERVER_FIELDS).every((name) => fieldOf(info, name) !== undefined);
-  if (isIdentified) return ok('restarts', 'Holders can reclaim their locks after a restart.');
+  const caveat = 'unless a proxy keeps their connections open. This check cannot see that.';
+  if (isIdentified) return ok('restarts', `Holders can reclaim their locks after a restart, ${caveat}`);
 
   const message =
-    'The server does not report its run ID to scripts, so holders cannot reclaim their locks. ' +
-    'If a restart or a failover loses a lock, a second caller can get it.';
+    'The server does not report its run ID to scripts, so a process only notices a restart or a failover if it fails ' +
+    'to connect meanwhile. If a quicker one loses a lock, a second caller can get it.';
   const remedy = 'Grant +info to the user. If the server still refuses INFO, have your database check fencing tokens.';
   return warning('restarts', message, remedy);
 }

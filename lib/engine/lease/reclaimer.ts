@@ -28,7 +28,7 @@ const MISSED_SERVER: Loss = {
 };
 
 /** What became of this process's leases on a server that has restarted, or has replaced another. */
-export interface ReclaimReport {
+export interface ReclaimReport extends Pick<ServerChange, 'isCertain'> {
   readonly kept: number;
   readonly lost: number;
   /** For how long this process has held back new locks, in ms. */
@@ -95,7 +95,7 @@ export class Reclaimer {
 
   /** Resolves after the grace period. Never rejects. */
   async onServerChange(change: ServerChange, leases: readonly Lease[]): Promise<void> {
-    const { graceMs } = change;
+    const { graceMs, isCertain } = change;
     const graceEndsAt = steadyNow(this.init.clock) + graceMs;
     const held = leases.filter((lease) => change.concerns(lease.key) && lease.isHeld);
 
@@ -115,7 +115,7 @@ export class Reclaimer {
     await Promise.all([this.#confirm(change, [...round.restored]), ...held.map((lease) => lease.verify())]);
 
     const lost = held.filter(({ wasLost }) => wasLost).length;
-    if (!this.#sleeper.isStopped) this.init.onReport({ kept: held.length - lost, lost, graceMs });
+    if (!this.#sleeper.isStopped) this.init.onReport({ kept: held.length - lost, lost, graceMs, isCertain });
   }
 
   /**

@@ -1,10 +1,12 @@
 /**
- * The store has reached a restarted server, or another one. That server may lack the latest writes.
+ * The store has reached a server that has not proved to be its former one. That server may lack the latest writes.
  *
  * The first process that finds such a server begins its *grace period*. Until that ends, stores issue no fencing
  * tokens, so holders have time to *reclaim* their leases. The methods reject with a `StoreFailure`.
  */
 export interface ServerChange {
+  /** False if a server has no run ID, so that it may be the same one after all. */
+  readonly isCertain: boolean;
   /** How many ms are left of the grace period. 0 if this process has come too late. */
   readonly graceMs: number;
   /** False if this process was away for too long, or has missed a server that may have granted its locks to others. */

@@ -80,7 +80,7 @@ export class Greeter {
     if (change !== undefined) this.listener()?.onChange(change);
   }
 
-  /** Tries the keys in turn, because the slot of one may be moving. A permanent error counts as a refusal of `INFO`. */
+  /** Tries the keys in turn, because the slot of one may be moving. After a permanent error, there is no greeting. */
   async #ask(client: Redis, [missingKey, ...others]: readonly string[]): Promise<Result> {
     const key = `${missingKey}-grace`;
     try {

@@ -2,12 +2,12 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, it } from '@jest/globals';
 import type { Lock, LockOptions, RedisLockModuleOptions } from 'nestjs-redis-lock';
-import { GRACE_MS } from '../../../lib/redis-lock.constants.js';
+import { GRACE_MS, MAX_GRACE_DELAY_MS } from '../../../lib/redis-lock.constants.js';
 import { STARTS } from '../../chaos/harness/servers/start-topology.js';
 import { untilServers } from '../../chaos/harness/servers/until-servers.js';
 import { eventually } from '../../support/eventually.js';
 import { startFaultProxy } from '../../support/fault-proxy.js';
-import { grant, LEAST_ACL, urlFor } from '../../support/least-acl.js';
+import { grant, LEAST_ACL, PASSWORD, urlFor } from '../../support/least-acl.js';
 import { startContext, type NestContext } from '../../support/nest-context.js';
 import { startRedis, type RedisServer } from '../../support/redis-server.js';
 import { follow } from '../../support/until-followed.js';
@@ -26,13 +26,36 @@ async function start(connection: RedisLockModuleOptions['connection'] & {}, keys
 }
 
 /** Starts a process that the test can cut off, or lead to another server. */
-async function startBehindProxy({ port }: RedisServer) {
+async function startBehindProxy({ port }: RedisServer, user?: 'locks') {
   const proxy = await startFaultProxy(port);
   const moveTo = (next: number): void => {
     proxy.leadTo(next);
     proxy.cut();
   };
-  return { ...(await start(proxy.url)), proxy, moveTo };
+  return { ...(await start(user === undefined ? proxy.url : urlFor(proxy))), proxy, moveTo };
+}
+
+/** Starts a server on which the user of `urlFor()` may run these commands, also after a restart. */
+const startAllowing = (commands: string) => startRedis({ settings: [`user locks on >${PASSWORD} ~* &* ${commands}`] });
+const WITHOUT_INFO = '+@all -@dangerous';
+
+const untilDown = ({ locks }: Pick<NestContext, 'locks'>) =>
+  untilServers(() =>
+    locks.inspect('unused').then(
+      () => false,
+      () => true,
+    ),
+  );
+
+/** Restarts the server without its data, after each of these processes has failed to reach it. */
+async function restartAfterOutage(
+  server: RedisServer,
+  ...processes: readonly Pick<NestContext, 'locks'>[]
+): Promise<void> {
+  await server.kill();
+  // The first failure may be that of the broken connection. The second one is that of a dial.
+  for (const each of [...processes, ...processes]) await untilDown(each);
+  await server.restart();
 }
 
 /** The lines that end a grace period, one for each process. Nest sends all lines to the app that has started last. */
@@ -63,6 +86,46 @@ describe('a holder keeps its lock, and nobody gets in beside it', () => {
 
     for (const lock of locks) expect(await lock.release()).toBe('released');
     expect((await next).fencingToken).toBeGreaterThan(Math.max(...locks.map(({ fencingToken }) => fencingToken)));
+  });
+
+  it('after a restart of a server that refuses INFO', async () => {
+    const server = await startAllowing(WITHOUT_INFO);
+    const [holder, other] = [await start(urlFor(server)), await start(urlFor(server))];
+    const lock = await holder.locks.acquire('a');
+    const waiter = watch(other.locks.acquire('a', PATIENT));
+
+    await restartAfterOutage(server, holder, other);
+    await untilReported(other, 2);
+    expect([waiter.state, await lock.release()]).toEqual(['pending', 'released']);
+  });
+
+  it('after a second failover to one server, which has had a holder of the key before', async () => {
+    const [main, backup] = [await startRedis(), await startRedis()];
+    const [holder, other] = [await startBehindProxy(main), await startBehindProxy(main)];
+    for (const [index, server] of [backup, main].entries()) {
+      for (const each of [holder, other]) each.moveTo(server.port);
+      await untilReported(other, 2 * index + 2);
+      await other.locks.withLock('a', PATIENT, () => undefined);
+    }
+    const lock = await holder.locks.acquire('a', PATIENT);
+    const waiter = watch(other.locks.acquire('a', PATIENT));
+
+    for (const each of [other, holder]) each.moveTo(backup.port);
+    await untilReported(other, 6);
+    expect([waiter.state, await lock.release()]).toEqual(['pending', 'released']);
+  });
+
+  it('with more locks than a distant server could restore in rounds of 1,024', async () => {
+    const server = await startRedis();
+    const holder = await startBehindProxy(server);
+    const locks = await Promise.all(
+      Array.from({ length: 10_000 }, (_, index) => holder.locks.acquire(`device:${index}`)),
+    );
+
+    holder.proxy.delay(125);
+    await server.restart();
+    await untilReported(holder, 1);
+    expect(locks.filter(({ isHeld }) => !isHeld)).toHaveLength(0);
   });
 
   it('on a promoted replica that still has the previous holder, and the offer of a waiter', async () => {
@@ -187,6 +250,18 @@ describe('on a Cluster', () => {
     expect(await master.command('KEYS', '*grace')).toHaveLength(1);
   });
 
+  it('a process that starts while all nodes are down keeps the grace period', async () => {
+    const cluster = await STARTS.cluster(60_000);
+    const master = await cluster.ownerOf('lock:a');
+    await Promise.all(cluster.nodes.map((node) => node.kill()));
+    const newcomer = await start(cluster.connection, []);
+    await untilDown(newcomer);
+    await Promise.all(cluster.nodes.map((node) => node.restart()));
+
+    await newcomer.locks.withLock('a', PATIENT, () => undefined);
+    expect(await master.command('KEYS', '*grace')).toHaveLength(1);
+  });
+
   it('a slot that is moving does not keep a process from reconnecting', async () => {
     const cluster = await STARTS.cluster(60_000);
     const master = await cluster.ownerOf('lock:a');
@@ -288,7 +363,22 @@ describe('a holder that cannot be sure loses its lock', () => {
     expect(await granted.release()).toBe('released');
   });
 
-  it('if the server refuses INFO', async () => {
+  it('after two restarts that it has missed, on a server that refuses INFO', async () => {
+    const server = await startAllowing(WITHOUT_INFO);
+    const [holder, other] = [await startBehindProxy(server, 'locks'), await start(urlFor(server))];
+    const lock = await holder.locks.acquire('a');
+    holder.moveTo(NOWHERE);
+    await restartAfterOutage(server, other);
+    // A process does not report the shared locks that it has released, so only the note can tell the holder.
+    await other.locks.withLock('a', { ...PATIENT, shared: true }, () => undefined);
+
+    await restartAfterOutage(server, other);
+    await untilBack(other);
+    holder.moveTo(server.port);
+    expect(await untilLost(lock)).toMatchObject({ code: 'LOCK_LOST' });
+  });
+
+  it('if the server refuses INFO, and no dial has failed', async () => {
     const servers = [await startRedis(), await startRedis()] as const;
     for (const server of servers) await grant(server, LEAST_ACL.server);
     const proxy = await startFaultProxy(servers[0].port);
@@ -351,9 +441,57 @@ describe('callers', () => {
     expect([await trying, lock.isHeld]).toEqual([null, true]);
   });
 
-  it('do not wait on a new server, or after a dropped connection', async () => {
+  it.each([
+    ['with INFO', '+@all'],
+    ['without INFO', WITHOUT_INFO],
+  ])('keep the grace period in a process that starts while a server %s is down', async (_, commands) => {
+    const server = await startAllowing(commands);
+    const holder = await startBehindProxy(server, 'locks');
+    const lock = await holder.locks.acquire('a');
+    holder.moveTo(NOWHERE);
+    await server.kill();
+
+    const newcomer = await start(urlFor(server), []);
+    await restartAfterOutage(server, newcomer);
+    await untilBack(newcomer);
+    const trying = newcomer.locks.tryAcquire('a');
+    await untilBack(newcomer);
+    holder.moveTo(server.port);
+
+    expect([await trying, lock.isHeld]).toEqual([null, true]);
+  });
+
+  it('get an answer within their wait and two grace periods, while the server keeps restarting', async () => {
     const server = await startRedis();
-    const context = await startBehindProxy(server);
+    const { locks } = await start(server.url);
+    const held = await locks.acquire('handed off');
+    const restart = async (): Promise<void> => {
+      await server.restart();
+      await untilBack({ locks });
+    };
+    await restart();
+
+    const begin = performance.now();
+    const calls = [
+      locks.acquire('once', { wait: 0 }),
+      locks.acquire('short wait', { wait: 500 }),
+      locks.acquire('short wait', { wait: 500 }),
+      locks.acquire(['one', 'two'], { wait: 500 }),
+      held.handOff(),
+    ];
+    const answers = watch(Promise.allSettled(calls).then(() => performance.now() - begin));
+    while (answers.state === 'pending' && performance.now() - begin < 3 * MAX_GRACE_DELAY_MS) await restart();
+
+    expect(answers.state).toBe('fulfilled');
+    expect(answers.value).toBeLessThan(500 + MAX_GRACE_DELAY_MS + GRACE_MS / 4);
+  });
+
+  it.each([
+    ['with INFO', '+@all'],
+    ['without INFO', WITHOUT_INFO],
+  ])('do not wait on a new server %s, or after a dropped connection', async (_, commands) => {
+    const server = await startAllowing(commands);
+    const context = await startBehindProxy(server, 'locks');
     context.proxy.cut();
     await context.locks.withLock('a', PATIENT, () => undefined);
 

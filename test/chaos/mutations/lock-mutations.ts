@@ -209,8 +209,8 @@ export const LOCK_MUTATIONS = mutations({
   'after a crash, attempts are not held back': {
     invariant: 'exclusion',
     file: 'stores/connection/grace.ts',
-    find: "if (rule === 'waits') {",
-    replace: "if (rule === 'waits') {\n      if (this.endsIn > 0) return true;",
+    find: "if (rule === 'waits' && this.#mayWait(command, now)) {",
+    replace: "if (rule === 'waits' && this.#mayWait(command, now)) {\n      if (this.endsIn > 0) return true;",
     weather: 'crashes, and processes that freeze or die',
   },
   'after a crash, holders do not reclaim their locks': {
@@ -244,8 +244,8 @@ export const LOCK_MUTATIONS = mutations({
   'after a crash, a holder that has missed a server keeps its lock': {
     invariant: 'exclusion',
     file: 'stores/scripts/greet.script.ts',
-    find: 'local hasMissedServer = not isLatest and latestId ~= formerId',
-    replace: 'local hasMissedServer = false',
+    find: 'local hasMissedServer = heardAt < latestAt and',
+    replace: 'local hasMissedServer = false and',
     firstSeed: 4_201,
     weather: 'crashes that holders miss',
   },
@@ -266,8 +266,43 @@ export const LOCK_MUTATIONS = mutations({
   'after a crash, a caller gets an error during the grace period': {
     invariant: 'no false alarm',
     file: 'stores/connection/grace.ts',
-    find: "if (rule === 'fails') {",
-    replace: "if (rule === 'fails' || (rule === 'waits' && this.endsIn > 0)) {",
+    find: "if (rule === 'waits' && this.#mayWait(command, now)) {",
+    replace: "if (rule === 'waits' && this.endsIn <= 0 && this.#mayWait(command, now)) {",
     weather: 'crashes',
+  },
+  'a process that starts while the server is down skips the grace period': {
+    invariant: 'exclusion',
+    file: 'stores/redis/server-history.ts',
+    find: 'if (last === undefined) return this.#downAt;',
+    replace: 'if (last === undefined) return undefined;',
+    weather: 'crashes during which a new process starts',
+  },
+  'a server without INFO has no grace period': {
+    invariant: 'no false loss',
+    file: 'stores/scripts/greet.script.ts',
+    find: 'not (isIdentified and formerId == runId)',
+    replace: 'formerId ~= runId',
+    weather: 'crashes of a server without INFO',
+  },
+  'without INFO, a holder that has missed a server keeps its lock': {
+    invariant: 'exclusion',
+    file: 'stores/redis/server-history.ts',
+    find: 'return graceEndsAt === -Infinity ? undefined : graceEndsAt - GRACE_MS;',
+    replace: 'return graceEndsAt === -Infinity ? undefined : -GRACE_MS;',
+    weather: 'crashes that holders miss, on a server without INFO',
+  },
+  'a server that has noted a grace period begins no second one': {
+    invariant: 'no false loss',
+    file: 'stores/scripts/greet.script.ts',
+    find: 'if hasChanged and lostAt > beganAt then',
+    replace: 'if hasChanged and endsAt == 0 then',
+    weather: 'crashes of a server without INFO',
+  },
+  'in a crash loop, each grace period extends a wait': {
+    invariant: 'timeout',
+    file: 'engine/queue/waiter.ts',
+    find: 'Math.min(regainedMs, this.graceDelayLeft);',
+    replace: 'regainedMs;',
+    weather: 'crashes in a loop',
   },
 });

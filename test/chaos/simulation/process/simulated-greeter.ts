@@ -26,6 +26,10 @@ export class SimulatedGreeter {
     return greetingWith(this.#history.greetingArgs);
   }
 
+  noteDown(): void {
+    this.#history.noteDown();
+  }
+
   /** Records the server that has replied to the greeting. Returns the ms of grace that are left. */
   adopt(reply: unknown, heardAt: () => number): number {
     const { send, ask } = this.init;

@@ -232,7 +232,11 @@ const LIBRARY = {
       const index = isPlain ? text.indexOf(what, from - 1) : text.search(patternOf(what));
       return index === -1 ? [] : [index + 1];
     },
-    format: (_: '%.0f', value: number) => [number(value).toFixed(0)],
+    format: (template: string, ...values: unknown[]) => [
+      template.replaceAll(/%s|%\.0f/gu, (slot) =>
+        slot === '%s' ? onlyText(values.shift()) : number(values.shift()).toFixed(0),
+      ),
+    ],
     gsub: (text: string, what: string, by: string) => [text.split(patternOf(what)).join(by)],
     match: (text: unknown, what: string) => {
       const [all, ...groups] = patternOf(what).exec(String(text)) ?? [];

@@ -16,8 +16,8 @@ export interface RedisDataInit {
   /** The time of day in microseconds. */
   readonly time: () => number;
   readonly isFull: () => boolean;
-  /** The reply to `INFO`, whichever section is asked for. */
-  readonly info: () => string;
+  /** The reply to `INFO`, whichever section is asked for. Undefined if the server refuses it. */
+  readonly info: () => string | undefined;
   /** Returns how many clients have received the message. */
   readonly publish: (channel: string, message: string) => number;
 }
@@ -110,7 +110,11 @@ export class RedisData {
       return [String(Math.floor(time / 1_000_000)), String(time % 1_000_000)];
     },
     SHA1HEX: (text: string) => createHash('sha1').update(text).digest('hex'),
-    INFO: () => this.init.info(),
+    INFO: () => {
+      const info = this.init.info();
+      if (info === undefined) throw new StoreFailure('NOPERM', { transient: false, applied: 'no' });
+      return info;
+    },
     PUBLISH: (channel: string, message: string) => this.init.publish(channel, message),
     HGET: (key: string, field: string) => this.#fields(key).get(field) ?? false,
     HSET: (key: string, field: string, value: string) => this.#add(key, field, value),

@@ -109,7 +109,11 @@ function draw(values: readonly string[], marker: readonly string[], nowUs: numbe
     call(WRITE_RECORD, oneOf([1, 2, nowUs]), record, ttl, oneOf([0, 1, nowUs])),
     { script: IDENTIFY, keys: ['marker'], args: [oneOf(['', 'a']), 5_000, ttl] },
     { script: DROP_RESTORED_MARKER, keys: ['marker'], args: [] },
-    { script: GREET, keys: ['grace'], args: [oneOf(['', ...RUN_IDS]), oneOf([0, 3_000, 400_000]), oneOf([0, 1])] },
+    {
+      script: GREET,
+      keys: ['grace'],
+      args: [oneOf(['', '?', ...RUN_IDS]), oneOf([0, 3_000, 400_000]), oneOf(['', 3_000]), oneOf(['', 0, 3_000])],
+    },
     { script: RESERVE, keys: ['key', 'other'], args: [oneOf(PLAIN)] },
     { script: CHECK_ACL, keys: ['rights'], args: [] },
     { script: PING_CHANNEL, keys: ['offers'], args: [inbox] },

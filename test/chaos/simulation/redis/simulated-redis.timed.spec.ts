@@ -171,10 +171,10 @@ it('the simulated server greets as Redis does', async () => {
   const simulated = new SimulatedRedis(new FakeClock());
   // A first connection, two processes that come from other servers, and one that has missed the later of those.
   const greetings = [
-    ['', '0', '0'],
-    ['first', '9000', '1'],
-    ['second', '1000', '1'],
-    ['first', '9000', '1'],
+    ['', '0', '', ''],
+    ['first', '9000', '9000', '9000'],
+    ['second', '5000', '5000', '5000'],
+    ['first', '9000', '9000', '9000'],
   ];
   const factsOf = (reply: unknown): unknown => {
     const { runId, grace } = decodeGreet(reply) ?? {};

@@ -1,18 +1,26 @@
 import { permitsOf } from '../../../../lib/engine/store/permits.js';
 import type { SimulatedProcess } from '../process/simulated-process.js';
-import type { ServerRun } from './server-run.js';
+import { ServerRun, type Arrival } from './server-run.js';
 
 /**
  * The reasons why a restart or a failover may cost a holder its lock.
  *
  * - `late`: its process was frozen, cut off or dead for the grace period.
- * - `stranger`: a process that never knew the former server has connected first.
+ * - `stranger`: a process has connected first that has neither seen the server down nor known another run ID.
  * - `outdated value`: an old value has blocked the key, and a script cannot tell it from a new holder's.
  * - `unconfirmed`: its process had reached the former server, but that server had not confirmed a reclaim.
  * - `missed server`: its process never reached an earlier server, which may have granted the lock to another caller.
+ * - `outage of another`: without run IDs, it was silent since another process's outage, which looks like a restart.
  * - `ended`: the lease had been taken away, and has come back without its holder knowing of either.
  */
-export type Window = 'late' | 'stranger' | 'outdated value' | 'unconfirmed' | 'missed server' | 'ended';
+export type Window =
+  | 'late'
+  | 'stranger'
+  | 'outdated value'
+  | 'unconfirmed'
+  | 'missed server'
+  | 'outage of another'
+  | 'ended';
 
 /** The period in which a key holds one value. All times are on the simulation's clock. */
 export interface Lease {
@@ -71,6 +79,16 @@ export class Ledger {
   readonly #successors = new Map<string, string>();
   /** Leases that were taken away by force, or lost with the server's data. */
   readonly #disturbed: Lease[] = [];
+  #lastDoubtAt = -Infinity;
+
+  beginRun(origin: ServerRun['origin'], at: number): void {
+    this.run = new ServerRun(origin, at, this.#lastDoubtAt);
+  }
+
+  onArrival(arrival: Arrival): void {
+    if (arrival.isDoubting) this.#lastDoubtAt = arrival.at;
+    this.run?.onArrival(arrival);
+  }
 
   start(key: string, value: string, until: number, ttl: number): void {
     const name = `${key} ${value}`;

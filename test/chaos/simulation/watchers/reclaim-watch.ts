@@ -154,8 +154,9 @@ export class ReclaimWatch {
   }
 
   #windowFor(lease: Lease, { run, back, blockedAt }: Observed): Window | undefined {
-    const { now } = this.init;
+    const { server, now } = this.init;
     if (run.hasStranger) return 'stranger';
+    if (!server.hasInfo && ownerOf(lease, run.silentSinceDoubt) !== undefined) return 'outage of another';
     if (now() < run.graceEndsAt - DRIFT_MS) return undefined;
     if (ownerOf(lease, back) === undefined) return 'late';
 
@@ -164,7 +165,8 @@ export class ReclaimWatch {
 
   /**
    * Whether the key has an outdated value that the server may have granted itself, as far as a script can tell. A
-   * promoted replica does not report when it became the master, and a restarted server only reports the second.
+   * promoted replica does not report when it became the master, a restarted server only reports the second, and a
+   * server without `INFO` reports nothing.
    */
   #hasOutdatedRival({ key, value }: Lease, run: ServerRun): boolean {
     const { server } = this.init;
@@ -172,7 +174,9 @@ export class ReclaimWatch {
       const rival = server.ledger.lease(key, other);
       if (other === value || rival === undefined) return false;
 
-      return rival.isRevived === true && (run.origin === 'promotion' || server.hasTokenSinceStart(key));
+      return (
+        rival.isRevived === true && (!server.hasInfo || run.origin === 'promotion' || server.hasTokenSinceStart(key))
+      );
     });
   }
 
@@ -185,12 +189,15 @@ export class ReclaimWatch {
 
   /** Checks that a holder loses a restored lock if another process has used a server that the holder never reached. */
   #checkMissedServer(holding: Holding, lease: Lease, { run, backAtOnce }: Observed): void {
-    const { now, report } = this.init;
+    const { server, now, report } = this.init;
     const { process } = holding;
     const [former] = this.#past;
     if (former === undefined || former.run.greetings.has(process) || !run.restored.has(lease)) return;
 
-    const witness = [...former.users].find((user) => backAtOnce.has(user));
+    // Without run IDs, a process only knows that its server was a new one if it has attended the grace period there.
+    const canTell = (user: SimulatedProcess): boolean =>
+      run.doubters.has(user) && (server.hasInfo || former.back.has(user));
+    const witness = [...former.users].find((user) => backAtOnce.has(user) && canTell(user));
     const isDue = now() > this.#workingSince(process) + GRACE_PERIOD_MS + DRIFT_MS + this.#marginMs;
     if (witness !== undefined && isDue)
       report(
@@ -203,7 +210,8 @@ export class ReclaimWatch {
   #checkRevoked({ run, backAtOnce }: Observed): void {
     const { server, report } = this.init;
     for (const { lease, process, at } of server.ledger.revocations) {
-      const isRepeated = at < run.since && backAtOnce.has(process) && lease.isReused !== true;
+      const isBack = backAtOnce.has(process) && run.doubters.has(process);
+      const isRepeated = at < run.since && isBack && lease.isReused !== true;
       if (isRepeated && server.holders(lease.key).includes(lease.value))
         report(
           'exclusion',

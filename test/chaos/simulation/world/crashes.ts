@@ -43,12 +43,12 @@ export class Crashes extends BaseFaults<CrashesInit> {
 
   #crash(draw: () => Comeback, weather: Weather): void {
     const { server, apps, time, random, until, log } = this.init;
-    const { slowRedials = 0, absences = 0, newcomers = 0, secondCrashes = 0 } = weather;
+    const { slowRedials = 0, absences = 0, newcomers = 0, earlyNewcomers, secondCrashes = 0, crashesWithin } = weather;
     if (!server.isUp || time.now() >= until) return;
 
     log?.('server', 'goes down');
     server.stop();
-    const downMs = this.upTo(LONGEST_DOWN_MS);
+    const downMs = this.upTo(crashesWithin ?? LONGEST_DOWN_MS);
     for (const endAbsence of this.#absences.splice(0)) time.setTimer(downMs + this.upTo(REDIAL_MS), endAbsence);
     for (const link of apps.flatMap(({ links }) => links)) {
       link.cutAll();
@@ -56,10 +56,13 @@ export class Crashes extends BaseFaults<CrashesInit> {
       if (random() < absences) this.#absences.push(link.cutOff(until - time.now()));
     }
 
+    if (earlyNewcomers !== undefined && random() < earlyNewcomers)
+      time.setTimer(this.upTo(downMs), () => this.init.startApp?.());
     time.setTimer(downMs, () => {
       this.#comeBack(draw());
       if (random() < newcomers) this.init.startApp?.();
-      if (random() < secondCrashes) time.setTimer(this.upTo(SECOND_CRASH_MS), () => this.#crash(draw, weather));
+      if (random() < secondCrashes)
+        time.setTimer(this.upTo(crashesWithin ?? SECOND_CRASH_MS), () => this.#crash(draw, weather));
     });
   }
 

@@ -90,6 +90,7 @@ export class World extends BaseWorld<Weather> {
     }: WorldOptions = {},
   ) {
     super(seed, weather, logTo);
+    this.#server.hasInfo = weather.lacksInfo !== true;
     this.#isOneServer = this.random() < ONE_SERVER;
     // Sharing is off in two cases. Redis stores a shared lease's expiry as a time of day, so a clock step would move
     // it. And a process that moves to another server stays queued on the old one, where it blocks shared keys.
