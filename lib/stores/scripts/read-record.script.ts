@@ -3,6 +3,7 @@ import { defineScript, toInteger, type LockScript } from './define-script.js';
 import { CLOCK_MS, READ_CLOCK } from './fencing.lua.js';
 import { READ_RECORD_TEXT } from './job-record.lua.js';
 import { lua, luaConstants } from './lua-template.js';
+import { READ_SERVER_INFO } from './server-info.lua.js';
 
 /** Splits a record into version and text. It must accept all that `WRITE_RECORD` does, or no write would succeed. */
 const VERSION_AND_TEXT = /^(\d+) (.*)$/su;
@@ -11,7 +12,7 @@ const VERSION_AND_TEXT = /^(\d+) (.*)$/su;
 const NOTE_MS = 86_400_000;
 
 /**
- * Reads the record of a job. Needs Redis 2.6.12. O(1).
+ * Reads the record of a job. Needs Redis 6.2. O(1).
  *
  * Replies `{ now, stored, isListed, intactSince }`: the server's time in milliseconds, the record or an empty string, 1
  * if that record has not been removed, and the time since which the server has lost no write.
@@ -34,20 +35,16 @@ export const READ_RECORD: LockScript<RecordReply> = {
       ${luaConstants({ NOTE_MS })}
 
       ${READ_RECORD_TEXT}
+      ${READ_SERVER_INFO}
       ${READ_CLOCK}
-      local now, isListed = ${CLOCK_MS}, record and 1 or 0
+      now = ${CLOCK_MS}
+      local isListed = record and 1 or 0
 
-      local server, replication = redis.pcall('INFO', 'server'), redis.pcall('INFO', 'replication')
-      local info = type(server) == 'string' and type(replication) == 'string' and server .. replication or ''
-      local runId, uptime = string.match(info, 'run_id:(%S+)'), string.match(info, 'uptime_in_seconds:(%d+)')
-      -- Each promotion of a replica sets this offset.
-      local promotion = string.match(info, 'second_repl_offset:(%S+)')
-      if uptime and promotion == '-1' then
-        -- The uptime counts whole seconds, so this is the end of the second in which the server started.
-        return { now, stored, isListed, math.min(now, (math.floor(now / 1000) - uptime + 1) * 1000) }
-      end
+      -- Each promotion of a replica sets this offset. Otherwise, the server has started within a second of startedAt.
+      local promotion = isIdentified and infoField(redis.pcall('INFO', 'replication'), 'second_repl_offset')
+      if promotion == '-1' then return { now, stored, isListed, math.min(now, startedAt + 1000) } end
 
-      local identity = runId and promotion and runId .. '/' .. promotion or redis.sha1hex(tostring(redis))
+      local identity = promotion and runId .. '/' .. promotion or redis.sha1hex(tostring(redis))
       local notedIdentity, since = string.match(redis.call('GET', intact) or '', '^(%S+) (%d+)$')
       local isNoted = notedIdentity == identity
       if not isNoted then since = string.format('%.0f', now) end
