@@ -8,7 +8,19 @@ export interface LuaNames {
 }
 
 /** The globals of Lua and Redis that the scripts use. */
-const BUILT_INS = new Set(['ARGV', 'KEYS', 'ipairs', 'math', 'pcall', 'redis', 'string', 'table', 'tonumber', 'type']);
+const BUILT_INS = new Set([
+  'ARGV',
+  'KEYS',
+  'ipairs',
+  'math',
+  'pcall',
+  'redis',
+  'string',
+  'table',
+  'tonumber',
+  'tostring',
+  'type',
+]);
 
 /** Finds the names in Lua statements, or in one expression. Throws if the text is neither. */
 export function namesInLua(text: string): LuaNames {
