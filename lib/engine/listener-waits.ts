@@ -10,23 +10,15 @@ import { locksInScope } from './scope/async-scope.js';
 import { currentRequest } from './scope/client-request.js';
 import type { CallTransactions } from './transactions/call-transactions.js';
 import type { TransactionKeeper } from './transactions/transaction-keeper.js';
-import { HeapShare } from './util/heap-share.js';
+import { MemoryGauge } from './util/memory-gauge.js';
 
 /** How many listeners may wait without a time limit. Each one costs CPU time, however large the heap is. */
 export const MAX_WAITING_LISTENERS = 100_000;
 
-/**
- * The memory for waiting listeners, a third to a half of the free heap in all. Like the heap, it is shared by all engines.
- *
- * The app's own data may grow during one long wait, and fill the first share. The second one then starts from the new
- * size, so that listeners can still wait.
- */
-const SHARES_TO_WAIT = [new HeapShare({ hasReserve: true }), new HeapShare()];
+/** Like the heap, it is shared by all engines. */
+const memory = new MemoryGauge();
 
-/** The memory for listeners that only try once. A Redis that hangs makes them pile up too. */
-const SHARE_TO_TRY = new HeapShare();
-
-const NO_MEMORY = 'Waiting events have used up their share of the heap: see docs/decorator-reference.md#listeners.';
+const NO_MEMORY = 'This process has no memory left for waiting events: see docs/decorator-reference.md#listeners.';
 
 /** How long a queue has to stand still before a listener that may be blocking the holder is refused. */
 const DEADLOCK_MS = 60_000;
@@ -42,8 +34,8 @@ type Acquire = (keys: Keys, options: AcquireOptions) => Promise<LockHandle>;
  * - Other locks and open transactions can close such a circle too, even across processes. Those waits are usually
  *   harmless, so they only end after `DEADLOCK_MS`.
  * - Beyond `MAX_WAITING_LISTENERS`, a listener gets the ordinary `wait`.
- * - Each listener keeps its event in memory. Once they have used up their share of the heap, a new one only tries once,
- *   whatever its `wait`. So an outage or a stuck key cannot end the process, and listeners on free keys still run.
+ * - Each listener keeps its event in memory. While memory is scarce, a new one only tries once, whatever its `wait`.
+ *   A Redis that hangs makes those tries pile up too, so there are none once memory is exhausted.
  *
  * A longer `wait` in the module's `defaults` extends the second and third limit. A listener with a time limit of its own
  * only has the last one.
@@ -60,11 +52,18 @@ export class ListenerWaits {
 
   /** Call it in the listener's async context. */
   acquire(keys: Keys, given: AcquireOptions): Promise<LockHandle> {
-    const share = SHARES_TO_WAIT.find((each) => each.tryJoin());
-    if (share !== undefined) return asMemberOf(share, () => this.#acquireWithLimits(keys, given));
-    if (!SHARE_TO_TRY.tryJoin()) return Promise.reject(noMemoryError(keys[0]));
+    const state = memory.read();
+    if (state === 'exhausted') return Promise.reject(noMemoryError(keys[0]));
 
-    const trying = asMemberOf(SHARE_TO_TRY, () => this.acquireInScope(keys, { ...given, wait: 0 }));
+    const mayWait = state === 'ample' || given.wait === 0;
+    return memory.track(mayWait ? this.#acquireWithLimits(keys, given) : this.#tryOnce(keys, given));
+  }
+
+  /** A held key is not reported as busy, because `onBusy: 'skip'` would then drop the event without a word. */
+  #tryOnce(keys: Keys, given: AcquireOptions): Promise<LockHandle> {
+    const trying = this.acquireInScope(keys, { ...given, wait: 0 }).catch((error: unknown) => {
+      throw error instanceof LockNotAcquiredError ? noMemoryError(error.key) : error;
+    });
     return explained(trying, NO_MEMORY);
   }
 
@@ -116,18 +115,6 @@ export class ListenerWaits {
   }
 }
 
-/** Leaves the share, which the listener has joined, when the listener no longer waits. */
-function asMemberOf(share: HeapShare, acquire: () => Promise<LockHandle>): Promise<LockHandle> {
-  try {
-    const acquiring = acquire();
-    acquiring.then(share.leave, share.leave);
-    return acquiring;
-  } catch (error) {
-    share.leave();
-    throw error;
-  }
-}
-
 /** Adds the reason why the listener could not wait longer to its error. */
 function explained(acquiring: Promise<LockHandle>, reason: string): Promise<LockHandle> {
   return acquiring.catch((error: unknown) => {
@@ -138,7 +125,7 @@ function explained(acquiring: Promise<LockHandle>, reason: string): Promise<Lock
 
 function noMemoryError(key: string): LockQueueFullError {
   const error = new LockQueueFullError(key, 0);
-  replaceMessage(error, `Lock "${key}" was not requested. ${NO_MEMORY}`);
+  replaceMessage(error, `Lock "${key}" was not acquired. ${NO_MEMORY}`);
   return error;
 }
 

@@ -13,8 +13,8 @@ export interface JobOptions {
    * missed tick runs. With `0`, such a tick is dropped.
    *
    * The default lets a cron job survive a restart or an outage of up to a minute. It applies to `@Cron()`, `addJob()`,
-   * and `runOnce()` with a `CronJob`, unless the job has `onBackendError: 'run'`. If both the app and Redis have
-   * restarted since a tick was due, the default reports it as missed, because it may have run.
+   * and `runOnce()` with a `CronJob`, unless the job has `onBackendError: 'run'`. If no replica has seen a tick come
+   * due, and Redis may have restarted since, the default reports that tick as missed, because it may have run.
    *
    * Milliseconds, at most a week
    * @default 90_000 for a cron job, otherwise `0`
@@ -49,7 +49,7 @@ export interface JobOptions {
    * The lease of the job's lock, which is renewed while the job runs. After a crash, the job cannot run for this long.
    * A job that blocks the event loop for this long loses its lock.
    *
-   * Without `'repeat'`, the default is 5 s if the job's period and `catchUp` add up to less than 30 s, as under
+   * Without `'repeat'`, the default is 5 s if the job's period and `catchUp` add up to 30 s or less, as under
    * `@Interval(10_000)`. A crash then costs fewer ticks.
    *
    * Milliseconds, minimum: 100

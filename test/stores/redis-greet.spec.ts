@@ -28,11 +28,11 @@ describe.each([
 
   const lostAgo = (ms: number): FormerServer => ({ runId: formerId, silentMs: ms, lostMs: ms });
 
-  /** Returns the key of a note, as 0.11.0 writes it, whose grace period has ended a minute ago. */
-  async function oldNote(): Promise<string> {
+  /** Returns the key of a note, as 0.11.0 writes it, whose grace period has ended this long ago. */
+  async function oldNote(endedMs = MINUTE): Promise<string> {
     const key = uniqueKey('grace');
     const { runId } = await greet(key, FIRST_CONNECTION);
-    await server.command('SET', key, `${runId} ${Date.now() - 2 * MINUTE} ${Date.now() - MINUTE} - 0`, 'PX', MINUTE);
+    await server.command('SET', key, `${runId} ${Date.now() - 2 * MINUTE} ${Date.now() - endedMs} - 0`, 'PX', MINUTE);
     return key;
   }
 
@@ -57,6 +57,13 @@ describe.each([
 
   it('begins no second period for a process that is only late', async () => {
     expect((await greet(await oldNote(), lostAgo(2 * MINUTE))).grace).toMatchObject({ leftMs: 0 });
+  });
+
+  it('lets a holder confirm its reclaims, although a newcomer has begun a period right after the first', async () => {
+    const key = await oldNote(0);
+    await greet(key, { ...FIRST_CONNECTION, lostMs: 0 });
+    const { grace } = await greet(key, { runId: formerId, silentMs: MINUTE });
+    expect(grace).toMatchObject({ hasMissedServer: false });
   });
 
   it('begins a second period for a second loss, in which a holder that missed the first cannot reclaim', async () => {

@@ -79,3 +79,10 @@ export function backendError(summary: string, failure: StoreFailure, key?: strin
   noteFullReason(error, failure.publicMessage, quoted(failure));
   return error;
 }
+
+/** A grace period has kept the command from being sent. Redis works, so that is not an outage. */
+export class GracePeriodFailure extends StoreFailure {
+  constructor(applied: StoreFailureInit['applied']) {
+    super('Redis has just restarted or failed over', { transient: true, applied });
+  }
+}

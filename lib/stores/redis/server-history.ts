@@ -147,8 +147,8 @@ export class ServerHistory {
  * A time at which the server was in use, or `undefined` if it has granted this process nothing. A holder that last
  * heard from another server before that time has missed this one.
  *
- * Without run IDs, such a holder may only have been idle on this very server. But then it has attended the server's
- * grace period, so the beginning of that period is the latest time that proves something.
+ * Without run IDs, such a holder might merely have been idle on this very server. But then it has attended the
+ * server's grace period, so the beginning of that period is the latest time that proves something.
  */
 function usedAt({ runId, graceEndsAt, heardAt }: KnownServer): number | undefined {
   if (heardAt() < graceEndsAt) return undefined;

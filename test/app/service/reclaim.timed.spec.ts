@@ -5,6 +5,7 @@ import type { Lock, LockOptions, RedisLockModuleOptions } from 'nestjs-redis-loc
 import { GRACE_MS, MAX_GRACE_DELAY_MS } from '../../../lib/redis-lock.constants.js';
 import { STARTS } from '../../chaos/harness/servers/start-topology.js';
 import { untilServers } from '../../chaos/harness/servers/until-servers.js';
+import { blockEventLoop } from '../../support/block-event-loop.js';
 import { eventually } from '../../support/eventually.js';
 import { startFaultProxy } from '../../support/fault-proxy.js';
 import { grant, LEAST_ACL, PASSWORD, urlFor } from '../../support/least-acl.js';
@@ -484,6 +485,34 @@ describe('callers', () => {
 
     expect(answers.state).toBe('fulfilled');
     expect(answers.value).toBeLessThan(500 + MAX_GRACE_DELAY_MS + GRACE_MS / 4);
+  });
+
+  it('keep their whole wait through more restarts than one attempt may wait for', async () => {
+    const server = await startRedis();
+    const { locks } = await start(server.url);
+    await server.restart();
+    await untilBack({ locks });
+
+    const begin = performance.now();
+    const calls = [1, 2, 3].map((number) => locks.withLock('a', { wait: NEVER }, () => sleep(10, number)));
+    const answers = watch(Promise.all(calls));
+    while (performance.now() - begin < 1.5 * GRACE_MS) {
+      await server.restart();
+      await untilBack({ locks });
+    }
+
+    await untilServers(() => answers.state !== 'pending');
+    expect(answers).toMatchObject({ value: [1, 2, 3] });
+  });
+
+  it('get a free lock after a restart, although their event loop was blocked before the grace period', async () => {
+    const server = await startRedis();
+    const context = await startBehindProxy(server);
+    context.moveTo((await startRedis()).port);
+
+    const calls = [0, 500].map((wait) => context.locks.withLock(`wait ${wait}`, { wait }, () => wait));
+    blockEventLoop(1.5 * GRACE_MS);
+    expect(await Promise.all(calls)).toEqual([0, 500]);
   });
 
   it.each([

@@ -1,9 +1,11 @@
 // Each waiting listener keeps its event in memory. These are real processes, which die if their heap gets full.
+import { totalmem } from 'node:os';
 import { describe, expect, it } from '@jest/globals';
 import { startRedis } from '../../../support/redis-server.js';
 import { runProgram } from '../../../support/run-program.js';
 import type { Outcome, Scenario } from '../programs/listeners-on-a-small-heap.js';
 
+const MEMORY = Math.min(totalmem(), process.constrainedMemory() || Infinity);
 const HEAP = '--max-old-space-size=128';
 
 type Events = Omit<Scenario, 'connection' | 'trouble'>;
@@ -32,8 +34,10 @@ describe('a process with more events than its heap can hold', () => {
     ['of 5 MB', { events: 60, eventKb: 5_000, body: 'objects' }],
     ['for a listener with a long wait', { ...LARGE, wait: '600000' }],
     ['for a listener with wait: Infinity', { ...LARGE, wait: 'Infinity' }],
+    ['for a listener that skips a busy key', { ...LARGE, wait: '600000', onBusy: 'skip' }],
     ['beside much data of its own', { ...LARGE, ownMb: [60, 0] }],
     ['and a young generation that is larger than the old one', LARGE, `${HEAP} --max-semi-space-size=128`],
+    ['and a limit in percent', LARGE, `--max-old-space-size-percentage=${(100 * 128 * 2 ** 20) / MEMORY}`],
   ])('%s refuses some behind a stuck key, and runs the rest', async (_, events, flags = HEAP) => {
     const { ran, refused, ...rest } = await play('stuck key', events, flags);
     expect(rest).toMatchObject({ isLogged: true, hasFreeKeyRun: true });
@@ -46,16 +50,27 @@ describe('a process with more events than its heap can hold', () => {
   });
 
   it('also limits their Buffers', async () => {
-    const { mostBuffersMb, isLogged } = await play('stuck key', { events: 600, eventKb: 1_024, body: 'buffer' });
+    const { mostBuffersMb, isLogged } = await play('stuck key', {
+      events: 600,
+      eventKb: 1_024,
+      body: 'buffer',
+      containerMb: 512,
+    });
     expect(mostBuffersMb).toBeLessThan(300);
     expect(isLogged).toBe(true);
   });
+});
+
+it('a burst on free keys may fill most of the heap', async () => {
+  const events: Events = { events: 650, eventKb: 100, eventsPerTurn: 650, hasManyKeys: true };
+  expect(await play('stuck key', events)).toMatchObject({ ran: 650, refused: 0 });
 });
 
 describe('a few waiting listeners all run in an app', () => {
   it.each<[string, Partial<Events>]>([
     ['whose own data fills most of the heap', { ownMb: [70, 0] }],
     ['whose own data grows while they wait', { ownMb: [0, 70] }],
+    ['whose own Buffers outgrow the heap while they wait', { ownBuffersMb: 200 }],
     ['that also leaves much garbage', { ownMb: [60, 0], garbageMb: 2 }],
   ])('%s', async (_, app) => {
     expect(await play('stuck key', { events: 100, eventKb: 1, ...app })).toMatchObject({ ran: 100, refused: 0 });

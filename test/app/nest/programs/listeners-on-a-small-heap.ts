@@ -3,7 +3,6 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { EventEmitter2, EventEmitterModule, OnEvent } from '@nestjs/event-emitter';
-import { RedisLockModule, RedisLockService, WithLock } from 'nestjs-redis-lock';
 
 export interface Scenario {
   readonly connection: string;
@@ -15,6 +14,11 @@ export interface Scenario {
   readonly eventsPerTurn?: number;
   readonly hasManyKeys?: boolean;
   readonly wait?: string;
+  readonly onBusy?: 'skip';
+  /** The memory of the container in which the process believes to run. */
+  readonly containerMb?: number;
+  /** Buffers that the app adds, a part of them after each event. */
+  readonly ownBuffersMb?: number;
   /** The app's own data, which it has before the first event, and which it adds after that one. */
   readonly ownMb?: readonly [before: number, after: number];
   /** Garbage that the app leaves after each event. It lives long enough to reach the old generation. */
@@ -38,12 +42,15 @@ const BODIES = {
 
 const scenario = JSON.parse(process.env.SCENARIO ?? '') as Scenario;
 const { connection, trouble, events, eventKb, body = 'string', eventsPerTurn = 1, wait } = scenario;
-const { hasManyKeys = false, ownMb = [0, 0], garbageMb = 0 } = scenario;
+const { hasManyKeys = false, ownMb = [0, 0], garbageMb = 0, onBusy, containerMb, ownBuffersMb = 0 } = scenario;
+if (containerMb !== undefined) process.constrainedMemory = () => containerMb * 2 ** 20;
+const { RedisLockModule, RedisLockService, WithLock } = await import('nestjs-redis-lock');
+
 const outcome = { ran: 0, refused: 0, isLogged: false, hasFreeKeyRun: false, mostBuffersMb: 0 };
 
 class Webhooks {
   @OnEvent('received', { suppressErrors: false })
-  @WithLock('{0.key}', wait === undefined ? {} : { wait: Number(wait) })
+  @WithLock('{0.key}', { wait: wait === undefined ? undefined : Number(wait), onBusy })
   async onReceived({ key }: { key: string; body?: unknown }): Promise<void> {
     if (key === 'free') outcome.hasFreeKeyRun = true;
     else outcome.ran += 1;
@@ -73,6 +80,7 @@ let lastGarbage: unknown[] = [];
 for (let count = 1; count <= events; count += 1) {
   void emit({ key: hasManyKeys ? `key:${count}` : 'stuck', body: BODIES[body](eventKb) });
   if (count === 1) own.push(megabytes(ownMb[1]));
+  if (ownBuffersMb > 0) own.push([BODIES.buffer((ownBuffersMb * 1_024) / events)]);
   lastGarbage = [lastGarbage.at(-1), megabytes(garbageMb)];
   if (count % eventsPerTurn > 0) continue;
 
