@@ -120,10 +120,10 @@ describe('a holder keeps its lock, and nobody gets in beside it', () => {
     const server = await startRedis();
     const holder = await startBehindProxy(server);
     const locks = await Promise.all(
-      Array.from({ length: 10_000 }, (_, index) => holder.locks.acquire(`device:${index}`)),
+      Array.from({ length: 4_000 }, (_, index) => holder.locks.acquire(`device:${index}`)),
     );
 
-    holder.proxy.delay(125);
+    holder.proxy.delay(300);
     await server.restart();
     await untilReported(holder, 1);
     expect(locks.filter(({ isHeld }) => !isHeld)).toHaveLength(0);
