@@ -16,6 +16,9 @@ const PAGES_MATTER = SCARCE_FOR_MANY / 1.5;
 /** The part of the remaining memory that is filled between two collections. V8's own come after half of it. */
 const COLLECTION_STEP = 1 / 3;
 
+/** During a shortage, the next collection is due after this many times the duration of the last one. */
+const RECHECK_SPACING = 20;
+
 /**
  * Tells whether the process has room for more calls of unknown size. Its *fill* is 0 when the first call begins, and 1
  * when all memory that was free then is used. So data that the app already had does not count against the calls.
@@ -27,6 +30,7 @@ export class MemoryGauge {
   #lowest: MemoryUse = { heap: 0, external: 0 };
   /** The fill without garbage, as far as it is known. */
   #liveFill = 0;
+  #recheckAt = 0;
 
   /** Counts a call until it settles. */
   track<T>(call: Promise<T>): Promise<T> {
@@ -46,10 +50,10 @@ export class MemoryGauge {
     const scarce = this.#calls < MANY_CALLS ? SCARCE_FOR_FEW : SCARCE_FOR_MANY;
     const fill = this.#measure();
     this.#liveFill = Math.min(this.#liveFill, fill);
-    if (fill >= scarce && fill > this.#liveFill + Math.abs(1 - this.#liveFill) * COLLECTION_STEP) {
-      collectGarbage();
-      this.#liveFill = this.#measure();
-    }
+    const hasGrown = fill >= scarce && fill > this.#liveFill + Math.abs(1 - this.#liveFill) * COLLECTION_STEP;
+    // Data that the app has dropped still counts until a collection, and a process that refuses calls may cause none.
+    const mayHaveShrunk = this.#liveFill >= scarce && performance.now() >= this.#recheckAt;
+    if (hasGrown || mayHaveShrunk) this.#collect();
 
     if (this.#liveFill < scarce) return 'ample';
     return this.#liveFill < EXHAUSTED ? 'scarce' : 'exhausted';
@@ -58,6 +62,15 @@ export class MemoryGauge {
   readonly #onSettled = (): void => {
     this.#calls -= 1;
   };
+
+  #collect(): void {
+    const begin = performance.now();
+    collectGarbage();
+    const end = performance.now();
+
+    this.#liveFill = this.#measure();
+    this.#recheckAt = end + (end - begin) * RECHECK_SPACING;
+  }
 
   #measure(): number {
     const { heap, external } = memoryUse();

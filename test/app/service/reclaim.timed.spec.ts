@@ -399,6 +399,7 @@ describe('callers', () => {
     const context = await start(server.url);
     const { locks } = context;
     const ticket = await (await locks.acquire('handed off')).handOff();
+    const lostTicket = await (await locks.acquire('lost')).handOff();
     await server.restart();
     await untilBack(context);
 
@@ -409,6 +410,7 @@ describe('callers', () => {
       locks.acquire('short lease', { ttl: 500 }),
       locks.acquire(['one', 'two'], { wait: 0 }),
       locks.acquire('handed off', { ticket, ttl: 500 }),
+      locks.acquire('lost', { ticket: lostTicket, ttl: 500, wait: 0 }),
       ...[1, 2].map(() => locks.acquire('permits', { permits: 2, wait: 0 })),
     ]);
 
@@ -485,6 +487,17 @@ describe('callers', () => {
 
     expect(answers.state).toBe('fulfilled');
     expect(answers.value).toBeLessThan(500 + MAX_GRACE_DELAY_MS + GRACE_MS / 4);
+  });
+
+  it('with a single try all get their reply after one restart, although the backlog takes longer', async () => {
+    const server = await startRedis();
+    const context = await startBehindProxy(server);
+    await server.restart();
+    await untilBack(context);
+
+    const calls = Array.from({ length: 6_000 }, (_, index) => context.locks.tryAcquire(`key:${index}`));
+    context.proxy.delay(300);
+    expect((await Promise.all(calls)).filter((lock) => lock === null)).toHaveLength(0);
   });
 
   it('keep their whole wait through more restarts than one attempt may wait for', async () => {
