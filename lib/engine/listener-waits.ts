@@ -10,7 +10,7 @@ import { locksInScope } from './scope/async-scope.js';
 import { currentRequest } from './scope/client-request.js';
 import type { CallTransactions } from './transactions/call-transactions.js';
 import type { TransactionKeeper } from './transactions/transaction-keeper.js';
-import { MemoryGauge } from './util/memory-gauge.js';
+import { MemoryGauge } from './memory-gauge.js';
 
 /** How many listeners may wait without a time limit. Each one costs CPU time, however large the heap is. */
 export const MAX_WAITING_LISTENERS = 100_000;

@@ -1,4 +1,3 @@
-import { totalmem } from 'node:os';
 import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { resourceLimits } from 'node:worker_threads';
@@ -27,6 +26,9 @@ export function heapPagesSize(): number {
     0,
   );
 }
+
+// An import would get the mock of an app's test, which may lack this export.
+const { totalmem } = process.getBuiltinModule('node:os');
 
 /** The memory of the machine, or of the container. */
 const TOTAL_MEMORY = Math.min(totalmem(), process.constrainedMemory() || Infinity);

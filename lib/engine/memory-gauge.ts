@@ -1,4 +1,5 @@
-import { collectGarbage, EXTERNAL_LIMIT, HEAP_LIMIT, heapPagesSize, memoryUse, type MemoryUse } from './heap.js';
+import { realNow } from './time/real-time.js';
+import { collectGarbage, EXTERNAL_LIMIT, HEAP_LIMIT, heapPagesSize, memoryUse, type MemoryUse } from './util/heap.js';
 
 /**
  * The fills from which memory is scarce. Beside a few calls, the growth is probably the app's own data, so it may go
@@ -16,7 +17,7 @@ const PAGES_MATTER = SCARCE_FOR_MANY / 1.5;
 /** The part of the remaining memory that is filled between two collections. V8's own come after half of it. */
 const COLLECTION_STEP = 1 / 3;
 
-/** During a shortage, the next collection is due after this many times the duration of the last one. */
+/** During a shortage, the next collection is due after this many times the duration of the last one. That costs 5 %. */
 const RECHECK_SPACING = 20;
 
 /**
@@ -30,6 +31,7 @@ export class MemoryGauge {
   #lowest: MemoryUse = { heap: 0, external: 0 };
   /** The fill without garbage, as far as it is known. */
   #liveFill = 0;
+  /** When a shortage is checked again, by `realNow()`. */
   #recheckAt = 0;
 
   /** Counts a call until it settles. */
@@ -50,9 +52,10 @@ export class MemoryGauge {
     const scarce = this.#calls < MANY_CALLS ? SCARCE_FOR_FEW : SCARCE_FOR_MANY;
     const fill = this.#measure();
     this.#liveFill = Math.min(this.#liveFill, fill);
-    const hasGrown = fill >= scarce && fill > this.#liveFill + Math.abs(1 - this.#liveFill) * COLLECTION_STEP;
+    const nextStep = Math.max(scarce, this.#liveFill + (1 - this.#liveFill) * COLLECTION_STEP);
+    const hasGrown = this.#liveFill < EXHAUSTED && fill >= nextStep;
     // Data that the app has dropped still counts until a collection, and a process that refuses calls may cause none.
-    const mayHaveShrunk = this.#liveFill >= scarce && performance.now() >= this.#recheckAt;
+    const mayHaveShrunk = this.#liveFill >= scarce && realNow() >= this.#recheckAt;
     if (hasGrown || mayHaveShrunk) this.#collect();
 
     if (this.#liveFill < scarce) return 'ample';
@@ -64,9 +67,9 @@ export class MemoryGauge {
   };
 
   #collect(): void {
-    const begin = performance.now();
+    const begin = realNow();
     collectGarbage();
-    const end = performance.now();
+    const end = realNow();
 
     this.#liveFill = this.#measure();
     this.#recheckAt = end + (end - begin) * RECHECK_SPACING;
