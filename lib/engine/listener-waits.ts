@@ -37,8 +37,8 @@ type Acquire = (keys: Keys, options: AcquireOptions) => Promise<LockHandle>;
  * - Each listener keeps its event in memory. While memory is scarce, a new one only tries once, whatever its `wait`.
  *   A Redis that hangs makes those tries pile up too, so there are none once memory is exhausted.
  *
- * A longer `wait` in the module's `defaults` extends the second and third limit. A listener with a time limit of its own
- * only has the last one.
+ * A longer `wait` in the module's `defaults` extends the second and third limit. A listener with a time limit of its
+ * own only has the last one.
  */
 export class ListenerWaits {
   #waiting = 0;

@@ -1,7 +1,7 @@
 /*
  * Some frameworks send an error's message to clients, so it must not have a server's address. Node, ioredis, Redis and
- * proxies put addresses into their errors in many forms. So a message does not repeat them: it names the reason in words
- * from the table below. Operators still get the original text: see full-message.ts.
+ * proxies put addresses into their errors in many forms. So a message does not repeat them: it names the reason in
+ * words from the table below. Operators still get the original text: see full-message.ts.
  */
 import { CERTIFICATE_FAILURES, remedyFor, SERVERNAME_ADVICE, type RemedyTable } from './remedies.js';
 

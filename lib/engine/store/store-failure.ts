@@ -33,7 +33,7 @@ export interface StoreFailureInit {
   readonly cause?: unknown;
 }
 
-/** A failed store command. Its message is for operators. The engine turns it into a `LockBackendError` for the caller. */
+/** A failed store command. Its message is for operators. Callers get it as a `LockBackendError`. */
 export class StoreFailure extends Error {
   readonly transient: boolean;
   readonly applied: 'no' | 'unknown';

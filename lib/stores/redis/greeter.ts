@@ -70,7 +70,7 @@ export class Greeter {
       listener.runOn(key, { script: GREET, keys: [result.key], args, decode: decodeGreet });
     const heardAt = (): number => session.lastAnsweredAt;
     this.#unannounced = this.server.history.record(result.greeting, heardAt, { ...listener, greet });
-    return result.greeting?.grace?.leftMs ?? 0;
+    return this.server.history.graceLeftMs;
   }
 
   /** Reports the change that `adopt()` has found, if any. Call it once the connection accepts commands. */

@@ -55,6 +55,14 @@ export class ServerHistory {
     return this.#last !== undefined || this.listedAt !== undefined;
   }
 
+  /**
+   * For how many more ms this process has to keep the grace period of its server. A server that has proved to be the
+   * same one adds nothing, even if another process has begun a period there.
+   */
+  get graceLeftMs(): number {
+    return Math.max(0, (this.#last?.graceEndsAt ?? -Infinity) - steadyNow(this.clock));
+  }
+
   /** The arguments for `GREET`, which each new session runs before any other command. */
   get greetingArgs(): ScriptArgs {
     const now = steadyNow(this.clock);

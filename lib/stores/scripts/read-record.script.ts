@@ -18,8 +18,8 @@ const NOTE_MS = 86_400_000;
  * if that record has not been removed, and the time since which the server has lost no write.
  *
  * For most servers, that time follows from their uptime. A former replica does not report when it became the master,
- * and some servers refuse `INFO`. There, the first read leaves the note `<identity> <time>`. A snapshot or a replica has
- * that note too, but under the identity of the former server.
+ * and some servers refuse `INFO`. There, the first read leaves the note `<identity> <time>`. A snapshot or a replica
+ * has that note too, but under the identity of the former server.
  *
  * Without `INFO`, the identity comes from the address of a Lua table, which the operating system randomizes for each
  * process. `SCRIPT FLUSH` may change it too, and then counts as a restart.

@@ -489,6 +489,23 @@ describe('callers', () => {
     expect(answers.value).toBeLessThan(500 + MAX_GRACE_DELAY_MS + GRACE_MS / 4);
   });
 
+  it("do not keep a newcomer's grace period after a reconnect to the same server", async () => {
+    const server = await startRedis();
+    const [veteran, proxy] = [await startBehindProxy(server), await startFaultProxy(server.port)];
+    proxy.leadTo(NOWHERE);
+    const newcomer = await start(proxy.url, []);
+    await untilDown(newcomer);
+    proxy.leadTo(undefined);
+    await untilBack(newcomer);
+
+    const calls = [newcomer.locks.withLock('a', () => 'newcomer')];
+    veteran.proxy.cut();
+    calls.push(veteran.locks.withLock('b', () => 'veteran'));
+    await Promise.race(calls);
+    expect(await server.command('KEYS', 'lock:a*')).toEqual([]);
+    await Promise.all(calls);
+  });
+
   it('with a single try all get their reply after one restart, although the backlog takes longer', async () => {
     const server = await startRedis();
     const context = await startBehindProxy(server);

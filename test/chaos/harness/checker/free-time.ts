@@ -1,4 +1,4 @@
-import { concerns, GRACE_MS, REDIAL_MS } from './grace.js';
+import { GRACE_MS, gracesOf, REDIAL_MS } from './grace.js';
 import type { History, Time, Want } from './history.js';
 import { mayHoldTogether } from './sharing.js';
 import { lengthWithin, subtract } from './spans.js';
@@ -32,7 +32,7 @@ export function findLongestFree(
   history: Pick<History, 'wants' | 'looks' | 'outages' | 'changes' | 'pauses' | 'stalls'>,
   waits: 'short waits' | 'long waits',
 ): LongestFree {
-  const { outages, changes, pauses, stalls } = history;
+  const { outages, pauses, stalls } = history;
   const silencesByWorker = new Map<string, readonly Time[]>();
   let longest: LongestFree = { ms: NaN };
   for (const [want, times] of findFreePlaces(history)) {
@@ -43,9 +43,10 @@ export function findLongestFree(
     const silences =
       silencesByWorker.get(want.worker) ?? outages.map(({ from, to }): Time => [from, recoveredAt(to, standstills)]);
     silencesByWorker.set(want.worker, silences);
-    const graces = changes
-      .filter((change) => concerns(change, want.keys))
-      .map(({ from, reachableAt }): Time => [from, reachableAt + RECOVERY_MS + GRACE_MS]);
+    const graces = gracesOf(want, history).map(({ from, reachableAt }): Time => [
+      from,
+      reachableAt + RECOVERY_MS + GRACE_MS,
+    ]);
 
     for (const [from, to] of times) {
       for (const [begin, end] of to === from ? [[from, to] as const] : subtract(from, to, [...silences, ...graces])) {
@@ -110,8 +111,11 @@ export const COMMAND_TIMEOUT_MS = 1_000;
  * Finds the call that exceeded its own time limit the most, not counting grace periods and pauses of its process. With
  * `areTries`, it measures only calls that made a single attempt. Otherwise it measures only calls that waited.
  */
-export function findLongestWait(history: Pick<History, 'wants' | 'pauses' | 'changes'>, areTries: boolean) {
-  const { wants, pauses, changes } = history;
+export function findLongestWait(
+  history: Pick<History, 'wants' | 'pauses' | 'changes' | 'outages' | 'lives'>,
+  areTries: boolean,
+) {
+  const { wants, pauses } = history;
   let longest: { readonly ms: number; readonly want?: Want } = { ms: 0 };
   for (const want of wants.values()) {
     const { worker, keys, from, until, to } = want;
@@ -120,7 +124,8 @@ export function findLongestWait(history: Pick<History, 'wants' | 'pauses' | 'cha
     const runningSince = (time: number): number => to - time - lengthWithin(time, to, pauses.get(worker) ?? []);
     // However short its `wait`, a caller gets one complete attempt, with a command for each key.
     const firstAttemptMs = areTries ? 0 : keys.length * COMMAND_TIMEOUT_MS;
-    const ms = Math.min(runningSince(until), runningSince(from) - firstAttemptMs) - heldBackMs(want, changes);
+    const ms =
+      Math.min(runningSince(until), runningSince(from) - firstAttemptMs) - heldBackMs(want, gracesOf(want, history));
     if (ms > longest.ms) longest = { ms, want };
   }
   return longest;
@@ -130,10 +135,9 @@ export function findLongestWait(history: Pick<History, 'wants' | 'pauses' | 'cha
  * For how long grace periods may have delayed the call's reply. Each one begins when the first process reconnects. After
  * its end, the caller gets back as much of its `wait` as the period can have taken.
  */
-function heldBackMs({ keys, from: calledAt, until, to }: Want, changes: History['changes']): number {
+function heldBackMs({ from: calledAt, until, to }: Want, graces: ReturnType<typeof gracesOf>): number {
   const regainedMs = Math.min(until - calledAt, GRACE_MS);
-  return changes
-    .filter((change) => concerns(change, keys))
+  return graces
     .map(({ from, reachableAt }) => lengthWithin(until, to, [[from, reachableAt + REDIAL_MS + GRACE_MS + regainedMs]]))
     .reduce((sum, ms) => sum + Math.min(ms, GRACE_MS + regainedMs), 0);
 }

@@ -40,7 +40,7 @@ export class SimulatedGreeter {
       send,
       greet: (_, args) => ask(greetingWith(args)).then(decodeGreet),
     });
-    return greeting?.grace?.leftMs ?? 0;
+    return this.#history.graceLeftMs;
   }
 
   announceChange(): void {
