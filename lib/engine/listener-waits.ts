@@ -62,7 +62,7 @@ export class ListenerWaits {
   /** A held key is not reported as busy, because `onBusy: 'skip'` would then drop the event without a word. */
   #tryOnce(keys: Keys, given: AcquireOptions): Promise<LockHandle> {
     const trying = this.acquireInScope(keys, { ...given, wait: 0 }).catch((error: unknown) => {
-      throw error instanceof LockNotAcquiredError ? noMemoryError(error.key) : error;
+      throw error instanceof LockNotAcquiredError ? noMemoryError(error.key ?? keys[0]) : error;
     });
     return explained(trying, NO_MEMORY);
   }

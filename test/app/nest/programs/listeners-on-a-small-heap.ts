@@ -42,7 +42,14 @@ const BODIES = {
 
 const scenario = JSON.parse(process.env.SCENARIO ?? '') as Scenario;
 const { connection, trouble, events, eventKb, body = 'string', eventsPerTurn = 1, wait } = scenario;
-const { hasManyKeys = false, ownMb = [0, 0], garbageMb = 0, onBusy, containerMb, ownBuffersMb = 0 } = scenario;
+const {
+  hasManyKeys = false,
+  ownMb = [0, 0],
+  garbageMb = 0,
+  onBusy = 'throw',
+  containerMb,
+  ownBuffersMb = 0,
+} = scenario;
 if (containerMb !== undefined) process.constrainedMemory = () => containerMb * 2 ** 20;
 const { RedisLockModule, RedisLockService, WithLock } = await import('nestjs-redis-lock');
 
@@ -50,7 +57,7 @@ const outcome = { ran: 0, refused: 0, isLogged: false, hasFreeKeyRun: false, mos
 
 class Webhooks {
   @OnEvent('received', { suppressErrors: false })
-  @WithLock('{0.key}', { wait: wait === undefined ? undefined : Number(wait), onBusy })
+  @WithLock('{0.key}', { ...(wait !== undefined && { wait: Number(wait) }), onBusy })
   async onReceived({ key }: { key: string; body?: unknown }): Promise<void> {
     if (key === 'free') outcome.hasFreeKeyRun = true;
     else outcome.ran += 1;

@@ -29,7 +29,7 @@ interface LongestFree {
  * leaves out times in which an attempt was due, but the process or the whole machine was paused.
  */
 export function findLongestFree(
-  history: Pick<History, 'wants' | 'looks' | 'outages' | 'changes' | 'pauses' | 'stalls'>,
+  history: Pick<History, 'wants' | 'looks' | 'outages' | 'changes' | 'lives' | 'pauses' | 'stalls'>,
   waits: 'short waits' | 'long waits',
 ): LongestFree {
   const { outages, pauses, stalls } = history;
