@@ -15,7 +15,8 @@ describe('the ttl of a job', () => {
   it.each<[string, FleetInit, number]>([
     ['30 s for a cron job', { schedule: Cron('*/10 * * * * *') }, 30_000],
     ['30 s for a rare cron job without catchUp', { schedule: Cron('* * * * *'), options: { catchUp: 0 } }, 30_000],
-    ['30 s for a long interval', { schedule: Interval(30_000) }, 30_000],
+    ['30 s for a long interval', { schedule: Interval(31_000) }, 30_000],
+    ['5 s for an interval that a lease of 30 s would just outlast', { schedule: Interval(30_000) }, 5_000],
     ['30 s for a timeout', { schedule: Timeout(1_000) }, 30_000],
     ['5 s for a short interval', OFTEN, 5_000],
     [
@@ -23,7 +24,7 @@ describe('the ttl of a job', () => {
       { schedule: Cron('*/10 * * * * *'), options: { catchUp: 0 } },
       5_000,
     ],
-    ['30 s if catchUp lets the next tick wait', { ...OFTEN, options: { catchUp: 20_000 } }, 30_000],
+    ['30 s if catchUp lets the next tick wait', { ...OFTEN, options: { catchUp: 21_000 } }, 30_000],
     ["30 s with 'repeat'", { ...OFTEN, options: { catchUp: 1_000, onInterrupted: 'repeat' } }, 30_000],
     ['the ttl that the app has set for all locks', { ...OFTEN, module: { defaults: { ttl: 120_000 } } }, 120_000],
     ['not a shorter ttl of all locks', { ...OFTEN, module: { defaults: { ttl: 1_500 } } }, 5_000],
