@@ -93,9 +93,9 @@ export const LOCK_MUTATIONS = mutations({
   },
   'a process that moves to another server does not check its leases': {
     invariant: 'notified in time',
-    file: 'engine/lease/lease.ts',
-    find: 'if (reclaiming === undefined) return void this.verify();',
-    replace: 'if (reclaiming === undefined) return void (this.#reclaiming = new Promise(() => undefined));',
+    file: 'engine/lease/reclaimer.ts',
+    find: 'lease.onServerChange(lastToken === undefined',
+    replace: 'lease.onServerChange(graceMs >= 0 ? new Promise(() => undefined) : lastToken === undefined',
     weather: 'a server that is replaced behind its connections',
   },
   'the fencing token of several keys may be smaller than the last one of a key': {
@@ -265,9 +265,9 @@ export const LOCK_MUTATIONS = mutations({
   },
   'after a crash, a caller gets an error during the grace period': {
     invariant: 'no false alarm',
-    file: 'stores/connection/grace.ts',
-    find: "if (rule === 'waits' && this.#mayWait(command, now)) {",
-    replace: "if (rule === 'waits' && this.endsIn <= 0 && this.#mayWait(command, now)) {",
+    file: 'engine/queue/waiter.ts',
+    find: 'stalledMs + MAX_GRACE_DELAY_MS -',
+    replace: 'stalledMs + MAX_GRACE_DELAY_MS / 8 -',
     weather: 'crashes',
   },
   'a process that starts while the server is down skips the grace period': {

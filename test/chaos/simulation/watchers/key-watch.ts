@@ -13,6 +13,8 @@ const LONGEST_SWEEP_MS = 5_000;
 
 /** Checks that no caller waits for a free key, and that no key keeps a value without a holder. */
 export class KeyWatch {
+  /** The unreleased locks with several keys. If one key is lost, the others stay held until the caller releases them. */
+  readonly withSeveralKeys = new Set<Holding>();
   readonly #isReliable: boolean;
   readonly #isCalm: boolean;
   /** By key, the time until which waiting processes may not know of a free permit. */
@@ -179,7 +181,7 @@ export class KeyWatch {
       lock.keys.includes(key) &&
       process.made(value) &&
       (permitsOf(value) === 1 || server.ledger.blockOf(key, lock.fencingToken)?.value === value);
-    return some(holdings, isIts);
+    return some(holdings, isIts) || some(this.withSeveralKeys, (each) => !each.process.isDead && isIts(each));
   }
 
   /** Checks that a process leaves the queue once none of its callers is waiting. */

@@ -111,10 +111,10 @@ export class ReclaimWatch {
     if (present === undefined || leases.length === 0) return false;
 
     const isExcused = (lease: Lease): boolean =>
-      lease.window !== undefined ||
-      server.ledger.takenAwayAt(lease.key) >= lease.since ||
-      now() - (present.blockedAt.get(lease) ?? -Infinity) <= this.#marginMs;
-    if (leases.some(isExcused)) return true;
+      lease.window !== undefined || now() - (present.blockedAt.get(lease) ?? -Infinity) <= this.#marginMs;
+    // A lock with several keys may have got the one that was taken away only after the crash.
+    const wasTakenAway = this.leasesOf(holding).some(({ key, since }) => server.ledger.takenAwayAt(key) >= since);
+    if (wasTakenAway || leases.some(isExcused)) return true;
 
     const isEarly = now() < (this.#deadlines.get(holding) ?? 0) - TOLERANCE_MS;
     if (!isEarly || holding.lock.isReleased || reason === 'maxHold' || reason === 'shutdown') return false;
@@ -148,7 +148,7 @@ export class ReclaimWatch {
       if (isConfirmed) break;
 
       if (ownerOf(lease, run.greetings.keys()) !== undefined) return 'unconfirmed';
-      if (hasOutlastedGrace === true) return 'missed server';
+      if (hasOutlastedGrace === true || run.hasStranger) return 'missed server';
     }
     return undefined;
   }
