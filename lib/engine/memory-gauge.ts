@@ -1,5 +1,5 @@
 import { realNow } from './time/real-time.js';
-import { collectGarbage, EXTERNAL_LIMIT, HEAP_LIMIT, heapPagesSize, memoryUse, type MemoryUse } from './util/heap.js';
+import { collectGarbage, heapPagesSize, memoryLimits, memoryUse, type MemoryUse } from './util/heap.js';
 
 /**
  * The fills from which memory is scarce. Beside a few calls, the growth is probably the app's own data, so it may go
@@ -80,8 +80,9 @@ export class MemoryGauge {
     const lowest = { heap: Math.min(heap, this.#lowest.heap), external: Math.min(external, this.#lowest.external) };
     this.#lowest = lowest;
 
-    const fillOf = (used: number): number => (used - lowest.heap) / Math.max(HEAP_LIMIT - lowest.heap, 1);
+    const limits = memoryLimits();
+    const fillOf = (used: number): number => (used - lowest.heap) / Math.max(limits.heap - lowest.heap, 1);
     const heapFill = fillOf(heap) < PAGES_MATTER ? fillOf(heap) : fillOf(heapPagesSize());
-    return Math.max(heapFill, (external - lowest.external) / EXTERNAL_LIMIT);
+    return Math.max(heapFill, (external - lowest.external) / limits.external);
   }
 }

@@ -15,6 +15,7 @@ const REASONS: RemedyTable = [
     /has not answered CLIENT INFO/u,
     'your client is still connecting, or is waiting in a blocking command such as BLPOP: pass client.duplicate() instead',
   ],
+  [/needs the real ioredis/u, 'ioredis is mocked: in a test, import RedisLockTestingModule instead'],
   [/DNS lookup timed out/u, 'the DNS lookup timed out (ETIMEDOUT)'],
   [/TLS handshake \(ETIMEDOUT\)/u, 'the TLS handshake timed out (ETIMEDOUT)'],
   ...byCode({

@@ -1,11 +1,15 @@
-import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
-import { resourceLimits } from 'node:worker_threads';
+/*
+ * Node's modules are only read when they are needed, and not imported. An app's test may mock them, which would affect
+ * an import, but not `process.getBuiltinModule()`.
+ */
+import type * as V8 from 'node:v8';
 
 const MB = 2 ** 20;
 
 /** V8's young generation has three parts of `--max-semi-space-size` each. */
 const SEMI_SPACES = 3;
+
+const v8 = (): typeof V8 => process.getBuiltinModule('node:v8');
 
 /** In bytes, including garbage. */
 export interface MemoryUse {
@@ -15,41 +19,43 @@ export interface MemoryUse {
 }
 
 export function memoryUse(): MemoryUse {
-  const { used_heap_size: heap, external_memory: external } = getHeapStatistics();
+  const { used_heap_size: heap, external_memory: external } = v8().getHeapStatistics();
   return { heap, external };
 }
 
-/** Like `heap`, but with the gaps between lasting objects, which count towards `HEAP_LIMIT` too. */
+/** Like `heap`, but with the gaps between lasting objects, which count towards its limit too. */
 export function heapPagesSize(): number {
-  return getHeapSpaceStatistics().reduce(
-    (sum, space) => sum + (space.space_name.startsWith('new_') ? space.space_used_size : space.space_size),
-    0,
-  );
+  return v8()
+    .getHeapSpaceStatistics()
+    .reduce((sum, space) => sum + (space.space_name.startsWith('new_') ? space.space_used_size : space.space_size), 0);
 }
 
-// An import would get the mock of an app's test, which may lack this export.
-const { totalmem } = process.getBuiltinModule('node:os');
+let limits: MemoryUse | undefined;
 
-/** The memory of the machine, or of the container. */
-const TOTAL_MEMORY = Math.min(totalmem(), process.constrainedMemory() || Infinity);
+/** The `heap` at which lasting data ends the process, and by how much Buffers may grow. */
+export function memoryLimits(): MemoryUse {
+  limits ??= readLimits();
+  return limits;
+}
 
-/** Buffers have no limit of their own. They may grow by this many bytes, which leaves the rest to the heap. */
-export const EXTERNAL_LIMIT = TOTAL_MEMORY / 2;
+function readLimits(): MemoryUse {
+  const total = Math.min(process.getBuiltinModule('node:os').totalmem(), process.constrainedMemory() || Infinity);
 
-/**
- * How many bytes of lasting data end the process. `heap_size_limit` also counts the young generation, which lasting
- * data cannot use. With `--max-old-space-size=64`, that can be 96 of 160 MB. Node has no API for either part.
- */
-export const HEAP_LIMIT = Math.min(
-  getHeapStatistics().heap_size_limit - SEMI_SPACES * (flagValue('max-semi-space-size') ?? 0) * MB,
-  configuredOldSpace(),
-);
+  // `heap_size_limit` also counts the young generation, which lasting data cannot use. With `--max-old-space-size=64`,
+  // that can be 96 of 160 MB. Node has no API for either part.
+  const young = SEMI_SPACES * (flagValue('max-semi-space-size') ?? 0) * MB;
+  const heap = Math.min(v8().getHeapStatistics().heap_size_limit - young, configuredOldSpace(total));
+
+  // Buffers have no limit of their own. Half of the machine or the container leaves the rest to the heap.
+  return { heap, external: total / 2 };
+}
 
 /** Node prefers the percentage. */
-function configuredOldSpace(): number {
+function configuredOldSpace(total: number): number {
   const percentage = flagValue('max-old-space-size-percentage');
-  if (percentage !== undefined) return (TOTAL_MEMORY * percentage) / 100;
+  if (percentage !== undefined) return (total * percentage) / 100;
 
+  const { resourceLimits } = process.getBuiltinModule('node:worker_threads');
   return (flagValue('max-old-space-size') ?? resourceLimits.maxOldGenerationSizeMb ?? Infinity) * MB;
 }
 
@@ -75,10 +81,10 @@ let collect: NodeJS.GCFunction | undefined;
 function exposeCollector(): NodeJS.GCFunction {
   if (globalThis.gc !== undefined) return globalThis.gc;
 
-  setFlagsFromString('--expose-gc');
+  v8().setFlagsFromString('--expose-gc');
   try {
-    return runInNewContext('gc') as NodeJS.GCFunction;
+    return process.getBuiltinModule('node:vm').runInNewContext('gc') as NodeJS.GCFunction;
   } finally {
-    setFlagsFromString('--no-expose-gc');
+    v8().setFlagsFromString('--no-expose-gc');
   }
 }

@@ -5,8 +5,7 @@ import { eventually } from '../../support/eventually.js';
 const heap = { live: 0, garbage: 0 };
 
 jest.unstable_mockModule('../../../lib/engine/util/heap.js', () => ({
-  HEAP_LIMIT: 100,
-  EXTERNAL_LIMIT: 100,
+  memoryLimits: () => ({ heap: 100, external: 100 }),
   memoryUse: () => ({ heap: heap.live + heap.garbage, external: 0 }),
   heapPagesSize: () => heap.live + heap.garbage,
   collectGarbage: () => void (heap.garbage = 0),

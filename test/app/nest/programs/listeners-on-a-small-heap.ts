@@ -3,6 +3,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { Module } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import { EventEmitter2, EventEmitterModule, OnEvent } from '@nestjs/event-emitter';
+import { RedisLockModule, RedisLockService, WithLock } from 'nestjs-redis-lock';
 
 export interface Scenario {
   readonly connection: string;
@@ -51,8 +52,6 @@ const {
   ownBuffersMb = 0,
 } = scenario;
 if (containerMb !== undefined) process.constrainedMemory = () => containerMb * 2 ** 20;
-const { RedisLockModule, RedisLockService, WithLock } = await import('nestjs-redis-lock');
-
 const outcome = { ran: 0, refused: 0, isLogged: false, hasFreeKeyRun: false, mostBuffersMb: 0 };
 
 class Webhooks {
