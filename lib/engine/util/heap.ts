@@ -9,6 +9,9 @@ const MB = 2 ** 20;
 /** V8's young generation has three parts of `--max-semi-space-size` each. */
 const SEMI_SPACES = 3;
 
+/** V8's default young generation is smaller than this, even on a large machine. */
+const MAX_DEFAULT_YOUNG = 384 * MB;
+
 const v8 = (): typeof V8 => process.getBuiltinModule('node:v8');
 
 /** In bytes, including garbage. */
@@ -44,7 +47,9 @@ function readLimits(): MemoryUse {
   // `heap_size_limit` also counts the young generation, which lasting data cannot use. With `--max-old-space-size=64`,
   // that can be 96 of 160 MB. Node has no API for either part.
   const young = SEMI_SPACES * (flagValue('max-semi-space-size') ?? 0) * MB;
-  const heap = Math.min(v8().getHeapStatistics().heap_size_limit - young, configuredOldSpace(total));
+  const most = v8().getHeapStatistics().heap_size_limit - young;
+  // A much lower size is not in effect. An app may have loaded it into `NODE_OPTIONS` from a `.env` file.
+  const heap = Math.min(most, Math.max(configuredOldSpace(total), most - MAX_DEFAULT_YOUNG));
 
   // Buffers have no limit of their own. Half of the machine or the container leaves the rest to the heap.
   return { heap, external: total / 2 };

@@ -57,7 +57,7 @@ export class ServerHistory {
 
   /**
    * For how many more ms this process has to keep the grace period of its server. A server that has proved to be the
-   * same one adds nothing, even if another process has begun a period there.
+   * same one adds nothing, even if a newcomer has begun a period there.
    */
   get graceLeftMs(): number {
     return Math.max(0, (this.#last?.graceEndsAt ?? -Infinity) - steadyNow(this.clock));
@@ -126,7 +126,9 @@ export class ServerHistory {
     const hasDoubt = runId === UNIDENTIFIED && (wasLost || grace.leftMs > 0);
     const isSame = former?.runId === runId && !hasDoubt;
     const graceEndsAt = grace.leftMs > 0 ? steadyNow(this.clock) + grace.leftMs : -Infinity;
-    this.#last = { runId, graceEndsAt: isSame ? former.graceEndsAt : graceEndsAt, heardAt };
+    // A server keeps its run ID while another one is the master for a time, and may lack the locks of that time.
+    const isUnaffected = isSame && !grace.hasMissedServer;
+    this.#last = { runId, graceEndsAt: isUnaffected ? former.graceEndsAt : graceEndsAt, heardAt };
 
     return former === undefined || isSame ? undefined : this.#changeFrom(former, runId, grace, context);
   }

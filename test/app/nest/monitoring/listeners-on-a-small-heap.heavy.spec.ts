@@ -76,6 +76,11 @@ describe('a few waiting listeners all run in an app', () => {
     expect(await play('stuck key', { events: 100, eventKb: 1, ...app })).toMatchObject({ ran: 100, refused: 0 });
   });
 
+  it('that has loaded a smaller heap size into NODE_OPTIONS', async () => {
+    const events: Events = { events: 100, eventKb: 1, ownMb: [0, 70], lateOptions: '--max-old-space-size=64' };
+    expect(await play('stuck key', events, '--max-old-space-size=1024')).toMatchObject({ ran: 100, refused: 0 });
+  });
+
   it('with much data and garbage on a large heap', async () => {
     const events: Events = { events: 300, eventKb: 1, ownMb: [350, 0], garbageMb: 5 };
     expect(await play('stuck key', events, '--max-old-space-size=600')).toMatchObject({ ran: 300, refused: 0 });

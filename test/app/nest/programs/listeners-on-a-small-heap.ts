@@ -18,6 +18,8 @@ export interface Scenario {
   readonly onBusy?: 'skip';
   /** The memory of the container in which the process believes to run. */
   readonly containerMb?: number;
+  /** Set after the start, as from a `.env` file, so that it has no effect. */
+  readonly lateOptions?: string;
   /** Buffers that the app adds, a part of them after each event. */
   readonly ownBuffersMb?: number;
   /** The app's own data, which it has before the first event, and which it adds after that one. */
@@ -51,6 +53,7 @@ const {
   containerMb,
   ownBuffersMb = 0,
 } = scenario;
+if (scenario.lateOptions !== undefined) process.env.NODE_OPTIONS = scenario.lateOptions;
 if (containerMb !== undefined) process.constrainedMemory = () => containerMb * 2 ** 20;
 const outcome = { ran: 0, refused: 0, isLogged: false, hasFreeKeyRun: false, mostBuffersMb: 0 };
 
