@@ -36,6 +36,9 @@ describe('the ticks that are due in the grace period', () => {
     fleet.work = () => sleep(300);
     const fireOnAll = (due: number): Promise<unknown> => Promise.all(fleet.replicas.map((each) => fire(each, due)));
 
+    // A tick from before its server's start only runs if it is fired within 2 s, so begin early in a second.
+    await eventually(() => Date.now() % 1_000 < 300);
+
     // After `first`, three ticks wait for the end of the grace period. The earliest is fired up to a second late.
     const first = lastTick() - 1_000;
     if (data === 'from a snapshot') await redis.command('SAVE');
