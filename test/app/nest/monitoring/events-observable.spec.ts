@@ -42,6 +42,12 @@ describe('events$', () => {
     const first = await locks.acquire('hot');
     const elsewhere = other.locks.acquire('hot', { wait: Infinity });
     await eventually(async () => (await locks.inspect('hot'))?.waitingProcesses === 1);
+    // A release passes over a process that has not subscribed to its wake-ups yet.
+    const [queue] = (await redis.command('KEYS', '*hot*queue')) as [string];
+    await eventually(async () => {
+      const [inbox = ''] = (await redis.command('ZRANGE', queue, 0, 0)) as string[];
+      return ((await redis.command('PUBSUB', 'NUMSUB', inbox)) as [string, number])[1] > 0;
+    });
     const neighbour = locks.acquire('hot');
     await untilWaiting(locks, 'hot');
     await first.release();
