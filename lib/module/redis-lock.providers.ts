@@ -27,6 +27,7 @@ import { describeCopies, foreignServices, noteModule } from '../service/package-
 import { RedisLockService } from '../service/redis-lock.service.js';
 import { getRedisLockToken } from '../service/redis-lock.tokens.js';
 import { KeyWarnings } from '../with-lock/diagnostics/key-warnings.js';
+import { KnownTemplates } from '../with-lock/method/known-templates.js';
 import { isLocked } from '../with-lock/method/locked-method.js';
 import { MODULE_OPTIONS_TOKEN } from './redis-lock.module-base.js';
 
@@ -152,7 +153,7 @@ export function createLocks(
   const { store, clock, isPassThrough = false, isForTests = false } = createBackend(options, events);
   if (isPassThrough && process.env.NODE_ENV === 'production') lockLog.passThrough();
 
-  const keyChecker = new KeyWarnings(modules, name);
+  const templates = new KnownTemplates(modules, name);
   const transactions = new AppTransactions(modules, { acceptsMocks: isForTests });
   const engine = new LockEngine({
     store,
@@ -163,7 +164,7 @@ export function createLocks(
     maxWaiters,
     quantum,
     shutdownGrace,
-    canonicalOf: (key) => keyChecker.templates.canonicalOf(key),
+    canonicalOf: (key) => templates.canonicalOf(key),
     transactionFinder: transactions,
   });
 
@@ -193,9 +194,10 @@ export function createLocks(
     modules,
     onLead,
     readLocation: () => locationOf(isForTests ? { kind: 'memory' } : options.endpoint, options.keyPrefix),
-    keyChecker,
+    templates,
+    keyChecker: new KeyWarnings(templates),
     onInit: () => {
-      keyChecker.templates.readMethods();
+      templates.readMethods();
       transactions.onInit((search) => app.start.whenStarted(search));
     },
   });

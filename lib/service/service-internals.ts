@@ -29,9 +29,17 @@ export interface RedisLockServiceInit {
   /** @internal */
   readonly readLocation?: () => LockLocation;
   /** @internal */
+  readonly templates?: TemplateRegistry;
+  /** @internal */
   readonly keyChecker?: KeyChecker;
   /** @internal Called when Nest has created the app's providers. */
   readonly onInit?: () => void;
+}
+
+/** @internal The key templates that the module knows. */
+export interface TemplateRegistry {
+  /** @param method - a `LockedMethod`. The service cannot import that type, because the decorator builds on the service. */
+  addMethod(method: object): void;
 }
 
 /** @internal Logs a key that is probably a mistake. */

@@ -8,13 +8,17 @@ import type { LockedMethod } from './locked-method.js';
 /** Called once for each locked method. `routeParameters` is empty if the method has no route, or it is not known. */
 export type MethodListener = (method: LockedMethod, routeParameters: readonly string[]) => void;
 
-/** The templates that one lock service knows: those of its locked methods, and each `lockKey` that has run. */
+/**
+ * The templates that one lock module knows: those of its locked methods, and each `lockKey` that has run. They decide
+ * which other spellings a key has.
+ */
 export class KnownTemplates {
   readonly #methods = new WeakSet<LockedMethod>();
   readonly #seen = new Set<string>();
   readonly #byFirstWord = new Map<string, Literals[]>();
   /** The beginnings of the templates for which even a plain key may not be canonical, such as `seat-` for `seat-{0}`. */
   readonly #splittingPrefixes: string[] = [];
+  readonly #listeners: MethodListener[] = [];
   #modulesRead = 0;
   #lockKeysRead = 0;
   /** Performance: the latest key and its canonical spelling, because a hot key comes again and again. */
@@ -25,8 +29,11 @@ export class KnownTemplates {
   constructor(
     private readonly modules: ModulesContainer,
     private readonly name: string | undefined,
-    private readonly onMethod: MethodListener,
   ) {}
+
+  onMethod(listener: MethodListener): void {
+    this.#listeners.push(listener);
+  }
 
   /** Finds the locked methods of the app's controllers and providers. May be called more than once. */
   readMethods(): void {
@@ -41,7 +48,7 @@ export class KnownTemplates {
 
     this.#methods.add(method);
     for (const { texts } of method.keys.templates) this.#add(texts);
-    this.onMethod(method, routeParameters);
+    for (const listener of this.#listeners) listener(method, routeParameters);
   }
 
   canonicalOf(key: string): string {
