@@ -130,20 +130,20 @@ export interface WithLockOptions<Args extends readonly unknown[] = readonly any[
    *
    * - `'continue'`: return the result anyway. `lock.signal` aborts, and a warning is logged.
    * - `'reject'`: throw a `LockLostError` instead of the result. HTTP clients get a 424. The method's own errors pass
-   *   through unchanged.
+   *   through unchanged. A stream that it has already returned fails.
    *
    * @default 'continue'
    */
   onLost?: 'continue' | 'reject';
 
   /**
-   * How long a handler holds its lock:
+   * How long the method holds its lock:
    *
-   * - `'complete'`: until the Observable or stream that it returned has ended, and a response that it writes with
-   *   `@Res()` is sent.
+   * - `'complete'`: until a stream that it returned has closed. A handler also holds it until its Observable has ended,
+   *   and a response that it writes with `@Res()` is sent.
    * - `'return'`: until the method has returned, or its promise has resolved.
    *
-   * The option has no effect on a direct call.
+   * In a direct call, an Observable or an `async *` method is locked until its end with either value.
    *
    * @default 'complete'
    */

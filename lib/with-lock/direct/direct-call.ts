@@ -1,5 +1,6 @@
 // Locks a direct call, such as `this.orders.pay()`: one that Nest does not make for a request or a message. No
 // interceptor runs, so the method's proxy acquires and releases the lock. See the header of ../with-lock.decorator.ts.
+import type { LockHandle } from '../../engine/lock/lock-handle.js';
 import { runHolding } from '../../engine/scope/async-scope.js';
 import type { CancellationToken } from '../../engine/util/cancellation-token.js';
 import { noteInterrupted } from '../../errors/interrupted-work.js';
@@ -11,12 +12,15 @@ import { acquireForCall } from '../call/acquire-for-call.js';
 import { lossToThrow, type CallDecision } from '../call/call-policy.js';
 import { isListenerCall, listenerOptionsOf } from '../call/listener-options.js';
 import { requireRealService } from '../call/real-service.js';
+import { failOnLoss, streamOf, type ResultStream } from '../call/result-stream.js';
+import { watchStream } from '../call/stream-watch.js';
 import { callContext } from '../key/key-context.js';
 import { decoratorOf, type LockedMethod, type DirectCall } from '../method/locked-method.js';
 import { findLockService } from './find-lock-service.js';
 
 /**
- * Acquires the lock, runs an async method, and releases the lock.
+ * Acquires the lock, runs an async method, and releases the lock. If the method returns a stream, the caller gets
+ * it at once, and the release follows when the stream is over.
  *
  * Performance: this is not split up, because each extra async function would add a promise to every call.
  */
@@ -29,19 +33,30 @@ export async function callLocked(call: DirectCall, acquire = acquireForDirectCal
   if (lock === undefined) return awaitable(method, body(undefined));
 
   let result: unknown;
+  let stream: ResultStream | undefined;
   try {
     result = await runHolding(lock, () => awaitable(method, body(lock)));
+    stream = streamOf(method, result);
   } catch (error) {
     noteInterrupted(error);
     throw error;
   } finally {
-    const released = lock.releaseAfterCall();
+    const released = stream === undefined ? lock.releaseAfterCall() : undefined;
     if (released !== undefined) await released;
   }
+  if (stream !== undefined) releaseAfterStream(method, lock, stream);
 
   const loss = lossToThrow(method, lock);
   if (loss !== undefined) throw loss;
   return result;
+}
+
+function releaseAfterStream(method: LockedMethod, lock: LockHandle, stream: ResultStream): void {
+  const stopListening = failOnLoss(method, lock, stream);
+  watchStream(method, stream, () => {
+    stopListening?.();
+    void lock.releaseAfterCall();
+  });
 }
 
 export function acquireForDirectCall(call: DirectCall, cancellation?: CancellationToken): Promise<CallDecision> {

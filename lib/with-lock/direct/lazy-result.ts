@@ -3,6 +3,7 @@ import { inMicrotask } from '../../engine/time/real-time.js';
 import { lockLog } from '../../events/redis-lock.logger.js';
 import { ignoreFailure, isThenable } from '../../nest/reflection/thenable.js';
 import type { CallDecision } from '../call/call-policy.js';
+import { streamOf } from '../call/result-stream.js';
 import type { MethodBody, DirectCall } from '../method/locked-method.js';
 import { captureCaller, type AsCaller } from './caller-context.js';
 import { acquireForDirectCall, callLocked, isAsyncIterable } from './direct-call.js';
@@ -14,7 +15,8 @@ import { isRefusal, refuseObservable } from './undeclared-observable.js';
  * The generators that we have returned in place of a method's own async iterable.
  *
  * In `const rows = await this.rows()`, the lock is released before the caller iterates `rows`. So if the method returns
- * a non-thenable async iterable, the caller gets a generator that acquires the lock again while it iterates.
+ * a non-thenable async iterable, the caller gets a generator that acquires the lock again while it iterates. A stream
+ * needs none, because it keeps the lock.
  */
 const standIns = new WeakSet<object>();
 
@@ -71,7 +73,7 @@ export class LazyResult extends Promise<unknown> implements Iteration {
         return result.then((value) => (standIns.has(value as object) ? standIn() : value));
       }
       if (isThenable(result)) return result;
-      if (isAsyncIterable(result)) return Promise.resolve(standIn());
+      if (isAsyncIterable(result)) return Promise.resolve(streamOf(call.method, result) ? result : standIn());
       return isObservable(result) ? refuseObservable(target) : result;
     };
 
@@ -84,6 +86,7 @@ export class LazyResult extends Promise<unknown> implements Iteration {
     lazy.#run = () => {
       const called = asCaller(() => callLocked({ ...call, body: awaitedBody }, request.acquire));
       called.catch((reason: unknown) => lazy.#ignoreIfRefusal(reason));
+      lazy.#iterate = () => iterateAfter(call, called, iterate);
       resolve(called);
     };
 
@@ -174,6 +177,12 @@ export class LazyResult extends Promise<unknown> implements Iteration {
     this.#run = undefined;
     run?.();
   }
+}
+
+/** Iterates the result of a call that has already started. A stream still has that call's lock, and must not wait for it. */
+async function* iterateAfter({ method }: DirectCall, called: Promise<unknown>, iterate: () => Iteration): Iteration {
+  const result = await called.catch(() => undefined);
+  return yield* isAsyncIterable(result) && streamOf(method, result) ? result : iterate();
 }
 
 async function* iterateValueOf(promise: Promise<unknown>): Iteration {

@@ -1,10 +1,11 @@
 import type { ExecutionContext } from '@nestjs/common';
 import { CancellationToken, type AbortListener } from '../../engine/util/cancellation-token.js';
+import { closeOf } from '../../nest/transports/connection-close.js';
 import { CLIENT_GONE } from '../../nest/transports/http.transport.js';
 import type { Closable } from '../../nest/transports/transport.interface.js';
 import { isDisconnected, transportOf } from '../../nest/transports/transports.js';
 
-/** The waiting requests of each connection share a listener, because Node warns of a leak from the eleventh on. */
+/** The requests that wait on each connection. A request leaves its set, because the connection may outlive it. */
 const waitingByConnection = new WeakMap<Closable, Set<HangUp>>();
 
 /**
@@ -46,6 +47,6 @@ function waitingOn(connection: Closable): Set<HangUp> {
 
   const waiting = new Set<HangUp>();
   waitingByConnection.set(connection, waiting);
-  connection.once('close', () => waiting.forEach((hangUp) => hangUp.cancel(CLIENT_GONE)));
+  void closeOf(connection).then(() => waiting.forEach((hangUp) => hangUp.cancel(CLIENT_GONE)));
   return waiting;
 }

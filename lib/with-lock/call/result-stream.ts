@@ -1,0 +1,70 @@
+// A method that returns a stream is still working while that stream is open. This file says which results are streams,
+// and what a lost lock does to one. stream-watch.ts says when a stream is over.
+import { EventEmitter } from 'node:events';
+import { Socket } from 'node:net';
+import { addAbortSignal, type Duplex } from 'node:stream';
+import { StreamableFile } from '@nestjs/common';
+import type { LockHandle } from '../../engine/lock/lock-handle.js';
+import { listenForAbort, stopListening } from '../../engine/util/abort-listeners.js';
+import { ignoreFailure } from '../../nest/reflection/thenable.js';
+import type { LockedMethod } from '../method/locked-method.js';
+
+/** A stream of Node, or of a package such as readable-stream, streamx or minipass. Each has only some of the members. */
+export type NodeStream = EventEmitter & Partial<Omit<Duplex, keyof EventEmitter>>;
+
+export type ResultStream = NodeStream | ReadableStream | WritableStream;
+
+/** Returns the stream for which the method keeps its lock, if `result` is one. */
+export function streamOf({ policy }: LockedMethod, result: unknown): ResultStream | undefined {
+  if (typeof result !== 'object' || policy.until === 'return') return undefined;
+
+  const value: unknown = result instanceof StreamableFile ? result.getStream() : result;
+  if (value instanceof EventEmitter) return carriesData(value) && !isConnection(value) ? value : undefined;
+  return value instanceof ReadableStream || value instanceof WritableStream ? value : undefined;
+}
+
+/** A response of superagent inherits from `Stream` too, but is neither readable nor writable, and never ends. */
+function carriesData({ pipe, readable, writable }: NodeStream): boolean {
+  return typeof pipe === 'function' && typeof (readable ?? writable) === 'boolean';
+}
+
+/** A locked `connect()` opens a socket for later use. A child process's `stdout` is a socket too, but has no address. */
+function isConnection(stream: NodeStream): boolean {
+  return stream instanceof Socket && (stream.connecting || stream.remoteAddress !== undefined);
+}
+
+export function isNodeStream(stream: ResultStream): stream is NodeStream {
+  return stream instanceof EventEmitter;
+}
+
+/** Implements `onLost: 'reject'` for a stream that the caller already has. Returns a function that stops listening. */
+export function failOnLoss({ policy }: LockedMethod, lock: LockHandle, stream: ResultStream): (() => void) | undefined {
+  if (policy.onLost !== 'reject') return undefined;
+
+  // The lock must not keep a dropped stream alive.
+  const weak = new WeakRef(stream);
+  const { signal } = lock;
+  const handler = {
+    handleEvent(): void {
+      const open = weak.deref();
+      if (open !== undefined && !lock.isReleased) failStream(open, signal.reason as Error);
+    },
+  };
+
+  if (signal.aborted) handler.handleEvent();
+  else listenForAbort(signal, handler);
+  return () => stopListening(signal, handler);
+}
+
+/** Stops the stream, so that its reader gets an error. The error does not end the process if nobody listens for it. */
+export function failStream(stream: ResultStream, error: Error): void {
+  if (isNodeStream(stream)) {
+    stream.on('error', () => undefined);
+    stream.destroy?.(error);
+  } else if (stream instanceof ReadableStream && !stream.locked) {
+    // A later reader would take a cancelled stream for an empty one. It cannot get past a reader that is never released.
+    ignoreFailure(stream.getReader().cancel(error));
+  } else {
+    addAbortSignal(AbortSignal.abort(error), stream);
+  }
+}
