@@ -1,31 +1,65 @@
 /*
  * Keeps `clear()` on the app's caches from deleting the locks. No cache package is imported.
  *
- * A store of @keyv/redis gets the clients that it clears from its public `getMasterNodes()`. This file wraps that method
- * on each store, so that the clients spare the lock module's keys. Addresses are not compared first, because one server
- * can have several names. Source: @keyv/redis 4.1 to 6.2.
+ * A Keyv store gets the clients that it clears from one method. This file wraps that method on each store, so that the
+ * clients spare the lock module's keys. Addresses are not compared first, because one server can have several names.
+ *
+ * Sources: @keyv/redis 4.1 to 6.3, and @keyv/valkey 6.1 and 6.3. Version 1 of @keyv/valkey only clears its own keys.
  */
 import type { ModulesContainer } from '@nestjs/core';
 import { printValue } from '../../errors/print-value.js';
 import { RedisLockOptionsError } from '../../errors/redis-lock-options.error.js';
 import { IF_LOCKS_MOVE } from '../../errors/remedies.js';
-import { toNodeRedisEndpoint } from '../../options/connection/node-redis-option.js';
+import { endpointOf } from '../../options/connection/connection-option.js';
 import { sharesDatabase } from '../../options/connection/same-server.js';
 import type { ResolvedOptions } from '../../options/module-options.js';
 import { findMethod, inheritsMembers, instancesOf } from '../reflection/discovery.js';
+import { isThenable } from '../reflection/thenable.js';
 import { replacementOf, type ApplyTrap } from '../reflection/replacement.js';
 import { AppLifecycle } from './app-lifecycle.js';
 import { sparingClient, type CacheClient, type SparedKeys } from './sparing-client.js';
 
-/** A store of @keyv/redis. */
+/** A store of @keyv/redis or @keyv/valkey. */
 interface CacheStore {
   readonly client: object;
   readonly namespace: string | undefined;
-  readonly noNamespaceAffectsAll: boolean;
+  readonly noNamespaceAffectsAll?: boolean;
+  readonly useSets?: boolean;
   readonly keyPrefixSeparator?: string;
   /** Replaces `keyPrefixSeparator` in version 6. */
   readonly namespaceSeparator?: string;
 }
+
+/** What differs between the packages. */
+interface StoreKind {
+  readonly name: string;
+  readonly versions: string;
+  /** An option that only the stores of this package have. */
+  readonly mark: keyof CacheStore;
+  /** The method that returns the clients to clear, or a promise for them. */
+  readonly clientsMethod: string;
+  /** True if the store's `clear()` deletes keys with this prefix. */
+  clears(store: CacheStore, prefix: string, separator: string): boolean;
+}
+
+const KINDS: readonly StoreKind[] = [
+  {
+    name: '@keyv/redis',
+    versions: '4.6 to 6.3',
+    mark: 'noNamespaceAffectsAll',
+    clientsMethod: 'getMasterNodes',
+    clears: ({ namespace, noNamespaceAffectsAll = false }, prefix, separator) =>
+      namespace ? prefix.startsWith(namespace + separator) : noNamespaceAffectsAll || !prefix.includes(separator),
+  },
+  {
+    name: '@keyv/valkey',
+    versions: '6.1 to 6.3',
+    mark: 'useSets',
+    clientsMethod: 'getNodes',
+    clears: ({ namespace, useSets = false }, prefix, separator) =>
+      !useSets && (!namespace || prefix.startsWith(`namespace:${namespace}${separator}`)),
+  },
+];
 
 /** The `Keyv` around a store. It turns entries into the strings that Redis stores. */
 interface Keyv {
@@ -36,6 +70,7 @@ interface Keyv {
 
 interface Cache {
   readonly store: CacheStore;
+  readonly kind: StoreKind;
   readonly keyv: Keyv | undefined;
 }
 
@@ -48,9 +83,10 @@ export function protectFromCaches(modules: ModulesContainer, options: ResolvedOp
 
   const wrapped = new Set<CacheStore>();
   const wrapNewStores = (): void => {
-    for (const { store, keyv } of cachesOf(modules)) {
+    for (const cache of cachesOf(modules)) {
+      const { store, keyv } = cache;
       if (keyv !== undefined) keyvsByStore.set(store, keyv);
-      if (!wrapped.has(store) && tryWrap(store, options)) wrapped.add(store);
+      if (!wrapped.has(store) && tryWrap(cache, options)) wrapped.add(store);
     }
   };
 
@@ -71,7 +107,7 @@ export function protectFromCaches(modules: ModulesContainer, options: ResolvedOp
   app.start.whenStarted(() => {
     wrapNewStores();
     const unwrapped = cachesOf(modules).filter(({ store }) => !wrapped.has(store));
-    app.closeOnError(() => unwrapped.forEach(({ store }) => assertHarmless(store, options)));
+    app.closeOnError(() => unwrapped.forEach((cache) => assertHarmless(cache, options)));
   });
 }
 
@@ -95,26 +131,31 @@ function cachesIn(value: unknown, keyv?: Keyv): Cache[] {
     return [...cachesIn(cache.primary), ...cachesIn(cache.secondary)];
   }
   if (inheritsMembers(value, ['store', 'namespace', 'clear'])) return cachesIn(cache.store, keyv ?? (value as Keyv));
-  return inheritsMembers(value, ['client', 'noNamespaceAffectsAll']) ? [{ store: value as CacheStore, keyv }] : [];
+
+  const kind = KINDS.find(({ mark }) => inheritsMembers(value, ['client', mark]));
+  return kind === undefined ? [] : [{ store: value as CacheStore, kind, keyv }];
 }
 
 /** Each lock module adds its own wrapper, around those of the others. */
-function tryWrap(store: CacheStore, options: ResolvedOptions): boolean {
-  const getMasterNodes = findMethod(store, 'getMasterNodes');
-  if (getMasterNodes === undefined) return false;
+function tryWrap({ store, kind }: Cache, options: ResolvedOptions): boolean {
+  const getClients = findMethod(store, kind.clientsMethod);
+  if (getClients === undefined) return false;
 
-  const apply: ApplyTrap = async (method, self, args) => {
-    const clients = (await method.apply(self, args)) as CacheClient[] | undefined;
-    const spared: SparedKeys = {
-      clientPrefixes: serversOf(options).map((server) => server.read().keyPrefix ?? ''),
-      prefix: options.keyPrefix,
-      isCacheJson: await writesJson(keyvsByStore.get(store)),
-    };
-    // A mocked method may return nothing.
-    return clients?.map((client) => sparingClient(client, spared));
+  const readSpared = async (): Promise<SparedKeys> => ({
+    clientPrefixes: serversOf(options.endpoint).map((server) => server.read().keyPrefix ?? ''),
+    prefix: options.keyPrefix,
+    isCacheJson: await writesJson(keyvsByStore.get(store)),
+  });
+  // A mocked method may return nothing.
+  const spare = (clients: unknown): unknown =>
+    (clients as CacheClient[] | undefined)?.map((client) => sparingClient(client, readSpared));
+
+  const apply: ApplyTrap = (method, self, args) => {
+    const clients = method.apply(self, args);
+    return isThenable(clients) ? clients.then(spare) : spare(clients);
   };
-  const value = replacementOf(getMasterNodes, { apply });
-  return Reflect.defineProperty(store, 'getMasterNodes', { value, writable: true, configurable: true });
+  const value = replacementOf(getClients, { apply });
+  return Reflect.defineProperty(store, kind.clientsMethod, { value, writable: true, configurable: true });
 }
 
 /** Keyv stores JSON objects by default. A serializer, compression or encryption can change that. */
@@ -129,39 +170,34 @@ async function writesJson(keyv: Keyv | undefined): Promise<boolean> {
   }
 }
 
-function serversOf({ endpoint }: ResolvedOptions) {
+function serversOf(endpoint: ResolvedOptions['endpoint']) {
   if (endpoint.kind === 'memory') return [];
   return endpoint.kind === 'quorum' ? endpoint.nodes : [endpoint];
 }
 
 /** @throws {RedisLockOptionsError} when the `clear()` of this store, which is not wrapped, would delete the locks. */
-function assertHarmless(store: CacheStore, options: ResolvedOptions): void {
-  if (!clearsLocks(store, options)) return;
+function assertHarmless(cache: Cache, options: ResolvedOptions): void {
+  if (!clearsLocks(cache, options)) return;
 
+  const { name, versions, clientsMethod } = cache.kind;
   const message =
-    `Clearing the app's @keyv/redis cache would delete the locks under ${printValue(options.keyPrefix)}, ` +
-    'because the store is frozen or has no getMasterNodes() to wrap. ' +
-    'Use an unmodified store of @keyv/redis 4.6 to 6.2, or give the cache or the locks another database. ' +
+    `Clearing the app's ${name} cache would delete the locks under ${printValue(options.keyPrefix)}, ` +
+    `because the store is frozen or has no ${clientsMethod}() to wrap. ` +
+    `Use an unmodified store of ${name} ${versions}, or give the cache or the locks another database. ` +
     'A cache starts empty in a new database, so leave it in place if it holds sessions or revoked tokens. ' +
     `${IF_LOCKS_MOVE}.`;
-  throw new RedisLockOptionsError({ option: '@keyv/redis', message });
+  throw new RedisLockOptionsError({ option: name, message });
 }
 
-function clearsLocks(store: CacheStore, options: ResolvedOptions): boolean {
+function clearsLocks({ store, kind }: Cache, options: ResolvedOptions): boolean {
   try {
-    const cache = toNodeRedisEndpoint(store.client);
-    return serversOf(options)
-      .filter((server) => cache !== undefined && sharesDatabase(server, cache))
-      .some((server) => clearsPrefix(store, (server.read().keyPrefix ?? '') + options.keyPrefix));
+    const separator = store.namespaceSeparator ?? store.keyPrefixSeparator ?? '::';
+    const cacheServers = serversOf(endpointOf({ connection: store.client }));
+    return serversOf(options.endpoint)
+      .filter((server) => cacheServers.some((each) => sharesDatabase(server, each)))
+      .some((server) => kind.clears(store, (server.read().keyPrefix ?? '') + options.keyPrefix, separator));
   } catch {
     // The store is a mock, or its client hides its options. That must not stop the app.
     return false;
   }
-}
-
-/** True if the store's `clear()` deletes keys with this prefix. */
-function clearsPrefix(store: CacheStore, prefix: string): boolean {
-  const separator = store.namespaceSeparator ?? store.keyPrefixSeparator ?? '::';
-  if (store.namespace) return prefix.startsWith(store.namespace + separator);
-  return store.noNamespaceAffectsAll || !prefix.includes(separator);
 }

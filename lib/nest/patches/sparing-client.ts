@@ -1,5 +1,5 @@
 /*
- * A view of a cache's node-redis client in which the keys of a lock module do not exist.
+ * A view of a cache's node-redis or iovalkey client in which the keys of a lock module do not exist.
  *
  * A lock's other keys, such as its queue, are recognized by their names (see stores/redis/redis-keys.ts). The name of a
  * lock is not enough: a cache key may begin with the lock prefix, and with `keyPrefix: ''` every key does. So the value
@@ -21,10 +21,22 @@ const SEPARATOR = '\u001f';
 const RESERVED = 'reserved ';
 
 /** A node-redis client for one server, or a Sentinel. The cursor is a number in node-redis 4. */
-export interface CacheClient {
+interface NodeRedisClient {
   scan(cursor: string | number, options?: object): Promise<{ cursor: string | number; keys: string[] }>;
   sendCommand(...args: [command: string[]] | [isReadonly: boolean, command: string[]]): Promise<unknown>;
 }
+
+/** An iovalkey client for one server. */
+interface ValkeyClient {
+  scan(...args: unknown[]): Promise<[cursor: string, keys: string[]]>;
+  keys(pattern: string): Promise<string[]>;
+  call(...command: string[]): Promise<unknown>;
+}
+
+export type CacheClient = NodeRedisClient | ValkeyClient;
+
+/** Removes the spared keys from a list. */
+type Filter = (names: readonly string[]) => Promise<string[]>;
 
 export interface SparedKeys {
   /** The prefix that the lock module's client adds, for each of its servers. */
@@ -35,12 +47,41 @@ export interface SparedKeys {
   readonly isCacheJson: boolean;
 }
 
-/** The view's `scan()` skips the spared keys, and its `flushDb()` deletes all others. The client is not changed. */
-export function sparingClient(client: CacheClient, spared: SparedKeys): CacheClient {
-  const scan: CacheClient['scan'] = async (...args) => {
+/** The view lists no spared keys, and its `flushDb()` deletes all others. The client is not changed. */
+export function sparingClient(client: CacheClient, readSpared: () => Promise<SparedKeys>): CacheClient {
+  const filter: Filter = async (names) => {
+    const spared = await readSpared();
+    const isSpared = await Promise.all(names.map((name) => mustSpare(client, name, spared)));
+    return names.filter((_, index) => !isSpared[index]);
+  };
+  const replaced = 'call' in client ? valkeyMethods(client, filter) : nodeRedisMethods(client, filter);
+
+  return new Proxy(client, {
+    get(_, key) {
+      if (Object.hasOwn(replaced, key)) return Reflect.get(replaced, key) as unknown;
+
+      // The client has private fields, which its methods would not find on a Proxy.
+      const member: unknown = Reflect.get(client, key);
+      return typeof member === 'function' ? (member.bind(client) as unknown) : member;
+    },
+  });
+}
+
+/** @keyv/valkey 6.1 lists its keys with `keys()`, and 6.3 with `scan()`. */
+function valkeyMethods(client: ValkeyClient, filter: Filter): Pick<ValkeyClient, 'scan' | 'keys'> {
+  return {
+    async scan(...args) {
+      const [cursor, names] = await client.scan(...args);
+      return [cursor, await filter(names)];
+    },
+    keys: async (pattern) => filter(await client.keys(pattern)),
+  };
+}
+
+function nodeRedisMethods(client: NodeRedisClient, filter: Filter): object {
+  const scan: NodeRedisClient['scan'] = async (...args) => {
     const page = await client.scan(...args);
-    const isSpared = await Promise.all(page.keys.map((name) => mustSpare(client, name, spared)));
-    return { ...page, keys: page.keys.filter((_, index) => !isSpared[index]) };
+    return { ...page, keys: await filter(page.keys) };
   };
 
   const flushDb = async (): Promise<string> => {
@@ -54,16 +95,7 @@ export function sparingClient(client: CacheClient, spared: SparedKeys): CacheCli
     return 'OK';
   };
 
-  return new Proxy(client, {
-    get(_, key) {
-      if (key === 'scan') return scan;
-      if (key === 'flushDb') return flushDb;
-
-      // The client has private fields, which its methods would not find on a Proxy.
-      const member: unknown = Reflect.get(client, key);
-      return typeof member === 'function' ? (member.bind(client) as unknown) : member;
-    },
-  });
+  return { scan, flushDb };
 }
 
 async function mustSpare(client: CacheClient, name: string, spared: SparedKeys): Promise<boolean> {
@@ -104,6 +136,8 @@ async function readValueStart(client: CacheClient, name: string): Promise<string
 
 /** Sends a raw command. A scan returns full names, to which the client's methods would add its `keyPrefix` again. */
 function send(client: CacheClient, ...command: string[]): Promise<unknown> {
+  if ('call' in client) return client.call(...command);
+
   const isSentinel = 'getMasterNode' in client;
   return isSentinel ? client.sendCommand(false, command) : client.sendCommand(command);
 }

@@ -3,11 +3,13 @@ import KeyvRedis, { createKeyv, type RedisClientType } from '@keyv/redis';
 import { CACHE_MANAGER, CacheModule, type Cache, type CacheModuleOptions } from '@nestjs/cache-manager';
 import { Global, Inject, Module, type OnModuleInit } from '@nestjs/common';
 import { createCache } from 'cache-manager';
+import { Redis } from 'ioredis';
 import { Keyv } from 'keyv';
 import { RedisLockModule, RedisLockOptionsError, type RedisLockModuleOptions } from 'nestjs-redis-lock';
 import { keysOf, markerOf } from '../../../../lib/stores/redis/redis-keys.js';
 import { RESERVED } from '../../../../lib/stores/scripts/lock-format.js';
 import { startBareCluster } from '../../../support/bare-cluster.js';
+import { cleanUp } from '../../../support/clean-up.js';
 import { startContext, type NestContextOptions } from '../../../support/nest-context.js';
 import { startRedis, type RedisServer } from '../../../support/redis-server.js';
 
@@ -190,6 +192,64 @@ describe('a store that cannot be wrapped', () => {
   it('is accepted in another database or namespace', async () => {
     await expect(start(changed(`${redis.url}/1`))).resolves.toBeDefined();
     await expect(start({ ...changed(redis.url), namespace: 'cache' })).resolves.toBeDefined();
+  });
+});
+
+/** The members by which @keyv/valkey 6 clears. The package itself needs Keyv 6, which cache-manager 7 cannot use. */
+class ValkeyStore {
+  readonly #client: Redis;
+
+  constructor(
+    url: string,
+    readonly namespace?: string,
+    private readonly hasSets = false,
+  ) {
+    this.#client = new Redis(url);
+    cleanUp(() => this.#client.disconnect());
+  }
+
+  get client(): Redis {
+    return this.#client;
+  }
+
+  get useSets(): boolean {
+    return this.hasSets;
+  }
+
+  getNodes(): Redis[] {
+    return [this.#client];
+  }
+
+  async clear(list: (node: Redis) => Promise<string[]>): Promise<void> {
+    for (const node of this.getNodes()) await this.#client.unlink(await list(node));
+  }
+}
+
+describe('a store of @keyv/valkey', () => {
+  const startWith = (useValue: ValkeyStore) =>
+    startContext({ lock: { connection: redis.url }, providers: [{ provide: 'CACHE', useValue }] });
+  const startFrozen = (store: ValkeyStore) => startWith(Object.preventExtensions(store));
+
+  it.each<[string, (node: Redis) => Promise<string[]>]>([
+    ['KEYS', (node) => node.keys('*')],
+    ['SCAN', async (node) => (await node.scan('0', 'MATCH', '*', 'COUNT', 1_000))[1]],
+  ])('keeps the locks when it clears by %s', async (_, list) => {
+    const store = new ValkeyStore(redis.url);
+    const held = await (await startWith(store)).locks.acquire('order');
+    const before = await keysOn();
+    await redis.command('SET', 'price', '{"value":7}');
+
+    await store.clear(list);
+
+    expect([await keysOn(), await held.release()]).toEqual([before, 'released']);
+  });
+
+  it('only stops the start if it cannot be wrapped, and would delete the locks', async () => {
+    await expect(startFrozen(new ValkeyStore(redis.url))).rejects.toBeInstanceOf(RedisLockOptionsError);
+
+    await startFrozen(new ValkeyStore(`${redis.url}/1`));
+    await startFrozen(new ValkeyStore(redis.url, 'cache'));
+    await startFrozen(new ValkeyStore(redis.url, undefined, true));
   });
 });
 
