@@ -3,7 +3,7 @@
  *
  * Nest drops the promise of most listeners, so a rejection would be unhandled. A wrapper therefore logs each lock error,
  * and marks that rejection as handled. A caller that awaits the promise still gets the error. The app's own errors stay
- * unhandled, as they are without the lock.
+ * unhandled, as they are without the lock. A queue does get its processor's errors, so processor-call.ts handles those.
  *
  * The wrapper goes outside all other decorators, because each of them may return a promise of its own.
  */
@@ -11,14 +11,15 @@ import { inMicrotask } from '../engine/time/real-time.js';
 import { lockErrorOf } from '../errors/lock-error-of.js';
 import { logLastUnhandled, logUnhandled } from '../nest/messages/unhandled-log.js';
 import type { AppLifecycle } from '../nest/patches/app-lifecycle.js';
-import { isListener, takesDone } from '../nest/reflection/callbacks.js';
+import { isListener, isProcessor } from '../nest/reflection/callbacks.js';
 import { findMethod, methodHostsOf, prototypesOf } from '../nest/reflection/discovery.js';
 import { originalOf, replacementOf, type ApplyTrap } from '../nest/reflection/replacement.js';
 import { ignoreFailure } from '../nest/reflection/thenable.js';
 import { handlesEvents } from '../nest/transports/rpc.transport.js';
-import { isListenerCall, markAsListener } from './call/listener-options.js';
+import { isListenerCall, markAsListener, type ListenerKind } from './call/listener-options.js';
 import { expectedInContext } from './handler/expected-call.js';
 import { lockedMethodsOfClass, type LockedMethod } from './method/locked-method.js';
+import { callProcessor } from './processor-call.js';
 
 /** The methods that are already wrapped, by prototype. A second app in the process must not wrap them again. */
 const wrapped = new WeakMap<object, Set<object>>();
@@ -47,20 +48,13 @@ function prepare(host: object, method: LockedMethod): 'listener' | 'other' {
   const called = findMethod(host, method.propertyKey);
   if (called === undefined || method.isJob === true) return 'other';
 
-  if (!isListener(host.constructor, method.propertyKey, called)) {
-    if (takesDone(called)) wrap(host, method, failJob);
-    return 'other';
-  }
+  if (!isListener(host.constructor, method.propertyKey, called)) return 'other';
 
-  markAsListener(method, host);
+  const kind = isProcessor(host.constructor, method.propertyKey, called) ? 'processor' : 'event listener';
+  markAsListener(method, host, kind);
   // Nest handles the errors of an `@EventPattern()` handler, and its `Delivery` logs them.
-  if (!handlesEvents(called)) wrap(host, method, (error) => logOnce(method, error));
+  if (!handlesEvents(called)) wrap(host, method, kind);
   return 'listener';
-}
-
-/** Bull ignores the promise of a processor that takes `done`. Given the error, it fails or retries the job. */
-function failJob(error: unknown, [, done]: readonly unknown[]): void {
-  if (typeof done === 'function') Reflect.apply(done, undefined, [error]);
 }
 
 function logOnce({ target }: LockedMethod, error: unknown): void {
@@ -68,7 +62,7 @@ function logOnce({ target }: LockedMethod, error: unknown): void {
   loggedErrors.add(error as object);
 }
 
-function wrap(host: object, method: LockedMethod, onLockError: (error: unknown, args: unknown[]) => void): void {
+function wrap(host: object, method: LockedMethod, kind: ListenerKind): void {
   const { propertyKey } = method;
   // A wrapper on the subclass would hide the inherited method from the startup checks.
   const owner = [host, ...prototypesOf(host)].find((each) => Object.hasOwn(each, propertyKey)) ?? host;
@@ -77,15 +71,18 @@ function wrap(host: object, method: LockedMethod, onLockError: (error: unknown, 
 
   const apply: ApplyTrap = (decorated, self, args) => {
     // The method may also be a route, or an ordinary method of a sibling class. Its caller then gets the error.
-    const isCallback =
-      expectedInContext(method) === undefined && (takesDone(called) || isListenerCall({ method, self }));
+    const isCallback = expectedInContext(method) === undefined && isListenerCall({ method, self });
+    if (isCallback && kind === 'processor') {
+      return callProcessor({ method, self, args }, (given) => Reflect.apply(decorated, self, given));
+    }
+
     const result: unknown = Reflect.apply(decorated, self, args);
     if (!isCallback || !(result instanceof Promise)) return result;
 
     const returned: Promise<unknown> = result.catch((error: unknown) => {
       if (lockErrorOf(error) !== undefined) {
         ignoreFailure(returned);
-        onLockError(error, args);
+        logOnce(method, error);
       }
       throw error;
     });

@@ -30,7 +30,6 @@ const BY_NAME = new Map<string | symbol, { readonly use: ResultUse; readonly cla
   ['onModuleDestroy', { use: 'needs the outcome' }],
   ['beforeApplicationShutdown', { use: 'needs the outcome' }],
   ['onApplicationShutdown', { use: 'needs the outcome' }],
-  ['process', { use: 'needs the outcome', classKey: BULLMQ_PROCESSOR }],
   ['handle', { use: 'awaits', classKey: EVENTS_HANDLER }],
   ['afterInit', { use: 'ignores', classKey: GATEWAY }],
   ['handleConnection', { use: 'ignores', classKey: GATEWAY }],
@@ -38,14 +37,10 @@ const BY_NAME = new Map<string | symbol, { readonly use: ResultUse; readonly cla
 ]);
 
 /** Returns what Nest does with the method's result, or `undefined` if it is not a known hook, listener or job. */
-export function resultUseOf(
-  type: object,
-  name: string | symbol,
-  method: { readonly length: number },
-): ResultUse | undefined {
+export function resultUseOf(type: object, name: string | symbol, method: object): ResultUse | undefined {
   const has = (key: string): boolean => Reflect.hasMetadata(key, method);
   if (QUEUE_LISTENERS.some(has)) return 'ignores';
-  if (has(BULL_PROCESSOR)) return takesDone(method) ? 'ignores' : 'needs the outcome';
+  if (isProcessor(type, name, method)) return 'needs the outcome';
 
   const { use, classKey } = BY_NAME.get(name) ?? {};
   const isInRightClass = classKey === undefined || Reflect.hasMetadata(classKey, type);
@@ -54,17 +49,21 @@ export function resultUseOf(
   return has(EVENT_LISTENER) || scheduleOf(method) !== undefined ? 'awaits' : undefined;
 }
 
-/** If a processor has a second parameter, Bull 4 passes a `done` callback and ignores the return value. */
-export function takesDone(method: { readonly length: number }): boolean {
-  return Reflect.hasMetadata(BULL_PROCESSOR, method) && method.length > 1;
+/** True for a method that Bull or BullMQ calls with each job of a queue. */
+export function isProcessor(type: object, name: string | symbol, method: object): boolean {
+  return (
+    Reflect.hasMetadata(BULL_PROCESSOR, method) || (name === 'process' && Reflect.hasMetadata(BULLMQ_PROCESSOR, type))
+  );
 }
 
 /**
  * True for a *listener*: a method that Nest calls once for an event, and that nobody calls again if it fails. A queue
- * processor is not one, because its queue keeps and retries a failed job. Kafka also redelivers events, but only a call
+ * processor is one, because a job has no retry by default. Kafka does redeliver events, but only a call
  * shows which transport an `@EventPattern()` handler serves.
  */
 export function isListener(type: object, name: string | symbol, method: object): boolean {
+  if (isProcessor(type, name, method)) return true;
+
   const { classKey } = BY_NAME.get(name) ?? {};
   const hasListenerName = classKey === GATEWAY || classKey === EVENTS_HANDLER;
   if (hasListenerName && Reflect.hasMetadata(classKey, type)) return true;

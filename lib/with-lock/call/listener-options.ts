@@ -9,13 +9,24 @@ import { findMethod, isObject } from '../../nest/reflection/discovery.js';
 import { handlesEvents } from '../../nest/transports/rpc.transport.js';
 import type { DirectCall, LockedMethod } from '../method/locked-method.js';
 
-export type ListenerOptions = Partial<Pick<AcquireOptions, 'wait' | 'backendWait' | 'asListener' | 'isListener'>>;
+export type ListenerOptions = Partial<
+  Pick<AcquireOptions, 'wait' | 'backendWait' | 'asListener' | 'isListener' | 'isQueueJob'>
+>;
+
+export type ListenerKind = 'event listener' | 'processor';
 
 /** For each lock, the prototypes and instances on which its method is a listener. In a sibling class, it may not be. */
 const listeningHosts = new WeakMap<LockedMethod, Set<object>>();
 
-export function markAsListener(method: LockedMethod, host: object): void {
+const processors = new WeakSet<LockedMethod>();
+
+export function markAsListener(method: LockedMethod, host: object, kind: ListenerKind): void {
+  if (kind === 'processor') processors.add(method);
   listeningHosts.getOrInsert(method, new Set()).add(host);
+}
+
+export function isProcessorLock(method: LockedMethod): boolean {
+  return processors.has(method);
 }
 
 /**
@@ -47,10 +58,12 @@ function isKafkaHandler(called: object | undefined): boolean {
  * Lifts each of the two time limits, unless the decorator sets it, or says what to do when it is reached. The module's
  * `defaults` do not count: they are made for requests, whose senders can try again.
  */
-export function listenerOptionsOf({ lockOptions, policy }: LockedMethod): ListenerOptions {
+export function listenerOptionsOf(method: LockedMethod): ListenerOptions {
+  const { lockOptions, policy } = method;
   const { wait, backendWait, reentry } = lockOptions;
   const limitsOutage = backendWait !== undefined || policy.onBackendError !== 'throw';
-  const always = limitsOutage ? { isListener: true } : { isListener: true, backendWait: Infinity };
+  const role = { isListener: true, isQueueJob: isProcessorLock(method) };
+  const always = limitsOutage ? role : { ...role, backendWait: Infinity };
 
   // This listener needs no other time limit, but its backlog still has to raise the alarms.
   if (wait === Infinity) return { ...always, asListener: { waitsForCaller: false, minWait: Infinity } };

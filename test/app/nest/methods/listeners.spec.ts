@@ -132,8 +132,16 @@ it('a method is not a listener in a sibling of the class that listens', async ()
   expect([(await rejection(app.get(plain).handle())).code, log.at('error')]).toEqual(['LOCK_NOT_ACQUIRED', []]);
 });
 
-it('a Bull processor that takes done is not a listener, and done gets its refusal', async () => {
-  const { call } = await start(ordersWith([SetMetadata(BULL_PROCESSOR, {}), WithLock('order')]));
+it('a Bull processor waits for its lock', async () => {
+  const { locks, call, held } = await start(ordersWith([SetMetadata(BULL_PROCESSOR, {}), WithLock('order')]));
+  const result = call({});
+  await untilWaiting(locks, 'order');
+  await held.release();
+  expect(await result).toBe('ran');
+});
+
+it('a Bull processor that takes done gets its refusal there', async () => {
+  const { call } = await start(ordersWith([SetMetadata(BULL_PROCESSOR, {}), WithLock('order', { wait: 0 })]));
   const error = await new Promise((done) => void call({}, done));
   expect(error).toMatchObject({ code: 'LOCK_NOT_ACQUIRED' });
 });

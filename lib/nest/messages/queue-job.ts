@@ -1,0 +1,82 @@
+/*
+ * Returns an active job to its queue, without using up an attempt. Neither library is imported.
+ *
+ * Checked with BullMQ 5.81 and 6.9, and with Bull 4.16.
+ */
+import type { ModulesContainer } from '@nestjs/core';
+import { withTimeout } from '../../engine/store/deadline.js';
+import { nativeClock } from '../../engine/time/clock.js';
+import { isObject, providersOf } from '../reflection/discovery.js';
+
+/** While the queue's Redis is down, its client holds a command for ever. */
+const REPLY_TIMEOUT_MS = 1_000;
+
+export interface QueueJob {
+  /** Keeps this process from fetching more jobs of the queue. Active jobs go on. */
+  stopFetching(modules: ModulesContainer | undefined): Promise<void>;
+  /** Puts the job at the head of its queue. Resolves with the error that the processor has to throw for that. */
+  requeue(cause: unknown): Promise<unknown>;
+}
+
+interface BullMqJob {
+  /** Only set on a job that a worker has fetched. */
+  readonly token: string;
+  moveToWait(token: string): Promise<unknown>;
+}
+
+interface BullMqWorker {
+  pause(doNotWaitActive: boolean): Promise<void>;
+}
+
+interface BullJob {
+  readonly queue: { pause(isLocal: boolean, doNotWaitActive: boolean): Promise<void> };
+  attemptsMade: number;
+  opts: object;
+  takeLock(): unknown;
+}
+
+/** Returns `undefined` for anything but a queue's job, such as the plain object that a test passes to a processor. */
+export function queueJobOf(processor: object, job: unknown): QueueJob | undefined {
+  if (!isObject(job)) return undefined;
+
+  const { token, moveToWait, queue, takeLock } = job as Partial<BullMqJob & BullJob>;
+  if (typeof token === 'string' && typeof moveToWait === 'function') return bullMqJob(processor, job as BullMqJob);
+  return isObject(queue) && typeof takeLock === 'function' ? bullJob(job as BullJob) : undefined;
+}
+
+function bullMqJob(processor: object, job: BullMqJob): QueueJob {
+  return {
+    // In `@nestjs/bullmq` 11, a request-scoped processor has no worker. Its provider's static instance has it.
+    async stopFetching(modules) {
+      const instances = modules === undefined ? [] : providersOf(modules).map(({ instance }): unknown => instance);
+      const hosts = instances.filter((each) => isObject(each) && each.constructor === processor.constructor);
+      await Promise.all(hosts.map((host) => limited(() => (host as { worker: BullMqWorker }).worker.pause(true))));
+    },
+    // BullMQ leaves a job alone after an error of this name. If the move has failed, its stalled check finds the job.
+    async requeue(cause) {
+      await limited(() => job.moveToWait(job.token));
+      return Object.assign(new Error('The job went back to its queue.', { cause }), { name: 'WaitingError' });
+    },
+  };
+}
+
+/** Bull reconnects for each pause, and two of those at once would fail. */
+const bullPauses = new WeakMap<object, Promise<void>>();
+
+function bullJob(job: BullJob): QueueJob {
+  const { queue } = job;
+  return {
+    stopFetching: () => bullPauses.getOrInsertComputed(queue, () => limited(() => queue.pause(true, true))),
+    // Bull only knows retries. It decides on them from this object, and does not store its options again.
+    async requeue(cause) {
+      job.attemptsMade -= 1;
+      job.opts = { ...job.opts, backoff: undefined, lifo: true };
+      return cause;
+    },
+  };
+}
+
+/** Never rejects, because the job must not fail over it. */
+async function limited(command: () => Promise<unknown>): Promise<void> {
+  await withTimeout(nativeClock, REPLY_TIMEOUT_MS, Promise.try(command)).catch(() => undefined);
+}

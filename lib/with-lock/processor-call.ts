@@ -1,0 +1,80 @@
+/*
+ * Keeps a queue's job from failing over its lock. A job has no retry by default, so its processor waits as a listener
+ * does. Where a listener would lose its event, the job goes back to its queue instead:
+ *
+ * - when its lock is refused, and the decorator's options did not ask for that: see call/call-policy.ts.
+ * - when it arrives during a shutdown. The worker then stops fetching.
+ * - when it fails after the shutdown has aborted its signal. Work may throw anything then, so the error is not read.
+ */
+import { nativeClock } from '../engine/time/clock.js';
+import { LockClosedError } from '../errors/lock-closed.error.js';
+import { queueJobOf, type QueueJob } from '../nest/messages/queue-job.js';
+import { isObject } from '../nest/reflection/discovery.js';
+import { jobRefusals, type JobRefusal } from './call/call-policy.js';
+import { serviceOf } from './direct/direct-call.js';
+import type { DirectCall } from './method/locked-method.js';
+
+/** How long jobs are collected before they go back. This also slows down a job that is refused again at once. */
+const REQUEUE_DELAY_MS = 250;
+
+type ProcessorCall = Omit<DirectCall, 'body'>;
+type Run = (args: readonly unknown[]) => unknown;
+
+let arrivals = 0;
+let returning: { readonly arrival: number; readonly resume: () => void }[] = [];
+
+/** @param run - calls the processor, with all its decorators. */
+export function callProcessor(call: ProcessorCall, run: Run): unknown {
+  const [job, done, ...rest] = call.args;
+  // A processor that overrides another one may call it, and the outer call decides.
+  if (!isObject(job) || jobRefusals.has(job)) return run(call.args);
+
+  const queueJob = queueJobOf(call.self as object, job);
+  const settle = (work: () => unknown): unknown => (queueJob ? runOrRequeue(call, queueJob, work) : work());
+  if (typeof done !== 'function') return settle(() => run(call.args));
+
+  // Bull ignores the result of a processor that takes `done`, so a rejection has to be passed to `done` too.
+  const untilDone = (): Promise<unknown> =>
+    new Promise((resolve, reject) => {
+      const onDone = (error?: Error | null, value?: unknown): void => (error ? reject(error) : resolve(value));
+      Promise.resolve(run([job, onDone, ...rest])).catch(reject);
+    });
+  return Promise.resolve(settle(untilDone)).then(
+    (value) => void Reflect.apply(done, undefined, [null, value]),
+    (error: unknown) => void Reflect.apply(done, undefined, [error]),
+  );
+}
+
+async function runOrRequeue(call: ProcessorCall, queueJob: QueueJob, work: () => unknown): Promise<unknown> {
+  const job = call.args[0] as object;
+  const { engine, modules } = serviceOf(call).internals;
+  const { shutdown } = engine;
+  arrivals += 1;
+  const arrival = arrivals;
+  const refusal: JobRefusal = { error: shutdown.hasBegun ? new LockClosedError() : undefined };
+
+  jobRefusals.set(job, refusal);
+  try {
+    if (refusal.error !== undefined) throw refusal.error;
+    return await work();
+  } catch (error) {
+    if (refusal.error === undefined && !shutdown.hasInterrupted) throw error;
+
+    if (shutdown.hasBegun) await queueJob.stopFetching(modules);
+    await turnToRequeue(arrival);
+    throw await queueJob.requeue(error);
+  } finally {
+    jobRefusals.delete(job);
+  }
+}
+
+/** Each job goes to the head of its queue, so the latest one has to go first. */
+function turnToRequeue(arrival: number): Promise<void> {
+  const resumeAll = (): void => {
+    for (const { resume } of returning.toSorted((one, other) => other.arrival - one.arrival)) resume();
+    returning = [];
+  };
+
+  if (returning.length === 0) nativeClock.setTimer(REQUEUE_DELAY_MS, resumeAll, 'process');
+  return new Promise((resume) => returning.push({ arrival, resume }));
+}
