@@ -8,7 +8,8 @@ import { TRANSPORTS } from '../../nest/transports/transports.js';
 import { handlerContext } from '../key/key-context.js';
 import { isKeyValue } from '../key/key-parts.js';
 import type { TemplatePart } from '../key/key-template.js';
-import { fieldAt, isWildcard, valueAt } from '../key/part-origin.js';
+import { fieldAt } from '../key/list-items.js';
+import { isWildcard, valueAt } from '../key/part-origin.js';
 import type { LockedMethod } from '../method/locked-method.js';
 
 /** A placeholder whose value the method receives too, as with `{params.id}` and `@Param('id')`. */

@@ -1,6 +1,7 @@
 // Suggests existing field names when a key uses a missing one, such as `{user.id}` when the guard only sets `user.sub`.
 import type { LockKeyContext } from '../../interfaces/with-lock-options.interface.js';
-import { fieldAt, originOf, valueAt, type PartPath } from './part-origin.js';
+import { EACH_ITEM, fieldAt } from './list-items.js';
+import { originOf, valueAt, type PartPath } from './part-origin.js';
 
 const MAX_NAMES = 8;
 
@@ -34,7 +35,7 @@ function namesInPlaceOf(part: PartPath, context: LockKeyContext): readonly strin
   // Follow the path to the first field that has no value.
   let parent = valueAt({ root: part.root, fields: [] }, context);
   for (const field of part.fields) {
-    if (typeof parent !== 'object' || parent === null) return [];
+    if (typeof parent !== 'object' || parent === null || field === EACH_ITEM) return [];
 
     const value = fieldAt(parent, [field]);
     // Suggest nothing if the field exists but is `undefined`, or if the parent is iterable. `Object.keys()` on an array

@@ -23,24 +23,19 @@ type At<Value, Path extends string> = unknown extends Value
     ? ItemOf<Value>
     : Path extends `${infer Field}.${infer Rest}`
       ? At<FieldOf<NonNullable<Value>, Field>, Rest>
-      : FieldOf<NonNullable<Value>, Path>;
+      : ItemOf<FieldOf<NonNullable<Value>, Path>>;
 
 /**
- * The type of one field, or `undefined` if it does not exist. Array indexes, as in `{0.ids.0}`, need their own branch,
- * because `keyof` an array does not include `'0'`.
+ * The type of one field, or `undefined` if it does not exist. The items of an array, as in `{0.ids.0}` and
+ * `{0.items.*.sku}`, need their own branch, because `keyof` an array includes neither `'0'` nor `'*'`.
  */
 type FieldOf<Value, Field extends string> = Field extends keyof Value
   ? Value[Field]
-  : [Value, Field] extends [readonly (infer Item)[], `${number}`]
+  : [Value, Field] extends [readonly (infer Item)[], `${number}` | '*']
     ? Item
     : undefined;
 
-/**
- * Unwraps an array to its item type. This lets `{0}` accept an array, such as the path segments of an Express wildcard.
- *
- * Only whole arguments are unwrapped. An array in a field, as in `{0.ids}`, stays a compile error, because the app
- * usually needs one lock per item there.
- */
+/** Unwraps an array to its item type, because a list in a placeholder gives a key for each item. */
 type ItemOf<Value> = Value extends readonly (infer Item)[] ? Item : Value;
 
 /**
@@ -57,7 +52,7 @@ type Fitting<Value, Path extends string> =
 type Missing<Part extends string> =
   `{${Part}} in the key is not a string, a number or an ID among the arguments. ${MissingRemedy}`;
 
-type MissingRemedy = 'Check its spelling, or name a property, as in {0.id}';
+type MissingRemedy = 'Check its spelling, or name a property, as in {0.id} or {0.items.*.id}';
 
 /**
  * Resolves to `Yes` if the type at `Path` in `Argument` can be used in a key, otherwise to `No`. If that type is a

@@ -353,6 +353,61 @@ export const publicTypes = {
     void [Reports, Base];
   },
 
+  lists(): void {
+    interface Line {
+      sku: string;
+      product?: { id: number; tags: string[] };
+    }
+    interface Cart {
+      id: string;
+      skus: string[];
+      gifts?: readonly Date[] | null;
+      items: Line[];
+      extras?: readonly (Line | null)[];
+      boxes: Line[][];
+      matrix: number[][];
+    }
+    class Carts<C extends Cart> {
+      @WithLock(['sku:{0.skus}', 'sku:{0.skus.*}', 'gift:{0.gifts}', 'cell:{0.matrix.*}'])
+      async values(_cart: Cart): Promise<void> {}
+
+      @WithLock(['sku:{0.items.*.sku}', 'tag:{0.extras.*.product.tags}', 'sku:{0.boxes.*.*.sku}', 'sku:{1.*.sku}'])
+      async lines(_cart: Cart, _lines?: readonly Line[]): Promise<void> {}
+
+      @WithLock(['sku:{0.skus}', 'sku:{0.items.*.sku}'])
+      async generic(_cart: C): Promise<void> {}
+
+      // @ts-expect-error -- a line has no such field
+      @WithLock('sku:{0.items.*.skuu}')
+      async misspelt(_cart: Cart): Promise<void> {}
+
+      // @ts-expect-error -- a line has no such field
+      @WithLock('sku:{0.items.*.skuu}')
+      async misspeltInGeneric(_cart: C): Promise<void> {}
+
+      // @ts-expect-error -- a line cannot be part of a key
+      @WithLock('sku:{0.items}')
+      async objects(_cart: Cart): Promise<void> {}
+
+      // @ts-expect-error -- a line cannot be part of a key
+      @WithLock('sku:{0.items.*}')
+      async eachObject(_cart: Cart): Promise<void> {}
+
+      // @ts-expect-error -- the list has no such field
+      @WithLock('sku:{0.items.sku}')
+      async withoutStar(_cart: Cart): Promise<void> {}
+
+      // @ts-expect-error -- an ID is not a list
+      @WithLock('sku:{0.id.*}')
+      async notAList(_cart: Cart): Promise<void> {}
+
+      // @ts-expect-error -- a nested list needs a "*"
+      @WithLock('cell:{0.matrix}')
+      async nested(_cart: Cart): Promise<void> {}
+    }
+    void Carts;
+  },
+
   errors(error: unknown): void {
     if (error instanceof LockNotAcquiredError)
       same<

@@ -27,6 +27,12 @@ class Handlers {
   @WithLock('u:{args.name}')
   async query(@Args('name') _name: string): Promise<void> {}
 
+  @WithLock('u:{args.users.*.name}')
+  async lines(@Args('users') _users: object[]): Promise<void> {}
+
+  @WithLock('u:{data.*.name}')
+  async batch(_users: object[]): Promise<void> {}
+
   @WithLock('u:{data.name}')
   async lookUp(@Payload('name') _status: string, @Payload('name') _name: string): Promise<void> {}
 }
@@ -37,6 +43,8 @@ it.each<[keyof Handlers, string, unknown[], unknown[], string]>([
   ['body', 'ws', [{}, RAW], [PIPED], 'u:ann'],
   ['socket', 'ws', [{}, RAW], [{}, PIPED], 'u:ann'],
   ['query', 'graphql', [{}, RAW], ['ann'], 'u:ann'],
+  ['lines', 'graphql', [{}, { users: [RAW] }], [[PIPED]], 'u:ann'],
+  ['batch', 'rpc', [[RAW]], [[PIPED]], 'u:ann'],
   ['lookUp', 'rpc', [RAW], ['active', 'Ann'], 'u:Ann'],
 ])('the converted key of %s() over %s', (name, transport, received, args, key) => {
   const handler = Reflect.get(Handlers.prototype, name) as () => unknown;
